@@ -1,14 +1,12 @@
 //! One action on many executions: what it does, how it is stopped, and that a restart in its middle loses nothing.
-#![allow(clippy::unwrap_used, clippy::expect_used)]
-
-mod support;
 
 use std::collections::BTreeMap;
 
 use orbit_actors::api::{BatchAction, BatchState, ListExecutions, StartBatch};
 use orbit_actors::engine::Settings;
 use orbit_actors::error::Code;
-use support::{Node, close, deploy, events, eventually, json, open, settings, start};
+
+use crate::support::{Node, close, deploy, events, eventually, json, open, settings, start};
 
 const WAITER: &str = r#"
 name: waiter

@@ -1,7 +1,4 @@
 //! The check of a cluster: it finds whatever was changed by hand, and nothing where nothing was.
-#![allow(clippy::unwrap_used, clippy::expect_used)]
-
-mod support;
 
 use std::ops::ControlFlow;
 use std::sync::Arc;
@@ -16,8 +13,9 @@ use orbit_raft::Storage;
 use orbit_raft::disk::{Batch, Disk, KeyRange, RocksDisk, View};
 use orbit_raft::state_store::key::slot_of;
 use prost::Message as _;
-use support::nodes::Cluster;
-use support::{
+
+use crate::support::nodes::Cluster;
+use crate::support::{
     Node, begin, close, complete, deploy, eventually, json, open_with_state, poll, register, settings, start, within,
 };
 

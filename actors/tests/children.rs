@@ -1,11 +1,9 @@
 //! What executions tell each other: children, signals, ends; between shards, on a real disk, over restarts.
-#![allow(clippy::unwrap_used, clippy::expect_used, clippy::print_stdout)]
-
-mod support;
 
 use orbit_actors::api::{ListExecutions, SendSignal};
 use orbit_actors::error::Code;
-use support::{
+
+use crate::support::{
     Node, active, close, complete, deploy, end, events, eventually, json, open, poll, register, settings, start,
 };
 

@@ -1,13 +1,11 @@
 //! What is said to an execution that is there: signals, queries, pause, redrive; on a real disk, over restarts.
-#![allow(clippy::unwrap_used, clippy::expect_used)]
-
-mod support;
 
 use std::time::Duration;
 
 use orbit_actors::api::{Fail, ListExecutions, Redrive, Registered, SendSignal, Signalled, Task};
 use orbit_actors::error::{Code, Error};
-use support::{
+
+use crate::support::{
     Node, active, close, complete, deploy, end, events, json, open, poll, register, settings, start, within,
 };
 

@@ -1,7 +1,4 @@
 //! Nodes whose disks fill up or whose clocks are wrong.
-#![allow(clippy::unwrap_used, clippy::expect_used)]
-
-mod support;
 
 use std::time::Duration;
 
@@ -9,8 +6,9 @@ use orbit_actors::api::{BatchAction, Complete, ListExecutions, SendSignal, Start
 use orbit_actors::disk::DiskLevel;
 use orbit_actors::error::{Code, Error};
 use serde_json::json as details;
-use support::nodes::{Cluster, leads};
-use support::{Node, begin, complete, deploy, eventually, json, poll, register, settings, start, within};
+
+use crate::support::nodes::{Cluster, leads};
+use crate::support::{Node, begin, complete, deploy, eventually, json, poll, register, settings, start, within};
 
 const WORK: &str = r#"
 name: work

@@ -1,14 +1,12 @@
 //! A node that can do nothing for anybody says so, and says why.
-#![allow(clippy::unwrap_used, clippy::expect_used)]
-
-mod support;
 
 use std::collections::BTreeSet;
 
 use orbit_actors::api::Delivery;
 use orbit_actors::error::Code;
-use support::nodes::Cluster;
-use support::{begin, deploy, eventually, settings, start, within, worker};
+
+use crate::support::nodes::Cluster;
+use crate::support::{begin, deploy, eventually, settings, start, within, worker};
 
 /// Two of three nodes were dead, and the third one was still called ready; whoever looked at the cluster there was told
 /// only that nobody leads.

@@ -1,7 +1,4 @@
 //! What goes wrong on the way of a task, and that everything ends all the same.
-#![allow(clippy::unwrap_used, clippy::expect_used)]
-
-mod support;
 
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
@@ -10,7 +7,9 @@ use orbit_actors::Dice;
 use orbit_actors::api::{Complete, Delivery, Fail, Register};
 use orbit_actors::engine::Settings;
 use orbit_actors::error::Code;
-use support::{
+
+use crate::support;
+use crate::support::{
     Node, close, complete, deploy, end, events, eventually, json, open, poll, register, settings, start, within,
 };
 

@@ -1,7 +1,4 @@
 //! Versions that know different formats in one cluster: who may be in it, when it is raised, how one goes back.
-#![allow(clippy::unwrap_used, clippy::expect_used)]
-
-mod support;
 
 use orbit_actors::engine::membership;
 use orbit_actors::engine::raise::{Intent, Raised};
@@ -9,9 +6,10 @@ use orbit_actors::error::Code;
 use orbit_actors::format::{NEWEST, knows};
 use orbit_raft::network::GrpcTransport;
 use orbit_raft::{Knows, PeerAddress};
-use support::nodes::Cluster;
-use support::{begin, deploy, eventually, settings, start, within};
 use uuid::Uuid;
+
+use crate::support::nodes::Cluster;
+use crate::support::{begin, deploy, eventually, settings, start, within};
 
 const DOCUMENT: &str = r#"
 name: waits

@@ -1,7 +1,4 @@
 //! A node joins while the cluster is cut in two.
-#![allow(clippy::unwrap_used, clippy::expect_used)]
-
-mod support;
 
 use std::time::Duration;
 
@@ -10,10 +7,11 @@ use orbit_actors::engine::membership::{self, Invitation};
 use orbit_actors::error::{Code, Result};
 use orbit_raft::network::GrpcTransport;
 use orbit_raft::{Identity, NodeId, PeerAddress, Storage};
-use support::nodes::Cluster;
-use support::{eventually, settings, within};
 use tokio::task::JoinHandle;
 use uuid::Uuid;
+
+use crate::support::nodes::Cluster;
+use crate::support::{eventually, settings, within};
 
 /// A node that wants to join. Nobody listens at its address: it is about the number that it gets.
 #[derive(Clone)]

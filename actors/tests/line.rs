@@ -1,14 +1,13 @@
 //! The way of a task on one node: from a document to a result, with 1, 4 and 16 shards.
-#![allow(clippy::unwrap_used, clippy::expect_used)]
-
-mod support;
 
 use std::time::Duration;
 
 use orbit_actors::api::Delivery;
 use orbit_actors::engine::Settings;
 use orbit_actors::error::Code;
-use support::{active, close, complete, deploy, events, open, poll, register, settings, start, within};
+
+use crate::support;
+use crate::support::{active, close, complete, deploy, events, open, poll, register, settings, start, within};
 
 const CHAIN: &str = r#"
 name: chain

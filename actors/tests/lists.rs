@@ -1,7 +1,4 @@
 //! Finding executions, and removing them: filters, counts and cursors over the index; deletion and retention.
-#![allow(clippy::unwrap_used, clippy::expect_used)]
-
-mod support;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -9,7 +6,8 @@ use std::time::Duration;
 use orbit_actors::api::{Complete, Fail, ListExecutions, Redrive, SendSignal, Task};
 use orbit_actors::engine::Settings;
 use orbit_actors::error::Code;
-use support::{Node, close, complete, deploy, eventually, json, open, poll, register, settings, start, within};
+
+use crate::support::{Node, close, complete, deploy, eventually, json, open, poll, register, settings, start, within};
 
 const ORDER: &str = r#"
 name: order

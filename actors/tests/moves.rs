@@ -1,7 +1,4 @@
 //! Nodes that come and go under load, the plan that shows it, and leaderships that are given away by hand.
-#![allow(clippy::unwrap_used, clippy::expect_used)]
-
-mod support;
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -9,9 +6,10 @@ use std::time::Duration;
 
 use orbit_actors::api::ClusterPlan;
 use orbit_actors::error::Code;
-use support::nodes::{Cluster, leads};
-use support::{Node, deploy, eventually, settings, start, within};
 use tokio::task::JoinHandle;
+
+use crate::support::nodes::{Cluster, leads};
+use crate::support::{Node, deploy, eventually, settings, start, within};
 
 const QUICK: &str = r#"
 name: quick

@@ -1,15 +1,13 @@
 //! Several nodes: any of them answers anything, workers at one of them work for all.
-#![allow(clippy::unwrap_used, clippy::expect_used)]
-
-mod support;
 
 use std::collections::BTreeSet;
 use std::time::Duration;
 
 use orbit_actors::api::{Complete, ListExecutions, Redrive, SendSignal};
 use orbit_actors::error::Code;
-use support::nodes::{Cluster, leads};
-use support::{begin, complete, deploy, json, poll, register, settings, start, within};
+
+use crate::support::nodes::{Cluster, leads};
+use crate::support::{begin, complete, deploy, json, poll, register, settings, start, within};
 
 const CHAIN: &str = r#"
 name: chain

@@ -1,17 +1,14 @@
 //! What is registered, and whom the tasks and runs of it belong to.
 
-#![allow(clippy::unwrap_used, clippy::expect_used)]
-
-mod support;
-
 use std::time::Duration;
 
 use orbit_actors::api::{Complete, Register, StartExecution, TaskVersion};
 use orbit_actors::error::Code;
-use support::{close, complete, deploy, json, open, poll, register, settings, start, within, worker};
 use workflow::command::Token;
 use workflow::document::Format;
 use workflow::event::Event;
+
+use crate::support::{close, complete, deploy, json, open, poll, register, settings, start, within, worker};
 
 fn step(version: &str, value: u32) -> String {
     format!("name: w\nversion: {version}\nsteps: [{{id: s, compute: \"{value}\"}}]\n")

@@ -1,12 +1,12 @@
 //! Executions that wait: on disk only, woken by the time of the log or by a signal of nobody but themselves.
-#![allow(clippy::unwrap_used, clippy::expect_used)]
-
-mod support;
 
 use orbit_actors::api::ListExecutions;
 use orbit_actors::engine::Settings;
 use orbit_actors::error::Code;
-use support::{Node, active, close, complete, deploy, end, events, open, poll, register, settings, start, within};
+
+use crate::support::{
+    Node, active, close, complete, deploy, end, events, open, poll, register, settings, start, within,
+};
 
 const NAP: &str = r#"
 name: nap

@@ -1,5 +1,4 @@
 //! Clusters of processes whose disks fill up, and whose clocks are wrong.
-#![allow(clippy::unwrap_used, clippy::expect_used, clippy::print_stdout)]
 
 use std::fs::File;
 use std::os::unix::fs::FileExt;

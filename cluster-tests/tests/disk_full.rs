@@ -2,17 +2,15 @@
 //! not start on a full disk without a clear word; once there is room again everything is there and goes on.
 //!
 //! It needs the right to mount a small file system; ci/parts/kill leaves it out, and says so, where there is none.
-#![allow(clippy::unwrap_used, clippy::expect_used, clippy::print_stdout)]
-
-mod support;
 
 use std::path::Path;
 use std::time::Duration;
 
 use orbit_harness::{Disk, MountedDisk};
-use support::node::Node;
-use support::{PATIENCE, World};
 use tokio::time::timeout;
+
+use crate::support::node::Node;
+use crate::support::{PATIENCE, World};
 
 /// What a node ends with when its storage fails.
 const EXIT_STORAGE: i32 = 74;

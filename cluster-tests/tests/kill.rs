@@ -3,9 +3,6 @@
 //! `KILL_ROUNDS` (20) kills with dice from `KILL_SEED` (1). A kill counts for what it hit, not for what it was aimed
 //! at: the node's phase file says whether an append was unsynced or a snapshot ran, the workers know which results they
 //! had sent and not heard of. The figures go into the file that `ORBIT_FIGURES` names.
-#![allow(clippy::unwrap_used, clippy::expect_used, clippy::print_stdout)]
-
-mod support;
 
 use std::sync::atomic::Ordering;
 use std::time::Duration;
@@ -13,9 +10,10 @@ use std::time::Duration;
 use rand::rngs::SmallRng;
 use rand::{Rng, SeedableRng};
 use serde_json::json;
-use support::World;
-use support::node::{Phases, spawn};
 use tokio::time::sleep;
+
+use crate::support::World;
+use crate::support::node::{Phases, spawn};
 
 /// Of 200 kills, how many must hit an unsynced append, an unanswered result, a snapshot.
 const LEAST_OF_200: [(&str, u64); 3] = [("unsynced", 30), ("unanswered", 30), ("snapshot", 5)];

@@ -1,12 +1,9 @@
 //! A node is asked to stop under load: it says so to its workers, ends well and in time, and nothing is lost.
-#![allow(clippy::unwrap_used, clippy::expect_used, clippy::print_stdout)]
-
-mod support;
 
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
-use support::World;
+use crate::support::World;
 
 const STOP_TIME_MAX: Duration = Duration::from_secs(30);
 

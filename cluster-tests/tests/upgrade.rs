@@ -1,19 +1,13 @@
 //! From the version before to this one, back, and on, under load. `ORBIT_BIN_BEFORE` names the program of the version
 //! before, which knows clusters of one node only; `make long PART=roll` builds it.
-#![allow(dead_code, clippy::unwrap_used, clippy::expect_used, clippy::print_stdout)]
-
-#[path = "cluster/probe.rs"]
-mod probe;
-#[path = "cluster/scene.rs"]
-mod scene;
-mod support;
 
 use std::path::PathBuf;
 
 use orbit_harness::{Launch, Node, Request};
-use scene::{Scene, launch, options, until, world};
 use serde_json::json;
-use support::load::Load;
+
+use crate::cluster::scene::{self, Scene, launch, options, until, world};
+use crate::support::load::Load;
 
 /// How often it goes there and back.
 const ROUNDS: usize = 3;

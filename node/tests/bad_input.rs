@@ -1,8 +1,5 @@
 //! What callers may send and no node takes: each row of `bad_input.toml` over every surface that can say it. After each
 //! the node answers, and holds what it held.
-#![allow(clippy::unwrap_used, clippy::expect_used)]
-
-mod support;
 
 use std::collections::BTreeMap;
 use std::process::Command;
@@ -15,9 +12,10 @@ use orbit_proto::worker::{
 };
 use serde::Deserialize;
 use serde_json::{Value, json};
-use support::{Ask, Node, ended};
 use tonic::Status;
 use tonic::transport::Channel;
+
+use crate::support::{Ask, Node, ended};
 
 /// What the node holds before.
 const DOCUMENT: &str = "name: order

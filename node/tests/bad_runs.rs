@@ -1,14 +1,12 @@
 //! What goes wrong while an execution runs: each row of `bad_runs.toml` on a real node, and what needs a worker or
 //! thousands of calls. Whatever happens, the execution says why with a code of its own, and nothing is lost.
-#![allow(clippy::unwrap_used, clippy::expect_used)]
-
-mod support;
 
 use std::time::Duration;
 
 use serde::Deserialize;
 use serde_json::{Value, json};
-use support::{Answer, Ask, Node, PATIENCE};
+
+use crate::support::{Answer, Ask, Node, PATIENCE};
 
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]

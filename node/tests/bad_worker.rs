@@ -1,8 +1,5 @@
 //! Workers that report what they should not: over HTTP, by single calls of gRPC, and on the stream. What is wrong is
 //! answered; the execution comes to its end all the same.
-#![allow(clippy::unwrap_used, clippy::expect_used)]
-
-mod support;
 
 use orbit_proto::worker::worker_service_client::WorkerServiceClient;
 use orbit_proto::worker::{
@@ -10,11 +7,12 @@ use orbit_proto::worker::{
     WorkerMessage, result,
 };
 use serde_json::{Value, json};
-use support::{Ask, Node, PATIENCE, ended};
 use tokio::sync::mpsc;
 use tokio_stream::wrappers::ReceiverStream;
 use tonic::Streaming;
 use tonic::transport::Channel;
+
+use crate::support::{Ask, Node, PATIENCE, ended};
 
 const DOCUMENT: &str = "name: order
 version: 1.0.0

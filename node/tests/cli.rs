@@ -1,7 +1,5 @@
 //! The binary as its users call it: what it prints, where, and how it ends.
 
-#![allow(clippy::expect_used)]
-
 use std::path::{Path, PathBuf};
 
 use assert_cmd::Command;

@@ -1,10 +1,6 @@
 //! `orbit admin check`, against a server that answers as the API says.
 
-#![allow(clippy::expect_used)]
-
-mod fake;
-
-use fake::{Fake, ok, refusal};
+use crate::fake::{Fake, ok, refusal};
 
 const HEALTH: &str = r#"{"status":"ok","shards":[{"id":0,"role":"leader"},{"id":1,"role":"follower"}]}"#;
 

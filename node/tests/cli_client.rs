@@ -1,13 +1,10 @@
 //! Commands that speak to a node, against a server that answers as the API says.
 
-#![allow(clippy::expect_used)]
-
-mod fake;
-
 use std::io::Write;
 use std::process::Stdio;
 
-use fake::{Answer, Fake, ok, orbit, refusal, run};
+use crate::fake;
+use crate::fake::{Answer, Fake, ok, orbit, refusal, run};
 
 const DONE: &str = concat!(
     r#"{"execution_id":"e1","run":1,"workflow":"w","version":"1.0.0","#,

@@ -1,12 +1,8 @@
 //! Commands that act on one execution, against a server that answers as the API says.
 
-#![allow(clippy::expect_used)]
-
-mod fake;
-
 use std::sync::atomic::{AtomicUsize, Ordering};
 
-use fake::{Fake, ok, refusal};
+use crate::fake::{Fake, ok, refusal};
 
 const PAUSED: &str = concat!(
     r#"{"execution_id":"e1","run":1,"workflow":"w","version":"1.0.0","status":"PAUSED","attention":0,"#,

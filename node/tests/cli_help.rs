@@ -1,13 +1,9 @@
 //! What commands do for somebody who slipped, and what they print for programs.
 
-#![allow(clippy::expect_used)]
-
-mod fake;
-
 use std::io::{BufRead, BufReader};
 use std::process::Stdio;
 
-use fake::{Fake, Running, ok, orbit, refusal, run};
+use crate::fake::{Fake, Running, ok, orbit, refusal, run};
 
 const WORKFLOWS: &str = concat!(
     r#"{"workflows":[{"name":"expenses","version":"1.0.0","description":"Pay it back","definition_hash":"sha256:1","#,

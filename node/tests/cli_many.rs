@@ -1,10 +1,6 @@
 //! Commands on all executions that fit a filter, against a server that answers as the API says.
 
-#![allow(clippy::expect_used)]
-
-mod fake;
-
-use fake::{Answer, Fake, ok, refusal};
+use crate::fake::{Answer, Fake, ok, refusal};
 
 const ROW: &str =
     r#"{"execution_id":"e1","run":1,"workflow":"w","version":"1.0.0","status":"RUNNING","created_at_ms":0}"#;

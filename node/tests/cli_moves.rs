@@ -1,10 +1,6 @@
 //! `orbit cluster plan`, `transfer` and `--watch`, and `orbit leave`, against a server that answers as the API says.
 
-#![allow(clippy::expect_used)]
-
-mod fake;
-
-use fake::{Answer, Fake, Seen, ok, refusal};
+use crate::fake::{Answer, Fake, Seen, ok, refusal};
 
 const PLAN: &str = concat!(
     r#"{"moves":[{"kind":"catch_up","nodes":[4],"entries_missing":1200,"percent":87},"#,

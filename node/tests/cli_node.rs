@@ -1,15 +1,12 @@
 //! Commands and the worker without code against a real node, which is lost and comes back.
 
-#![allow(clippy::expect_used)]
-
-mod fake;
-
 use std::path::Path;
 use std::process::Stdio;
 use std::time::{Duration, Instant};
 
-use fake::{Running, orbit, run};
 use serde_json::Value;
+
+use crate::fake::{Running, orbit, run};
 
 /// Longest wait for anything that is bound to happen.
 const SOON: Duration = Duration::from_secs(60);

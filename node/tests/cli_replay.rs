@@ -1,17 +1,14 @@
 //! Histories decided again by the command line: those that releases have left, spoilt ones, and one of a node.
 
-#![allow(clippy::expect_used)]
-
-mod fake;
-
 use std::collections::HashMap;
 use std::fs;
 use std::path::{Path, PathBuf};
 
-use fake::{Fake, ok, orbit, refusal, run};
 use serde_json::{Value, json};
 use tempfile::TempDir;
 use workflow::document::{self, Format};
+
+use crate::fake::{Fake, ok, orbit, refusal, run};
 
 /// A history that a release has left: its execution, its run, its lines, and the normal form of its workflow.
 struct History {

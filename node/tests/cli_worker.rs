@@ -1,16 +1,13 @@
 //! `orbit worker exec` against a server that answers as the API says.
 
-#![allow(clippy::expect_used)]
-
-mod fake;
-
 use std::process::{Child, Command, Stdio};
 use std::sync::mpsc::{Receiver, Sender, channel};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use fake::{Answer, Fake, Running, Seen, ok, refusal};
 use serde_json::Value;
+
+use crate::fake::{Answer, Fake, Running, Seen, ok, refusal};
 
 /// Longest wait for anything that is bound to happen.
 const SOON: Duration = Duration::from_secs(20);

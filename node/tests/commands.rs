@@ -1,7 +1,4 @@
 //! What is said to an execution that is there, and what it is asked, through every surface.
-#![allow(clippy::unwrap_used, clippy::expect_used)]
-
-mod support;
 
 use orbit_proto::api::orbit_service_client::OrbitServiceClient;
 use orbit_proto::api::{
@@ -9,7 +6,8 @@ use orbit_proto::api::{
     SignalExecutionRequest, SignalStart,
 };
 use serde_json::{Value, json};
-use support::{Answer, Ask, Node, PATIENCE, ended};
+
+use crate::support::{Answer, Ask, Node, PATIENCE, ended};
 
 const DOCUMENT: &str = "name: ask
 version: 1.0.0

@@ -1,15 +1,13 @@
 //! What holds for every route and every method, whatever it does. The tables of the code are walked, so a new route is
 //! looked at by itself.
-#![allow(clippy::unwrap_used, clippy::expect_used)]
-
-mod support;
 
 use std::collections::BTreeSet;
 
 use orbit_node::gateway::http::route::{ROUTES, Route, Takes};
 use prost::Message;
 use prost_types::FileDescriptorSet;
-use support::{Answer, Ask, Ended, Node, frame, raw_call};
+
+use crate::support::{Answer, Ask, Ended, Node, frame, raw_call};
 
 /// The route with something in place of its names.
 fn target(route: &Route) -> String {

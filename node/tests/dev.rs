@@ -1,5 +1,4 @@
 //! `orbit dev` as a process: how it starts, what it says, when it refuses, how it stops.
-#![allow(clippy::unwrap_used, clippy::expect_used)]
 
 use std::io::{BufRead, BufReader, Read, Write};
 use std::net::{TcpListener, TcpStream};

@@ -1,13 +1,12 @@
 //! `orbit.http.request` on a node, against sites on loopback (language L5, L12, L13).
-#![allow(clippy::unwrap_used, clippy::expect_used)]
-
-mod site;
-mod support;
 
 use orbit_node::server::{Exposure, Server};
 use serde_json::{Value, json};
-use site::{Reply, Site, redirect};
-use support::{Ask, Node};
+
+use crate::site;
+use crate::site::{Reply, Site, redirect};
+use crate::support;
+use crate::support::{Ask, Node};
 
 const CALL: &str = "name: call
 version: 1.0.0

@@ -1,7 +1,4 @@
 //! `orbit.http.request` in a process of its own: one that is killed in the middle, and one that trusts a certificate.
-#![allow(clippy::unwrap_used, clippy::expect_used)]
-
-mod site;
 
 use std::io::{BufRead, BufReader};
 use std::net::SocketAddr;
@@ -10,8 +7,10 @@ use std::process::{Child, Command, Stdio};
 use std::sync::Arc;
 
 use serde_json::{Value, json};
-use site::{Reply, Site};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
+
+use crate::site;
+use crate::site::{Reply, Site};
 
 const DOCUMENT: &str = "name: call
 version: 1.0.0

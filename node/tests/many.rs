@@ -1,7 +1,4 @@
 //! Executions found by their attributes, acted on together, and removed: through HTTP and gRPC.
-#![allow(clippy::unwrap_used, clippy::expect_used)]
-
-mod support;
 
 use std::collections::BTreeMap;
 use std::io::{self, Write};
@@ -13,8 +10,9 @@ use orbit_proto::api::{
     StopBatchRequest,
 };
 use serde_json::{Value, json};
-use support::{Ask, Node, PATIENCE, ended};
 use tonic::transport::Channel;
+
+use crate::support::{Ask, Node, PATIENCE, ended};
 
 const DOCUMENT: &str = "name: waiter
 version: 1.0.0

@@ -1,8 +1,5 @@
 //! The OpenAPI document is true: every route is in it and no other, every answer of a node has the shape that stands
 //! there, and every body takes the fields that stand there.
-#![allow(clippy::unwrap_used, clippy::expect_used)]
-
-mod support;
 
 use std::collections::BTreeSet;
 
@@ -13,8 +10,9 @@ use orbit_raft::PeerAddress;
 use orbit_raft::network::GrpcTransport;
 use prost::Message;
 use serde_json::{Value, json};
-use support::{Answer, Ask, Node};
 use uuid::Uuid;
+
+use crate::support::{Answer, Ask, Node};
 
 const DOCUMENT: &str = "name: order
 version: 1.0.0

@@ -1,7 +1,4 @@
 //! Work done through every surface: a document becomes an execution, its tasks reach workers, results come back.
-#![allow(clippy::unwrap_used, clippy::expect_used)]
-
-mod support;
 
 use std::time::Duration;
 
@@ -14,10 +11,12 @@ use orbit_proto::worker::{
     WorkerMessage,
 };
 use serde_json::{Value, json};
-use support::{Ask, Node, PATIENCE, ended};
 use tokio::sync::mpsc;
 use tokio_stream::wrappers::ReceiverStream;
 use tonic::Streaming;
+
+use crate::support;
+use crate::support::{Ask, Node, PATIENCE, ended};
 
 const DOCUMENT: &str = "name: order
 version: 1.0.0

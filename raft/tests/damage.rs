@@ -1,7 +1,4 @@
 //! Damaged and missing files: refused with a reason, or good. Never lost in silence, never deleted.
-#![allow(clippy::unwrap_used, clippy::expect_used, clippy::print_stdout)]
-
-mod support;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
@@ -13,8 +10,10 @@ use orbit_raft::identity::Error;
 use orbit_raft::{Identity, Leadership, NodeId, RaftNode, Settings, Storage};
 use rand::rngs::SmallRng;
 use rand::{Rng, SeedableRng};
-use support::{GROUP, identity, leads, open_storage, parts, put, row, within};
 use uuid::Uuid;
+
+use crate::support;
+use crate::support::{GROUP, identity, leads, open_storage, parts, put, row, within};
 
 /// How many stores are damaged.
 const TRIALS: usize = 60;

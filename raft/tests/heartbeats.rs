@@ -1,12 +1,8 @@
 //! Heartbeats of many groups share their messages.
-#![allow(clippy::unwrap_used, clippy::expect_used)]
 
-#[path = "support/counted.rs"]
-mod counted;
-mod support;
-
-use counted::Three;
-use support::within;
+use crate::counted;
+use crate::counted::Three;
+use crate::support::within;
 
 const GROUPS: u16 = 24;
 

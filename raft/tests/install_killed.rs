@@ -2,9 +2,6 @@
 //! comes back as a whole.
 //!
 //! The follower is this test binary itself, started again with `ORBIT_CHILD` set; it kills itself at a named point.
-#![allow(clippy::unwrap_used, clippy::expect_used, clippy::print_stdout)]
-
-mod support;
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
@@ -23,12 +20,14 @@ use orbit_raft::state_store::StateHash;
 use orbit_raft::{Environment, NodeId, Parts, Production, RaftNode, Settings, Storage};
 use rand::rngs::SmallRng;
 use rand::{Rng, SeedableRng};
-use support::{GROUP, Served, get, leads, open_storage, parts, put, within};
 use tempfile::TempDir;
 use tokio::io::{AsyncBufReadExt, BufReader};
 use tokio::net::TcpListener;
 use tokio::process::{Child, Command};
 use tokio_stream::wrappers::TcpListenerStream;
+
+use crate::support;
+use crate::support::{GROUP, Served, get, leads, open_storage, parts, put, within};
 
 /// The follower that is killed.
 const KILLED: u64 = 3;
@@ -250,7 +249,7 @@ impl Cluster {
 
     fn start_follower(&self, point: &str) -> Child {
         Command::new(std::env::current_exe().unwrap())
-            .args(["child", "--exact", "--nocapture"])
+            .args(["install_killed::child", "--exact", "--nocapture"])
             .env("ORBIT_CHILD", format!("{}|{}|{point}", self.path().display(), self.address))
             .stdout(Stdio::piped())
             .stderr(Stdio::null())

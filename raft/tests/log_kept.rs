@@ -1,7 +1,4 @@
 //! How much of the log stays: by entries and by bytes, and never less than a durable snapshot allows.
-#![allow(clippy::unwrap_used, clippy::expect_used)]
-
-mod support;
 
 use std::collections::BTreeMap;
 
@@ -14,8 +11,10 @@ use orbit_raft::disk::{
 };
 use orbit_raft::network::GrpcTransport;
 use orbit_raft::{Environment, Group, GroupStatus, Parts, Production, RaftNode, Settings, Storage};
-use support::{GROUP, leads, open_storage, parts, put, within};
 use tokio::sync::watch;
+
+use crate::support;
+use crate::support::{GROUP, leads, open_storage, parts, put, within};
 
 const ENTRY_BYTES: usize = 256 << 10;
 

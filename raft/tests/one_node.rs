@@ -1,7 +1,4 @@
 //! A cluster of one node is the same code with one voter.
-#![allow(clippy::unwrap_used, clippy::expect_used)]
-
-mod support;
 
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
@@ -13,9 +10,11 @@ use orbit_raft::disk::{Batch, Disk, Error, KeyRange, RocksDisk, View, Visit};
 use orbit_raft::state_store::PartOutcome;
 use orbit_raft::state_store::key;
 use orbit_raft::{Part, ProposeError, RaftNode, Settings, StillOpen, Term};
-use support::{GROUP, Served, check, get, leads, open_storage, parts, put, within};
 use tokio::net::TcpListener;
 use tokio::sync::watch;
+
+use crate::support;
+use crate::support::{GROUP, Served, check, get, leads, open_storage, parts, put, within};
 
 async fn one(path: &std::path::Path) -> Served {
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();

@@ -1,9 +1,6 @@
 //! Real processes: killed at any moment, and ended by the first sync that fails.
 //!
 //! The child is this test binary itself, started again with `ORBIT_CHILD` set.
-#![allow(clippy::unwrap_used, clippy::expect_used, clippy::print_stdout)]
-
-mod support;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io::{BufRead, BufReader};
@@ -19,7 +16,9 @@ use orbit_raft::disk::{Batch, Disk, EXIT_STORAGE, Error, KeyRange, RocksDisk, Ro
 use orbit_raft::{Group, GroupId, RaftNode, Settings};
 use rand::rngs::SmallRng;
 use rand::{Rng, SeedableRng};
-use support::{WithLog, get, leads, open_storage, parts, put, within};
+
+use crate::support;
+use crate::support::{WithLog, get, leads, open_storage, parts, put, within};
 
 /// How many groups share the one log of a child.
 const GROUPS: u16 = 8;
@@ -146,7 +145,7 @@ async fn child() {
 
 fn start_child(order: &str) -> (Child, impl Iterator<Item = String> + use<>) {
     let mut child = Command::new(std::env::current_exe().unwrap())
-        .args(["child", "--exact", "--nocapture"])
+        .args(["process::child", "--exact", "--nocapture"])
         .env("ORBIT_CHILD", order)
         .stdout(Stdio::piped())
         .stderr(Stdio::null())

@@ -1,12 +1,7 @@
 //! Three simulated nodes with crashes, lost writes, failed syncs and a broken network, repeatable from a seed.
 //!
 //! Every node runs what it runs in production, on a simulated network, clock and disk; the disk loses what was written
-//! and not synced. A failing seed is run again with `ORBIT_SEED=<n> cargo test -p orbit-raft --test simulation`.
-#![allow(clippy::unwrap_used, clippy::expect_used, clippy::print_stdout)]
-
-#[path = "support/sim.rs"]
-mod sim;
-mod support;
+//! and not synced. A failing seed is run again with `ORBIT_SEED=<n> cargo test -p orbit-raft simulation::`.
 
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
@@ -19,8 +14,10 @@ use orbit_raft::disk::FatalHook;
 use orbit_raft::{Group, Leadership, NodeId, Settings, Term};
 use rand::rngs::SmallRng;
 use rand::{Rng, SeedableRng};
-use sim::{Disks, NODES, Runtime, SimClock, Simulated, serve, start};
-use support::{put, row};
+
+use crate::sim;
+use crate::sim::{Disks, NODES, Runtime, SimClock, Simulated, serve, start};
+use crate::support::{put, row};
 
 /// How many faults a run has.
 const FAULTS: usize = 10;

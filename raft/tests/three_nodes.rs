@@ -1,7 +1,4 @@
 //! Three nodes in one process, over real gRPC on loopback.
-#![allow(clippy::unwrap_used, clippy::expect_used)]
-
-mod support;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
@@ -11,10 +8,12 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use orbit_raft::state_store::read::Reader;
 use orbit_raft::state_store::{Hashing, Mark};
 use orbit_raft::{NodeId, ProposeError, ReadError, Settings};
-use support::{Served, get, leads, put, within};
 use tempfile::TempDir;
 use tokio::net::TcpListener;
 use uuid::Uuid;
+
+use crate::support;
+use crate::support::{Served, get, leads, put, within};
 
 struct Cluster {
     dir: TempDir,

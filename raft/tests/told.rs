@@ -1,18 +1,15 @@
 //! Simulated nodes that propose what they are told: what happens when a lease runs out, and when a clock jumps.
-#![allow(clippy::unwrap_used, clippy::expect_used)]
-
-#[path = "support/sim.rs"]
-mod sim;
-mod support;
 
 use std::sync::{Arc, Mutex};
 
 use openraft_rt::deterministic_rng::DeterministicRng;
 use orbit_raft::disk::FatalHook;
 use orbit_raft::{Applied, Group, Leadership, ProposeError, Settings, Term};
-use sim::{Disks, NODES, Runtime, SimClock, Simulated, serve, start};
-use support::{get, put};
 use tokio::sync::mpsc;
+
+use crate::sim;
+use crate::sim::{Disks, NODES, Runtime, SimClock, Simulated, serve, start};
+use crate::support::{get, put};
 
 /// What the nodes and the test tell each other.
 #[derive(Default)]

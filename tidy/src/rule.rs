@@ -5,6 +5,7 @@ pub mod error_pages;
 pub mod length;
 pub mod links;
 pub mod shown;
+pub mod test_modules;
 pub mod unused;
 pub mod width;
 pub mod words;
@@ -24,5 +25,6 @@ pub const ALL: &[Rule] = &[
     decisions::check,
     error_pages::check,
     shown::check,
+    test_modules::check,
     unused::check,
 ];

@@ -1,6 +1,5 @@
 //! Executions sleep as rows; a wake-up costs what it touches, not what the execution has become.
 
-#![allow(clippy::unwrap_used, clippy::expect_used)]
 
 use std::path::Path;
 use std::sync::Arc;
@@ -11,8 +10,8 @@ use workflow::document::{self, Format};
 use workflow::state::{ReadRows, RowError, RowKind};
 use workflow::value::Payload;
 
-mod shelf;
-use shelf::Shelf;
+use crate::shelf::Shelf;
+
 
 fn definition(document: &str) -> Arc<Definition> {
     Arc::new(document::compile(document, Format::Yaml).unwrap().remove(0).definition)

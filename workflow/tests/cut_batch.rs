@@ -1,7 +1,6 @@
 //! What follows from one command may be cut into several batches; a process that is killed between two of them leaves
 //! a history that another goes on with as if nothing had happened (L12).
 
-#![allow(clippy::unwrap_used, clippy::expect_used)]
 
 use std::io::Write;
 use std::path::Path;
@@ -55,7 +54,7 @@ fn a_killed_process_loses_no_decision_of_a_cut_batch() {
     let dir = tempfile::tempdir().unwrap();
     let file = dir.path().join("history.jsonl");
     let child = Process::new(std::env::current_exe().unwrap())
-        .args(["--exact", "child_writes_one_batch_and_is_killed"])
+        .args(["--exact", "cut_batch::child_writes_one_batch_and_is_killed"])
         .env(FILE, &file)
         .output()
         .unwrap();

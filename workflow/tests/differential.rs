@@ -4,7 +4,6 @@
 //!
 //! `DIFFERENTIAL_SEEDS=first..end` chooses the seeds; a failing one prints the command that runs it again.
 
-#![allow(clippy::unwrap_used, clippy::expect_used, clippy::print_stdout)]
 
 use std::collections::{BTreeMap, HashMap};
 use std::path::{Path, PathBuf};
@@ -23,8 +22,6 @@ use workflow::key::Key;
 use workflow::state::{Execution, Status};
 use workflow::value::{Payload, Value};
 
-mod history;
-mod shelf;
 
 #[allow(dead_code, reason = "each suite asks for a part of it")]
 mod properties {
@@ -34,6 +31,9 @@ mod properties {
 
 use properties::constructs::Constructs;
 use properties::outline::Outline;
+
+use crate::history;
+use crate::shelf;
 
 /// A short form: `make long PART=differential` runs many more. On two free cores it takes two minutes.
 const SEEDS: std::ops::Range<u32> = 0..4_000;
@@ -274,7 +274,7 @@ impl Replayed {
         let lines: Vec<_> = last.map(|e| format!("    {} {} {}", e.seq, e.timestamp_ms, e.event)).collect();
         panic!(
             "{place}: {what}\n  history:\n{}\n  \
-             again: DIFFERENTIAL_SEEDS={}..{} cargo test -p orbit-workflow --test differential",
+             again: DIFFERENTIAL_SEEDS={}..{} cargo test -p orbit-workflow --test integration differential",
             lines.join("\n"),
             self.seed,
             self.seed + 1

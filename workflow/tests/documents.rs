@@ -1,7 +1,6 @@
 //! Documents as authors write them: every example has the normal form that it had when it was released, every broken
 //! document is refused where it is broken, and the JSON Schema for editors agrees.
 
-#![allow(clippy::unwrap_used)] // A test that cannot go on fails.
 
 use std::collections::BTreeMap;
 use std::fs;

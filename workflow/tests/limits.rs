@@ -1,6 +1,5 @@
 //! Nothing grows without bound: histories and payloads (L12, L13).
 
-#![allow(clippy::unwrap_used, clippy::expect_used)]
 
 use std::sync::Arc;
 

@@ -4,35 +4,31 @@
 //! - `ORBIT_PROPERTY_RUNS=n` chooses how many cases run; few of them fill no coverage table, so it is not asked for;
 //! - `ORBIT_PROPERTY_SEED=n` runs one case; a failing case prints the command that does.
 
-#![allow(clippy::unwrap_used, clippy::expect_used, clippy::print_stdout)]
 #![allow(clippy::disallowed_methods, reason = "the test itself decides on how many threads its cases run")]
 
-mod history;
-mod shelf;
 
-mod properties {
-    pub mod after;
-    pub mod constructs;
-    pub mod coverage;
-    pub mod orders;
-    pub mod outline;
-    pub mod parts;
-    pub mod signals;
-    pub mod tamper;
-    pub mod tape;
-    pub mod template;
-    pub mod themes;
-    pub mod undo;
-    pub mod watch;
-    pub mod world;
-}
+mod after;
+mod constructs;
+mod coverage;
+mod orders;
+mod outline;
+mod parts;
+mod signals;
+mod tamper;
+mod tape;
+mod template;
+mod themes;
+mod undo;
+mod watch;
+mod world;
 
-use properties::coverage::Coverage;
-use properties::tape::{self, Tape};
-use properties::template::{self, Aim};
-use properties::themes::{self, Theme};
-use properties::world::{ID, Order, World, payload};
-use properties::{parts, tamper};
+use coverage::Coverage;
+use tape::{Tape};
+use template::{Aim};
+use themes::{Theme};
+use world::{ID, Order, World, payload};
+
+use crate::history;
 
 /// Cases where nothing is said; enough to fill the coverage table.
 const RUNS: u64 = 2_000;
@@ -106,7 +102,7 @@ fn run_all(seeds: &[u64], test: &str, case: Case) -> Coverage {
         });
         if let Err(failure) = result {
             panic!(
-                "{failure}\n  again: ORBIT_PROPERTY_SEED={seed} cargo test -p orbit-workflow --test properties {test}"
+                "{failure}\n  again: ORBIT_PROPERTY_SEED={seed} cargo test -p orbit-workflow --test integration properties::{test}"
             );
         }
         coverage.add(&covered.into_inner());

@@ -1,6 +1,5 @@
 //! What a queue of ready tasks is ordered by: the age of an attempt, and priority and fairness of its execution.
 
-#![allow(clippy::unwrap_used, clippy::expect_used)]
 
 use std::sync::Arc;
 

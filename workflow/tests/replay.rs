@@ -1,6 +1,5 @@
 //! A long history is decided again like a short one: each of its events is held against the rules.
 
-#![allow(clippy::unwrap_used, clippy::expect_used)]
 
 use std::sync::Arc;
 

@@ -1,7 +1,6 @@
 //! Waits and signals cost in proportion to what changes, however many of them there are. Counted, not timed: nodes that
 //! were visited, and how often a wait was asked about a signal.
 
-#![allow(clippy::unwrap_used, clippy::expect_used)]
 
 use std::sync::Arc;
 
@@ -12,8 +11,8 @@ use workflow::event::{Event, Recorded};
 use workflow::state::ReadRows;
 use workflow::value::Payload;
 
-mod shelf;
-use shelf::Shelf;
+use crate::shelf::Shelf;
+
 
 struct Play {
     run: Run,

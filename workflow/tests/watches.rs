@@ -1,6 +1,5 @@
 //! `done_when` implies no dependency (L2): what it names outside of its block may change while nothing happens inside.
 
-#![allow(clippy::unwrap_used, clippy::expect_used)]
 
 use std::sync::Arc;
 

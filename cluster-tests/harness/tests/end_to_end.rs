@@ -1,5 +1,4 @@
 //! One node in a namespace, workers of both kinds, a kill in the middle: all that was acknowledged is there.
-#![allow(clippy::unwrap_used, clippy::expect_used)]
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

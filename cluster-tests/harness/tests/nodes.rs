@@ -1,5 +1,4 @@
 //! What is done to a node is done to it.
-#![allow(clippy::unwrap_used, clippy::expect_used)]
 
 use std::io::ErrorKind;
 use std::time::Duration;

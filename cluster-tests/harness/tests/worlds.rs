@@ -1,5 +1,4 @@
 //! Worlds do not see each other, and nothing of them stays.
-#![allow(clippy::unwrap_used, clippy::expect_used, clippy::print_stdout)]
 
 use std::io::{BufRead, BufReader};
 use std::panic::{AssertUnwindSafe, catch_unwind};
@@ -123,7 +122,7 @@ fn what_a_killed_test_left_goes_with_the_next_world() {
     }
     let _ = std::fs::remove_dir_all(&root);
     let this = std::env::current_exe().unwrap();
-    let name = "what_a_killed_test_left_goes_with_the_next_world";
+    let name = "worlds::what_a_killed_test_left_goes_with_the_next_world";
     let mut command = Command::new(this);
     command.args(["--exact", name, "--nocapture"]).env(TO_BE_KILLED, "1").stdout(Stdio::piped());
     let mut other = command.spawn().unwrap();

@@ -11,7 +11,7 @@ use tokio::net::TcpStream;
 use tokio::task::JoinSet;
 use tokio::time::{Duration, timeout};
 
-use crate::scene::{Scene, launch, options, until, world};
+use super::scene::{Scene, launch, options, until, world};
 
 /// Connections to each peer port that say something wrong, or nothing.
 const STRANGERS: u64 = 60;

@@ -20,8 +20,8 @@ use serde_json::{Value, json};
 use tokio::process::Command;
 use tokio::time::{Duration, sleep};
 
-use crate::number;
-use crate::scene::{Scene, launch, shard_of, until, world};
+use super::number;
+use super::scene::{Scene, launch, shard_of, until, world};
 
 /// Callers of `orbit bench` that start the crowd.
 const CROWD_CALLERS: &str = "64";
@@ -130,7 +130,7 @@ async fn round(scene: &Scene<'_>, which: usize, open_min: u64, dice: &mut SmallR
     let (dead_ms, mark) = (now_ms(), scene.mark());
     scene.steps_on(&led, mark).await;
     // All others go on as well.
-    scene.steps_on(&(0..crate::scene::SHARDS).collect(), mark).await;
+    scene.steps_on(&(0..super::scene::SHARDS).collect(), mark).await;
     node.restart().await.unwrap_or_else(|error| panic!("{error}"));
     scene.ready().await;
     Kill { node: node.name().to_owned(), open: open.into_inner(), led, sent_ms, dead_ms }

@@ -7,8 +7,8 @@ use std::time::Duration;
 use orbit_harness::{Addresses, Cut, Node, Request};
 use tokio::task::JoinSet;
 
-use crate::probe::{DOCUMENT, Probe, Reads};
-use crate::scene::{SHARDS, Scene, until, world};
+use super::probe::{DOCUMENT, Probe, Reads};
+use super::scene::{SHARDS, Scene, until, world};
 
 /// How long a cut lasts at least: several times what an election takes.
 const CUT_TIME: Duration = Duration::from_secs(4);

@@ -10,7 +10,7 @@ use serde_json::json;
 use tokio::sync::watch;
 use tokio::task::JoinSet;
 
-use crate::scene::{Scene, launch, until, world};
+use super::scene::{Scene, launch, until, world};
 use crate::support::caller;
 
 /// Held when the power fails, by two workers.

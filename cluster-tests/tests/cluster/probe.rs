@@ -13,7 +13,7 @@ use serde_json::{Value, json};
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep};
 
-use crate::scene::id_on;
+use super::scene::id_on;
 use crate::support::{PATIENCE, Shared, caller};
 
 /// An execution that takes signals until it is cancelled.

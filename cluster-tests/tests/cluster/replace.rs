@@ -8,7 +8,7 @@ use std::process::Command;
 use orbit_harness::Request;
 use serde_json::{Value, json};
 
-use crate::scene::{Scene, launch, until, world};
+use super::scene::{Scene, launch, until, world};
 
 /// The members by number, with their names.
 async fn members(scene: &Scene<'_>, at: usize) -> Vec<(u64, String)> {

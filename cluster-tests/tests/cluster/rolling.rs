@@ -4,7 +4,7 @@
 use orbit_harness::{Client, Outcome, Request};
 use serde_json::json;
 
-use crate::scene::{Scene, world};
+use super::scene::{Scene, world};
 use crate::support::PATIENCE;
 
 #[test]

@@ -13,7 +13,7 @@ use tokio::task::JoinSet;
 use tokio::time::{Instant, interval, timeout};
 use xxhash_rust::xxh3::xxh3_64;
 
-use crate::probe;
+use super::probe;
 use crate::support::load::Load;
 use crate::support::{PATIENCE, caller, workload};
 

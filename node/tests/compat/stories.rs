@@ -157,7 +157,7 @@ pub fn ends() -> BTreeMap<&'static str, &'static str> {
     .into()
 }
 
-/// … and those that came with 0.2.0, after what [`crate::goes_on_since_0_2`] does.
+/// … and those that came with 0.2.0, after what [`super::goes_on_since_0_2`] does.
 pub fn ends_since_0_2() -> BTreeMap<&'static str, &'static str> {
     [
         ("family-done", "COMPLETED"),

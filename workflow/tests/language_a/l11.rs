@@ -4,7 +4,7 @@ use sha2::{Digest, Sha256};
 use workflow::command::{Redrive, Start, Uncertain};
 use workflow::event::{RedriveAction, TaskError, UncertainReason};
 
-use crate::help::*;
+use super::help::*;
 
 #[test]
 fn undo_deadlines_and_graces_have_a_prefix() {

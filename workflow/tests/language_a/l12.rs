@@ -8,7 +8,7 @@ use workflow::document::{self, Format};
 use workflow::event::{Event, Recorded};
 use workflow::state::{Execution, RunStatus};
 
-use crate::help::*;
+use super::help::*;
 
 const TASK: &str = "tasks: {t: {version: 1.0.0}}\nsteps: [{id: x, task: t}]\n";
 

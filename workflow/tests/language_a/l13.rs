@@ -5,7 +5,7 @@ use workflow::command::{Fail, Refusal};
 use workflow::document::OWN_CODES;
 use workflow::event::{CODES, TaskError};
 
-use crate::help::*;
+use super::help::*;
 
 const LANGUAGE: &str = include_str!("../../../docs/language.md");
 

@@ -2,7 +2,7 @@
 
 use workflow::event::Recorded;
 
-use crate::help::*;
+use super::help::*;
 
 const TASKS: &str = r#"
 tasks: {t: {version: 1.0.0}, u: {version: 1.0.0}}

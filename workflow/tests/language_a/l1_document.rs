@@ -5,7 +5,7 @@ use sha2::{Digest, Sha256};
 use workflow::command::{Refusal, SendSignal, Start};
 use workflow::document::{self, Format};
 
-use crate::help::*;
+use super::help::*;
 
 fn normal_form(body: &str) -> Json {
     serde_json::from_str(&compile(body).normal_form).unwrap()

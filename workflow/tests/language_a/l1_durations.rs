@@ -4,7 +4,7 @@ use serde_json::json as js;
 use workflow::command::Expiry;
 use workflow::event::TaskError;
 
-use crate::help::*;
+use super::help::*;
 
 #[test]
 fn durations_have_five_units_or_none() {

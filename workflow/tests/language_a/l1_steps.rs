@@ -2,7 +2,7 @@
 
 use serde_json::json as js;
 
-use crate::help::*;
+use super::help::*;
 
 #[test]
 fn a_step_has_an_id_of_its_form() {

@@ -5,7 +5,7 @@ use workflow::command::Answered;
 use workflow::document::{self, Format};
 use workflow::event::TaskError;
 
-use crate::help::*;
+use super::help::*;
 
 /// The columns of the table, a body or two for each.
 const BODIES: &[(&str, &[&str])] = &[

@@ -2,7 +2,7 @@
 
 use workflow::document::{self, Format};
 
-use crate::help::*;
+use super::help::*;
 
 /// Every place of bare CEL.
 const BARE: &str = r#"

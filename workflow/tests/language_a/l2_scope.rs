@@ -4,7 +4,7 @@ use workflow::command::Start;
 use workflow::event::Parent;
 use workflow::key::Key;
 
-use crate::help::*;
+use super::help::*;
 
 #[test]
 fn input_is_what_the_run_was_started_with() {

@@ -4,7 +4,7 @@ use workflow::command::{Expiry, Redrive};
 use workflow::event::{RedriveAction, TaskError};
 use workflow::key;
 
-use crate::help::*;
+use super::help::*;
 
 #[test]
 fn succeeded_skipped_and_handled_failures_let_dependants_go() {

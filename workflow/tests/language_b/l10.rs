@@ -5,7 +5,7 @@ use workflow::event::{Parent, RedriveAction};
 use workflow::key::Key;
 use workflow::state::Execution;
 
-use crate::help::{Play, json, shows};
+use super::help::{Play, json, shows};
 
 #[test]
 fn continue_as_new_closes_the_root_like_done_when_and_carries_the_next_input() {

@@ -1,6 +1,6 @@
 //! The traps: what is easily done wrong, each once (L14).
 
-use crate::help::{Play, shows};
+use super::help::{Play, shows};
 
 #[test]
 fn a_dependant_of_an_unhandled_failure_does_not_start() {

@@ -3,7 +3,7 @@
 use workflow::command::{OfferTaken, Pause, Refusal, Resume};
 use workflow::event::RedriveAction;
 
-use crate::help::{Play, shows};
+use super::help::{Play, shows};
 
 const UNDOABLE: &str =
     "steps: [{id: a, task: t.a, compensate: {task: t.undo, input: {}}}, {id: b, after: [a], task: t.b}]";

@@ -2,7 +2,7 @@
 
 use workflow::event::RedriveAction;
 
-use crate::help::{Play, faults, shows};
+use super::help::{Play, faults, shows};
 
 const EVENTS: &str = "
 signals: {go: {type: object}, note: {type: object}}

@@ -1,6 +1,6 @@
 //! Fine print of values (L16).
 
-use crate::help::{faults, shows};
+use super::help::{faults, shows};
 
 /// Each expression yields its value, or none: EXPRESSION_ERROR.
 fn yields(table: &[(&str, Option<&str>)]) {

@@ -5,7 +5,7 @@ use std::fmt::Write;
 use workflow::decide::next_event;
 use workflow::state::Execution;
 
-use crate::help::{Play, definitions, faults, shows};
+use super::help::{Play, definitions, faults, shows};
 
 #[test]
 fn the_root_is_a_block_like_any_other() {

@@ -3,7 +3,7 @@
 use workflow::command::{Expiry, Uncertain};
 use workflow::event::{RedriveAction, UncertainReason};
 
-use crate::help::{Play, shows};
+use super::help::{Play, shows};
 
 #[test]
 fn the_first_rule_that_matches_decides_and_without_one_the_step_fails() {

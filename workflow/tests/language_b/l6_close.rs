@@ -3,7 +3,7 @@
 use workflow::command::{Answered, Heartbeat, OfferTaken, Refusal, TimeoutDue};
 use workflow::event::TaskError;
 
-use crate::help::{Play, shows};
+use super::help::{Play, shows};
 
 /// What closes the block `box`, in which `kept` has succeeded and `open` runs.
 const BOX: &str = "

@@ -2,7 +2,7 @@
 
 use workflow::command::Expiry;
 
-use crate::help::{Play, shows};
+use super::help::{Play, shows};
 
 #[test]
 fn done_when_is_evaluated_after_each_change_inside() {

@@ -1,6 +1,6 @@
 //! `for` (L6).
 
-use crate::help::{Play, faults, shows};
+use super::help::{Play, faults, shows};
 
 #[test]
 fn each_must_yield_a_list() {

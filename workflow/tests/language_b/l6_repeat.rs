@@ -1,6 +1,6 @@
 //! `repeat` (L6).
 
-use crate::help::{faults, shows};
+use super::help::{faults, shows};
 
 #[test]
 fn a_repeat_does_then_asks() {

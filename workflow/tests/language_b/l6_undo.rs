@@ -1,6 +1,6 @@
 //! What is undone, in which order, and that nothing is undone twice (L6).
 
-use crate::help::{Play, shows};
+use super::help::{Play, shows};
 
 const THREE: &str = "
 steps:

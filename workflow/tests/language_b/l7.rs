@@ -2,7 +2,7 @@
 
 use workflow::command::{Refusal, SendSignal};
 
-use crate::help::{Play, json, shows};
+use super::help::{Play, json, shows};
 
 const TWO: &str = "signals: {s: {type: object, properties: {n: {type: integer}}}, r: {type: object}}\n";
 

@@ -7,7 +7,7 @@ use workflow::document::{self, Format};
 use workflow::event::{Parent, TaskError};
 use workflow::key::Key;
 
-use crate::help::{Play, definitions, json, shows};
+use super::help::{Play, definitions, json, shows};
 
 const KID: &str = "\n---\nname: kid\nversion: 1.0.0\nsteps: [{id: a, compute: '1'}]";
 

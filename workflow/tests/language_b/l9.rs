@@ -2,7 +2,7 @@
 
 use workflow::event::RedriveAction;
 
-use crate::help::{Play, faults, shows};
+use super::help::{Play, faults, shows};
 
 #[test]
 fn an_undo_sees_the_output_the_key_the_loop_variables_and_the_steps_as_they_are_then() {

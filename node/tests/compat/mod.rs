@@ -11,11 +11,8 @@
 //!
 //! `scripts/compat` makes the directory of the version in Cargo.toml, once, when it is released. What is there is never
 //! changed.
-#![allow(clippy::unwrap_used, clippy::expect_used)]
 
 mod stories;
-#[path = "../support/mod.rs"]
-mod support;
 
 use std::fs;
 use std::ops::ControlFlow;
@@ -33,9 +30,10 @@ use orbit_raft::{PeerAddress, Storage};
 use serde_json::value::RawValue;
 use serde_json::{Value, json};
 use stories::{OVER, Worker, ends, get, order, play, post, signal, start};
-use support::{Ask, Node, PATIENCE, config};
 use tempfile::TempDir;
 use uuid::Uuid;
+
+use crate::support::{Ask, Node, PATIENCE, config};
 
 /// Sessions are lost soon, so that what a worker held is free soon.
 const SETTINGS: [(&str, &str); 4] = [

@@ -9,10 +9,6 @@
 //! - `rolling`: nodes are stopped and started one after the other;
 //! - `replace`: a node loses its disk;
 //! - `bad_input`: what is no peer, and what is refused.
-#![allow(clippy::unwrap_used, clippy::expect_used, clippy::print_stdout)]
-
-#[path = "../support/mod.rs"]
-mod support;
 
 mod bad_input;
 mod failover;
@@ -21,7 +17,7 @@ mod power;
 mod probe;
 mod replace;
 mod rolling;
-mod scene;
+pub mod scene;
 
 /// A number of the environment.
 fn number(variable: &str, otherwise: u64) -> u64 {

@@ -1,7 +1,5 @@
 //! The durable form of histories: what was written is read for ever, and whatever is read does not panic.
 
-#![allow(clippy::unwrap_used, clippy::expect_used)]
-
 mod any;
 mod golden;
 

@@ -1,0 +1,21 @@
+//! Integration tests of the engine. They form one binary, so they are linked once.
+#![allow(clippy::unwrap_used, clippy::expect_used, clippy::print_stdout)]
+
+mod support;
+
+mod batches;
+mod check;
+mod children;
+mod commands;
+mod condition;
+mod cut_off;
+mod faults;
+mod format;
+mod history;
+mod join;
+mod line;
+mod lists;
+mod moves;
+mod nodes;
+mod registration;
+mod sleep;

@@ -1,0 +1,11 @@
+//! Integration tests of real node processes. They form one binary, so they are linked once.
+#![allow(clippy::unwrap_used, clippy::expect_used, clippy::print_stdout)]
+
+mod support;
+
+mod cluster;
+mod condition;
+mod disk_full;
+mod kill;
+mod term;
+mod upgrade;

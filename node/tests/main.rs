@@ -1,0 +1,29 @@
+//! Integration tests of the node and the command line. They form one binary, so they are linked once.
+#![allow(clippy::unwrap_used, clippy::expect_used, clippy::print_stdout)]
+
+mod fake;
+mod site;
+mod support;
+
+mod bad_input;
+mod bad_runs;
+mod bad_worker;
+mod cli;
+mod cli_admin;
+mod cli_client;
+mod cli_commands;
+mod cli_help;
+mod cli_many;
+mod cli_moves;
+mod cli_node;
+mod cli_replay;
+mod cli_worker;
+mod commands;
+mod compat;
+mod contract;
+mod dev;
+mod http_task;
+mod http_task_process;
+mod many;
+mod openapi;
+mod surface;
