@@ -1,6 +1,5 @@
 //! Executions sleep as rows; a wake-up costs what it touches, not what the execution has become.
 
-
 use std::path::Path;
 use std::sync::Arc;
 
@@ -11,7 +10,6 @@ use workflow::state::{ReadRows, RowError, RowKind};
 use workflow::value::Payload;
 
 use crate::shelf::Shelf;
-
 
 fn definition(document: &str) -> Arc<Definition> {
     Arc::new(document::compile(document, Format::Yaml).unwrap().remove(0).definition)

@@ -1,7 +1,6 @@
 //! Documents of every kind that the language has, each with its cases: the engine must do what they say, and after
 //! each command its history must add up to its state.
 
-
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;

@@ -1,7 +1,6 @@
 //! Histories that releases have left, decided again: at each place this version decides exactly the event that stands
 //! there. An execution that began under an old version goes on under a new one (L16).
 
-
 use std::collections::HashMap;
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -11,7 +10,6 @@ use workflow::document::{self, Format};
 use workflow::event::{Event, Recorded};
 
 use crate::history;
-
 
 fn files(directory: &Path, ending: &str) -> Vec<PathBuf> {
     let mut files: Vec<_> = fs::read_dir(directory).unwrap().map(|entry| entry.unwrap().path()).collect();

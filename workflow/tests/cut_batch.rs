@@ -1,7 +1,6 @@
 //! What follows from one command may be cut into several batches; a process that is killed between two of them leaves
 //! a history that another goes on with as if nothing had happened (L12).
 
-
 use std::io::Write;
 use std::path::Path;
 use std::process::Command as Process;

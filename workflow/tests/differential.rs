@@ -4,7 +4,6 @@
 //!
 //! `DIFFERENTIAL_SEEDS=first..end` chooses the seeds; a failing one prints the command that runs it again.
 
-
 use std::collections::{BTreeMap, HashMap};
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command as Process};
@@ -22,17 +21,9 @@ use workflow::key::Key;
 use workflow::state::{Execution, Status};
 use workflow::value::{Payload, Value};
 
-
-#[allow(dead_code, reason = "each suite asks for a part of it")]
-mod properties {
-    pub mod constructs;
-    pub mod outline;
-}
-
-use properties::constructs::Constructs;
-use properties::outline::Outline;
-
 use crate::history;
+use crate::properties::constructs::Constructs;
+use crate::properties::outline::Outline;
 use crate::shelf;
 
 /// A short form: `make long PART=differential` runs many more. On two free cores it takes two minutes.
@@ -274,7 +265,7 @@ impl Replayed {
         let lines: Vec<_> = last.map(|e| format!("    {} {} {}", e.seq, e.timestamp_ms, e.event)).collect();
         panic!(
             "{place}: {what}\n  history:\n{}\n  \
-             again: DIFFERENTIAL_SEEDS={}..{} cargo test -p orbit-workflow --test integration differential",
+             again: DIFFERENTIAL_SEEDS={}..{} cargo test -p orbit-workflow differential",
             lines.join("\n"),
             self.seed,
             self.seed + 1

@@ -1,7 +1,6 @@
 //! Documents as authors write them: every example has the normal form that it had when it was released, every broken
 //! document is refused where it is broken, and the JSON Schema for editors agrees.
 
-
 use std::collections::BTreeMap;
 use std::fs;
 use std::path::{Path, PathBuf};

@@ -2,7 +2,6 @@
 //! evaluated here and by the independent second implementation of the language in Python under `tests/model/`.
 //! Values must be the same, and errors must be errors on both sides; what they say does not matter.
 
-
 use std::collections::BTreeMap;
 use std::fs::File;
 use std::process::{Command, Stdio};

@@ -1,7 +1,6 @@
 //! Every event in every shape that it has, as it stands in histories. A released line is never edited: histories that
 //! were written with it must be read for ever. `UPDATE_GOLDEN=1` adds lines that are missing and changes none.
 
-
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 

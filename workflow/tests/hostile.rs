@@ -1,7 +1,6 @@
 //! What strangers may write must cost little, whatever it is. Each of these once overflowed the stack, filled the
 //! memory or never came to an end; a test that hangs is ended by the time limit of the test run.
 
-
 use std::collections::BTreeMap;
 use std::sync::Arc;
 

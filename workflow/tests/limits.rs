@@ -1,6 +1,5 @@
 //! Nothing grows without bound: histories and payloads (L12, L13).
 
-
 use std::sync::Arc;
 
 use workflow::command::{Batch, Cancel, Complete, OfferTaken, Redrive, Run, Start, Token};

@@ -6,12 +6,11 @@
 
 #![allow(clippy::disallowed_methods, reason = "the test itself decides on how many threads its cases run")]
 
-
 mod after;
-mod constructs;
+pub mod constructs;
 mod coverage;
 mod orders;
-mod outline;
+pub mod outline;
 mod parts;
 mod signals;
 mod tamper;
@@ -23,9 +22,9 @@ mod watch;
 mod world;
 
 use coverage::Coverage;
-use tape::{Tape};
-use template::{Aim};
-use themes::{Theme};
+use tape::Tape;
+use template::Aim;
+use themes::Theme;
 use world::{ID, Order, World, payload};
 
 use crate::history;
@@ -101,9 +100,7 @@ fn run_all(seeds: &[u64], test: &str, case: Case) -> Coverage {
             Ok(())
         });
         if let Err(failure) = result {
-            panic!(
-                "{failure}\n  again: ORBIT_PROPERTY_SEED={seed} cargo test -p orbit-workflow --test integration properties::{test}"
-            );
+            panic!("{failure}\n  again: ORBIT_PROPERTY_SEED={seed} cargo test -p orbit-workflow properties::{test}");
         }
         coverage.add(&covered.into_inner());
     }
@@ -184,7 +181,7 @@ fn drive(world: &mut World, tape: &mut Tape, aim: Option<Aim>) -> Result<(), Str
 
 #[test]
 fn the_checkers_report_what_is_wrong() {
-    let definition = properties::world::compile(&tamper::document());
+    let definition = world::compile(&tamper::document());
     // Says it by a panic, which here is what is asked for.
     let decided = |events: &[workflow::event::Recorded]| {
         let check = || history::check(&definition, ID, events, "a tampered history");

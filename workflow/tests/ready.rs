@@ -1,6 +1,5 @@
 //! What a queue of ready tasks is ordered by: the age of an attempt, and priority and fairness of its execution.
 
-
 use std::sync::Arc;
 
 use workflow::command::{Complete, Fail, OfferTaken, Run, SendSignal, Start, TimerDue, Token, Uncertain};

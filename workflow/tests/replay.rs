@@ -1,6 +1,5 @@
 //! A long history is decided again like a short one: each of its events is held against the rules.
 
-
 use std::sync::Arc;
 
 use workflow::command::{Complete, OfferTaken, Run, Start};

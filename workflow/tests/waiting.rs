@@ -1,7 +1,6 @@
 //! Waits and signals cost in proportion to what changes, however many of them there are. Counted, not timed: nodes that
 //! were visited, and how often a wait was asked about a signal.
 
-
 use std::sync::Arc;
 
 use workflow::command::{Batch, Run, SendSignal, Start};
@@ -12,7 +11,6 @@ use workflow::state::ReadRows;
 use workflow::value::Payload;
 
 use crate::shelf::Shelf;
-
 
 struct Play {
     run: Run,

@@ -1,6 +1,5 @@
 //! `done_when` implies no dependency (L2): what it names outside of its block may change while nothing happens inside.
 
-
 use std::sync::Arc;
 
 use workflow::command::{Complete, OfferTaken, Run, Start};

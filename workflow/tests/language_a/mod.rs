@@ -1,7 +1,6 @@
 //! Sentences of the language, one test or one row of a table for each: the document, expressions, what lets a step
 //! start, keys, events, codes and test cases (L1–L3, L11–L13, L15). The index in `docs/language-index.md` says which.
 
-
 mod help;
 mod l11;
 mod l12;

@@ -1,7 +1,6 @@
 //! Sentences of the language, one test for each or one row of a table: blocks, failure, closing, the traps and the
 //! fine print, signals, children, undo and handlers, runs (L4–L10, L14, L16). `docs/language-index.md` says which.
 
-
 mod help;
 mod l10;
 mod l14;
