@@ -8,6 +8,8 @@ export ORBIT_ROOT ORBIT_CACHE ORBIT_TOOLS ORBIT_PYTHON
 export CARGO_TARGET_DIR="${CARGO_TARGET_DIR:-$ORBIT_CACHE/target}"
 export PATH="$ORBIT_TOOLS/bin:$HOME/.cargo/bin:$PATH"
 
+source "$ORBIT_ROOT/scripts/rocksdb.sh"
+
 # Only RocksDB is worth a compiler cache, and only when it is compiled here; with a ready archive the compiler stays as it is.
 if [ -z "${ROCKSDB_LIB_DIR:-}" ] && [ -z "${CC:-}${CXX:-}" ] && command -v ccache >/dev/null; then
   export CC="ccache cc" CXX="ccache c++" CCACHE_DIR="${CCACHE_DIR:-$ORBIT_CACHE/ccache}"
@@ -16,10 +18,11 @@ fi
 # In CI the lock file is the truth; at the desk cargo may add what a manifest asks for.
 CARGO_LOCKED=()
 [ -z "${CI:-}" ] || CARGO_LOCKED=(--locked)
-# The Rust tests, those that start processes, too: `cargo nextest run "${ALL_TESTS[@]}" -E …` chooses some of them. All are
-# built with the same features: with others, cargo would compile all that they stand on once more.
-TESTED=("${CARGO_LOCKED[@]}" --workspace --features orbit-harness/processes,orbit-cluster-tests/processes)
-ALL_TESTS=("${TESTED[@]}" --config-file ci/nextest.toml --lib --bins --tests --examples --cargo-quiet)
+# All tests and the binaries they start share one profile and one feature set, so everything is compiled once.
+# `cargo nextest run "${ALL_TESTS[@]}" -E …` selects tests from that build.
+PROCESS_FEATURES=orbit-harness/processes,orbit-cluster-tests/processes
+TESTED=("${CARGO_LOCKED[@]}" --workspace --features "$PROCESS_FEATURES,orbit-node/phase,orbit-sim/planted")
+ALL_TESTS=("${TESTED[@]}" --cargo-profile checked --config-file ci/nextest.toml --lib --bins --tests --cargo-quiet)
 # A fresh clone gains nothing from it, and it takes as much room as all that is built.
 [ -z "${CI:-}" ] || export CARGO_INCREMENTAL="${CARGO_INCREMENTAL:-0}"
 

@@ -1,0 +1,54 @@
+# shellcheck shell=bash
+# Chooses the RocksDB library that development builds link. Sourced by env.sh.
+#
+# In order: a given ROCKSDB_LIB_DIR, conda-forge's package, the source that the `rocksdb` crate bundles.
+# ORBIT_ROCKSDB=source skips the package, which gives a self-contained binary.
+
+# The version that librocksdb-sys bundles: its bindings are generated from those headers.
+rocksdb_version="$(sed -n '/^name = "librocksdb-sys"/{n;s/.*+\([0-9.]*\)".*/\1/p;}' "$ORBIT_ROOT/Cargo.lock")"
+rocksdb_prefix="$ORBIT_CACHE/rocksdb-$rocksdb_version"
+
+install_rocksdb() {
+  local conda
+  [ ! -e "$rocksdb_prefix/.installed" ] || return 0
+  conda="$(type -P micromamba || type -P mamba || type -P conda)" || return 1
+  mkdir -p "$ORBIT_CACHE"
+  (
+    flock 9
+    [ ! -e "$rocksdb_prefix/.installed" ] || exit 0
+    echo "Installing RocksDB $rocksdb_version from conda-forge into $rocksdb_prefix"
+    rm -rf "$rocksdb_prefix"
+    "$conda" create --yes --quiet --prefix "$rocksdb_prefix" --override-channels --channel conda-forge \
+      "rocksdb=$rocksdb_version" </dev/null && touch "$rocksdb_prefix/.installed"
+  ) 9>"$ORBIT_CACHE/rocksdb.lock" >&2
+}
+
+# add_rpath VARIABLE: cargo ignores its configured flags when RUSTFLAGS or RUSTDOCFLAGS is set.
+add_rpath() {
+  local name="$1" flag="-Clink-arg=-Wl,-rpath,$ROCKSDB_LIB_DIR"
+  [ -n "${!name+set}" ] || name="CARGO_BUILD_$name"
+  [[ " ${!name:-} " == *" $flag "* ]] || export "$name=${!name:+${!name} }$flag"
+}
+
+if [ -z "${ROCKSDB_LIB_DIR:-}" ] && [ "${ORBIT_ROCKSDB:-}" != source ]; then
+  if install_rocksdb; then
+    export ROCKSDB_LIB_DIR="$rocksdb_prefix/lib"
+  else
+    # Exported, so that nested scripts neither try again nor repeat the notice.
+    export ORBIT_ROCKSDB=source
+    cat >&2 <<EOF
+No prebuilt RocksDB is available. The first build compiles it, which adds 15 to 25 minutes on two cores.
+To avoid that, put micromamba, mamba or conda on the PATH, or set ROCKSDB_LIB_DIR to RocksDB $rocksdb_version.
+EOF
+  fi
+fi
+
+if [ -n "${ROCKSDB_LIB_DIR:-}" ] && [ -z "${ROCKSDB_STATIC:-}" ]; then
+  if [[ "$ROCKSDB_LIB_DIR" == *[[:space:],]* ]]; then
+    # Cargo splits flags at spaces and the linker driver at commas, so this path cannot be an rpath.
+    export LD_LIBRARY_PATH="$ROCKSDB_LIB_DIR${LD_LIBRARY_PATH:+:$LD_LIBRARY_PATH}"
+  else
+    add_rpath RUSTFLAGS
+    add_rpath RUSTDOCFLAGS
+  fi
+fi
