@@ -17,6 +17,10 @@ use crate::verdict::Coverage;
 
 /// The host on which all workers are.
 pub(crate) const WORKERS: &str = "workers";
+/// Host of the clients and checkers.
+pub(crate) const JUDGE: &str = "judge";
+/// Host that sends administrative requests.
+pub(crate) const OPERATOR: &str = "operator";
 
 /// A fault with its time, counted from when the cluster stands.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -115,7 +119,7 @@ pub enum Fault {
         /// The node.
         node: usize,
     },
-    /// The process stands still and goes on, and for it the time has leapt.
+    /// All messages to and from the process are held, then delivered at once. Its own timers keep running.
     Pause {
         /// The node.
         node: usize,
@@ -234,6 +238,15 @@ impl World {
         others.map(move |other| (self.name(node), self.name(other)))
     }
 
+    /// Links of a node to its peers, workers and clients.
+    fn all_links(&self, node: usize) -> impl Iterator<Item = (&str, &str)> {
+        self.around(node).chain([WORKERS, JUDGE, OPERATOR].map(|client| (self.name(node), client)))
+    }
+
+    fn resume(&self, node: usize) {
+        self.all_links(node).for_each(|(a, b)| self.sim.release(a, b));
+    }
+
     /// A fault begins.
     pub(crate) fn begin(&mut self, fault: &Fault) {
         match fault {
@@ -274,7 +287,7 @@ impl World {
             }
             Fault::Pause { node } => {
                 self.coverage.leaders_paused += u64::from(self.leads(*node));
-                self.sim.pause(self.machines[*node].name.as_str());
+                self.all_links(*node).for_each(|(a, b)| self.sim.hold(a, b));
             }
             // Whoever does it lives as long as the simulation.
             Fault::Transfer { .. } | Fault::Leave { .. } | Fault::Raise { .. } => {
@@ -305,7 +318,7 @@ impl World {
             }
             Fault::Clock { node, .. } => self.machines[*node].clock.set_ahead_ms(0),
             Fault::Drift { node, .. } => self.machines[*node].clock.set_gain(self.sim.elapsed(), 0),
-            Fault::Pause { node } => self.sim.resume(self.machines[*node].name.as_str()),
+            Fault::Pause { node } => self.resume(*node),
             Fault::Transfer { .. } | Fault::Leave { .. } | Fault::Raise { .. } => {}
         }
     }
@@ -325,7 +338,7 @@ impl World {
             self.machines[node].disks().log.sync_us.store(self.sync_us, Ordering::Relaxed);
             self.machines[node].clock.set_ahead_ms(0);
             self.machines[node].clock.set_gain(self.sim.elapsed(), 0);
-            self.sim.resume(self.machines[node].name.as_str());
+            self.resume(node);
             self.start(node);
         }
     }

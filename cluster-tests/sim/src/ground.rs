@@ -165,31 +165,4 @@ mod tests {
         clock.set_gain(Duration::from_secs(9), 0);
         assert_eq!(ahead_ms(&clock, 60_000), 0);
     }
-
-    /// What woke up in the moment in which a host went on counted the time it had stood twice: its clocks were seconds
-    /// ahead, and then back.
-    #[test]
-    fn the_clocks_of_a_host_that_stood_still_neither_run_ahead_nor_go_back() {
-        let mut sim = turmoil::Builder::new().tick_duration(Duration::from_millis(1)).build();
-        let seen = Arc::new(Mutex::new(Vec::new()));
-        let reads = Arc::clone(&seen);
-        sim.host("a", move || {
-            let reads = Arc::clone(&reads);
-            async move {
-                loop {
-                    tokio::time::sleep(Duration::from_millis(2)).await;
-                    reads.lock().unwrap().push(SimClock::default().read().monotonic);
-                }
-            }
-        });
-        let pass = |sim: &mut turmoil::Sim<'_>, ms: u32| (0..ms).for_each(|_| assert!(sim.step().is_ok()));
-        pass(&mut sim, 10);
-        sim.pause("a");
-        pass(&mut sim, 3_000);
-        sim.resume("a");
-        pass(&mut sim, 10);
-        let seen = seen.lock().unwrap();
-        assert!(seen.is_sorted(), "{seen:?}");
-        assert!(seen.last().is_some_and(|last| (3_015..=3_020).contains(&last.as_millis())), "{seen:?}");
-    }
 }

@@ -24,7 +24,7 @@ use tokio::time::{sleep, timeout};
 use xxhash_rust::xxh3::Xxh3;
 
 use crate::Plan;
-use crate::faults::{Fault, WORKERS, World};
+use crate::faults::{Fault, JUDGE, OPERATOR, WORKERS, World};
 use crate::ground::dial;
 use crate::machine::Machine;
 use crate::verdict::{Coverage, Verdict};
@@ -99,9 +99,9 @@ pub fn run(plan: &Plan, dir: &Path) -> Result<Verdict, orbit_harness::Error> {
         findings: Mutex::default(),
     });
     sim.client(WORKERS, work(Arc::clone(&court), plan.workers));
-    sim.client("judge", judge(Arc::clone(&court), plan.clone()));
+    sim.client(JUDGE, judge(Arc::clone(&court), plan.clone()));
     let (orders, operator) = mpsc::unbounded_channel();
-    sim.client("operator", operate(Arc::clone(&court), operator));
+    sim.client(OPERATOR, operate(Arc::clone(&court), operator));
     let mut world = World::new(sim, machines, plan, orders);
     let stopped = unfold(&mut world, plan, &court);
     let findings = std::mem::take(&mut *court.findings.lock().unwrap_or_else(PoisonError::into_inner));
