@@ -10,7 +10,7 @@ tasks:
   certificates.order: {version: 1.0.0}
   shops.create: {version: 1.0.0}
 steps:
-  - id: site                           # one step for those outside
+  - id: site                           # outer steps see the block as one step
     on_failure: continue
     steps:
       - id: domain

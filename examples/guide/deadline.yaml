@@ -8,12 +8,12 @@ tasks:
   texts.write: {version: 1.0.0}
   reviews.collect: {version: 1.0.0}
 steps:
-  - id: text                           # must be there in time, whatever retries do
+  - id: text                           # required: all attempts must fit in the deadline
     task: texts.write
     input: {product: "${input.product}"}
     retry: {max_attempts: 10, initial_delay: 5s}
     deadline: 30s
-  - id: extras                         # whatever is there in time
+  - id: extras                         # optional: use the results that arrive in time
     deadline: "${input.patience}"
     on_deadline: continue
     steps:

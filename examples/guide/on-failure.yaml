@@ -9,17 +9,17 @@ tasks:
   search.index: {version: 1.0.0}
   site.publish: {version: 1.0.0}
 steps:
-  - id: images                         # nice to have
+  - id: images                         # optional
     task: images.shrink
     input: {article: "${input.article}"}
     retry: {max_attempts: 1}
     on_failure: continue
-  - id: publish                        # without it there is nothing: on_failure is fail
+  - id: publish                        # required: on_failure defaults to fail
     after: [images]
     task: site.publish
     input: {article: "${input.article}", images: "${steps.images.output}"}
     retry: {max_attempts: 1}
-  - id: index                          # by its code: some failures do not matter, others a person has to look at
+  - id: index                          # the error code selects the action
     after: [publish]
     task: search.index
     input: {article: "${input.article}"}

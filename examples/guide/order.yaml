@@ -9,14 +9,14 @@ tasks:
   laptops.order: {version: 1.0.0}
   mail.send: {version: 1.0.0}
 steps:
-  - id: welcome                        # written first, runs last: it names account and waits for laptop
+  - id: welcome                        # runs last: depends on account and laptop
     after: [laptop]
     task: mail.send
     input: {to: "${steps.account.output.address}", text: "Welcome, ${input.name}!"}
-  - id: account                        # names nothing: starts at once
+  - id: account                        # no dependencies: starts immediately
     task: accounts.create
     input: {name: "${input.name}"}
-  - id: laptop                         # names nothing: starts at once too, beside account
+  - id: laptop                         # no dependencies: runs concurrently with account
     task: laptops.order
     input: {for: "${input.name}"}
 result: {address: "${steps.account.output.address}"}

@@ -4,7 +4,7 @@
     status: completed
     output: done
     includes: [RetryScheduled export next=2, RetryScheduled export next=3, RetryScheduled export next=4, StepSucceeded export]
-    not_before: 100s                   # 10 s, 30 s and 60 s: 90 s would be more than max_delay
+    not_before: 100s                   # 10 s + 30 s + 60 s; max_delay caps the third delay
     ends_by: 101s
 
 - name: some failures are final

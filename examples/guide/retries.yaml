@@ -5,9 +5,9 @@ tasks:
 steps:
   - id: export
     task: warehouse.export
-    timeout: 2h                        # one attempt, from the hand-over to a worker
-    queue_timeout: 15m                 # how long it may wait for a free worker
-    heartbeat_timeout: 1m              # the longest silence of the worker about this task
+    timeout: 2h                        # limit for one attempt, measured from dispatch
+    queue_timeout: 15m                 # maximum wait for a free worker
+    heartbeat_timeout: 1m              # maximum time between task heartbeats
     retry:
       max_attempts: 5
       initial_delay: 10s

@@ -1,16 +1,16 @@
-- name: a cup of coffee                             # all that is usually needed
+- name: a cup of coffee                             # a typical case
   input: {cup: blue}
   mocks: {water.boil: {after: 3m, output: {celsius: 96}}}
   signals: [{at: 10m, name: drunk}]
   expect: {status: completed, output: {cup: blue, celsius: 96}}
 
-- name: one outcome after the other
+- name: a sequence of mock outcomes
   input: {cup: blue}
   mocks:
     water.boil:
       - {times: 1, error: {code: NO_POWER, message: the plug is out}}     # the first call
-      - {when: "attempt == 2", error: {code: NO_WATER}}                   # or by what the call is about
-      - {output: {celsius: "${90 + attempt}"}}                            # all others
+      - {when: "attempt == 2", error: {code: NO_WATER}}                   # calls that match a condition
+      - {output: {celsius: "${90 + attempt}"}}                            # all other calls
   signals: [{at: 10m, name: drunk}]
   expect:
     status: completed
@@ -22,7 +22,7 @@
     count: {StepAttemptFailed boil: 2}
     not_before: 30s
 
-- name: what it looks like at a certain time
+- name: query results at given times
   input: {cup: blue}
   mocks: {water.boil: {after: 3m, output: {celsius: 96}}}
   queries: [{at: 1m, name: temperature, value: null}, {at: 4m, name: temperature, value: 96}]
@@ -33,7 +33,7 @@
   input: {cup: blue}
   expect: {status: failed, error: AWAIT_TIMEOUT, ends_by: 31m}
 
-- name: what is to be refused
+- name: invalid requests are rejected
   starts: [{id: c1, input: {}, refused: INVALID_INPUT}, {id: c2, input: {cup: blue}}]
   signals: [{at: 1m, name: drunk, to: c2}, {at: 2m, name: drunk, to: c2, refused: EXECUTION_FINISHED}]
   expect: {of: c2, status: completed}
