@@ -246,7 +246,7 @@ impl<E: Environment> Definitions<E> {
                 return Ok(registered);
             }
         }
-        Err(Error::new(Code::NoLeader, "others register at the same time; repeat the call"))
+        Err(Error::new(Code::NoLeader, "conflict with a concurrent registration; retry the request"))
     }
 
     async fn register(
@@ -261,7 +261,8 @@ impl<E: Environment> Definitions<E> {
             let (name, version) = (&one.definition.name, one.definition.version.to_string());
             let known = self.record(name, &version)?;
             if known.as_ref().is_some_and(|known| known.hash != one.hash) {
-                let message = format!("{name} {version} is registered with other contents; give it a new version");
+                let message =
+                    format!("{name} {version} is already registered with different content; use a new version");
                 return Err(Error::new(Code::DefinitionConflict, message));
             }
             if known.is_none() {

@@ -12,7 +12,7 @@ use crate::error::{Code, Error};
 pub(crate) fn of_commit(id: &str, outcome: Result<Applied, ProposeError>) -> Option<Error> {
     match outcome {
         Ok(applied) if applied.outcomes.iter().all(|part| *part == PartOutcome::Applied) => None,
-        Ok(_) => Some(Error::new(Code::NoLeader, "the execution has moved on under another leader; repeat the call")),
+        Ok(_) => Some(Error::new(Code::NoLeader, "the execution has advanced under another leader; retry the request")),
         Err(error) => Some(of_proposal(id, &error)),
     }
 }
@@ -29,46 +29,46 @@ pub(crate) fn of_proposal(id: &str, error: &ProposeError) -> Error {
     };
     match code {
         Code::OutcomeUnknown => outcome_unknown(id),
-        Code::NoLeader => Error::new(code, "no node leads the shard right now; repeat the call"),
+        Code::NoLeader => Error::new(code, "the shard currently has no leader; retry the request"),
         _ => Error::new(code, error.to_string()),
     }
 }
 
 /// It may have happened or not.
 pub(crate) fn outcome_unknown(id: &str) -> Error {
-    let message = "it is not known whether this was done; look at the execution, or repeat the call with its id";
+    let message = "the outcome of the request is unknown; check the execution, or retry with its id";
     Error::new(Code::OutcomeUnknown, message).with_details(json!({ "execution_id": id }))
 }
 
 /// Another node leads, or none; nothing was done.
 pub(crate) fn not_led() -> Error {
-    Error::new(Code::NoLeader, "this node does not lead the shard; repeat the call")
+    Error::new(Code::NoLeader, "this node does not lead the shard; retry the request")
 }
 
 /// The disk of the node that leads is full, and nobody else takes over; nothing was done.
 pub(crate) fn disk_full() -> Error {
-    let message = "the disk of the node that leads this shard is full; make room there, or raise its \
-                   limits.disk_full_percent, then repeat the call";
+    let message = "the disk of the shard leader is full; free up space on that node, or raise its \
+                   limits.disk_full_percent, then retry";
     Error::new(Code::Overloaded, message).with_details(json!({ "reason": "DISK_FULL" }))
 }
 
 /// The disks of a quorum of the nodes that hold it are nearly used up; nothing was done.
 pub(crate) fn read_only() -> Error {
-    let message = "the disks of most nodes that hold this are nearly used up, so only deletions are taken; make room \
-                   there, then repeat the call";
+    let message = "the disks of most replicas are nearly full, so only deletions are accepted; free up space, then \
+                   retry";
     Error::new(Code::Overloaded, message).with_details(json!({ "reason": "DISK_FULL" }))
 }
 
 /// The engine is being shut down; nothing was done.
 pub(crate) fn going_away() -> Error {
-    Error::new(Code::NoLeader, "this node is going away; ask another one")
+    Error::new(Code::NoLeader, "this node is shutting down; try another node")
 }
 
 /// Why a read did not come through.
 pub(crate) fn of_read(error: &ReadError) -> Error {
     match error {
-        ReadError::Overloaded => Error::new(Code::Overloaded, "too many reads are waiting; repeat it later"),
-        _ => Error::new(Code::NoLeader, "no node leads the shard right now; repeat the call"),
+        ReadError::Overloaded => Error::new(Code::Overloaded, "too many reads are queued; retry later"),
+        _ => Error::new(Code::NoLeader, "the shard currently has no leader; retry the request"),
     }
 }
 

@@ -85,8 +85,8 @@ pub(crate) fn may_decide(rules: u32) -> Result<()> {
         return Ok(());
     }
     let message = format!(
-        "this execution is decided by rules {rules}, and this version ({}) knows {RULES_KNOWN:?}: start this node with \
-         the version that began it, or a newer one",
+        "this execution uses rules {rules}, but this version ({}) supports {RULES_KNOWN:?}: start this node with the \
+         version that started the execution, or a newer one",
         env!("CARGO_PKG_VERSION")
     );
     Err(Error::new(Code::ClusterFormat, message))
@@ -98,16 +98,16 @@ pub(crate) fn lacks(who: &str, knows: &Knows, cluster: &ClusterRecord) -> Option
     let version = if knows.version.is_empty() { "unknown" } else { &knows.version };
     if theirs < format {
         let message = format!(
-            "{who} (version {version}) knows formats up to {theirs}, the cluster has format {format}: start it with \
-             version {} or a newer one",
+            "{who} (version {version}) supports formats up to {theirs}, but the cluster has format {format}: start it \
+             with version {} or a newer one",
             since(cluster)
         );
         return Some(Error::new(Code::ClusterFormat, message));
     }
     let unknown = RULES_KNOWN.iter().find(|rules| !knows.rules.contains(rules))?;
     let message = format!(
-        "{who} (version {version}) does not know rules {unknown}, by which executions of this cluster may be decided: \
-         start it with version {} or a newer one",
+        "{who} (version {version}) does not support rules {unknown}, which executions in this cluster may use: start \
+         it with version {} or a newer one",
         since(cluster)
     );
     Some(Error::new(Code::ClusterFormat, message))
@@ -145,15 +145,15 @@ pub(crate) fn encode(record: &ClusterRecord) -> Bytes {
 fn decode(row: &[u8], knows: &Knows) -> Result<ClusterRecord> {
     let record = match row.split_first() {
         Some((&(PLAIN | FENCED), record)) => ClusterRecord::decode(record).map_err(of_storage)?,
-        _ => return Err(of_storage("the record of the cluster is damaged, or was written by a much newer version")),
+        _ => return Err(of_storage("the cluster record is corrupt, or was written by a much newer version")),
     };
     let (format, since) = (format_of(&record), &record.format_since);
     if format <= knows.format {
         return Ok(record);
     }
     let message = format!(
-        "the data is of format {format}, which versions from {since} on know; this is {} and knows formats up to {}: \
-         start this node with version {since} or a newer one; nothing in its data is changed",
+        "the data has format {format}, introduced in version {since}; this is {}, which supports formats up to {}: \
+         start this node with version {since} or a newer one; the data was not modified",
         knows.version, knows.format
     );
     Err(Error::new(Code::ClusterFormat, message))
@@ -191,8 +191,8 @@ impl Formats {
             return Ok(());
         }
         let message = format!(
-            "the cluster has format {}, and this needs {format}; once every node runs a version that knows it, raise \
-             it: orbit cluster raise",
+            "the cluster has format {}, but this operation needs {format}; once every node runs a version that \
+             supports it, run: orbit cluster raise",
             self.now()
         );
         Err(Error::new(Code::ClusterFormat, message))

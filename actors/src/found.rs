@@ -38,7 +38,7 @@ pub(crate) async fn open<E: Environment>(
     create: Option<PeerAddress>,
 ) -> Result<Founded<E>> {
     if settings.shards == 0 || settings.shards > SHARDS_MAX {
-        let message = format!("a cluster has 1 to {SHARDS_MAX} shards, not {}", settings.shards);
+        let message = format!("a cluster must have 1 to {SHARDS_MAX} shards, not {}", settings.shards);
         return Err(Error::new(Code::InvalidRequest, message));
     }
     node.guard_with(Arc::new(formats.clone()));
@@ -90,7 +90,7 @@ fn look<E: Environment>(node: &RaftNode<E>, settings: &Settings) -> Result<()> {
         let known: NodeRecord = table::decode("nodes", &row).map_err(of_storage)?;
         if known.name != settings.node_name {
             let message = format!(
-                "the data is that of node {me}, {:?}, and this node is called {:?}: set node.name to {:?}, or data_dir \
+                "the data belongs to node {me}, {:?}, but this node is called {:?}: set node.name to {:?}, or data_dir \
                  to the data of {:?}",
                 known.name, settings.node_name, known.name, settings.node_name
             );
@@ -133,7 +133,7 @@ async fn begin_group<E: Environment>(node: &RaftNode<E>, group: &Group<E>, creat
 async fn cluster<E: Environment>(meta: &Group<E>, settings: &Settings) -> Result<ClusterRecord> {
     let mut leadership = meta.leadership();
     let led = leadership.wait_for(|now| matches!(now, Leadership::Leader { .. } | Leadership::Stopped)).await;
-    led.map_err(|_| Error::new(Code::NoLeader, "the group above the shards has stopped"))?;
+    led.map_err(|_| Error::new(Code::NoLeader, "the metadata group has stopped"))?;
     meta.read_index().await.map_err(|error| of_read(&error))?;
     if let Some(record) = read(meta, &settings.knows)? {
         return Ok(record);
@@ -147,7 +147,7 @@ async fn cluster<E: Environment>(meta: &Group<E>, settings: &Settings) -> Result
     };
     // Should another have been faster, its record stands.
     meta.propose(vec![part]).await.map_err(|error| of_proposal("", &error))?;
-    read(meta, &settings.knows)?.ok_or_else(|| of_storage("the record of the cluster is missing"))
+    read(meta, &settings.knows)?.ok_or_else(|| of_storage("the cluster record is missing"))
 }
 
 /// The node that creates a cluster is its first one. A store of an older release does not say so yet.
@@ -190,7 +190,7 @@ async fn known<E: Environment>(meta: &Group<E>, knows: &Knows) -> Result<Cluster
         }
         let applied = meta.status().applied;
         let more = meta.wait_for(|now| now.applied != applied).await;
-        more.ok_or_else(|| Error::new(Code::NoLeader, "the group above the shards has stopped"))?;
+        more.ok_or_else(|| Error::new(Code::NoLeader, "the metadata group has stopped"))?;
     }
 }
 

@@ -66,7 +66,7 @@ impl<E: Environment> Actor for Supervisor<E> {
         if let SupervisionEvent::ActorFailed(actor, error) = event
             && let Some(shard) = state.by_actor.remove(&actor.get_id())
         {
-            tracing::error!(shard, %error, "INTERNAL: a shard failed inside and is started again");
+            tracing::error!(shard, %error, "INTERNAL: a shard crashed; restarting it");
             let shard = Arc::clone(&state.shards[usize::from(shard)]);
             shard.context.desk.resign(shard.context.shard);
             state.start(&myself, &shard).await?;

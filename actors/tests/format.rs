@@ -69,7 +69,7 @@ async fn the_format_is_raised_once_every_node_knows_it_and_until_then_one_goes_b
     let address = cluster.address(3);
     cluster.stop(3).await;
     let why = refused(&cluster, 1).await;
-    assert!(why.contains("node 3 \"n3\" does not answer"), "{why}");
+    assert!(why.contains("node 3 \"n3\" is unreachable"), "{why}");
     cluster.restart(3, &address).await;
     cluster.settled(3).await;
     let raised = Raised { from: NEWEST, to: NEWEST + 1, raised: false };

@@ -131,13 +131,9 @@ fn files_that_cannot_be_used_are_named() {
     let place = Place::with(&[("two.yaml", DOCUMENT), ("two.txt", DOCUMENT), ("dir/x", "")]);
     std::fs::write(place.0.path().join("latin.yaml"), b"name: two\nversion: \xe4").expect("a file");
     for (name, code, said) in [
-        ("none.yaml", 2, "error: FILE_NOT_FOUND: there is no none.yaml; check the path\n"),
-        ("dir", 2, "error: NOT_A_FILE: dir is a directory; name the files in it\n"),
-        (
-            "two.txt",
-            2,
-            "error: UNKNOWN_ENDING: two.txt is neither .yaml, .yml nor .json; give it the ending of what it is\n",
-        ),
+        ("none.yaml", 2, "error: FILE_NOT_FOUND: none.yaml does not exist; check the path\n"),
+        ("dir", 2, "error: NOT_A_FILE: dir is a directory; pass the files in it\n"),
+        ("two.txt", 2, "error: UNKNOWN_ENDING: two.txt has an unsupported extension; use .yaml, .yml or .json\n"),
         ("latin.yaml", 1, "error: INVALID_IR: 1 fault in 1 file; correct them and try again\n"),
     ] {
         let (out, err, came) = place.orbit(&["check", name, "two.yaml"]);
@@ -145,7 +141,7 @@ fn files_that_cannot_be_used_are_named() {
         assert!(out.contains("two.yaml: two 1.0.0"), "the others are checked all the same: {out}");
     }
     let (out, ..) = place.orbit(&["check", "latin.yaml"]);
-    assert_eq!(out, "latin.yaml:2:10: this is no UTF-8; save the file as UTF-8\n");
+    assert_eq!(out, "latin.yaml:2:10: invalid UTF-8; save the file as UTF-8\n");
 }
 
 #[test]
@@ -195,10 +191,10 @@ fn test_with_nothing_to_run_is_wrong_usage() {
         ("empty/x", ""),
     ]);
     for (arguments, said) in [
-        (&["none.yaml"][..], "FILE_NOT_FOUND: there is no none.yaml"),
-        (&["alone.yaml"], "NO_CASES: alone.yaml has no cases beside it; write them into alone.test.yaml"),
-        (&["lost"], "NO_DOCUMENT: the cases lost/lost.test.yaml have no document"),
-        (&["empty"], "NO_CASES: there is no case in what was named"),
+        (&["none.yaml"][..], "FILE_NOT_FOUND: none.yaml does not exist"),
+        (&["alone.yaml"], "NO_CASES: alone.yaml has no test cases; add them to alone.test.yaml"),
+        (&["lost"], "NO_DOCUMENT: the test cases lost/lost.test.yaml have no workflow document"),
+        (&["empty"], "NO_CASES: no test cases found in the given paths"),
         (&["two.yaml", "--only", "other"], "NO_CASES: no case has \"other\" in its name"),
     ] {
         let (out, err, code) = place.orbit(&[&["test"], arguments].concat());
@@ -279,8 +275,8 @@ fn test_writes_cases_that_cannot_be_run_as_an_error() {
         "<error message=\"INVALID_IR: 1 fault in dir/two.test.yaml; correct them and try again\">\
          dir/two.test.yaml:1:21: /0/expekt: ",
         "<testcase name=\"cannot be run\" classname=\"dir/bad.test.yaml\"",
-        ">latin.test.yaml:1:9: this is no UTF-8",
-        "<error message=\"FILE_NOT_FOUND: there is no none.yaml",
+        ">latin.test.yaml:1:9: invalid UTF-8",
+        "<error message=\"FILE_NOT_FOUND: none.yaml does not exist",
         "<testcase name=\"good\" classname=\"dir/good.test.yaml\"",
     ] {
         assert!(xml.contains(said), "{said} in {xml}");

@@ -85,9 +85,9 @@ fn input_comes_from_files_and_stdin_too() {
     assert!(server.seen()[1].body.contains(r#""input":{"b":2},"#), "{:?}", server.seen());
     let (_, err, code) = server.orbit(&["start", "w", "--input", "{"]);
     assert_eq!(code, 2);
-    assert!(err.starts_with("error: INVALID_JSON: what came from the command line"), "{err}");
+    assert!(err.starts_with("error: INVALID_JSON: invalid value from the command line"), "{err}");
     let (_, err, code) = server.orbit(&["start", "w", "--input", "@nowhere.json"]);
-    assert_eq!((err.as_str(), code), ("error: FILE_NOT_FOUND: there is no nowhere.json; check the path\n", 2));
+    assert_eq!((err.as_str(), code), ("error: FILE_NOT_FOUND: nowhere.json does not exist; check the path\n", 2));
 }
 
 #[test]
@@ -141,7 +141,7 @@ fn nobody_there_ends_with_3() {
     drop(listener);
     let (out, err, code) = run(&mut orbit(&["list", "--address", &address, "--retry-for", "100ms"]));
     assert_eq!((out.as_str(), code), ("", 3));
-    assert!(err.starts_with(&format!("error: UNREACHABLE: no node answers at http://{address}: ")), "{err}");
+    assert!(err.starts_with(&format!("error: UNREACHABLE: cannot reach a node at http://{address}: ")), "{err}");
     for address in ["ftp://h", "https://h", "http://"] {
         let (_, err, code) = run(&mut orbit(&["list", "--address", address]));
         assert_eq!(code, 2, "{address}: {err}");
@@ -222,8 +222,8 @@ fn an_unknown_outcome_is_no_failure() {
     assert!(server.seen().len() > 1, "repeating a start with an id does no harm");
     assert_eq!(
         err,
-        "error: OUTCOME_UNKNOWN: the leader was lost; it may have happened all the same: `orbit show e7` tells, and \
-         the same call with --id e7 is safe\n"
+        "error: OUTCOME_UNKNOWN: the leader was lost; the request may have been applied: \
+         check with `orbit show e7`; retrying with --id e7 is safe\n"
     );
 }
 

@@ -41,8 +41,8 @@ fn a_signal_whose_answer_is_lost_is_repeated_under_the_same_name() {
     assert!(seen.len() == 2 && seen[0].path == seen[1].path && seen[0].path.contains("?dedup_id="), "{seen:?}");
     let server = Fake::new(|_| refusal(503, "OUTCOME_UNKNOWN", "the leader was lost"));
     let (_, err, code) = server.orbit(&["signal", "e1", "tell", "--dedup-id", "d", "--retry-for", "100ms"]);
-    let said = "error: OUTCOME_UNKNOWN: the leader was lost; it may have happened all the same: the same call with \
-                --dedup-id d is safe\n";
+    let said = "error: OUTCOME_UNKNOWN: the leader was lost; the request may have been applied: \
+                retrying with --dedup-id d is safe\n";
     assert_eq!((err.as_str(), code), (said, 3));
 }
 
@@ -83,7 +83,10 @@ fn a_query_prints_its_value_and_waits_for_one() {
     let server = Fake::new(move |_| answer("null"));
     assert_eq!(server.orbit(&["query", "e1", "q"]), ("null\n".into(), String::new(), 0));
     let (out, err, code) = server.orbit(&["query", "e1", "q", "--wait", "120ms"]);
-    assert!(out == "null\n" && code == 1 && err.starts_with("error: STILL_NULL: q of e1 gave null for 120ms"), "{err}");
+    assert!(
+        out == "null\n" && code == 1 && err.starts_with("error: STILL_NULL: q of e1 was still null after 120ms"),
+        "{err}"
+    );
     assert!(server.seen().len() > 2 && server.seen()[1].path.contains("?wait_ms="), "{:?}", server.seen());
 }
 
@@ -91,7 +94,7 @@ fn a_query_prints_its_value_and_waits_for_one() {
 fn a_value_that_no_answer_holds_is_an_error() {
     let server = Fake::new(|_| ok(r#"{"execution_id":"e1","query":"q","omitted":["value"]}"#));
     let (out, err, code) = server.orbit(&["query", "e1", "q", "--wait", "1m"]);
-    assert!(out.is_empty() && code == 1 && err.starts_with("error: TOO_LARGE: q of e1 gives more than"), "{err}");
+    assert!(out.is_empty() && code == 1 && err.starts_with("error: TOO_LARGE: q of e1 exceeds the 3 MiB"), "{err}");
 }
 
 #[test]

@@ -92,9 +92,9 @@ fn deploying_passes_over_cases() {
     });
     let (out, err, code) = run(server.command(&["deploy", "w.test.yaml", "w.yaml"]).current_dir(place.path()));
     assert_eq!(out, "w.yaml: w 1.0.0 sha256:1 registered\n");
-    assert_eq!((err.as_str(), code), ("w.test.yaml: passed over, for cases are not deployed\n", 0));
+    assert_eq!((err.as_str(), code), ("w.test.yaml: skipped, test cases are not deployed\n", 0));
     let (_, err, code) = run(server.command(&["deploy", "w.test.yaml"]).current_dir(place.path()));
-    assert!(code == 2 && err.contains("error: NO_DOCUMENT: only cases files were named"), "{err}");
+    assert!(code == 2 && err.contains("error: NO_DOCUMENT: only test case files were given"), "{err}");
     assert_eq!(server.seen().len(), 1);
 }
 

@@ -47,8 +47,8 @@ fn many_are_shown_begun_and_followed_to_their_end() {
 fn nothing_is_done_to_many_unless_somebody_agrees() {
     let server = server(WELL);
     let (out, err, code) = server.orbit(&["delete", "--filter", "status=failed"]);
-    let said = "error: NOT_CONFIRMED: Delete 3 executions? Nothing was done, for there is no terminal to ask at; say \
-                --yes if that is meant\n";
+    let said = "error: NOT_CONFIRMED: Delete 3 executions? Nothing was done: there is no terminal to prompt on; \
+                pass --yes to confirm\n";
     assert!(out.is_empty() && code == 2 && err.ends_with(said) && err.contains("\ne1  w 1.0.0"), "{err}");
     assert!(server.seen_at("/v1/executions:batch").iter().all(|seen| seen.body.contains("dry_run")));
 }
@@ -62,7 +62,7 @@ fn what_failed_is_named_and_is_a_failure_of_the_command() {
     let (out, err, code) = server.orbit(&["pause", "--filter", "status=running", "--yes"]);
     assert!(out.starts_with("cancel: 0 done, 9 failed, of at least 3, stopped\n  e1 EXECUTION_FINISHED: it is over\n"));
     assert!(out.ends_with("  and 4 more; with --output json the first hundred are named\n"), "{out}");
-    assert!(code == 1 && err.ends_with("error: BATCH_FAILED: 9 of 3 failed; `orbit batch b1` names them\n"), "{err}");
+    assert!(code == 1 && err.ends_with("error: BATCH_FAILED: 9 of 3 failed; `orbit batch b1` lists them\n"), "{err}");
     let (out, _, code) = server.orbit(&["resume", "--filter", "status=running", "--yes", "--output", "json"]);
     assert!(code == 1 && out.starts_with(r#"{"batch_id":"b1""#) && out.contains(r#""e7""#), "{out}");
 }
@@ -144,7 +144,7 @@ fn when_nothing_fits_nothing_is_asked() {
 fn a_delete_is_not_repeated_blindly() {
     let server = Fake::new(|_| None);
     let (_, err, code) = server.orbit(&["delete", "e1"]);
-    assert!(code == 3 && err.contains("`orbit show e1` tells whether it is still there"), "{err}");
+    assert!(code == 3 && err.contains("check with `orbit show e1` whether it still exists"), "{err}");
     assert_eq!((server.seen().len(), server.seen()[0].method.as_str()), (1, "DELETE"));
     let server = Fake::new(|_| Some((204, String::new())));
     assert_eq!(server.orbit(&["delete", "e1"]), ("e1 deleted\n".into(), String::new(), 0));

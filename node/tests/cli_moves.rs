@@ -64,9 +64,9 @@ fn a_silent_node_is_to_be_removed_only_where_that_is_possible() {
         Fake::new(move |_| ok(&format!(r#"{{"cluster":"c","format":2,"nodes":[{nodes}]}}"#))).orbit(&["cluster"]).1
     };
     assert_eq!(said([true; 3]), "");
-    assert!(said([true, false, true]).contains("if it is lost for good: orbit leave --node 2 --lost"));
+    assert!(said([true, false, true]).contains("if it is permanently lost: orbit leave --node 2 --lost"));
     let too_few = said([true, false, false]);
-    assert!(too_few.starts_with("2 of 3 nodes do not answer") && !too_few.contains("orbit leave"), "{too_few}");
+    assert!(too_few.starts_with("2 of 3 nodes are unreachable") && !too_few.contains("orbit leave"), "{too_few}");
 }
 
 #[test]

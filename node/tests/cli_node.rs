@@ -138,7 +138,7 @@ fn a_node_whose_input_ends_stops_in_order() {
     drop(node.stdin.take());
     let ended = node.wait_with_output().expect("its end");
     let log = String::from_utf8_lossy(&ended.stderr);
-    assert!(ended.status.success() && log.contains("stopping") && !log.contains("stopped at once"), "{log}");
+    assert!(ended.status.success() && log.contains("stopping") && !log.contains("stopped immediately"), "{log}");
 }
 
 #[test]

@@ -157,10 +157,10 @@ fn what_is_no_whole_history_is_told_apart() {
     refused(&other, "is of the definition sha256:");
     for text in ["", "{}", "[1]", r#"{"execution_id":"a","run":1,"events":[{"type":"Fly"}],"definition":{}}"#] {
         let (_, err, code) = replay(&place, text, &[]);
-        assert!(code == 2 && err.starts_with("error: NO_HISTORY: history.json holds no history"), "{text}: {err}");
+        assert!(code == 2 && err.starts_with("error: NO_HISTORY: history.json is not a history file"), "{text}: {err}");
     }
     let (_, err, code) = replay(&place, &history("order-done").whole(), &["--run", "2"]);
-    assert!(code == 2 && err.contains("holds run 1, not run 2"), "{err}");
+    assert!(code == 2 && err.contains("contains run 1, not run 2"), "{err}");
     assert_eq!(run(&mut orbit(&["replay", "no/such.json"])).2, 2);
 }
 

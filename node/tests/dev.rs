@@ -160,7 +160,7 @@ fn addresses_that_others_reach_need_a_word() {
                 .stderr(Stdio::piped()),
         );
         let (code, error) = running.stop("TERM");
-        assert!(code == 0 && error.contains("anybody who reaches this address"), "{error}");
+        assert!(code == 0 && error.contains("anyone who can reach this address"), "{error}");
     }
     let (code, error) =
         refused(orbit().current_dir(dir.path()).args(["--peer-listen", "0.0.0.0:0", "--insecure-listen"]));

@@ -205,7 +205,7 @@ impl State {
 fn token_of(task: &Task) -> Option<Arc<Token>> {
     let token = task.token.parse::<Token>().ok().map(Arc::new);
     if token.is_none() {
-        tracing::error!(execution_id = task.execution_id, step_id = task.step_id, "a task without a token of ours");
+        tracing::error!(execution_id = task.execution_id, step_id = task.step_id, "a task has an invalid token");
     }
     token
 }

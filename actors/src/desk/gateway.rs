@@ -81,10 +81,10 @@ impl Desk {
             state.is_of_workers(session)?;
             let no = state.server(session, now)?;
             if state.draining {
-                return Err(Error::new(Code::Overloaded, "this node is going away; ask another"));
+                return Err(Error::new(Code::Overloaded, "this node is shutting down; try another node"));
             }
             if state.cut_off.is_some() {
-                return Err(Error::new(Code::NoLeader, "too few nodes answer this one; ask another"));
+                return Err(Error::new(Code::NoLeader, "this node cannot reach a quorum; try another node"));
             }
             let (way, wake) = poll_way();
             let outlet = state.open_outlet(no, way);

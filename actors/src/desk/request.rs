@@ -32,20 +32,20 @@ impl TryFrom<Register> for Valid {
         let Register { worker_id, runtime, sdk, mut contracts, slots: _, tokens, worker_session_id } = request;
         named("worker_id", &worker_id)?;
         if worker_id == BUILT_IN_WORKER {
-            return Err(invalid(format!("worker_id: `{BUILT_IN_WORKER}` is the node itself; take another name")));
+            return Err(invalid(format!("worker_id: `{BUILT_IN_WORKER}` is reserved for the node; use another name")));
         }
         short("runtime", &runtime)?;
         short("sdk", sdk.as_deref().unwrap_or_default())?;
         if contracts.is_empty() || contracts.len() > CONTRACTS_MAX {
             let found = contracts.len();
-            return Err(invalid(format!("contracts: 1 to {CONTRACTS_MAX} of them are needed, found {found}")));
+            return Err(invalid(format!("contracts: expected 1 to {CONTRACTS_MAX} entries, found {found}")));
         }
         for contract in &contracts {
             named("task_name", &contract.task_name)?;
             named("contract_version", &contract.contract_version)?;
             if contract.task_name.starts_with("orbit.") {
                 let task = &contract.task_name;
-                return Err(Error::new(Code::ReservedTask, format!("{task} is built in: Orbit carries it out itself")));
+                return Err(Error::new(Code::ReservedTask, format!("{task} is reserved for built-in tasks")));
             }
         }
         contracts.sort();

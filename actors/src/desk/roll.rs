@@ -22,7 +22,7 @@ use crate::error::{Code, Error, Result};
 const TICK_MAX: Duration = Duration::from_secs(1);
 
 fn unknown_session() -> Error {
-    Error::new(Code::UnknownSession, "this session is not known here; register again, naming the tokens held")
+    Error::new(Code::UnknownSession, "unknown session; register again with the tokens that the worker holds")
 }
 
 fn millis(duration: Duration) -> u64 {
@@ -55,7 +55,7 @@ impl State {
         let no = match earlier.filter(own) {
             Some(no) => no,
             None if self.sessions.len() >= SESSIONS_MAX => {
-                return Err(Error::new(Code::Overloaded, "too many worker sessions at this node; ask another"));
+                return Err(Error::new(Code::Overloaded, "too many worker sessions on this node; try another node"));
             }
             None => {
                 let name = session.filter(|_| earlier.is_none()).unwrap_or_else(new_session_id);

@@ -60,7 +60,7 @@ pub(super) async fn run<E: Environment>(engine: Weak<Inner<E>>, meta: Group<E>) 
             Err(error) => {
                 let since = *silent_since.get_or_insert_with(Instant::now);
                 if since.elapsed() >= PATIENCE && said.as_ref() != Some(&error.message) {
-                    tracing::warn!(%error, "the others do not know yet what this node is now; it goes on telling");
+                    tracing::warn!(%error, "failed to announce this node to its peers; retrying");
                     said = Some(error.message);
                 }
                 // Whether something changed meanwhile or not, it is looked again.
@@ -79,7 +79,7 @@ impl<E: Environment> Engine<E> {
             Ok(None) => {}
             Err(error) if error.code == Code::ClusterFormat => {
                 // It was raised while this node was away.
-                tracing::error!(%error, "this node can be no part of the cluster any more, and ends");
+                tracing::error!(%error, "this node can no longer be a cluster member; shutting down");
                 self.0.outgrown.send_replace(Some(error));
                 return Ok(());
             }
@@ -129,7 +129,7 @@ impl<E: Environment> Engine<E> {
             address = join.address,
             version = join.version,
             format = join.format,
-            "this node tells the others what it is now"
+            "announcing this node to its peers"
         );
         let (meta, me) = (running.definitions.meta(), running.cluster.me);
         let leader = meta.status().leader;
@@ -141,7 +141,7 @@ impl<E: Environment> Engine<E> {
         let others = nodes.iter().filter(|(node, record)| **node != me && record.left_at_ms.is_none());
         let mut others: Vec<_> = others.map(|(node, _)| *node).collect();
         others.sort_by_key(|node| leader != Some(*node));
-        let mut last = Error::new(Code::NoLeader, "no other node is reached");
+        let mut last = Error::new(Code::NoLeader, "no other node is reachable");
         for node in others {
             let what = Membership { what: Some(membership::What::Join(join.clone())) };
             let asked = running.cluster.ask(node, question::What::Membership(what));

@@ -47,7 +47,7 @@ impl<E: Environment> Answers for Answering<E> {
 
 fn asked(question: Bytes) -> Result<question::What> {
     let question = Question::decode(question).ok().and_then(|question| question.what);
-    question.ok_or_else(|| Error::new(Code::InvalidRequest, "this node does not know the question"))
+    question.ok_or_else(|| Error::new(Code::InvalidRequest, "this node does not support the peer request"))
 }
 
 fn told(answer: Result<answer::What>) -> Bytes {
@@ -88,7 +88,7 @@ impl<E: Environment> Engine<E> {
 
     async fn asked(&self, running: &Arc<Running<E>>, ask: Ask) -> Result<answer::What> {
         let Ask { execution_id: id, what } = ask;
-        let what = what.ok_or_else(|| Error::new(Code::InvalidRequest, "nothing is asked"))?;
+        let what = what.ok_or_else(|| Error::new(Code::InvalidRequest, "the request is empty"))?;
         let shard = running.shard(&id);
         let definitions = &running.definitions;
         let request = match wire::ask_in(what.clone(), &id, &Local(definitions)) {
@@ -128,7 +128,8 @@ struct Local<'d, E: Environment>(&'d Definitions<E>);
 
 impl<E: Environment> wire::Find for Local<'_, E> {
     fn find(&self, hash: &str) -> Result<Arc<Definition>> {
-        let missing = || Error::new(Code::WorkflowNotFound, "the definition is not known here yet; repeat the call");
+        let missing =
+            || Error::new(Code::WorkflowNotFound, "the definition has not reached this node yet; retry the request");
         self.0.by_hash(hash)?.ok_or_else(missing)
     }
 }

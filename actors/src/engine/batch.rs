@@ -70,7 +70,7 @@ async fn carry_out<E: Environment>(engine: &Weak<Inner<E>>, shard: &Arc<Shard<E>
             Some((id, outcome)) = under_way.next() => {
                 ids.retain(|other| *other != id);
                 if let Err(error) = outcome {
-                    tracing::warn!(batch = %id, %error, "a batch does not go on; trying again");
+                    tracing::warn!(batch = %id, %error, "failed to advance a batch; retrying");
                     tokio::time::sleep(AGAIN).await;
                 }
             }
@@ -84,7 +84,7 @@ fn open<E: Environment>(shard: &Shard<E>) -> Result<Vec<String>> {
     let mut open = Vec::new();
     for (key, value) in rows {
         let record: BatchRecord = table::decode("batches", &value).map_err(of_storage)?;
-        let id = table::batch_id(&key).ok_or_else(|| of_storage("a key of the batches is damaged"))?;
+        let id = table::batch_id(&key).ok_or_else(|| of_storage("a batch key is corrupt"))?;
         if record.finished_at_ms.is_none() {
             open.push((record.created_at_ms, id.to_owned()));
         }
@@ -107,7 +107,7 @@ async fn to_its_end<E: Environment>(engine: &Weak<Inner<E>>, shard: &Arc<Shard<E
         if record.finished_at_ms.is_some() {
             return Ok(());
         }
-        let gone = || Error::new(Code::NoLeader, "this node is going away");
+        let gone = || Error::new(Code::NoLeader, "this node is shutting down");
         let node = Engine(engine.upgrade().ok_or_else(gone)?);
         if !matches!(record.action, Some(Action::Delete(_))) && shard.context.is_read_only() {
             drop(node);

@@ -30,7 +30,7 @@ impl<E: Environment> Engine<E> {
     pub async fn start_batch(&self, request: StartBatch) -> Result<BatchStarted> {
         let filter = ListExecutions { limit: 0, cursor: None, ..request.filter };
         if filter == ListExecutions::default() {
-            let message = "the filter says nothing; name at least one condition, as since: 0 for all executions";
+            let message = "the filter is empty; give at least one condition, such as since: 0 for all executions";
             return Err(Error::new(Code::InvalidRequest, message));
         }
         valid_action(&request.action)?;
@@ -51,7 +51,7 @@ impl<E: Environment> Engine<E> {
             table::decode::<BatchRecord>("batches", value).is_ok_and(|record| record.finished_at_ms.is_none())
         };
         if open.iter().filter(|(_, value)| is_open(value)).count() >= OPEN_MAX {
-            return Err(Error::new(Code::Overloaded, "too many batches are under way; repeat the call later"));
+            return Err(Error::new(Code::Overloaded, "too many batches are running; retry later"));
         }
         let created_at_ms = group.now_ms();
         let record = BatchRecord {

@@ -133,7 +133,7 @@ async fn evaluated<E: Environment>(shard: &Shard<E>, id: &Arc<str>, query: &str)
         }
         tokio::task::yield_now().await;
     }
-    Err(Error::new(Code::Overloaded, "the execution changes faster than it can be looked at; repeat the call"))
+    Err(Error::new(Code::Overloaded, "the execution changes too fast to be read; retry the request"))
 }
 
 fn evaluated_once<E: Environment>(shard: &Shard<E>, id: &Arc<str>, query: &str) -> Result<Value> {
@@ -157,12 +157,12 @@ pub(super) fn redrive_action(request: &Redrive) -> Result<RedriveAction> {
         None => RedriveAction::Retry,
         Some(word) => {
             let known = RedriveAction::ALL.iter().find(|action| action.as_str() == word).copied();
-            let message = || format!("action is retry, resolve or fail, not {word:?}");
+            let message = || format!("action must be retry, resolve or fail, not {word:?}");
             known.ok_or_else(|| Error::new(Code::InvalidRequest, message()))?
         }
     };
     if request.output.is_some() && action != RedriveAction::Resolve {
-        let message = "output is what a resolved unit yields; it needs action resolve";
+        let message = "output is only allowed with action resolve";
         return Err(Error::new(Code::InvalidRequest, message));
     }
     Ok(action)
@@ -170,7 +170,7 @@ pub(super) fn redrive_action(request: &Redrive) -> Result<RedriveAction> {
 
 pub(super) fn valid_name(what: &str, name: &str) -> Result<()> {
     if name.is_empty() || name.len() > SIGNAL_NAME_BYTES_MAX || name.contains('\0') {
-        let message = format!("{what} has 1 to {SIGNAL_NAME_BYTES_MAX} bytes and no NUL");
+        let message = format!("{what} must have 1 to {SIGNAL_NAME_BYTES_MAX} bytes and no NUL");
         return Err(Error::new(Code::InvalidRequest, message));
     }
     Ok(())

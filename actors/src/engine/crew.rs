@@ -232,7 +232,7 @@ impl<E: Environment> Crew<E> {
             match slots.next() {
                 Some(slot) => self.desk.came(slot, task),
                 // The other node takes it back when its session does not list it.
-                None => tracing::error!("another node handed over what was not asked for"),
+                None => tracing::error!("a peer dispatched a task that was not requested"),
             }
         }
     }

@@ -57,7 +57,7 @@ pub(super) async fn run<E: Environment>(shard: Arc<Shard<E>>) {
 
 async fn keep<E: Environment>(shard: &Arc<Shard<E>>) {
     while let Err(error) = complete_lists(shard).await {
-        tracing::warn!(shard = shard.context.shard, %error, "the rows of lists are not made yet; trying again");
+        tracing::warn!(shard = shard.context.shard, %error, "failed to build the list indexes; retrying");
         tokio::time::sleep(IDLE).await;
     }
     // Rows that were removed lie in the way of a scan for a while, so it begins near where the last one ended; what
@@ -79,7 +79,7 @@ async fn keep<E: Environment>(shard: &Arc<Shard<E>>) {
                 IDLE
             }
             Err(error) => {
-                tracing::warn!(shard = shard.context.shard, %error, "retention is not carried out; trying again");
+                tracing::warn!(shard = shard.context.shard, %error, "failed to apply retention; retrying");
                 IDLE
             }
         };
@@ -107,7 +107,7 @@ async fn round<E: Environment>(shard: &Arc<Shard<E>>, from: &[u8], now_ms: u64) 
                 writes.push(table::delete(key.to_vec()));
                 writes.extend(more);
             }
-            Err(error) => tracing::debug!(shard = shard.context.shard, %error, "something is kept a little longer"),
+            Err(error) => tracing::debug!(shard = shard.context.shard, %error, "removal of expired data postponed"),
         }
     }
     if !writes.is_empty() {
@@ -119,8 +119,8 @@ async fn round<E: Environment>(shard: &Arc<Shard<E>>, from: &[u8], now_ms: u64) 
 
 /// Removes what a hint is about, if it still is as the hint says. Returns what else is to be written with its end.
 async fn expire<E: Environment>(shard: &Arc<Shard<E>>, key: &Bytes, value: &Bytes) -> Result<Vec<Write>> {
-    let subject = expiry::subject(key).ok_or_else(|| of_storage("a key of what expires is damaged"))?;
-    let ExpiryRow { of_ms } = table::decode("what expires", value).map_err(of_storage)?;
+    let subject = expiry::subject(key).ok_or_else(|| of_storage("an expiry key is corrupt"))?;
+    let ExpiryRow { of_ms } = table::decode("expiry index", value).map_err(of_storage)?;
     match subject {
         Subject::Run { id, run } => {
             if remove(shard, &id, Removal::Run { run, ended_at_ms: of_ms }).await? {
@@ -142,7 +142,7 @@ async fn expire<E: Environment>(shard: &Arc<Shard<E>>, key: &Bytes, value: &Byte
 }
 
 async fn remove<E: Environment>(shard: &Arc<Shard<E>>, id: &str, removal: Removal) -> Result<bool> {
-    let gone = || Error::new(Code::NoLeader, "the shard is not led here");
+    let gone = || Error::new(Code::NoLeader, "this node does not lead the shard");
     let (reply, answer) = tokio::sync::oneshot::channel();
     let actor = shard.actor.borrow().clone().ok_or_else(gone)?;
     let ask = ShardMsg::ask(Arc::from(id), What::Remove(removal, reply), None);
@@ -180,7 +180,7 @@ async fn complete_lists<E: Environment>(shard: &Arc<Shard<E>>) -> Result<()> {
 
 /// Everything that an execution of an older release lacks, as long as its row in the list is this one.
 fn indexing(reader: &Reader<'_>, key: &Bytes, value: &Bytes, retention_ms: u64) -> Result<Part> {
-    let damaged = || of_storage("a key of the lists is damaged");
+    let damaged = || of_storage("a list index key is corrupt");
     let (created_at_ms, id) = table::list_parts(key).ok_or_else(damaged)?;
     let place = Place::new(created_at_ms, id);
     let listed: ListRow = table::decode("list", value).map_err(of_storage)?;

@@ -39,17 +39,17 @@ impl<E: Environment> Engine<E> {
             let gathered = running.gather(&nodes).await;
             let roll = gathered.roll(members::present(&nodes).into_keys().collect(), BTreeSet::new());
             let waits = |view: &View| match moves::lacks(view, &roll) {
-                _ if view.leader.is_none() => Some("nobody leads it".to_owned()),
-                _ if view.is_member(node) => Some("it counts on that node".to_owned()),
-                Some(successor) => Some(format!("node {successor} does not vote yet")),
+                _ if view.leader.is_none() => Some("it has no leader".to_owned()),
+                _ if view.is_member(node) => Some("the node is still a member".to_owned()),
+                Some(successor) => Some(format!("node {successor} is not a voter yet")),
                 None => None,
             };
             let waiting: Vec<_> = gathered.views.iter().filter_map(|view| Some((view.group, waits(view)?))).collect();
             let Some((first, why)) = waiting.first() else { return Ok(()) };
             if Instant::now() >= until {
                 let message = format!(
-                    "node {node} is leaving and {} of {} groups are not whole without it yet ({}: {why}); repeat the \
-                     call",
+                    "node {node} is leaving and {} of {} groups have not finished reconfiguring ({}: {why}); retry the \
+                     request",
                     waiting.len(),
                     gathered.views.len(),
                     named(*first)
@@ -74,10 +74,10 @@ impl<E: Environment> Engine<E> {
                 return Ok(());
             }
             if members::see_off(&running.cluster, meta, &nodes, node).await? {
-                tracing::info!(%node, lost, "a node leaves the cluster");
+                tracing::info!(%node, lost, "a node is leaving the cluster");
                 return Ok(());
             }
         }
-        Err(Error::new(Code::NoLeader, "others change the members at the same time; repeat the call"))
+        Err(Error::new(Code::NoLeader, "conflict with a concurrent membership change; retry the request"))
     }
 }

@@ -90,12 +90,12 @@ pub async fn join(
 
 async fn introduce(transport: &impl Transport, at: &PeerAddress, what: question::What) -> Result<answer::What> {
     let question = Question { what: Some(what) }.encode_to_vec();
-    let not_there = |reason: &str| Error::new(Code::NoLeader, format!("{at} does not answer: {reason}"));
+    let not_there = |reason: &str| Error::new(Code::NoLeader, format!("{at} did not respond: {reason}"));
     let answer = transport.introduce(at, question.into()).await.map_err(|error| not_there(&error.to_string()))?;
     match Answer::decode(answer).ok().and_then(|answer| answer.what) {
         Some(answer::What::Fault(fault)) => Err(wire::fault_in(fault)),
         Some(answer) => Ok(answer),
-        None => Err(not_there("it speaks another language")),
+        None => Err(not_there("incompatible protocol")),
     }
 }
 
@@ -127,7 +127,7 @@ impl<E: Environment> Engine<E> {
             question::What::Membership(node::Membership { what: Some(membership::What::Join(join)) }) => {
                 self.take_in(&*self.running()?, join).await.map(answer::What::Membership)
             }
-            _ => Err(Error::new(Code::InvalidRequest, "a node that belongs to no cluster may ask to join, no more")),
+            _ => Err(Error::new(Code::InvalidRequest, "a node outside the cluster may only request to join")),
         }
     }
 
@@ -148,7 +148,7 @@ impl<E: Environment> Engine<E> {
     /// Takes a new node in, or hears what a member says of itself.
     pub(super) async fn take_in(&self, running: &Running<E>, join: node::Join) -> Result<node::MembershipAnswer> {
         if join.name.is_empty() || join.address.is_empty() || join.incarnation.len() != 16 {
-            return Err(Error::new(Code::InvalidRequest, "a node that joins says its name, its address and who it is"));
+            return Err(Error::new(Code::InvalidRequest, "a join request needs the node's name, address and identity"));
         }
         running.formats.allows(format::CLUSTERS)?;
         let newcomer = Newcomer {
@@ -169,7 +169,7 @@ impl<E: Environment> Engine<E> {
         }
         let node = members::take_in(&running.cluster, meta, &newcomer, &self.0.settings.knows).await?;
         if newcomer.number.is_none() {
-            tracing::info!(%node, name = newcomer.name, address = newcomer.address, "a node joins the cluster");
+            tracing::info!(%node, name = newcomer.name, address = newcomer.address, "a node is joining the cluster");
         }
         let cluster = Bytes::copy_from_slice(self.0.identity.cluster.as_bytes());
         Ok(node::MembershipAnswer { cluster, node_id: node.0 })
@@ -187,16 +187,14 @@ impl<E: Environment> Engine<E> {
                 matches!(tokio::time::timeout(MOVE_WAIT, asked).await, Ok(Ok(_)))
             };
             if lives {
-                let message = format!(
-                    "node {node} is called {:?} already, and lives; give one of them another name",
-                    record.name
-                );
+                let message =
+                    format!("node {node} is called {:?} already and is running; rename one of them", record.name);
                 return Err(Error::new(Code::InvalidRequest, message));
             }
             tracing::warn!(
                 %node, name = record.name,
-                "a node of this name is known and does not answer: the new one gets a number of its own; if the old \
-                 one is lost, remove it with `orbit leave --node {node} --lost`"
+                "an unreachable node has the same name, so the new node gets a new id; if the old one is lost, remove \
+                 it with `orbit leave --node {node} --lost`"
             );
         }
         Ok(())

@@ -411,7 +411,7 @@ impl<E: Environment> Running<E> {
 
 /// Another node answered what was not asked.
 fn odd() -> Error {
-    Error::new(Code::Internal, "another node gave an answer that does not belong to the question")
+    Error::new(Code::Internal, "unexpected response from another node")
 }
 
 fn millis(duration: Duration) -> u64 {
@@ -457,7 +457,7 @@ fn of_length(id: String, max: usize) -> Result<String> {
     if id.len() <= max && is_id(&id) {
         return Ok(id);
     }
-    let message = format!("an execution id has 1 to {max} of A-Z a-z 0-9 - _ . : and not only dots");
+    let message = format!("an execution id must have 1 to {max} characters of A-Z a-z 0-9 - _ . : and not only dots");
     Err(Error::new(Code::InvalidExecutionId, message))
 }
 

@@ -56,7 +56,7 @@ impl<E: Environment> Engine<E> {
         let (running, knows) = (self.running()?, &self.0.settings.knows);
         let meta = running.definitions.meta();
         running.cluster.read_index(meta, None).await?;
-        let record = found::read(meta, knows)?.ok_or_else(|| of_storage("the record of the cluster is missing"))?;
+        let record = found::read(meta, knows)?.ok_or_else(|| of_storage("the cluster record is missing"))?;
         let (from, to) = (format::format_of(&record), knows.format);
         if from >= to {
             return Ok(Raised { from, to: from, raised: false });
@@ -70,10 +70,10 @@ impl<E: Environment> Engine<E> {
         }
         let applied = running.cluster.propose(meta, "", vec![part(&record, &nodes, &next)]).await?;
         if applied != [true] {
-            let message = "the nodes of the cluster change at the same time; repeat the call";
+            let message = "conflict with a concurrent membership change; retry the request";
             return Err(Error::new(Code::NoLeader, message));
         }
-        tracing::info!(from, to, since = next.format_since, "the format of the cluster is raised");
+        tracing::info!(from, to, since = next.format_since, "cluster format upgraded");
         running.cluster.read_index(meta, None).await?;
         running.formats.learn(&next);
         Ok(Raised { from, to, raised: true })
@@ -94,8 +94,8 @@ impl<E: Environment> Engine<E> {
             let who = format!("node {node} {:?}", names.get(&node).copied().unwrap_or("unknown"));
             let Ok(Ok(answer::What::Standing(standing))) = answer else {
                 let message = format!(
-                    "{who} does not answer, so nobody knows whether it knows format {}: start it, or remove it with \
-                     `orbit leave --node {node} --lost`",
+                    "{who} is unreachable, so its support for format {} cannot be verified: start it, or remove it \
+                     with `orbit leave --node {node} --lost`",
                     next.format
                 );
                 return Err(Error::new(Code::ClusterFormat, message));

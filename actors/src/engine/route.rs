@@ -190,7 +190,7 @@ async fn ask_here<E: Environment, T>(shard: &Shard<E>, id: &str, make: impl FnOn
     }
     let places = Arc::clone(&shard.context.places);
     let permit = if what.may_be_refused() {
-        let full = |_| Error::new(Code::Overloaded, "too much waits on this shard; repeat the call later");
+        let full = |_| Error::new(Code::Overloaded, "too many requests are queued on this shard; retry later");
         places.try_acquire_owned().map_err(full)?
     } else {
         places.acquire_owned().await.map_err(|_| outcome_unknown(id))?

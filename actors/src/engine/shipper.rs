@@ -150,7 +150,7 @@ impl<E: Environment> Shipper<E> {
             Err(error) => Err(error.to_string()),
         };
         if let Err(error) = arrived {
-            tracing::debug!(execution = %to, error, "messages are sent again");
+            tracing::debug!(execution = %to, error, "resending messages");
             tokio::time::sleep(AGAIN).await;
         }
         slot
@@ -169,5 +169,5 @@ impl<E: Environment> Shipper<E> {
 }
 
 fn damaged() -> Error {
-    of_storage("a key of the outbox is damaged")
+    of_storage("an outbox key is corrupt")
 }

@@ -82,7 +82,7 @@ impl<E: Environment> Engine<E> {
             details: request.details,
         };
         if workflow::event::is_own_code(&error.code) {
-            let message = format!("{} is one of Orbit's own codes; use one of your own", error.code);
+            let message = format!("{} is a reserved error code; use another one", error.code);
             return Err(Error::new(Code::InvalidRequest, message));
         }
         let request = |token, free| Request::Fail { token, error, unknown, free };

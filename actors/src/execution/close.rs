@@ -136,7 +136,7 @@ impl<E: Environment> Life<E> {
         let is_long = Limits::default().are_near(&state.head);
         if is_long && !loaded.was_long {
             let (events, bytes) = (state.head.seq, state.head.history_bytes);
-            tracing::warn!(execution = %id, events, bytes, "a history has come to a fifth of its limit");
+            tracing::warn!(execution = %id, events, bytes, "a history has reached a fifth of its limit");
             self.context.count_long();
         }
         loaded.was_long = is_long;

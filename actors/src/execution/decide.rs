@@ -258,7 +258,7 @@ impl<E: Environment> Life<E> {
             TimerKind::Attempt | TimerKind::Queue => None,
         };
         if let Some(refused) = refused {
-            tracing::debug!(execution = %self.id, unit = %unit, %refused, "a timer came to nothing");
+            tracing::debug!(execution = %self.id, unit = %unit, %refused, "a timer had no effect");
         }
     }
 

@@ -50,8 +50,10 @@ impl<E: Environment> Life<E> {
         format::may_decide(record.rules)?;
         let definition = self.context.definitions.by_hash(&record.definition_hash)?;
         definition.ok_or_else(|| {
-            let what =
-                format!("the definition {} {} is not here yet; repeat the call", record.workflow, record.version);
+            let what = format!(
+                "the definition {} {} has not reached this node yet; retry the request",
+                record.workflow, record.version
+            );
             Error::new(Code::NoLeader, what)
         })
     }

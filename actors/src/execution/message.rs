@@ -49,7 +49,7 @@ impl<E: Environment> Life<E> {
             Some(Body::Signal(signal)) => self.signal_from(&from, signal, turn)?,
             Some(Body::Stop(stop)) => self.stop_child(&from, &stop, turn)?,
             Some(Body::Answer(answer)) => self.answered(answer, turn)?,
-            None => return Err(of_storage("a message that this version does not know")),
+            None => return Err(of_storage("unsupported message type")),
         }
         if !planted(Plant::InboxMarkForgotten) {
             turn.marks.insert(key, number);
@@ -67,7 +67,7 @@ impl<E: Environment> Life<E> {
             Some(_) => Some(Error::new(Code::ExecutionExists, "it is there already, and no child of this unit")),
             None => {
                 let Some(definition) = self.context.definitions.local(&workflow, &version)? else {
-                    let message = format!("the definition {workflow} {version} is not here yet");
+                    let message = format!("the definition {workflow} {version} has not reached this node yet");
                     return Err(Error::new(Code::NoLeader, message));
                 };
                 let input = payload(&input)?;
@@ -117,7 +117,7 @@ impl<E: Environment> Life<E> {
                 retryable: error.retryable,
                 ..TaskError::permanent(&error.code, &*error.message)
             }),
-            None => return Err(of_storage("an answer that this version does not know")),
+            None => return Err(of_storage("unsupported response type")),
         };
         if self.load()?.is_some_and(|loaded| loaded.number == run) {
             // Refused when nobody waits for it any more: then nothing follows.

@@ -244,9 +244,9 @@ impl<E: Environment> Life<E> {
             let deletes = matches!(ask.what, What::Remove(..));
             self.handled += 1;
             ask.what.refuse(match deletes {
-                true => Error::new(Code::ExecutionRunning, "the execution is not over; cancel it first"),
+                true => Error::new(Code::ExecutionRunning, "the execution has not finished; cancel it first"),
                 false => {
-                    let message = "the execution begins run after run without a pause; repeat the call, or cancel it";
+                    let message = "the execution is continuously starting new runs; retry the request, or cancel it";
                     Error::new(Code::Overloaded, message)
                 }
             });

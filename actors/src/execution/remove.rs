@@ -39,7 +39,7 @@ impl<E: Environment> Life<E> {
         let ended_at_ms = state.head.updated_at_ms;
         let is_all = match what {
             Removal::Execution if !is_over => {
-                let message = format!("execution {} is not over; cancel it first", self.id);
+                let message = format!("execution {} has not finished; cancel it first", self.id);
                 return Err(Error::new(Code::ExecutionRunning, message));
             }
             Removal::Execution => true,

@@ -79,7 +79,7 @@ impl<E: Environment> Life<E> {
         };
         if record.payload_sha256[..] != digest(&signal.payload) {
             let message = format!(
-                "signal {} with dedup_id {dedup_id} came before with another payload; choose another dedup_id",
+                "signal {} with dedup_id {dedup_id} was already sent with another payload; choose another dedup_id",
                 signal.name
             );
             return Err(Error::new(Code::DedupConflict, message));

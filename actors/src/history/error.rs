@@ -6,13 +6,13 @@ use workflow::value::PayloadError;
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum HistoryError {
     /// The format byte is none that this version knows.
-    #[error("unknown format {0} of an event; a newer version of Orbit may know it")]
+    #[error("unknown event format {0}; a newer version of Orbit may support it")]
     UnknownFormat(u8),
     /// The kind is none that this version knows.
-    #[error("unknown type {0} of an event; a newer version of Orbit may know it")]
+    #[error("unknown event type {0}; a newer version of Orbit may support it")]
     UnknownType(u32),
     /// A field holds a word that this version does not know.
-    #[error("unknown word {word} in {place}; a newer version of Orbit may know it")]
+    #[error("unknown enum value {word} in {place}; a newer version of Orbit may support it")]
     UnknownWord {
         /// The message and its field.
         place: &'static str,
@@ -33,7 +33,7 @@ pub enum HistoryError {
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum Fault {
     /// They end too early.
-    #[error("it ends too early")]
+    #[error("unexpected end of data")]
     Cut,
     /// Protobuf knows no such bytes, or the field is of another type.
     #[error("no field of this type")]
@@ -42,7 +42,7 @@ pub enum Fault {
     #[error("a number out of range")]
     Range,
     /// A text is no UTF-8.
-    #[error("a text that is no UTF-8")]
+    #[error("invalid UTF-8")]
     Text,
     /// What is always there is not.
     #[error("it is missing")]

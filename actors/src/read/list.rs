@@ -38,7 +38,7 @@ pub(crate) fn write_cursor(place: &Place, filter: &ListExecutions) -> String {
 /// The place that a caller gave back.
 pub(crate) fn read_cursor(filter: &ListExecutions) -> Result<Option<Place>> {
     let Some(text) = &filter.cursor else { return Ok(None) };
-    let refused = || Error::new(Code::InvalidRequest, "the cursor is none of this list; begin without one");
+    let refused = || Error::new(Code::InvalidRequest, "invalid cursor for this list; start again without one");
     let hex = |pair: &[u8]| u8::from_str_radix(std::str::from_utf8(pair).ok()?, 16).ok();
     let bytes: Option<Vec<u8>> = (text.len() % 2 == 0 && text.len() <= CURSOR_MAX)
         .then(|| text.as_bytes().chunks(2).map(hex).collect())
@@ -47,7 +47,7 @@ pub(crate) fn read_cursor(filter: &ListExecutions) -> Result<Option<Place>> {
     let (newest_first, rest) = bytes.split_first_chunk::<8>().ok_or_else(refused)?;
     let (of, id) = rest.split_first_chunk::<8>().ok_or_else(refused)?;
     if u64::from_be_bytes(*of) != digest(filter) {
-        let message = "the cursor belongs to other filters; repeat them, or begin without a cursor";
+        let message = "the cursor belongs to other filters; use the same filters, or start without a cursor";
         return Err(Error::new(Code::InvalidRequest, message));
     }
     let id = std::str::from_utf8(id).ok().filter(|id| !id.contains('\0')).ok_or_else(refused)?;

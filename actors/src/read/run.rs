@@ -25,7 +25,10 @@ pub(crate) fn run<E: Environment>(
     let record = record.ok_or_else(|| of_storage("the record of the run is missing"))?;
     let record: RunRecord = table::decode("runs", &record).map_err(of_storage)?;
     let definition = definitions.by_hash(&record.definition_hash)?.ok_or_else(|| {
-        let what = format!("the definition {} {} is not here yet; repeat the call", record.workflow, record.version);
+        let what = format!(
+            "the definition {} {} has not reached this node yet; retry the request",
+            record.workflow, record.version
+        );
         Error::new(Code::NoLeader, what)
     })?;
     let rows = RunRows::shared(group.clone(), Arc::clone(id), position.run);

@@ -105,7 +105,7 @@ fn fits(reader: &Reader<'_>, filter: &ListExecutions, covers: &Covers, place: &P
 
 fn listed(reader: &Reader<'_>, place: &Place) -> Result<ListRow> {
     let row = reader.get(&table::list(place.created_at_ms(), &place.id)).map_err(of_storage)?;
-    let row = row.ok_or_else(|| of_storage(format!("{} is found and not listed", place.id)))?;
+    let row = row.ok_or_else(|| of_storage(format!("{} is indexed but has no list row", place.id)))?;
     table::decode("list", &row).map_err(of_storage)
 }
 
@@ -260,5 +260,5 @@ impl Source {
 }
 
 fn damaged() -> Error {
-    of_storage("a key of the lists is damaged")
+    of_storage("a list index key is corrupt")
 }

@@ -210,7 +210,7 @@ pub(crate) async fn while_it_leads<T>(
 
 /// Waits a little for another leader; `NO_LEADER` once the time is over.
 pub(crate) async fn another_leader(mut leadership: watch::Receiver<Leadership>, until: Instant) -> Result<()> {
-    let no_leader = || Error::new(Code::NoLeader, "no node leads the shard right now; repeat the call");
+    let no_leader = || Error::new(Code::NoLeader, "the shard currently has no leader; retry the request");
     if Instant::now() >= until || *leadership.borrow_and_update() == Leadership::Stopped {
         return Err(no_leader());
     }

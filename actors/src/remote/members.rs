@@ -57,7 +57,7 @@ impl Newcomer {
 pub(crate) fn nodes<E: Environment>(meta: &Group<E>) -> Result<Nodes> {
     let rows = meta.read(|reader| reader.range(&table::nodes(), usize::MAX)).map_err(of_storage)?;
     let node = |(key, value): (Bytes, Bytes)| {
-        let number = table::node_number(&key).ok_or_else(|| of_storage("a key of the nodes is damaged"))?;
+        let number = table::node_number(&key).ok_or_else(|| of_storage("a node key is corrupt"))?;
         Ok((NodeId(number), table::decode("nodes", &value).map_err(of_storage)?))
     };
     rows.into_iter().map(node).collect()
@@ -100,7 +100,7 @@ pub(crate) async fn take_in<E: Environment>(
 ) -> Result<NodeId> {
     for _ in 0..TRIES {
         cluster.read_index(meta, None).await?;
-        let record = found::read(meta, knows)?.ok_or_else(|| of_storage("the record of the cluster is missing"))?;
+        let record = found::read(meta, knows)?.ok_or_else(|| of_storage("the cluster record is missing"))?;
         let who = format!("the node {:?}", newcomer.name);
         if let Some(lacks) = format::lacks(&who, &newcomer.knows, &record) {
             return Err(lacks);
@@ -115,7 +115,7 @@ pub(crate) async fn take_in<E: Environment>(
             return Ok(number);
         }
     }
-    Err(Error::new(Code::NoLeader, "others join at the same time; repeat the call"))
+    Err(Error::new(Code::NoLeader, "conflict with a concurrent join; retry the request"))
 }
 
 /// Where a newcomer comes to stand.
@@ -130,7 +130,7 @@ fn place<E: Environment>(nodes: &Nodes, meta: &Group<E>, newcomer: &Newcomer) ->
     let same = |(_, record): &(&NodeId, &NodeRecord)| record.incarnation == newcomer.incarnation;
     if let Some((node, record)) = nodes.iter().find(same) {
         if record.left_at_ms.is_some() {
-            let gone = "this node has left the cluster; empty its disk to join anew";
+            let gone = "this node has left the cluster; empty its data directory to rejoin";
             return Err(Error::new(Code::InvalidRequest, gone));
         }
         if *record == newcomer.record(record.joined_at_ms) {
@@ -145,11 +145,13 @@ fn place<E: Environment>(nodes: &Nodes, meta: &Group<E>, newcomer: &Newcomer) ->
     match (newcomer.number, unknown.next()) {
         (Some(number), Some(member)) if number == member => Ok(absent(number)),
         (Some(number), _) => {
-            let message = format!("node {number} of this cluster is another one; empty its disk to join anew");
+            let message = format!(
+                "node {number} of this cluster has a different identity; empty this node's data directory to rejoin"
+            );
             Err(Error::new(Code::InvalidRequest, message))
         }
         (None, Some(_)) => {
-            Err(Error::new(Code::NoLeader, "the first node has not said yet who it is; repeat the call"))
+            Err(Error::new(Code::NoLeader, "the first node has not announced its identity yet; retry the request"))
         }
         (None, None) => Ok(absent(NodeId(nodes.keys().last().map_or(0, |last| last.0) + 1))),
     }

@@ -243,7 +243,7 @@ pub(crate) fn response(response: Response) -> wire::AskAnswer {
 /// … and back.
 pub(crate) fn response_in(answer: wire::AskAnswer) -> Result<Response> {
     use wire::ask_answer::What;
-    Ok(match answer.what.ok_or_else(|| malformed("an answer"))? {
+    Ok(match answer.what.ok_or_else(|| malformed("a response"))? {
         What::Started(started) => Response::Started(api::Started {
             execution_id: started.execution_id,
             run: started.run,

@@ -28,8 +28,8 @@ impl Broken {
     pub(crate) fn message(&self, id: &str) -> Option<String> {
         self.with(|broken| broken.get(id).cloned()).map(|why| {
             format!(
-                "the execution met an internal error and is not decided any more until its shard has another leader \
-                 or the node starts again: {why}"
+                "the execution hit an internal error and is stopped until the shard leader changes or the node \
+                 restarts: {why}"
             )
         })
     }

@@ -79,7 +79,7 @@ fn queues<E: Environment>(context: &Context<E>) -> Result<Vec<Queue>> {
     loop {
         let first = context.group.read(|reader| reader.range(&range, 1)).map_err(of_storage)?;
         let Some((key, _)) = first.first() else { return Ok(queues) };
-        let (queue, ..) = table::ready_parts(key).ok_or_else(|| of_storage("a key of the queues is damaged"))?;
+        let (queue, ..) = table::ready_parts(key).ok_or_else(|| of_storage("a queue key is corrupt"))?;
         range.from = table::ready_in(&queue).to;
         queues.push(queue);
         if range.from >= range.to {
@@ -97,7 +97,7 @@ pub(crate) fn refill<E: Environment>(context: &Context<E>, queue: &Queue) -> Res
     for (key, value) in rows.into_iter().take(WINDOW) {
         let row: ReadyRow = table::decode("queues", &value).map_err(of_storage)?;
         let parts = table::ready_parts(&key);
-        let (queue, order, unit) = parts.ok_or_else(|| of_storage("a key of the queues is damaged"))?;
+        let (queue, order, unit) = parts.ok_or_else(|| of_storage("a queue key is corrupt"))?;
         window.push(Ready { queue, order, unit, attempt: row.attempt });
     }
     context.desk.refilled(context.shard, queue, window, more);

@@ -183,7 +183,7 @@ async fn prepare<E: Environment>(context: &Context<E>) {
     let current = tokio::time::timeout(CURRENT_WAIT, context.definitions.be_current());
     let (current, ()) = tokio::join!(current, context.crew.gather());
     if !matches!(current, Ok(Ok(()))) {
-        tracing::debug!(shard = context.shard, "this node may not know all definitions yet");
+        tracing::debug!(shard = context.shard, "this node may not have all definitions yet");
     }
 }
 
@@ -209,7 +209,8 @@ impl<E: Environment> ShardState<E> {
             return Ok(());
         }
         if ask.what.may_be_refused() && leading.alive.waiting(&id) >= WAITING_MAX {
-            ask.what.refuse(Error::new(Code::Overloaded, "too much waits for this execution; repeat the call later"));
+            ask.what
+                .refuse(Error::new(Code::Overloaded, "too many requests are queued for this execution; retry later"));
             return Ok(());
         }
         if !leading.alive.contains(&id) {
@@ -242,7 +243,7 @@ impl<E: Environment> ShardState<E> {
     /// Everything that a leader before would have done.
     fn derive(&self, myself: &ActorRef<ShardMsg>) {
         if let Err(error) = derive::derive(&self.context, myself) {
-            tracing::error!(shard = self.context.shard, %error, "what a leader owes cannot be read");
+            tracing::error!(shard = self.context.shard, %error, "the new leader failed to recover pending work");
         }
     }
 
@@ -285,7 +286,7 @@ impl<E: Environment> ShardState<E> {
     fn failed(&mut self, actor: &ractor::ActorId, error: &str) {
         let Some(leading) = self.leading.as_mut() else { return };
         let Some(id) = leading.alive.remove_failed(actor) else { return };
-        tracing::error!(execution = %id, error, "INTERNAL: an execution failed inside and is stopped");
+        tracing::error!(execution = %id, error, "INTERNAL: an execution crashed and was stopped");
         self.context.broken.insert(id, error.to_owned());
     }
 }

@@ -120,7 +120,7 @@ fn damage_is_named_with_its_place() {
     assert_eq!(no_word, "damaged event: StepSkipped.reason: it is missing");
     let error = history::TaskError { details: Some(Bytes::from_static(b"\xff")), ..Default::default() };
     let text = fault_of(Kind::StepFailed(history::StepFailed { error: Some(error), ..Default::default() }));
-    assert_eq!(text, "damaged event: TaskError.details: a text that is no UTF-8");
+    assert_eq!(text, "damaged event: TaskError.details: invalid UTF-8");
     let input = Bytes::from_static(b"{}");
     let created = history::WorkflowCreated { input, priority: Some(256), ..Default::default() };
     let range = fault_of(Kind::WorkflowCreated(created.clone()));

@@ -69,7 +69,7 @@ impl Connection {
             }
         }
         let bearer = node.token.as_ref().map(|token| format!("Bearer {token}").parse());
-        let value = bearer.transpose().map_err(|_| Error::Node("the token is no text for a header".to_owned()))?;
+        let value = bearer.transpose().map_err(|_| Error::Node("the token is not a valid header value".to_owned()))?;
         Ok(Self { channels, credential: Credential(value) })
     }
 

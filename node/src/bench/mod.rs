@@ -97,13 +97,13 @@ pub(crate) struct Options {
 pub(crate) enum Error {
     #[error(transparent)]
     Client(#[from] client::Error),
-    #[error("NODE_FAILED: the node that was to be measured did not start: {0}")]
+    #[error("NODE_FAILED: the node under test did not start: {0}")]
     Node(String),
     #[error("CALL_FAILED: {what}: {status}; see the node's log")]
     Call { what: &'static str, status: Box<tonic::Status> },
-    #[error("CONNECTION_FAILED: the gRPC side of the node was not reached: {0}; check --grpc-address")]
+    #[error("CONNECTION_FAILED: cannot connect to the node's gRPC port: {0}; check --grpc-address")]
     Connection(#[from] tonic::transport::Error),
-    #[error("WORKER_LOST: the bench's own worker ended before the measurement did: {0}")]
+    #[error("WORKER_LOST: the benchmark worker stopped during the measurement: {0}")]
     Worker(String),
     #[error("TOO_SLOW: {0}")]
     TooSlow(String),

@@ -74,7 +74,7 @@ impl Own {
         }
         if timeout(START, own.one_cluster()).await.is_err() {
             let logs: Vec<_> = own.nodes.iter().map(|node| node.log()).collect();
-            return Err(Error::Node(format!("they listen, but are not ready; the ends of their logs: {logs:?}")));
+            return Err(Error::Node(format!("the nodes are listening but not ready; last log lines: {logs:?}")));
         }
         Ok(own)
     }
@@ -163,10 +163,10 @@ impl Node {
                 return Ok(addresses);
             }
             if let Some(status) = self.child.try_wait()? {
-                return Err(self.failed(&format!("it ended with {status}")));
+                return Err(self.failed(&format!("it exited with {status}")));
             }
             if Instant::now() > until {
-                return Err(self.failed("it does not say where it listens"));
+                return Err(self.failed("it did not report its listen addresses"));
             }
             sleep(LOOK).await;
         }
@@ -179,7 +179,7 @@ impl Node {
     }
 
     fn failed(&self, why: &str) -> Error {
-        Error::Node(format!("{why}; the end of its log: {}", self.log()))
+        Error::Node(format!("{why}; last log lines: {}", self.log()))
     }
 
     async fn stop(&mut self) {

@@ -67,12 +67,12 @@ pub(super) async fn measure(options: &Options, shape: Shape, node: &Target) -> R
     let ended = |ended: Option<Result<Error, JoinError>>| match ended {
         Some(Ok(error)) => error,
         Some(Err(error)) => Error::Worker(error.to_string()),
-        None => Error::Worker("there is none".to_owned()),
+        None => Error::Worker("no worker is running".to_owned()),
     };
     tokio::select! {
         known = timeout(KNOWN, are_known.wait_for(|known| *known == nodes)) => {
             if known.is_err() {
-                return Err(Error::Worker("a node did not answer its hello".to_owned()));
+                return Err(Error::Worker("a node did not respond to the worker's hello".to_owned()));
             }
         }
         error = working.join_next() => return Err(ended(error)),

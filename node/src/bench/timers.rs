@@ -36,7 +36,7 @@ pub(super) async fn measure(options: &Options, count: u32, within: Duration, nod
     let span = Span::begin(node).await?;
     start_all(&connection, options.callers, &document.name, ids, &tally).await;
     if wall_us() / 1_000 >= first_ms {
-        return Err(Error::TooSlow(format!("timers were due before {count} executions were started; take fewer")));
+        return Err(Error::TooSlow(format!("timers were due before {count} executions had started; use fewer timers")));
     }
     let late = Arc::new(Late { names: Mutex::new(names.into_iter()), times: Mutex::new(histogram()) });
     let mut all = JoinSet::new();

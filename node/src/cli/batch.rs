@@ -7,13 +7,13 @@ use super::remote::{self, Asks, Remote};
 use crate::client::answers::Batch as State;
 use crate::client::{Call, Client, Harm};
 
-/// Show how far an action on many executions is, or stop it.
+/// Show the progress of a batch (an action on many executions), or stop it.
 #[derive(Debug, clap::Args)]
 pub(crate) struct Batch {
-    /// The batch.
+    /// Batch id.
     #[arg(value_parser = remote::execution_id)]
     id: String,
-    /// Begin nothing more; what was done stays done.
+    /// Stop the batch; actions already applied are not reverted.
     #[arg(long)]
     stop: bool,
     #[command(flatten)]
@@ -30,7 +30,7 @@ impl Asks for Batch {
             true => Call::post(["v1", "batches", &self.id, "stop"], Harm::None),
             false => Call::get(["v1", "batches", &self.id]),
         };
-        let next = || format!("`orbit batch {}` tells, and the same call again is safe", self.id);
+        let next = || format!("check with `orbit batch {}`; retrying is safe", self.id);
         let answer = client.send(&call).await.map_err(|error| Error::from(error).doubted(next))?;
         self.remote.show(&answer, output, |output, state: State| many::print(output, &state))
     }

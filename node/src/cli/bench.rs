@@ -8,73 +8,73 @@ use super::print::{Form, Output};
 use super::remote::{block_on, duration};
 use crate::bench::{self, Foreign, Hands, Options, Report, Shape, Spread, What};
 
-/// Measure a node or a cluster: one that is started for it, each node a process of its own, or a node that is named.
+/// Benchmark a running node, or a temporary node or cluster (one process per node).
 ///
-/// Callers start executions and wait for their end, one after the other; a worker answers each task at once. The time
-/// of an execution goes from the call that starts it to the answer that says that it is over. Exit code 1 when
-/// anything failed or nothing was synced.
+/// Each caller starts an execution, waits for it to finish, then starts the next. A worker completes every task
+/// immediately. Latency is measured from the start request to the response that reports the execution as finished.
+/// Exits with code 1 if anything failed or nothing was synced to disk.
 #[derive(Debug, clap::Args)]
 pub(crate) struct Bench {
-    /// How many executions run at a time.
+    /// Number of concurrent executions.
     #[arg(long, default_value_t = 64, value_parser = clap::value_parser!(u32).range(1..=10_000))]
     callers: u32,
-    /// How many tasks the worker takes at a time.
+    /// Maximum number of concurrent tasks in the worker.
     #[arg(long, default_value_t = 256, value_parser = clap::value_parser!(u32).range(1..=10_000))]
     slots: u32,
-    /// The worker asks for each task instead of getting them over a stream.
+    /// Poll for tasks instead of receiving them over a stream.
     #[arg(long)]
     poll: bool,
-    /// Each execution is a chain of so many tasks; 5 if nothing else is asked for.
+    /// Run this many tasks in sequence per execution; the default workload is a chain of 5.
     #[arg(long, value_name = "TASKS", value_parser = clap::value_parser!(u32).range(1..=1_000))]
     chain: Option<u32>,
-    /// Each execution is so many tasks at a time.
+    /// Run this many tasks in parallel per execution.
     #[arg(long, value_name = "TASKS", conflicts_with = "chain")]
     #[arg(value_parser = clap::value_parser!(u32).range(1..=100_000))]
     fan_out: Option<u32>,
-    /// How much memory so many executions take that sleep for an hour.
+    /// Measure the memory used by this many executions that sleep for an hour.
     #[arg(long, value_name = "EXECUTIONS", conflicts_with_all = ["chain", "fan_out"])]
     #[arg(value_parser = clap::value_parser!(u32).range(1..))]
     sleepers: Option<u32>,
-    /// How late so many timers fire.
+    /// Measure the firing delay of this many timers.
     #[arg(long, value_name = "TIMERS", conflicts_with_all = ["chain", "fan_out", "sleepers"])]
     #[arg(value_parser = clap::value_parser!(u32).range(1..))]
     timers: Option<u32>,
-    /// All timers are due within this time.
+    /// Time window in which all timers are due.
     #[arg(long, default_value = "10s", value_parser = duration, value_name = "DURATION", requires = "timers")]
     within: Duration,
-    /// How long it is measured.
+    /// Duration of the measurement.
     #[arg(long, default_value = "10s", value_parser = duration, value_name = "DURATION")]
     time: Duration,
-    /// How long it runs before.
+    /// Warm-up time before the measurement.
     #[arg(long, default_value = "3s", value_parser = duration, value_name = "DURATION")]
     warm_up: Duration,
-    /// A cluster of so many nodes is started; several numbers with commas: one after the other, and compared.
+    /// Number of nodes to start; a comma-separated list measures and compares several cluster sizes.
     #[arg(long, value_name = "COUNT", default_value = "1", value_delimiter = ',', conflicts_with = "address")]
     #[arg(value_parser = clap::value_parser!(u16).range(1..=9))]
     nodes: Vec<u16>,
-    /// How many shards what is started has, if not 16.
+    /// Number of shards in the started cluster; defaults to 16.
     #[arg(long, value_name = "COUNT", conflicts_with = "address")]
     #[arg(value_parser = clap::value_parser!(u16).range(1..=256))]
     shards: Option<u16>,
-    /// How often all of that is measured, by turns.
+    /// Number of rounds; each round measures every cluster size once.
     #[arg(long, value_name = "COUNT", default_value_t = 1, value_parser = clap::value_parser!(u16).range(1..=100))]
     rounds: u16,
-    /// The node to measure; one is started if none is named.
+    /// Address of a running node to measure; by default a temporary node is started.
     #[arg(long, value_name = "URL", requires = "grpc_address")]
     address: Option<String>,
-    /// Where that node speaks gRPC.
+    /// The gRPC address of that node.
     #[arg(long, value_name = "HOST:PORT", requires = "address")]
     grpc_address: Option<String>,
-    /// The process of that node, for what the kernel counts.
+    /// Process id of that node, used to read kernel counters.
     #[arg(long, value_name = "PID", requires = "address")]
     server_pid: Option<u32>,
-    /// Who is asking.
+    /// Authentication token.
     #[arg(long, env = "ORBIT_TOKEN", hide_env_values = true)]
     token: Option<String>,
-    /// Where the data of a started node lies for the time being; the place for temporary files if not given.
+    /// Directory for the temporary data of started nodes; defaults to the system's temporary directory.
     #[arg(long, value_name = "DIR", conflicts_with = "address")]
     data_dir: Option<PathBuf>,
-    /// How the result is shown.
+    /// Output format.
     #[arg(long, value_enum, default_value_t = Form::Table)]
     output: Form,
 }

@@ -9,16 +9,16 @@ use super::remote::{self, Asks, Remote};
 use crate::client::answers::State;
 use crate::client::{Call, Client, Harm};
 
-/// Ask an execution to stop and to undo what it did.
+/// Cancel an execution and run its compensations.
 #[derive(Debug, clap::Args)]
 pub(crate) struct Cancel {
-    /// The execution.
+    /// Execution id.
     #[arg(value_parser = remote::execution_id, required_unless_present = "filter")]
     id: Option<String>,
-    /// Why, for people.
+    /// Human-readable reason.
     #[arg(long)]
     reason: Option<String>,
-    /// End now, without undoing anything.
+    /// Stop immediately, without running compensations.
     #[arg(long)]
     force: bool,
     #[command(flatten)]

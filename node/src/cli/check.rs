@@ -12,13 +12,13 @@ use super::order::children_first;
 use super::print::{Form, Output};
 use super::{Error, counted, source};
 
-/// Compile documents and show every fault with its place.
+/// Validate workflow documents and show every error with its location.
 #[derive(Debug, clap::Args)]
 pub(crate) struct Check {
-    /// Documents (.yaml, .yml, .json); cases files are read as well.
+    /// Workflow documents (.yaml, .yml, .json); test case files are also checked.
     #[arg(required = true, value_name = "FILE")]
     files: Vec<PathBuf>,
-    /// How the result is shown.
+    /// Output format.
     #[arg(long, value_enum, default_value_t = Form::Table)]
     output: Form,
 }

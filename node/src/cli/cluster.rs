@@ -16,44 +16,44 @@ use crate::client::{Answer, Call, Client, Harm};
 /// How often a watcher looks.
 const LOOK: Duration = Duration::from_secs(1);
 
-/// Make a cluster of the node that is asked, unless it belongs to one already.
+/// Create a cluster on the target node, unless it already belongs to one.
 #[derive(Debug, clap::Args)]
 pub(crate) struct Init {
     #[command(flatten)]
     remote: Remote,
 }
 
-/// Tell a node without data which nodes it may join the cluster of.
+/// Tell an empty node to join a cluster through the given seed nodes.
 #[derive(Debug, clap::Args)]
 pub(crate) struct Join {
-    /// host:port of a node of the cluster, as it advertises it to other nodes.
+    /// Advertised peer address (host:port) of a node in the cluster.
     #[arg(long = "seed", required = true)]
     seeds: Vec<String>,
     #[command(flatten)]
     remote: Remote,
 }
 
-/// Let the node that is asked give its leaderships away, finish what it has, and end.
+/// Shut down the target node gracefully: transfer leadership, finish in-flight work and exit.
 #[derive(Debug, clap::Args)]
 pub(crate) struct Drain {
     #[command(flatten)]
     remote: Remote,
 }
 
-/// List the nodes of the cluster, show and change who leads its shards, or raise its format.
+/// List the cluster's nodes, show or transfer shard leadership, or upgrade the cluster format.
 #[derive(Debug, clap::Args)]
 #[command(args_conflicts_with_subcommands = true)]
 pub(crate) struct Cluster {
     #[command(subcommand)]
     change: Option<Change>,
-    /// Until interrupted: first how the nodes are and what the shards have yet to do, then what changes.
+    /// Show node status and pending shard moves, then print changes until interrupted.
     #[arg(long)]
     watch: bool,
     #[command(flatten)]
     remote: Remote,
 }
 
-/// What is done to the cluster as a whole.
+/// Cluster-wide operations.
 #[derive(Debug, clap::Subcommand)]
 pub(crate) enum Change {
     Plan(Plan),
@@ -61,11 +61,11 @@ pub(crate) enum Change {
     Raise(Raise),
 }
 
-/// Raise the format of the cluster to the newest that the node which is asked knows. Older versions cannot open the
-/// data any more.
+/// Upgrade the cluster format to the newest that the target node supports. Older versions can no longer open the data
+/// afterwards.
 #[derive(Debug, clap::Args)]
 pub(crate) struct Raise {
-    /// Only say whether it would be done.
+    /// Check whether the upgrade is possible, without applying it.
     #[arg(long)]
     dry_run: bool,
     #[command(flatten)]
@@ -159,15 +159,15 @@ pub(super) fn list(output: &mut Output, nodes: Nodes) {
     table::print(output, &head, rows, "no node");
     if 2 * silent.len() >= all {
         output.note(format!(
-            "{} of {all} nodes do not answer this one: nothing goes on until more than half do, and none can be \
-             removed; bring them back",
+            "{} of {all} nodes are unreachable from this node: without a majority the cluster cannot make progress or \
+             remove nodes; bring them back",
             silent.len()
         ));
         return;
     }
     for node in silent {
         output.note(format!(
-            "node {node} does not answer; bring it back, or if it is lost for good: orbit leave --node {node} --lost"
+            "node {node} is unreachable; bring it back, or if it is permanently lost: orbit leave --node {node} --lost"
         ));
     }
 }
@@ -184,7 +184,7 @@ impl Asks for Init {
             output.line(format_args!("node {} of cluster {}", founded.node_id, founded.cluster));
             for seed in founded.silent_seeds {
                 output.note(format!(
-                    "{seed} did not answer; if it belongs to a cluster already, this one is another, and it stays so"
+                    "{seed} did not respond; if it already belongs to a cluster, the two clusters will stay separate"
                 ));
             }
         })

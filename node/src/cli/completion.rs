@@ -6,7 +6,7 @@ use clap_complete::{Shell, generate};
 use super::print::Output;
 use super::{Arguments, Error};
 
-/// Print a script with which a shell completes commands and options.
+/// Print a shell completion script.
 #[derive(Debug, clap::Args)]
 pub(crate) struct Completion {
     /// The shell.

@@ -6,10 +6,10 @@ use super::print::{Form, Output};
 use super::remote::{self, Asks, Remote};
 use crate::client::{Call, Client};
 
-/// Remove an execution that is over, with all its runs and histories; its children stay.
+/// Delete a finished execution with all its runs and histories; child executions are kept.
 #[derive(Debug, clap::Args)]
 pub(crate) struct Delete {
-    /// The execution.
+    /// Execution id.
     #[arg(value_parser = remote::execution_id, required_unless_present = "filter")]
     id: Option<String>,
     #[command(flatten)]
@@ -28,7 +28,7 @@ impl Asks for Delete {
             let deed = Deed { action: "delete", ..Deed::default() };
             return self.many.act(&self.remote, client, output, &deed).await;
         };
-        let next = || format!("`orbit show {id}` tells whether it is still there");
+        let next = || format!("check with `orbit show {id}` whether it still exists");
         let deleted = client.send(&Call::delete(["v1", "executions", id])).await;
         deleted.map_err(|error| Error::from(error).doubted(next))?;
         if self.remote.output == Form::Table {

@@ -13,10 +13,10 @@ use super::{Error, counted, source};
 use crate::client::answers::RegisteredWorkflow;
 use crate::client::{self, Answer, Call, Client, Harm};
 
-/// Register workflows, children first. Each file is taken whole or not at all.
+/// Register workflows, children first. Each file is registered atomically.
 #[derive(Debug, clap::Args)]
 pub(crate) struct Deploy {
-    /// Documents (.yaml, .yml, .json); cases files are passed over.
+    /// Workflow documents (.yaml, .yml, .json); test case files are skipped.
     #[arg(required = true, value_name = "FILE")]
     files: Vec<PathBuf>,
     #[command(flatten)]
@@ -78,7 +78,7 @@ impl Deploy {
             let name = path.display().to_string();
             // `deploy *.yaml` means the documents among them.
             if source::is_cases(path) {
-                output.note(format_args!("{name}: passed over, for cases are not deployed"));
+                output.note(format_args!("{name}: skipped, test cases are not deployed"));
                 continue;
             }
             match source::compile(path)? {

@@ -14,16 +14,16 @@ use super::print::Output;
 use crate::config::{self, Config, Flags};
 use crate::server::{Exposure, Server, files, log};
 
-/// Run a node by itself, with its data in ./.orbit.
+/// Run a standalone development node, with its data in ./.orbit.
 #[derive(Debug, clap::Args)]
 pub(crate) struct Dev {
-    /// A configuration in TOML.
+    /// Configuration file (TOML).
     #[arg(long, value_name = "FILE")]
     config: Option<PathBuf>,
-    /// Listen also where others reach the node. Whoever does may do anything.
+    /// Allow listening on non-loopback addresses. Anyone who can connect has full access.
     #[arg(long)]
     insecure_listen: bool,
-    /// Run a cluster of so many nodes, each a process of its own, at ports 10 apart; one that ends is started again.
+    /// Run a cluster of this many nodes, one process each, on ports 10 apart; a node that exits is restarted.
     #[arg(long, value_name = "COUNT", default_value_t = 1, value_parser = clap::value_parser!(u16).range(1..=9))]
     nodes: u16,
     #[command(flatten)]
@@ -71,7 +71,7 @@ pub(super) fn prepare(config: &Config, environment: &BTreeMap<String, String>) {
     log::start(config);
     files::raise_limit();
     for (name, meant) in config::doubtful(environment) {
-        tracing::warn!(name, meant, "there is no such variable; did you mean the other?");
+        tracing::warn!(name, meant, "unknown environment variable, possibly misspelled");
     }
 }
 
@@ -145,7 +145,7 @@ pub(super) async fn until_stopped(
 
 /// Stops a node; `ended` is why it does.
 pub(super) async fn stopped(server: Server, signals: &mut Signals, ended: Result<(), Error>) -> Result<(), Error> {
-    tracing::info!("stopping; once more stops at once");
+    tracing::info!("stopping; a second signal stops immediately");
     tokio::select! {
         closed = server.stop() => match closed {
             Ok(()) => ended,
@@ -154,13 +154,13 @@ pub(super) async fn stopped(server: Server, signals: &mut Signals, ended: Result
                 let code = if ended.is_ok() { 0 } else { i32::from(super::End::Failed as u8) };
                 let why = ended.err().map(|error| error.to_string());
                 end_process(code, move || {
-                    tracing::warn!("the data was not closed in time; nothing is lost");
-                    why.into_iter().for_each(|why| tracing::error!(why, "the node has ended"));
+                    tracing::warn!("the store was not closed in time; no data is lost");
+                    why.into_iter().for_each(|why| tracing::error!(why, "the node has stopped"));
                 })
             }
         },
         () = signals.stop() => end_process(i32::from(super::End::Failed as u8), || {
-            tracing::warn!("stopped at once; what was acknowledged is on disk");
+            tracing::warn!("stopped immediately; all acknowledged writes are on disk");
         }),
     }
 }

@@ -10,19 +10,19 @@ use super::{Error, table, time};
 use crate::client::answers::{HistoryPage, State};
 use crate::client::{Call, Client};
 
-/// Show everything that happened to an execution.
+/// Show the event history of an execution.
 #[derive(Debug, clap::Args)]
 pub(crate) struct History {
-    /// The execution.
+    /// Execution id.
     #[arg(value_parser = remote::execution_id)]
     id: String,
-    /// Its run; the newest if not given.
+    /// Run number; defaults to the latest.
     #[arg(long)]
     run: Option<u32>,
-    /// The first event that is wanted.
+    /// Sequence number of the first event to show.
     #[arg(long, default_value_t = 1, value_name = "SEQ", value_parser = clap::value_parser!(u64).range(1..))]
     from: u64,
-    /// Show also what went in and came out, cut where it is long.
+    /// Also show inputs and outputs; long values are truncated.
     #[arg(short, long)]
     verbose: bool,
     #[command(flatten)]

@@ -15,19 +15,19 @@ use crate::client::{Call, Client, Harm};
 /// How often it is looked how far it is.
 const LOOK: Duration = Duration::from_secs(1);
 
-/// Remove a node from the cluster for good; it is stopped by whoever runs it.
+/// Permanently remove a node from the cluster; you must stop its process yourself.
 #[derive(Debug, clap::Args)]
 pub(crate) struct Leave {
-    /// Its number, as `orbit cluster` shows it.
+    /// Node id, as shown by `orbit cluster`.
     #[arg(long)]
     node: u64,
-    /// It is lost, and need not answer.
+    /// The node is permanently lost: remove it even if it is unreachable.
     #[arg(long)]
     lost: bool,
     /// Only show what would be done, or why it would be refused.
     #[arg(long)]
     dry_run: bool,
-    /// How long is waited until no shard counts on it.
+    /// Maximum time to wait until no shard depends on the node.
     #[arg(long, default_value = "1h", value_parser = duration, value_name = "DURATION")]
     timeout: Duration,
     #[command(flatten)]

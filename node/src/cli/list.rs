@@ -9,37 +9,37 @@ use super::{Error, table, time};
 use crate::client::answers::{ExecutionPage, Summary};
 use crate::client::{self, Answer, Call, Client};
 
-/// Find executions, newest first.
+/// List executions, newest first.
 #[derive(Debug, clap::Args)]
 pub(crate) struct List {
-    /// Only with this status.
+    /// Filter by status.
     #[arg(long)]
     status: Option<String>,
-    /// Only of this workflow.
+    /// Filter by workflow name.
     #[arg(long, value_name = "NAME")]
     workflow: Option<String>,
-    /// Only of this version.
+    /// Filter by workflow version.
     #[arg(long)]
     version: Option<String>,
-    /// Only created at or after this: RFC 3339, milliseconds since 1970, or how long ago (`1h`).
+    /// Only executions created at or after this time: RFC 3339, milliseconds since 1970, or an age (`1h`).
     #[arg(long, value_name = "TIME", value_parser = time::moment)]
     since: Option<String>,
-    /// Only created before this.
+    /// Only executions created before this time.
     #[arg(long, value_name = "TIME", value_parser = time::moment)]
     until: Option<String>,
-    /// Only those in which a unit waits for somebody to decide.
+    /// Only executions with a unit that is waiting for an operator.
     #[arg(long)]
     attention: bool,
-    /// Only those whose attribute has this value; may be given several times, and then all must be true.
+    /// Filter by attribute value; if repeated, all must match.
     #[arg(long = "attr", value_name = "NAME=VALUE", value_parser = attribute)]
     attributes: Vec<(String, String)>,
-    /// How many per page.
+    /// Page size.
     #[arg(long, value_parser = clap::value_parser!(u32).range(1..))]
     limit: Option<u32>,
-    /// Where the page before ended.
+    /// Cursor returned with the previous page.
     #[arg(long)]
     cursor: Option<String>,
-    /// All pages.
+    /// Fetch all pages.
     #[arg(long)]
     all: bool,
     #[command(flatten)]
@@ -107,7 +107,7 @@ impl Asks for List {
 /// `NAME=VALUE`.
 fn attribute(text: &str) -> Result<(String, String), String> {
     let pair = text.split_once('=').filter(|(name, _)| !name.is_empty());
-    let (name, value) = pair.ok_or("write NAME=VALUE, for example customer=c1")?;
+    let (name, value) = pair.ok_or("expected NAME=VALUE, for example customer=c1")?;
     Ok((name.to_owned(), value.to_owned()))
 }
 

@@ -26,17 +26,18 @@ const LOOK: (Duration, Duration) = (Duration::from_millis(50), Duration::from_se
 /// How often its progress is told where it cannot be told in place.
 const TELL: Duration = Duration::from_secs(5);
 
-/// Which executions, in place of one.
+/// Options that select many executions instead of one.
 #[derive(Debug, clap::Args)]
-#[command(next_help_heading = "In place of one execution")]
+#[command(next_help_heading = "Batch options")]
 pub(crate) struct Many {
-    /// All that fit: keys are status, workflow, version, since, until, attention and attr.NAME, times as in `list`.
+    /// Act on all matching executions. Keys: status, workflow, version, since, until, attention and attr.NAME; times as
+    /// in `list`.
     #[arg(long, value_name = "KEY=VALUE,…", value_delimiter = ',', value_parser = condition)]
     filter: Vec<(String, String)>,
-    /// Do not ask.
+    /// Do not ask for confirmation.
     #[arg(long, requires = "filter")]
     yes: bool,
-    /// Print the id of the batch, and do not wait until it is done.
+    /// Print the batch id and do not wait for the batch to finish.
     #[arg(long, requires = "filter")]
     no_wait: bool,
 }
@@ -74,12 +75,12 @@ pub(crate) struct Deed<'a> {
 /// `KEY=VALUE` of a filter.
 fn condition(text: &str) -> Result<(String, String), String> {
     let Some((key, value)) = text.split_once('=') else {
-        return Err("write KEY=VALUE, for example status=running,attr.customer=c1".to_owned());
+        return Err("expected KEY=VALUE, for example status=running,attr.customer=c1".to_owned());
     };
     let is_attribute = key.strip_prefix("attr.").is_some_and(|name| !name.is_empty());
     if !is_attribute && !KEYS.contains(&key) {
         let meant = near::meant(key, KEYS);
-        return Err(format!("there is no key {key:?}{meant}; there are {} and attr.NAME", KEYS.join(", ")));
+        return Err(format!("unknown key {key:?}{meant}; valid keys are {} and attr.NAME", KEYS.join(", ")));
     }
     let value = if matches!(key, "since" | "until") { time::moment(value)? } else { value.to_owned() };
     Ok((key.to_owned(), value))
@@ -94,10 +95,8 @@ impl Many {
     /// The one execution, if it is about one.
     pub(crate) fn or<'a>(&self, id: Option<&'a String>) -> Result<Option<&'a str>, Error> {
         match id {
-            Some(_) if self.is_given() => Err(Error::Usage("name one execution, or many by --filter".to_owned())),
-            Some(_) if self.yes || self.no_wait => {
-                Err(Error::Usage("--yes and --no-wait belong to --filter; one execution is not asked about".to_owned()))
-            }
+            Some(_) if self.is_given() => Err(Error::Usage("specify either an execution id or --filter".to_owned())),
+            Some(_) if self.yes || self.no_wait => Err(Error::Usage("--yes and --no-wait require --filter".to_owned())),
             id => Ok(id.map(String::as_str)),
         }
     }
@@ -113,7 +112,7 @@ impl Many {
         let mut filter = BTreeMap::new();
         for (key, value) in &self.filter {
             if filter.insert(key.as_str(), value.as_str()).is_some() {
-                return Err(Error::Usage(format!("the filter names {key} twice; all its conditions must be true")));
+                return Err(Error::Usage(format!("duplicate filter key {key}; conditions are combined with AND")));
             }
         }
         let mut request = Request { filter, deed, dry_run: true };
@@ -130,11 +129,11 @@ impl Many {
         self.preview(client, output, &found).await?;
         self.ask(deed, &found)?;
         request.dry_run = false;
-        let next = || "`orbit list` with the same filter tells how far it is".to_owned();
+        let next = || "check progress with `orbit list` and the same filter".to_owned();
         let started = client.send(&batch(&request, Harm::Possible)).await;
         let started = started.map_err(|error| Error::from(error).doubted(next))?;
         let BatchStarted { batch_id, .. } = started.read()?;
-        let missing = || client::Error::NotUnderstood { why: "a batch without id".to_owned() };
+        let missing = || client::Error::NotUnderstood { why: "the batch id is missing".to_owned() };
         let id = batch_id.ok_or_else(missing)?;
         if self.no_wait {
             match remote.output {

@@ -185,57 +185,53 @@ enum Error {
     Client(#[from] client::Error),
     #[error("NOT_COMPLETED: {id} ended as {status}{why}; `orbit history {id}` shows what happened")]
     NotCompleted { id: String, status: String, why: String },
-    #[error("OUTCOME_UNKNOWN: {message}; it may have happened all the same: {next}")]
+    #[error("OUTCOME_UNKNOWN: {message}; the request may have been applied: {next}")]
     Doubtful { message: String, next: String },
-    #[error(
-        "STILL_NULL: {query} of {id} gave null for {waited}; wait longer, or see with `orbit show {id}` where it is"
-    )]
+    #[error("STILL_NULL: {query} of {id} was still null after {waited}; wait longer, or check `orbit show {id}`")]
     StillNull { query: String, id: String, waited: String },
-    #[error(
-        "TOO_LARGE: {query} of {id} gives more than the 3 MiB of an answer; declare a query that gives a part of it"
-    )]
+    #[error("TOO_LARGE: {query} of {id} exceeds the 3 MiB response limit; declare a query that returns less")]
     TooLarge { query: String, id: String },
-    #[error("INVALID_USAGE: {0}; `--help` tells more")]
+    #[error("INVALID_USAGE: {0}; see `--help`")]
     Usage(String),
-    #[error("NOT_CONFIRMED: {0} Nothing was done, for there is no terminal to ask at; say --yes if that is meant")]
+    #[error("NOT_CONFIRMED: {0} Nothing was done: there is no terminal to prompt on; pass --yes to confirm")]
     NotConfirmed(String),
     #[error("NOT_CONFIRMED: nothing was done")]
     Declined,
-    #[error("BATCH_FAILED: {failed} of {total} failed; `orbit batch {id}` names them")]
+    #[error("BATCH_FAILED: {failed} of {total} failed; `orbit batch {id}` lists them")]
     BatchFailed { id: String, failed: u64, total: u64 },
-    #[error("FINDINGS: {findings}: what is stored is not as it must be; what to do is told with each rule")]
+    #[error("FINDINGS: {findings}: the stored data is inconsistent; see the advice printed with each rule")]
     Findings { findings: String },
-    #[error("NO_HISTORY: {file} holds no history: {why}; write one with `orbit history ID --output json`")]
+    #[error("NO_HISTORY: {file} is not a history file: {why}; export one with `orbit history ID --output json`")]
     NoHistory { file: String, why: String },
     #[error("NOT_REPLAYED: {0}")]
     NotReplayed(workflow::replay::Error),
     #[error(
-        "DIFFERENT: event {seq} of {id} is not what the rules decide; the history was changed, or this version decides \
-         otherwise"
+        "DIFFERENT: event {seq} of {id} differs on replay; the history was modified, or this version behaves \
+         differently"
     )]
     Different { id: String, seq: u64 },
-    #[error("INVALID_JSON: what came from {from} cannot be used: {why}; write JSON, @FILE, or @- for stdin")]
+    #[error("INVALID_JSON: invalid value from {from}: {why}; pass JSON, @FILE, or @- for stdin")]
     Json { from: String, why: String },
-    #[error("NO_DOCUMENT: only cases files were named, which `orbit test` runs; name the documents beside them")]
+    #[error("NO_DOCUMENT: only test case files were given, which are for `orbit test`; pass the workflow documents")]
     OnlyCases,
     #[error(
-        "INVALID_TASK: {0:?} is no task; write NAME, or NAME@VERSION with a version like 1.0.0; a name is 1 to 100 of \
-         A-Z a-z 0-9 . _ - and begins with a letter or digit"
+        "INVALID_TASK: invalid task {0:?}; expected NAME, or NAME@VERSION with a version like 1.0.0; a name has 1 to \
+         100 characters of A-Z a-z 0-9 . _ - and begins with a letter or digit"
     )]
     Task(String),
-    #[error("COMMAND_NOT_FOUND: there is no {0} that could be run; check its path")]
+    #[error("COMMAND_NOT_FOUND: {0} was not found or is not executable; check its path")]
     NoCommand(String),
     #[error(transparent)]
     NotMeasured(#[from] crate::bench::Error),
     #[error("BENCH_FAILED: {0}")]
     Bench(String),
-    #[error("SYSTEM_ERROR: {0}; see what the system lacks and try again")]
+    #[error("SYSTEM_ERROR: {0}; check system resources and try again")]
     System(String),
     #[error("NO_CASES: {0}")]
     NoCases(String),
     #[error("CASES_FAILED: {failed} of {cases} failed; `-v` shows what happened in them")]
     CasesFailed { failed: usize, cases: String },
-    #[error("OUTPUT_FAILED: {file} could not be written: {error}; choose a place where it can")]
+    #[error("OUTPUT_FAILED: {file} could not be written: {error}; choose a writable location")]
     Output { file: String, error: String },
     #[error("INVALID_CONFIG: {0}")]
     Config(#[from] crate::config::Error),
@@ -243,9 +239,9 @@ enum Error {
     Server(#[from] crate::server::Error),
     #[error("INVALID_REQUEST: {reason}; nothing was changed")]
     MayNotLeave { reason: String },
-    #[error("NOT_READY: the node says: {0}")]
+    #[error("NOT_READY: the node reports: {0}")]
     NotWell(String),
-    #[error("RUNTIME: the process gets no threads or signals: {0}; check the limits it runs under")]
+    #[error("RUNTIME: cannot set up threads or signal handlers: {0}; check the process's resource limits")]
     Runtime(std::io::Error),
 }
 

@@ -9,31 +9,30 @@ use super::remote::{Asks, Remote, duration};
 use super::{Error, table};
 use crate::client::{self, Answer, Call, Client, Harm};
 
-/// Show what the shards have yet to do until they are what the nodes want of them. They do it by themselves, one change
-/// at a time each.
+/// Show pending replica and leadership moves. Each shard applies its moves automatically, one at a time.
 #[derive(Debug, clap::Args)]
 pub(crate) struct Plan {
-    /// As if this node left the cluster.
+    /// Show the plan as if this node had left the cluster.
     #[arg(long, value_name = "N")]
     without: Option<u64>,
     #[command(flatten)]
     remote: Remote,
 }
 
-/// Give the leadership of a shard to a node that votes on it.
+/// Transfer the leadership of a shard to one of its voters.
 #[derive(Debug, clap::Args)]
 #[command(group(clap::ArgGroup::new("what").required(true).args(["shard", "above"])))]
 pub(crate) struct Transfer {
-    /// The shard.
+    /// Shard number.
     #[arg(long, value_name = "S")]
     shard: Option<u16>,
-    /// In place of a shard: the group above the shards, which keeps workflows and members.
+    /// Instead of a shard, transfer the metadata group, which stores workflows and cluster membership.
     #[arg(long)]
     above: bool,
-    /// The node, as `orbit cluster` shows it.
+    /// Id of the new leader, as shown by `orbit cluster`.
     #[arg(long, value_name = "N")]
     to: u64,
-    /// How long it stays there, a week at most, unless the node stops or is not well before.
+    /// Time to keep the leadership there, at most a week; ends early if the node stops or becomes unhealthy.
     #[arg(long, default_value = "1h", value_parser = duration, value_name = "DURATION")]
     hold: std::time::Duration,
     #[command(flatten)]
@@ -180,7 +179,7 @@ impl Asks for Transfer {
             body["shard"] = shard.into();
         }
         let call = Call::post(["v1", "cluster", "transfer"], Harm::None).json(&body);
-        let next = || "`orbit cluster plan` tells who keeps what, and the same call again is safe".to_owned();
+        let next = || "check with `orbit cluster plan`; retrying is safe".to_owned();
         let answer = client.send(&call).await.map_err(|error: client::Error| Error::from(error).doubted(next))?;
         self.remote.show(&answer, output, |output, given: Transferred| {
             let (what, time) = (named(given.shard), case::duration(given.hold_ms));

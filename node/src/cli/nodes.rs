@@ -131,7 +131,7 @@ impl Node {
                     pids.send_modify(|pids| pids[place] = child.id().unwrap_or(0));
                     self.until_its_end(&mut child, stop).await;
                 }
-                Err(error) => tracing::error!(node = self.name, %error, "a node does not start"),
+                Err(error) => tracing::error!(node = self.name, %error, "failed to start a node"),
             }
             tokio::select! { () = tokio::time::sleep(AGAIN_AFTER) => {} () = stop.cancelled() => {} }
         }
@@ -158,8 +158,8 @@ impl Node {
         let ended = async {
             tokio::select! {
                 ended = child.wait() => match ended {
-                    Ok(status) => tracing::warn!(node = self.name, %status, "a node has ended; it is started again"),
-                    Err(error) => tracing::warn!(node = self.name, %error, "a node is lost sight of"),
+                    Ok(status) => tracing::warn!(node = self.name, %status, "a node exited; restarting it"),
+                    Err(error) => tracing::warn!(node = self.name, %error, "failed to wait for a node process"),
                 },
                 () = stop.cancelled() => {
                     // Its input ends, and so does the node.
@@ -183,7 +183,7 @@ impl Node {
 fn at(address: SocketAddr, number: u16) -> Result<SocketAddr, Error> {
     let port = address.port().checked_add(number * PORTS_APART).filter(|_| address.port() != 0);
     let port = port.ok_or_else(|| {
-        Error::Usage("with --nodes every port is a certain one, so that the nodes find each other again".to_owned())
+        Error::Usage("--nodes requires fixed ports, so that restarted nodes can find each other".to_owned())
     })?;
     Ok(SocketAddr::new(address.ip(), port))
 }

@@ -7,10 +7,10 @@ use super::remote::{self, Asks, Remote};
 use crate::client::answers::State;
 use crate::client::{Answer, Call, Client, Harm};
 
-/// Halt an execution: nothing is decided or handed over until it is resumed.
+/// Pause an execution: it makes no progress and dispatches no tasks until it is resumed.
 #[derive(Debug, clap::Args)]
 pub(crate) struct Pause {
-    /// The execution.
+    /// Execution id.
     #[arg(value_parser = remote::execution_id, required_unless_present = "filter")]
     id: Option<String>,
     #[command(flatten)]
@@ -19,10 +19,10 @@ pub(crate) struct Pause {
     many: Many,
 }
 
-/// Let a paused execution go on.
+/// Resume a paused execution.
 #[derive(Debug, clap::Args)]
 pub(crate) struct Resume {
-    /// The execution.
+    /// Execution id.
     #[arg(value_parser = remote::execution_id, required_unless_present = "filter")]
     id: Option<String>,
     #[command(flatten)]
@@ -68,6 +68,6 @@ impl Asks for Resume {
 /// Twice is the same as once.
 async fn ask(client: &Client, id: &str, what: &str) -> Result<Answer, Error> {
     let call = Call::post(["v1", "executions", id, what], Harm::None);
-    let next = || format!("`orbit show {id}` tells, and the same call again is safe");
+    let next = || format!("check with `orbit show {id}`; retrying is safe");
     client.send(&call).await.map_err(|error| Error::from(error).doubted(next))
 }

@@ -9,14 +9,14 @@ use std::io::{self, BufWriter, ErrorKind, StdoutLock, Write};
 use clap::ValueEnum;
 use serde::Serialize;
 
-/// How results are shown.
+/// Output format.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 pub(crate) enum Form {
-    /// For people.
+    /// Human-readable text.
     Table,
     /// One JSON value.
     Json,
-    /// The same as YAML.
+    /// The same value as YAML.
     Yaml,
 }
 

@@ -9,24 +9,24 @@ use crate::client;
 /// How long the node may take.
 const WAIT: Duration = Duration::from_secs(5);
 
-/// What is asked.
+/// Probe type.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, clap::ValueEnum)]
 enum Kind {
-    /// It has opened its data.
+    /// The node has opened its data.
     Startup,
-    /// It lives.
+    /// The node is alive.
     Live,
-    /// It takes requests.
+    /// The node accepts requests.
     Ready,
 }
 
-/// Ask the health port of a node how it is: exit code 0 says yes.
+/// Probe the health port of a node; exits with code 0 if the probe passes.
 #[derive(Debug, clap::Args)]
 pub(crate) struct Probe {
-    /// What is asked.
+    /// Probe type.
     #[arg(value_enum, default_value = "ready")]
     kind: Kind,
-    /// The health port.
+    /// Address of the health port.
     #[arg(long, env = "ORBIT_HEALTH_ADDRESS", default_value = "http://127.0.0.1:7403", value_name = "URL")]
     address: String,
 }
@@ -55,7 +55,7 @@ impl Probe {
                 Vec::new()
             }
             Ok((false, text)) if text.starts_with('{') => {
-                vec![Error::NotWell("this is no health port, which is 7403 unless it was set".to_owned())]
+                vec![Error::NotWell("this is not the health port (default 7403)".to_owned())]
             }
             Ok((false, text)) => vec![Error::NotWell(text.trim_end().to_owned())],
             Err(error) => vec![Error::Client(client::Error::unreachable(&url, &error))],

@@ -5,10 +5,10 @@ use std::path::{Path, PathBuf};
 use super::Error;
 use super::print::Output;
 
-/// Write the .proto files of the gRPC services, from which clients and workers are generated.
+/// Write the .proto files of the gRPC services, for generating clients and workers.
 #[derive(Debug, clap::Args)]
 pub(crate) struct Proto {
-    /// The directory to write them to; it is made if it is not there, and files of before are replaced.
+    /// Output directory; it is created if missing, and existing files are overwritten.
     #[arg(long, value_name = "DIR")]
     out: PathBuf,
 }

@@ -14,16 +14,16 @@ use crate::client::{Call, Client};
 /// How long a node is asked to wait at a time.
 const WAIT: Duration = Duration::from_secs(60);
 
-/// Show what a query of an execution gives.
+/// Evaluate a query on an execution.
 #[derive(Debug, clap::Args)]
 pub(crate) struct Query {
-    /// The execution.
+    /// Execution id.
     #[arg(value_parser = remote::execution_id)]
     id: String,
-    /// The query.
+    /// Query name.
     #[arg(value_parser = remote::name)]
     name: String,
-    /// Wait until it gives something else than null, at most this long; then null ends with exit code 1.
+    /// Wait up to this long for a non-null result; exit with code 1 if it is still null.
     #[arg(long, value_name = "DURATION", value_parser = remote::duration)]
     wait: Option<Duration>,
     #[command(flatten)]

@@ -11,20 +11,19 @@ use super::remote::{self, Asks, Remote};
 use crate::client::answers::State;
 use crate::client::{Call, Client, Harm};
 
-/// Let a failed execution go on from what failed, or move suspended units.
+/// Continue a failed execution from the point of failure, or retry, resolve or fail suspended units.
 #[derive(Debug, clap::Args)]
 pub(crate) struct Redrive {
-    /// The execution.
+    /// Execution id.
     #[arg(value_parser = remote::execution_id, required_unless_present = "filter")]
     id: Option<String>,
-    /// Only this unit, by its key; may be given several times. All that failed, were cancelled or are suspended if not
-    /// given.
+    /// Key of a unit to redrive; may be repeated. Defaults to all failed, cancelled and suspended units.
     #[arg(long = "step", value_name = "KEY")]
     steps: Vec<String>,
-    /// What to do with them.
+    /// Action to apply to the units.
     #[arg(long, value_enum, default_value_t = Action::Retry)]
     action: Action,
-    /// What resolved units yield: JSON, @FILE, or @- for stdin; null if not given.
+    /// Output of resolved units: JSON, @FILE, or @- for stdin; defaults to null.
     #[arg(long, value_name = "JSON")]
     value: Option<String>,
     #[command(flatten)]
@@ -33,15 +32,15 @@ pub(crate) struct Redrive {
     many: Many,
 }
 
-/// What becomes of the units.
+/// Action to apply to the units.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum, Serialize)]
 #[serde(rename_all = "snake_case")]
 pub(crate) enum Action {
-    /// They are tried again.
+    /// Retry the units.
     Retry,
-    /// They count as succeeded, with --value.
+    /// Mark the units as succeeded, with --value as their output.
     Resolve,
-    /// They fail.
+    /// Fail the units.
     Fail,
 }
 
@@ -74,7 +73,7 @@ impl Asks for Redrive {
         let request = Request { steps: &self.steps, action: self.action, output: value };
         // Once more could move what has failed again since.
         let call = Call::post(["v1", "executions", id, "redrive"], Harm::Possible).json(&request);
-        let next = || format!("`orbit history {id}` tells by a WorkflowRedriven at its end");
+        let next = || format!("check `orbit history {id}` for a recent WorkflowRedriven event");
         let answer = client.send(&call).await.map_err(|error| Error::from(error).doubted(next))?;
         self.remote.show(&answer, output, |output, state: State| {
             let State { execution_id, status, attention, .. } = &state;

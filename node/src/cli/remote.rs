@@ -12,19 +12,19 @@ use super::print::{Form, Output};
 use super::{Error, source};
 use crate::client::{self, Answer, Client, Refusal};
 
-/// Which node, and how its answers are shown.
+/// Connection and output options.
 #[derive(Debug, clap::Args)]
 pub(crate) struct Remote {
-    /// Where a node answers; several of one cluster with commas between them: one that is lost is passed over.
+    /// Node address, or comma-separated addresses in one cluster; unreachable nodes are skipped.
     #[arg(long, env = "ORBIT_ADDRESS", default_value = "http://127.0.0.1:7400", value_name = "URL")]
     address: String,
-    /// Who is asking.
+    /// Authentication token.
     #[arg(long, env = "ORBIT_TOKEN", hide_env_values = true)]
     token: Option<String>,
-    /// For how long a call is repeated while no node can take it.
+    /// Maximum time to retry a request while no node can accept it.
     #[arg(long, default_value = "5s", value_parser = duration, value_name = "DURATION")]
     retry_for: Duration,
-    /// How the result is shown.
+    /// Output format.
     #[arg(long, value_enum, default_value_t = Form::Table)]
     pub(crate) output: Form,
 }
@@ -103,7 +103,7 @@ pub(crate) fn duration(text: &str) -> Result<Duration, String> {
     match parse_duration_ms(text) {
         Some(ms) => Ok(Duration::from_millis(ms)),
         None if text == "0" => Ok(Duration::ZERO),
-        None => Err("write a duration like 250ms, 30s or 1h30m".to_owned()),
+        None => Err("expected a duration like 250ms, 30s or 1h30m".to_owned()),
     }
 }
 
@@ -114,14 +114,15 @@ pub(crate) fn execution_id(text: &str) -> Result<String, String> {
     if (1..=1_000).contains(&text.len()) && text.bytes().all(allowed) && text.bytes().any(|byte| byte != b'.') {
         Ok(text.to_owned())
     } else {
-        Err("an id is 1 to 200, of a child 1 to 1 000, of A-Z a-z 0-9 - _ . : and not only dots".to_owned())
+        Err("an id must have 1 to 200 characters (1 000 for a child) of A-Z a-z 0-9 - _ . : and not only dots"
+            .to_owned())
     }
 }
 
 /// A name that is to be part of a path.
 pub(crate) fn name(text: &str) -> Result<String, String> {
     if text.is_empty() || text.bytes().all(|byte| byte == b'.') {
-        return Err("a name is not empty and not only dots".to_owned());
+        return Err("a name must not be empty or consist only of dots".to_owned());
     }
     Ok(text.to_owned())
 }

@@ -14,13 +14,13 @@ use super::remote::{self, Remote, block_on};
 use super::{Error, source};
 use crate::client::Client;
 
-/// Decide a recorded history again and report the first difference.
+/// Replay a recorded history and report the first difference.
 #[derive(Debug, clap::Args)]
 pub(crate) struct Replay {
-    /// An execution, or a file that `orbit history ID --output json` wrote: that needs no node.
+    /// Execution id, or a file written by `orbit history ID --output json`; a file is replayed offline.
     #[arg(value_name = "ID|FILE")]
     what: String,
-    /// Its run; the newest if not given.
+    /// Run number; defaults to the latest.
     #[arg(long)]
     run: Option<u32>,
     #[command(flatten)]
@@ -72,9 +72,10 @@ impl Replay {
         let text = source::read(self.what.as_ref())?.map_err(|fault| self.no_history(fault))?;
         let whole: Whole = serde_json::from_str(&text).map_err(|error| self.no_history(error))?;
         match self.run {
-            Some(run) if run != whole.run => {
-                Err(Error::Usage(format!("{} holds run {}, not run {run}; name its file", self.what, whole.run)))
-            }
+            Some(run) if run != whole.run => Err(Error::Usage(format!(
+                "{} contains run {}, not run {run}; pass the file of that run",
+                self.what, whole.run
+            ))),
             _ => Ok(whole),
         }
     }

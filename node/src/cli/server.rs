@@ -15,16 +15,16 @@ use crate::server::{self, Exposure};
 /// How long a node that is told to stop may go on opening its data.
 const OPENING_TIME_MAX: Duration = Duration::from_secs(5);
 
-/// Run a node of a cluster. Without data it waits for `orbit init`, or joins the cluster of a seed.
+/// Run a cluster node. An empty node waits for `orbit init`, or joins a cluster through a seed.
 #[derive(Debug, clap::Args)]
 pub(crate) struct Server {
-    /// A configuration in TOML.
+    /// Configuration file (TOML).
     #[arg(long, value_name = "FILE")]
     config: Option<PathBuf>,
-    /// Listen also where others reach the node. Whoever does may do anything.
+    /// Allow listening on non-loopback addresses. Anyone who can connect has full access.
     #[arg(long)]
     insecure_listen: bool,
-    /// End when standard input does: with the process that started this one.
+    /// Exit when standard input closes, for example when the parent process exits.
     #[arg(long, hide = true)]
     until_stdin_ends: bool,
     #[command(flatten)]
@@ -54,7 +54,7 @@ impl Server {
                     tokio::select! {
                         started = &mut starting => (started?, true),
                         () = tokio::time::sleep(OPENING_TIME_MAX) => end_process(0, || {
-                            tracing::warn!("stopped while it waited for the other nodes; nothing is lost");
+                            tracing::warn!("stopped while waiting for the other nodes; no data is lost");
                         }),
                     }
                 }

@@ -16,16 +16,16 @@ use crate::client::{self, Call, Client};
 /// Show the state of an execution.
 #[derive(Debug, clap::Args)]
 pub(crate) struct Show {
-    /// The execution.
+    /// Execution id.
     #[arg(value_parser = remote::execution_id)]
     id: String,
-    /// Its run; the newest if not given.
+    /// Run number; defaults to the latest.
     #[arg(long)]
     run: Option<u32>,
-    /// Only the units whose keys begin like this, all of them.
+    /// Show all units whose keys have this prefix, and no others.
     #[arg(long, value_name = "PREFIX", conflicts_with = "all")]
     units: Option<String>,
-    /// All units, also when there are more than fit into one answer.
+    /// Show all units, even if they do not fit in one response.
     #[arg(long)]
     all: bool,
     #[command(flatten)]

@@ -10,25 +10,25 @@ use super::{Error, start};
 use crate::client::answers::Signalled;
 use crate::client::{Call, Client, Harm};
 
-/// Give an execution a signal.
+/// Send a signal to an execution.
 #[derive(Debug, clap::Args)]
 #[command(override_usage = "orbit signal [OPTIONS] <ID> <NAME> [JSON]\n       \
                             orbit signal [OPTIONS] --filter <KEY=VALUE,…> <NAME> [JSON]")]
 pub(crate) struct Signal {
-    /// The execution, unless a filter says which; the signal; what it says: JSON, @FILE, or @- for stdin, {} if not
-    /// given.
+    /// Execution id (omit with --filter), signal name and payload. The payload is JSON, @FILE, or @- for stdin; it
+    /// defaults to {}.
     #[arg(value_name = "ID NAME JSON", required = true, num_args = 1..=3)]
     words: Vec<String>,
-    /// Your name for this signal: with the same one it counts once, however often this is called.
+    /// Deduplication id: signals sent with the same id are delivered once.
     #[arg(long, value_name = "ID", conflicts_with = "filter")]
     dedup_id: Option<String>,
-    /// Start an execution of this workflow if there is none with this id, in one step with the signal.
+    /// If the execution does not exist, start it with this workflow, atomically with the signal.
     #[arg(long, value_name = "WORKFLOW", conflicts_with = "filter")]
     start_workflow: Option<String>,
-    /// Its version; the latest if not given.
+    /// Workflow version; defaults to the latest.
     #[arg(long, value_name = "VERSION", requires = "start_workflow")]
     start_version: Option<String>,
-    /// What it gets: JSON, @FILE, or @- for stdin.
+    /// Workflow input: JSON, @FILE, or @- for stdin.
     #[arg(long, value_name = "JSON", requires = "start_workflow")]
     start_input: Option<String>,
     #[command(flatten)]
@@ -69,7 +69,7 @@ impl Asks for Signal {
                     Some(workflow) => start::explain(error, workflow, client).await,
                     None => error,
                 };
-                return Err(Error::from(error).doubted(|| format!("the same call with --dedup-id {dedup_id} is safe")));
+                return Err(Error::from(error).doubted(|| format!("retrying with --dedup-id {dedup_id} is safe")));
             }
         };
         self.remote.show(&answer, output, |output, signalled: Signalled| {
@@ -94,8 +94,8 @@ impl Signal {
     }
 
     fn misused(&self) -> Error {
-        let said = if self.many.is_given() { "NAME [JSON] beside --filter" } else { "ID NAME [JSON]" };
-        Error::Usage(format!("say {said}"))
+        let said = if self.many.is_given() { "NAME [JSON] with --filter" } else { "ID NAME [JSON]" };
+        Error::Usage(format!("expected {said}"))
     }
 
     fn call(&self, dedup_id: &str) -> Result<Call, Error> {

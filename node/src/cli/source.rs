@@ -13,18 +13,18 @@ const ENDINGS: [&str; 3] = ["yaml", "yml", "json"];
 /// A file cannot be used.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum Error {
-    #[error("FILE_NOT_FOUND: there is no {}; check the path", .0.display())]
+    #[error("FILE_NOT_FOUND: {} does not exist; check the path", .0.display())]
     Missing(PathBuf),
-    #[error("NOT_A_FILE: {} is a directory; name the files in it", .0.display())]
+    #[error("NOT_A_FILE: {} is a directory; pass the files in it", .0.display())]
     Directory(PathBuf),
     #[error("FILE_UNREADABLE: {} could not be read: {error}; check its permissions", .path.display())]
     Unreadable { path: PathBuf, error: io::Error },
-    #[error("UNKNOWN_ENDING: {} is neither .yaml, .yml nor .json; give it the ending of what it is", .0.display())]
+    #[error("UNKNOWN_ENDING: {} has an unsupported extension; use .yaml, .yml or .json", .0.display())]
     Ending(PathBuf),
-    #[error("NO_CASES: {} has no cases beside it; write them into {}", .document.display(), .cases.display())]
+    #[error("NO_CASES: {} has no test cases; add them to {}", .document.display(), .cases.display())]
     NoCases { document: PathBuf, cases: PathBuf },
     #[error(
-        "NO_DOCUMENT: the cases {} have no document; it belongs beside them as {}",
+        "NO_DOCUMENT: the test cases {} have no workflow document; expected it at {}",
         .cases.display(),
         .document.display()
     )]
@@ -53,7 +53,7 @@ pub(crate) fn read(path: &Path) -> Result<Result<String, Fault>, Error> {
         let line = text.matches('\n').count() + 1;
         let column = text.rsplit('\n').next().map_or(0, |line| line.chars().count()) + 1;
         Fault {
-            message: "this is no UTF-8; save the file as UTF-8".to_owned(),
+            message: "invalid UTF-8; save the file as UTF-8".to_owned(),
             line: u32::try_from(line).unwrap_or(u32::MAX),
             column: u32::try_from(column).unwrap_or(u32::MAX),
             path: String::new(),

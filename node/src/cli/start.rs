@@ -12,28 +12,28 @@ use crate::client::{self, Call, Client, Harm};
 /// Start an execution of a workflow.
 #[derive(Debug, clap::Args)]
 pub(crate) struct Start {
-    /// The workflow.
+    /// Workflow name.
     #[arg(value_parser = remote::name)]
     name: String,
-    /// Its version; the latest if not given.
+    /// Workflow version; defaults to the latest.
     #[arg(long)]
     version: Option<String>,
-    /// What it gets: JSON, @FILE, or @- for stdin.
+    /// Workflow input: JSON, @FILE, or @- for stdin.
     #[arg(long, value_name = "JSON")]
     input: Option<String>,
-    /// Its id; with the same id, workflow and input it is started once, however often this is called.
+    /// Execution id; repeated starts with the same id, workflow and input create one execution.
     #[arg(long, value_parser = remote::execution_id)]
     id: Option<String>,
-    /// Wait until it is over; anything but COMPLETED ends with exit code 1.
+    /// Wait for the execution to finish; exit with code 1 unless it is COMPLETED.
     #[arg(long)]
     wait: bool,
     /// Print the id and nothing else.
     #[arg(short, long, conflicts_with = "output")]
     quiet: bool,
-    /// Executions with the same key share a priority by turns.
+    /// Fairness key: within a priority, tasks are dispatched round-robin across keys.
     #[arg(long, value_name = "KEY")]
     fairness_key: Option<String>,
-    /// 1 to 5, 1 first.
+    /// Priority, from 1 (highest) to 5.
     #[arg(long, value_parser = clap::value_parser!(u8).range(1..=5))]
     priority: Option<u8>,
     #[command(flatten)]

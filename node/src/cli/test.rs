@@ -11,13 +11,13 @@ use super::print::Output;
 use super::source::{self, Pair};
 use super::{Error, counted, junit};
 
-/// Run the test cases of workflows with mocked tasks and skipped time.
+/// Run workflow test cases with mocked tasks and simulated time.
 #[derive(Debug, clap::Args)]
 pub(crate) struct Test {
-    /// Documents, their cases files (.test.yaml) or directories of them.
+    /// Workflow documents, their test case files (.test.yaml), or directories that contain them.
     #[arg(required = true, value_name = "FILE")]
     files: Vec<PathBuf>,
-    /// Only cases with this in their name.
+    /// Run only the cases whose name contains this text.
     #[arg(long, value_name = "NAME")]
     only: Option<String>,
     /// Show every event with its simulated time.
@@ -95,7 +95,7 @@ impl Test {
         if count == 0 && errors.is_empty() {
             errors.push(Error::NoCases(match &self.only {
                 Some(name) => format!("no case has {name:?} in its name; `--only` takes a name or a part of one"),
-                None => "there is no case in what was named; cases stand in files that end in .test.yaml".to_owned(),
+                None => "no test cases found in the given paths; test case files end in .test.yaml".to_owned(),
             }));
         }
         errors

@@ -19,13 +19,13 @@ const PAUSE_LONGEST: Duration = Duration::from_secs(1);
 /// Longest reason that is shown beside an event.
 const WHY_MAX: usize = 300;
 
-/// Show what happens to an execution until it is over; exit code 1 if it does not complete.
+/// Follow the events of an execution until it finishes; exits with code 1 if it does not complete.
 #[derive(Debug, clap::Args)]
 pub(crate) struct Watch {
-    /// The execution.
+    /// Execution id.
     #[arg(value_parser = remote::execution_id)]
     id: String,
-    /// From this run on; the newest if not given.
+    /// First run to show; defaults to the latest.
     #[arg(long)]
     run: Option<u32>,
     #[command(flatten)]

@@ -8,7 +8,7 @@ use super::{Error, table, time};
 use crate::client::answers::{TaskVersion, Workers as Answer};
 use crate::client::{Call, Client};
 
-/// Show who works, and for which tasks.
+/// List workers and the tasks they serve.
 #[derive(Debug, clap::Args)]
 pub(crate) struct Workers {
     #[command(flatten)]

@@ -6,7 +6,7 @@ use super::{Error, table};
 use crate::client::answers::{WorkflowSummary, Workflows as Answer};
 use crate::client::{Call, Client};
 
-/// Show which workflows are deployed, and the tasks that they use.
+/// List deployed workflows and the tasks they use.
 #[derive(Debug, clap::Args)]
 pub(crate) struct Workflows {
     #[command(flatten)]

@@ -11,19 +11,19 @@ pub(crate) enum Error {
     #[error("{}: {}{}", .0.code, .0.message, .0.hint())]
     Refused(Box<Refusal>),
     #[error(
-        "UNREACHABLE: no node answers at {address}: {why}; name another with --address, or start one: `orbit dev` if \
-         none is there yet"
+        "UNREACHABLE: cannot reach a node at {address}: {why}; choose another with --address, or start one (`orbit \
+         dev` if you have none yet)"
     )]
     Unreachable { address: String, why: String },
-    #[error("UNREACHABLE: {address} gave no answer: {why}; try again")]
+    #[error("UNREACHABLE: {address} did not respond: {why}; try again")]
     Silent { address: String, why: String },
-    #[error("OUTCOME_UNKNOWN: {message}; it may have happened all the same: {}", ask(.execution_id.as_deref()))]
+    #[error("OUTCOME_UNKNOWN: {message}; the request may have been applied: {}", ask(.execution_id.as_deref()))]
     OutcomeUnknown { message: String, execution_id: Option<String> },
-    #[error("NOT_A_NODE: {address} answered with status {status} and nothing that Orbit says; check --address")]
+    #[error("NOT_A_NODE: {address} returned status {status}, but not an Orbit response; check --address")]
     Foreign { address: String, status: u16 },
-    #[error("NOT_UNDERSTOOD: the node's answer is none that this version knows: {why}; use the `orbit` of its version")]
+    #[error("NOT_UNDERSTOOD: cannot parse the node's response: {why}; use the same `orbit` version as the node")]
     NotUnderstood { why: String },
-    #[error("INVALID_ADDRESS: {address:?} is no address: {why}; write http://HOST:PORT")]
+    #[error("INVALID_ADDRESS: invalid address {address:?}: {why}; expected http://HOST:PORT")]
     Address { address: String, why: String },
 }
 
@@ -37,8 +37,8 @@ impl Error {
 /// How to find out.
 fn ask(execution_id: Option<&str>) -> String {
     match execution_id {
-        Some(id) => format!("`orbit show {id}` tells, and the same call with --id {id} is safe"),
-        None => "look with `orbit list` or `orbit show` before repeating it".to_owned(),
+        Some(id) => format!("check with `orbit show {id}`; retrying with --id {id} is safe"),
+        None => "check with `orbit list` or `orbit show` before retrying".to_owned(),
     }
 }
 

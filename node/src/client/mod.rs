@@ -136,7 +136,7 @@ impl Client {
         let mut body = Vec::new();
         while let Some(chunk) = response.chunk().await.map_err(|error| self.broken(&error, call))? {
             if body.len() + chunk.len() > ANSWER_BYTES_MAX {
-                return Err(Error::NotUnderstood { why: "the answer has no end".to_owned() });
+                return Err(Error::NotUnderstood { why: "the response is too large".to_owned() });
             }
             body.extend_from_slice(&chunk);
         }
@@ -156,14 +156,14 @@ impl Client {
     fn broken(&self, error: &reqwest::Error, call: &Call) -> Error {
         let (address, mut why) = (self.address(), innermost(error));
         if error.is_request() && why.contains("invalid HTTP version") {
-            why.push_str("; this is no HTTP port, which is 7400 unless it was set");
+            why.push_str("; this is not the HTTP port (default 7400)");
         }
         if error.is_connect() || error.is_builder() {
             Error::Unreachable { address, why }
         } else if call.is_read() {
             Error::Silent { address, why }
         } else {
-            Error::OutcomeUnknown { message: format!("{address} did not answer: {why}"), execution_id: None }
+            Error::OutcomeUnknown { message: format!("{address} did not respond: {why}"), execution_id: None }
         }
     }
 
@@ -180,7 +180,7 @@ fn base(address: &str) -> Result<Url, Error> {
     let full = if address.contains("://") { address.to_owned() } else { format!("http://{address}") };
     let base = Url::parse(&full).map_err(|error| bad(address, &error.to_string()))?;
     if base.scheme() != "http" || base.cannot_be_a_base() || !base.has_host() {
-        return Err(bad(address, "only http:// is spoken"));
+        return Err(bad(address, "only http:// is supported"));
     }
     Ok(base)
 }

@@ -21,7 +21,7 @@ pub(super) fn read(path: &Path, config: &mut Config) -> Result<(), Error> {
         let line = error.span().map(|span| text[..span.start].matches('\n').count());
         let place = line.map(|line| format!("line {}: ", line + 1)).unwrap_or_default();
         let hint = line.and_then(|line| text.lines().nth(line)).filter(|line| lacks_quotes(line));
-        let hint = hint.map(|_| "; text stands in quotes").unwrap_or_default();
+        let hint = hint.map(|_| "; strings must be quoted").unwrap_or_default();
         Error::NotToml { path: shown.clone(), reason: format!("{place}{}{hint}", error.message()) }
     })?;
     set_all(&table, "", &shown, config)

@@ -68,92 +68,91 @@ pub const KEYS: &[Key] = &[
         name: "data_dir",
         kind: Kind::Text,
         default: ".orbit",
-        help: "Where the node keeps its data",
+        help: "Data directory of the node",
         set: |config, text| path(text).map(|path| config.data_dir = path),
     },
     Key {
         name: "log.format",
         kind: Kind::Text,
         default: "text",
-        help: "How the log is written: text or json",
+        help: "Log format: text or json",
         set: |config, text| log_format(text).map(|format| config.log_format = format),
     },
     Key {
         name: "log.level",
         kind: Kind::Text,
         default: "info",
-        help: "What is logged: error, warn, info, debug or trace, or a filter such as info,orbit_raft=debug",
+        help: "Log level: error, warn, info, debug or trace, or a filter such as info,orbit_raft=debug",
         set: |config, text| log_level(text).map(|level| config.log_level = level),
     },
     Key {
         name: "http.listen",
         kind: Kind::Text,
         default: "127.0.0.1:7400",
-        help: "Where the HTTP API listens",
+        help: "Listen address of the HTTP API",
         set: |config, text| address(text).map(|address| config.http_listen = address),
     },
     Key {
         name: "http.names",
         kind: Kind::List,
         default: "",
-        help: "Names by which clients call this node, beside those of this machine alone",
+        help: "Host names that clients may use for this node, in addition to loopback names",
         set: |config, text| names(text).map(|names| config.http_names = names),
     },
     Key {
         name: "grpc.listen",
         kind: Kind::Text,
         default: "127.0.0.1:7401",
-        help: "Where the gRPC API listens",
+        help: "Listen address of the gRPC API",
         set: |config, text| address(text).map(|address| config.grpc_listen = address),
     },
     Key {
         name: "peer.listen",
         kind: Kind::Text,
         default: "127.0.0.1:7402",
-        help: "Where the node listens for other nodes",
+        help: "Listen address for connections from other nodes",
         set: |config, text| address(text).map(|address| config.peer_listen = address),
     },
     Key {
         name: "peer.advertise",
         kind: Kind::Text,
         default: "",
-        help: "host:port at which other nodes reach this one; when nothing is said, where it listens for them",
+        help: "Address (host:port) at which other nodes reach this one; defaults to peer.listen",
         set: |config, text| advertised(text).map(|address| config.peer_advertise = address),
     },
     Key {
         name: "health.listen",
         kind: Kind::Text,
         default: "127.0.0.1:7403",
-        help: "Where /startupz, /livez, /readyz and /metrics are served",
+        help: "Listen address for /startupz, /livez, /readyz and /metrics",
         set: |config, text| address(text).map(|address| config.health_listen = address),
     },
     Key {
         name: "node.name",
         kind: Kind::Text,
         default: "orbit-1",
-        help: "What the node is called, for people",
+        help: "Human-readable node name",
         set: |config, text| name(text).map(|name| config.node_name = name),
     },
     Key {
         name: "cluster.name",
         kind: Kind::Text,
         default: "orbit",
-        help: "What the cluster is called, for people",
+        help: "Human-readable cluster name",
         set: |config, text| name(text).map(|name| config.cluster_name = name),
     },
     Key {
         name: "cluster.seeds",
         kind: Kind::List,
         default: "",
-        help: "host:port of other nodes, as they advertise them: a node without data joins the cluster that one of \
-               them belongs to",
+        help: "Advertised addresses (host:port) of other nodes; an empty node joins the cluster of one of them",
         set: |config, text| addresses(text).map(|seeds| config.seeds = seeds),
     },
     Key {
         name: "cluster.shards",
         kind: Kind::Number,
         default: "16",
-        help: "How many shards a new cluster gets; an existing one keeps what it has",
+        help: "Number of shards in a new cluster; cannot be changed later",
         set: |config, text| {
             config.shards_set = true;
             number(text, 1, 256).map(|shards| config.shards = shards as u16)
@@ -163,92 +162,91 @@ pub const KEYS: &[Key] = &[
         name: "limits.payload_bytes",
         kind: Kind::Number,
         default: "2097152",
-        help: "The longest input, output or details, in bytes",
+        help: "Maximum size of an input, output or details value, in bytes",
         set: |config, text| number(text, 1_024, 2 << 20).map(|bytes| config.payload_bytes_max = bytes as usize),
     },
     Key {
         name: "limits.request_bytes",
         kind: Kind::Number,
         default: "4194304",
-        help: "The longest request, in bytes",
+        help: "Maximum request size, in bytes",
         set: |config, text| number(text, 4_096, 4 << 20).map(|bytes| config.request_bytes_max = bytes as usize),
     },
     Key {
         name: "limits.connections",
         kind: Kind::Number,
         default: "10000",
-        help: "How many connections each listener holds at a time; further ones wait",
+        help: "Maximum number of open connections per listener; further connections wait",
         set: |config, text| number(text, 1, 1 << 20).map(|count| config.connections_max = count as usize),
     },
     Key {
         name: "limits.alive_executions",
         kind: Kind::Number,
         default: "1250",
-        help: "How many executions each shard keeps in memory",
+        help: "Maximum number of executions that each shard keeps in memory",
         set: |config, text| number(text, 1, 1 << 20).map(|count| config.alive_max = count as usize),
     },
     Key {
         name: "limits.waiting_commands",
         kind: Kind::Number,
         default: "4096",
-        help: "How many commands wait in each shard before calls are refused with OVERLOADED",
+        help: "Maximum number of queued commands per shard; further requests fail with OVERLOADED",
         set: |config, text| number(text, 1, 1 << 20).map(|count| config.in_flight_max = count as usize),
     },
     Key {
         name: "limits.disk_warn_percent",
         kind: Kind::Number,
         default: "80",
-        help: "How much of the disk of data_dir may be in use before the node warns, in percent",
+        help: "Disk usage of data_dir, in percent, above which the node logs a warning",
         set: |config, text| number(text, 1, 100).map(|percent| config.disk_limits.warn_percent = percent as u8),
     },
     Key {
         name: "limits.disk_full_percent",
         kind: Kind::Number,
         default: "90",
-        help: "Over this, with less than 4 GiB left, the node begins no executions and leads nothing, in percent",
+        help: "Disk usage, in percent, above which a node with under 4 GiB free rejects starts and gives up leadership",
         set: |config, text| number(text, 1, 100).map(|percent| config.disk_limits.full_percent = percent as u8),
     },
     Key {
         name: "limits.disk_read_only_percent",
         kind: Kind::Number,
         default: "95",
-        help: "A shard of whose nodes a quorum is over this, with 4 GiB left or less, takes deletions only, in percent",
+        help: "Disk usage, in percent; a shard accepts only deletions if a quorum exceeds it with under 4 GiB free",
         set: |config, text| number(text, 1, 100).map(|percent| config.disk_limits.read_only_percent = percent as u8),
     },
     Key {
         name: "limits.heartbeat_interval_ms",
         kind: Kind::Number,
         default: "5000",
-        help: "How often workers are told to send a heartbeat",
+        help: "Heartbeat interval that workers are told to use",
         set: |config, text| milliseconds(text).map(|time| config.heartbeat_interval = time),
     },
     Key {
         name: "limits.session_timeout_ms",
         kind: Kind::Number,
         default: "30000",
-        help: "After how long a silence a worker counts as lost",
+        help: "Time without contact after which a worker is considered lost",
         set: |config, text| milliseconds(text).map(|time| config.session_timeout = time),
     },
     Key {
         name: "http_task.enabled",
         kind: Kind::Switch,
         default: "",
-        help: "Whether this node sends the requests of orbit.http.request; when nothing is said, orbit dev does",
+        help: "Run orbit.http.request tasks on this node; enabled by default only in orbit dev",
         set: |config, text| switch(text).map(|enabled| config.http_task_enabled = enabled),
     },
     Key {
         name: "http_task.allow",
         kind: Kind::List,
         default: "",
-        help: "Hosts, addresses and networks, each with an optional port, that orbit.http.request may reach although \
-               they are not out on the internet",
+        help: "Non-public hosts, addresses and networks that orbit.http.request may reach, each with an optional port",
         set: |config, text| rules(text).map(|rules| config.http_task_allow = rules),
     },
     Key {
         name: "http_task.secrets_dir",
         kind: Kind::Text,
         default: "",
-        help: "Where the secrets lie that orbit.http.request may send in headers, a file for each",
+        help: "Directory of secrets that orbit.http.request may send in headers, one file per secret",
         set: |config, text| {
             config.http_task_secrets_dir = Some(PathBuf::from(text)).filter(|_| !text.is_empty());
             Ok(())
@@ -258,14 +256,14 @@ pub const KEYS: &[Key] = &[
         name: "limits.batch_rate",
         kind: Kind::Number,
         default: "200",
-        help: "How many executions a batch acts on per second, at most",
+        help: "Maximum number of executions that a batch processes per second",
         set: |config, text| number(text, 1, 10_000).map(|rate| config.batch_rate = rate as u32),
     },
     Key {
         name: "retention",
         kind: Kind::Text,
         default: "30d",
-        help: "How long runs are kept after their end where their workflow does not say",
+        help: "Retention period of finished runs, unless their workflow sets one",
         set: |config, text| retention(text).map(|time| config.retention = time),
     },
 ];
@@ -285,12 +283,12 @@ fn log_format(text: &str) -> Result<LogFormat, String> {
 fn log_level(text: &str) -> Result<String, String> {
     match text.parse::<tracing_subscriber::EnvFilter>() {
         Ok(_) if !text.trim().is_empty() => Ok(text.to_owned()),
-        _ => Err(format!("{text:?} is no level; write error, warn, info, debug or trace")),
+        _ => Err(format!("{text:?} is not a log level; use error, warn, info, debug or trace")),
     }
 }
 
 fn address(text: &str) -> Result<SocketAddr, String> {
-    text.parse().map_err(|_| format!("{text:?} is no address; write address:port, for example 127.0.0.1:7400"))
+    text.parse().map_err(|_| format!("{text:?} is not a valid address; use address:port, such as 127.0.0.1:7400"))
 }
 
 /// A name or address with a port; nothing is none.
@@ -303,7 +301,7 @@ fn addresses(text: &str) -> Result<Vec<String>, String> {
 }
 
 fn host_and_port(text: &str) -> Result<String, String> {
-    let wrong = || format!("{text:?} is no host:port; write for example orbit-1.internal:7402");
+    let wrong = || format!("{text:?} is not a valid host:port, such as orbit-1.internal:7402");
     let uri: axum::http::uri::Authority = text.parse().map_err(|_| wrong())?;
     let named = uri.port_u16().is_some_and(|port| port > 0) && !uri.host().is_empty() && !text.contains('@');
     if named { Ok(text.to_owned()) } else { Err(wrong()) }
@@ -314,7 +312,7 @@ fn name(text: &str) -> Result<String, String> {
     let fits = |c: char| !c.is_control() && !c.is_whitespace();
     match text.chars().count() {
         1..=63 if text.chars().all(fits) => Ok(text.to_owned()),
-        _ => Err(format!("{text:?} is no name; write 1 to 63 characters without spaces")),
+        _ => Err(format!("{text:?} is not a valid name; use 1 to 63 characters without spaces")),
     }
 }
 
@@ -327,7 +325,7 @@ fn names(text: &str) -> Result<Vec<String>, String> {
     let all = text.split(',').map(str::trim).filter(|name| !name.is_empty());
     all.map(|name| match fits(name) {
         true => Ok(name.to_ascii_lowercase()),
-        false => Err(format!("{name:?} is no host name; write it without scheme and port")),
+        false => Err(format!("{name:?} is not a valid host name; omit the scheme and port")),
     })
     .collect()
 }
@@ -350,7 +348,7 @@ fn rules(text: &str) -> Result<Rules, String> {
 fn number(text: &str, min: u64, max: u64) -> Result<u64, String> {
     match text.parse() {
         Ok(number) if (min..=max).contains(&number) => Ok(number),
-        _ => Err(format!("{text:?} is no whole number from {min} to {max}")),
+        _ => Err(format!("{text:?} is not a whole number from {min} to {max}")),
     }
 }
 
@@ -358,7 +356,7 @@ fn number(text: &str, min: u64, max: u64) -> Result<u64, String> {
 fn retention(text: &str) -> Result<Duration, String> {
     match parse_duration_ms(text) {
         Some(ms) if ms >= 1_000 => Ok(Duration::from_millis(ms)),
-        _ => Err(format!("{text:?} is no duration of at least 1s; write 30d, 12h or 90m")),
+        _ => Err(format!("{text:?} is not a duration of at least 1s, such as 30d, 12h or 90m")),
     }
 }
 

@@ -76,7 +76,7 @@ pub enum Error {
         source: std::io::Error,
     },
     /// The file is no TOML.
-    #[error("the configuration {path} is no TOML: {reason}")]
+    #[error("the configuration {path} is not valid TOML: {reason}")]
     NotToml {
         /// The file.
         path: String,

@@ -81,18 +81,18 @@ fn an_unknown_key_is_refused_with_the_one_that_was_meant() {
 fn a_value_of_another_type_or_range_is_refused_with_its_place() {
     let cases = [
         ("[cluster]\nshards = \"16\"", "cluster.shards: a whole number is expected"),
-        ("[cluster]\nshards = 0", "cluster.shards: \"0\" is no whole number from 1 to 256"),
+        ("[cluster]\nshards = 0", "cluster.shards: \"0\" is not a whole number from 1 to 256"),
         ("[http]\nlisten = 7400", "http.listen: a string is expected"),
         ("[http_task]\nenabled = \"yes\"", "http_task.enabled: true or false is expected"),
         ("[http_task]\nallow = [\"http://a\"]", "http_task.allow: \"http://a\" is no host, address or network"),
         ("[http]\nnames = [1]", "http.names: a list of strings is expected"),
         ("http = 3", "there is no key `http`"),
         ("[limits]\nsession_timeout_ms = 6000", "workers would be lost between two heartbeats"),
-        ("[limits]\ndisk_full_percent = 0", "limits.disk_full_percent: \"0\" is no whole number from 1 to 100"),
+        ("[limits]\ndisk_full_percent = 0", "limits.disk_full_percent: \"0\" is not a whole number from 1 to 100"),
         ("[limits]\ndisk_warn_percent = 91", "limits.disk_full_percent 90"),
         ("[limits]\ndisk_full_percent = 96", "each must be at least the one before it"),
-        ("a = ", "is no TOML: line 1"),
-        ("[http]\nlisten = 127.0.0.1:1", "line 2: invalid float, expected nothing; text stands in quotes"),
+        ("a = ", "is not valid TOML: line 1"),
+        ("[http]\nlisten = 127.0.0.1:1", "line 2: invalid float, expected nothing; strings must be quoted"),
     ];
     for (text, expected) in cases {
         let error = Config::load(Some(file(text).path()), &BTreeMap::new(), &Flags::default()).unwrap_err().to_string();

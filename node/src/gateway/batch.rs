@@ -44,7 +44,7 @@ impl Fields {
         ];
         let action = self.action.as_str();
         if !ACTIONS.contains(&action) {
-            return validate::refused(format!("`action` is {action:?}; it is one of {}", ACTIONS.join(", ")));
+            return validate::refused(format!("`action` is {action:?}; expected one of {}", ACTIONS.join(", ")));
         }
         if let Some((field, of, _)) = said.into_iter().find(|(_, of, is_said)| *is_said && *of != action) {
             return validate::refused(format!("`{field}` belongs to the action {of}, not to {action}; leave it out"));

@@ -66,14 +66,14 @@ impl Counters {
         }
         let under_way = self.under_way.load(Ordering::Relaxed);
         for (name, help, value) in [
-            ("orbit_http_requests_under_way", "Requests over HTTP that are not answered yet.", under_way),
-            ("orbit_ready", "Whether this node takes requests.", u64::from(health.is_ok())),
-            ("orbit_active_executions", "Executions that are not over, on shards led here.", health.active_executions),
+            ("orbit_http_requests_under_way", "HTTP requests in flight.", under_way),
+            ("orbit_ready", "Whether this node accepts requests.", u64::from(health.is_ok())),
+            ("orbit_active_executions", "Unfinished executions on shards led here.", health.active_executions),
             ("orbit_awake_executions", "Executions in memory, on shards led here.", health.awake_executions),
             ("orbit_worker_sessions", "Worker sessions known here.", health.worker_sessions),
             (
                 "orbit_broken_executions",
-                "Executions on shards led here that met an internal error and are not decided any more.",
+                "Executions on shards led here that were stopped by an internal error.",
                 health.broken_executions,
             ),
         ] {
@@ -88,7 +88,7 @@ impl Counters {
             ),
             (
                 "orbit_long_histories_total",
-                "Histories on shards led here that came to a fifth of their limit.",
+                "Histories on shards led here that reached a fifth of their limit.",
                 health.long_histories,
             ),
         ] {
@@ -105,8 +105,8 @@ fn condition(text: &mut String, health: &Health) {
     let node = &health.condition;
     let level = DiskLevel::ALL.iter().position(|level| level.as_str() == node.disk).unwrap_or(0);
     for (name, help, value) in [
-        ("orbit_disk_used_ratio", "How much of the disk of data_dir is in use, 0 to 1.", node.disk_used_ratio),
-        ("orbit_disk_available_bytes", "What is left of the disk of data_dir.", health.disk_available_bytes as f64),
+        ("orbit_disk_used_ratio", "Used fraction of the disk of data_dir, 0 to 1.", node.disk_used_ratio),
+        ("orbit_disk_available_bytes", "Free space on the disk of data_dir.", health.disk_available_bytes as f64),
         (
             "orbit_disk_level",
             "0 ok, 1 warning, 2 full: no starts, no leaderships, 3 critical: no writes once a quorum is there.",
@@ -114,7 +114,7 @@ fn condition(text: &mut String, health: &Health) {
         ),
         (
             "orbit_clock_off",
-            "Whether the clock is over 500 ms off the median of the nodes, so that this node leads nothing.",
+            "Whether the clock is over 500 ms off the cluster median, so that this node gives up leadership.",
             f64::from(u8::from(node.clock_off)),
         ),
     ] {
@@ -124,7 +124,7 @@ fn condition(text: &mut String, health: &Health) {
     // While too few others are heard nobody knows.
     if let Some(ahead_ms) = node.clock_ahead_ms {
         let name = "orbit_clock_ahead_seconds";
-        head(text, name, "By how much the clock is ahead of the median of all nodes.", "gauge");
+        head(text, name, "Clock offset from the cluster median; positive is ahead.", "gauge");
         let _ = writeln!(text, "{name} {}", ahead_ms as f64 / 1000.0);
     }
 }
@@ -142,7 +142,7 @@ fn shards(text: &mut String, health: &Health) {
     for shard in &health.shards {
         let _ = writeln!(text, "orbit_shard_applied_index{{shard=\"{}\"}} {}", shard.id, shard.applied);
     }
-    head(text, "orbit_shard_read_only", "Whether the shard takes deletions only, for want of disk.", "gauge");
+    head(text, "orbit_shard_read_only", "Whether the shard accepts only deletions (low disk space).", "gauge");
     for shard in &health.shards {
         let _ = writeln!(text, "orbit_shard_read_only{{shard=\"{}\"}} {}", shard.id, u8::from(shard.read_only));
     }

@@ -51,7 +51,7 @@ pub fn check(names: &Names, uri: &Uri, headers: &HeaderMap) -> Result<()> {
             origin.is_some_and(|origin| origin.as_str().eq_ignore_ascii_case(authority.as_str()))
         };
         if !named.iter().flatten().all(|authority| same(authority)) {
-            let message = "the Origin of the request is another place than this node; call it from your own program";
+            let message = "the Origin header does not match this node; cross-origin requests are not allowed";
             return Err(Error::new(Code::Forbidden, message));
         }
     }
@@ -59,8 +59,7 @@ pub fn check(names: &Names, uri: &Uri, headers: &HeaderMap) -> Result<()> {
 }
 
 fn foreign_host() -> Error {
-    let message =
-        "the Host of the request is no name of this node; call it by localhost, or add the name to http.names";
+    let message = "the Host header does not match this node; use localhost, or add the name to http.names";
     Error::new(Code::Forbidden, message)
 }
 

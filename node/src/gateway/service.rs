@@ -120,7 +120,7 @@ impl Health {
 /// A wish as a number within its bounds: the default if absent, cut to the maximum, refused below 1.
 fn within(field: &str, wish: Option<u64>, (default, max): (u64, u64)) -> Result<u64> {
     match wish {
-        Some(0) => validate::refused(format!("`{field}` is 0; ask for at least 1")),
+        Some(0) => validate::refused(format!("`{field}` is 0; it must be at least 1")),
         wish => Ok(wish.unwrap_or(default).min(max)),
     }
 }

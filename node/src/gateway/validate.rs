@@ -42,7 +42,7 @@ pub(super) fn new_id(id: &str) -> Result<()> {
         return Ok(());
     }
     let message =
-        format!("an execution id has 1 to {ID_CHARS_MAX} characters of A-Z a-z 0-9 - _ . : and not only dots");
+        format!("an execution id must have 1 to {ID_CHARS_MAX} characters of A-Z a-z 0-9 - _ . : and not only dots");
     Err(Error::new(Code::InvalidExecutionId, message))
 }
 
@@ -71,10 +71,10 @@ pub(super) fn signal(field: &str, text: &str) -> Result<()> {
 
 fn name_of(field: &str, text: &str, bytes_max: usize) -> Result<()> {
     if text.trim().is_empty() {
-        return refused(format!("`{field}` is empty; name it"));
+        return refused(format!("`{field}` is empty; a value is required"));
     }
     if text.len() > bytes_max || text.contains(char::is_control) {
-        return refused(format!("`{field}` is longer than {bytes_max} bytes or holds control characters"));
+        return refused(format!("`{field}` is longer than {bytes_max} bytes or contains control characters"));
     }
     Ok(())
 }
@@ -82,10 +82,10 @@ fn name_of(field: &str, text: &str, bytes_max: usize) -> Result<()> {
 /// A token, cursor or session, which the node once made.
 pub(super) fn opaque(field: &str, text: &str) -> Result<()> {
     if text.is_empty() {
-        return refused(format!("`{field}` is empty; send it as the node gave it"));
+        return refused(format!("`{field}` is empty; send the value that the node returned"));
     }
     if text.len() > OPAQUE_BYTES_MAX {
-        return refused(format!("`{field}` is longer than any that a node gives; send it as it was given"));
+        return refused(format!("`{field}` is too long; send the value that the node returned"));
     }
     Ok(())
 }
@@ -102,7 +102,7 @@ pub(super) fn text(field: &str, text: &str) -> Result<()> {
 pub(super) fn payload(field: &str, payload: &Payload, bytes_max: usize) -> Result<()> {
     if payload.len() > bytes_max {
         let message = format!(
-            "`{field}` has {} bytes, at most {bytes_max} are kept; store it elsewhere and pass a link",
+            "`{field}` has {} bytes, the limit is {bytes_max}; store it elsewhere and pass a link",
             payload.len()
         );
         return Err(Error::new(Code::PayloadTooLarge, message));
@@ -122,7 +122,7 @@ pub(super) fn start(request: &StartExecution) -> Result<()> {
         new_id(id)?;
     }
     if request.priority.is_some_and(|priority| !(1..=5).contains(&priority)) {
-        return refused("`priority` is a number from 1 to 5, 1 first");
+        return refused("`priority` must be from 1 (highest) to 5");
     }
     Ok(())
 }
@@ -130,7 +130,7 @@ pub(super) fn start(request: &StartExecution) -> Result<()> {
 /// Units by their keys. None at all is refused: a program whose list came out empty does not mean every unit.
 pub(super) fn steps(keys: &[String]) -> Result<()> {
     if keys.is_empty() {
-        return refused("`steps` is empty; name units by their keys, or leave it out for all of them");
+        return refused("`steps` is empty; list unit keys, or omit it to redrive all units");
     }
     if keys.len() > STEPS_MAX {
         return refused(format!("`steps` names more than {STEPS_MAX} units; redrive them in several calls"));
@@ -146,12 +146,12 @@ pub(super) fn filter(request: ListExecutions) -> Result<ListExecutions> {
         }
     }
     if request.attributes.len() > ATTRIBUTES_MAX {
-        return refused(format!("a filter names at most {ATTRIBUTES_MAX} attributes; leave some out"));
+        return refused(format!("a filter may have at most {ATTRIBUTES_MAX} attributes"));
     }
     for (name, value) in &request.attributes {
         if !is_attribute(name) {
             let form = format!("[a-z_][a-z0-9_]{{0,{}}}", ATTRIBUTE_BYTES_MAX - 1);
-            return refused(format!("no attribute is called {name:?}; write attr.NAME with a name of the form {form}"));
+            return refused(format!("invalid attribute name {name:?}; use attr.NAME with a name of the form {form}"));
         }
         if value.len() > OPAQUE_BYTES_MAX {
             return refused(format!("`attr.{name}` is longer than {OPAQUE_BYTES_MAX} bytes; shorten it"));
@@ -173,7 +173,7 @@ fn is_attribute(name: &str) -> bool {
 /// All tokens that a worker says it holds.
 pub(super) fn tokens(tokens: &[String]) -> Result<()> {
     if tokens.len() > TOKENS_MAX {
-        return refused(format!("a worker lists at most {TOKENS_MAX} tokens"));
+        return refused(format!("a worker may list at most {TOKENS_MAX} tokens"));
     }
     tokens.iter().try_for_each(|token| opaque("tokens", token))
 }
@@ -186,7 +186,7 @@ pub(super) fn register(request: &Register) -> Result<()> {
         text("sdk", sdk)?;
     }
     if request.contracts.is_empty() {
-        return refused("`contracts` is empty; name at least one task that the worker carries out");
+        return refused("`contracts` is empty; list at least one task that the worker serves");
     }
     if request.contracts.len() > CONTRACTS_MAX {
         return refused(format!("`contracts` has more than {CONTRACTS_MAX} entries; share them among several workers"));
@@ -195,7 +195,7 @@ pub(super) fn register(request: &Register) -> Result<()> {
         name("task_name", &contract.task_name)?;
         name("contract_version", &contract.contract_version)?;
         if contract.task_name.starts_with("orbit.") {
-            let message = format!("`{}` is carried out by the node itself; take another name", contract.task_name);
+            let message = format!("`{}` is reserved for built-in tasks; use another name", contract.task_name);
             return Err(Error::new(Code::ReservedTask, message));
         }
     }
@@ -211,10 +211,10 @@ pub(super) fn error_code(code: &str) -> Result<()> {
     name("error_code", code)?;
     let fits = |byte: u8| byte.is_ascii_uppercase() || byte.is_ascii_digit() || byte == b'_';
     if !code.starts_with(|first: char| first.is_ascii_uppercase()) || !code.bytes().all(fits) {
-        return refused(format!("`error_code` is {code:?}; a code has the form [A-Z][A-Z0-9_]*, such as CARD_REFUSED"));
+        return refused(format!("`error_code` is {code:?}; a code must match [A-Z][A-Z0-9_]*, such as CARD_REFUSED"));
     }
     if is_own_code(code) {
-        return refused(format!("`{code}` is a code of Orbit's own; give the failure another one"));
+        return refused(format!("`{code}` is a reserved error code; use another one"));
     }
     Ok(())
 }

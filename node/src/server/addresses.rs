@@ -52,7 +52,7 @@ pub(super) fn check(config: &Config, exposure: Exposure, peers: Exposure) -> Res
             return Err(Error::NotLoopback { key, address });
         }
         let key = format!("{key}.listen");
-        tracing::warn!(key, %address, "anybody who reaches this address may do anything here");
+        tracing::warn!(key, %address, "no authentication: anyone who can reach this address has full access");
     }
     Ok(())
 }

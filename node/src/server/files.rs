@@ -13,7 +13,7 @@ pub(crate) fn raise_limit() {
     if current != maximum
         && let Err(error) = setrlimit(Resource::Nofile, Rlimit { current: maximum, maximum })
     {
-        tracing::warn!(%error, ?current, "the limit of open files stays as it is");
+        tracing::warn!(%error, ?current, "failed to raise the open file limit");
     }
 }
 
@@ -26,8 +26,7 @@ pub(super) fn connections(wanted: usize) -> usize {
             files,
             most,
             wanted,
-            "each listener holds fewer connections than limits.connections says, for \
-            want of open files; raise that limit (ulimit -n, LimitNOFILE)"
+            "the open file limit caps each listener below limits.connections; raise it (ulimit -n, LimitNOFILE)"
         );
     }
     most.min(wanted)

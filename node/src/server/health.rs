@@ -25,8 +25,12 @@ pub(super) fn router<E: Environment>(service: Later<E>) -> Router {
         .route("/startupz", get(started::<E>))
         .route("/readyz", get(ready::<E>))
         .route("/metrics", get(metrics::<E>))
-        .fallback(|| async { refusal(&Error::new(Code::NotFound, "here are /startupz, /livez, /readyz and /metrics")) })
-        .method_not_allowed_fallback(|| async { refusal(&Error::new(Code::MethodNotAllowed, "this can only be read")) })
+        .fallback(|| async {
+            refusal(&Error::new(Code::NotFound, "this port serves /startupz, /livez, /readyz and /metrics"))
+        })
+        .method_not_allowed_fallback(|| async {
+            refusal(&Error::new(Code::MethodNotAllowed, "this route is read-only"))
+        })
         .with_state(service)
 }
 

@@ -89,10 +89,10 @@ pub enum Error {
     Descriptors(#[from] grpc::DescriptorError),
     /// An address is one that others reach.
     #[error(
-        "NOT_LOOPBACK: {key}.listen is {address}, which others reach, and there is nothing they would have to show; \
+        "NOT_LOOPBACK: {key}.listen is {address}, which is not a loopback address, and there is no authentication; \
          listen on 127.0.0.1, or {}",
-        if *.key == "peer" { "run `orbit server --insecure-listen` if a cluster is meant" } else {
-            "say --insecure-listen if that is meant"
+        if *.key == "peer" { "run `orbit server --insecure-listen` for a cluster" } else {
+            "pass --insecure-listen to allow this"
         }
     )]
     NotLoopback {
@@ -103,8 +103,8 @@ pub enum Error {
     },
     /// Other nodes would not know where this one is.
     #[error(
-        "NOT_ADVERTISED: other nodes would have to reach this one at {address}, which says nothing to them; set \
-         peer.advertise to the host:port by which they do"
+        "NOT_ADVERTISED: other nodes cannot reach this one at {address}; set peer.advertise to a host:port that they \
+         can reach"
     )]
     NotAdvertised {
         /// The address.
@@ -112,8 +112,8 @@ pub enum Error {
     },
     /// An address cannot be listened on.
     #[error(
-        "CANNOT_LISTEN: {key}.listen {address}: {source}; stop what listens there, or choose another address \
-         (port 0: a free one)"
+        "CANNOT_LISTEN: {key}.listen {address}: {source}; stop the process that uses it, or choose another address \
+         (port 0 picks a free port)"
     )]
     Listen {
         /// The first part of the key.
@@ -124,7 +124,7 @@ pub enum Error {
         source: std::io::Error,
     },
     /// A file in the data directory cannot be written.
-    #[error("CANNOT_WRITE: {path}: {source}; check the disk, its free space and the rights")]
+    #[error("CANNOT_WRITE: {path}: {source}; check the disk, free space and permissions")]
     File {
         /// The file.
         path: PathBuf,
@@ -284,7 +284,7 @@ impl Server {
         if error.code == Code::StaleData
             && let Err(cause) = mark_stale(&self.data_dir, &error.message)
         {
-            tracing::error!(%cause, "it is not noted that this data must not be used again");
+            tracing::error!(%cause, "failed to mark the data directory as stale; do not reuse it");
         }
         Error::Engine(error)
     }

@@ -113,12 +113,12 @@ impl Newcomer {
     pub(super) async fn settle(&mut self, mut stop: watch::Receiver<bool>) -> Option<Settled> {
         tracing::info!(
             name = self.name, address = %self.address, seeds = ?self.seeds,
-            "there is no data here: this node makes a cluster when `orbit init` says so, or joins that of a seed"
+            "no data yet: waiting for `orbit init`, or to join a cluster through a seed"
         );
         loop {
             if let Some(invitation) = self.ask_seeds().await {
                 let Invitation { cluster, node } = invitation;
-                tracing::info!(%cluster, %node, "this node is a new member of a cluster");
+                tracing::info!(%cluster, %node, "this node joined a cluster");
                 return Some(Settled::Joins(Identity { cluster, node, incarnation: self.incarnation }));
             }
             let command = tokio::select! {
@@ -131,7 +131,7 @@ impl Newcomer {
                 Command::Init(reply) => match self.may_init().await {
                     Ok(silent) => {
                         let cluster = Uuid::now_v7();
-                        tracing::info!(%cluster, "this node makes a cluster");
+                        tracing::info!(%cluster, "creating a cluster");
                         self.asked = Some((reply, silent));
                         let identity = Identity { cluster, node: NodeId(1), incarnation: self.incarnation };
                         return Some(Settled::Founds(identity));
@@ -157,7 +157,7 @@ impl Newcomer {
         let makes = self.makes_a_cluster.load(Ordering::SeqCst);
         let (transport, seed) = (GrpcTransport, PeerAddress(seed.to_owned()));
         let asked = membership::neighbour(&transport, &seed, makes);
-        let late = |_| Error::new(Code::NoLeader, format!("{seed} does not answer: it takes too long"));
+        let late = |_| Error::new(Code::NoLeader, format!("{seed} did not respond: timed out"));
         tokio::time::timeout(ANSWER_WAIT, asked).await.map_err(late)?
     }
 
@@ -170,7 +170,7 @@ impl Newcomer {
                     continue;
                 }
                 Err(error) => {
-                    self.say(&seed, &error, "a seed is not reached; it is asked every second");
+                    self.say(&seed, &error, "a seed is unreachable; retrying every second");
                     continue;
                 }
             }
@@ -201,16 +201,16 @@ impl Newcomer {
             let refused = |what: String| Err(Error::new(Code::ClusterExists, what));
             match neighbour {
                 Ok(Neighbour { cluster: Some(cluster), .. }) => {
-                    return refused(format!("{seed} belongs to cluster {cluster}; this node joins it by itself"));
+                    return refused(format!(
+                        "{seed} belongs to cluster {cluster}; this node will join it automatically"
+                    ));
                 }
                 Ok(Neighbour { makes_a_cluster: true, .. }) => {
-                    return refused(format!(
-                        "{seed} is about to make a cluster, too; ask one of the two, and no other"
-                    ));
+                    return refused(format!("{seed} is also creating a cluster; run `orbit init` on one node only"));
                 }
                 Ok(_) => {}
                 Err(error) => {
-                    tracing::warn!(seed, %error, "a seed does not answer; if it belongs to a cluster, this is another");
+                    tracing::warn!(seed, %error, "a seed is unreachable; if it has a cluster, this one is separate");
                     silent.push(seed.clone());
                 }
             }
@@ -220,12 +220,12 @@ impl Newcomer {
 }
 
 fn waits() -> Error {
-    let message = "this node belongs to no cluster yet; make one with `orbit init`, or name the nodes of one as seeds";
+    let message = "this node belongs to no cluster yet; create one with `orbit init`, or set seeds to join one";
     Error::new(Code::NoLeader, message)
 }
 
 fn gone<T>(_: T) -> Response {
-    refusal(&Error::new(Code::NoLeader, "this node is going away, or on its way into a cluster; repeat the call"))
+    refusal(&Error::new(Code::NoLeader, "this node is shutting down or joining a cluster; retry the request"))
 }
 
 async fn init(State(commands): State<mpsc::Sender<Command>>) -> Response {

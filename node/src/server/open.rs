@@ -49,7 +49,7 @@ pub(super) struct Switch(Arc<RwLock<Router>>);
 
 impl Switch {
     fn new() -> (Self, Router) {
-        let starting = || async { refusal(&Error::new(Code::NoLeader, "this node is starting; repeat the call")) };
+        let starting = || async { refusal(&Error::new(Code::NoLeader, "this node is starting; retry the request")) };
         let switch = Self(Arc::new(RwLock::new(Router::new().fallback(starting))));
         let router = Router::new().fallback_service(switch.clone());
         (switch, router)

@@ -96,7 +96,7 @@ pub(super) async fn serve(
         let (stream, place) = match accepted {
             Some((Ok((stream, _)), place)) => (stream, place),
             Some((Err(error), _)) => {
-                tracing::warn!(%error, "a connection was not taken");
+                tracing::warn!(%error, "failed to accept a connection");
                 tokio::time::sleep(ACCEPT_PAUSE).await;
                 continue;
             }
@@ -116,13 +116,13 @@ pub(super) async fn serve(
             let Ok(Ok(stream)) = begun else { return };
             let connection = watcher.watch(builder.serve_connection(TokioIo::new(stream), service).into_owned());
             if let Err(error) = connection.await {
-                tracing::debug!(error, "a connection broke");
+                tracing::debug!(error, "a connection failed");
             }
         });
     }
     drop(listener);
     if tokio::time::timeout(DRAIN_TIME_MAX, graceful.shutdown()).await.is_err() {
-        tracing::warn!(connections = connections.len(), "connections that did not finish are cut");
+        tracing::warn!(connections = connections.len(), "closing connections that did not finish");
     }
     connections.shutdown().await;
 }

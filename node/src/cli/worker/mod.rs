@@ -39,7 +39,7 @@ use work::Work;
 /// Lines that may wait to be printed.
 const LINES_MAX: usize = 256;
 
-/// Work for tasks.
+/// Run a worker.
 #[derive(Debug, clap::Args)]
 pub(crate) struct Worker {
     #[command(subcommand)]
@@ -58,32 +58,32 @@ impl Worker {
     }
 }
 
-/// Run a command for each task: its input as JSON on stdin, its output as JSON from stdout.
+/// Run a command for each task, passing JSON input on stdin and reading JSON output from stdout.
 ///
-/// Nothing on stdout means null. An exit code n other than 0 is the failure EXIT_n with the end of stderr as message.
-/// The command finds ORBIT_EXECUTION_ID, ORBIT_UNIT, ORBIT_ATTEMPT and ORBIT_IDEMPOTENCY_KEY in its environment. A
-/// cancelled task gets SIGTERM, and SIGKILL when it takes too long to stop.
+/// Empty stdout means null. A non-zero exit code n fails the task with the code EXIT_n and the end of stderr as the
+/// message. ORBIT_EXECUTION_ID, ORBIT_UNIT, ORBIT_ATTEMPT and ORBIT_IDEMPOTENCY_KEY are set in the command's
+/// environment. If the task is cancelled, the command gets SIGTERM, then SIGKILL after the grace period.
 #[derive(Debug, clap::Args)]
 pub(crate) struct Exec {
-    /// A task, NAME or NAME@VERSION; without a version all that any workflow uses. May be repeated.
+    /// Task to serve, as NAME or NAME@VERSION; NAME alone serves every version that a workflow uses. May be repeated.
     #[arg(long = "task", required = true, value_name = "NAME[@VERSION]")]
     tasks: Vec<String>,
-    /// How many commands run at a time.
+    /// Maximum number of concurrent commands.
     #[arg(long, default_value_t = 1, value_parser = clap::value_parser!(u32).range(1..=1_000))]
     slots: u32,
-    /// Who this worker is, the same after a restart; the host's name and the process if not given.
+    /// Worker id, which should be stable across restarts; defaults to the host name and process id.
     #[arg(long, value_name = "ID")]
     worker_id: Option<String>,
-    /// The language that it announces.
+    /// Language that the worker reports when it registers.
     #[arg(long, default_value = "shell")]
     runtime: String,
-    /// Exit codes after which no other attempt is made.
+    /// Exit codes that fail the task without a retry.
     #[arg(long, value_delimiter = ',', value_name = "CODE")]
     fatal: Vec<i32>,
-    /// How long running commands may go on after Ctrl-C.
+    /// Time allowed for running commands to finish after Ctrl-C.
     #[arg(long, default_value = "30s", value_parser = remote::duration, value_name = "DURATION")]
     drain: Duration,
-    /// How long a command may take to stop after SIGTERM.
+    /// Time allowed for a command to exit after SIGTERM.
     #[arg(long, default_value = "10s", value_parser = remote::duration, value_name = "DURATION")]
     grace: Duration,
     #[command(flatten)]

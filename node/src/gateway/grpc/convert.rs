@@ -13,7 +13,7 @@ use crate::gateway::http::status_filter;
 
 /// JSON out of a message; nothing is `default`.
 pub(super) fn payload(field: &str, bytes: &Bytes, default: &str) -> Result<Payload> {
-    let invalid = |reason: String| Error::new(Code::InvalidRequest, format!("`{field}` is no JSON: {reason}"));
+    let invalid = |reason: String| Error::new(Code::InvalidRequest, format!("`{field}` is not valid JSON: {reason}"));
     let text = std::str::from_utf8(bytes).map_err(|error| invalid(error.to_string()))?;
     Payload::parse(if text.is_empty() { default } else { text }).map_err(|error| invalid(error.to_string()))
 }
@@ -21,7 +21,7 @@ pub(super) fn payload(field: &str, bytes: &Bytes, default: &str) -> Result<Paylo
 /// An answer as the JSON that HTTP has for it.
 pub(super) fn json(value: &impl Serialize) -> Result<Bytes> {
     let text = serde_json::to_vec(value);
-    text.map(Bytes::from).map_err(|error| Error::new(Code::Internal, format!("the answer cannot be written: {error}")))
+    text.map(Bytes::from).map_err(|error| Error::new(Code::Internal, format!("cannot encode the response: {error}")))
 }
 
 pub(super) use orbit_actors::wire::register_in as register;

@@ -69,7 +69,7 @@ pub(super) fn from_below(below: &Status) -> Status {
         Grpc::OutOfRange | Grpc::ResourceExhausted => {
             (Code::PayloadTooLarge, format!("the message is too large: {message}"))
         }
-        Grpc::Cancelled => (Code::InvalidRequest, "the call was given up".to_owned()),
+        Grpc::Cancelled => (Code::InvalidRequest, "the request was cancelled".to_owned()),
         // Nothing of ours answers without a code; so it is the library, and it speaks of what it was sent.
         _ => (Code::InvalidRequest, format!("the message cannot be read: {message}")),
     };

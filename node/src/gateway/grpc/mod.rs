@@ -63,7 +63,7 @@ impl Serving {
 
 /// Why the services cannot be put together.
 #[derive(Debug, thiserror::Error)]
-#[error("the reflection of the gRPC services: {0}")]
+#[error("cannot set up gRPC reflection: {0}")]
 pub struct DescriptorError(#[from] tonic_reflection::server::Error);
 
 /// What a node says of itself: the services of this port, and no others of which it knows the descriptors.

@@ -49,7 +49,7 @@ impl<E: Environment> OrbitService for Clients<E> {
             "yaml" => Format::Yaml,
             "json" => Format::Json,
             other => {
-                let message = format!("`format` is {other:?}; it is `yaml` or `json`");
+                let message = format!("`format` is {other:?}; expected `yaml` or `json`");
                 return answer(Err(Error::new(Code::InvalidRequest, message)));
             }
         };

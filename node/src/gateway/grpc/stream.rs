@@ -66,10 +66,10 @@ pub(super) async fn open<E: Environment>(
 ) -> Result<ReceiverStream<Result<NodeMessage, Status>>, Status> {
     let invalid = |message: &str| status(&Error::new(Code::InvalidRequest, message));
     let first = tokio::time::timeout(HELLO_TIME_MAX, incoming.message()).await;
-    let first = first.map_err(|_| invalid("no hello arrived; it is the first message of a stream"))?;
+    let first = first.map_err(|_| invalid("no hello received; a stream must begin with one"))?;
     let mut first = first.map_err(|below| from_below(&below))?.unwrap_or_default();
     let Some(hello) = first.hello.take() else {
-        return Err(invalid("the first message of a stream has a hello"));
+        return Err(invalid("the first message of a stream must have a hello"));
     };
     let connection = service.connect(CALLER, convert::register(hello)).await.map_err(|error| status(&error))?;
     let (answers, waiting) = mpsc::channel(MESSAGES_WAITING_MAX);
@@ -155,7 +155,7 @@ impl<E: Environment> WorkerStream<E> {
                 }
                 count = self.connection.deliveries.recv_many(&mut deliveries, TOGETHER_MAX) => {
                     if count == 0 {
-                        let message = "the session is over on this node; connect again";
+                        let message = "the session has ended on this node; reconnect";
                         return End::Refused(status(&Error::new(Code::UnknownSession, message)));
                     }
                     for message in bundle(deliveries.drain(..)) {
@@ -174,7 +174,7 @@ impl<E: Environment> WorkerStream<E> {
     /// Takes a message: slots and receipts at once, the rest is queued in its order.
     fn take(&mut self, message: WorkerMessage) -> Result<(), End> {
         if message.hello.is_some() {
-            let error = Error::new(Code::InvalidRequest, "only the first message of a stream has a hello");
+            let error = Error::new(Code::InvalidRequest, "only the first message of a stream may have a hello");
             return Err(End::Refused(status(&error)));
         }
         if message.slots > 0 {
@@ -271,7 +271,7 @@ async fn result_of<E: Environment>(service: &Service<E>, result: WorkerResult) -
             };
             (token, answer)
         }
-        None => (String::new(), Err(Error::new(Code::InvalidRequest, "a result neither completes nor fails"))),
+        None => (String::new(), Err(Error::new(Code::InvalidRequest, "a result must be a completion or a failure"))),
     };
     match answer {
         Ok(answer) => Ack { token, accepted: answer.accepted, reason: answer.reason, error_code: None },

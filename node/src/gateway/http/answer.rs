@@ -37,7 +37,7 @@ pub(crate) fn refusal(error: &Error) -> Response {
 /// A value as JSON.
 pub(super) fn json(status: StatusCode, value: &impl Serialize) -> Result<Response> {
     let text = serde_json::to_vec(value)
-        .map_err(|error| Error::new(Code::Internal, format!("the answer cannot be written: {error}")))?;
+        .map_err(|error| Error::new(Code::Internal, format!("cannot encode the response: {error}")))?;
     Ok(raw(status, "application/json", text))
 }
 

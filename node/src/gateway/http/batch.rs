@@ -39,7 +39,7 @@ struct BatchBody {
 impl BatchBody {
     fn request(self) -> Result<StartBatch> {
         if self.filter.limit.is_some() || self.filter.cursor.is_some() {
-            let message = "a batch has no pages; leave `limit` and `cursor` out of `filter`";
+            let message = "a batch is not paginated; remove `limit` and `cursor` from `filter`";
             return Err(Error::new(Code::InvalidRequest, message));
         }
         let fields = Fields {

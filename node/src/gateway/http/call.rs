@@ -45,7 +45,7 @@ impl Room {
         if more == 0 {
             return Ok(self);
         }
-        let full = |_| Error::new(Code::Overloaded, "too many large requests arrive at once; repeat the call");
+        let full = |_| Error::new(Code::Overloaded, "too many concurrent large requests; retry the request");
         let taken = ROOM.try_acquire_many(u32::try_from(more).unwrap_or(u32::MAX)).map_err(full)?;
         match &mut self.0 {
             Some(room) => room.merge(taken),
@@ -74,7 +74,7 @@ impl Call {
         request: Request,
         limits: Limits,
     ) -> Result<Self> {
-        let path = path.map_err(|_| Error::new(Code::InvalidRequest, "the path is not UTF-8 behind its %-signs"))?;
+        let path = path.map_err(|_| Error::new(Code::InvalidRequest, "the percent-decoded path is not UTF-8"))?;
         let mut path: Vec<_> = path.iter().map(|(name, value)| (name.to_owned(), value.to_owned())).collect();
         let mut route = route;
         if let Some((_, last)) = path.last_mut() {
@@ -143,13 +143,10 @@ impl Call {
 
 async fn read_body(headers: &HeaderMap, body: Body, bytes_max: usize) -> Result<(Bytes, Room)> {
     if headers.get(header::CONTENT_ENCODING).is_some_and(|encoding| encoding != "identity") {
-        return Err(Error::new(Code::UnsupportedMediaType, "the body is compressed; send it as it is"));
+        return Err(Error::new(Code::UnsupportedMediaType, "the body is compressed; send it uncompressed"));
     }
     let too_large = || {
-        Error::new(
-            Code::PayloadTooLarge,
-            format!("a request has at most {bytes_max} bytes; store large data elsewhere"),
-        )
+        Error::new(Code::PayloadTooLarge, format!("the request exceeds {bytes_max} bytes; store large data elsewhere"))
     };
     let announced = headers.get(header::CONTENT_LENGTH).and_then(|length| length.to_str().ok()?.parse::<usize>().ok());
     if announced.is_some_and(|length| length > bytes_max * DROPPED_MAX) {
@@ -163,7 +160,7 @@ async fn read_body(headers: &HeaderMap, body: Body, bytes_max: usize) -> Result<
                 if error.is::<LengthLimitError>() {
                     return too_large();
                 }
-                Error::new(Code::InvalidRequest, "the body did not arrive as a whole; send it again")
+                Error::new(Code::InvalidRequest, "the body is incomplete; send it again")
             })?;
             if let Ok(data) = frame.into_data() {
                 length += data.len();
@@ -178,7 +175,7 @@ async fn read_body(headers: &HeaderMap, body: Body, bytes_max: usize) -> Result<
         }
         if length > bytes_max { Err(too_large()) } else { Ok((Bytes::from(taken), room?)) }
     };
-    let late = |_| Error::new(Code::InvalidRequest, "the body took too long to arrive; send it again");
+    let late = |_| Error::new(Code::InvalidRequest, "timed out reading the body; send it again");
     tokio::time::timeout(BODY_TIME_MAX, read).await.map_err(late)?
 }
 

@@ -38,7 +38,7 @@ impl Filter {
         let attention = match self.attention.as_deref() {
             None | Some("false") => false,
             Some("true") => true,
-            Some(other) => return Err(invalid(format!("`attention` is {other:?}; it is true or false"))),
+            Some(other) => return Err(invalid(format!("`attention` is {other:?}; expected true or false"))),
         };
         Ok(ListExecutions {
             status: self.status.as_deref().map(status).transpose()?,
@@ -60,7 +60,7 @@ const STATUSES: [StatusWord; 7] = ["RUNNING", "PAUSED", "COMPLETED", "FAILED", "
 /// A status in any case.
 pub(crate) fn status(text: &str) -> Result<StatusWord> {
     let known = STATUSES.into_iter().find(|known| known.eq_ignore_ascii_case(text));
-    known.ok_or_else(|| invalid(format!("`status` is {text:?}; it is one of {}", STATUSES.join(", "))))
+    known.ok_or_else(|| invalid(format!("`status` is {text:?}; expected one of {}", STATUSES.join(", "))))
 }
 
 /// Milliseconds since 1970, or RFC 3339.
@@ -69,7 +69,7 @@ fn moment(field: &str, text: &str) -> Result<u64> {
         return Ok(text.parse().unwrap_or(u64::MAX));
     }
     let time = DateTime::parse_from_rfc3339(text).map_err(|_| {
-        invalid(format!("`{field}` is {text:?}; write ms since 1970, or a time such as 2026-01-31T12:00:00Z"))
+        invalid(format!("`{field}` is {text:?}; expected ms since 1970, or a time such as 2026-01-31T12:00:00Z"))
     })?;
     Ok(u64::try_from(time.timestamp_millis()).unwrap_or(0))
 }
@@ -87,7 +87,7 @@ impl<'de> Visitor<'de> for Reader {
     type Value = Filter;
 
     fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str("filters by their names")
+        f.write_str("an object of filters")
     }
 
     fn visit_map<A: MapAccess<'de>>(self, mut members: A) -> Result<Filter, A::Error> {
@@ -144,7 +144,7 @@ impl Visitor<'_> for WordReader {
     type Value = Word;
 
     fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str("a text, a number, true or false")
+        f.write_str("a string, a number, true or false")
     }
 
     fn visit_str<E>(self, text: &str) -> Result<Word, E> {
@@ -231,10 +231,10 @@ mod tests {
         };
         assert_eq!(filter.request(), Ok(expected));
         for (text, said) in [
-            (r#"{"status": null}"#, "a text, a number"),
-            (r#"{"attr.a": [1]}"#, "a text, a number"),
+            (r#"{"status": null}"#, "a string, a number"),
+            (r#"{"attr.a": [1]}"#, "a string, a number"),
             (r#"{"attr.a": 1, "attr.a": 1}"#, "`attr.a`"),
-            (r#"["status"]"#, "filters by their names"),
+            (r#"["status"]"#, "an object of filters"),
         ] {
             let error = read(text).unwrap_err().to_string();
             assert!(error.contains(said), "{text}: {error}");

@@ -13,14 +13,14 @@ use workflow::value::Payload;
 pub(super) fn object<T: DeserializeOwned>(body: &[u8]) -> Result<T> {
     let first = body.iter().find(|byte| !byte.is_ascii_whitespace());
     if first != Some(&b'{') {
-        return Err(Error::new(Code::InvalidRequest, "the body is no JSON object"));
+        return Err(Error::new(Code::InvalidRequest, "the body is not a JSON object"));
     }
     any(body)
 }
 
 /// Reads a body of any JSON.
 pub(super) fn any<T: DeserializeOwned>(body: &[u8]) -> Result<T> {
-    let invalid = |error| Error::new(Code::InvalidRequest, format!("the body is not as expected: {error}"));
+    let invalid = |error| Error::new(Code::InvalidRequest, format!("invalid request body: {error}"));
     serde_json::from_slice(body).map_err(invalid)
 }
 
@@ -101,7 +101,7 @@ impl<'de> Visitor<'de> for Unambiguous {
         let mut seen = HashSet::new();
         while let Some(key) = items.next_key::<String>()? {
             if seen.contains(&key) {
-                return Err(de::Error::custom(format_args!("the key {key:?} stands twice in one object")));
+                return Err(de::Error::custom(format_args!("duplicate key {key:?} in an object")));
             }
             seen.insert(key);
             items.next_value_seed(Unambiguous)?;
@@ -148,12 +148,15 @@ mod tests {
 
     #[test]
     fn what_is_no_object_or_not_clear_is_refused() {
-        assert!(refused("[1]").contains("no JSON object"));
-        assert!(refused("").contains("no JSON object"));
+        assert!(refused("[1]").contains("not a JSON object"));
+        assert!(refused("").contains("not a JSON object"));
         assert!(refused("{\"colour\": 1}").contains("unknown field `colour`"));
         assert!(refused("{\"input\": 1, \"input\": 2}").contains("duplicate field `input`"));
-        assert!(refused("{\"input\": {\"a\": [{\"b\": 1, \"b\": 2}]}}").contains("\"b\" stands twice"));
-        assert!(refused(&format!("{{\"input\": {}}}", "[".repeat(100_000))).contains("expected"), "cut off");
+        assert!(refused("{\"input\": {\"a\": [{\"b\": 1, \"b\": 2}]}}").contains("duplicate key \"b\""));
+        assert!(
+            refused(&format!("{{\"input\": {}}}", "[".repeat(100_000))).contains("invalid request body"),
+            "cut off"
+        );
         let deep = format!("{{\"input\": {}{}}}", "[".repeat(10_000), "]".repeat(10_000));
         assert!(refused(&deep).contains("recursion limit"));
         assert!(refused("{\"input\": 1e999}").contains("number out of range"));

@@ -88,7 +88,7 @@ pub fn router<E: Environment>(service: Service<E>, names: Names) -> Router {
         )
         .fallback(|| async { refusal(&Error::new(Code::NotFound, "there is no such route; docs/api.md lists them")) })
         .method_not_allowed_fallback(|| async {
-            refusal(&Error::new(Code::MethodNotAllowed, "this route has other methods; `allow` lists them"))
+            refusal(&Error::new(Code::MethodNotAllowed, "method not allowed; see the `allow` header"))
         })
         .layer(from_fn_with_state(border, at_the_border))
         .with_state(service)
@@ -116,8 +116,8 @@ async fn at_the_border<E: Environment>(State(border): State<Arc<Border<E>>>, req
     let mut response = match guard::check(&border.names, request.uri(), request.headers()) {
         Err(error) => refusal(&error),
         Ok(()) => AssertUnwindSafe(next.run(request)).catch_unwind().await.unwrap_or_else(|_| {
-            tracing::error!(request_id = %id, %method, route, "a request was not answered: a panic");
-            refusal(&Error::new(Code::Internal, format!("the node failed; its log tells more of request {id}")))
+            tracing::error!(request_id = %id, %method, route, "a request handler panicked");
+            refusal(&Error::new(Code::Internal, format!("internal error; see the node's log for request {id}")))
         }),
     };
     let status = response.status();

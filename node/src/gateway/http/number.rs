@@ -28,7 +28,7 @@ impl Visitor<'_> for Reader {
     type Value = Number;
 
     fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str("a whole number from 0")
+        f.write_str("a non-negative whole number")
     }
 
     fn visit_u64<E: Error>(self, number: u64) -> Result<Number, E> {

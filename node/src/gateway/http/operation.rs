@@ -152,7 +152,7 @@ async fn find<E: Environment>(service: &Service<E>, operation: Operation, call: 
         return json(StatusCode::OK, &service.list(CALLER, filter.request()?, limit).await?);
     }
     if limit.is_some() || filter.cursor.is_some() {
-        return Err(Error::new(Code::InvalidRequest, "a count has no pages; leave out `limit` and `cursor`"));
+        return Err(Error::new(Code::InvalidRequest, "a count is not paginated; remove `limit` and `cursor`"));
     }
     let (count, at_least) = service.count(CALLER, filter.request()?).await?;
     json(StatusCode::OK, &if at_least { json!({"count": count, "at_least": true}) } else { json!({"count": count}) })

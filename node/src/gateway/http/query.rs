@@ -34,7 +34,7 @@ impl Form {
         match self.form.as_deref() {
             None | Some("ir") => Ok(false),
             Some("source") => Ok(true),
-            Some(other) => Err(invalid(format!("`form` is {other:?}; it is `ir` or `source`"))),
+            Some(other) => Err(invalid(format!("`form` is {other:?}; expected `ir` or `source`"))),
         }
     }
 }
