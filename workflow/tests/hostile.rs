@@ -171,7 +171,7 @@ fn faults_and_their_paths_take_little_however_many_there_are() {
     assert_eq!(faults.list().len(), 101);
     assert!(faults.list().iter().all(|fault| fault.path.len() < 4_000 && fault.message.len() < 4_000));
     let last = faults.list().last().unwrap();
-    assert_eq!(last.message, "99902 more faults from here on");
+    assert_eq!(last.message, "99902 more errors from here on");
 }
 
 #[test]

@@ -127,7 +127,7 @@ impl Faults {
             let more = list.len() - FAULTS_MAX + more;
             let place = Place { line: list[FAULTS_MAX].line, column: list[FAULTS_MAX].column };
             list.truncate(FAULTS_MAX);
-            list.push(Fault::new(place, "", format!("{more} more faults from here on")));
+            list.push(Fault::new(place, "", format!("{more} more errors from here on")));
         }
         Some(Faults { list })
     }

@@ -17,7 +17,7 @@ pub(super) fn read(source: &str) -> Result<Marked, Fault> {
     reader.space();
     match reader.peek() {
         None => Ok(value),
-        Some(_) => Err(reader.fault("this is no JSON: something stands behind the end of the document")),
+        Some(_) => Err(reader.fault("invalid JSON: trailing characters after the document")),
     }
 }
 
@@ -62,8 +62,8 @@ impl Reader<'_> {
 
     fn unexpected(&self, wanted: &str) -> Fault {
         match self.peek() {
-            Some(found) => self.fault(format!("this is no JSON: {wanted} expected, not `{}`", found.escape_default())),
-            None => self.fault(format!("this is no JSON: it ends where {wanted} is expected")),
+            Some(found) => self.fault(format!("invalid JSON: {wanted} expected, not `{}`", found.escape_default())),
+            None => self.fault(format!("invalid JSON: the input ends where {wanted} is expected")),
         }
     }
 
@@ -132,7 +132,7 @@ impl Reader<'_> {
             self.path.push(key.clone());
             if !keys.insert(key.clone()) {
                 let first = entries.iter().find(|entry| entry.key == key).map_or(key_place, |entry| entry.key_place);
-                let message = format!("`{}` is written twice here; first in line {}", shortened(&key), first.line);
+                let message = format!("duplicate key `{}`; first in line {}", shortened(&key), first.line);
                 return Err(self.fault_at(key_place, message));
             }
             self.space();
@@ -171,9 +171,7 @@ impl Reader<'_> {
                     text.push(self.escape()?);
                 }
                 Some(control) if (control as u32) < 0x20 => {
-                    return Err(
-                        self.fault("this is no JSON: a control character inside a string; write it as an escape")
-                    );
+                    return Err(self.fault("invalid JSON: a control character inside a string; write it as an escape"));
                 }
                 Some(character) => {
                     text.push(character);
@@ -195,7 +193,7 @@ impl Reader<'_> {
             Some('r') => '\r',
             Some('t') => '\t',
             Some('u') => return self.unicode(place),
-            _ => return Err(self.fault_at(place, "this is no JSON: an unknown escape")),
+            _ => return Err(self.fault_at(place, "invalid JSON: an unknown escape")),
         };
         Ok(plain)
     }
@@ -208,21 +206,20 @@ impl Reader<'_> {
             self.next();
             let second = self.hex(place)?;
             if !(0xdc00..0xe000).contains(&second) {
-                return Err(self.fault_at(place, "this is no JSON: half a character"));
+                return Err(self.fault_at(place, "invalid JSON: an unpaired surrogate"));
             }
             0x10000 + ((first - 0xd800) << 10) + (second - 0xdc00)
         } else {
             first
         };
-        char::from_u32(code).ok_or_else(|| self.fault_at(place, "this is no JSON: half a character"))
+        char::from_u32(code).ok_or_else(|| self.fault_at(place, "invalid JSON: an unpaired surrogate"))
     }
 
     fn hex(&mut self, place: Place) -> Result<u32, Fault> {
         let mut code = 0;
         for _ in 0..4 {
             let digit = self.next().and_then(|digit| digit.to_digit(16));
-            code =
-                code * 16 + digit.ok_or_else(|| self.fault_at(place, "this is no JSON: four hex digits expected"))?;
+            code = code * 16 + digit.ok_or_else(|| self.fault_at(place, "invalid JSON: four hex digits expected"))?;
         }
         Ok(code)
     }
@@ -232,12 +229,12 @@ impl Reader<'_> {
             self.rest.find(|c: char| !matches!(c, '0'..='9' | '-' | '+' | '.' | 'e' | 'E')).unwrap_or(self.rest.len());
         let written = &self.rest[..end];
         let Some(whole) = grammatical(written) else {
-            return Err(self.fault(format!("this is no JSON: `{}` is no number", shortened(written))));
+            return Err(self.fault(format!("invalid JSON: `{}` is not a number", shortened(written))));
         };
         let tree = if whole {
             integer(written.parse().ok())
         } else {
-            written.parse().map_or(Err("JSON has no such number"), |value| number(value, written))
+            written.parse().map_or(Err("JSON cannot represent this number"), |value| number(value, written))
         };
         let tree = tree.map_err(|message| self.fault(message))?;
         self.place = self.place.moved(u32::try_from(end).unwrap_or(u32::MAX));

@@ -94,7 +94,7 @@ impl Marked {
             Tree::Null => "null",
             Tree::Boolean(_) => "a boolean",
             Tree::Integer(_) | Tree::Number(..) => "a number",
-            Tree::Text(_) => "a text",
+            Tree::Text(_) => "a string",
             Tree::List(_) => "a list",
             Tree::Map(_) => "an object",
         }
@@ -163,10 +163,10 @@ pub(crate) fn join(path: &str, segment: impl std::fmt::Display) -> String {
 /// A number as a tree, or why it cannot be one. Whole doubles are integers, as in everything that leaves Orbit.
 pub(super) fn number(value: f64, written: &str) -> Result<Tree, &'static str> {
     if !value.is_finite() {
-        return Err("JSON has no such number");
+        return Err("JSON cannot represent this number");
     }
     if value.abs() > INTEGER_MAX as f64 {
-        return Err("numbers beyond 2^53 lose digits on their way; write it as a text");
+        return Err("numbers beyond 2^53 lose precision; write it as a string");
     }
     if value.fract() == 0.0 {
         return Ok(Tree::Integer(value as i64));
@@ -178,6 +178,6 @@ pub(super) fn number(value: f64, written: &str) -> Result<Tree, &'static str> {
 pub(super) fn integer(value: Option<i64>) -> Result<Tree, &'static str> {
     match value {
         Some(value) if value.abs() <= INTEGER_MAX => Ok(Tree::Integer(value)),
-        _ => Err("numbers beyond 2^53 lose digits on their way; write it as a text"),
+        _ => Err("numbers beyond 2^53 lose precision; write it as a string"),
     }
 }

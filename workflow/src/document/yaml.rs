@@ -91,7 +91,7 @@ impl<'a> Reader<'a> {
 
     fn begin(&mut self, place: Place, anchor: usize, content: Content) -> Result<(), Fault> {
         if self.wants_key() {
-            return Err(Fault::new(place, self.path(), "a key must be a text, not a list or an object"));
+            return Err(Fault::new(place, self.path(), "a key must be a string, not a list or an object"));
         }
         if self.open.len() >= NESTING_MAX {
             return Err(Fault::new(place, "", format!("nested deeper than {NESTING_MAX} levels")));
@@ -119,7 +119,7 @@ impl<'a> Reader<'a> {
     ) -> Result<(), Fault> {
         let place = place(span);
         if !matches!(scalar_tag(tag, place)?, None | Some("str")) {
-            return Err(Fault::new(place, self.path(), "a key must be a text, not what this tag says"));
+            return Err(Fault::new(place, self.path(), "a key must be a string, but its tag specifies another type"));
         }
         if anchor > 0 {
             let value = self.scalar(text, style, tag, span)?;
@@ -131,7 +131,7 @@ impl<'a> Reader<'a> {
     fn key(&mut self, text: &str, style: ScalarStyle, place: Place) -> Result<(), Fault> {
         if style == ScalarStyle::Plain && text == "<<" {
             let message =
-                "merge keys (`<<`) are no part of YAML 1.2; repeat the fields or use an alias for a whole value";
+                "merge keys (`<<`) are not part of YAML 1.2; repeat the fields or use an alias for a whole value";
             return Err(Fault::new(place, self.path(), message));
         }
         let Some(Container { content: Content::Map { entries, keys, key }, .. }) = self.open.last_mut() else {
@@ -139,7 +139,7 @@ impl<'a> Reader<'a> {
         };
         if !keys.insert(text.to_owned()) {
             let first = entries.iter().find(|entry| entry.key == text).map_or(place, |entry| entry.key_place);
-            let message = format!("`{}` is written twice here; first in line {}", shortened(text), first.line);
+            let message = format!("duplicate key `{}`; first in line {}", shortened(text), first.line);
             return Err(Fault::new(place, super::marked::join(&self.path(), text), message));
         }
         *key = Some((text.to_owned(), place));
@@ -173,14 +173,14 @@ impl<'a> Reader<'a> {
 
     fn alias(&mut self, anchor: usize, place: Place) -> Result<(), Fault> {
         let Some((value, bytes)) = self.anchors.get(&anchor) else {
-            return Err(Fault::new(place, self.path(), "this alias refers to something that it is itself a part of"));
+            return Err(Fault::new(place, self.path(), "this alias refers to a value that contains it"));
         };
         let (value, bytes) = (value.clone(), *bytes);
         self.charge(bytes, place)?;
         if self.wants_key() {
             return match value.text() {
                 Some(text) => self.key(text, ScalarStyle::DoubleQuoted, place),
-                None => Err(Fault::new(place, self.path(), "a key must be a text")),
+                None => Err(Fault::new(place, self.path(), "a key must be a string")),
             };
         }
         if self.open.len() + depth_of(&value) > NESTING_MAX {
@@ -215,7 +215,7 @@ impl<'a> Reader<'a> {
             (Some(_), tree) => matches!(tree, Tree::Integer(_) | Tree::Number(..)),
         };
         if !fits {
-            return Err(Fault::new(place, self.path(), format!("`{}` is not what its tag says", shortened(text))));
+            return Err(Fault::new(place, self.path(), format!("`{}` does not match its tag", shortened(text))));
         }
         let inside = self.inside(text, style, span);
         Ok(Marked { tree, place, inside })
@@ -284,7 +284,7 @@ fn core(text: &str) -> Result<Tree, &'static str> {
         };
     }
     if matches!(digits, ".inf" | ".Inf" | ".INF") || matches!(text, ".nan" | ".NaN" | ".NAN") {
-        return Err("JSON has no such number");
+        return Err("JSON cannot represent this number");
     }
     match text.parse::<f64>() {
         Ok(value) if digits.contains(|c: char| c.is_ascii_digit()) => number(value, text),
@@ -295,7 +295,7 @@ fn core(text: &str) -> Result<Tree, &'static str> {
 fn collection_tag(tag: Option<&Tag>, wanted: &str, place: Place) -> Result<(), Fault> {
     match tag {
         Some(tag) if !(tag.is_yaml_core_schema() && tag.suffix == wanted) => {
-            Err(Fault::new(place, "", format!("the tag {tag} is not known here")))
+            Err(Fault::new(place, "", format!("the tag {tag} is not supported")))
         }
         _ => Ok(()),
     }
@@ -312,8 +312,8 @@ fn scalar_tag(tag: Option<&Tag>, place: Place) -> Result<Option<&'static str>, F
     match known.into_iter().find(|name| tag.is_yaml_core_schema() && tag.suffix == *name) {
         Some(name) => Ok(Some(name)),
         None => {
-            let hint = "an expression goes in quotes as a whole";
-            Err(Fault::new(place, "", format!("the tag {tag} is not known here; {hint}: \"{tag}\"")))
+            let hint = "put the whole expression in quotes";
+            Err(Fault::new(place, "", format!("the tag {tag} is not supported; {hint}: \"{tag}\"")))
         }
     }
 }
@@ -363,7 +363,7 @@ fn scan_fault(source: &str, error: &saphyr_parser::ScanError) -> Fault {
         return Fault::new(place, "", format!("nested deeper than {NESTING_MAX} levels"));
     }
     let line = source.lines().nth(mark.line().saturating_sub(1)).unwrap_or_default();
-    Fault::new(place, "", format!("this is no YAML: {}{}", error.info(), eaten(line)))
+    Fault::new(place, "", format!("invalid YAML: {}{}", error.info(), eaten(line)))
 }
 
 /// Whether what follows `lines`, with so many spaces in front, belongs to a text that one of them opens with `|` or

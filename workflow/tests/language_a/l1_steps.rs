@@ -50,7 +50,7 @@ fn a_step_has_exactly_one_kind() {
         compile(&with(&format!(", {kind}")));
         for other in &kinds[..index] {
             let told = fault(&with(&format!(", {other}, {kind}")));
-            assert!(told.contains("a step has one kind"), "{other} and {kind}: {told}");
+            assert!(told.contains("a step must have one kind"), "{other} and {kind}: {told}");
         }
     }
 }

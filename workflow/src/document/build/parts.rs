@@ -156,7 +156,7 @@ pub(super) fn compensate(node: &Json) -> Result<Compensate> {
     } else {
         match node.get("signal") {
             Some(spec) => UndoAction::Signal(signal(spec)?),
-            None => return wrong("an undo without an action"),
+            None => return wrong("a compensation without an action"),
         }
     };
     Ok(Compensate {

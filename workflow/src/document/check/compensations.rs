@@ -14,13 +14,13 @@ pub(super) fn check(outline: &Outline<'_>, report: &mut Report) {
         let actions: Vec<&str> = ACTIONS.into_iter().filter(|action| undo.get(action).is_some()).collect();
         let [action] = actions[..] else {
             if !undo.entries().is_empty() || actions.is_empty() {
-                report.fault(undo.place, path, "an undo needs exactly one of task, workflow, signal");
+                report.fault(undo.place, path, "a compensation needs exactly one of task, workflow, signal");
             }
             continue;
         };
         for entry in undo.entries() {
             if action != "task" && ONLY_TASK.contains(&entry.key.as_str()) {
-                let message = format!("`{}` is not allowed in an undo by {action}", entry.key);
+                let message = format!("`{}` is not allowed in a {action} compensation", entry.key);
                 report.fault(entry.key_place, join(&path, &entry.key), message);
             } else if action == "signal" && entry.key == "input" {
                 let message = "an undo by a signal carries `signal.payload`; this `input` goes nowhere";

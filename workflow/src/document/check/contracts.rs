@@ -43,7 +43,7 @@ fn check_one(node: &Marked, json: &Json, path: &str, report: &mut Report) {
         let path = format!("{path}{}", fault.pointer);
         match unknown_type(json, &fault.pointer) {
             Some(written) => {
-                let message = format!("`{written}` is no type of JSON Schema: {}", TYPES.join(", "));
+                let message = format!("`{written}` is not a JSON Schema type: {}", TYPES.join(", "));
                 report.misnamed(place, &path, message, written, TYPES);
             }
             None => report.fault(place, path, fault.message),

@@ -26,7 +26,7 @@ pub(super) fn check(outline: &Outline<'_>, report: &mut Report) {
             if is_reserved(name) {
                 report.fault(node.place, path, format!("`{name}` is reserved in expressions"));
             } else if scope::LANGUAGE_NAMES.contains(&name) {
-                report.fault(node.place, path, format!("`{name}` means something in expressions already"));
+                report.fault(node.place, path, format!("`{name}` is already defined in expressions"));
             }
         }
     }
@@ -34,7 +34,7 @@ pub(super) fn check(outline: &Outline<'_>, report: &mut Report) {
         let count = outline.document.get(field).map_or(0, |node| Marked::entries(node).len());
         if count > NAMES_MAX {
             let place = outline.document.get(field).map_or(outline.document.place, |node| node.place);
-            report.fault(place, join("", field), format!("more than {NAMES_MAX} names of the sort {what}"));
+            report.fault(place, join("", field), format!("more than {NAMES_MAX} {what} names"));
         }
     }
 }

@@ -19,13 +19,14 @@ pub(super) fn check(outline: &Outline<'_>, report: &mut Report) {
             [] => none(step, report),
             [kind] => attributes(step, kind, report),
             [first, second, ..] => {
-                let message = format!("a step has one kind; this one has `{}` and `{}`", first.field(), second.field());
+                let message =
+                    format!("a step must have one kind; this one has `{}` and `{}`", first.field(), second.field());
                 report.fault(step.node.place, &step.path, message);
             }
         }
         let root = outline.blocks[step.block].home == Home::Root;
         if step.kind == Some(Kind::ContinueAsNew) && !root {
-            let message = "`continue_as_new` stands among the steps of the workflow itself only";
+            let message = "`continue_as_new` is only allowed in the workflow's top-level steps";
             report.fault(step.node.place, &step.path, message);
         }
     }
@@ -40,7 +41,7 @@ fn none(step: &StepNode<'_>, report: &mut Report) {
 fn attributes(step: &StepNode<'_>, kind: Kind, report: &mut Report) {
     for entry in step.node.entries() {
         if entry.key == "depends_on" && !report.is_normal_form {
-            let message = "`depends_on` stands in a normal form (beside `ir_version`); a document says `after`";
+            let message = "`depends_on` is only allowed in a normal form (with `ir_version`); use `after`";
             let fault = Fault::new(entry.key_place, join(&step.path, &entry.key), message);
             report.faults.push(fault.suggest(Some("after")));
             continue;

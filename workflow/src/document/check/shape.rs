@@ -26,18 +26,18 @@ pub(in crate::document) fn check(node: &Marked, shape: &Shape, path: &str, repor
         Shape::Text(longest) => match node.text() {
             Some(text) if text.chars().count() > *longest => Some(format!("longer than {longest} characters")),
             Some(_) => None,
-            None => Some(wanted("a text", node)),
+            None => Some(wanted("a string", node)),
         },
         Shape::Name(form) => match node.text() {
             Some(text) => name(*form, text),
-            None => Some(wanted("a text", node)),
+            None => Some(wanted("a string", node)),
         },
         Shape::NameOrSplice(form) => match node.text() {
             Some(text) if is_spliced(text) => None,
             Some(text) => name(*form, text),
-            None => Some(wanted("a text", node)),
+            None => Some(wanted("a string", node)),
         },
-        Shape::Splice => node.text().is_none().then(|| wanted("a text", node)),
+        Shape::Splice => node.text().is_none().then(|| wanted("a string", node)),
         Shape::Expression => match node.text() {
             Some(_) => None,
             None => Some(format!("{}; put the expression in quotes", wanted("an expression", node))),
@@ -78,7 +78,7 @@ fn wanted(what: &str, node: &Marked) -> String {
 }
 
 fn name(form: Form, text: &str) -> Option<String> {
-    (!form.fits(text)).then(|| format!("`{}` is no name here: {}", shortened(text), form.pattern()))
+    (!form.fits(text)).then(|| format!("`{}` is not a valid name: {}", shortened(text), form.pattern()))
 }
 
 fn object(node: &Marked, fields: &[Field], path: &str, report: &mut Report) {
@@ -128,7 +128,7 @@ fn unknown_field(entry: &Entry, fields: &[Field], path: &str, report: &mut Repor
     if suggestion.is_none() {
         let beside = |field: &&Field| !matches!(field.shape, Shape::Beside) && field.name != "depends_on";
         let known: Vec<&str> = fields.iter().filter(beside).map(|field| field.name).collect();
-        message = format!("{message}; there are {}", known.join(", "));
+        message = format!("{message}; valid fields are {}", known.join(", "));
     }
     report.faults.push(Fault::new(entry.key_place, path, message).suggest(suggestion));
 }
@@ -165,7 +165,7 @@ fn list(node: &Marked, inner: &Shape, path: &str, report: &mut Report) {
         if let Some(text) = item.text()
             && !seen.insert(text)
         {
-            report.fault(item.place, at, format!("`{}` stands in this list twice", shortened(text)));
+            report.fault(item.place, at, format!("duplicate list entry `{}`", shortened(text)));
         }
     }
 }
@@ -180,7 +180,7 @@ fn one_or_list(node: &Marked, inner: &Shape, path: &str, report: &mut Report) {
 
 fn steps(node: &Marked, path: &str, report: &mut Report) {
     match &node.tree {
-        Tree::List(items) if items.is_empty() => report.fault(node.place, path, "a block has at least one step"),
+        Tree::List(items) if items.is_empty() => report.fault(node.place, path, "a block needs at least one step"),
         Tree::List(items) => {
             for (index, item) in items.iter().enumerate() {
                 object(item, STEP, &join(path, index), report);
@@ -235,23 +235,23 @@ fn version(node: &Marked) -> Option<String> {
     };
     match semver::Version::parse(text) {
         Ok(version) if !version.build.is_empty() => {
-            Some(format!("`{}` has build metadata (`+…`), which versions here may not have", shortened(text)))
+            Some(format!("`{}` has build metadata (`+…`), which is not allowed", shortened(text)))
         }
         Ok(_) if text.len() > 100 => Some("longer than 100 characters".to_owned()),
         Ok(_) => None,
         Err(_) if semver::Version::parse(&format!("{text}.0")).is_ok() => {
-            Some(format!("`{text}` is no semantic version; write three numbers: {text}.0"))
+            Some(format!("`{text}` is not a semantic version; write three numbers: {text}.0"))
         }
         Err(_) if semver::Version::parse(&format!("{text}.0.0")).is_ok() => {
-            Some(format!("`{text}` is no semantic version; write three numbers: {text}.0.0"))
+            Some(format!("`{text}` is not a semantic version; write three numbers: {text}.0.0"))
         }
-        Err(error) => Some(format!("`{}` is no semantic version such as 1.2.0: {error}", shortened(text))),
+        Err(error) => Some(format!("`{}` is not a semantic version such as 1.2.0: {error}", shortened(text))),
     }
 }
 
 fn duration(node: &Marked, evaluated: Evaluated) -> Option<String> {
     if node.text().is_some_and(is_spliced) {
-        return (evaluated == Evaluated::No).then(|| "a fixed duration is needed here, no `${…}`".to_owned());
+        return (evaluated == Evaluated::No).then(|| "a fixed duration is needed here, not `${…}`".to_owned());
     }
     match text::duration_ms(node) {
         Some(ms) if ms <= DURATION_MS_MAX => None,
@@ -266,7 +266,7 @@ fn moment(node: &Marked) -> Option<String> {
         Tree::Text(text) => is_spliced(text) || text::is_moment(text),
         _ => false,
     };
-    (!fits).then(|| wanted("a moment such as 2027-01-31T08:00:00Z, ms since 1970, or `${…}`", node))
+    (!fits).then(|| wanted("a timestamp such as 2027-01-31T08:00:00Z, ms since 1970, or `${…}`", node))
 }
 
 fn concurrency(node: &Marked) -> Option<String> {

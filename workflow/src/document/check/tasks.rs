@@ -47,7 +47,7 @@ fn task(node: Option<&Marked>, path: &str, declared: &[&str], report: &mut Repor
 fn language(node: &Marked, path: &str, report: &mut Report) {
     let Some((_, name)) = fixed_name(node.get("task"), Form::Task) else { return };
     let Some(language) = node.get("language").filter(|_| BUILT_IN_TASKS.contains(&name)) else { return };
-    let message = format!("{name} is carried out by Orbit itself; leave out `language`");
+    let message = format!("{name} is a built-in task; remove `language`");
     report.fault(language.place, join(path, "language"), message);
 }
 

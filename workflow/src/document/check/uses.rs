@@ -305,7 +305,7 @@ impl<'a> Checker<'_, 'a> {
 
     fn target(&mut self, id: &str, place: Place, path: &str, at: At<'_, 'a>) -> Option<usize> {
         let Some(block) = at.block else {
-            self.report.fault(place, path, "no steps are known here: this is evaluated before any starts");
+            self.report.fault(place, path, "steps cannot be referenced here: this is evaluated before any starts");
             return None;
         };
         match self.outline.seen_from(block, id) {
@@ -315,11 +315,9 @@ impl<'a> Checker<'_, 'a> {
                 let message = match home {
                     Home::Step(owner) => {
                         let owner = self.outline.steps[owner].id;
-                        format!(
-                            "the step `{id}` lies inside the block `{owner}`; give the block a `result` that shows it"
-                        )
+                        format!("the step `{id}` is inside the block `{owner}`; expose it through the block's `result`")
                     }
-                    _ => format!("the step `{id}` belongs to a handler and is not seen here"),
+                    _ => format!("the step `{id}` belongs to a handler and is not visible here"),
                 };
                 self.report.fault(place, path, message);
                 None
