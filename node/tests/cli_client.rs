@@ -5,6 +5,7 @@ use std::process::Stdio;
 
 use crate::fake;
 use crate::fake::{Answer, Fake, ok, orbit, refusal, run};
+use crate::site::closed_port;
 
 const DONE: &str = concat!(
     r#"{"execution_id":"e1","run":1,"workflow":"w","version":"1.0.0","#,
@@ -135,10 +136,8 @@ fn faults_of_an_input_are_shown_with_their_path() {
 
 #[test]
 fn nobody_there_ends_with_3() {
-    // A port that was free a moment ago.
-    let listener = std::net::TcpListener::bind("127.0.0.1:0").expect("a port");
-    let address = listener.local_addr().expect("an address").to_string();
-    drop(listener);
+    let (_reserved, address) = closed_port();
+    let address = address.to_string();
     let (out, err, code) = run(&mut orbit(&["list", "--address", &address, "--retry-for", "100ms"]));
     assert_eq!((out.as_str(), code), ("", 3));
     assert!(err.starts_with(&format!("error: UNREACHABLE: cannot reach a node at http://{address}: ")), "{err}");
@@ -150,7 +149,7 @@ fn nobody_there_ends_with_3() {
 
 #[test]
 fn of_several_nodes_one_that_is_lost_is_passed_over() {
-    let nobody = std::net::TcpListener::bind("127.0.0.1:0").expect("a port").local_addr().expect("an address");
+    let (_reserved, nobody) = closed_port();
     let server = Fake::new(starts_and_ends(DONE));
     let addresses = format!("{nobody},http://{}", server.address);
     let (out, err, code) = run(&mut orbit(&["start", "w", "--id", "e1", "--address", &addresses]));
@@ -163,7 +162,7 @@ fn of_several_nodes_one_that_is_lost_is_passed_over() {
 /// does not answer.
 #[test]
 fn a_node_that_refuses_is_heard_rather_than_one_that_does_not_answer() {
-    let nobody = std::net::TcpListener::bind("127.0.0.1:0").expect("a port").local_addr().expect("an address");
+    let (_reserved, nobody) = closed_port();
     let alone = Fake::new(|_| refusal(503, "NO_LEADER", "too few nodes answer this one"));
     let addresses = format!("http://{},{nobody}", alone.address);
     let (_, err, code) = run(&mut orbit(&["start", "w", "--id", "e1", "--address", &addresses, "--retry-for", "0"]));

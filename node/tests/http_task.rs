@@ -19,11 +19,11 @@ steps:
 result: ${steps.get.output}
 ";
 
-struct Orbit(Node);
+pub struct Orbit(Node);
 
 impl Orbit {
     /// A node whose tasks may reach these sites.
-    async fn start(sites: &[&Site], settings: &[(&'static str, &str)]) -> Self {
+    pub async fn start(sites: &[&Site], settings: &[(&'static str, &str)]) -> Self {
         let allowed: Vec<_> = sites.iter().map(|site| site.address.to_string()).collect();
         let allowed = allowed.join(",");
         let mut all = vec![("http_task.enabled", "true"), ("http_task.allow", allowed.as_str())];
@@ -33,14 +33,14 @@ impl Orbit {
         orbit
     }
 
-    async fn deploy(&self, document: &str) {
+    pub async fn deploy(&self, document: &str) {
         let answer = self.0.ask(Ask::new("POST", "/v1/workflows").body("application/yaml", document)).await;
         assert_eq!(answer.status, 201, "{}", answer.text());
         assert_eq!(answer.json()["warnings"], json!([]), "nobody is missing: the node itself works for it");
     }
 
     /// A node that is only dropped may outlive the process that it is in, which then ends badly.
-    async fn stop(self) {
+    pub async fn stop(self) {
         self.0.server.stop().await.unwrap();
     }
 
@@ -50,14 +50,14 @@ impl Orbit {
         answer.json()
     }
 
-    async fn begin(&self, workflow: &str, input: Value) -> String {
+    pub async fn begin(&self, workflow: &str, input: Value) -> String {
         let body = json!({"workflow": workflow, "input": input}).to_string();
         let answer = self.0.ask(Ask::new("POST", "/v1/executions").json(&body)).await;
         assert_eq!(answer.status, 201, "{}", answer.text());
         answer.json()["execution_id"].as_str().unwrap().to_owned()
     }
 
-    async fn end(&self, id: &str) -> Value {
+    pub async fn end(&self, id: &str) -> Value {
         self.get(&format!("/v1/executions/{id}/wait?timeout_ms=60000")).await
     }
 
@@ -295,7 +295,6 @@ async fn no_answer_is_longer_than_a_payload() {
 #[tokio::test(flavor = "multi_thread")]
 async fn no_answer_in_time_is_unknown_and_frees_the_connection() {
     let site = Site::open(|_, _| Reply::Nothing).await;
-    let nobody = Site::open(|_, _| Reply::Nothing).await;
     let orbit = Orbit::start(&[&site], &[("http_task.allow", "127.0.0.0/8")]).await;
     let state = orbit.call(json!({"method": "GET", "url": site.url("/"), "timeout": "50ms"})).await;
     assert_eq!(code(&state), "HTTP_UNREACHABLE");
@@ -309,9 +308,7 @@ async fn no_answer_in_time_is_unknown_and_frees_the_connection() {
     assert_eq!(code(&orbit.end(&id).await), "TIMEOUT", "the step's own time-out is the engine's");
     site.until(|log| log.left == 6).await;
 
-    let listener = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
-    let free = listener.local_addr().unwrap();
-    drop((listener, nobody));
+    let (_reserved, free) = site::closed_port();
     let state = orbit.call(get(format!("http://{free}/"))).await;
     assert_eq!(code(&state), "HTTP_UNREACHABLE");
     let state = orbit.call(get("http://no-such-host.invalid/")).await;

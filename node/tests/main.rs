@@ -23,6 +23,7 @@ mod compat;
 mod contract;
 mod dev;
 mod http_task;
+mod http_task_compensation;
 mod http_task_process;
 mod many;
 mod openapi;

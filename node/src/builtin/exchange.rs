@@ -53,6 +53,8 @@ pub(super) struct Answer {
     pub(super) body: Option<Vec<u8>>,
     /// It leads on, and has led too far.
     pub(super) too_many_redirects: bool,
+    /// A redirect turned the request into a `GET`, so the server has already processed the original.
+    pub(super) redirected_to_get: bool,
 }
 
 /// Sends requests. Connections are used again.
@@ -110,7 +112,10 @@ impl Exchanger {
                     hop = hop.redirected(response.status(), &place, secrets).map_err(|failure| failure.after(true))?;
                     redirects += 1;
                 }
-                leads_on => return self.read(response, call, leads_on.is_some()).await,
+                leads_on => {
+                    let answer = self.read(response, call, leads_on.is_some()).await?;
+                    return Ok(Answer { redirected_to_get: hop.method != call.method, ..answer });
+                }
             }
         }
     }
@@ -137,7 +142,13 @@ impl Exchanger {
                 })
                 .or_insert_with(|| value.into_owned());
         }
-        let mut answer = Answer { status: head.status, headers, body: Some(Vec::new()), too_many_redirects: leads_on };
+        let mut answer = Answer {
+            status: head.status,
+            headers,
+            body: Some(Vec::new()),
+            too_many_redirects: leads_on,
+            redirected_to_get: false,
+        };
         let bytes_max = if call.accepts(head.status) && !leads_on { self.bytes_max } else { super::ERROR_BYTES_MAX };
         if incoming.size_hint().lower() > bytes_max as u64 {
             answer.body = None;

@@ -59,7 +59,13 @@ pub(super) fn outcome(answer: &Answer, call: &Call, redactor: &Redactor, now: Sy
     let leads_on = if answer.too_many_redirects { ", and leads on too often" } else { "" };
     let message = format!("{} answered {}{leads_on}", short(call), answer.status);
     let error = TaskError { code: "HTTP_ERROR".to_owned(), message, retryable, details: Some(recorded) };
-    Err(Failure { error, unknown: false })
+    Err(Failure { error, unknown: may_have_taken_effect(answer, call) })
+}
+
+/// A failed request must be compensated unless its method is safe or the server states that it did not process it.
+fn may_have_taken_effect(answer: &Answer, call: &Call) -> bool {
+    let not_processed = !answer.status.is_server_error() || matches!(answer.status.as_u16(), 501 | 503 | 505);
+    !call.method.is_safe() && (answer.redirected_to_get || !not_processed)
 }
 
 /// The call without what may be private in it.

@@ -32,6 +32,14 @@ pub enum Reply {
     Nothing,
 }
 
+/// An address that refuses connections. No other test can bind it while the socket lives.
+pub fn closed_port() -> (tokio::net::TcpSocket, SocketAddr) {
+    let socket = tokio::net::TcpSocket::new_v4().unwrap();
+    socket.bind(([127, 0, 0, 1], 0).into()).unwrap();
+    let address = socket.local_addr().unwrap();
+    (socket, address)
+}
+
 pub fn text(status: u16, body: &str) -> Reply {
     Reply::Answer(status, vec![("content-type", "text/plain".into())], body.into())
 }
