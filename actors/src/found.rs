@@ -44,6 +44,8 @@ pub(crate) async fn open<E: Environment>(
     node.guard_with(Arc::new(formats.clone()));
     look(node, settings)?;
     let meta = open_group(node, META).await?;
+    // After a crash, the rows may exist only now that the log has been replayed.
+    look(node, settings)?;
     let create = match create {
         None if makes_the_cluster(node, &meta).await? => settings.address.clone(),
         given => given,

@@ -95,7 +95,9 @@ pub enum Error {
         expected: Uuid,
     },
     /// Log and state are not of one node.
-    #[error("{path} belongs to node {found:?}, the directory it is in to {expected:?}; put back what belongs together")]
+    #[error(
+        "{path} belongs to node {found:?}, the directory it is in to {expected:?}; restore this node's own database"
+    )]
     Mixed {
         /// The database.
         path: PathBuf,
@@ -124,7 +126,7 @@ pub enum Error {
     #[error("STALE_DATA: {0}")]
     Stale(String),
     /// A file cannot be read or written.
-    #[error("{path} cannot be read or written: {source}; check the disk, its free space and the rights")]
+    #[error("{path} cannot be read or written: {source}; check the disk, its free space and permissions")]
     Io {
         /// The file.
         path: PathBuf,
@@ -191,7 +193,7 @@ impl Storage {
             let disk = RocksDisk::open(&path, role).map_err(failed)?;
             let row = disk.get(&key::identity()).map_err(failed)?;
             let damaged = |reason: String| Error::Damaged { path: path.clone(), reason };
-            let row = row.ok_or_else(|| damaged("it does not say whose it is".into()))?;
+            let row = row.ok_or_else(|| damaged("it has no identity record".into()))?;
             let found = decode("identity", row).map_err(|e| damaged(e.to_string()))?;
             let found = identity_of(&found).ok_or_else(|| damaged("its identity is not complete".into()))?;
             if found == identity {

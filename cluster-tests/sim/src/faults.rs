@@ -423,7 +423,11 @@ impl World {
         machine.ended();
         let disks = machine.disks();
         let unsynced = [disks.log.rows.unsynced_batches(), disks.state.unsynced_batches()];
-        let kept = unsynced.map(|batches| if power { self.dice.random_range(0..=batches) } else { batches });
+        let mut kept = unsynced.map(|batches| self.dice.random_range(0..=batches));
+        if !power {
+            // The log's WAL survives the process. The state has none.
+            kept[0] = unsynced[0];
+        }
         disks.log.rows.cut_power(kept[0]);
         disks.state.cut_power(kept[1]);
         self.coverage.writes_lost += (unsynced[0] - kept[0] + unsynced[1] - kept[1]) as u64;

@@ -18,7 +18,7 @@ pub enum Error {
         what: String,
     },
     /// Writing, syncing or reading failed.
-    #[error("{operation} failed: {reason}; check the disk, its free space and the rights, then start the node again")]
+    #[error("{operation} failed: {reason}; check the disk, its free space and permissions, then start the node again")]
     Failed {
         /// What was tried.
         operation: &'static str,

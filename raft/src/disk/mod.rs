@@ -14,9 +14,13 @@ mod batch;
 mod error;
 mod fatal;
 mod memory;
+mod recovery;
 mod rocks;
 mod rocks_held;
 mod rocks_image;
+mod rocks_options;
+#[cfg(test)]
+mod rocks_test;
 
 use std::future::Future;
 use std::ops::ControlFlow;
@@ -87,6 +91,12 @@ pub trait StateDisk: Disk {
 
     /// Lets a reader see the rows as of one moment.
     fn read<R>(&self, reader: impl FnOnce(&dyn View) -> R) -> R;
+
+    /// Writes a batch that can be rebuilt from the Raft log. Until the next sync, a crash of the process may lose it,
+    /// but only together with all such batches after it.
+    fn write_replayable(&self, batch: Batch) -> Result<(), Error> {
+        self.write(batch)
+    }
 
     /// Like [`Disk::sync`], without blocking the caller's thread.
     fn make_durable(&self) -> impl Future<Output = Result<(), Error>> + Send;

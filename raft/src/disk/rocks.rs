@@ -3,19 +3,19 @@
 use std::fmt;
 use std::ops::ControlFlow;
 use std::path::{Path, PathBuf};
-use std::sync::Arc;
+use std::sync::{Arc, PoisonError, RwLock};
 
 use bytes::Bytes;
 use futures::FutureExt;
 use futures::future::BoxFuture;
-use rocksdb::{
-    BlockBasedOptions, Cache, DB, DBCompressionType, DBPinnableSlice, DBRawIterator, DBRecoveryMode, Options, Range,
-    ReadOptions, WriteBatch,
-};
+use rocksdb::{DB, DBPinnableSlice, DBRawIterator, ErrorKind, Options, Range, ReadOptions, WriteBatch, WriteOptions};
+use tokio::runtime::{Handle, RuntimeFlavor};
 use tokio::sync::watch;
 
+use super::recovery::{self, SyncMarker};
 use super::rocks_held::RocksHeld;
 use super::rocks_image::{RocksFrozen, SstFile, SstWriter};
+use super::rocks_options::{options, size_thread_pools};
 use super::{Batch, Disk, Error, KeyRange, Op, StateDisk, View, Visit};
 
 /// What a database is used for; it is tuned accordingly.
@@ -36,6 +36,10 @@ pub struct RocksDisk {
 struct Inner {
     db: DB,
     role: RocksRole,
+    /// The log's record of its last sync.
+    marker: Option<SyncMarker>,
+    /// Held exclusively while a snapshot is ingested, which blocks writers without RocksDB reporting a stall.
+    ingestion: RwLock<()>,
     /// Images on their way in or out. They are scratch: what lies here after a crash is not used again.
     scratch: PathBuf,
     /// Goes after the database (fields drop in order): whoever holds a receiver learns that the files are closed.
@@ -62,10 +66,25 @@ impl RocksDisk {
     fn open_with(path: &Path, role: RocksRole, create: bool) -> Result<Self, Error> {
         let mut options = options(role);
         options.create_if_missing(create);
-        let db = DB::open(&options, path).map_err(|error| open_error(path, &error))?;
+        size_thread_pools()?;
+        if create {
+            std::fs::create_dir_all(path).map_err(|e| Error::failed("creating the store", e))?;
+        }
+        let marker = (role == RocksRole::Log && path.is_dir()).then(|| SyncMarker::lock(path)).transpose()?;
+        let synced = marker.as_ref().map(SyncMarker::read).transpose()?.flatten();
+        let db = recovery::open(path, options, synced)?;
         let scratch = path.join("scratch");
         clear_scratch(&scratch).map_err(|e| Error::failed("clearing the scratch directory", e))?;
-        Ok(RocksDisk { inner: Arc::new(Inner { db, role, scratch, closed: watch::Sender::new(()) }) })
+        Ok(RocksDisk {
+            inner: Arc::new(Inner {
+                db,
+                role,
+                marker,
+                ingestion: RwLock::default(),
+                scratch,
+                closed: watch::Sender::new(()),
+            }),
+        })
     }
 
     pub(super) fn db(&self) -> &DB {
@@ -80,9 +99,47 @@ impl RocksDisk {
         options(self.inner.role)
     }
 
-    fn sync_wal(&self) -> Result<(), Error> {
-        self.inner.db.flush_wal(true).map_err(|e| Error::failed("syncing the store", e))
+    fn sync_blocking(&self) -> Result<(), Error> {
+        let Inner { db, role, marker, .. } = &*self.inner;
+        let sequence = db.latest_sequence_number();
+        let synced = match role {
+            RocksRole::Log => db.flush_wal(true),
+            // Writers continue in a new memtable while this one is flushed.
+            RocksRole::State => db.flush(),
+        };
+        synced.map_err(|e| Error::failed("syncing the store", e))?;
+        marker.as_ref().map_or(Ok(()), |marker| marker.write(sequence))
     }
+
+    /// Writes on the calling thread. Before it waits for a write stall, that thread leaves the runtime.
+    fn write_with(&self, batch: &Batch, mut options: WriteOptions) -> Result<(), Error> {
+        let failed = |e| Error::failed("writing to the store", e);
+        options.set_no_slowdown(true);
+        if let Ok(_no_ingestion) = self.inner.ingestion.try_read() {
+            match self.inner.db.write_opt(write_batch(batch), &options) {
+                Err(stalled) if stalled.kind() == ErrorKind::Incomplete => {}
+                result => return result.map_err(failed),
+            }
+        }
+        options.set_no_slowdown(false);
+        let write = || self.inner.db.write_opt(write_batch(batch), &options).map_err(failed);
+        match Handle::try_current().map(|runtime| runtime.runtime_flavor()) {
+            Ok(RuntimeFlavor::MultiThread) => tokio::task::block_in_place(write),
+            _ => write(),
+        }
+    }
+}
+
+fn write_batch(batch: &Batch) -> WriteBatch {
+    let mut rows = WriteBatch::with_capacity_bytes(batch.size_bytes() + 32 * batch.ops().len());
+    for op in batch.ops() {
+        match op {
+            Op::Put { key, value } => rows.put(key, value),
+            Op::Delete { key } => rows.delete(key),
+            Op::DeleteRange(range) => rows.delete_range(&range.from, &range.to),
+        }
+    }
+    rows
 }
 
 /// Does what waits for the disk where that keeps no thread of the runtime.
@@ -105,7 +162,7 @@ fn clear_scratch(scratch: &Path) -> std::io::Result<()> {
     Ok(())
 }
 
-fn open_error(path: &Path, error: &rocksdb::Error) -> Error {
+pub(super) fn open_error(path: &Path, error: &rocksdb::Error) -> Error {
     let text = error.to_string();
     if text.contains("LOCK") || text.contains("lock hold by current process") {
         return Error::InUse { path: path.display().to_string() };
@@ -116,44 +173,6 @@ fn open_error(path: &Path, error: &rocksdb::Error) -> Error {
         true => Error::failed("opening the store", text),
         false => Error::Damaged { what: text },
     }
-}
-
-fn options(role: RocksRole) -> Options {
-    let mut options = Options::default();
-    options.set_paranoid_checks(true);
-    // A record torn by a crash may end the last file; anything else that does not add up refuses to open.
-    options.set_wal_recovery_mode(DBRecoveryMode::TolerateCorruptedTailRecords);
-    options.set_track_and_verify_wals_in_manifest(true);
-    options.set_max_background_jobs(2);
-    options.set_keep_log_file_num(4);
-    options.set_max_open_files(512);
-    options.set_bytes_per_sync(1 << 20);
-    let mut table = BlockBasedOptions::default();
-    // Readers of old versions must be able to take in what newer ones make, so the table format is pinned.
-    table.set_format_version(5);
-    table.set_block_size(16 << 10);
-    // Up to four of these buffers per database lie in memory, whatever a node is used for; four times the size brought
-    // no more throughput.
-    match role {
-        RocksRole::Log => {
-            options.set_write_buffer_size(16 << 20);
-            options.set_max_write_buffer_number(4);
-            options.set_compression_type(DBCompressionType::None);
-            table.set_block_cache(&Cache::new_lru_cache(8 << 20));
-        }
-        RocksRole::State => {
-            options.set_write_buffer_size(16 << 20);
-            options.set_max_write_buffer_number(4);
-            options.set_compression_type(DBCompressionType::Lz4);
-            // What is applied is synced only with a snapshot; until then it goes to the disk little by little, or that
-            // sync would hold up those of the log.
-            options.set_wal_bytes_per_sync(1 << 20);
-            table.set_bloom_filter(10.0, false);
-            table.set_block_cache(&Cache::new_lru_cache(64 << 20));
-        }
-    }
-    options.set_block_based_table_factory(&table);
-    options
 }
 
 pub(super) fn read_options(range: &KeyRange) -> ReadOptions {
@@ -173,7 +192,7 @@ pub(super) fn got(value: Result<Option<DBPinnableSlice<'_>>, rocksdb::Error>) ->
 
 pub(super) fn read_error(error: &rocksdb::Error) -> Error {
     match error.kind() {
-        rocksdb::ErrorKind::Corruption => Error::damaged(error.to_string()),
+        ErrorKind::Corruption => Error::damaged(error.to_string()),
         _ => Error::failed("reading the store", error),
     }
 }
@@ -220,19 +239,11 @@ impl View for Moment<'_> {
 
 impl Disk for RocksDisk {
     fn write(&self, batch: Batch) -> Result<(), Error> {
-        let mut rows = WriteBatch::with_capacity_bytes(batch.size_bytes() + 32 * batch.ops().len());
-        for op in batch.ops() {
-            match op {
-                Op::Put { key, value } => rows.put(key, value),
-                Op::Delete { key } => rows.delete(key),
-                Op::DeleteRange(range) => rows.delete_range(&range.from, &range.to),
-            }
-        }
-        self.inner.db.write(rows).map_err(|e| Error::failed("writing to the store", e))
+        self.write_with(&batch, WriteOptions::default())
     }
 
     async fn sync(&self) -> Result<(), Error> {
-        self.sync_wal()
+        self.sync_blocking()
     }
 
     /// What lies in tables: all but the newest.
@@ -267,9 +278,15 @@ impl StateDisk for RocksDisk {
         reader(&Moment::of(self))
     }
 
+    fn write_replayable(&self, batch: Batch) -> Result<(), Error> {
+        let mut options = WriteOptions::default();
+        options.disable_wal(true);
+        self.write_with(&batch, options)
+    }
+
     async fn make_durable(&self) -> Result<(), Error> {
         let disk = self.clone();
-        apart("syncing the store", move || disk.sync_wal()).await
+        apart("syncing the store", move || disk.sync_blocking()).await
     }
 
     async fn hold(&self) -> Result<RocksHeld, Error> {
@@ -287,6 +304,10 @@ impl StateDisk for RocksDisk {
 
     async fn install(&self, range: KeyRange, body: SstFile) -> Result<(), Error> {
         let disk = self.clone();
-        apart("installing a snapshot", move || body.ingest_into(disk.db(), &range)).await
+        let ingest = move || {
+            let _exclusive = disk.inner.ingestion.write().unwrap_or_else(PoisonError::into_inner);
+            body.ingest_into(disk.db(), &range)
+        };
+        apart("installing a snapshot", ingest).await
     }
 }

@@ -110,10 +110,11 @@ impl<D: Disk> Roster for StoredRoster<D> {
         }
         let mut batch = Batch::default();
         batch.put(key::peer(node), now.to_row());
-        // Not synced: what a power cut takes is learned again at the next greeting.
-        self.disk.write(batch).map_err(|e| Error::Refused(e.to_string()))?;
         known.insert(node, now);
-        Ok(())
+        // The write can stall, and other handshakes must not wait for it.
+        drop(known);
+        // No Raft entry holds this row, so it goes through the WAL. After a power cut the next handshake restores it.
+        self.disk.write(batch).map_err(|e| Error::Refused(e.to_string()))
     }
 }
 

@@ -165,7 +165,7 @@ impl<D: StateDisk> StateMachine<D> {
         }
         let mut batch = round.into_batch();
         batch.put(key::applied(self.group), encode(&applied));
-        self.disk.write(batch)?;
+        self.disk.write_replayable(batch)?;
         self.clock.observe(applied.time_ms);
         if applied.membership_log_id != self.applied.membership_log_id {
             note_voters(&self.clock, &applied);

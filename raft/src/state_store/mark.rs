@@ -59,7 +59,7 @@ impl Mark {
 
 /// Too many marks are watched for in this group.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
-#[error("too many moments of this group are watched for already; repeat it later")]
+#[error("too many checks of this group are running; retry later")]
 pub struct TooManyMarks;
 
 /// The marks that are watched for in one group.
@@ -117,7 +117,7 @@ impl<D: StateDisk> Marks<D> {
             // Somebody who has given up meanwhile no longer wants it.
             Ok(held) => drop(sender.send(Moment { group, at, held })),
             // Whoever waits learns that there is nothing; applying goes on.
-            Err(error) => tracing::warn!(%group, %error, "the state behind a mark cannot be held"),
+            Err(error) => tracing::warn!(%group, %error, "failed to snapshot the state for a check"),
         }
     }
 }

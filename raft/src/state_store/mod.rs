@@ -7,7 +7,7 @@
 //! ```
 //!
 //! - How far a group is applied is in the same batch as what was applied, so the two never disagree.
-//! - The batch is written, not synced: what power takes away is applied again from the log. Hence the log is purged
+//! - The batch bypasses the WAL: after a crash it is applied again from the Raft log. Hence the log is purged
 //!   only behind a state that was made durable, and a snapshot is reported only after that.
 //! - Applying never runs code of workflows and never looks at a clock: replicas of all versions get the same bytes.
 //!
@@ -41,7 +41,7 @@ pub enum Error {
     #[error(transparent)]
     Unreadable(Unreadable),
     /// A snapshot is not the one it was announced as. The rows are as they were, or the group does not start.
-    #[error("a snapshot is not what was announced ({0}); it is asked for again")]
+    #[error("a snapshot does not match its header ({0}); it will be sent again")]
     WrongSnapshot(String),
 }
 

@@ -1,0 +1,60 @@
+//! The file `SYNCED`: a RocksDB sequence number up to which the log is known to be on stable storage.
+//!
+//! ```text
+//!   sequence u64 │ XXH3-64 of those 8 bytes, u64        big-endian
+//! ```
+//!
+//! It is overwritten after every sync and never synced itself, so it is a lower bound: exact after a process crash,
+//! and as old as the kernel's last writeback after a power cut.
+
+use std::fs::{File, OpenOptions, TryLockError};
+use std::io::ErrorKind;
+use std::os::unix::fs::FileExt;
+use std::path::Path;
+
+use xxhash_rust::xxh3::xxh3_64;
+
+use crate::disk::Error;
+
+/// The open marker file, locked so that recovery never inspects a database that is in use.
+pub(in crate::disk) struct SyncMarker(File);
+
+impl SyncMarker {
+    pub(in crate::disk) fn lock(directory: &Path) -> Result<Self, Error> {
+        let file =
+            OpenOptions::new().read(true).write(true).create(true).truncate(false).open(directory.join("SYNCED"));
+        let file = file.map_err(|error| Error::failed("opening the store", error))?;
+        match file.try_lock() {
+            Ok(()) => Ok(SyncMarker(file)),
+            Err(TryLockError::WouldBlock) => Err(Error::InUse { path: directory.display().to_string() }),
+            Err(TryLockError::Error(error)) => Err(Error::failed("locking the store", error)),
+        }
+    }
+
+    /// The sequence number, unless the file is new or was torn itself.
+    pub(in crate::disk) fn read(&self) -> Result<Option<u64>, Error> {
+        let mut fields = [[0; 8]; 2];
+        match self.0.read_exact_at(fields.as_flattened_mut(), 0) {
+            Ok(()) => Ok(Some(u64::from_be_bytes(fields[0])).filter(|sequence| encode(*sequence) == fields)),
+            Err(error) if error.kind() == ErrorKind::UnexpectedEof => Ok(None),
+            Err(error) => Err(Error::failed("opening the store", error)),
+        }
+    }
+
+    pub(in crate::disk) fn write(&self, sequence: u64) -> Result<(), Error> {
+        let written = self.0.write_all_at(encode(sequence).as_flattened(), 0);
+        written.map_err(|error| Error::failed("syncing the store", error))
+    }
+}
+
+impl Drop for SyncMarker {
+    fn drop(&mut self) {
+        // Closing is not enough while a forked child still shares the descriptor.
+        let _ = self.0.unlock();
+    }
+}
+
+fn encode(sequence: u64) -> [[u8; 8]; 2] {
+    let sequence = sequence.to_be_bytes();
+    [sequence, xxh3_64(&sequence).to_be_bytes()]
+}

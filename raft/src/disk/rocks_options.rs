@@ -1,0 +1,50 @@
+//! RocksDB tuning.
+
+use rocksdb::{BlockBasedOptions, Cache, DBCompressionType, Env, Options};
+
+use super::{Error, RocksRole};
+
+/// Databases per node: the log and the state.
+const DATABASES: i32 = 2;
+
+/// Sizes RocksDB's process-wide thread pools. A database runs at most one flush and one compaction at a time, so with
+/// one thread per database in each pool, neither waits for the other.
+pub(super) fn size_thread_pools() -> Result<(), Error> {
+    let mut env = Env::new().map_err(|error| Error::failed("starting background threads", error))?;
+    env.set_high_priority_background_threads(DATABASES);
+    env.set_low_priority_background_threads(DATABASES);
+    Ok(())
+}
+
+pub(super) fn options(role: RocksRole) -> Options {
+    let mut options = Options::default();
+    options.set_paranoid_checks(true);
+    options.set_track_and_verify_wals_in_manifest(true);
+    options.set_max_background_jobs(2);
+    options.set_keep_log_file_num(4);
+    options.set_max_open_files(512);
+    options.set_bytes_per_sync(1 << 20);
+    let mut table = BlockBasedOptions::default();
+    // Readers of old versions must be able to take in what newer ones make, so the table format is pinned.
+    table.set_format_version(5);
+    table.set_block_size(16 << 10);
+    // Up to four of these buffers per database lie in memory, whatever a node is used for; four times the size brought
+    // no more throughput. The state's buffers also bound what is replayed after a crash.
+    match role {
+        RocksRole::Log => {
+            options.set_write_buffer_size(16 << 20);
+            options.set_max_write_buffer_number(4);
+            options.set_compression_type(DBCompressionType::None);
+            table.set_block_cache(&Cache::new_lru_cache(8 << 20));
+        }
+        RocksRole::State => {
+            options.set_write_buffer_size(16 << 20);
+            options.set_max_write_buffer_number(4);
+            options.set_compression_type(DBCompressionType::Lz4);
+            table.set_bloom_filter(10.0, false);
+            table.set_block_cache(&Cache::new_lru_cache(64 << 20));
+        }
+    }
+    options.set_block_based_table_factory(&table);
+    options
+}
