@@ -145,8 +145,10 @@ impl<D: Disk> GroupLog<D> {
         if batch.is_empty() { Ok(()) } else { self.save(batch).await }
     }
 
-    /// Removes everything up to `upto`, inclusive; done on stable storage when this returns. The caller has made the
-    /// state that covers it durable.
+    /// Removes everything up to `upto`, inclusive. The caller has made the state that covers it durable.
+    ///
+    /// The removal is synced in order with all other writes. It is not awaited, because the group answers no heartbeat
+    /// until this returns.
     pub(crate) async fn purge(&self, upto: RaftLogId) -> Result<(), Error> {
         let mut batch = Batch::default();
         {
@@ -160,7 +162,7 @@ impl<D: Disk> GroupLog<D> {
             shared.tail.purge(upto);
             shared.sizes.purge_before(upto.index + 1);
         }
-        self.save(batch).await
+        Ok(self.writer.submit(Request { batch, saved: Some(Box::new(|| {})) }).await?)
     }
 
     async fn save(&self, batch: Batch) -> Result<(), Error> {
@@ -186,6 +188,8 @@ impl<D: Disk> GroupLog<D> {
 
     /// The entries with `from <= index < to`, as many as take about `bytes_max`, and at least one if there is one.
     pub(crate) fn read_some(&self, from: u64, to: u64, bytes_max: usize) -> Result<Vec<RaftEntry>, Error> {
+        // Purged entries stay on disk until the writer gets to them.
+        let from = from.max(self.purged().map_or(0, |id| id.index + 1));
         let (disk_end, newest) = self.lock().tail.read(from, to);
         let mut room = Room(bytes_max);
         if from >= disk_end {
@@ -198,6 +202,15 @@ impl<D: Disk> GroupLog<D> {
         match gap {
             Some(pair) => Err(Error::Hole { group: self.group, index: pair[0].log_id.index + 1 }),
             None => Ok(entries),
+        }
+    }
+
+    /// Like [`GroupLog::read_some`], for entries that must exist: the result starts at `from` and is not empty.
+    pub(crate) fn read_existing(&self, from: u64, to: u64, bytes_max: usize) -> Result<Vec<RaftEntry>, Error> {
+        let entries = self.read_some(from, to, bytes_max)?;
+        match entries.first() {
+            Some(first) if first.log_id.index == from => Ok(entries),
+            _ => Err(Error::Hole { group: self.group, index: from }),
         }
     }
 

@@ -17,6 +17,8 @@ mod sizes;
 #[cfg(test)]
 mod sizes_test;
 mod storage;
+#[cfg(test)]
+mod storage_test;
 mod tail;
 #[cfg(test)]
 mod tail_test;

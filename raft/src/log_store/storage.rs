@@ -8,13 +8,17 @@ use futures::{Stream, StreamExt, stream};
 use openraft::storage::{IOFlushed, LogState, RaftLogStorage};
 use openraft::{OptionalSend, RaftLogReader};
 
-use super::GroupLog;
 use super::group::half_open;
+use super::{Error, GroupLog};
 use crate::consensus::{RaftEntry, RaftLogId, RaftVote, Runtime, Types};
 use crate::disk::Disk;
 
 /// About how many bytes one read returns at most, for replication and for applying.
 const READ_BYTES: usize = 8 << 20;
+
+fn next_index(id: Option<RaftLogId>) -> u64 {
+    id.map_or(0, |id| id.index + 1)
+}
 
 impl<RT: Runtime, D: Disk> RaftLogReader<Types<RT>> for GroupLog<D> {
     async fn try_get_log_entries<RB: RangeBounds<u64> + Clone + Debug + OptionalSend>(
@@ -30,19 +34,22 @@ impl<RT: Runtime, D: Disk> RaftLogReader<Types<RT>> for GroupLog<D> {
 
     /// The entries to apply. A quorum of others may have them before this node: they wait here until they are saved,
     /// so that the state never knows of an entry that the log can still lose. That makes a log that was cut short
-    /// plain to see: it ends before what is applied. They are read as they are taken: after a restart there may be more
-    /// of them than memory should hold.
+    /// plain to see: it ends before what is applied.
+    ///
+    /// A missing entry is an error: in release builds openraft would report the whole range as applied.
     async fn entries_stream<RB: RangeBounds<u64> + Clone + Debug + OptionalSend>(
         &mut self,
         range: RB,
     ) -> impl Stream<Item = Result<RaftEntry, io::Error>> + OptionalSend {
         let (from, to) = half_open(&range);
+        // Callers may ask past the end of the log, but every committed entry must be there.
+        let to = to.min(next_index(self.last()).max(next_index(self.committed())));
         let log = self.clone();
         let pieces = stream::unfold(Some(from), move |from| {
             let log = log.clone();
             async move {
                 let from = from.filter(|from| *from < to)?;
-                let entries = match log.read_some(from, to, READ_BYTES) {
+                let entries = match log.read_existing(from, to, READ_BYTES) {
                     Ok(entries) => entries,
                     Err(error) => return Some((stream::iter(vec![Err(error.into())]), None)),
                 };
@@ -57,7 +64,15 @@ impl<RT: Runtime, D: Disk> RaftLogReader<Types<RT>> for GroupLog<D> {
     }
 
     async fn limited_get_log_entries(&mut self, start: u64, end: u64) -> Result<Vec<RaftEntry>, io::Error> {
-        Ok(self.read_some(start, end, READ_BYTES)?)
+        let stable_end = end.min(next_index(self.committed())).min(next_index(self.last()));
+        match self.read_existing(start, end, READ_BYTES) {
+            // A purge or truncation can overtake the replication task of a former leader. It must get no entries
+            // rather than later ones, which it would send as if they began at `start`.
+            Err(Error::Hole { index, .. }) if !(next_index(self.purged())..stable_end).contains(&index) => {
+                Ok(Vec::new())
+            }
+            entries => Ok(entries?),
+        }
     }
 }
 

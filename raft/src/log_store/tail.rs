@@ -34,7 +34,7 @@ pub(crate) struct Tail {
 
 impl Tail {
     pub(crate) fn new(purged: Option<RaftLogId>, last: Option<RaftLogId>) -> Self {
-        Tail { purged, last: last.max(purged), ..Tail::default() }
+        Tail { purged, last: later(last, purged), ..Tail::default() }
     }
 
     pub(crate) fn last(&self) -> Option<RaftLogId> {
@@ -88,7 +88,7 @@ impl Tail {
             self.entries.pop_back();
         }
         if self.last.is_some_and(|end| end.index >= next) {
-            self.last = last.max(self.purged);
+            self.last = later(last, self.purged);
         }
     }
 
@@ -97,8 +97,8 @@ impl Tail {
         while self.entries.front().is_some_and(|(entry, _)| entry.log_id.index <= upto.index) {
             self.pop_front();
         }
-        self.purged = self.purged.max(Some(upto));
-        self.last = self.last.max(Some(upto));
+        self.purged = later(self.purged, Some(upto));
+        self.last = later(self.last, Some(upto));
     }
 
     /// The entries of `from..to` that are here, and the index up to which (exclusive) one must look on disk.
@@ -117,4 +117,10 @@ impl Tail {
             self.size_bytes -= entry_bytes(&entry);
         }
     }
+}
+
+/// The id with the greater index, or `b` if they tie. Log ids order by term first, but an uncommitted entry can have a
+/// greater term than a snapshot that reaches past it.
+fn later(a: Option<RaftLogId>, b: Option<RaftLogId>) -> Option<RaftLogId> {
+    std::cmp::max_by_key(a, b, |id| id.map(|id| id.index))
 }

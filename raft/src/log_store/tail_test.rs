@@ -103,3 +103,11 @@ fn a_late_word_about_entries_that_were_cut_off_does_not_count_for_others() {
     tail.saved(new);
     assert_eq!(tail.unsaved_write(0), None);
 }
+
+#[test]
+fn the_end_of_the_log_is_chosen_by_index() {
+    let mut tail = Tail::new(None, Some(id(5, 10)));
+    tail.purge(id(4, 20));
+    assert_eq!(tail.last(), Some(id(4, 20)));
+    assert_eq!(Tail::new(Some(id(5, 10)), Some(id(4, 20))).last(), Some(id(4, 20)));
+}

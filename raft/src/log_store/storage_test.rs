@@ -1,0 +1,59 @@
+//! Reads from a log with missing entries.
+
+use std::io;
+
+use futures::TryStreamExt;
+use openraft::{EntryPayload, RaftLogReader};
+use orbit_proto::store;
+
+use super::{GroupLog, Log, key};
+use crate::consensus::{RaftEntry, RaftLogId, Types, entry_out, log_id_in};
+use crate::disk::{Batch, Disk, FatalHook, MemoryDisk};
+use crate::{GroupId, PlainRuntime};
+
+const GROUP: GroupId = GroupId::new(1).unwrap();
+
+fn id(index: u64) -> RaftLogId {
+    log_id_in(store::LogId { term: 1, index })
+}
+
+/// Committed entries 0 to 9, except `missing`.
+async fn log_without(missing: &[u64]) -> GroupLog<MemoryDisk> {
+    let (disk, mut batch) = (MemoryDisk::default(), Batch::default());
+    for index in (0..10).filter(|index| !missing.contains(index)) {
+        let entry = RaftEntry { log_id: id(index), payload: EntryPayload::Blank };
+        batch.put(key::entry(GROUP, index), key::encode(&entry_out(&entry)));
+    }
+    disk.write(batch).unwrap();
+    let (log, writer) = Log::open(disk, FatalHook::new(|reason| panic!("{reason}")));
+    tokio::spawn(writer);
+    let log = log.group(GROUP).unwrap();
+    log.save_committed(Some(id(9))).await.unwrap();
+    log
+}
+
+async fn to_apply(mut log: impl RaftLogReader<Types<PlainRuntime>>, from: u64, to: u64) -> io::Result<Vec<u64>> {
+    log.entries_stream(from..to).await.map_ok(|entry| entry.log_id.index).try_collect().await
+}
+
+async fn to_replicate(mut log: impl RaftLogReader<Types<PlainRuntime>>, from: u64) -> io::Result<usize> {
+    Ok(log.limited_get_log_entries(from, 10).await?.len())
+}
+
+#[tokio::test]
+async fn a_short_read_is_never_applied() {
+    assert_eq!(to_apply(log_without(&[]).await, 3, 6).await.unwrap(), [3, 4, 5]);
+    for (missing, to) in [(&[3][..], 6), (&[4], 6), (&[5], 6), (&[3, 4, 5], 6), (&[9], 10)] {
+        let error = to_apply(log_without(missing).await, 3, to).await.unwrap_err();
+        assert!(error.to_string().contains(&format!("lacks entry {}", missing[0])), "{error}");
+    }
+}
+
+#[tokio::test]
+async fn replication_never_gets_entries_from_a_later_index() {
+    assert!(to_replicate(log_without(&[3]).await, 3).await.is_err());
+    let log = log_without(&[]).await;
+    log.purge(id(4)).await.unwrap();
+    assert_eq!(to_replicate(log.clone(), 3).await.unwrap(), 0);
+    assert_eq!(to_replicate(log, 5).await.unwrap(), 5);
+}
