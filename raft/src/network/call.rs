@@ -11,6 +11,7 @@ use bytes::Bytes;
 use futures::future::BoxFuture;
 use orbit_proto::peer::FrameKind;
 
+use super::peers::Traffic;
 use super::{Error, Peers};
 use crate::group::Group;
 use crate::node::Environment;
@@ -76,7 +77,7 @@ impl<E: Environment> Caller<E> {
         let not_asked = |reason: &str| CallError::NotAsked { to, reason: reason.to_owned() };
         let peers = self.peers.upgrade().ok_or_else(|| not_asked("this node is stopping"))?;
         let address = self.address(to).ok_or_else(|| not_asked("it is no member"))?;
-        let link = peers.link::<E::Runtime>(to, &address);
+        let link = peers.link::<E::Runtime>(to, &address, Traffic::General);
         drop(peers);
         let answer = link.ask(NO_GROUP, FrameKind::Call, question).await.map_err(|e| not_asked(&e.to_string()))?;
         match answer.await.unwrap_or(Err(Error::Interrupted)) {

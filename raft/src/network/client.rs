@@ -1,8 +1,8 @@
 //! What a group asks of its peers.
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::VecDeque;
 use std::future::Future;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -11,17 +11,18 @@ use futures::stream::BoxStream;
 use futures::{Stream, StreamExt};
 use openraft::async_runtime::Instant;
 use openraft::errors::{NetworkError, RPCError, ReplicationClosed, StreamingError, Timeout, Unreachable};
-use openraft::network::{RPCOption, RPCTypes, RaftNetworkFactory, RaftNetworkV2};
+use openraft::network::{Backoff, RPCOption, RPCTypes, RaftNetworkFactory, RaftNetworkV2};
 use openraft::raft::{
     AppendEntriesRequest, AppendEntriesResponse, SnapshotResponse, StreamAppendResult, TransferLeaderRequest,
     TransferLeaderResponse, VoteRequest, VoteResponse,
 };
 use openraft::{OptionalSend, Snapshot};
-use orbit_proto::peer::{FrameKind, Hello, SnapshotChunk, SnapshotOpening, snapshot_reply};
+use orbit_proto::peer::{FrameKind, SnapshotChunk, SnapshotOpening, snapshot_reply};
 use orbit_proto::store;
-use tokio::sync::{mpsc, watch};
+use tokio::sync::mpsc;
 
-use super::link::{Acquaintance, Answer, PeerLink};
+use super::link::{Answer, PeerLink};
+use super::peers::{Peers, Traffic};
 use super::{Error, Transport, wire};
 use crate::consensus::{Committed, RaftEntry, RaftLogId, RaftVote, Runtime, Types, entry_bytes, vote_in, vote_out};
 use crate::disk::{ImageBody, StateDisk};
@@ -36,74 +37,14 @@ const PIPELINE: usize = 32;
 const FRAME_BYTES: usize = 4 << 20;
 /// How long an append may take before its stream is given up. A dead connection is noticed sooner.
 const APPEND_TIMEOUT: Duration = Duration::from_secs(5);
+/// Delay before the first retry to an unreachable peer.
+const BACKOFF: Duration = Duration::from_millis(200);
+/// Longest delay between snapshot attempts. Each attempt writes out the whole group, so the delay doubles up to this.
+const SNAPSHOT_BACKOFF_MAX: Duration = Duration::from_secs(3);
 /// How large a piece of a snapshot is.
 const CHUNK_BYTES: usize = 1 << 20;
 /// How many pieces may be under way.
 const CHUNKS_AHEAD: usize = 4;
-
-/// The links of a node to its peers, shared by its groups.
-pub(crate) struct Peers<T> {
-    transport: Arc<T>,
-    acquaintance: Acquaintance,
-    links: Mutex<BTreeMap<NodeId, (watch::Sender<PeerAddress>, PeerLink)>>,
-    /// Where the layers above say that peers are reached. It goes before what the groups remember.
-    book: Mutex<BTreeMap<NodeId, PeerAddress>>,
-}
-
-impl<T: Transport> Peers<T> {
-    pub(crate) fn new(transport: T, acquaintance: Acquaintance) -> Self {
-        Peers { transport: Arc::new(transport), acquaintance, links: Mutex::default(), book: Mutex::default() }
-    }
-
-    pub(crate) fn transport(&self) -> &Arc<T> {
-        &self.transport
-    }
-
-    fn hello_to(&self, target: NodeId) -> Hello {
-        Hello { target_node_id: target.0, ..self.acquaintance.hello.clone() }
-    }
-
-    /// The link to a peer, which goes where the peer is reached now.
-    pub(super) fn link<RT: Runtime>(&self, target: NodeId, address: &PeerAddress) -> PeerLink {
-        let address = self.address(target).unwrap_or_else(|| address.clone());
-        let mut links = self.links.lock().unwrap_or_else(PoisonError::into_inner);
-        if let Some((known, link)) = links.get(&target) {
-            turn(known, address);
-            return link.clone();
-        }
-        let (known, address) = watch::channel(address);
-        let acquaintance = Acquaintance { hello: self.hello_to(target), ..self.acquaintance.clone() };
-        let link = PeerLink::start::<RT, T>(Arc::clone(&self.transport), address, acquaintance);
-        links.insert(target, (known, link.clone()));
-        link
-    }
-
-    /// Where a peer is reached, as the layers above say.
-    pub(super) fn address(&self, of: NodeId) -> Option<PeerAddress> {
-        self.book.lock().unwrap_or_else(PoisonError::into_inner).get(&of).cloned()
-    }
-
-    /// The layers above say where peers are reached; links to those that have moved are made anew.
-    pub(super) fn reached_at(&self, addresses: BTreeMap<NodeId, PeerAddress>) {
-        let links = self.links.lock().unwrap_or_else(PoisonError::into_inner);
-        for (node, (known, _)) in links.iter() {
-            if let Some(address) = addresses.get(node) {
-                turn(known, address.clone());
-            }
-        }
-        drop(links);
-        *self.book.lock().unwrap_or_else(PoisonError::into_inner) = addresses;
-    }
-}
-
-fn turn(known: &watch::Sender<PeerAddress>, to: PeerAddress) {
-    known.send_if_modified(|known| {
-        *known != to && {
-            *known = to;
-            true
-        }
-    });
-}
 
 /// Makes the clients of one group.
 pub(crate) struct Clients<T, D> {
@@ -117,12 +58,27 @@ impl<RT: Runtime, T: Transport, D: StateDisk> RaftNetworkFactory<Types<RT>> for 
     type Network = Client<T, D>;
 
     async fn new_client(&mut self, target: NodeId, node: &PeerAddress) -> Client<T, D> {
+        self.client::<RT>(target, node, Traffic::General)
+    }
+
+    async fn new_heartbeat_client(&mut self, target: NodeId, node: &PeerAddress) -> Client<T, D> {
+        self.client::<RT>(target, node, Traffic::Heartbeats)
+    }
+
+    async fn new_snapshot_client(&mut self, target: NodeId, node: &PeerAddress) -> Client<T, D> {
+        Client { backoff_max: SNAPSHOT_BACKOFF_MAX, ..self.client::<RT>(target, node, Traffic::General) }
+    }
+}
+
+impl<T: Transport, D> Clients<T, D> {
+    fn client<RT: Runtime>(&self, target: NodeId, node: &PeerAddress, traffic: Traffic) -> Client<T, D> {
         Client {
             group: self.group,
-            me: NodeId(self.peers.acquaintance.hello.node_id),
+            me: self.peers.local_id(),
             target,
             address: node.clone(),
-            link: self.peers.link::<RT>(target, node),
+            link: self.peers.link::<RT>(target, node, traffic),
+            backoff_max: BACKOFF,
             peers: Arc::clone(&self.peers),
             sending: Arc::clone(&self.sending),
             _disk: std::marker::PhantomData,
@@ -137,6 +93,7 @@ pub(crate) struct Client<T, D> {
     target: NodeId,
     address: PeerAddress,
     link: PeerLink,
+    backoff_max: Duration,
     peers: Arc<Peers<T>>,
     sending: Arc<Sending>,
     _disk: std::marker::PhantomData<fn() -> D>,
@@ -305,6 +262,11 @@ async fn front<RT: Runtime>(under_way: &mut VecDeque<(Appending, RT::Instant)>) 
 impl<RT: Runtime, T: Transport, D: StateDisk> RaftNetworkV2<Types<RT>> for Client<T, D> {
     type SnapshotData = SnapshotData<D>;
 
+    fn backoff(&self) -> Option<Backoff> {
+        let max = self.backoff_max;
+        Some(Backoff::new(std::iter::successors(Some(BACKOFF), move |delay| Some(max.min(*delay * 2)))))
+    }
+
     async fn append_entries(
         &mut self,
         rpc: AppendEntriesRequest<Types<RT>>,
@@ -371,7 +333,7 @@ impl<RT: Runtime, T: Transport, D: StateDisk> RaftNetworkV2<Types<RT>> for Clien
         let (group, target) = (self.group, self.target);
         let kept = self.sending.begin(snapshot.meta.last_log_id.map_or(0, |last| last.index + 1));
         let unreachable = |error: &dyn std::error::Error| {
-            tracing::warn!(%group, %target, %error, "a snapshot is not sent; it is tried again");
+            tracing::warn!(%group, %target, %error, "failed to send a snapshot; retrying");
             StreamingError::Unreachable(Unreachable::from_string(error))
         };
         let (applied, body) = snapshot.snapshot.into_body(self.group).await.map_err(|e| unreachable(&e))?;
@@ -387,7 +349,8 @@ impl<RT: Runtime, T: Transport, D: StateDisk> RaftNetworkV2<Types<RT>> for Clien
                     Ok(SnapshotResponse::new(vote))
                 }
                 Ok(Err(error)) => Err(unreachable(&error)),
-                Err(_) => Err(StreamingError::Timeout(self.timeout(RPCTypes::InstallSnapshot, timeout))),
+                // openraft retries a `Timeout` immediately and backs off only from `Unreachable`.
+                Err(_) => Err(unreachable(&self.timeout::<RT>(RPCTypes::InstallSnapshot, timeout))),
             },
         }
     }
@@ -421,7 +384,7 @@ impl<T: Transport, D: StateDisk> Client<T, D> {
             Ok(())
         };
         let address = self.peers.address(self.target).unwrap_or_else(|| self.address.clone());
-        let (reply, produced) = futures::join!(self.peers.transport.send_snapshot(&address, outgoing), produce);
+        let (reply, produced) = futures::join!(self.peers.transport().send_snapshot(&address, outgoing), produce);
         produced?;
         match reply?.outcome {
             Some(snapshot_reply::Outcome::Vote(vote)) => Ok(vote_in(vote)),

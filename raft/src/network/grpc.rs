@@ -59,7 +59,7 @@ fn not_introduced(address: &PeerAddress, answer: &Status) -> Error {
     match answer.code() {
         Code::FailedPrecondition | Code::Unavailable | Code::DeadlineExceeded | Code::Cancelled => status(answer),
         _ => {
-            let reason = "something answers there, but not as nodes answer each other; \
+            let reason = "the service there does not speak the peer protocol; \
                           is it the port of that node's peer.advertise?";
             Error::Unreachable { address: address.clone(), reason: reason.to_owned() }
         }

@@ -119,14 +119,14 @@ impl<T: Transport> Link<T> {
         }
     }
 
-    /// Says why a peer is not spoken with: once, as long as it stays the same reason.
+    /// Says why peer handshake failed: once, as long as it stays the same reason.
     fn note(&mut self, error: &Error) {
         let (node, address) = (self.acquaintance.hello.target_node_id, self.address.borrow().clone());
         match error {
             Error::Refused(_) | Error::Stale(_) | Error::Protocol(_)
                 if self.refused.as_deref() != Some(&*error.to_string()) =>
             {
-                tracing::warn!(node, %address, %error, "a peer is not spoken with");
+                tracing::warn!(node, %address, %error, "peer handshake failed");
                 self.refused = Some(error.to_string());
             }
             _ => tracing::debug!(node, %address, %error, "peer not reached"),
@@ -152,7 +152,7 @@ impl<T: Transport> Link<T> {
                     self.acquaintance.stale.send_replace(Some(why.clone()));
                     Err(Error::Stale(why))
                 }
-                other => Err(Error::Protocol(format!("{} instead of a greeting", other.as_str_name()))),
+                other => Err(Error::Protocol(format!("{} instead of a handshake", other.as_str_name()))),
             }
         };
         RT::timeout(CONNECT_TIMEOUT, greeted).await.unwrap_or_else(|_| Err(unreachable("no answer")))

@@ -2,24 +2,26 @@
 //!
 //! ```text
 //!   group 1 ─┐                                                        ┌─ group 1
-//!   group 2 ─┤ PeerLink: one per peer ══ frames {group, seq, …} ══▶ PeerServer ─┤ group 2
+//!   group 2 ─┤ PeerLink: two per peer ══ frames {group, seq, …} ══▶ PeerServer ─┤ group 2
 //!   group 3 ─┘        ◀═══════════════════ answers ═════════════════  └─ group 3
 //!
 //!   snapshot ──────────────── a stream of its own ────────────────▶ installed as a whole
 //! ```
 //!
-//! Each node dials each peer once and sends its questions of all groups over that one stream; the answers come back on
-//! it. Frames that are ready together travel as one message, which is how heartbeats of many groups share their cost.
+//! Each node opens two streams to a peer, shared by all groups: one for heartbeats, one for all other requests.
+//! Responses return on the same stream. Frames that are ready together are sent as one message.
 //! Appends of a group are pipelined and taken in order. Nothing is accepted before both sides have said which cluster
 //! and which node they are. The layers above ask each other over the same stream, by [`Caller`] and [`Answers`].
 //!
 //! [`Transport`] is the way the bytes take: [`GrpcTransport`] in production, [`StreamTransport`] over whatever stream a
 //! simulation offers.
 
+mod append;
 mod call;
 mod client;
 mod grpc;
 mod link;
+mod peers;
 mod roster;
 mod server;
 #[cfg(test)]
@@ -37,9 +39,10 @@ use orbit_proto::peer;
 use tokio::sync::mpsc;
 
 pub use call::{Answers, CallError, Caller};
-pub(crate) use client::{Clients, Peers};
+pub(crate) use client::Clients;
 pub use grpc::{GrpcNewcomer, GrpcPeerService, GrpcTransport};
 pub(crate) use link::Acquaintance;
+pub(crate) use peers::Peers;
 pub(crate) use roster::{Roster, StoredRoster};
 pub use server::PeerServer;
 pub use stream::{StreamTransport, serve_stream};
@@ -73,7 +76,7 @@ async fn yield_once() {
 #[derive(Debug, Clone, thiserror::Error)]
 pub enum Error {
     /// There is no connection.
-    #[error("{address} is not reached: {reason}")]
+    #[error("{address} is unreachable: {reason}")]
     Unreachable {
         /// The address.
         address: PeerAddress,
@@ -90,7 +93,7 @@ pub enum Error {
     #[error("{0}")]
     Stale(String),
     /// The peer sent something that is not of the protocol.
-    #[error("the peer sent what is not of the protocol: {0}")]
+    #[error("peer protocol error: {0}")]
     Protocol(String),
 }
 

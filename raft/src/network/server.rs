@@ -5,14 +5,15 @@ use std::sync::{Arc, PoisonError, RwLock};
 use std::time::Duration;
 
 use bytes::Bytes;
-use futures::stream::{BoxStream, FuturesOrdered};
-use futures::{FutureExt, StreamExt};
+use futures::StreamExt;
+use futures::stream::BoxStream;
 use openraft::{AsyncRuntime, Snapshot};
-use orbit_proto::peer::{self, Frame, FrameBatch, FrameKind, Hello, SnapshotChunk, SnapshotReply, snapshot_reply};
+use orbit_proto::peer::{Frame, FrameBatch, FrameKind, Hello, SnapshotChunk, SnapshotReply, snapshot_reply};
 use orbit_proto::store;
 use prost::Message;
 use tokio::sync::{Semaphore, mpsc, watch};
 
+use super::append::answer_appends;
 use super::told::Told;
 use super::{Answers, Error, Incoming, PROTOCOL, Roster, wire, yield_once};
 use crate::consensus::{vote_in, vote_out};
@@ -26,8 +27,6 @@ use crate::types::{GroupId, NodeId};
 
 /// How many appends of one group may wait on one connection.
 const INBOX: usize = 128;
-/// How many appends of one group are handed to it before the first is answered.
-const INBOX_UNDER_WAY: usize = 64;
 /// How many answers may wait on one connection.
 const REPLIES: usize = 1024;
 /// How many votes and the like may be worked on at once per connection.
@@ -73,7 +72,7 @@ impl<E: Environment> std::fmt::Debug for PeerServer<E> {
 /// The way to one group.
 type Port<E> = Raft<E>;
 
-fn refused(frame: &Frame, why: impl ToString) -> Frame {
+pub(super) fn refused(frame: &Frame, why: impl ToString) -> Frame {
     Frame { kind: FrameKind::Refused.into(), body: Bytes::from(why.to_string()), ..*frame }
 }
 
@@ -83,7 +82,7 @@ fn turned_away(greeting: &Frame, why: &Error) -> Frame {
     Frame { kind: kind.into(), ..refused(greeting, why) }
 }
 
-fn replied(frame: &Frame, body: Bytes) -> Frame {
+pub(super) fn replied(frame: &Frame, body: Bytes) -> Frame {
     Frame { kind: FrameKind::Reply.into(), body, ..*frame }
 }
 
@@ -162,7 +161,7 @@ impl<E: Environment> PeerServer<E> {
     /// Names a stranger in the log, who may come again as often as it likes.
     fn say(&self, error: &Error) {
         if self.told.is_news(&error.to_string(), self.clocks.read().monotonic) {
-            tracing::warn!(%error, "a connection from another node is refused; said once a minute at most");
+            tracing::warn!(%error, "a connection from another node is refused; logged at most once a minute");
         }
     }
 
@@ -176,7 +175,7 @@ impl<E: Environment> PeerServer<E> {
         let Some(hello) = frames.next() else { return };
         let admitted = match hello.kind() {
             FrameKind::Hello => wire::read(hello.body.clone()).and_then(|theirs| self.admit(&theirs)),
-            other => Err(Error::Protocol(format!("{} instead of a greeting", other.as_str_name()))),
+            other => Err(Error::Protocol(format!("{} instead of a handshake", other.as_str_name()))),
         };
         let theirs = wire::read::<Hello>(hello.body.clone()).unwrap_or_default();
         let peer = NodeId(theirs.node_id);
@@ -227,7 +226,7 @@ impl<E: Environment> PeerServer<E> {
         let outcome = match self.take_snapshot(&mut chunks).await {
             Ok(vote) => snapshot_reply::Outcome::Vote(vote),
             Err(error) => {
-                tracing::warn!(%error, "a snapshot is not installed");
+                tracing::warn!(%error, "failed to install a snapshot");
                 snapshot_reply::Outcome::Refused(error.to_string())
             }
         };
@@ -266,7 +265,7 @@ impl<E: Environment> PeerServer<E> {
         }
         let body = image.finish().await.map_err(|e| refused(&e))?;
         if left != 0 || body.xxh3().to_be_bytes() != *header.body_xxh3 {
-            return Err(Error::Refused("the snapshot did not arrive as it was sent".into()));
+            return Err(Error::Refused("the snapshot has a wrong length or checksum".into()));
         }
         let applied = header.applied.ok_or_else(missing)?;
         let meta = machine_meta(&applied).map_err(|e| refused(&e))?;
@@ -332,7 +331,7 @@ impl<E: Environment> Session<E> {
             inbox
         });
         inbox.try_send(frame).map_err(|e| match e {
-            mpsc::error::TrySendError::Full(_) => Error::Refused(format!("group {group} has too much to append")),
+            mpsc::error::TrySendError::Full(_) => Error::Refused(format!("group {group} has too many pending appends")),
             mpsc::error::TrySendError::Closed(_) => Error::Refused(format!("group {group} has stopped")),
         })
     }
@@ -340,7 +339,7 @@ impl<E: Environment> Session<E> {
     fn call(&self, frame: Frame) -> Result<(), Error> {
         let answers = self.server.answers()?;
         let permit = Arc::clone(&self.calls).try_acquire_owned();
-        let permit = permit.map_err(|_| Error::Refused("this node has too much to answer".into()))?;
+        let permit = permit.map_err(|_| Error::Refused("this node has too many pending requests".into()))?;
         let (peer, replies) = (self.peer, self.replies.clone());
         drop(E::Runtime::spawn(async move {
             let question = Frame { body: Bytes::new(), ..frame };
@@ -355,7 +354,7 @@ impl<E: Environment> Session<E> {
     fn spawn(&self, frame: Frame) -> Result<(), Error> {
         let (_, port) = self.server.port(frame.group)?;
         let permit = Arc::clone(&self.tasks).try_acquire_owned();
-        let permit = permit.map_err(|_| Error::Refused("this node has too much to answer".into()))?;
+        let permit = permit.map_err(|_| Error::Refused("this node has too many pending requests".into()))?;
         let (me, replies) = (NodeId(self.server.hello.node_id), self.replies.clone());
         drop(E::Runtime::spawn(async move {
             let question = Frame { body: Bytes::new(), ..frame };
@@ -387,46 +386,5 @@ async fn answer<E: Environment>(me: NodeId, port: &Port<E>, frame: Frame) -> Res
             Ok(wire::transfer_reply_out(&port.handle_transfer_leader(request).await.map_err(|e| stopped(&e))?))
         }
         other => Err(Error::Protocol(format!("{} is no question", other.as_str_name()))),
-    }
-}
-
-/// Hands the appends of one group to it in order, many before the first is answered.
-async fn answer_appends<E: Environment>(
-    port: Port<E>,
-    mut frames: mpsc::Receiver<Frame>,
-    replies: mpsc::Sender<Frame>,
-) {
-    let mut under_way = FuturesOrdered::new();
-    loop {
-        let reply = tokio::select! {
-            biased;
-            Some(reply) = under_way.next(), if !under_way.is_empty() => reply,
-            frame = frames.recv(), if under_way.len() < INBOX_UNDER_WAY => match frame {
-                Some(frame) => {
-                    // The first poll puts it into the queue of the group, and polls come in the order of pushes.
-                    under_way.push_back(append::<E>(port.clone(), frame).boxed());
-                    continue;
-                }
-                None => return,
-            },
-        };
-        if replies.send(reply).await.is_err() {
-            return;
-        }
-    }
-}
-
-async fn append<E: Environment>(port: Port<E>, frame: Frame) -> Frame {
-    let question = Frame { body: Bytes::new(), ..frame };
-    let request = wire::read::<peer::AppendRequest>(frame.body).and_then(wire::append_in::<E::Runtime>);
-    let request = match request {
-        Ok(request) => request,
-        Err(error) => return refused(&question, error),
-    };
-    let prev = request.prev_log_id;
-    let last = request.entries.last().map(|e| e.log_id).or(prev);
-    match port.append_entries(request).await {
-        Ok(reply) => replied(&question, wire::append_reply_out(reply, prev, last)),
-        Err(error) => refused(&question, error),
     }
 }
