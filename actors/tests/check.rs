@@ -398,3 +398,24 @@ async fn a_node_makes_one_check_at_a_time() {
     drop(state);
     close(node).await;
 }
+
+/// A power cut could leave this in 0.3.1: all remaining rows are consistent, and only the log shows the loss.
+#[tokio::test(flavor = "multi_thread")]
+async fn an_execution_that_is_missing_entirely_is_found_in_the_log() {
+    let dir = tempfile::tempdir().unwrap();
+    let (node, state) = open_with_state(dir.path(), settings(1)).await;
+    deploy(&node, "{name: nap, version: 1.0.0, steps: [{id: nap, sleep: 1ms}]}").await;
+    for id in ["vanished", "deleted", "intact"] {
+        assert!(begin(&node, start("nap", id, "{}")).await);
+        crate::support::end(&node, id).await;
+    }
+    node.delete("deleted").await.unwrap();
+    assert_clean(&node).await;
+    let all = (1..u8::MAX).flat_map(|table| rows(&state, 0, table));
+    all.filter(|(key, _)| contains(key, "vanished")).for_each(|(key, _)| put(&state, &key, None));
+    let report = check(&node).await;
+    assert_eq!(rules(&report), [("history", Some("vanished"))]);
+    assert!(report.shards[0].findings[0].advice.contains("orbit leave"));
+    drop(state);
+    close(node).await;
+}

@@ -343,12 +343,12 @@ impl GroupClock {
         let group = self.group;
         match (before, ahead.is_off()) {
             (false, true) if ahead_ms > 0 => {
-                tracing::warn!(%group, ahead_ms, "the time of a group is ahead of the clock: it goes at half speed");
+                tracing::warn!(%group, ahead_ms, "log time is ahead of the clock and advances at half speed");
             }
             (false, true) => {
-                tracing::warn!(%group, ahead_ms, "the clock has jumped: the time of a group does not follow it yet");
+                tracing::warn!(%group, ahead_ms, "the clock has jumped; log time does not follow it yet");
             }
-            (true, false) => tracing::info!(%group, "the time of a group is that of the clock again"),
+            (true, false) => tracing::info!(%group, "log time matches the clock again"),
             _ => {}
         }
     }
@@ -391,7 +391,7 @@ impl Settling {
             self.over = self.clock.look().1;
             if !self.over && now.saturating_sub(chosen_at) >= SETTLE_MAX {
                 let group = self.clock.group;
-                tracing::warn!(%group, "nobody agrees with the clock of this node: it leads by a guess of the time");
+                tracing::warn!(%group, "no peer confirms this node's clock; leading with an estimated time");
                 self.over = true;
             }
         }

@@ -53,15 +53,15 @@ impl Gated {
         self.0.get()?.refusal(group, parts)
     }
 
-    /// Why a peer is not spoken with; nothing if it is.
+    /// Why peer handshake failed; nothing if it is.
     pub(crate) fn refuses_peer(&self, hello: &Hello) -> Option<String> {
         let format = self.0.get()?.format();
         // Versions that do not say it know the first format.
         let knows = hello.format.max(1);
         (knows < format).then(|| {
             format!(
-                "node {} (version {}) knows formats up to {knows}, the cluster has format {format}: start it with a \
-                 newer version",
+                "node {} (version {}) supports formats up to {knows}, but the cluster has format {format}: \
+                 start it with a newer version",
                 hello.node_id,
                 if hello.version.is_empty() { "unknown" } else { &hello.version },
             )

@@ -8,27 +8,31 @@ use std::time::Duration;
 use futures::FutureExt;
 use openraft::async_runtime::Instant;
 use openraft::async_runtime::watch::WatchReceiver;
-use openraft::errors::{ClientWriteError, Fatal, ForwardReason, RaftError};
-use openraft::raft::AppendEntriesRequest;
+use openraft::errors::{ChangeMembershipError, ClientWriteError, Fatal, ForwardReason, RaftError};
+use openraft::raft::{AppendEntriesRequest, ClientWriteResponse};
 use openraft::{AsyncRuntime as _, ChangeMembers, ServerState};
 use orbit_proto::store;
 use tokio::sync::watch;
 
+use crate::audit::{self, LostWrite};
 use crate::clock::{GroupClock, Settling};
 use crate::consensus::{RaftVote, Types, log_id_public};
 use crate::disk::{FatalHook, StateDisk};
-use crate::node::Environment;
+use crate::log_store::GroupLog;
+use crate::node::{self, Environment};
 use crate::propose::{Applied, Proposals, ProposeError};
 use crate::read_index::{ReadError, Reads};
 use crate::state_store::read::Reader;
-use crate::state_store::{self, Durable, Mark, Marks, StateHash, StateMachine, TooManyMarks, Watched};
+use crate::state_store::{self, Durable, Mark, Marks, Moment, StateHash, StateMachine, TooManyMarks, Watched};
+use crate::transfer;
 use crate::types::{GroupId, LogId, NodeId, PeerAddress, Term};
 
 pub(crate) type RaftOf<RT, D> = openraft::Raft<Types<RT>, StateMachine<D>>;
 pub(crate) type Raft<E> = RaftOf<<E as Environment>::Runtime, <E as Environment>::StateDisk>;
+type ChangeResult<C> = Result<ClientWriteResponse<C>, RaftError<C, ClientWriteError<C>>>;
 
-/// How long a change of the members waits for a lease that has run out, before it is tried again.
-const LEASE_AGAIN: Duration = Duration::from_millis(100);
+/// Delay between attempts at a membership change.
+const RETRY_DELAY: Duration = Duration::from_millis(100);
 
 /// Whether this node leads a group.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -85,10 +89,10 @@ pub enum MembershipError {
         leader: Option<NodeId>,
     },
     /// It is not allowed.
-    #[error("the members cannot be changed like this: {0}")]
+    #[error("invalid membership change: {0}")]
     Refused(String),
     /// It may be done or not.
-    #[error("the outcome is unknown; look at the members before repeating it")]
+    #[error("the outcome is unknown; check the membership before retrying")]
     OutcomeUnknown,
     /// The group has stopped on this node.
     #[error("the group has stopped on this node")]
@@ -101,6 +105,7 @@ pub struct Group<E: Environment>(Arc<Inner<E>>);
 pub(crate) struct Inner<E: Environment> {
     pub(crate) id: GroupId,
     pub(crate) raft: Raft<E>,
+    pub(crate) log: GroupLog<E::LogDisk>,
     pub(crate) state: E::StateDisk,
     pub(crate) marks: Arc<Marks<E::StateDisk>>,
     pub(crate) durable: Durable,
@@ -182,6 +187,11 @@ impl<E: Environment> Group<E> {
         self.read(|reader| reader.hash())
     }
 
+    /// Writes that the retained log holds and that the state at `moment` lacks.
+    pub async fn lost_writes(&self, moment: &Moment<E::StateDisk>) -> Result<Vec<LostWrite>, node::Error> {
+        audit::lost_writes(&self.0.log, moment).await
+    }
+
     /// Begins to watch for a mark. Propose [`Mark::part`] once it is watched for wherever it should be.
     pub fn watch(&self, mark: &Mark) -> Result<Watched<E::StateDisk>, TooManyMarks> {
         self.0.marks.watch(mark)
@@ -210,7 +220,7 @@ impl<E: Environment> Group<E> {
 
     /// Adds a node that learns, and waits until it has caught up.
     pub async fn add_learner(&self, node: NodeId, address: PeerAddress) -> Result<(), MembershipError> {
-        self.0.raft.add_learner(node, address, true).await.map(drop).map_err(membership_error)
+        self.retry_change(|| self.0.raft.add_learner(node, address.clone(), true)).await
     }
 
     /// Writes down where members are reached now. Who they are does not change: whoever answers there shows it.
@@ -229,27 +239,33 @@ impl<E: Environment> Group<E> {
         self.change(ChangeMembers::RemoveNodes(learners), false).await
     }
 
-    /// Makes a change, again while it is refused only because the lease has run out: then this node still leads, and
-    /// nothing was appended. With one of three lost the lease hangs on a single follower, and on a busy machine it runs
-    /// out now and then; a change that was given up each time never came through.
     async fn change(&self, change: ChangeMembers<NodeId, PeerAddress>, retain: bool) -> Result<(), MembershipError> {
+        self.retry_change(|| self.0.raft.change_membership(change.clone(), retain)).await
+    }
+
+    /// Retries a membership change while this node leads but cannot append it yet: its lease has expired, which is
+    /// common when it depends on a single follower, or the first entry of its term is not committed.
+    async fn retry_change<F>(&self, attempt: impl Fn() -> F) -> Result<(), MembershipError>
+    where
+        F: Future<Output = ChangeResult<Types<E::Runtime>>>,
+    {
         let until = <E::Runtime as openraft::AsyncRuntime>::Instant::now() + self.0.deadline;
         loop {
-            let error = match self.0.raft.change_membership(change.clone(), retain).await {
+            let error = match attempt().await {
                 Ok(done) if done.membership.is_some() => return Ok(()),
                 // The outcome of an entry that took the place of the change, as of proposals.
                 Ok(_) => return Err(MembershipError::OutcomeUnknown),
                 Err(error) => error,
             };
-            let again = matches!(
-                &error,
-                RaftError::APIError(ClientWriteError::ForwardToLeader(forward))
-                    if forward.reason == ForwardReason::LeaseExpired
-            );
+            let again = match error.api_error() {
+                Some(ClientWriteError::ForwardToLeader(forward)) => forward.reason == ForwardReason::LeaseExpired,
+                Some(ClientWriteError::ChangeMembershipError(ChangeMembershipError::UncommittedLeaderLog(_))) => true,
+                _ => false,
+            };
             if !again || <E::Runtime as openraft::AsyncRuntime>::Instant::now() >= until {
                 return Err(membership_error(error));
             }
-            E::Runtime::sleep(LEASE_AGAIN).await;
+            E::Runtime::sleep(RETRY_DELAY).await;
         }
     }
 
@@ -257,10 +273,9 @@ impl<E: Environment> Group<E> {
     /// What is proposed meanwhile waits for it, so that its outcome is known: it goes on here, or was not done.
     pub async fn transfer_leadership(&self, to: NodeId) -> Result<(), MembershipError> {
         let held_up = self.0.proposals.hold_up::<E::Runtime>(self.0.transfer_time).await;
-        self.0.raft.trigger().transfer_leader(to).await.map_err(|_| MembershipError::Stopped)?;
+        transfer::start(self, to, self.0.transfer_time).await?;
         let mut leadership = self.leadership();
         let moved = async { drop(leadership.wait_for(|now| !matches!(now, Leadership::Leader { .. })).await) };
-        // One that does not move in time is led here as before.
         let _ = E::Runtime::timeout(self.0.transfer_time, moved).await;
         drop(held_up);
         Ok(())

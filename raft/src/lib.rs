@@ -34,6 +34,7 @@
 #![warn(missing_docs)]
 #![cfg_attr(test, allow(clippy::unwrap_used, clippy::expect_used))]
 
+mod audit;
 pub mod clock;
 mod consensus;
 pub mod disk;
@@ -54,6 +55,7 @@ pub mod read_index;
 mod runtime;
 pub mod settings;
 pub mod state_store;
+mod transfer;
 pub mod types;
 
 #[cfg(test)]
@@ -63,6 +65,7 @@ mod golden_test;
 #[cfg(test)]
 mod suite_test;
 
+pub use audit::LostWrite;
 pub use consensus::{Runtime, Unreadable};
 pub use gate::{Gate, Knows};
 pub use group::{Group, GroupStatus, Leadership, MembershipError};

@@ -1,4 +1,4 @@
-//! The groups of one node over one log, one state and one link per peer.
+//! The groups of one node over one log, one state and the links to the peers.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -19,7 +19,7 @@ use crate::group::{self, Group, Inner, Raft};
 use crate::heartbeat;
 use crate::identity::Identity;
 use crate::log_kept::{Keeper, Sending};
-use crate::log_store::{self, Inconsistent, Log, check};
+use crate::log_store::{self, GroupLog, Inconsistent, Log, check};
 use crate::network::{
     Acquaintance, Answers, Caller, Clients, PROTOCOL, PeerServer, Peers, Roster, StoredRoster, Transport,
 };
@@ -81,7 +81,7 @@ pub struct Parts<E: Environment> {
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
     /// The settings do not fit each other.
-    #[error("the settings do not fit each other: {0}")]
+    #[error("inconsistent settings: {0}")]
     Settings(#[from] ConfigError),
     /// The disk does not work.
     #[error(transparent)]
@@ -96,7 +96,7 @@ pub enum Error {
     #[error(transparent)]
     Inconsistent(#[from] Inconsistent),
     /// The writer of the log does not start.
-    #[error("the writer of the log does not start: {0}")]
+    #[error("the log writer failed to start: {0}")]
     Writer(std::io::Error),
     /// The group is open already.
     #[error("group {0} is open already")]
@@ -116,7 +116,7 @@ pub enum Error {
 #[error("the node has stopped, but something still holds its databases open")]
 pub struct StillOpen;
 
-/// A node: its groups share one log writer and one link per peer.
+/// A node: its groups share one log writer and the links to the peers.
 pub struct RaftNode<E: Environment> {
     identity: Identity,
     settings: Settings,
@@ -243,10 +243,10 @@ impl<E: Environment> RaftNode<E> {
         let keeper = Keeper::<E>::new(log.clone(), Arc::clone(&sending), self.settings.clone());
         let clients = Clients { group: id, peers: Arc::clone(&self.peers), sending, _disk: PhantomData };
         let config = Arc::new(self.settings.consensus()?);
-        let raft = Raft::<E>::new(self.identity.node, config, clients, log, machine).await;
+        let raft = Raft::<E>::new(self.identity.node, config, clients, log.clone(), machine).await;
         let raft = raft.map_err(|e| Error::Group { group: id, reason: e.to_string() })?;
         self.server.add(id, raft.clone());
-        let group = self.handle(id, raft, clock, marks, durable);
+        let group = self.handle(id, raft, log, clock, marks, durable);
         keeper.start(&group);
         group::watch_failure(&group, self.fatal.clone());
         self.groups.lock().unwrap_or_else(PoisonError::into_inner).insert(id, group.clone());
@@ -257,6 +257,7 @@ impl<E: Environment> RaftNode<E> {
         &self,
         id: GroupId,
         raft: Raft<E>,
+        log: GroupLog<E::LogDisk>,
         clock: Arc<GroupClock>,
         marks: Arc<Marks<E::StateDisk>>,
         durable: Durable,
@@ -272,6 +273,7 @@ impl<E: Environment> RaftNode<E> {
         };
         Group::new(Inner {
             id,
+            log,
             state: self.state.clone(),
             marks,
             durable,

@@ -56,7 +56,7 @@ pub enum ProposeError {
     #[error("the outcome is unknown: the proposal may or may not be applied; read the state before repeating it")]
     OutcomeUnknown,
     /// Nothing was done: too much waits already.
-    #[error("too many proposals are waiting; repeat it later")]
+    #[error("too many proposals are waiting; retry later")]
     Overloaded,
     /// Nothing was done: the group has stopped on this node.
     #[error("the group has stopped on this node")]

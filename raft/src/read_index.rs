@@ -29,10 +29,10 @@ pub enum ReadError {
         leader: Option<NodeId>,
     },
     /// A quorum did not answer.
-    #[error("no quorum answered; repeat the read")]
+    #[error("no quorum answered; retry the read")]
     NoQuorum,
     /// Too many reads wait already.
-    #[error("too many reads are waiting; repeat it later")]
+    #[error("too many reads are waiting; retry later")]
     Overloaded,
     /// The group has stopped on this node.
     #[error("the group has stopped on this node")]

@@ -224,7 +224,7 @@ impl Cluster {
     async fn start() -> Cluster {
         let (dir, mut addresses, mut listeners) = (tempfile::tempdir().unwrap(), BTreeMap::new(), Vec::new());
         for id in 1..=3 {
-            let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+            let listener = support::private_listener().await;
             addresses.insert(id, listener.local_addr().unwrap().to_string());
             listeners.push(listener);
         }

@@ -7,6 +7,7 @@ mod counted;
 mod sim;
 mod support;
 
+mod availability;
 mod damage;
 mod heartbeats;
 mod install_killed;

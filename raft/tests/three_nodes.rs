@@ -28,7 +28,7 @@ impl Cluster {
             Cluster { dir: tempfile::tempdir().unwrap(), addresses: BTreeMap::new(), nodes: BTreeMap::new(), settings };
         let mut listeners = BTreeMap::new();
         for id in 1..=3 {
-            let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+            let listener = support::private_listener().await;
             cluster.addresses.insert(id, listener.local_addr().unwrap().to_string());
             listeners.insert(id, listener);
         }

@@ -55,6 +55,8 @@ pub(crate) enum Rule {
     Awaited,
     /// Replicas that are applied equally far hold the same rows.
     Replicas,
+    /// The state has the events of every applied log entry. Reported as `history`.
+    LostWrite,
 }
 
 /// The rules, as findings name them, in the order in which they are documented.
@@ -63,7 +65,10 @@ pub const RULES: [&str; 12] =
 
 impl Rule {
     fn name(self) -> &'static str {
-        RULES[self as usize]
+        match self {
+            Self::LostWrite => Self::History.name(),
+            rule => RULES[rule as usize],
+        }
     }
 
     fn advice(self) -> &'static str {
@@ -79,6 +84,11 @@ impl Rule {
             }
             Self::Outbox | Self::Inbox | Self::Awaited => {
                 "look at both executions; one that waits in vain can be cancelled with --force or redriven; report it"
+            }
+            Self::LostWrite => {
+                "this node has lost acknowledged writes; if the check passes on another node, remove this one with \
+                 `orbit leave --node N --lost` and rejoin it with an empty data directory; otherwise restore a copy of \
+                 the data, or check which of the execution's tasks ran before you start it again"
             }
             Self::Replicas => {
                 "stop that node, remove it with `orbit leave --node N --lost`, and let it join again with an empty \

@@ -66,7 +66,8 @@ impl<E: Environment> Engine<E> {
     /// `NOT_FOUND` for a shard that there is not, `OVERLOADED` while another check runs, `NO_LEADER`, `STORAGE_ERROR`.
     pub async fn check_cluster(&self, shard: Option<u16>) -> Result<CheckReport> {
         let running = self.running()?;
-        let busy = |_| Error::new(Code::Overloaded, "this node checks already; wait for it, or ask another one");
+        let busy =
+            |_| Error::new(Code::Overloaded, "a check is already running on this node; wait, or use another node");
         let _alone = Arc::clone(&running.checking).try_lock_owned().map_err(busy)?;
         // At most as many shards as a u16 holds.
         let count = running.shards.len() as u16;
@@ -99,7 +100,12 @@ impl<E: Environment> Engine<E> {
         }
         let index = moment.at().index;
         let (rows, hash) = replica::hash(&moment).await?;
-        drop(moment);
+        let group = self.shard_at(number)?.context.group.clone();
+        for lost in group.lost_writes(&moment).await.map_err(of_storage)? {
+            let (id, place) = (String::from_utf8_lossy(&lost.execution_id), format!("log entry {}", lost.index));
+            walk.findings.add(Rule::LostWrite, At::id(&id), place, "its events are missing", "all applied events");
+        }
+        drop((group, moment));
         self.look_at_post(number, &mut walk).await?;
         let me = self.identity().node;
         let name = nodes.get(&me).map_or_else(String::new, |record| record.name.clone());
@@ -174,7 +180,7 @@ impl<E: Environment> Engine<E> {
         }
         drop(running);
         let moment = tokio::time::timeout(MARK_WAIT, watched.taken()).await;
-        let behind = |_| Error::new(Code::NoLeader, "this node does not come to the entry to check; ask another one");
+        let behind = |_| Error::new(Code::NoLeader, "this node lags too far behind to check; use another node");
         Ok((moment.map_err(behind)?.ok_or_else(|| of_storage("the replica cannot be held"))?, others))
     }
 

@@ -43,7 +43,7 @@ pub(super) async fn measure<E: Environment>(disk: &DiskProbe, conditions: &Condi
     // A file system that hangs must not hold up a thread that others need.
     let space = match E::apart(move || probe()).await {
         Some(Ok(space)) => space,
-        Some(Err(error)) => return tracing::warn!(%error, "how full the disk is cannot be found out"),
+        Some(Err(error)) => return tracing::warn!(%error, "failed to read disk usage"),
         None => return,
     };
     let (before, now) = conditions.disk(space, Instant::now());
@@ -53,21 +53,21 @@ pub(super) async fn measure<E: Environment>(disk: &DiskProbe, conditions: &Condi
         _ if now == before => {}
         DiskLevel::Ok => tracing::info!(used_percent, available_mib, "the disk has room again"),
         DiskLevel::Warning if before > now => {
-            tracing::info!(used_percent, available_mib, "the disk has room again for starts and leaderships");
+            tracing::info!(used_percent, available_mib, "disk space recovered; starts and leadership are enabled");
         }
-        DiskLevel::Warning => tracing::warn!(used_percent, available_mib, "the disk fills up; make room"),
+        DiskLevel::Warning => tracing::warn!(used_percent, available_mib, "disk space is low; free some space"),
         DiskLevel::Full if before > now => {
-            tracing::warn!(used_percent, available_mib, "the disk has some room again, and none for starts");
+            tracing::warn!(used_percent, available_mib, "disk space partly recovered; starts are still rejected");
         }
         DiskLevel::Full => tracing::warn!(
             used_percent,
             available_mib,
-            "the disk is full: this node begins no executions and gives its leaderships away; make room"
+            "the disk is full: this node rejects starts and gives up leadership; free some space"
         ),
         DiskLevel::Critical => tracing::error!(
             used_percent,
             available_mib,
-            "the disk is nearly used up: shards are read-only once a quorum of their nodes is like this; make room"
+            "the disk is nearly used up: shards become read-only when a quorum is in this state; free some space"
         ),
     }
 }
@@ -146,7 +146,7 @@ fn reach<E: Environment>(running: &Running<E>, removed: bool) {
     running.cut_off.send_if_modified(|known| {
         let changed = *known != cut_off;
         match &cut_off {
-            Some(reason) if changed => tracing::error!(reason, "this node can do nothing now"),
+            Some(reason) if changed => tracing::error!(reason, "this node is unavailable"),
             None if changed => tracing::info!("enough nodes answer again"),
             _ => {}
         }
@@ -168,7 +168,7 @@ fn compare<E: Environment>(clocks: &PeerClocks, running: &Running<E>) {
         (false, true) => tracing::warn!(
             ahead_ms,
             limit_ms,
-            "the clock of this node is off the median of the nodes: it gives its leaderships away; set the clock"
+            "the clock of this node is off the median of the nodes: it gives up leadership; correct the clock"
         ),
         (true, false) => tracing::info!(ahead_ms, "the clock of this node agrees with those of the others again"),
         _ => {}

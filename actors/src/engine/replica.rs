@@ -53,7 +53,7 @@ impl Replicas {
     /// Begins to wait for an entry, and hashes what is behind it.
     pub(super) fn watch<E: Environment>(&self, group: &Group<E>, mark: &[u8]) -> Result<ReplicaAnswer> {
         let mark = Mark::from_bytes(mark).ok_or_else(|| Error::new(Code::InvalidRequest, "that is no mark"))?;
-        let overloaded = || Error::new(Code::Overloaded, "this node compares replicas already; repeat it later");
+        let overloaded = || Error::new(Code::Overloaded, "too many replica checks are running; retry later");
         let mut known = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         if known.len() >= MARKS_MAX {
             known.retain(|_, replica| !replica.task.is_finished());
@@ -76,7 +76,7 @@ impl Replicas {
     /// What is known so far.
     pub(super) fn answer<E: Environment>(&self, group: &Group<E>, mark: &[u8]) -> Result<ReplicaAnswer> {
         let known = self.0.lock().unwrap_or_else(PoisonError::into_inner);
-        let unknown = || Error::new(Code::NotFound, "this node was not asked to hold that, or has been started anew");
+        let unknown = || Error::new(Code::NotFound, "unknown replica check; the node may have restarted");
         let replica = known.get(mark).ok_or_else(unknown)?;
         let is_over = replica.task.is_finished();
         let hashed = replica.hashed.borrow();

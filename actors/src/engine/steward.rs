@@ -43,7 +43,7 @@ pub(super) async fn run<E: Environment>(engine: Weak<Inner<E>>, group: Group<E>)
         let Ok(running) = engine.running() else { return };
         if let Err(error) = steward.look(&running).await {
             let group = steward.group.id();
-            tracing::warn!(%group, %error, "the members of a group are not changed yet; trying again");
+            tracing::warn!(%group, %error, "membership change failed; retrying");
         }
     }
 }
@@ -94,7 +94,7 @@ impl<E: Environment> Steward<E> {
         match step.what {
             Move::Learn(node) => {
                 let Some(record) = nodes.get(&node) else { return Ok(()) };
-                tracing::info!(group = %self.group.id(), %node, name = record.name, "a node begins to learn a group");
+                tracing::info!(group = %self.group.id(), %node, name = record.name, "adding a learner");
                 self.done(self.group.add_learner(node, PeerAddress(record.address.clone()))).await;
             }
             Move::Remove(node) => self.done(self.group.remove_learners(BTreeSet::from([node]))).await,
@@ -110,7 +110,7 @@ impl<E: Environment> Steward<E> {
                 // A majority that is not there any more could not take the change back.
                 let answering = running.answering(nodes.keys().copied()).await;
                 if let Some(voters) = moves::next_voters(&view, &roll, answering) {
-                    tracing::info!(group = %self.group.id(), ?voters, "the voters of a group change");
+                    tracing::info!(group = %self.group.id(), ?voters, "changing voters");
                     self.done(self.group.change_voters(voters)).await;
                 }
             }
@@ -127,7 +127,7 @@ impl<E: Environment> Steward<E> {
         if moved.is_empty() {
             return false;
         }
-        tracing::info!(group = %self.group.id(), ?moved, "nodes of a group are reached elsewhere");
+        tracing::info!(group = %self.group.id(), ?moved, "updating member addresses");
         self.done(self.group.set_addresses(moved)).await;
         true
     }
@@ -166,9 +166,9 @@ impl<E: Environment> Steward<E> {
         match tokio::time::timeout(CHANGE_WAIT, change).await {
             Ok(Ok(())) => {}
             Ok(Err(error)) => {
-                tracing::info!(group = %self.group.id(), %error, "the members of a group are not changed yet");
+                tracing::info!(group = %self.group.id(), %error, "membership change failed");
             }
-            Err(_) => tracing::info!(group = %self.group.id(), "a change of the members of a group takes long"),
+            Err(_) => tracing::info!(group = %self.group.id(), "membership change timed out"),
         }
     }
 
@@ -187,7 +187,7 @@ impl<E: Environment> Steward<E> {
 
     async fn offer(&mut self, to: NodeId) {
         self.offer_at = Instant::now() + OFFER_AGAIN;
-        tracing::info!(group = %self.group.id(), %to, "the leadership of a group is offered");
+        tracing::info!(group = %self.group.id(), %to, "transferring leadership");
         // Whether it is taken up shows in the leadership.
         let _ = self.group.transfer_leadership(to).await;
     }

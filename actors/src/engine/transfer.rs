@@ -110,8 +110,7 @@ impl<E: Environment> Engine<E> {
                     Ok(_) => return Err(odd()),
                     Err(Unanswered::Fault(error)) if error.code != Code::NoLeader => return Err(error),
                     Err(Unanswered::Unknown) => {
-                        let message =
-                            "the leader gave no answer; see with `orbit cluster plan` who leads, and repeat it";
+                        let message = "the leader did not respond; check `orbit cluster plan` and retry";
                         return Err(Error::new(Code::OutcomeUnknown, message));
                     }
                     Err(_) => {}
@@ -143,7 +142,7 @@ impl<E: Environment> Running<E> {
         if !self.cluster.conditions.own().is_well() {
             let me = self.cluster.me;
             return refused(format!(
-                "node {me} is not well or goes away, and takes no leadership; `orbit cluster` shows its disk and clock"
+                "node {me} is unhealthy or leaving and cannot become leader; `orbit cluster` shows its disk and clock"
             ));
         }
         let hold = Duration::from_millis(question.hold_ms).min(HOLD_MAX);
@@ -159,7 +158,7 @@ impl<E: Environment> Running<E> {
             return refused(format!("there is no node {to}; on {} vote nodes {voters:?}", named(group.id().get())));
         }
         if !matches!(*group.leadership().borrow(), Leadership::Leader { .. }) {
-            return Err(Error::new(Code::NoLeader, "this node does not lead the shard any more; repeat the call"));
+            return Err(Error::new(Code::NoLeader, "this node no longer leads the shard; retry the request"));
         }
         let view = View { leader: Some(me), ..View::of(group.id(), &group.status()) };
         may_lead(&view, to)?;

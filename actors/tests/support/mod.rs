@@ -216,3 +216,9 @@ pub async fn close(node: Node) {
     assert_eq!(node.check().unwrap(), Vec::<String>::new());
     node.shutdown().await.unwrap();
 }
+
+/// A listener on a loopback address of this process alone, so that no other test takes its port during a restart.
+pub async fn private_listener() -> tokio::net::TcpListener {
+    let [_, high, middle, low] = std::process::id().to_be_bytes();
+    tokio::net::TcpListener::bind((std::net::Ipv4Addr::new(127, 128 | high, middle, low), 0)).await.unwrap()
+}

@@ -118,7 +118,7 @@ impl Cluster {
 
     /// One more node; the first one makes the cluster.
     pub async fn add(&mut self, number: u64) {
-        let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+        let listener = super::private_listener().await;
         let address = PeerAddress(listener.local_addr().unwrap().to_string());
         let incarnation = Uuid::new_v4();
         let name = format!("n{number}");

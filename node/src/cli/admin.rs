@@ -21,13 +21,13 @@ enum Command {
     Check(Check),
 }
 
-/// Check what is stored while the cluster works, shard by shard; nothing is changed.
+/// Check the stored data of a running cluster for consistency. Changes nothing.
 #[derive(Debug, clap::Args)]
 struct Check {
     /// Only this shard.
     #[arg(long, value_name = "N")]
     shard: Option<u16>,
-    /// How long one shard may take.
+    /// Timeout per shard.
     #[arg(long, default_value = "1h", value_parser = duration, value_name = "DURATION")]
     timeout: std::time::Duration,
     #[command(flatten)]

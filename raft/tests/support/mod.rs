@@ -144,3 +144,9 @@ pub async fn within<T>(seconds: u64, what: &str, future: impl Future<Output = T>
         Err(_) => panic!("{what} took more than {seconds} s"),
     }
 }
+
+/// A listener on a loopback address of this process alone, so that no other test takes its port during a restart.
+pub async fn private_listener() -> TcpListener {
+    let [_, high, middle, low] = std::process::id().to_be_bytes();
+    TcpListener::bind((std::net::Ipv4Addr::new(127, 128 | high, middle, low), 0)).await.unwrap()
+}

@@ -22,7 +22,7 @@ pub type Runtime = DeterministicRng<orbit_raft::PlainRuntime>;
 type Connect = fn(PeerAddress) -> BoxFuture<'static, io::Result<TcpStream>>;
 
 pub const NODES: [&str; 3] = ["n1", "n2", "n3"];
-const PORT: u16 = 7000;
+pub const PORT: u16 = 7000;
 
 /// What a simulated node stands on.
 #[derive(Debug)]
@@ -46,6 +46,7 @@ impl Environment for Simulated {
 pub struct SimDisk {
     pub rows: MemoryDisk,
     pub fails: Arc<AtomicBool>,
+    pub extra_sync_ms: Arc<AtomicU64>,
 }
 
 impl View for SimDisk {
@@ -62,7 +63,7 @@ impl Disk for SimDisk {
         self.rows.write(batch)
     }
     async fn sync(&self) -> Result<(), Error> {
-        tokio::time::sleep(Duration::from_millis(2)).await;
+        tokio::time::sleep(Duration::from_millis(2 + self.extra_sync_ms.load(Ordering::Relaxed))).await;
         if self.fails.swap(false, Ordering::Relaxed) {
             return Err(Error::failed("syncing the store", "injected"));
         }

@@ -1,0 +1,80 @@
+//! The follower's side of appends and heartbeats.
+
+use bytes::Bytes;
+use futures::stream::FuturesOrdered;
+use futures::{FutureExt, StreamExt};
+use openraft::raft::AppendEntriesResponse;
+use orbit_proto::peer::{self, Frame};
+use tokio::sync::mpsc;
+
+use super::server::{refused, replied};
+use super::wire;
+use crate::consensus::{RaftLogId, RaftVote};
+use crate::group::Raft;
+use crate::node::Environment;
+
+/// How many appends of one group are handed to it before the first is answered.
+const INBOX_UNDER_WAY: usize = 64;
+
+/// Hands the appends of one group to it in order, many before the first is answered.
+pub(super) async fn answer_appends<E: Environment>(
+    port: Raft<E>,
+    mut frames: mpsc::Receiver<Frame>,
+    replies: mpsc::Sender<Frame>,
+) {
+    let mut under_way = FuturesOrdered::new();
+    loop {
+        let reply = tokio::select! {
+            biased;
+            Some(reply) = under_way.next(), if !under_way.is_empty() => reply,
+            frame = frames.recv(), if under_way.len() < INBOX_UNDER_WAY => match frame {
+                Some(frame) => {
+                    // The first poll puts it into the queue of the group, and polls come in the order of pushes.
+                    under_way.push_back(append::<E>(port.clone(), frame).boxed());
+                    continue;
+                }
+                None => return,
+            },
+        };
+        if replies.send(reply).await.is_err() {
+            return;
+        }
+    }
+}
+
+async fn append<E: Environment>(port: Raft<E>, frame: Frame) -> Frame {
+    let question = Frame { body: Bytes::new(), ..frame };
+    let request = wire::read::<peer::AppendRequest>(frame.body).and_then(wire::append_in::<E::Runtime>);
+    let request = match request {
+        Ok(request) => request,
+        Err(error) => return refused(&question, error),
+    };
+    let prev = request.prev_log_id;
+    let last = request.entries.last().map(|e| e.log_id).or(prev);
+    let (vote, is_heartbeat) = (request.vote, request.entries.is_empty());
+    let response = tokio::select! {
+        // The request is queued first, so it renews the lease even when its response is not awaited.
+        biased;
+        response = port.append_entries(request) => response,
+        true = follows_durably::<E>(&port, vote, prev), if is_heartbeat => Ok(AppendEntriesResponse::Success),
+    };
+    match response {
+        Ok(reply) => replied(&question, wire::append_reply_out(reply, prev, last)),
+        Err(error) => refused(&question, error),
+    }
+}
+
+/// Checks all that the response to a heartbeat asserts: the leader's vote and its log up to `prev` are synced here, and
+/// this node has accepted no later vote.
+///
+/// openraft also waits for the entries after `prev`, so a sync slower than the lease would depose the leader.
+async fn follows_durably<E: Environment>(raft: &Raft<E>, vote: RaftVote, prev: Option<RaftLogId>) -> bool {
+    let mut progress = raft.watch_log_progress();
+    while !progress.get().is_some_and(|synced| synced.vote == vote && synced.last_log_id >= prev) {
+        if progress.changed().await.is_err() {
+            return false;
+        }
+    }
+    // Linearizable reads rely on this answer, so it must come from the core and not from a published copy.
+    raft.with_raft_state(move |state| *state.vote_ref() == vote).await.unwrap_or(false)
+}

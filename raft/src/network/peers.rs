@@ -1,0 +1,91 @@
+//! The connections of a node to its peers.
+
+use std::collections::BTreeMap;
+use std::sync::{Arc, Mutex, PoisonError};
+
+use orbit_proto::peer::Hello;
+use tokio::sync::watch;
+
+use super::Transport;
+use super::link::{Acquaintance, PeerLink};
+use crate::consensus::Runtime;
+use crate::types::{NodeId, PeerAddress};
+
+/// Each peer gets one connection per class of traffic.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Traffic {
+    /// Appends, votes and forwarded requests.
+    General,
+    /// Heartbeats, which must wait neither for large appends nor for the follower to sync them.
+    Heartbeats,
+}
+
+type Links = BTreeMap<(NodeId, Traffic), (watch::Sender<PeerAddress>, PeerLink)>;
+
+/// The links of a node to its peers, shared by its groups.
+pub(crate) struct Peers<T> {
+    transport: Arc<T>,
+    acquaintance: Acquaintance,
+    links: Mutex<Links>,
+    /// Where the layers above say that peers are reached. It goes before what the groups remember.
+    book: Mutex<BTreeMap<NodeId, PeerAddress>>,
+}
+
+impl<T: Transport> Peers<T> {
+    pub(crate) fn new(transport: T, acquaintance: Acquaintance) -> Self {
+        Peers { transport: Arc::new(transport), acquaintance, links: Mutex::default(), book: Mutex::default() }
+    }
+
+    pub(crate) fn transport(&self) -> &Arc<T> {
+        &self.transport
+    }
+
+    pub(super) fn local_id(&self) -> NodeId {
+        NodeId(self.acquaintance.hello.node_id)
+    }
+
+    pub(super) fn hello_to(&self, target: NodeId) -> Hello {
+        Hello { target_node_id: target.0, ..self.acquaintance.hello.clone() }
+    }
+
+    /// The link to a peer, which goes where the peer is reached now.
+    pub(super) fn link<RT: Runtime>(&self, target: NodeId, address: &PeerAddress, traffic: Traffic) -> PeerLink {
+        let address = self.address(target).unwrap_or_else(|| address.clone());
+        let mut links = self.links.lock().unwrap_or_else(PoisonError::into_inner);
+        if let Some((known, link)) = links.get(&(target, traffic)) {
+            turn(known, address);
+            return link.clone();
+        }
+        let (known, address) = watch::channel(address);
+        let acquaintance = Acquaintance { hello: self.hello_to(target), ..self.acquaintance.clone() };
+        let link = PeerLink::start::<RT, T>(Arc::clone(&self.transport), address, acquaintance);
+        links.insert((target, traffic), (known, link.clone()));
+        link
+    }
+
+    /// Where a peer is reached, as the layers above say.
+    pub(super) fn address(&self, of: NodeId) -> Option<PeerAddress> {
+        self.book.lock().unwrap_or_else(PoisonError::into_inner).get(&of).cloned()
+    }
+
+    /// The layers above say where peers are reached; links to those that have moved are made anew.
+    pub(super) fn reached_at(&self, addresses: BTreeMap<NodeId, PeerAddress>) {
+        let links = self.links.lock().unwrap_or_else(PoisonError::into_inner);
+        for ((node, _), (known, _)) in links.iter() {
+            if let Some(address) = addresses.get(node) {
+                turn(known, address.clone());
+            }
+        }
+        drop(links);
+        *self.book.lock().unwrap_or_else(PoisonError::into_inner) = addresses;
+    }
+}
+
+fn turn(known: &watch::Sender<PeerAddress>, to: PeerAddress) {
+    known.send_if_modified(|known| {
+        *known != to && {
+            *known = to;
+            true
+        }
+    });
+}

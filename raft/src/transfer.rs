@@ -1,0 +1,60 @@
+//! Leadership transfers with a deadline.
+//!
+//! An openraft leader that has begun a transfer rejects reads and writes for the rest of its term, and never ends that
+//! term itself. If the target fails and no other node campaigns, the group would stay unavailable.
+
+use std::time::Duration;
+
+use openraft::async_runtime::WatchReceiver;
+use openraft::raft::VoteRequest;
+use openraft::{AsyncRuntime, ServerState};
+use orbit_proto::store;
+
+use crate::consensus::{RaftVote, log_id_in};
+use crate::group::{Group, MembershipError, Raft};
+use crate::node::Environment;
+use crate::types::NodeId;
+
+/// Starts a transfer if this node leads. Unless `target` takes over within `deadline`, an election follows.
+pub(crate) async fn start<E: Environment>(
+    group: &Group<E>,
+    target: NodeId,
+    deadline: Duration,
+) -> Result<(), MembershipError> {
+    if group.raft().metrics().borrow_watched().id == target {
+        return Ok(());
+    }
+    let Some(term) = led_term::<E>(group.raft()).await? else { return Ok(()) };
+    group.raft().trigger().transfer_leader(target).await.map_err(|_| MembershipError::Stopped)?;
+    let (id, group) = (group.id(), group.downgrade());
+    // A task, because the caller may stop waiting.
+    drop(E::Runtime::spawn(async move {
+        E::Runtime::sleep(deadline).await;
+        let Some(raft) = group.upgrade().map(|group| group.raft().clone()) else { return };
+        if led_term::<E>(&raft).await == Ok(Some(term)) {
+            tracing::warn!(group = %id, %target, "leadership transfer timed out; starting an election");
+            step_down_and_campaign::<E>(&raft, term, target).await;
+        }
+    }));
+    Ok(())
+}
+
+/// The current term, if this node is its leader.
+async fn led_term<E: Environment>(raft: &Raft<E>) -> Result<Option<u64>, MembershipError> {
+    let term = raft.with_raft_state(|state| {
+        (state.server_state == ServerState::Leader).then_some(state.vote_ref().leader_id.term)
+    });
+    term.await.map_err(|_| MembershipError::Stopped)
+}
+
+/// openraft has no call to step down, so this node grants the vote that `target` should have requested. That is safe:
+/// the response goes to nobody, and a real request from `target` still has its log checked.
+async fn step_down_and_campaign<E: Environment>(raft: &Raft<E>, term: u64, target: NodeId) {
+    let after_own_log = log_id_in(store::LogId { term: term + 1, index: 0 });
+    let mut request = VoteRequest::new(RaftVote::new(term + 1, target), Some(after_own_log));
+    request.leadership_transfer = true;
+    if raft.vote(request).await.is_ok_and(|response| response.vote_granted) {
+        // With a pre-vote, in case the target has won meanwhile. Fails only if the group has stopped.
+        let _ = raft.trigger().elect(true).await;
+    }
+}
