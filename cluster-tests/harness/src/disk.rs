@@ -1,6 +1,6 @@
-//! Where a node keeps its data: a folder on the machine's disk, or a small file system in memory that can be filled.
+//! A node's disk: a plain folder, a small tmpfs that can be filled, or an image whose power can be cut.
 //!
-//! In memory a sync takes no time, so only a folder on a real disk shows what an unsynced write is worth.
+//! A sync on a tmpfs takes no time. Only an image can lose unsynced writes.
 
 use std::fs::File;
 use std::io::{ErrorKind, Write};
@@ -9,6 +9,7 @@ use std::path::{Path, PathBuf};
 use nix::mount::{MntFlags, MsFlags, mount, umount2};
 
 use crate::Error;
+use crate::power::Image;
 
 /// What kind of disk.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
@@ -21,6 +22,11 @@ pub enum Disk {
         /// Its size in MiB.
         mib: u32,
     },
+    /// An ext4 file system on a loop device, for [power cuts](crate::power).
+    Image {
+        /// Its size in MiB, at least 128. The image is sparse.
+        mib: u32,
+    },
 }
 
 /// A disk in use. Dropped, it is no longer mounted; what is in a folder stays.
@@ -28,6 +34,7 @@ pub enum Disk {
 pub struct MountedDisk {
     path: PathBuf,
     kind: Disk,
+    image: Option<Image>,
 }
 
 impl MountedDisk {
@@ -43,7 +50,16 @@ impl MountedDisk {
             let mounted = mount(Some("orbit-harness"), &path, Some("tmpfs"), MsFlags::empty(), Some(options.as_str()));
             mounted.map_err(Error::file("mounting a tmpfs (it needs root) at", &path))?;
         }
-        Ok(Self { path, kind })
+        let image = match kind {
+            Disk::Image { mib } => Some(Image::create(&path, mib)?),
+            Disk::Folder | Disk::Tmpfs { .. } => None,
+        };
+        Ok(Self { path, kind, image })
+    }
+
+    pub(crate) fn image(&self) -> Result<&Image, Error> {
+        let why = "does not support power cuts; use `Disk::Image`";
+        self.image.as_ref().ok_or_else(|| Error::File { path: self.path.clone(), why: why.to_owned() })
     }
 
     /// The folder for data; what fills the disk lies beside it.
@@ -133,7 +149,7 @@ impl MountedDisk {
 
 impl Drop for MountedDisk {
     fn drop(&mut self) {
-        if self.kind != Disk::Folder {
+        if let Disk::Tmpfs { .. } = self.kind {
             unmount(&self.path);
         }
     }

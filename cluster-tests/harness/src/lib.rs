@@ -38,6 +38,7 @@
 //! - [`node`]: what can be done to a node, with [`launch`], [`config`], [`addresses`];
 //! - [`links`]: cut and healed, with [`network`]: how nodes are wired;
 //! - [`disk`]: filled and wiped;
+//! - [`power`]: power cuts that lose or damage unsynced data;
 //! - [`worker`]: workers that go from node to node and keep a ledger, in the [`notebook`] that all share;
 //! - [`client`]: operations one by one, each recorded ([`recorder`]); histories in [`pages`];
 //! - [`load`]: workflows, callers who start them, and the verdict over what all were told;
@@ -65,6 +66,7 @@ pub mod node;
 pub mod notebook;
 pub mod owner;
 pub mod pages;
+pub mod power;
 pub mod process;
 pub mod recorder;
 pub mod sweep;

@@ -4,4 +4,5 @@
 mod end_to_end;
 mod links;
 mod nodes;
+mod power_cut;
 mod worlds;

@@ -1,0 +1,119 @@
+//! Damage to the unsynced tails of files.
+//!
+//! A tail is unsynced if the old file system has it and the clone of its block device does not. Damage only appends to
+//! the files of the clone, so it cannot change synced data.
+
+use std::fs::File;
+use std::io::{self, Read, Seek, SeekFrom, Write};
+use std::os::unix::fs::MetadataExt;
+use std::path::{Path, PathBuf};
+
+use rand::Rng;
+use rand::rngs::SmallRng;
+use rand::seq::IndexedRandom;
+
+use crate::Error;
+
+const SECTOR_BYTES: usize = 512;
+const PAGE_BYTES: usize = 4096;
+
+/// The effect of a power cut on the unsynced tail of one file.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Damage {
+    /// The whole tail is lost: the file stays as the block device had it.
+    Lose,
+    /// The whole tail survives.
+    Keep,
+    /// The tail ends at a random byte.
+    Truncate,
+    /// The file has its full length, with zeros from the start of the tail or from a random sector on.
+    Zero,
+    /// The file has its full length, and random sectors or pages of the tail are zeros.
+    Tear,
+}
+
+/// A file that had an unsynced tail at a cut.
+#[derive(Debug, Clone)]
+pub struct DamagedFile {
+    /// Its path on the node's disk.
+    pub path: PathBuf,
+    /// Its length on the block device.
+    pub durable_bytes: u64,
+    /// The length of the tail before the damage.
+    pub unsynced_bytes: u64,
+    /// The damage done to the tail.
+    pub damage: Damage,
+}
+
+impl Damage {
+    /// Every kind of damage.
+    pub const ALL: &[Self] = &[Self::Lose, Self::Keep, Self::Truncate, Self::Zero, Self::Tear];
+
+    /// Damages a non-empty tail that starts at `offset` in its file.
+    fn apply(self, tail: &mut Vec<u8>, offset: u64, random: &mut SmallRng) {
+        match self {
+            Self::Lose => tail.clear(),
+            Self::Keep => {}
+            Self::Truncate => tail.truncate(random.random_range(0..tail.len())),
+            Self::Zero => {
+                let mut sectors = blocks(tail, offset, SECTOR_BYTES);
+                let first = if random.random() { 0 } else { random.random_range(0..sectors.len()) };
+                sectors[first..].iter_mut().for_each(|sector| sector.fill(0));
+            }
+            Self::Tear => {
+                let mut blocks = blocks(tail, offset, if random.random() { SECTOR_BYTES } else { PAGE_BYTES });
+                let count = if random.random() { 1 } else { random.random_range(1..=blocks.len()) };
+                for _ in 0..count {
+                    let index = random.random_range(0..blocks.len());
+                    blocks[index].fill(0);
+                }
+            }
+        }
+    }
+}
+
+/// Splits a tail at the file offsets that are multiples of `size`.
+fn blocks(tail: &mut [u8], offset: u64, size: usize) -> Vec<&mut [u8]> {
+    let first_bytes = (size - (offset % size as u64) as usize).min(tail.len());
+    let (first, rest) = tail.split_at_mut(first_bytes);
+    std::iter::once(first).chain(rest.chunks_mut(size)).collect()
+}
+
+/// Appends a damaged copy of each unsynced tail under `written` to the same file under `durable`.
+pub(super) fn apply(
+    written: &Path,
+    durable: &Path,
+    damages: &[Damage],
+    random: &mut SmallRng,
+) -> Result<Vec<DamagedFile>, Error> {
+    let entries = std::fs::read_dir(durable).and_then(Iterator::collect::<io::Result<Vec<_>>>);
+    let mut entries = entries.map_err(Error::file("reading", durable))?;
+    entries.sort_by_key(std::fs::DirEntry::file_name);
+    let mut files = Vec::new();
+    for entry in entries {
+        let (source, path) = (written.join(entry.file_name()), entry.path());
+        let after = entry.metadata().map_err(Error::file("reading", &path))?;
+        // If a removal or a rename was not durable, the name is missing or belongs to another file.
+        let Some(before) = source.symlink_metadata().ok().filter(|before| before.ino() == after.ino()) else {
+            continue;
+        };
+        if after.is_dir() {
+            files.extend(apply(&source, &path, damages, random)?);
+        } else if after.is_file() && before.len() > after.len() {
+            let damage = damages.choose(random).copied().unwrap_or(Damage::Lose);
+            let (durable_bytes, unsynced_bytes) = (after.len(), before.len() - after.len());
+            let file = DamagedFile { path, durable_bytes, unsynced_bytes, damage };
+            append_tail(&source, &file, random).map_err(Error::file("damaging", &file.path))?;
+            files.push(file);
+        }
+    }
+    Ok(files)
+}
+
+fn append_tail(source: &Path, file: &DamagedFile, random: &mut SmallRng) -> io::Result<()> {
+    let (mut source, mut tail) = (File::open(source)?, Vec::new());
+    source.seek(SeekFrom::Start(file.durable_bytes))?;
+    source.read_to_end(&mut tail)?;
+    file.damage.apply(&mut tail, file.durable_bytes, random);
+    File::options().append(true).open(&file.path)?.write_all(&tail)
+}
