@@ -8,6 +8,7 @@
 //! - `power`: all nodes are gone at once;
 //! - `rolling`: nodes are stopped and started one after the other;
 //! - `replace`: a node loses its disk;
+//! - `transfer`: the target of a leadership transfer fails;
 //! - `bad_input`: what is no peer, and what is refused.
 
 mod bad_input;
@@ -18,8 +19,9 @@ mod probe;
 mod replace;
 mod rolling;
 pub mod scene;
+mod transfer;
 
 /// A number of the environment.
-fn number(variable: &str, otherwise: u64) -> u64 {
+pub fn number(variable: &str, otherwise: u64) -> u64 {
     std::env::var(variable).map_or(otherwise, |text| text.parse().unwrap())
 }

@@ -72,14 +72,20 @@ impl<'a> Scene<'a> {
     /// Three nodes, one cluster, no load.
     pub async fn quiet(world: &'a World) -> Self {
         let nodes = world.add_cluster(&["n1", "n2", "n3"], &options()).unwrap();
-        nodes.iter().for_each(|node| node.start(&launch()).unwrap());
+        let scene = Self::bootstrap(world, nodes, &launch()).await;
+        scene.balanced().await;
+        scene
+    }
+
+    /// Starts `nodes` as a new cluster and waits until they are ready.
+    pub async fn bootstrap(world: &'a World, nodes: Vec<Node>, launch: &Launch) -> Self {
+        nodes.iter().for_each(|node| node.start(launch).unwrap());
         let logs = nodes.iter().map(|node| node.dir().join("log")).collect();
         let load = Load::new(world.dir().to_owned(), logs);
         load.shared.at.send_replace(nodes.iter().map(Node::addresses).collect());
         let scene = Self { world, nodes, load };
         scene.ask(&scene.nodes[0], &Request::post("init", "", "/v1/cluster/init", json!({})), 200).await;
         scene.ready().await;
-        scene.balanced().await;
         scene
     }
 
@@ -107,8 +113,28 @@ impl<'a> Scene<'a> {
         body
     }
 
+    /// Runs `admin check` at `node` and asserts that it finds nothing. The check skips a replica that is still catching
+    /// up, so it is repeated until it has compared them all.
+    pub async fn admin_check(&self, node: &Node) {
+        for shard in 0..SHARDS {
+            let request = Request::post("check", "", "/v1/admin/check", json!({"shard": shard}));
+            until(&format!("admin check compares all replicas of shard {shard}"), async || {
+                let mut client = Client::patient(&self.load.shared.recorder, PATIENCE).unwrap();
+                let outcome = client.call(&node.addresses(), &request).await;
+                let Outcome::Answered { output: report, .. } = outcome else {
+                    println!("repeating admin check of shard {shard}: {outcome:?}");
+                    return false;
+                };
+                assert!(report["findings_total"] == 0, "admin check at {}: {report}", node.name());
+                let replicas = report["shards"][0]["replicas"].as_array().unwrap();
+                replicas.iter().filter(|replica| replica["hash"].is_string()).count() == self.nodes.len()
+            })
+            .await;
+        }
+    }
+
     /// What a node says of itself, if it says anything at once.
-    async fn health(&self, node: &Node) -> Value {
+    pub async fn health(&self, node: &Node) -> Value {
         let mut client = Client::patient(&self.load.shared.recorder, Duration::from_secs(5)).unwrap();
         match client.call(&node.addresses(), &Request::get("health", node.name(), "/v1/health")).await {
             Outcome::Answered { status: 200, output } => output,
