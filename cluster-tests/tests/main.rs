@@ -7,5 +7,6 @@ mod cluster;
 mod condition;
 mod disk_full;
 mod kill;
+mod power_cut;
 mod term;
 mod upgrade;

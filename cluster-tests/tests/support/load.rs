@@ -17,7 +17,7 @@ use tokio::time::timeout;
 use super::{PATIENCE, Shared, caller, workload};
 
 const WORKERS: usize = 3;
-const CALLERS: usize = 16;
+pub const CALLERS: usize = 16;
 /// Callers that keep a crowd asleep.
 const CROWD_CALLERS: usize = 16;
 

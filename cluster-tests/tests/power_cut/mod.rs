@@ -1,0 +1,136 @@
+//! Power cuts under load. Every store must open, keep all acknowledged work and pass `admin check`.
+//!
+//! - `store`: the cuts of one fresh store, and the checks after each;
+//! - `trigger`: the moment of a cut;
+//! - `large`: starts with large inputs.
+//!
+//! `POWER_CUTS` is the number of cuts per test. `POWER_SEED` seeds the load, the triggers and the damage; it does not
+//! repeat the timing of the processes. Each test prints one line `figures: {json}`.
+
+mod large;
+mod store;
+mod trigger;
+
+use std::panic::{AssertUnwindSafe, catch_unwind};
+
+use orbit_harness::power::Damage;
+use rand::rngs::SmallRng;
+use rand::{Rng, SeedableRng};
+use serde::Serialize;
+
+use crate::cluster::number;
+use crate::cluster::scene::world;
+use store::Store;
+use trigger::Trigger::{self, Flush, LogWrite, Progress};
+
+/// `admin check` reads the whole store, so a fresh store keeps the cuts cheap.
+const CUTS_PER_STORE: usize = 4;
+/// A test stops after this many failed stores. The harness keeps the folders of as many.
+const FAILED_STORES_MAX: u64 = 3;
+
+/// The load and the faults of one store.
+#[derive(Debug)]
+struct Profile {
+    /// Adds large inputs to the standard workload.
+    large_inputs: bool,
+    /// The value of `ORBIT_SNAPSHOT_EVERY`.
+    snapshot_every: Option<u32>,
+    damages: &'static [Damage],
+    triggers: [Trigger; CUTS_PER_STORE],
+}
+
+/// Stores use these profiles in turn.
+const PROFILES: [Profile; 6] = [
+    // No zeros: a store that refused to open would hide a silent loss.
+    Profile {
+        large_inputs: true,
+        snapshot_every: None,
+        damages: &[Damage::Truncate],
+        triggers: [Flush("state"); CUTS_PER_STORE],
+    },
+    Profile {
+        large_inputs: true,
+        snapshot_every: Some(50),
+        damages: &[Damage::Zero, Damage::Tear],
+        triggers: [LogWrite; CUTS_PER_STORE],
+    },
+    Profile {
+        large_inputs: false,
+        snapshot_every: Some(20),
+        damages: Damage::ALL,
+        triggers: [Progress, Flush("state"), LogWrite, Flush("state")],
+    },
+    // The block device exactly as the cut left it.
+    Profile {
+        large_inputs: true,
+        snapshot_every: Some(20),
+        damages: &[Damage::Lose],
+        triggers: [Flush("state"), Progress, LogWrite, Progress],
+    },
+    Profile {
+        large_inputs: false,
+        snapshot_every: None,
+        damages: Damage::ALL,
+        triggers: [LogWrite, LogWrite, Progress, LogWrite],
+    },
+    Profile {
+        large_inputs: true,
+        snapshot_every: None,
+        damages: Damage::ALL,
+        triggers: [LogWrite, Progress, LogWrite, Flush("log")],
+    },
+];
+
+/// Totals of one test.
+#[derive(Debug, Default, Serialize)]
+struct Figures {
+    nodes: usize,
+    seed: u64,
+    cuts: usize,
+    stores: u64,
+    failed_stores: u64,
+    executions: usize,
+    large_executions: usize,
+    /// Write-ahead log files that had an unsynced tail at a cut.
+    unsynced_wals: usize,
+    /// Table files that had an unsynced tail at a cut.
+    unsynced_tables: usize,
+    /// The longest time from starting the cut nodes until all of them were ready.
+    restart_max_ms: u128,
+}
+
+fn run(names: &[&str], default_cuts: u64) {
+    let (cuts, seed) = (number("POWER_CUTS", default_cuts) as usize, number("POWER_SEED", 1));
+    let mut random = SmallRng::seed_from_u64(seed);
+    let mut figures = Figures { nodes: names.len(), seed, ..Figures::default() };
+    for (first_cut, profile) in (0..cuts).step_by(CUTS_PER_STORE).zip(PROFILES.iter().cycle()) {
+        figures.stores += 1;
+        println!("store {}: {profile:?}", figures.stores);
+        let world = world(&format!("power-cut-{}", names.len()));
+        let outcome = catch_unwind(AssertUnwindSafe(|| {
+            world.run(async |world| {
+                let mut store = Store::start(world, names, profile, random.random()).await;
+                for trigger in profile.triggers.iter().take(cuts - first_cut) {
+                    store.cut_and_check(*trigger, &mut figures).await;
+                }
+                store.finish(&mut figures).await;
+            });
+        }));
+        figures.failed_stores += u64::from(outcome.is_err());
+        if figures.failed_stores == FAILED_STORES_MAX {
+            break;
+        }
+    }
+    println!("figures: {}", serde_json::to_string(&figures).unwrap());
+    assert_eq!(figures.failed_stores, 0, "stores failed with POWER_SEED={seed}; see the panics above");
+}
+
+#[test]
+fn one_node_loses_nothing() {
+    run(&["n1"], 12);
+}
+
+#[test]
+fn three_nodes_lose_nothing() {
+    run(&["n1", "n2", "n3"], 12);
+}

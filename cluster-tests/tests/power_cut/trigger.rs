@@ -1,0 +1,69 @@
+//! The moment of a cut. Data is unsynced only briefly, so most cuts are aimed at a write.
+
+use std::path::{Path, PathBuf};
+use std::time::Duration;
+
+use orbit_harness::Node;
+use rand::Rng;
+use rand::rngs::SmallRng;
+use tokio::time::sleep;
+
+use crate::support::Shared;
+
+/// The cut happens after this many acknowledgements even if the awaited write has not been seen.
+const ACKS_MAX: u64 = 1_000;
+
+#[derive(Debug, Clone, Copy)]
+pub enum Trigger {
+    /// After a random number of acknowledgements.
+    Progress,
+    /// Right after an append to the write-ahead log of the log database.
+    LogWrite,
+    /// Shortly after the database in this folder creates a table file.
+    Flush(&'static str),
+}
+
+impl Trigger {
+    /// Returns when the power of `node` should be cut.
+    pub async fn wait(self, node: &Node, shared: &Shared, random: &mut SmallRng) {
+        let data = node.disk(|disk| Ok(disk.data())).unwrap();
+        let (acks, delay) = (random.random_range(20..100), Duration::from_millis(random.random_range(0..60)));
+        shared.progress(acks).await;
+        let write = async {
+            match self {
+                Self::Progress => {}
+                Self::LogWrite => wal_append(&data.join("log")).await,
+                Self::Flush(database) => {
+                    new_table(&data.join(database)).await;
+                    sleep(delay).await;
+                }
+            }
+        };
+        tokio::select! {
+            () = write => {}
+            () = shared.progress(ACKS_MAX) => println!("{self:?} was not seen; cutting anyway"),
+        }
+    }
+}
+
+async fn wal_append(database: &Path) {
+    let length = || Some(newest(database, "log")?.metadata().ok()?.len());
+    let before = length();
+    // A sync can be shorter than the resolution of a timer.
+    while length() == before {
+        tokio::task::yield_now().await;
+    }
+}
+
+async fn new_table(database: &Path) {
+    let before = newest(database, "sst");
+    while newest(database, "sst") <= before {
+        sleep(Duration::from_millis(2)).await;
+    }
+}
+
+/// The file with this extension and the highest number.
+fn newest(database: &Path, extension: &str) -> Option<PathBuf> {
+    let paths = std::fs::read_dir(database).unwrap().flatten().map(|entry| entry.path());
+    paths.filter(|path| path.extension().is_some_and(|found| found == extension)).max()
+}
