@@ -1,5 +1,6 @@
-//! From the version before to this one, back, and on, under load. `ORBIT_BIN_BEFORE` names the program of the version
-//! before, which knows clusters of one node only; `make long PART=roll` builds it.
+//! Upgrades and rollbacks under load. `ORBIT_BIN_BEFORE` names the older binary; `make long PART=roll` builds it.
+//!
+//! The single-node test needs a release with cluster format 1, and the three-node test a release with format 2.
 
 use std::path::PathBuf;
 
@@ -14,10 +15,12 @@ const ROUNDS: usize = 3;
 /// Acknowledgements between two steps.
 const PROGRESS: u64 = 150;
 
+fn binary_before() -> PathBuf {
+    std::env::var_os("ORBIT_BIN_BEFORE").expect("ORBIT_BIN_BEFORE names the program of the version before").into()
+}
+
 fn before() -> Launch {
-    let program =
-        std::env::var_os("ORBIT_BIN_BEFORE").expect("ORBIT_BIN_BEFORE names the program of the version before");
-    Launch::dev(PathBuf::from(program))
+    Launch::dev(binary_before())
 }
 
 /// Ends the node and starts it as another version, under load.
@@ -89,5 +92,48 @@ fn a_node_rolls_forward_and_back_until_its_format_is_raised_and_then_others_join
         first.restart().await.unwrap_or_else(|error| panic!("{error}"));
         let histories = scene.end().await;
         println!("{} histories are whole", histories.len());
+    });
+}
+
+/// Restarts the nodes as `version`, one at a time. The node at index `killed` gets SIGKILL, so that `version` has to
+/// recover a store that the other version did not close.
+async fn roll(scene: &Scene<'_>, name: &str, version: &Launch, killed: usize) {
+    for (index, node) in scene.nodes.iter().enumerate() {
+        if index == killed {
+            assert_eq!(node.kill().await.unwrap().code(), None, "{} had already exited", node.name());
+        } else {
+            assert_eq!(node.terminate().await.unwrap().code(), Some(0), "{} did not exit cleanly", node.name());
+        }
+        // While the second node is down, the quorum is one node of each version.
+        scene.load.shared.progress(PROGRESS).await;
+        node.start(version).unwrap();
+        scene.ready().await;
+        // Every node leads a shard again, so each version replicates to the other.
+        scene.balanced().await;
+        scene.whole(&format!("{name}-{}", node.name())).await;
+        if index == killed {
+            scene.admin_check(node).await;
+        }
+    }
+}
+
+#[test]
+fn three_nodes_roll_forward_and_back() {
+    world("roll-three").run(async |world| {
+        // Each version must open a store whose log the other has purged.
+        let [old, new] = [Launch::server(binary_before()).arg("--insecure-listen"), launch()]
+            .map(|version| version.env("ORBIT_SNAPSHOT_EVERY", "100"));
+        let nodes = world.add_cluster(&["n1", "n2", "n3"], &options()).unwrap();
+        let mut scene = Scene::bootstrap(world, nodes, &old).await;
+        scene.load.load(5).await;
+        scene.balanced().await;
+        scene.load.shared.progress(PROGRESS).await;
+        let format = format_of(&scene, &scene.nodes[0]).await;
+        for (name, version, killed) in [("upgrade", &new, 1), ("rollback", &old, 1), ("second-upgrade", &new, 0)] {
+            roll(&scene, name, version, killed).await;
+            assert_eq!(format_of(&scene, &scene.nodes[0]).await, format, "the {name} changed the cluster format");
+        }
+        scene.end().await;
+        scene.admin_check(&scene.nodes[0]).await;
     });
 }
