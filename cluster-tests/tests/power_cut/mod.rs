@@ -5,7 +5,8 @@
 //! - `large`: starts with large inputs.
 //!
 //! `POWER_CUTS` is the number of cuts per test. `POWER_SEED` seeds the load, the triggers and the damage; it does not
-//! repeat the timing of the processes. Each test prints one line `figures: {json}`.
+//! repeat the timing of the processes. `POWER_PROFILE` restricts a run to one index of `PROFILES`. Each test prints one
+//! line `figures: {json}`.
 
 mod large;
 mod store;
@@ -21,7 +22,7 @@ use serde::Serialize;
 use crate::cluster::number;
 use crate::cluster::scene::world;
 use store::Store;
-use trigger::Trigger::{self, Flush, LogWrite, Progress};
+use trigger::Trigger::{self, Flush, LogWrite, ManifestWrite, Progress};
 
 /// `admin check` reads the whole store, so a fresh store keeps the cuts cheap.
 const CUTS_PER_STORE: usize = 4;
@@ -40,7 +41,7 @@ struct Profile {
 }
 
 /// Stores use these profiles in turn.
-const PROFILES: [Profile; 6] = [
+static PROFILES: [Profile; 7] = [
     // No zeros: a store that refused to open would hide a silent loss.
     Profile {
         large_inputs: true,
@@ -58,7 +59,7 @@ const PROFILES: [Profile; 6] = [
         large_inputs: false,
         snapshot_every: Some(20),
         damages: Damage::ALL,
-        triggers: [Progress, Flush("state"), LogWrite, Flush("state")],
+        triggers: [Progress, Flush("state"), LogWrite, ManifestWrite("state")],
     },
     // The block device exactly as the cut left it.
     Profile {
@@ -78,6 +79,12 @@ const PROFILES: [Profile; 6] = [
         snapshot_every: None,
         damages: Damage::ALL,
         triggers: [LogWrite, Progress, LogWrite, Flush("log")],
+    },
+    Profile {
+        large_inputs: false,
+        snapshot_every: Some(20),
+        damages: &[Damage::Zero, Damage::Tear],
+        triggers: [ManifestWrite("state"); CUTS_PER_STORE],
     },
 ];
 
@@ -103,7 +110,11 @@ fn run(names: &[&str], default_cuts: u64) {
     let (cuts, seed) = (number("POWER_CUTS", default_cuts) as usize, number("POWER_SEED", 1));
     let mut random = SmallRng::seed_from_u64(seed);
     let mut figures = Figures { nodes: names.len(), seed, ..Figures::default() };
-    for (first_cut, profile) in (0..cuts).step_by(CUTS_PER_STORE).zip(PROFILES.iter().cycle()) {
+    let profiles = match std::env::var("POWER_PROFILE") {
+        Ok(index) => std::slice::from_ref(&PROFILES[index.parse::<usize>().unwrap()]),
+        Err(_) => &PROFILES,
+    };
+    for (first_cut, profile) in (0..cuts).step_by(CUTS_PER_STORE).zip(profiles.iter().cycle()) {
         figures.stores += 1;
         println!("store {}: {profile:?}", figures.stores);
         let world = world(&format!("power-cut-{}", names.len()));

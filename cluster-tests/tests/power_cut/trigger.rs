@@ -21,6 +21,8 @@ pub enum Trigger {
     LogWrite,
     /// Shortly after the database in this folder creates a table file.
     Flush(&'static str),
+    /// Right after an append to the manifest of the database in this folder.
+    ManifestWrite(&'static str),
 }
 
 impl Trigger {
@@ -32,7 +34,8 @@ impl Trigger {
         let write = async {
             match self {
                 Self::Progress => {}
-                Self::LogWrite => wal_append(&data.join("log")).await,
+                Self::LogWrite => append(&data.join("log"), ".log").await,
+                Self::ManifestWrite(database) => append(&data.join(database), "MANIFEST-").await,
                 Self::Flush(database) => {
                     new_table(&data.join(database)).await;
                     sleep(delay).await;
@@ -46,8 +49,8 @@ impl Trigger {
     }
 }
 
-async fn wal_append(database: &Path) {
-    let length = || Some(newest(database, "log")?.metadata().ok()?.len());
+async fn append(database: &Path, pattern: &str) {
+    let length = || Some(newest(database, pattern)?.metadata().ok()?.len());
     let before = length();
     // A sync can be shorter than the resolution of a timer.
     while length() == before {
@@ -56,14 +59,14 @@ async fn wal_append(database: &Path) {
 }
 
 async fn new_table(database: &Path) {
-    let before = newest(database, "sst");
-    while newest(database, "sst") <= before {
+    let before = newest(database, ".sst");
+    while newest(database, ".sst") <= before {
         sleep(Duration::from_millis(2)).await;
     }
 }
 
-/// The file with this extension and the highest number.
-fn newest(database: &Path, extension: &str) -> Option<PathBuf> {
+/// The file with the highest number among those whose name contains `pattern`.
+fn newest(database: &Path, pattern: &str) -> Option<PathBuf> {
     let paths = std::fs::read_dir(database).unwrap().flatten().map(|entry| entry.path());
-    paths.filter(|path| path.extension().is_some_and(|found| found == extension)).max()
+    paths.filter(|path| path.file_name().is_some_and(|name| name.to_string_lossy().contains(pattern))).max()
 }

@@ -1,7 +1,10 @@
 //! Damage to the unsynced tails of files.
 //!
-//! A tail is unsynced if the old file system has it and the clone of its block device does not. Damage only appends to
-//! the files of the clone, so it cannot change synced data.
+//! A tail is unsynced if the old file system has it and the clone of its block device does not. Damaged tails are
+//! appended to the files of the clone, so synced data stays intact.
+//!
+//! A file of at most one sector that was overwritten in place gets either its old or its new content. Unsynced
+//! overwrites in larger files are always lost.
 
 use std::fs::File;
 use std::io::{self, Read, Seek, SeekFrom, Write};
@@ -105,6 +108,11 @@ pub(super) fn apply(
             let file = DamagedFile { path, durable_bytes, unsynced_bytes, damage };
             append_tail(&source, &file, random).map_err(Error::file("damaging", &file.path))?;
             files.push(file);
+        } else if after.is_file() && before.len() == after.len() && after.len() <= SECTOR_BYTES as u64 {
+            let survives = damages.choose(random).is_some_and(|damage| *damage != Damage::Lose) && random.random();
+            if survives {
+                std::fs::copy(&source, &path).map_err(Error::file("overwriting", &path))?;
+            }
         }
     }
     Ok(files)
