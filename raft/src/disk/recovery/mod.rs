@@ -55,7 +55,7 @@ pub(super) fn open(path: &Path, mut options: Options, synced: Option<u64>) -> Re
     // The recovery mode does not apply to the manifest, but RocksDB accepts one that is truncated.
     let manifest = torn_manifest(path);
     manifest.iter().try_for_each(TornTail::truncate).map_err(failed)?;
-    if (synced.is_some() || manifest.is_some())
+    if path.join("CURRENT").exists()
         && let Err(error) = verify(path, &options, synced.unwrap_or(0))
     {
         manifest.iter().try_for_each(TornTail::restore).map_err(failed)?;
@@ -71,6 +71,10 @@ pub(super) fn open(path: &Path, mut options: Options, synced: Option<u64>) -> Re
 /// Tries the recovery read-only: a normal open would delete the damaged files.
 fn verify(path: &Path, options: &Options, synced: u64) -> Result<(), Error> {
     let db = DB::open_for_read_only(options, path, false).map_err(|error| open_error(path, &error))?;
+    // The last rows hold the node's identity, which is read right after opening.
+    let mut rows = db.raw_iterator();
+    rows.seek_to_last();
+    rows.status().map_err(|error| open_error(path, &error))?;
     match db.latest_sequence_number() {
         found if found < synced => Err(Error::damaged(format!("{synced} writes were synced, {found} are readable"))),
         _ => Ok(()),
