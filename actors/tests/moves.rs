@@ -249,7 +249,7 @@ async fn a_leadership_is_given_to_nobody_who_could_not_lead() {
         voted
     };
     let (code, message) = refused(Some(voted[0]), 3, HOUR).await;
-    assert!(code == Code::InvalidRequest && message.contains("node 3 is not well"), "{message}");
+    assert!(code == Code::InvalidRequest && message.contains("node 3 is unhealthy"), "{message}");
     eventually("a node that leads nothing", async || (leads(cluster.node(3)) == 0).then_some(())).await;
     cluster.stop(3).await;
     let error = cluster.node(1).transfer(Some(voted[0]), 3, HOUR).await.unwrap_err();

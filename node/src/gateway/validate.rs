@@ -18,7 +18,7 @@ const OPAQUE_BYTES_MAX: usize = 2_048;
 const TEXT_BYTES_MAX: usize = 16 << 10;
 /// How many task versions a worker may name.
 const CONTRACTS_MAX: usize = 1_000;
-/// How many units one call may name: a `for` has no more elements.
+/// Most units that one request may name.
 const STEPS_MAX: usize = 10_000;
 /// How many attributes a filter may name.
 const ATTRIBUTES_MAX: usize = 16;

@@ -31,7 +31,7 @@ pub(super) fn check(outline: &Outline<'_>, report: &mut Report) -> IrVersion {
         match ALL.into_iter().find(|version| version.name() == text) {
             None => report.fault(node.place, "/ir_version", "orbit-ir/1, orbit-ir/2 or orbit-ir/3 expected"),
             Some(written) if written < needed => {
-                let message = format!("this document uses features that need {}", needed.name());
+                let message = format!("this document uses a feature that needs {}", needed.name());
                 report.fault(node.place, "/ir_version", message);
             }
             Some(_) => {}
