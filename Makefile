@@ -1,7 +1,7 @@
 # Few verbs; the work itself is in scripts/ and ci/. A fresh machine needs nothing but rustup: `make demo`, `make test`.
 SHELL := bash
 .DEFAULT_GOAL := help
-.PHONY: help demo test check fix bench long clean
+.PHONY: help demo test quick check fix bench long clean
 
 help: ## list the verbs
 	@grep -hE '^[a-z]+:.*## ' $(MAKEFILE_LIST) | sed -E 's/^([a-z]+):.*## /\1\t/' | expand -t 8
@@ -10,10 +10,13 @@ demo: ## build orbit and show four stories: orders that succeed, one undone, a k
 	@NODES=$(or $(NODES),1) scripts/demo
 
 test: ## everything that CI demands: checks, tests in all languages, short forms of the slow suites
-	@ci/run-parts deps format clippy deny test doctest planted kill harness cluster sim linear model python examples demo
+	@ci/run-parts deps format lint clippy deny build test doctest planted kill harness cluster power sim linear model python examples demo
 
-check: ## the quick part of it: format, lints, dependencies, house rules; changes nothing
-	@ci/run-parts deps format clippy deny tidy
+quick: ## format, lints, house rules and the fast tests; run it before each commit
+	@ci/run-parts deps format lint clippy deny build quick
+
+check: ## format, lints, dependencies and house rules only
+	@ci/run-parts deps format lint clippy deny tidy
 
 fix: ## format, and repair what clippy can repair
 	@scripts/fix

@@ -29,6 +29,10 @@ ALL_TESTS=("${TESTED[@]}" --cargo-profile checked --config-file ci/nextest.toml 
 say() { printf '%s\n' "$*"; }
 die() { printf '%s: %s\n' "${0##*/}" "$*" >&2; exit 1; }
 
+process_tests() { # process_tests MODULE[|MODULE…]: the nextest filter for these modules of cluster-tests/tests
+  say "binary_id(orbit-cluster-tests::integration) and test(/^($1)::/)"
+}
+
 need() { # need TOOL…: a missing one is named together with its cure
   local tool
   for tool in "$@"; do

@@ -4,6 +4,8 @@ use crate::{Finding, tree::Tree};
 
 /// Folders whose files must be mentioned somewhere else.
 const FOLDERS: &[&str] = &["examples/", "scripts/", "ci/"];
+/// Lists scripts without using them.
+const LINT_EXEMPTIONS: &str = "ci/lint-exempt.txt";
 
 /// Files of `examples/`, `scripts/` and `ci/` that no other file names, neither by path nor by a folder around them.
 #[must_use]
@@ -19,7 +21,7 @@ fn is_named(tree: &Tree, path: &str) -> bool {
     // The top folder alone (`examples`) names nothing in particular; those below it do.
     let names: Vec<&str> =
         path.match_indices('/').skip(1).map(|(end, _)| &path[..end]).chain(std::iter::once(path)).collect();
-    tree.files().any(|(other, text)| {
+    tree.files().filter(|(other, _)| *other != LINT_EXEMPTIONS).any(|(other, text)| {
         // Files of the same folder name each other only by being neighbours, which proves no use.
         let own_folder = other.rsplit_once('/').map(|(folder, _)| folder);
         names.iter().any(|name| other != path && own_folder != Some(name) && text.contains(name))
