@@ -86,7 +86,7 @@ fn is_lost(part: &store::Part, state: &Reader<'_>) -> Result<bool, state_store::
     // With further preconditions, the part may have been skipped for another reason.
     let ([precondition], [_, ..]) = (&part.preconditions[..], &part.events[..]) else { return Ok(false) };
     Ok(match (&precondition.check, state.position(&part.execution_id)?) {
-        (Some(Check::Absent(_)), None) => true,
+        (Some(Check::Absent(_) | Check::Position(_)), None) => true,
         (Some(Check::Position(expected)), Some(stored)) => (stored.run, stored.seq) <= (expected.run, expected.seq),
         _ => false,
     })

@@ -53,7 +53,7 @@ impl Gated {
         self.0.get()?.refusal(group, parts)
     }
 
-    /// Why peer handshake failed; nothing if it is.
+    /// The reason to refuse a peer, if any.
     pub(crate) fn refuses_peer(&self, hello: &Hello) -> Option<String> {
         let format = self.0.get()?.format();
         // Versions that do not say it know the first format.

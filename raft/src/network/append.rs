@@ -5,7 +5,7 @@ use futures::stream::FuturesOrdered;
 use futures::{FutureExt, StreamExt};
 use openraft::raft::AppendEntriesResponse;
 use orbit_proto::peer::{self, Frame};
-use tokio::sync::mpsc;
+use tokio::sync::{mpsc, oneshot};
 
 use super::server::{refused, replied};
 use super::wire;
@@ -76,5 +76,8 @@ async fn follows_durably<E: Environment>(raft: &Raft<E>, vote: RaftVote, prev: O
         }
     }
     // Linearizable reads rely on this answer, so it must come from the core and not from a published copy.
-    raft.with_raft_state(move |state| *state.vote_ref() == vote).await.unwrap_or(false)
+    // `with_raft_state` would log an error whenever the regular response arrives first.
+    let (reply, current) = oneshot::channel();
+    let asked = raft.external_request(move |state| reply.send(*state.vote_ref()).unwrap_or_default()).await;
+    asked.is_ok() && current.await == Ok(vote)
 }

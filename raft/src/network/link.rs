@@ -119,7 +119,7 @@ impl<T: Transport> Link<T> {
         }
     }
 
-    /// Says why peer handshake failed: once, as long as it stays the same reason.
+    /// Logs a handshake failure once per reason.
     fn note(&mut self, error: &Error) {
         let (node, address) = (self.acquaintance.hello.target_node_id, self.address.borrow().clone());
         match error {

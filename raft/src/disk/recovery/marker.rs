@@ -4,20 +4,27 @@
 //!   sequence u64 │ XXH3-64 of those 8 bytes, u64        big-endian
 //! ```
 //!
-//! It is overwritten after every sync and never synced itself, so it is a lower bound: exact after a process crash,
-//! and as old as the kernel's last writeback after a power cut.
+//! It is overwritten after every sync of the log and rarely synced itself, so it is a lower bound: exact after a
+//! process crash, and at most [`SYNC_EVERY`] syncs behind after a power cut.
 
 use std::fs::{File, OpenOptions, TryLockError};
 use std::io::ErrorKind;
 use std::os::unix::fs::FileExt;
 use std::path::Path;
+use std::sync::atomic::{AtomicU64, Ordering};
 
 use xxhash_rust::xxh3::xxh3_64;
 
 use crate::disk::Error;
 
+/// Updates of the marker per sync of it.
+const SYNC_EVERY: u64 = 256;
+
 /// The open marker file, locked so that recovery never inspects a database that is in use.
-pub(in crate::disk) struct SyncMarker(File);
+pub(in crate::disk) struct SyncMarker {
+    file: File,
+    updates: AtomicU64,
+}
 
 impl SyncMarker {
     pub(in crate::disk) fn lock(directory: &Path) -> Result<Self, Error> {
@@ -25,7 +32,7 @@ impl SyncMarker {
             OpenOptions::new().read(true).write(true).create(true).truncate(false).open(directory.join("SYNCED"));
         let file = file.map_err(|error| Error::failed("opening the store", error))?;
         match file.try_lock() {
-            Ok(()) => Ok(SyncMarker(file)),
+            Ok(()) => Ok(SyncMarker { file, updates: AtomicU64::new(0) }),
             Err(TryLockError::WouldBlock) => Err(Error::InUse { path: directory.display().to_string() }),
             Err(TryLockError::Error(error)) => Err(Error::failed("locking the store", error)),
         }
@@ -34,7 +41,7 @@ impl SyncMarker {
     /// The sequence number, unless the file is new or was torn itself.
     pub(in crate::disk) fn read(&self) -> Result<Option<u64>, Error> {
         let mut fields = [[0; 8]; 2];
-        match self.0.read_exact_at(fields.as_flattened_mut(), 0) {
+        match self.file.read_exact_at(fields.as_flattened_mut(), 0) {
             Ok(()) => Ok(Some(u64::from_be_bytes(fields[0])).filter(|sequence| encode(*sequence) == fields)),
             Err(error) if error.kind() == ErrorKind::UnexpectedEof => Ok(None),
             Err(error) => Err(Error::failed("opening the store", error)),
@@ -42,15 +49,19 @@ impl SyncMarker {
     }
 
     pub(in crate::disk) fn write(&self, sequence: u64) -> Result<(), Error> {
-        let written = self.0.write_all_at(encode(sequence).as_flattened(), 0);
-        written.map_err(|error| Error::failed("syncing the store", error))
+        let failed = |error| Error::failed("syncing the store", error);
+        self.file.write_all_at(encode(sequence).as_flattened(), 0).map_err(failed)?;
+        if self.updates.fetch_add(1, Ordering::Relaxed).is_multiple_of(SYNC_EVERY) {
+            self.file.sync_data().map_err(failed)?;
+        }
+        Ok(())
     }
 }
 
 impl Drop for SyncMarker {
     fn drop(&mut self) {
         // Closing is not enough while a forked child still shares the descriptor.
-        let _ = self.0.unlock();
+        let _ = self.file.unlock();
     }
 }
 

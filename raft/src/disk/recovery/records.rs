@@ -18,9 +18,9 @@ const ZERO_RUN: usize = 16;
 pub(super) enum Damage {
     /// The file ends inside the record.
     Truncated,
-    /// The file is zero from inside the record to its end.
+    /// Part of the record was not written, and only zeros follow it.
     ZeroTail,
-    /// A sector of the record was not written, but later ones were.
+    /// A sector of the record was not written, but data follows the record.
     ZeroSector,
     /// An incomplete write does not explain it.
     Corrupt,
@@ -61,9 +61,10 @@ fn classify(file: &[u8], start: usize, end: usize) -> Damage {
         let sector_end = (sector + 1) * SECTOR;
         file.get(start.max(sector_end - ZERO_RUN)..sector_end).is_some_and(is_zero)
     };
-    if is_zero(&file[end - 1..]) {
+    let has_unwritten_sector = (start / SECTOR..end.div_ceil(SECTOR)).any(is_unwritten);
+    if is_zero(&file[end..]) && (file[end - 1] == 0 || has_unwritten_sector) {
         Damage::ZeroTail
-    } else if (start / SECTOR..end.div_ceil(SECTOR)).any(is_unwritten) {
+    } else if has_unwritten_sector {
         Damage::ZeroSector
     } else {
         Damage::Corrupt
@@ -97,6 +98,15 @@ mod tests {
     fn padding_is_no_damage() {
         for padding in 0..=HEADER {
             assert_eq!(first_damage(&file(&[BLOCK - HEADER - padding, 9, 9]).0), None);
+        }
+    }
+
+    #[test]
+    fn an_unwritten_sector_is_a_tail_only_in_the_last_record() {
+        for (lengths, damage) in [(&[2_000][..], Damage::ZeroTail), (&[2_000, 9], Damage::ZeroSector)] {
+            let (mut file, _) = file(lengths);
+            file[SECTOR..2 * SECTOR].fill(0);
+            assert_eq!(first_damage(&file), Some((0, damage)));
         }
     }
 
