@@ -252,7 +252,7 @@ def arrived(node: Node) -> dict[str, Any]:
     installed = node.told("a snapshot is installed")
     return {
         "snapshot_mib": sum(line["bytes"] for line in installed) // MIB, "snapshots": len(installed),
-        "arrived_in_vain": len(node.told("a snapshot is not installed")),
+        "arrived_in_vain": len(node.told("failed to install a snapshot")),
     }  # fmt: skip
 
 

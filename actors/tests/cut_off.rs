@@ -18,7 +18,7 @@ async fn without_a_majority_a_node_is_cut_off_and_names_the_others() {
     cluster.stop(2).await;
     cluster.stop(3).await;
     let reason = eventually("a node that is cut off", async || cluster.node(1).cut_off()).await;
-    assert_eq!(reason, "too few nodes answer this one to go on: bring back {2, 3}");
+    assert_eq!(reason, "no quorum: bring back nodes {2, 3}");
     let nodes = cluster.node(1).nodes().await.unwrap();
     assert_eq!(nodes.iter().map(|node| node.answers).collect::<Vec<_>>(), [true, false, false]);
     let refused = cluster.node(1).leave(2, true).await.unwrap_err();

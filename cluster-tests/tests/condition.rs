@@ -188,7 +188,7 @@ fn disks_fill_up_and_are_freed_and_nothing_is_lost() {
             cluster.begin(number % 3, "work", &format!("second-{number}"), &json!({})).await;
         }
         cluster.led([0, -1, -1]).await;
-        says(&nodes[0], "the disk is full: this node begins no executions");
+        says(&nodes[0], "the disk is full: this node rejects starts");
         cluster.hears_of_disk(2, 0, "full").await;
 
         println!("all are full: nothing begins, all else goes on");

@@ -52,7 +52,8 @@ const GREETINGS: [Greeting; 6] = [
     Greeting {
         what: "that does not know the format of the cluster",
         change: |hello| hello.format = 0,
-        answer: "node 7 (version 0.0.1) supports formats up to 1, but the cluster has format 2: start it with a newer version",
+        answer: "node 7 (version 0.0.1) supports formats up to 1, but the cluster has format 2: \
+                 start it with a newer version",
     },
 ];
 

@@ -69,7 +69,7 @@ pub struct Run {
 #[derive(Clone, Debug, PartialEq, thiserror::Error)]
 pub enum Refusal {
     /// The run is over.
-    #[error("the execution is over or ends; look at its result, or start another one")]
+    #[error("the execution has finished or is finishing; read its result, or start a new one")]
     Finished,
     /// The input breaks the contract.
     #[error("the input breaks the contract: {}", listed(.0))]

@@ -135,7 +135,7 @@ fn reach<E: Environment>(running: &Running<E>, removed: bool) {
             "this node was removed from the cluster; stop it, and delete its data before it is started again"
                 .to_owned(),
         ),
-        (false, false) => Some(format!("too few nodes answer this one to go on: bring back {silent:?}")),
+        (false, false) => Some(format!("no quorum: bring back nodes {silent:?}")),
         (false, true) if unreached => Some(
             "the other nodes do not reach this one, which reaches them: see that its peer port is open, and that \
              peer.advertise is right"

@@ -13,7 +13,7 @@ use rand::rngs::SmallRng;
 use tokio::time::{Instant, sleep};
 
 const SYNCED: [u8; 5_000] = [1; 5_000];
-const UNSYNCED: [u8; 50_000] = [2; 50_000];
+static UNSYNCED: [u8; 50_000] = [2; 50_000];
 
 /// Writes a partly synced file and cuts the power. Returns the file's tail, or `None` if the kernel had already
 /// written some of it back, for example because another process called `sync`.

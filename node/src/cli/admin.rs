@@ -9,7 +9,7 @@ use super::remote::{Asks, Remote, duration};
 use super::{Error, counted, table};
 use crate::client::{Call, Client, Harm};
 
-/// Look after what the cluster stores.
+/// Check stored data.
 #[derive(Debug, clap::Args)]
 pub(crate) struct Admin {
     #[command(subcommand)]
