@@ -1,7 +1,7 @@
 # Few verbs; the work itself is in scripts/ and ci/. A fresh machine needs nothing but rustup: `make demo`, `make test`.
 SHELL := bash
 .DEFAULT_GOAL := help
-.PHONY: help demo test quick check fix bench long clean
+.PHONY: help demo traces test quick check fix bench long clean
 
 help: ## list the verbs
 	@grep -hE '^[a-z]+:.*## ' $(MAKEFILE_LIST) | sed -E 's/^([a-z]+):.*## /\1\t/' | expand -t 8
@@ -9,8 +9,11 @@ help: ## list the verbs
 demo: ## build orbit and show four stories: orders that succeed, one undone, a killed worker, a killed node; NODES=3
 	@NODES=$(or $(NODES),1) scripts/demo
 
+traces: ## run one order with a retry and compensations, and show its trace in Jaeger until Ctrl-C
+	@scripts/traces
+
 test: ## everything that CI demands: checks, tests in all languages, short forms of the slow suites
-	@ci/run-parts deps format lint clippy deny build test doctest planted kill harness cluster power sim linear model python examples demo
+	@ci/run-parts deps format lint clippy deny build test doctest planted kill harness cluster power sim linear model python tracing monitoring examples demo
 
 quick: ## format, lints, house rules and the fast tests; run it before each commit
 	@ci/run-parts deps format lint clippy deny build quick

@@ -78,6 +78,7 @@ class Task:
     deadline_ms: int | None
     progress: Any
     heartbeat: Callable[[Any], None]
+    traceparent: str | None = None
 
 
 @dataclass
@@ -301,6 +302,7 @@ class Worker:
                 deadline_ms=task.deadline_ms if task.HasField("deadline_ms") else None,
                 progress=json.loads(task.last_heartbeat_details or b"null"),
                 heartbeat=heartbeat,
+                traceparent=task.traceparent or None,
             )
         )
         return json.dumps(output, allow_nan=False).encode()
