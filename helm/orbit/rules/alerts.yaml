@@ -1,0 +1,175 @@
+# Prometheus alert rules for Orbit. Each cluster must have its own `job` label. The runbooks are in docs/alerts.md.
+groups:
+  - name: orbit-cluster
+    rules:
+      - alert: OrbitClusterDown
+        expr: group by (job) (last_over_time(orbit_ready[1d])) unless on (job) orbit_ready
+        for: 2m
+        labels: {severity: critical}
+        annotations:
+          summary: No node of {{ $labels.job }} can be scraped.
+          runbook: docs/alerts.md#orbitclusterdown
+
+      - alert: OrbitNodeDown
+        expr: up == 0 and on (job) orbit_ready
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: Node {{ $labels.instance }} cannot be scraped.
+          runbook: docs/alerts.md#orbitnodedown
+
+      - alert: OrbitNodeNotReady
+        expr: orbit_ready == 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: Node {{ $labels.instance }} is not ready.
+          runbook: docs/alerts.md#orbitnodenotready
+
+      - alert: OrbitShardWithoutLeader
+        expr: max by (job, shard) (orbit_shard_leader) == 0
+        for: 2m
+        labels: {severity: critical}
+        annotations:
+          summary: Shard {{ $labels.shard }} of {{ $labels.job }} has no leader.
+          runbook: docs/alerts.md#orbitshardwithoutleader
+
+      - alert: OrbitFrequentLeaderChanges
+        expr: max by (job) (sum by (job, shard) (increase(orbit_leader_changes_total[15m]))) > 8
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: Shard leadership in {{ $labels.job }} is unstable.
+          runbook: docs/alerts.md#orbitfrequentleaderchanges
+
+      - alert: OrbitFollowerLagging
+        expr: max by (job, follower) (orbit_follower_lag_entries) > 10000
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: Node {{ $labels.follower }} of {{ $labels.job }} is far behind its leaders.
+          runbook: docs/alerts.md#orbitfollowerlagging
+
+      - alert: OrbitSlowCommits
+        expr: |
+          histogram_quantile(0.99, sum by (job, instance, le) (rate(orbit_raft_commit_duration_seconds_bucket[5m]))) > 1
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: Commits on {{ $labels.instance }} take {{ $value | humanizeDuration }} (p99).
+          runbook: docs/alerts.md#orbitslowcommits
+
+      - alert: OrbitDiskFilling
+        expr: orbit_disk_level == 1
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: The disk of {{ $labels.instance }} is filling up.
+          runbook: docs/alerts.md#orbitdiskfilling
+
+      - alert: OrbitDiskFull
+        expr: orbit_disk_level >= 2
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: The disk of {{ $labels.instance }} is full.
+          runbook: docs/alerts.md#orbitdiskfull
+
+      - alert: OrbitClockSkew
+        expr: orbit_clock_off == 1
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: The clock of {{ $labels.instance }} is over 500 ms off the cluster median.
+          runbook: docs/alerts.md#orbitclockskew
+
+      - alert: OrbitCertificateExpiring
+        expr: orbit_tls_certificate_expiry_timestamp_seconds - time() < 30 * 24 * 3600
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: The {{ $labels.certificate }} certificate of {{ $labels.instance }} has less than 30 days left.
+          runbook: docs/alerts.md#orbitcertificateexpiring
+
+      - alert: OrbitRequestsFailing
+        expr: |
+          sum by (job, reason) (
+            rate(orbit_rejections_total{reason=~"INTERNAL|NO_LEADER|OUTCOME_UNKNOWN|OVERLOADED|STORAGE_ERROR"}[5m])
+          ) > 0
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: Requests to {{ $labels.job }} keep failing with {{ $labels.reason }}.
+          runbook: docs/alerts.md#orbitrequestsfailing
+
+      - alert: OrbitSpansDropped
+        expr: sum by (job, instance, reason) (rate(orbit_otlp_dropped_spans_total[5m])) > 0
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: Node {{ $labels.instance }} is dropping spans ({{ $labels.reason }}).
+          runbook: docs/alerts.md#orbitspansdropped
+
+  - name: orbit-executions
+    rules:
+      - alert: OrbitNoWorkers
+        expr: |
+          sum by (job, task) (orbit_task_queue_length) > 0
+          unless sum by (job, task) (orbit_task_workers) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: Task {{ $labels.task }} is queued, but no worker serves it.
+          runbook: docs/alerts.md#orbitnoworkers
+
+      - alert: OrbitTaskBacklog
+        expr: |
+          max by (job, task) (orbit_task_queue_oldest_age_seconds) > 300
+          and sum by (job, task) (orbit_task_workers) > 0
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: A {{ $labels.task }} task has been queued for {{ $value | humanizeDuration }}.
+          runbook: docs/alerts.md#orbittaskbacklog
+
+      - alert: OrbitWorkflowFailing
+        expr: |
+          sum by (job, workflow) (rate(orbit_workflow_duration_seconds_count{status=~"failed|timed_out"}[10m]))
+          / sum by (job, workflow) (rate(orbit_workflow_duration_seconds_count[10m])) > 0.1
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: Workflow {{ $labels.workflow }} fails in {{ $value | humanizePercentage }} of its runs.
+          runbook: docs/alerts.md#orbitworkflowfailing
+
+      - alert: OrbitExecutionsSuspended
+        expr: sum by (job) (orbit_suspended_executions) > 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: Executions in {{ $labels.job }} are waiting for an operator.
+          runbook: docs/alerts.md#orbitexecutionssuspended
+
+      - alert: OrbitExecutionsBroken
+        expr: orbit_broken_executions > 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: Executions on {{ $labels.instance }} were stopped by an internal error.
+          runbook: docs/alerts.md#orbitexecutionsbroken
+
+      - alert: OrbitTimersLate
+        expr: histogram_quantile(0.99, sum by (job, instance, le) (rate(orbit_timer_lateness_seconds_bucket[5m]))) > 5
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: Timers on {{ $labels.instance }} fire {{ $value | humanizeDuration }} late (p99).
+          runbook: docs/alerts.md#orbittimerslate
+
+      - alert: OrbitMessagesUndelivered
+        expr: max by (job) (orbit_outbox_oldest_age_seconds) > 60
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: A message in {{ $labels.job }} has been undelivered for {{ $value | humanizeDuration }}.
+          runbook: docs/alerts.md#orbitmessagesundelivered

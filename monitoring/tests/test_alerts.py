@@ -1,0 +1,135 @@
+"""Unit tests of the alert rules, run by `promtool test rules`. Each case changes some series of a healthy cluster."""
+
+import re
+import subprocess
+
+import pytest
+import yaml
+from shipped import ALERTS, ROOT, RULE_FILE
+
+DAY = 86_400
+# Series of one node in promtool's notation, with one sample per minute: `a+bxN` starts at a and adds b, N times.
+HEALTHY = {
+    "up{}": "1x40",
+    "orbit_ready{}": "1x40",
+    'orbit_shard_leader{shard="0"}': "1x40",
+    'orbit_leader_changes_total{shard="0"}': "20x40",
+    'orbit_follower_lag_entries{shard="0",follower="2"}': "50x40",
+    'orbit_raft_commit_duration_seconds_bucket{le="1"}': "0+100x40",
+    'orbit_raft_commit_duration_seconds_bucket{le="2.5"}': "0+100x40",
+    'orbit_raft_commit_duration_seconds_bucket{le="+Inf"}': "0+100x40",
+    "orbit_disk_level{}": "0x40",
+    "orbit_clock_off{}": "0x40",
+    'orbit_tls_certificate_expiry_timestamp_seconds{certificate="ca"}': f"{31 * DAY}x40",
+    'orbit_rejections_total{reason="NOT_FOUND"}': "0+100x40",
+    'orbit_rejections_total{reason="NO_LEADER"}': "7x40",
+    'orbit_otlp_dropped_spans_total{reason="queue_full"}': "7x40",
+    'orbit_task_queue_length{task="ship"}': "5x40",
+    'orbit_task_queue_oldest_age_seconds{task="ship"}': "2x40",
+    'orbit_task_workers{task="ship"}': "1x40",
+    'orbit_workflow_duration_seconds_count{workflow="order",status="completed"}': "0+100x40",
+    'orbit_workflow_duration_seconds_count{workflow="order",status="cancelled"}': "0+20x40",
+    'orbit_workflow_duration_seconds_count{workflow="order",status="failed"}': "0+5x40",
+    "orbit_suspended_executions{}": "0x40",
+    "orbit_broken_executions{}": "0x40",
+    'orbit_timer_lateness_seconds_bucket{le="5"}': "0+100x40",
+    'orbit_timer_lateness_seconds_bucket{le="10"}': "0+100x40",
+    'orbit_timer_lateness_seconds_bucket{le="+Inf"}': "0+100x40",
+    "orbit_outbox_oldest_age_seconds{}": "1x40",
+}
+# A second node, which has queued tasks but no workers of its own.
+PEER = {
+    "up{}": "1x40",
+    "orbit_ready{}": "1x40",
+    'orbit_shard_leader{shard="0"}': "0x40",
+    'orbit_task_queue_length{task="ship"}': "5x40",
+    'orbit_task_workers{task="ship"}': "0x40",
+}
+DOWN = {"up{}": "1 0x39", "orbit_ready{}": "1 stale"}
+FAULTS = {
+    "OrbitClusterDown": DOWN,
+    "OrbitNodeDown": DOWN,
+    "OrbitNodeNotReady": {"orbit_ready{}": "0x40"},
+    "OrbitShardWithoutLeader": {'orbit_shard_leader{shard="0"}': "0x40"},
+    "OrbitFrequentLeaderChanges": {'orbit_leader_changes_total{shard="0"}': "0+1x40"},
+    "OrbitFollowerLagging": {'orbit_follower_lag_entries{shard="0",follower="2"}': "0+1000x40"},
+    "OrbitSlowCommits": {'orbit_raft_commit_duration_seconds_bucket{le="1"}': "0+95x40"},
+    "OrbitDiskFilling": {"orbit_disk_level{}": "1x40"},
+    "OrbitDiskFull": {"orbit_disk_level{}": "2x39 3"},
+    "OrbitClockSkew": {"orbit_clock_off{}": "1x40"},
+    "OrbitCertificateExpiring": {'orbit_tls_certificate_expiry_timestamp_seconds{certificate="ca"}': f"{29 * DAY}x40"},
+    "OrbitRequestsFailing": {'orbit_rejections_total{reason="NO_LEADER"}': "0+1x40"},
+    "OrbitSpansDropped": {'orbit_otlp_dropped_spans_total{reason="queue_full"}': "0+1x40"},
+    "OrbitNoWorkers": {
+        'orbit_task_workers{task="ship"}': "1 stale",
+        'orbit_task_queue_oldest_age_seconds{task="ship"}': "0+60x40",
+    },
+    "OrbitTaskBacklog": {'orbit_task_queue_oldest_age_seconds{task="ship"}': "0+60x40"},
+    "OrbitWorkflowFailing": {'orbit_workflow_duration_seconds_count{workflow="order",status="timed_out"}': "0+10x40"},
+    "OrbitExecutionsSuspended": {"orbit_suspended_executions{}": "1x40"},
+    "OrbitExecutionsBroken": {"orbit_broken_executions{}": "1x40"},
+    "OrbitTimersLate": {'orbit_timer_lateness_seconds_bucket{le="5"}': "0+95x40"},
+    "OrbitMessagesUndelivered": {"orbit_outbox_oldest_age_seconds{}": "0+60x40"},
+}
+HARMLESS = {
+    "healthy": {},
+    "idle": {series: "0x40" for series, values in HEALTHY.items() if "+" in values},
+    "restart": {
+        "up{}": "1x9 0 0 1x28",
+        "orbit_ready{}": "1x9 stale _ 0 1x27",
+        'orbit_shard_leader{shard="0"}': "1x9 0 1x29",
+        'orbit_leader_changes_total{shard="0"}': "20x9 stale _ 1x28",
+        'orbit_rejections_total{reason="NO_LEADER"}': "0x9 500x30",
+        'orbit_task_workers{task="ship"}': "1x9 stale _ 1x28",
+    },
+}
+
+
+def check_firing(directory, node, peer, expected):
+    """Checks that exactly the expected alerts ever fire, and that they have the labels that their summaries use."""
+    targets = {
+        'job="prod",instance="a"': HEALTHY | node,
+        'job="prod",instance="b"': PEER | peer,
+        # A healthy cluster must not hide a fault, and another service must not cause an alert.
+        'job="staging",instance="c"': HEALTHY,
+        'job="database",instance="d"': {"up{}": "0x40"},
+    }
+    inputs = [
+        {"series": name.replace("{", f"{{{target},"), "values": values}
+        for target, series in targets.items()
+        for name, values in series.items()
+    ]
+    summaries = " ".join(ALERTS[name]["annotations"]["summary"] for name in expected)
+    labelled = "".join(f',{label}!=""' for label in re.findall(r"\$labels\.(\w+)", summaries))
+    checks = [
+        {
+            "expr": f'count by (alertname, job) (last_over_time(ALERTS{{alertstate="firing"{matchers}}}[1h]))',
+            "eval_time": "40m",
+            "exp_samples": [{"labels": f'{{alertname="{name}",job="prod"}}', "value": 1} for name in expected],
+        }
+        for matchers in ("", labelled)
+    ]
+    case = {"interval": "1m", "input_series": inputs, "promql_expr_test": checks}
+    file = directory / "test.yaml"
+    file.write_text(yaml.safe_dump({"rule_files": [str(RULE_FILE)], "tests": [case]}))
+    subprocess.run(["promtool", "test", "rules", file], check=True)
+
+
+def test_rule_file_is_valid():
+    subprocess.run(["promtool", "check", "rules", "--lint-fatal", RULE_FILE], check=True)
+
+
+@pytest.mark.parametrize("alert", sorted(ALERTS.keys() | FAULTS.keys()))
+def test_fault_fires_only_its_alert(tmp_path, alert):
+    check_firing(tmp_path, FAULTS[alert], DOWN if alert == "OrbitClusterDown" else {}, [alert])
+
+
+@pytest.mark.parametrize("case", HARMLESS)
+def test_no_alert_fires(tmp_path, case):
+    check_firing(tmp_path, HARMLESS[case], {}, [])
+
+
+def test_each_alert_has_a_runbook():
+    assert re.findall(r"^### (\w+)$", (ROOT / "docs/alerts.md").read_text(), re.MULTILINE) == list(ALERTS)
+    for name, rule in ALERTS.items():
+        assert rule["annotations"]["runbook"] == f"docs/alerts.md#{name.lower()}"
