@@ -17,6 +17,7 @@
 //! - [`disk`] and [`condition`]: how full disks are, how the nodes are, and what follows from it
 //! - `check`: whether what is stored is what must be stored
 //! - `supervisor` and `found`: the shards of a node, and how a cluster begins
+//! - `telemetry`: metrics and traces
 //! - [`engine`]: all of it as one handle
 
 #![warn(missing_docs)]
@@ -44,6 +45,8 @@ mod rows;
 mod shard;
 mod supervisor;
 mod table;
+#[doc(hidden)]
+pub mod telemetry;
 mod warnings;
 
 pub use desk::Connection;

@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
+use std::ops::Range;
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 
@@ -18,12 +19,14 @@ use crate::audit::{self, LostWrite};
 use crate::clock::{GroupClock, Settling};
 use crate::consensus::{RaftVote, Types, log_id_public};
 use crate::disk::{FatalHook, StateDisk};
-use crate::log_store::GroupLog;
+use crate::log_reader::{self, LogEntry};
+use crate::log_store::{self, GroupLog};
 use crate::node::{self, Environment};
 use crate::propose::{Applied, Proposals, ProposeError};
 use crate::read_index::{ReadError, Reads};
 use crate::state_store::read::Reader;
 use crate::state_store::{self, Durable, Mark, Marks, Moment, StateHash, StateMachine, TooManyMarks, Watched};
+use crate::telemetry::Instruments;
 use crate::transfer;
 use crate::types::{GroupId, LogId, NodeId, PeerAddress, Term};
 
@@ -112,6 +115,7 @@ pub(crate) struct Inner<E: Environment> {
     pub(crate) clock: Arc<GroupClock>,
     pub(crate) proposals: Proposals,
     pub(crate) reads: Reads,
+    pub(crate) instruments: Instruments,
     pub(crate) leadership: watch::Receiver<Leadership>,
     pub(crate) deadline: Duration,
     /// How long a transfer of the leadership may hold up proposals: for what is under way, and for the other to lead.
@@ -164,7 +168,10 @@ impl<E: Environment> Group<E> {
         parts: Vec<store::Part>,
         late: impl FnOnce() + Send,
     ) -> Result<Applied, ProposeError> {
-        self.0.proposals.propose_in::<E::Runtime>(term, parts, self.0.deadline, late).await
+        let start = tokio::time::Instant::now();
+        let applied = self.0.proposals.propose_in::<E::Runtime>(term, parts, self.0.deadline, late).await?;
+        self.0.instruments.commit.record(start.elapsed().as_secs_f64(), &[]);
+        Ok(applied)
     }
 
     /// Whether this node leads. The receiver sees every change, if it looks in time, and always the last one.
@@ -180,6 +187,11 @@ impl<E: Environment> Group<E> {
     /// Reads the applied state as of one moment. Call [`Group::read_index`] before it unless old state will do.
     pub fn read<R>(&self, reader: impl FnOnce(&Reader<'_>) -> R) -> R {
         self.0.state.read(|view| reader(&Reader::new(self.0.id, view)))
+    }
+
+    /// Reads about `bytes_max` bytes of entries, leaving out purged ones. Only applied entries are final.
+    pub fn read_log(&self, indexes: Range<u64>, bytes_max: usize) -> Result<Vec<LogEntry>, log_store::Error> {
+        log_reader::read(&self.0.log, indexes, bytes_max)
     }
 
     /// Hashes the applied state. Reads all of it.

@@ -22,6 +22,7 @@
 //! - [`group`]: one group as the layers above use it;
 //! - [`node`]: the groups of a node together;
 //! - [`settings`] and [`production`]: what is tuned, and what a node stands on;
+//! - `log_reader` and `telemetry`: reading the retained log; metrics and span sampling;
 //! - [`phase`]: what a test that kills the process learns of it;
 //! - [`plant`]: bugs on purpose.
 //!
@@ -43,6 +44,7 @@ pub mod group;
 mod heartbeat;
 pub mod identity;
 mod log_kept;
+mod log_reader;
 pub mod log_store;
 pub mod network;
 pub mod node;
@@ -55,6 +57,8 @@ pub mod read_index;
 mod runtime;
 pub mod settings;
 pub mod state_store;
+#[doc(hidden)]
+pub mod telemetry;
 mod transfer;
 pub mod types;
 
@@ -70,6 +74,7 @@ pub use consensus::{Runtime, Unreadable};
 pub use gate::{Gate, Knows};
 pub use group::{Group, GroupStatus, Leadership, MembershipError};
 pub use identity::{Identity, Storage};
+pub use log_reader::LogEntry;
 pub use node::{Environment, Parts, RaftNode, StillOpen};
 pub use orbit_proto::store::{Part, Precondition, Write};
 pub use peer_clocks::PeerClocks;

@@ -29,6 +29,7 @@ use crate::read_index::Reads;
 use crate::settings::Settings;
 use crate::state_store::read::Reader;
 use crate::state_store::{self, Durable, Marks, StateMachine};
+use crate::telemetry::Instruments;
 use crate::types::GroupId;
 
 /// How long closing the databases may take once the groups have stopped.
@@ -130,6 +131,7 @@ pub struct RaftNode<E: Environment> {
     fatal: FatalHook,
     groups: Arc<Mutex<BTreeMap<GroupId, Group<E>>>>,
     writer_ended: watch::Receiver<()>,
+    instruments: Instruments,
 }
 
 impl<E: Environment> fmt::Debug for RaftNode<E> {
@@ -141,11 +143,17 @@ impl<E: Environment> fmt::Debug for RaftNode<E> {
 impl<E: Environment> RaftNode<E> {
     /// Starts a node without groups.
     pub async fn start(parts: Parts<E>) -> Result<Self, Error> {
+        Self::start_instrumented(parts, Instruments::default()).await
+    }
+
+    /// Starts a node that records metrics and spans.
+    #[doc(hidden)]
+    pub async fn start_instrumented(parts: Parts<E>, instruments: Instruments) -> Result<Self, Error> {
         let Parts { identity, settings, log, state, transport, clock, fatal } = parts;
         settings.consensus()?;
         // What was applied and not synced before the last end counts as a snapshot from now on, so it must be durable.
         state.make_durable().await?;
-        let (log, writer) = Log::open(log, fatal.clone());
+        let (log, writer) = Log::open_instrumented(log, fatal.clone(), instruments.clone());
         let (ended, writer_ended) = watch::channel(());
         let run = async move {
             writer.await;
@@ -180,7 +188,27 @@ impl<E: Environment> RaftNode<E> {
         let server = Arc::new(PeerServer::new(hello, state.clone(), roster, gate.clone(), clocks.clone()));
         let groups = Arc::default();
         drop(E::Runtime::spawn(heartbeat::beat::<E>(Arc::downgrade(&groups), settings.heartbeat)));
-        Ok(RaftNode { identity, settings, log, state, peers, server, clocks, gate, stale, fatal, groups, writer_ended })
+        Ok(RaftNode {
+            identity,
+            settings,
+            log,
+            state,
+            peers,
+            server,
+            clocks,
+            gate,
+            stale,
+            fatal,
+            groups,
+            writer_ended,
+            instruments,
+        })
+    }
+
+    /// The instruments that this node was started with.
+    #[doc(hidden)]
+    pub fn instruments(&self) -> &Instruments {
+        &self.instruments
     }
 
     /// Who this node is.
@@ -237,6 +265,7 @@ impl<E: Environment> RaftNode<E> {
         check(id, &log, record.log_id.map(log_id_in), installed.map(log_id_in))?;
         let clock = Arc::new(GroupClock::new(id, self.identity.node, self.clocks.clone(), record.time_ms));
         let machine = StateMachine::load(id, self.state.clone(), Arc::clone(&clock), self.fatal.clone())?;
+        let machine = machine.with_instruments(self.instruments.clone());
         let marks = machine.marks();
         let durable = machine.durable();
         let sending = Arc::<Sending>::default();
@@ -280,6 +309,7 @@ impl<E: Environment> RaftNode<E> {
             clock,
             proposals: proposer.start(),
             reads: Reads::start(raft.clone()),
+            instruments: self.instruments.clone(),
             leadership,
             deadline: self.settings.deadline,
             transfer_time: self.settings.election_max,

@@ -1,5 +1,7 @@
 //! What the gateway says for workers.
 
+use std::collections::BTreeMap;
+
 use tokio::time::Instant;
 use workflow::command::Token;
 use workflow::event::{Queue, UncertainReason};
@@ -150,6 +152,25 @@ impl Desk {
     /// All workers that are known, by id. `now_ms`: the same moment, ms since 1970.
     pub(crate) fn workers(&self, now: Instant, now_ms: u64) -> Vec<WorkerSummary> {
         self.lock().workers(now, now_ms)
+    }
+
+    /// Sessions that recently contacted this node and their idle slots, by task name.
+    pub(crate) fn capacity(&self, now: Instant) -> BTreeMap<String, (u64, u64)> {
+        self.with(|state| {
+            let is_recent = |at: Instant| now - at < state.settings.heartbeat_interval * 2;
+            let mut capacity = BTreeMap::<_, (u64, u64)>::new();
+            for session in state.sessions.all() {
+                if session.stream.is_none() && !session.contacted.is_some_and(is_recent) {
+                    continue;
+                }
+                for versions in session.contracts.chunk_by(|a, b| a.task_name == b.task_name) {
+                    let (sessions, slots) = capacity.entry(versions[0].task_name.clone()).or_default();
+                    *sessions += 1;
+                    *slots += session.idle as u64;
+                }
+            }
+            capacity
+        })
     }
 
     /// How many sessions are known to live.

@@ -6,7 +6,8 @@
 //! - `shipper`, `keeper`, `batch`: what a leader does for its shard by itself
 //! - `inspect`, `replica`: checking the cluster while it works
 //! - `lookout`: how this node is and the others are
-//! - here: how it begins and ends, and the way of an ask to its execution
+//! - `open`: start-up; `telemetry`: trace ids and gauges
+//! - here: how it ends, and the way of an ask to its execution
 
 mod announce;
 mod answer;
@@ -23,12 +24,14 @@ mod leave;
 mod lookout;
 pub mod membership;
 mod moves;
+mod open;
 pub mod raise;
 mod replica;
 mod route;
 mod settings;
 mod shipper;
 mod steward;
+mod telemetry;
 mod transfer;
 mod wait;
 mod workers;
@@ -39,34 +42,29 @@ use std::sync::{Arc, PoisonError, RwLock};
 use std::time::Duration;
 
 use orbit_raft::node::StillOpen;
-use orbit_raft::{Environment, GroupStatus, Identity, Leadership, NodeId, PeerAddress, RaftNode};
-use ractor::{Actor, ActorRef};
+use orbit_raft::{Environment, GroupStatus, Identity, Leadership, RaftNode};
+use ractor::ActorRef;
 use tokio::sync::{Mutex, watch};
 use tokio::task::JoinHandle;
-use tokio::time::Instant;
 
-use answer::Answering;
 pub(crate) use crew::Crew;
 pub use settings::Settings;
 pub(crate) use shipper::MESSAGES_MAX as PARCEL_MESSAGES_MAX;
 
 use crate::api::ShardHealth;
 use crate::check;
-use crate::condition::{Condition, Conditions};
+use crate::condition::Condition;
 use crate::definitions::Definitions;
 pub use crate::desk::Connection;
 use crate::desk::Desk;
 use crate::error::{Code, Error, Result};
 use crate::failure::{going_away, of_storage};
 use crate::format::Formats;
-use crate::found;
 use crate::remote::Cluster;
 use crate::remote::cluster::Seen;
-use crate::shard::{Context, shard_of};
-use crate::supervisor::{Shard, Supervisor};
+use crate::shard::shard_of;
+use crate::supervisor::Shard;
 
-/// How often the desk looks at its time-outs at least.
-const TICK: Duration = Duration::from_millis(200);
 /// The longest id of an execution.
 const ID_MAX: usize = 200;
 /// Most characters of an id that is made from a parent's (L8).
@@ -133,82 +131,6 @@ impl<E: Environment> fmt::Debug for Engine<E> {
 }
 
 impl<E: Environment> Engine<E> {
-    /// Opens the groups of a node: the one above the shards, and the shards. With `create` a cluster of this one node,
-    /// which its peers would reach there, is made first if there is none.
-    ///
-    /// # Errors
-    /// The groups do not open, or there is no cluster.
-    pub async fn open(node: RaftNode<E>, settings: Settings, create: Option<PeerAddress>) -> Result<Self> {
-        let (identity, stale) = (*node.identity(), node.stale());
-        let conditions = Conditions::new(identity.node, settings.disk_limits);
-        // Before anything is taken or led.
-        lookout::measure::<E>(&settings.disk, &conditions).await;
-        let cluster = Cluster::new(node.caller(), settings.leader_timeout, conditions);
-        let (clocks, formats) = (node.peer_clocks(), Formats::new());
-        let founded = found::open(&node, &settings, &formats, create).await?;
-        let desk = Desk::new(settings.of_desk());
-        let crew = Crew::new(cluster.clone(), desk.clone(), founded.meta.clone());
-        let definitions = Definitions::new(founded.meta, cluster.clone());
-        // The number of shards is a u16.
-        let count = founded.shards.len() as u16;
-        let shard = |(number, group): (usize, orbit_raft::Group<E>)| {
-            let (number, desk, definitions) = ((number as u16, count), desk.clone(), definitions.clone());
-            let (crew, limits) = (Arc::clone(&crew), settings.of_context());
-            let context = Context::new(number, group, desk, definitions, crew, settings.dice, limits);
-            Arc::new(Shard {
-                context: Arc::new(context),
-                actor: watch::Sender::new(None),
-                leads: watch::Sender::new(false),
-                alive_max: settings.alive_max,
-                alive_bytes_max: settings.alive_bytes_max,
-            })
-        };
-        let shards: Vec<_> = founded.shards.into_iter().enumerate().map(shard).collect();
-        let spawned = Actor::spawn(None, Supervisor::<E>::default(), shards.clone()).await;
-        let (supervisor, _) = spawned.map_err(|error| Error::new(Code::Internal, error.to_string()))?;
-        let ticker = tokio::spawn(tick(desk.clone()));
-        let ready = watch::Sender::new(false);
-        let readying = tokio::spawn(become_ready(shards.clone(), cluster.me, ready.clone()));
-        let keeper = |shard: &Arc<Shard<E>>| tokio::spawn(keeper::run(Arc::clone(shard)));
-        let mut helpers: Vec<_> = shards.iter().map(keeper).collect();
-        Ok(Self(Arc::new_cyclic(|engine| {
-            node.answer_with(Arc::new(Answering(engine.clone())));
-            crew.begin(engine.clone());
-            helpers.push(tokio::spawn(Arc::clone(&crew).tell()));
-            helpers.push(tokio::spawn(Arc::clone(&crew).tell_demand()));
-            helpers.push(tokio::spawn(announce::run(engine.clone(), definitions.meta().clone())));
-            let groups = shards.iter().map(|shard| shard.context.group.clone());
-            for group in groups.chain(std::iter::once(definitions.meta().clone())) {
-                helpers.push(tokio::spawn(steward::run(engine.clone(), group)));
-            }
-            helpers.push(tokio::spawn(lookout::run(engine.clone(), settings.disk.clone(), clocks)));
-            for shard in &shards {
-                helpers.push(tokio::spawn(shipper::run(engine.clone(), Arc::clone(shard))));
-                helpers.push(tokio::spawn(batch::run(engine.clone(), Arc::clone(shard))));
-            }
-            let (checking, replicas, holds) = (Arc::default(), replica::Replicas::default(), Default::default());
-            let running = Running {
-                cluster,
-                formats,
-                crew,
-                desk,
-                definitions,
-                shards,
-                checking,
-                replicas,
-                holds,
-                cut_off: watch::Sender::new(None),
-                supervisor,
-                ticker,
-                readying,
-                helpers,
-            };
-            let (node, running) = (Mutex::new(Some(node)), RwLock::new(Some(Arc::new(running))));
-            let outgrown = watch::Sender::new(None);
-            Inner { node, running, settings, identity, ready, outgrown, stale }
-        })))
-    }
-
     /// Becomes true once every shard may decide; reads and writes before wait for it.
     pub fn ready(&self) -> watch::Receiver<bool> {
         self.0.ready.subscribe()
@@ -416,26 +338,6 @@ fn odd() -> Error {
 
 fn millis(duration: Duration) -> u64 {
     u64::try_from(duration.as_millis()).unwrap_or(u64::MAX)
-}
-
-async fn tick(desk: Desk) {
-    loop {
-        let next = desk.tick(Instant::now());
-        tokio::time::sleep_until(next.min(Instant::now() + TICK)).await;
-    }
-}
-
-/// Ready: each shard is led, here or elsewhere.
-async fn become_ready<E: Environment>(shards: Vec<Arc<Shard<E>>>, me: NodeId, ready: watch::Sender<bool>) {
-    for shard in shards {
-        let (mut leads, mut leadership) = (shard.leads.subscribe(), shard.context.group.leadership());
-        let elsewhere = |now: &Leadership| matches!(now, Leadership::Follower { leader: Some(node) } if *node != me);
-        tokio::select! {
-            led = leads.wait_for(|leads| *leads) => if led.is_err() { return },
-            led = leadership.wait_for(elsewhere) => if led.is_err() { return },
-        }
-    }
-    ready.send_replace(true);
 }
 
 /// Ids of children are made from their parents' and may be longer than those that somebody chooses.

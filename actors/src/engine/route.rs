@@ -119,7 +119,10 @@ impl<E: Environment> Engine<E> {
                 let removed = ask_here(shard, id, |reply| What::Remove(Removal::Execution, reply)).await;
                 removed.map(Response::Removed)
             }
-            Request::Messages(batch) => done(ask_here(shard, id, |reply| What::Messages(batch, reply)).await),
+            Request::Messages(mut batch) => {
+                batch.parent_trace = Box::pin(self.parent_trace(running, &batch)).await;
+                done(ask_here(shard, id, |reply| What::Messages(batch, reply)).await)
+            }
             Request::TakeBack { token, reason } => {
                 let what = What::TakeBack { token, reason };
                 let sent = shard.actor.borrow().clone();

@@ -97,6 +97,7 @@ impl Settings {
             retention_ms: u64::try_from(self.retention.as_millis()).unwrap_or(u64::MAX),
             output_bytes_max: self.output_bytes_max,
             places: self.in_flight_max,
+            dice: self.dice,
         }
     }
 }

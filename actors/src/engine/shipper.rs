@@ -125,7 +125,7 @@ impl<E: Environment> Shipper<E> {
                 slot,
                 to: Arc::from(&*message.to),
                 keys: Vec::new(),
-                batch: Batch { source, messages: Vec::new() },
+                batch: Batch { source, messages: Vec::new(), parent_trace: None },
             });
             if *message.to != *parcel.to {
                 break;

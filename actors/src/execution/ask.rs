@@ -41,6 +41,8 @@ pub(crate) struct Ask {
     pub(crate) what: What,
     /// Its place among what waits; given back when it is done.
     pub(crate) permit: Option<OwnedSemaphorePermit>,
+    /// The span of the request, if it is sampled.
+    pub(crate) span: Option<tracing::Span>,
 }
 
 #[derive(Debug)]

@@ -24,6 +24,9 @@ use crate::history;
 use crate::index::{Change, turns_everything};
 use crate::post;
 use crate::table::{self, delete, put};
+use crate::telemetry::Tracing;
+use crate::telemetry::metrics::Measurements;
+use crate::telemetry::trace::ids::RunIds;
 
 /// A row of a run.
 pub(super) fn row(id: &str, run: u32, change: RowChange) -> Write {
@@ -70,7 +73,9 @@ impl<E: Environment> Life<E> {
             return Ok(());
         }
         let events = std::mem::take(&mut turn.events);
+        turn.effects.measurements.push(Measurements::of(&loaded.run, &events));
         self.rows(turn, &events, &mut writes)?;
+        self.warn_of_long_history();
         let encoded = events.iter().map(history::encode).collect();
         turn.parts.push(self.part(number, expected, encoded, writes));
         Ok(())
@@ -84,6 +89,17 @@ impl<E: Environment> Life<E> {
             preconditions: vec![expected.precondition()],
             events,
             writes,
+        }
+    }
+
+    fn warn_of_long_history(&mut self) {
+        let Some(loaded) = self.loaded.as_mut() else { return };
+        let head = &loaded.run.state().head;
+        let (is_long, events, bytes) = (Limits::default().are_near(head), head.seq, head.history_bytes);
+        if !std::mem::replace(&mut loaded.was_long, is_long) && is_long {
+            let trace_id = self.trace_id();
+            tracing::warn!(execution = %self.id, trace_id, events, bytes, "a history has reached a fifth of its limit");
+            self.context.count_long();
         }
     }
 
@@ -133,17 +149,10 @@ impl<E: Environment> Life<E> {
             turn.effects.alive += 1;
         }
         turn.effects.changes.extend(differences);
-        let is_long = Limits::default().are_near(&state.head);
-        if is_long && !loaded.was_long {
-            let (events, bytes) = (state.head.seq, state.head.history_bytes);
-            tracing::warn!(execution = %id, events, bytes, "a history has reached a fifth of its limit");
-            self.context.count_long();
-        }
-        loaded.was_long = is_long;
         loaded.was = (state.head.paused, state.is_over());
         loaded.expected = Expected::At { run: loaded.number, seq: state.head.seq };
         for HandedOver { slot, unit, token } in std::mem::take(&mut turn.handed_over) {
-            let task = task(&loaded.run, &unit, &token);
+            let task = task(&loaded.run, &unit, &token, self.context.telemetry.tracing.as_ref());
             turn.effects.tasks.extend(task.map(|task| (slot, Box::new(task))));
         }
         loaded.row_failure().map_or(Ok(()), Err)
@@ -277,7 +286,7 @@ fn watch_for_silence(turn: &mut Turn, run: &Run) {
 }
 
 /// What the worker gets.
-fn task(run: &Run, key: &Key, token: &Token) -> Option<Task> {
+fn task(run: &Run, key: &Key, token: &Token, tracing: Option<&Tracing>) -> Option<Task> {
     let (state, definition) = (run.state(), run.definition());
     let unit = state.unit(key)?;
     let Some(Work::Task(queue)) = &unit.work else { return None };
@@ -299,6 +308,11 @@ fn task(run: &Run, key: &Key, token: &Token) -> Option<Task> {
         timeout_ms: unit.timeout_ms,
         heartbeat_timeout_ms: unit.heartbeat_timeout_ms,
         last_heartbeat_details: run.last_heartbeat(key).cloned(),
-        traceparent: state.head.traceparent.clone(),
+        traceparent: match tracing {
+            Some(tracing) => {
+                Some(tracing.task_traceparent(RunIds::of(run.execution_id(), &state.head), key, token.seq))
+            }
+            None => state.head.traceparent.clone(),
+        },
     })
 }

@@ -244,6 +244,7 @@ impl<E: Environment> Life<E> {
         if self.load().is_ok_and(|loaded| loaded.is_none_or(|loaded| loaded.number != timer.unit.run)) {
             return;
         }
+        self.context.telemetry.metrics.timer_fired(self.context.group.now_ms().saturating_sub(timer.due_ms));
         let unit = &timer.unit.unit;
         // What has become pointless meanwhile is refused, and nothing follows.
         let refused = match timer.kind {
@@ -258,7 +259,7 @@ impl<E: Environment> Life<E> {
             TimerKind::Attempt | TimerKind::Queue => None,
         };
         if let Some(refused) = refused {
-            tracing::debug!(execution = %self.id, unit = %unit, %refused, "a timer had no effect");
+            tracing::debug!(execution = %self.id, trace_id = self.trace_id(), %unit, %refused, "a timer had no effect");
         }
     }
 

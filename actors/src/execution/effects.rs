@@ -34,6 +34,9 @@ impl<E: Environment> Life<E> {
                 Change::Held(..) | Change::NotHeld(..) | Change::NoTimer(_) => {}
             }
         }
+        for measurements in effects.measurements {
+            self.context.telemetry.metrics.record(measurements);
+        }
         self.context.count(effects.alive);
         self.context.outbox.add(effects.posted);
         self.context.changes.wake(&self.id);

@@ -1,5 +1,6 @@
 //! Messages of other executions: each takes effect in the commit that notes that it came.
 
+use opentelemetry::TraceId;
 use orbit_proto::engine::{Answer, Message, ParentOf, SendSignal, StartChild, StopChild};
 use orbit_proto::engine::{answer, message::Body};
 use orbit_raft::Environment;
@@ -25,13 +26,20 @@ impl<E: Environment> Life<E> {
             // What comes after a batch that was cut waits for it: it is sent again.
             match self.loaded.as_ref().is_some_and(|loaded| loaded.unfinished) {
                 true => Err(Error::new(Code::NoLeader, "a batch is not finished yet")),
-                false => self.message(batch.source, number, message, turn),
+                false => self.message(batch.source, number, message, batch.parent_trace, turn),
             }
         });
         turn.answer(reply, taken);
     }
 
-    fn message(&mut self, source: u16, number: Number, message: Message, turn: &mut Turn) -> Result<()> {
+    fn message(
+        &mut self,
+        source: u16,
+        number: Number,
+        message: Message,
+        trace: Option<TraceId>,
+        turn: &mut Turn,
+    ) -> Result<()> {
         let key = table::inbox(&self.id, source);
         let last = match turn.marks.get(&key) {
             Some(last) => Some(*last),
@@ -45,7 +53,7 @@ impl<E: Environment> Life<E> {
         }
         let Message { from, body, .. } = message;
         match body {
-            Some(Body::Start(start)) => self.start_child(&from, start, turn)?,
+            Some(Body::Start(start)) => self.start_child(&from, start, trace, turn)?,
             Some(Body::Signal(signal)) => self.signal_from(&from, signal, turn)?,
             Some(Body::Stop(stop)) => self.stop_child(&from, &stop, turn)?,
             Some(Body::Answer(answer)) => self.answered(answer, turn)?,
@@ -58,7 +66,7 @@ impl<E: Environment> Life<E> {
     }
 
     /// No child twice, and none in the place of another (L8).
-    fn start_child(&mut self, from: &str, start: StartChild, turn: &mut Turn) -> Result<()> {
+    fn start_child(&mut self, from: &str, start: StartChild, trace: Option<TraceId>, turn: &mut Turn) -> Result<()> {
         let StartChild { workflow, version, input, parent } = start;
         let parent = parent_in(parent.unwrap_or_default());
         let (run, step, attempt) = (parent.run, parent.step.to_string(), parent.attempt);
@@ -71,7 +79,10 @@ impl<E: Environment> Life<E> {
                     return Err(Error::new(Code::NoLeader, message));
                 };
                 let input = payload(&input)?;
-                let request = StartExecution { workflow, version: Some(version), input, ..StartExecution::default() };
+                let traced = self.context.telemetry.tracing.as_ref().zip(trace);
+                let traceparent = traced.map(|(tracing, trace)| tracing.child_traceparent(trace, &parent));
+                let version = Some(version);
+                let request = StartExecution { workflow, version, input, traceparent, ..StartExecution::default() };
                 let origin = Origin { parent: Some(parent), ..Origin::default() };
                 match self.begin(&Start { request, definition }, origin, turn) {
                     Ok(_) => None,

@@ -30,6 +30,7 @@ mod effects;
 mod load;
 pub(crate) mod loaded;
 mod message;
+mod observe;
 pub(crate) mod remove;
 mod signal;
 mod start;
@@ -38,6 +39,7 @@ mod turn;
 pub(crate) use ask::{Ask, Removal, Reply, What};
 use loaded::Loaded;
 use message::stop_of;
+pub(crate) use observe::request_span;
 use turn::Turn;
 
 /// Details of a heartbeat are written with the next commit, at the latest after this.
@@ -181,7 +183,7 @@ impl<E: Environment> Life<E> {
                 Ok(()) if turn.parts.is_empty() => self.finish(turn, None),
                 Ok(()) => {
                     let parts = std::mem::take(&mut turn.parts);
-                    self.propose(myself, parts);
+                    self.propose(myself, parts, turn.commit_span());
                     self.under_way = Some(turn);
                 }
                 Err(error) => self.throw_away(turn, &error),
@@ -218,7 +220,7 @@ impl<E: Environment> Life<E> {
             }
             turn.asks += 1;
             turn.permits.extend(ask.permit);
-            self.take(ask.what, turn);
+            self.decide_span(ask.span, turn).in_scope(|| self.take(ask.what, turn));
             if alone {
                 break;
             }
@@ -274,11 +276,12 @@ impl<E: Environment> Life<E> {
         Some(Cancel { reason, force })
     }
 
-    fn propose(&self, myself: &ActorRef<Msg>, parts: Vec<Part>) {
+    fn propose(&self, myself: &ActorRef<Msg>, parts: Vec<Part>, span: Option<tracing::Span>) {
         let (context, term, myself) = (Arc::clone(&self.context), self.term, myself.clone());
         tokio::spawn(async move {
             let late = || drop(myself.cast(Msg::Late));
             let outcome = context.group.propose_in(term, parts, late).await;
+            drop(span);
             // An execution that is gone has nothing to tell any more.
             let _ = myself.cast(Msg::Committed(outcome));
         });
@@ -288,7 +291,10 @@ impl<E: Environment> Life<E> {
         self.late = false;
         let Some(turn) = self.under_way.take() else { return };
         match crate::failure::of_commit(&self.id, outcome) {
-            None => self.finish(turn, None),
+            None => {
+                self.log_commit();
+                self.finish(turn, None);
+            }
             Some(error) => self.throw_away(turn, &error),
         }
     }
@@ -345,6 +351,7 @@ impl<E: Environment> Life<E> {
     }
 
     fn finish(&mut self, turn: Turn, failed: Option<&Error>) {
+        let _span = failed.is_none().then(|| turn.dispatch_span());
         let Turn { answers, effects, again, asks, permits, .. } = turn;
         match failed {
             None => self.do_effects(effects),

@@ -14,6 +14,7 @@ use crate::desk::Slot;
 use crate::error::Error;
 use crate::index::Change;
 use crate::table::Number;
+use crate::telemetry::metrics::Measurements;
 
 /// Told to a caller when the commit is through, or has failed.
 pub(crate) type Answer = Box<dyn FnOnce(Option<&Error>) + Send>;
@@ -66,6 +67,8 @@ pub(crate) struct Turn {
     pub(crate) broken: Option<Error>,
     /// What is done once it is committed.
     pub(crate) effects: Effects,
+    /// The parent of its spans, if it is sampled.
+    pub(crate) span: Option<tracing::Span>,
 }
 
 /// What is done once the commit is through.
@@ -85,6 +88,7 @@ pub(crate) struct Effects {
     pub(crate) alive: i64,
     /// The run is over.
     pub(crate) over: bool,
+    pub(crate) measurements: Vec<Measurements>,
 }
 
 impl std::fmt::Debug for Turn {

@@ -28,4 +28,6 @@ pub(crate) struct Batch {
     pub(crate) source: ShardId,
     /// With their numbers.
     pub(crate) messages: Vec<(Number, Message)>,
+    /// The trace that a child started by this batch joins. The receiving node looks it up.
+    pub(crate) parent_trace: Option<opentelemetry::TraceId>,
 }

@@ -2,12 +2,14 @@
 
 mod history;
 mod list;
+mod queues;
 mod run;
 mod state;
 mod walk;
 
 pub(crate) use history::history;
 pub(crate) use list::{count, page};
+pub(crate) use queues::queues;
 pub(crate) use run::run;
 pub(crate) use state::{
     Page, attributes, ended_runs, load, load_for_show, payload_of, run_number, runs, show, status_word, summary, units,

@@ -205,7 +205,8 @@ fn messages_in(messages: wire::Messages) -> Result<Batch> {
         Ok((number, one.message.ok_or_else(|| malformed("a message"))?))
     };
     let source = u16::try_from(messages.source).map_err(|_| malformed("a message"))?;
-    Ok(Batch { source, messages: messages.messages.into_iter().map(message).collect::<Result<_>>()? })
+    let messages = messages.messages.into_iter().map(message).collect::<Result<_>>()?;
+    Ok(Batch { source, messages, parent_trace: None })
 }
 
 // ---- responses

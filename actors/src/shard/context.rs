@@ -19,6 +19,7 @@ use crate::engine::Crew;
 use crate::error::Result;
 use crate::failure;
 use crate::post::Waiting;
+use crate::telemetry::Telemetry;
 
 /// What a shard and its executions share.
 pub(crate) struct Context<E: Environment> {
@@ -43,6 +44,7 @@ pub(crate) struct Context<E: Environment> {
     /// There is another batch.
     pub(crate) batches: Notify,
     pub(crate) dice: Dice,
+    pub(crate) telemetry: Arc<Telemetry>,
     /// Longest output of a worker, bytes.
     pub(crate) output_bytes_max: usize,
     /// How long what is over is kept where the document does not say, ms.
@@ -58,7 +60,7 @@ pub(crate) struct Context<E: Environment> {
     awake: AtomicU64,
 }
 
-/// How much, how long.
+/// Settings of a shard.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct ContextLimits {
     /// How long what is over is kept where the document does not say, ms.
@@ -67,6 +69,7 @@ pub(crate) struct ContextLimits {
     pub(crate) output_bytes_max: usize,
     /// Commands that wait.
     pub(crate) places: usize,
+    pub(crate) dice: Dice,
 }
 
 impl<E: Environment> fmt::Debug for Context<E> {
@@ -82,10 +85,12 @@ impl<E: Environment> Context<E> {
         desk: Desk,
         definitions: Definitions<E>,
         crew: Arc<Crew<E>>,
-        dice: Dice,
+        telemetry: Arc<Telemetry>,
         limits: ContextLimits,
     ) -> Self {
-        let ContextLimits { retention_ms, output_bytes_max, places } = limits;
+        let ContextLimits { retention_ms, output_bytes_max, places, dice } = limits;
+        // A series that starts at zero lets `increase` see the first change.
+        telemetry.metrics.count_leader_changes(shard, 0);
         let conditions = crew.conditions().clone();
         Self {
             shard,
@@ -102,6 +107,7 @@ impl<E: Environment> Context<E> {
             outbox: Waiting::default(),
             batches: Notify::new(),
             dice,
+            telemetry,
             retention_ms,
             output_bytes_max,
             places: Arc::new(Semaphore::new(places)),

@@ -35,7 +35,7 @@ pub(crate) fn derive<E: Environment>(context: &Arc<Context<E>>, shard: &ActorRef
     if !planted(Plant::HandOversForgotten) {
         adopt(context)?;
     }
-    for queue in queues(context)? {
+    for queue in crate::read::queues(&context.group)? {
         refill(context, &queue)?;
     }
     context.timers.restart();
@@ -70,22 +70,6 @@ fn should_stop<E: Environment>(context: &Context<E>, token: &Token, unit: &str) 
     let state = Execution::asleep(&rows).map_err(of_storage)?;
     let stop = state.is_some_and(|state| state.outermost_closing(unit).is_some());
     rows.failure().map_or(Ok(stop), |error| Err(of_storage(error)))
-}
-
-/// The queues in which something waits, found by leaping from one to the next.
-fn queues<E: Environment>(context: &Context<E>) -> Result<Vec<Queue>> {
-    let mut queues = Vec::new();
-    let mut range = table::all_ready();
-    loop {
-        let first = context.group.read(|reader| reader.range(&range, 1)).map_err(of_storage)?;
-        let Some((key, _)) = first.first() else { return Ok(queues) };
-        let (queue, ..) = table::ready_parts(key).ok_or_else(|| of_storage("a queue key is corrupt"))?;
-        range.from = table::ready_in(&queue).to;
-        queues.push(queue);
-        if range.from >= range.to {
-            return Ok(queues);
-        }
-    }
 }
 
 /// Reads the oldest tasks of a queue for the desk.

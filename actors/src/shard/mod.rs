@@ -28,7 +28,7 @@ pub(crate) use context::{Context, ContextLimits};
 
 use crate::desk::ShardId;
 use crate::error::{Code, Error};
-use crate::execution::{Ask, Birth, ExecutionActor, Msg, What};
+use crate::execution::{Ask, Birth, ExecutionActor, Msg, What, request_span};
 use crate::failure::not_led;
 use alive::Alive;
 
@@ -56,7 +56,7 @@ pub(crate) enum ShardMsg {
 
 impl ShardMsg {
     pub(crate) fn ask(id: Arc<str>, what: What, permit: Option<OwnedSemaphorePermit>) -> Self {
-        Self::Ask { id, ask: Ask { what, permit } }
+        Self::Ask { id, ask: Ask { what, permit, span: request_span() } }
     }
 }
 
@@ -236,6 +236,7 @@ impl<E: Environment> ShardState<E> {
         let timers = tokio::spawn(timers::run(Arc::clone(&self.context), myself.clone()));
         self.leading = Some(Leading { term, alive: Alive::default(), timers });
         tracing::info!(shard = self.context.shard, %term, "this node leads the shard");
+        self.context.telemetry.metrics.count_leader_changes(self.context.shard, 1);
         self.derive(myself);
         self.leads.send_replace(true);
     }

@@ -34,6 +34,7 @@ use futures::future::BoxFuture;
 
 use crate::consensus::Unreadable;
 use crate::disk::{Disk, FatalHook};
+use crate::telemetry::Instruments;
 use crate::types::GroupId;
 use writer::WriterHandle;
 
@@ -76,7 +77,15 @@ impl<D: Disk> Log<D> {
     /// Takes over a log database. The future is the writer: it must run, best on a thread of its own, and ends when
     /// the log and all its groups are gone, or at the first failure.
     pub fn open(disk: D, fatal: FatalHook) -> (Self, impl Future<Output = ()> + Send + 'static) {
-        let (handle, writer) = writer::writer(disk.clone(), fatal);
+        Self::open_instrumented(disk, fatal, Instruments::default())
+    }
+
+    pub(crate) fn open_instrumented(
+        disk: D,
+        fatal: FatalHook,
+        instruments: Instruments,
+    ) -> (Self, impl Future<Output = ()> + Send + 'static) {
+        let (handle, writer) = writer::writer(disk.clone(), fatal, instruments);
         (Log { disk, writer: handle }, writer.run())
     }
 

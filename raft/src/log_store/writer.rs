@@ -17,6 +17,7 @@ use tokio::sync::mpsc;
 use crate::disk::{Batch, Disk, Error, FatalHook};
 use crate::phase::{self, During, Phase};
 use crate::plant::{Plant, planted};
+use crate::telemetry::Instruments;
 
 /// How many requests may wait.
 const QUEUE: usize = 4096;
@@ -52,9 +53,9 @@ impl WriterHandle {
 }
 
 /// The writer and the way to it.
-pub(crate) fn writer<D: Disk>(disk: D, fatal: FatalHook) -> (WriterHandle, Writer<D>) {
+pub(crate) fn writer<D: Disk>(disk: D, fatal: FatalHook, instruments: Instruments) -> (WriterHandle, Writer<D>) {
     let (tx, rx) = mpsc::channel(QUEUE);
-    (WriterHandle(tx), Writer { disk, requests: rx, fatal })
+    (WriterHandle(tx), Writer { disk, requests: rx, fatal, instruments })
 }
 
 #[derive(Debug)]
@@ -62,6 +63,7 @@ pub(crate) struct Writer<D> {
     disk: D,
     requests: mpsc::Receiver<Request>,
     fatal: FatalHook,
+    instruments: Instruments,
 }
 
 impl<D: Disk> Writer<D> {
@@ -93,7 +95,9 @@ impl<D: Disk> Writer<D> {
             return Ok(());
         }
         if !planted(Plant::AckBeforeSync) {
+            let start = tokio::time::Instant::now();
             self.disk.sync().await?;
+            self.instruments.fsync.record(start.elapsed().as_secs_f64(), &[]);
         }
         unsynced.into_iter().for_each(During::end);
         for tell in saved {

@@ -24,6 +24,7 @@ use crate::disk::{Batch, FatalHook, FrozenRows, KeyRange, StateDisk};
 use crate::log_store::key::{decode, encode};
 use crate::phase::{self, Phase};
 use crate::plant::{Plant, planted};
+use crate::telemetry::{Instruments, SPAN_TARGET};
 use crate::types::{GroupId, LogId, NodeId, PeerAddress};
 
 /// About how many bytes of entries one batch holds at most.
@@ -40,6 +41,7 @@ pub(crate) struct StateMachine<D: StateDisk> {
     marks: Arc<Marks<D>>,
     durable: Durable,
     applied: store::Applied,
+    instruments: Instruments,
 }
 
 impl<D: StateDisk> fmt::Debug for StateMachine<D> {
@@ -108,7 +110,12 @@ impl<D: StateDisk> StateMachine<D> {
         note_voters(&clock, &applied);
         let durable = Durable::default();
         durable.reached(applied.log_id.map(log_id_in));
-        Ok(StateMachine { group, disk, clock, fatal, marks: Arc::default(), durable, applied })
+        let instruments = Instruments::default();
+        Ok(StateMachine { group, disk, clock, fatal, marks: Arc::default(), durable, applied, instruments })
+    }
+
+    pub(crate) fn with_instruments(self, instruments: Instruments) -> Self {
+        Self { instruments, ..self }
     }
 
     /// How far it is durable, from now on.
@@ -144,6 +151,9 @@ impl<D: StateDisk> StateMachine<D> {
     }
 
     fn write_round(&mut self, entries: Vec<RaftEntry>) -> Result<Vec<Reply>, Error> {
+        let (start, group) = (tokio::time::Instant::now(), i64::from(self.group.get()));
+        let span = || tracing::debug_span!(target: SPAN_TARGET, parent: None, "apply", orbit.raft.group = group);
+        let _span = self.instruments.sample().then(span);
         let disk = self.disk.clone();
         let mut round = Round::new(self.group, &disk);
         let mut applied = self.applied.clone();
@@ -171,6 +181,7 @@ impl<D: StateDisk> StateMachine<D> {
             note_voters(&self.clock, &applied);
         }
         self.applied = applied;
+        self.instruments.apply.record(start.elapsed().as_secs_f64(), &[]);
         Ok(replies)
     }
 

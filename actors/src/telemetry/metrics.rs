@@ -1,0 +1,192 @@
+//! Counters and histograms of executions. Measurements are taken while deciding, and recorded after the commit.
+
+use std::collections::HashSet;
+use std::sync::{Arc, Mutex, PoisonError};
+
+use opentelemetry::KeyValue;
+use opentelemetry::metrics::{Counter, Histogram, Meter};
+use orbit_raft::telemetry::{LATENCY_BUCKETS, seconds};
+use workflow::command::Run;
+use workflow::event::{Event, Recorded, is_own_code};
+use workflow::key::COMPENSATE;
+use workflow::state::{Execution, Work};
+
+use super::step_name;
+use crate::desk::ShardId;
+
+/// Histogram buckets for steps and runs, in seconds: 5 ms to a week.
+const DURATION_BUCKETS: &[f64] =
+    &[0.005, 0.025, 0.1, 0.25, 0.5, 1.0, 2.5, 5.0, 15.0, 60.0, 300.0, 900.0, 3_600.0, 21_600.0, 86_400.0, 604_800.0];
+/// Workers choose error codes freely. Codes beyond this many share the label `OTHER`.
+const CODES_MAX: usize = 100;
+
+#[derive(Debug)]
+pub(crate) struct Metrics {
+    started: Counter<u64>,
+    run_duration: Histogram<f64>,
+    step_duration: Histogram<f64>,
+    results: Counter<u64>,
+    retries: Counter<u64>,
+    schedule_to_start: Histogram<f64>,
+    timer_lateness: Histogram<f64>,
+    leader_changes: Counter<u64>,
+    codes: Mutex<HashSet<String>>,
+}
+
+/// Measurements of one run in one commit.
+#[derive(Debug)]
+pub(crate) struct Measurements {
+    workflow: Arc<str>,
+    values: Vec<Measurement>,
+}
+
+#[derive(Debug)]
+enum Measurement {
+    Started,
+    RunEnded { status: &'static str, ms: u64 },
+    StepEnded { step: String, status: &'static str, ms: u64 },
+    Result { step: String, error_code: Option<String> },
+    Retry { step: String },
+    Dispatched { task: String, ms: u64 },
+}
+
+impl Measurements {
+    /// Measures events that `run` has already applied.
+    pub(crate) fn of(run: &Run, events: &[Recorded]) -> Self {
+        let mut measurements = Self { workflow: run.definition().name.as_str().into(), values: Vec::new() };
+        events.iter().for_each(|recorded| measurements.add(run.state(), recorded));
+        measurements
+    }
+
+    fn add(&mut self, state: &Execution, recorded: &Recorded) {
+        let since = |start_ms| recorded.timestamp_ms.saturating_sub(start_ms);
+        let ended = |key: &str, status| {
+            Some(Measurement::StepEnded { step: step_name(key), status, ms: since(state.unit(key)?.started_at_ms) })
+        };
+        let result = |key: &str, error_code| Measurement::Result { step: step_name(key), error_code };
+        // A step that fails without a failed attempt, such as one with a bad expression, still has a result.
+        let failed = |key: &str, code: &String| {
+            let had_attempts = state.unit(key).is_some_and(|unit| unit.work.is_some());
+            ended(key, "failed").into_iter().chain((!had_attempts).then(|| result(key, Some(code.clone()))))
+        };
+        let values = &mut self.values;
+        match &recorded.event {
+            Event::WorkflowCreated(event) if event.run == 1 => values.push(Measurement::Started),
+            Event::StepDispatched(event) => {
+                if let Some(unit) = state.unit(&event.step).filter(|unit| !unit.redelivery)
+                    && let Some(Work::Task(queue)) = &unit.work
+                {
+                    values.push(Measurement::Dispatched { task: queue.task.clone(), ms: since(unit.queued_at_ms) });
+                }
+            }
+            Event::StepSucceeded(event) => {
+                values.extend(ended(&event.step, "succeeded"));
+                values.push(result(&event.step, None));
+            }
+            Event::StepAttemptFailed(event) if state.unit(&event.step).is_some_and(|unit| unit.work.is_some()) => {
+                values.push(result(&event.step, Some(event.error.code.clone())));
+            }
+            Event::StepFailed(event) => values.extend(failed(&event.step, &event.error.code)),
+            Event::CompensationFailed(event) => {
+                values.extend(failed(&format!("{COMPENSATE}{}", event.step), &event.error.code));
+            }
+            Event::StepCancelled(event) => values.extend(ended(&event.step, "cancelled")),
+            Event::RetryScheduled(event) => values.push(Measurement::Retry { step: step_name(&event.step) }),
+            event => {
+                let ms = since(state.head.created_at_ms);
+                values.extend(run_outcome(event).map(|status| Measurement::RunEnded { status, ms }));
+            }
+        }
+    }
+}
+
+/// The status that a terminal event gives its run.
+pub(super) fn run_outcome(event: &Event) -> Option<&'static str> {
+    match event {
+        Event::WorkflowCompleted(_) => Some("completed"),
+        Event::WorkflowFailed(_) => Some("failed"),
+        Event::WorkflowCancelled(_) => Some("cancelled"),
+        Event::WorkflowTimedOut(_) => Some("timed_out"),
+        Event::WorkflowContinuedAsNew(_) => Some("continued"),
+        _ => None,
+    }
+}
+
+pub(crate) fn to_seconds(ms: u64) -> f64 {
+    ms as f64 / 1_000.0
+}
+
+impl Metrics {
+    pub(super) fn new(meter: &Meter) -> Self {
+        let counter = |name: &'static str, help: &'static str| meter.u64_counter(name).with_description(help).build();
+        let duration = |name, help| seconds(meter, name, help, DURATION_BUCKETS);
+        Self {
+            started: counter("orbit.executions.started", "Executions started."),
+            run_duration: duration("orbit.workflow.duration", "Duration of finished runs."),
+            step_duration: duration("orbit.step.duration", "Duration of finished steps, including all attempts."),
+            results: counter("orbit.step.results", "Results of steps and their attempts, by error code or OK."),
+            retries: counter("orbit.step.retries", "Retries scheduled."),
+            schedule_to_start: duration("orbit.task.schedule_to_start", "Time that attempts waited for a worker."),
+            timer_lateness: seconds(meter, "orbit.timer.lateness", "Delay of timers.", LATENCY_BUCKETS),
+            leader_changes: counter("orbit.leader.changes", "Times this node became the leader of a shard."),
+            codes: Mutex::default(),
+        }
+    }
+
+    pub(crate) fn record(&self, measurements: Measurements) {
+        let workflow = || KeyValue::new("workflow", Arc::clone(&measurements.workflow));
+        for value in measurements.values {
+            match value {
+                Measurement::Started => self.started.add(1, &[workflow()]),
+                Measurement::RunEnded { status, ms } => {
+                    self.run_duration.record(to_seconds(ms), &[KeyValue::new("status", status), workflow()]);
+                }
+                Measurement::StepEnded { step, status, ms } => {
+                    let labels = [KeyValue::new("status", status), KeyValue::new("step", step), workflow()];
+                    self.step_duration.record(to_seconds(ms), &labels);
+                }
+                Measurement::Result { step, error_code } => {
+                    self.results.add(1, &[self.code(error_code), KeyValue::new("step", step), workflow()]);
+                }
+                Measurement::Retry { step } => self.retries.add(1, &[KeyValue::new("step", step), workflow()]),
+                Measurement::Dispatched { task, ms } => {
+                    self.schedule_to_start.record(to_seconds(ms), &[KeyValue::new("task", task)]);
+                }
+            }
+        }
+    }
+
+    fn code(&self, error_code: Option<String>) -> KeyValue {
+        let Some(code) = error_code else { return KeyValue::new("code", "OK") };
+        let mut known = self.codes.lock().unwrap_or_else(PoisonError::into_inner);
+        if known.len() < CODES_MAX && code != "OK" {
+            known.insert(code.clone());
+        }
+        KeyValue::new("code", if is_own_code(&code) || known.contains(&code) { code } else { "OTHER".to_owned() })
+    }
+
+    pub(crate) fn timer_fired(&self, late_ms: u64) {
+        self.timer_lateness.record(to_seconds(late_ms), &[]);
+    }
+
+    pub(crate) fn count_leader_changes(&self, shard: ShardId, count: u64) {
+        self.leader_changes.add(count, &[KeyValue::new("shard", i64::from(shard))]);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use orbit_raft::telemetry::Instruments;
+
+    use super::*;
+
+    #[test]
+    fn error_codes_of_workers_are_bounded() {
+        let metrics = Metrics::new(Instruments::default().meter());
+        let label = |code: &str| metrics.code(Some(code.to_owned())).value.to_string();
+        assert_eq!(label("OK"), "OTHER", "a failure never counts as a success");
+        let labels: HashSet<_> = (0..1_000).map(|number| label(&format!("E{number}"))).collect();
+        assert_eq!(labels.len(), CODES_MAX + 1);
+        assert_eq!([label("E0"), label("E999"), label("TIMEOUT")], ["E0", "OTHER", "TIMEOUT"]);
+    }
+}

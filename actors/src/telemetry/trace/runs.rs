@@ -1,0 +1,155 @@
+//! Span builders of recently active runs. An idle run is evicted, and rebuilt from its history when it continues.
+
+use std::collections::HashMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use bytes::Bytes;
+use opentelemetry_sdk::trace::SpanData;
+use orbit_proto::store::precondition::Check;
+use orbit_raft::state_store::key::event as event_key;
+use orbit_raft::{Environment, Group, Part};
+use tokio::time::Instant;
+use workflow::event::{Event, Recorded, Seq};
+use workflow::state::Execution;
+
+use super::Tracing;
+use super::builder::SpanBuilder;
+use super::ids::RunIds;
+use super::span::SpanFactory;
+use crate::definitions::Definitions;
+use crate::error::Result;
+use crate::failure::of_storage;
+use crate::rows::RunRows;
+use crate::{history, read};
+
+/// A run is evicted after this long without events.
+const IDLE_MAX: Duration = Duration::from_secs(30);
+/// Runs kept per shard.
+const RUNS_MAX: usize = 1_024;
+/// A history up to this length is rebuilt whole, without looking for a later starting point.
+const SHORT_HISTORY: Seq = 64;
+/// Events read at a time while rebuilding.
+const PAGE: u64 = 1_000;
+
+pub(super) struct ActiveRuns<E: Environment> {
+    group: Group<E>,
+    definitions: Definitions<E>,
+    tracing: Tracing,
+    runs: HashMap<String, ActiveRun>,
+}
+
+struct ActiveRun {
+    number: u32,
+    /// The builder has seen the events `from..next`.
+    from: Seq,
+    next: Seq,
+    last_used: Instant,
+    /// Absent if the run is not sampled.
+    builder: Option<Box<SpanBuilder>>,
+}
+
+impl<E: Environment> ActiveRuns<E> {
+    pub(super) fn new(group: Group<E>, definitions: Definitions<E>, tracing: Tracing) -> Self {
+        Self { group, definitions, tracing, runs: HashMap::new() }
+    }
+
+    pub(super) fn evict_idle(&mut self) {
+        let now = Instant::now();
+        self.runs.retain(|_, run| now - run.last_used < IDLE_MAX);
+    }
+
+    fn make_room(&mut self) {
+        if self.runs.len() >= RUNS_MAX {
+            let mut times: Vec<_> = self.runs.values().map(|run| run.last_used).collect();
+            let median = *times.select_nth_unstable(RUNS_MAX / 2).1;
+            self.runs.retain(|_, run| run.last_used > median);
+        }
+    }
+
+    /// Adds the spans that end in this part of an applied entry.
+    pub(super) fn apply(&mut self, part: &Part, spans: &mut Vec<SpanData>) -> Result<()> {
+        let Some(first) = first_seq(part) else { return Ok(()) };
+        let id = std::str::from_utf8(&part.execution_id).map_err(of_storage)?;
+        let known = self.runs.remove_entry(id).filter(|(_, run)| (run.number, run.next) == (part.run, first));
+        let (id, mut run) = match known {
+            Some(known) => known,
+            None => match self.load(id, part, first)? {
+                Some(run) => (id.to_owned(), run),
+                None => return Ok(()),
+            },
+        };
+        if run.builder.is_some() {
+            let events = (first..).zip(&part.events).map(|(seq, bytes)| history::decode(seq, bytes));
+            let events = events.collect::<Result<Vec<_>, _>>().map_err(of_storage)?;
+            self.extend(&id, &mut run, &events, spans)?;
+            if events.last().is_some_and(|last| last.event.is_terminal()) {
+                return Ok(());
+            }
+        }
+        (run.next, run.last_used) = (first + part.events.len() as u64, Instant::now());
+        self.make_room();
+        self.runs.insert(id, run);
+        Ok(())
+    }
+
+    fn stored_event(&self, part: &Part, seq: Seq) -> Result<Option<Bytes>> {
+        self.group.read(|reader| reader.get(&event_key(&part.execution_id, part.run, seq))).map_err(of_storage)
+    }
+
+    /// `None` if the run has been deleted, or the part was skipped because its precondition failed.
+    fn load(&self, id: &str, part: &Part, first: Seq) -> Result<Option<ActiveRun>> {
+        let creation = if first == 1 { part.events.first().cloned() } else { self.stored_event(part, 1)? };
+        let Some(creation) = creation else { return Ok(None) };
+        let Recorded { timestamp_ms, event, .. } = history::decode(1, &creation).map_err(of_storage)?;
+        let Event::WorkflowCreated(created) = event else { return Err(of_storage("a history lacks its first event")) };
+        let created_at_ms = created.first_created_at_ms.unwrap_or(timestamp_ms);
+        let ids = RunIds::new(id, created_at_ms, created.run, created.parent.as_ref(), created.traceparent.as_deref());
+        let mut run =
+            ActiveRun { number: part.run, from: first, next: first, last_used: Instant::now(), builder: None };
+        if self.tracing.samples(ids.trace) {
+            if self.stored_event(part, first)?.is_some_and(|stored| Some(&stored) != part.events.first()) {
+                return Ok(None);
+            }
+            let definition = self.definitions.by_hash(&created.definition_hash)?;
+            let factory = SpanFactory::new(ids, id, &created, definition, self.tracing.payloads);
+            run.builder = Some(Box::new(SpanBuilder::new(factory)));
+        }
+        Ok(Some(run))
+    }
+
+    /// Applies new events, after replaying as much of the history as their spans need.
+    fn extend(&self, id: &str, run: &mut ActiveRun, events: &[Recorded], spans: &mut Vec<SpanData>) -> Result<()> {
+        let Some(builder) = &mut run.builder else { return Ok(()) };
+        let mut needed = 1;
+        if run.from > SHORT_HISTORY {
+            let rows = RunRows::shared(self.group.clone(), Arc::from(id), run.number);
+            needed =
+                Execution::asleep(&rows).map_err(of_storage)?.map_or(1, |state| builder.replay_from(&state, events));
+        }
+        if needed < run.from {
+            // At least doubling the window keeps the total cost linear.
+            run.from = needed.min(run.from.saturating_sub(run.next - run.from)).max(1);
+            builder.reset();
+            let mut seq = run.from;
+            while seq < run.next {
+                let page = read::history(&self.group, id, run.number, seq, PAGE.min(run.next - seq) as usize)?;
+                // The run has been deleted.
+                let Some(last) = page.events.last() else { return Ok(()) };
+                seq = last.seq + 1;
+                page.events.iter().for_each(|recorded| drop(builder.apply(recorded)));
+            }
+        }
+        events.iter().for_each(|recorded| spans.extend(builder.apply(recorded)));
+        Ok(())
+    }
+}
+
+/// The number of a part's first event.
+fn first_seq(part: &Part) -> Option<Seq> {
+    part.events.first()?;
+    match part.preconditions.first()?.check.as_ref()? {
+        Check::Position(position) if position.run == part.run => Some(position.seq + 1),
+        _ => Some(1),
+    }
+}
