@@ -10,6 +10,7 @@
 //! - [`config`]: what can be set, and where from;
 //! - [`server`]: how a node starts, listens and stops;
 //! - [`gateway`]: what clients and workers talk to;
+//! - `telemetry`: OTLP export;
 //! - [`builtin`]: tasks that the node carries out itself;
 //! - `client`: the other side of it, for commands;
 //! - `bench`: measures a node from outside.
@@ -21,3 +22,6 @@ mod client;
 pub mod config;
 pub mod gateway;
 pub mod server;
+mod telemetry;
+mod tls;
+mod util;

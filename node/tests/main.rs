@@ -2,6 +2,7 @@
 #![allow(clippy::unwrap_used, clippy::expect_used, clippy::print_stdout)]
 
 mod fake;
+mod process;
 mod site;
 mod support;
 
@@ -28,3 +29,4 @@ mod http_task_process;
 mod many;
 mod openapi;
 mod surface;
+mod telemetry;

@@ -9,7 +9,7 @@ use super::remote::{Asks, Remote, duration};
 use super::{Error, counted, table};
 use crate::client::{Call, Client, Harm};
 
-/// Check stored data.
+/// Check stored data, or change the log level.
 #[derive(Debug, clap::Args)]
 pub(crate) struct Admin {
     #[command(subcommand)]
@@ -19,6 +19,7 @@ pub(crate) struct Admin {
 #[derive(Debug, Subcommand)]
 enum Command {
     Check(Check),
+    LogLevel(super::log_level::LogLevel),
 }
 
 /// Check the stored data of a running cluster for consistency. Changes nothing.
@@ -38,6 +39,7 @@ impl Admin {
     pub(crate) fn run(&self, output: &mut Output) -> Vec<Error> {
         match &self.command {
             Command::Check(check) => check.run(output),
+            Command::LogLevel(level) => level.run(output),
         }
     }
 }

@@ -11,8 +11,9 @@ use tokio::signal::unix::{Signal, SignalKind, signal};
 use super::Error;
 use super::nodes::Nodes;
 use super::print::Output;
-use crate::config::{self, Config, Flags};
-use crate::server::{Exposure, Server, files, log};
+use crate::config::{self, Config, Flags, Options};
+use crate::server::{Exposure, Extensions, Server, files, log};
+use crate::telemetry::{self, Exporters};
 
 /// Run a standalone development node, with its data in ./.orbit.
 #[derive(Debug, clap::Args)]
@@ -41,24 +42,24 @@ impl Dev {
 
     fn serve_many(&self, count: u16, output: &mut Output) -> Result<(), Error> {
         let environment = environment();
-        let mut config = Config::load(self.config.as_deref(), &environment, &self.flags)?;
+        let (mut config, _) = Config::load_with_options(self.config.as_deref(), &environment, &self.flags)?;
         config.http_task_enabled.get_or_insert(true);
-        prepare(&config, &environment);
+        log::start(&config);
         let nodes = Nodes::new(&config, self.config.as_deref(), &self.flags, self.insecure_listen, count)?;
         on_a_runtime(nodes.run(output))
     }
 
     fn serve(&self, output: &mut Output) -> Result<(), Error> {
         let environment = environment();
-        let mut config = Config::load(self.config.as_deref(), &environment, &self.flags)?;
+        let (mut config, options) = Config::load_with_options(self.config.as_deref(), &environment, &self.flags)?;
         // Whoever deploys here is whoever runs it.
         config.http_task_enabled.get_or_insert(true);
-        prepare(&config, &environment);
+        let (extensions, _exporters) = prepare(&config, &options, &environment);
         let exposure = if self.insecure_listen { Exposure::Anywhere } else { Exposure::Loopback };
         on_a_runtime(async {
             let mut signals = Signals::listen(false)?;
             let server = tokio::select! {
-                started = Server::start_alone(&config, exposure) => started?,
+                started = Server::start_alone_with(&config, exposure, extensions) => started?,
                 () = signals.stop() => return Ok(()),
             };
             until_stopped(server, &mut signals, |server| greet(&config, server, output)).await
@@ -66,13 +67,18 @@ impl Dev {
     }
 }
 
-/// The log, and what in the environment looks like a slip.
-pub(super) fn prepare(config: &Config, environment: &BTreeMap<String, String>) {
-    log::start(config);
+/// Starts the log and the exporters, and warns of misspelled variables.
+pub(super) fn prepare(
+    config: &Config,
+    options: &Options,
+    environment: &BTreeMap<String, String>,
+) -> (Extensions, Exporters) {
+    let (telemetry, exporters) = telemetry::start(config, &options.otlp, environment);
     files::raise_limit();
     for (name, meant) in config::doubtful(environment) {
         tracing::warn!(name, meant, "unknown environment variable, possibly misspelled");
     }
+    (Extensions { telemetry }, exporters)
 }
 
 /// Runs a node to its end.
@@ -182,5 +188,8 @@ pub(super) fn environment() -> BTreeMap<String, String> {
     let text = |(name, value): (std::ffi::OsString, std::ffi::OsString)| {
         Some((name.into_string().ok()?, value.into_string().ok()?))
     };
-    std::env::vars_os().filter_map(text).filter(|(name, _)| name.starts_with("ORBIT_")).collect()
+    std::env::vars_os()
+        .filter_map(text)
+        .filter(|(name, _)| name.starts_with("ORBIT_") || name.starts_with("OTEL_"))
+        .collect()
 }

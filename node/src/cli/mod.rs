@@ -50,6 +50,7 @@ mod json;
 mod junit;
 mod leave;
 mod list;
+mod log_level;
 mod many;
 mod moves;
 mod near;

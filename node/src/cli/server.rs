@@ -38,13 +38,13 @@ impl Server {
 
     fn serve(&self, output: &mut Output) -> Result<(), Error> {
         let environment = environment();
-        let config = Config::load(self.config.as_deref(), &environment, &self.flags)?;
-        prepare(&config, &environment);
+        let (config, options) = Config::load_with_options(self.config.as_deref(), &environment, &self.flags)?;
+        let (extensions, _exporters) = prepare(&config, &options, &environment);
         let exposure = if self.insecure_listen { Exposure::Anywhere } else { Exposure::Loopback };
         on_a_runtime(async {
             let mut signals = Signals::listen(self.until_stdin_ends)?;
             let (stop, heard) = watch::channel(false);
-            let starting = server::Server::start_member(&config, exposure, heard);
+            let starting = server::Server::start_member_with(&config, exposure, heard, extensions);
             tokio::pin!(starting);
             let (started, told) = tokio::select! {
                 started = &mut starting => (started?, false),

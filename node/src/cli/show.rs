@@ -115,6 +115,9 @@ fn print(output: &mut Output, state: State) {
         let took = case::duration(finished_at_ms.saturating_sub(created_at_ms));
         output.line(format_args!("finished  {} after {took}", time::seconds(finished_at_ms)));
     }
+    if let Some(trace_id) = &state.trace_id {
+        output.line(format_args!("trace     {trace_id}"));
+    }
     if let Some(Failure { code, message }) = &state.error {
         output.line(format_args!("error     {code} {message}"));
     }

@@ -140,6 +140,7 @@ pub(crate) struct BatchFault {
 /// The state of an execution.
 #[derive(Debug, Deserialize)]
 pub(crate) struct State {
+    pub(crate) trace_id: Option<String>,
     pub(crate) execution_id: String,
     pub(crate) run: u32,
     pub(crate) workflow: String,
@@ -272,6 +273,7 @@ pub(crate) struct Task {
     pub(crate) input: Box<RawValue>,
     pub(crate) idempotency_key: String,
     pub(crate) attempt: u32,
+    pub(crate) traceparent: Option<String>,
     /// The longest silence about the task.
     #[serde(default)]
     pub(crate) heartbeat_timeout_ms: Option<u64>,

@@ -4,13 +4,13 @@ use std::path::Path;
 
 use toml::{Table, Value};
 
-use super::{Config, Error, Kind, find, nearest, nearest_table};
+use super::{Config, Error, Key, Kind, OPTION_KEYS, Options, find, nearest, nearest_table};
 
 /// Longest file that is read, in bytes.
 const FILE_BYTES_MAX: u64 = 1 << 20;
 
 /// Puts what a file says into the configuration.
-pub(super) fn read(path: &Path, config: &mut Config) -> Result<(), Error> {
+pub(super) fn read(path: &Path, config: &mut Config, options: &mut Options) -> Result<(), Error> {
     let shown = path.display().to_string();
     let failed = |source| Error::Read { path: shown.clone(), source };
     if std::fs::metadata(path).map_err(failed)?.len() > FILE_BYTES_MAX {
@@ -24,7 +24,7 @@ pub(super) fn read(path: &Path, config: &mut Config) -> Result<(), Error> {
         let hint = hint.map(|_| "; strings must be quoted").unwrap_or_default();
         Error::NotToml { path: shown.clone(), reason: format!("{place}{}{hint}", error.message()) }
     })?;
-    set_all(&table, "", &shown, config)
+    set_all(&table, "", &shown, config, options)
 }
 
 /// An address without quotes is taken for a strange number, and so it is said.
@@ -32,17 +32,14 @@ fn lacks_quotes(line: &str) -> bool {
     line.split_once('=').is_some_and(|(_, value)| !value.trim_start().starts_with(['"', '\'', '[', '{']))
 }
 
-fn set_all(table: &Table, prefix: &str, place: &str, config: &mut Config) -> Result<(), Error> {
+fn set_all(table: &Table, prefix: &str, place: &str, config: &mut Config, options: &mut Options) -> Result<(), Error> {
     for (name, value) in table {
         let name = if prefix.is_empty() { name.clone() } else { format!("{prefix}.{name}") };
-        match (find(&name), value) {
-            (Some(key), value) => {
-                let wrong = |reason| Error::Value { place: format!("{place}: {name}"), reason };
-                let text = text(value, key.kind).map_err(wrong)?;
-                (key.set)(config, &text).map_err(wrong)?;
-            }
-            (None, Value::Table(inner)) if is_table(&name) => set_all(inner, &name, place, config)?,
-            (None, value) => {
+        match (find(&name), OPTION_KEYS.iter().find(|key| key.name == name), value) {
+            (Some(key), ..) => set(key, value, place, config)?,
+            (_, Some(key), _) => set(key, value, place, options)?,
+            (.., Value::Table(inner)) if is_table(&name) => set_all(inner, &name, place, config, options)?,
+            _ => {
                 let suggestion = if value.is_table() { nearest_table(&name) } else { nearest(&name) };
                 return Err(Error::UnknownKey { place: place.to_owned(), name, suggestion });
             }
@@ -51,9 +48,19 @@ fn set_all(table: &Table, prefix: &str, place: &str, config: &mut Config) -> Res
     Ok(())
 }
 
+fn set<T>(key: &Key<T>, value: &Value, place: &str, target: &mut T) -> Result<(), Error> {
+    let text = match value {
+        Value::Float(ratio) if key.name.ends_with("ratio") => Ok(ratio.to_string()),
+        Value::String(ratio) if key.name.ends_with("ratio") => Ok(ratio.clone()),
+        _ => text(value, key.kind),
+    };
+    let set = text.and_then(|text| (key.set)(target, &text));
+    set.map_err(|reason| Error::Value { place: format!("{place}: {}", key.name), reason })
+}
+
 /// Whether keys begin with this.
 fn is_table(name: &str) -> bool {
-    super::KEYS.iter().any(|key| key.name.strip_prefix(name).is_some_and(|rest| rest.starts_with('.')))
+    super::names().any(|key| key.strip_prefix(name).is_some_and(|rest| rest.starts_with('.')))
 }
 
 /// The value as it would stand in the environment.

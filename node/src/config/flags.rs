@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use clap::error::ErrorKind;
 use clap::{Arg, ArgMatches, Args, Command, FromArgMatches};
 
-use super::{Config, KEYS, Key};
+use super::{KEYS, Key, OPTION_KEYS};
 
 /// What was said by flags, by key.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -15,13 +15,29 @@ impl Flags {
     /// What was said of a key.
     #[must_use]
     pub fn get(&self, key: &Key) -> Option<&str> {
-        self.0.get(key.name).map(String::as_str)
+        self.named(key.name)
+    }
+
+    pub(super) fn named(&self, name: &str) -> Option<&str> {
+        self.0.get(name).map(String::as_str)
     }
 
     /// Everything that was said, as arguments of a command.
     pub(crate) fn arguments(&self) -> impl Iterator<Item = String> {
-        let keys = KEYS.iter().filter_map(|key| Some((key.flag(), self.get(key)?)));
-        keys.map(|(flag, text)| format!("--{flag}={text}"))
+        self.0.iter().map(|(name, text)| format!("--{}={text}", name.replace(['.', '_'], "-")))
+    }
+
+    fn read<T: Default>(&mut self, keys: &[Key<T>], matches: &ArgMatches) -> Result<(), clap::Error> {
+        for key in keys {
+            if let Some(text) = matches.get_one::<String>(key.name) {
+                let said = (key.set)(&mut T::default(), text);
+                said.map_err(|reason| {
+                    clap::Error::raw(ErrorKind::ValueValidation, format!("--{}: {reason}\n", key.flag()))
+                })?;
+                self.0.insert(key.name, text.clone());
+            }
+        }
+        Ok(())
     }
 
     /// Says something of a key.
@@ -40,31 +56,25 @@ impl FromArgMatches for Flags {
     }
 
     fn update_from_arg_matches(&mut self, matches: &ArgMatches) -> Result<(), clap::Error> {
-        for key in KEYS {
-            if let Some(text) = matches.get_one::<String>(key.name) {
-                let said = (key.set)(&mut Config::default(), text);
-                said.map_err(|reason| {
-                    clap::Error::raw(ErrorKind::ValueValidation, format!("--{}: {reason}\n", key.flag()))
-                })?;
-                self.0.insert(key.name, text.clone());
-            }
-        }
-        Ok(())
+        self.read(KEYS, matches)?;
+        self.read(OPTION_KEYS, matches)
     }
 }
 
 impl Args for Flags {
     fn augment_args(command: Command) -> Command {
-        KEYS.iter().fold(command, |command, key| {
-            let mut help = format!("{} [env: {}]", key.help, key.variable());
-            if !key.default.is_empty() {
-                help = format!("{help} [default: {}]", key.default);
-            }
-            command.arg(Arg::new(key.name).long(key.flag()).value_name("VALUE").help(help).num_args(1))
-        })
+        command.args(KEYS.iter().map(argument)).args(OPTION_KEYS.iter().map(argument))
     }
 
     fn augment_args_for_update(command: Command) -> Command {
         Self::augment_args(command)
     }
+}
+
+fn argument<T>(key: &Key<T>) -> Arg {
+    let mut help = format!("{} [env: {}]", key.help, key.variable());
+    if !key.default.is_empty() {
+        help = format!("{help} [default: {}]", key.default);
+    }
+    Arg::new(key.name).long(key.flag()).value_name("VALUE").help(help).num_args(1)
 }

@@ -23,7 +23,7 @@ pub enum Kind {
 }
 
 /// One thing that can be set.
-pub struct Key {
+pub struct Key<T = Config> {
     /// As in TOML: `http.listen`.
     pub name: &'static str,
     /// What its value looks like.
@@ -33,16 +33,16 @@ pub struct Key {
     /// What it does.
     pub help: &'static str,
     /// Puts a value into the configuration, or says what is wrong with it.
-    pub set: fn(&mut Config, &str) -> Result<(), String>,
+    pub set: fn(&mut T, &str) -> Result<(), String>,
 }
 
-impl std::fmt::Debug for Key {
+impl<T> std::fmt::Debug for Key<T> {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         f.write_str(self.name)
     }
 }
 
-impl Key {
+impl<T> Key<T> {
     /// `ORBIT_HTTP_LISTEN`.
     #[must_use]
     pub fn variable(&self) -> String {
@@ -331,7 +331,7 @@ fn names(text: &str) -> Result<Vec<String>, String> {
 }
 
 /// Nothing is neither.
-fn switch(text: &str) -> Result<Option<bool>, String> {
+pub(super) fn switch(text: &str) -> Result<Option<bool>, String> {
     match text {
         "" => Ok(None),
         "true" => Ok(Some(true)),
@@ -345,7 +345,7 @@ fn rules(text: &str) -> Result<Rules, String> {
     all.map(str::parse).collect::<Result<_, _>>().map(Rules)
 }
 
-fn number(text: &str, min: u64, max: u64) -> Result<u64, String> {
+pub(super) fn number(text: &str, min: u64, max: u64) -> Result<u64, String> {
     match text.parse() {
         Ok(number) if (min..=max).contains(&number) => Ok(number),
         _ => Err(format!("{text:?} is not a whole number from {min} to {max}")),

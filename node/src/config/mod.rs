@@ -1,7 +1,7 @@
 //! What can be set, and where from: flag before environment before file before default.
 //!
-//! There is one table of keys, [`KEYS`]; a file, the environment and the flags are read by it, so that a key that is
-//! added there can be set everywhere.
+//! The file, the environment and the flags are read through two tables: [`KEYS`] fills [`Config`], and `OPTION_KEYS`
+//! fills `Options`. New keys belong in the second.
 
 use std::collections::BTreeMap;
 use std::net::{Ipv4Addr, SocketAddr};
@@ -11,9 +11,12 @@ use std::time::Duration;
 mod file;
 mod flags;
 mod key;
+mod options;
 
 pub use flags::Flags;
 pub use key::{KEYS, Key, Kind, find};
+use options::OPTION_KEYS;
+pub(crate) use options::{Options, Otlp, ratio};
 
 use orbit_actors::disk::DiskLimits;
 
@@ -156,20 +159,23 @@ impl Config {
     /// # Errors
     /// Something in one of them is not taken.
     pub fn load(file: Option<&Path>, environment: &BTreeMap<String, String>, flags: &Flags) -> Result<Self, Error> {
-        let mut config = Self::default();
+        match Self::load_with_options(file, environment, flags)? {
+            (config, options) if options == Options::default() => Ok(config),
+            _ => Err(Error::Together("telemetry and security settings need the orbit binary".to_owned())),
+        }
+    }
+
+    pub(crate) fn load_with_options(
+        file: Option<&Path>,
+        environment: &BTreeMap<String, String>,
+        flags: &Flags,
+    ) -> Result<(Self, Options), Error> {
+        let (mut config, mut options) = (Self::default(), Options::default());
         if let Some(path) = file {
-            file::read(path, &mut config)?;
+            file::read(path, &mut config, &mut options)?;
         }
-        for key in KEYS {
-            let variable = key.variable();
-            if let Some(text) = environment.get(&variable) {
-                (key.set)(&mut config, text).map_err(|reason| Error::Value { place: variable, reason })?;
-            }
-            if let Some(text) = flags.get(key) {
-                let place = format!("--{}", key.flag());
-                (key.set)(&mut config, text).map_err(|reason| Error::Value { place, reason })?;
-            }
-        }
+        apply_overrides(KEYS, &mut config, environment, flags)?;
+        apply_overrides(OPTION_KEYS, &mut options, environment, flags)?;
         if config.heartbeat_interval * 2 > config.session_timeout {
             return Err(Error::Together(
                 "limits.session_timeout_ms is less than twice limits.heartbeat_interval_ms; \
@@ -184,15 +190,38 @@ impl Config {
                  limits.disk_read_only_percent {read_only_percent}; each must be at least the one before it"
             )));
         }
-        Ok(config)
+        Ok((config, options))
     }
+}
+
+fn apply_overrides<T>(
+    keys: &[Key<T>],
+    target: &mut T,
+    environment: &BTreeMap<String, String>,
+    flags: &Flags,
+) -> Result<(), Error> {
+    for key in keys {
+        let variable = key.variable();
+        if let Some(text) = environment.get(&variable) {
+            (key.set)(target, text).map_err(|reason| Error::Value { place: variable, reason })?;
+        }
+        if let Some(text) = flags.named(key.name) {
+            (key.set)(target, text).map_err(|reason| Error::Value { place: format!("--{}", key.flag()), reason })?;
+        }
+    }
+    Ok(())
+}
+
+/// The names of all keys.
+fn names() -> impl Iterator<Item = &'static str> {
+    KEYS.iter().map(|key| key.name).chain(OPTION_KEYS.iter().map(|key| key.name))
 }
 
 /// Variables of the environment that look like a slip of a key, with the right name. Others that begin with `ORBIT_`
 /// belong to somebody else: clients, workers, or the platform the node runs on.
 #[must_use]
 pub fn doubtful(environment: &BTreeMap<String, String>) -> Vec<(String, String)> {
-    let known: Vec<String> = KEYS.iter().map(Key::variable).collect();
+    let known: Vec<String> = KEYS.iter().map(Key::variable).chain(OPTION_KEYS.iter().map(Key::variable)).collect();
     let ours = environment.keys().filter(|name| name.starts_with("ORBIT_") && !known.contains(name));
     ours.filter_map(|name| {
         let near = known.iter().find(|known| strsim::osa_distance(name, known) <= 2)?;
@@ -204,16 +233,16 @@ pub fn doubtful(environment: &BTreeMap<String, String>) -> Vec<(String, String)>
 /// The key whose name is nearest to what was written.
 fn nearest(written: &str) -> Option<&'static str> {
     let far = |name: &str| strsim::osa_distance(&written.to_lowercase(), name);
-    let near = KEYS.iter().map(|key| (far(key.name), key.name)).min()?;
+    let near = names().map(|name| (far(name), name)).min()?;
     // The last part alone is often right and in the wrong table.
     let last = written.rsplit('.').next().unwrap_or(written);
-    let same_last = KEYS.iter().map(|key| key.name).find(|name| name.rsplit('.').next() == Some(last));
+    let same_last = names().find(|name| name.rsplit('.').next() == Some(last));
     if near.0 <= written.len().div_ceil(4).clamp(2, 5) { Some(near.1) } else { same_last }
 }
 
 /// The table that was probably meant.
 fn nearest_table(written: &str) -> Option<&'static str> {
-    let tables = KEYS.iter().filter_map(|key| Some(key.name.rsplit_once('.')?.0));
+    let tables = names().filter_map(|name| Some(name.rsplit_once('.')?.0));
     let near = tables.map(|table| (strsim::osa_distance(&written.to_lowercase(), table), table)).min()?;
     (near.0 <= 2).then_some(near.1)
 }

@@ -80,6 +80,11 @@ impl<E: Environment> Service<E> {
         Ok(())
     }
 
+    pub(super) fn log_level(&self, caller: Caller, level: Option<&str>) -> Result<String> {
+        authorize(caller, Action::Administer)?;
+        crate::server::log::level(level)
+    }
+
     pub async fn check(&self, caller: Caller, shard: Option<u32>) -> Result<CheckReport> {
         authorize(caller, Action::Administer)?;
         // One beyond all that can be: there is none, and that is said.

@@ -1,15 +1,19 @@
-//! What is counted, and how Prometheus reads it.
+//! The metrics of a node, and their Prometheus text.
 
-use std::collections::BTreeMap;
-use std::fmt::Write;
-use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Mutex, PoisonError};
+use std::fmt;
+use std::sync::{Arc, Mutex, OnceLock, PoisonError};
 
-use orbit_actors::disk::DiskLevel;
+use opentelemetry::KeyValue;
+use opentelemetry::metrics::{Counter, MeterProvider, UpDownCounter};
+use opentelemetry_sdk::metrics::{MeterProviderBuilder, SdkMeterProvider};
+use orbit_actors::error::Code;
+use orbit_raft::telemetry::Instruments;
+use prometheus::{Registry, TextEncoder};
 
 use super::service::Health;
+use crate::telemetry::gauges;
 
-/// Through which surface a request came.
+/// The protocol of a request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Surface {
     /// HTTP; the status is HTTP's.
@@ -18,136 +22,134 @@ pub enum Surface {
     Grpc,
 }
 
-/// How many requests there were. Routes come from the tables of the surfaces, so there are few of them.
-#[derive(Debug, Default)]
+/// The metrics of one node.
 pub struct Counters {
-    requests: Mutex<BTreeMap<(Surface, String), BTreeMap<u16, u64>>>,
-    under_way: AtomicU64,
+    /// Dropping it stops all readers.
+    _provider: SdkMeterProvider,
+    registry: Registry,
+    instruments: Instruments,
+    exports_spans: bool,
+    http_requests: Counter<u64>,
+    grpc_requests: Counter<u64>,
+    rejections: Counter<u64>,
+    under_way: UpDownCounter<i64>,
+    health: Arc<HealthSource>,
 }
 
-/// A request over HTTP that is under way, until it is answered or given up.
+// A panic cannot leave a counter half updated.
+impl std::panic::UnwindSafe for Counters {}
+impl std::panic::RefUnwindSafe for Counters {}
+
+#[derive(Default)]
+struct HealthSource {
+    /// Set while [`Counters::text`] runs.
+    given: Mutex<Option<Health>>,
+    live: OnceLock<Box<dyn Fn() -> Option<Health> + Send + Sync>>,
+}
+
+impl HealthSource {
+    fn get(&self) -> Option<Health> {
+        let given = self.given.lock().unwrap_or_else(PoisonError::into_inner).clone();
+        given.or_else(|| self.live.get()?())
+    }
+}
+
+impl fmt::Debug for Counters {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Counters").finish_non_exhaustive()
+    }
+}
+
+impl Default for Counters {
+    fn default() -> Self {
+        Self::new(SdkMeterProvider::builder(), None)
+    }
+}
+
+/// An HTTP request in flight.
 #[derive(Debug)]
 pub struct UnderWay<'a>(&'a Counters);
 
 impl Drop for UnderWay<'_> {
     fn drop(&mut self) {
-        self.0.under_way.fetch_sub(1, Ordering::Relaxed);
+        self.0.under_way.add(-1, &[]);
     }
 }
 
 impl Counters {
-    /// Counts a request as under way for as long as the guard lives.
+    /// Adds a Prometheus reader to `provider`. `sample_ratio` is that of the node's spans, if they are exported.
+    pub(crate) fn new(provider: MeterProviderBuilder, sample_ratio: Option<f64>) -> Self {
+        let registry = Registry::new();
+        let reader = opentelemetry_prometheus::exporter().without_target_info().scope_info_enabled(false);
+        // Registering with an empty registry cannot fail.
+        let reader = reader.with_registry(registry.clone()).build();
+        let provider = reader.into_iter().fold(provider, MeterProviderBuilder::with_reader).build();
+        let meter = provider.meter("orbit");
+        let counter = |name: &'static str, help: &'static str| meter.u64_counter(name).with_description(help).build();
+        let under_way = meter.i64_up_down_counter("orbit.http.requests_under_way");
+        let under_way = under_way.with_description("HTTP requests in flight.").build();
+        under_way.add(0, &[]);
+        let rejections = counter("orbit.rejections", "Requests that ended with an error, by error code.");
+        // Alerts use these. A series that starts at zero lets `rate` see the first burst.
+        for code in [Code::Internal, Code::StorageError, Code::NoLeader, Code::OutcomeUnknown, Code::Overloaded] {
+            rejections.add(0, &[KeyValue::new("reason", code.as_str())]);
+        }
+        let health = Arc::<HealthSource>::default();
+        let source = Arc::clone(&health);
+        gauges::observe_health(&meter, move || source.get());
+        Self {
+            _provider: provider,
+            registry,
+            exports_spans: sample_ratio.is_some(),
+            http_requests: counter("orbit.http.requests", "Requests over HTTP by route and status."),
+            grpc_requests: counter("orbit.grpc.requests", "Requests over gRPC by method and status."),
+            rejections,
+            instruments: Instruments::new(meter, sample_ratio.unwrap_or(0.0)),
+            under_way,
+            health,
+        }
+    }
+
+    pub(crate) fn instruments(&self) -> &Instruments {
+        &self.instruments
+    }
+
+    pub(super) fn exports_spans(&self) -> bool {
+        self.exports_spans
+    }
+
+    /// Sets the source of health gauges for OTLP export. The first source stays.
+    pub(super) fn observe(&self, health: impl Fn() -> Option<Health> + Send + Sync + 'static) {
+        self.health.live.get_or_init(|| Box::new(health));
+    }
+
+    /// Counts a request as in flight for as long as the guard lives.
     pub fn begin(&self) -> UnderWay<'_> {
-        self.under_way.fetch_add(1, Ordering::Relaxed);
+        self.under_way.add(1, &[]);
         UnderWay(self)
     }
 
     /// Counts a request. `route` is the pattern, never what a caller wrote.
     pub fn request(&self, surface: Surface, route: &str, status: u16) {
-        let mut counts = self.requests.lock().unwrap_or_else(PoisonError::into_inner);
-        *counts.entry((surface, route.to_owned())).or_default().entry(status).or_default() += 1;
+        let (route, status) = (KeyValue::new("route", route.to_owned()), i64::from(status));
+        match surface {
+            Surface::Http => self.http_requests.add(1, &[route, KeyValue::new("status", status)]),
+            Surface::Grpc => self.grpc_requests.add(1, &[KeyValue::new("code", status), route]),
+        }
     }
 
-    /// Everything as Prometheus text.
+    pub(super) fn rejection(&self, code: &str) {
+        self.rejections.add(1, &[KeyValue::new("reason", code.to_owned())]);
+    }
+
+    /// All metrics as Prometheus text. This reads from storage, so it may block.
     #[must_use]
     pub fn text(&self, health: &Health) -> String {
-        let mut text = String::new();
-        let counts = self.requests.lock().unwrap_or_else(PoisonError::into_inner);
-        for (surface, name, help, label) in [
-            (Surface::Http, "orbit_http_requests_total", "Requests over HTTP by route and status.", "status"),
-            (Surface::Grpc, "orbit_grpc_requests_total", "Requests over gRPC by method and status.", "code"),
-        ] {
-            head(&mut text, name, help, "counter");
-            for ((_, route), statuses) in counts.iter().filter(|((of, _), _)| *of == surface) {
-                for (status, count) in statuses {
-                    let _ = writeln!(text, "{name}{{route=\"{route}\",{label}=\"{status}\"}} {count}");
-                }
-            }
-        }
-        let under_way = self.under_way.load(Ordering::Relaxed);
-        for (name, help, value) in [
-            ("orbit_http_requests_under_way", "HTTP requests in flight.", under_way),
-            ("orbit_ready", "Whether this node accepts requests.", u64::from(health.is_ok())),
-            ("orbit_active_executions", "Unfinished executions on shards led here.", health.active_executions),
-            ("orbit_awake_executions", "Executions in memory, on shards led here.", health.awake_executions),
-            ("orbit_worker_sessions", "Worker sessions known here.", health.worker_sessions),
-            (
-                "orbit_broken_executions",
-                "Executions on shards led here that were stopped by an internal error.",
-                health.broken_executions,
-            ),
-        ] {
-            head(&mut text, name, help, "gauge");
-            let _ = writeln!(text, "{name} {value}");
-        }
-        for (name, help, value) in [
-            (
-                "orbit_removed_runs_total",
-                "Runs removed on shards led here because their retention had passed.",
-                health.removed_runs,
-            ),
-            (
-                "orbit_long_histories_total",
-                "Histories on shards led here that reached a fifth of their limit.",
-                health.long_histories,
-            ),
-        ] {
-            head(&mut text, name, help, "counter");
-            let _ = writeln!(text, "{name} {value}");
-        }
-        condition(&mut text, health);
-        shards(&mut text, health);
-        text
-    }
-}
-
-fn condition(text: &mut String, health: &Health) {
-    let node = &health.condition;
-    let level = DiskLevel::ALL.iter().position(|level| level.as_str() == node.disk).unwrap_or(0);
-    for (name, help, value) in [
-        ("orbit_disk_used_ratio", "Used fraction of the disk of data_dir, 0 to 1.", node.disk_used_ratio),
-        ("orbit_disk_available_bytes", "Free space on the disk of data_dir.", health.disk_available_bytes as f64),
-        (
-            "orbit_disk_level",
-            "0 ok, 1 warning, 2 full: no starts, no leaderships, 3 critical: no writes once a quorum is there.",
-            level as f64,
-        ),
-        (
-            "orbit_clock_off",
-            "Whether the clock is over 500 ms off the cluster median, so that this node gives up leadership.",
-            f64::from(u8::from(node.clock_off)),
-        ),
-    ] {
-        head(text, name, help, "gauge");
-        let _ = writeln!(text, "{name} {value}");
-    }
-    // While too few others are heard nobody knows.
-    if let Some(ahead_ms) = node.clock_ahead_ms {
-        let name = "orbit_clock_ahead_seconds";
-        head(text, name, "Clock offset from the cluster median; positive is ahead.", "gauge");
-        let _ = writeln!(text, "{name} {}", ahead_ms as f64 / 1000.0);
-    }
-}
-
-fn head(text: &mut String, name: &str, help: &str, kind: &str) {
-    let _ = writeln!(text, "# HELP {name} {help}\n# TYPE {name} {kind}");
-}
-
-fn shards(text: &mut String, health: &Health) {
-    head(text, "orbit_shard_leader", "Whether this node leads the shard.", "gauge");
-    for shard in &health.shards {
-        let _ = writeln!(text, "orbit_shard_leader{{shard=\"{}\"}} {}", shard.id, u8::from(shard.role == "leader"));
-    }
-    head(text, "orbit_shard_applied_index", "The last entry applied here.", "gauge");
-    for shard in &health.shards {
-        let _ = writeln!(text, "orbit_shard_applied_index{{shard=\"{}\"}} {}", shard.id, shard.applied);
-    }
-    head(text, "orbit_shard_read_only", "Whether the shard accepts only deletions (low disk space).", "gauge");
-    for shard in &health.shards {
-        let _ = writeln!(text, "orbit_shard_read_only{{shard=\"{}\"}} {}", shard.id, u8::from(shard.read_only));
-    }
-    head(text, "orbit_shard_lag_entries", "Entries committed and not yet applied here.", "gauge");
-    for shard in &health.shards {
-        let _ = writeln!(text, "orbit_shard_lag_entries{{shard=\"{}\"}} {}", shard.id, shard.lag);
+        let give = |health| *self.health.given.lock().unwrap_or_else(PoisonError::into_inner) = health;
+        give(Some(health.clone()));
+        let families = self.registry.gather();
+        give(None);
+        // Encoding fails only for empty families, which `gather` leaves out.
+        TextEncoder::new().encode_to_string(&families).unwrap_or_default()
     }
 }

@@ -12,7 +12,7 @@
 //! - `audit`: who changed what, in the log;
 //! - [`status`]: what a code is in HTTP and in gRPC;
 //! - [`guard`]: requests that a web page made a browser send;
-//! - [`counters`]: what is counted, and how it is shown;
+//! - [`counters`] and `request_span`: metrics and spans;
 //! - [`http`]: the routes, as one table;
 //! - [`grpc`]: the services.
 
@@ -24,6 +24,7 @@ pub mod counters;
 pub mod grpc;
 pub mod guard;
 pub mod http;
+mod request_span;
 pub mod service;
 pub mod status;
 mod validate;

@@ -134,7 +134,10 @@ impl<E: Environment> Service<E> {
     /// A service over an engine.
     #[must_use]
     pub fn new(parts: Parts<E>) -> Self {
-        Self(Arc::new(parts))
+        let parts = Arc::new(parts);
+        let weak = Arc::downgrade(&parts);
+        parts.counters.observe(move || Some(Self(weak.upgrade()?).health()));
+        Self(parts)
     }
 
     pub(super) fn engine(&self) -> &Engine<E> {
@@ -195,6 +198,13 @@ impl<E: Environment> Service<E> {
     pub fn metrics(&self, caller: Caller) -> Result<String> {
         authorize(caller, Action::Inspect)?;
         Ok(self.0.counters.text(&self.health()))
+    }
+
+    /// [`Service::metrics`] on a thread that may block.
+    pub(crate) async fn scrape(&self, caller: Caller) -> Result<String> {
+        let service = self.clone();
+        let text = E::apart(move || service.metrics(caller)).await;
+        text.unwrap_or_else(|| Err(Error::new(Code::Internal, "collecting the metrics failed")))
     }
 
     // ---- definitions

@@ -49,9 +49,9 @@ async fn ready<E: Environment>(State(service): State<Later<E>>) -> Response {
 }
 
 async fn metrics<E: Environment>(State(service): State<Later<E>>) -> Response {
-    match service.get().map(|service| service.metrics(Caller::Open)) {
-        Some(Ok(text)) => ([(header::CONTENT_TYPE, "text/plain; version=0.0.4; charset=utf-8")], text).into_response(),
-        Some(Err(error)) => refusal(&error),
-        None => told(false, "starting\n"),
+    let Some(service) = service.get() else { return told(false, "starting\n") };
+    match service.scrape(Caller::Open).await {
+        Ok(text) => ([(header::CONTENT_TYPE, "text/plain; version=0.0.4; charset=utf-8")], text).into_response(),
+        Err(error) => refusal(&error),
     }
 }

@@ -1,31 +1,66 @@
-//! The log: to stderr, for people or for programs.
+//! The log on stderr, as text or JSON. Its level can be changed at run time.
 
 use std::io;
+use std::sync::{Mutex, OnceLock, PoisonError};
 
-use tracing_subscriber::EnvFilter;
+use orbit_actors::error::{Code, Error, Result};
+use orbit_raft::telemetry::SPAN_TARGET;
+use tracing_subscriber::filter::{LevelFilter, filter_fn};
+use tracing_subscriber::layer::{Layered, SubscriberExt};
+use tracing_subscriber::util::SubscriberInitExt;
+use tracing_subscriber::{EnvFilter, Layer, Registry, reload};
 
 use crate::config::{Config, LogFormat};
 
-/// Lets the log of this process be written. Where one is written already, that goes on.
+/// A further consumer of log records or spans.
+pub(crate) type ExtraLayer = Box<dyn Layer<Layered<reload::Layer<EnvFilter, Registry>, Registry>> + Send + Sync>;
+
+const LEVEL_BYTES_MAX: usize = 1_024;
+
+/// The active filter and its text.
+static FILTER: OnceLock<(reload::Handle<EnvFilter, Registry>, Mutex<String>)> = OnceLock::new();
+
+/// Starts the log of this process, unless it has one.
 pub fn start(config: &Config) {
-    let filter = filter(&config.log_level);
-    let log = tracing_subscriber::fmt().with_env_filter(filter).with_writer(io::stderr);
-    let started = match config.log_format {
-        LogFormat::Text => log.with_ansi(io::IsTerminal::is_terminal(&io::stderr())).try_init(),
-        LogFormat::Json => log.json().flatten_event(true).try_init(),
-    };
-    drop(started);
+    start_with(config, Vec::new());
 }
 
-/// What is let through. The consensus library tells every election of every shard as news, and every heartbeat that a
-/// node which is away has missed as a warning: it is heard from errors on, unless it is named. That something still
-/// comes to a group that has stopped is an error to it, and every orderly end of a node would be full of them.
-fn filter(level: &str) -> EnvFilter {
-    let level = if level.contains("openraft") {
-        level.to_owned()
-    } else {
-        format!("{level},openraft=error,openraft::raft::raft_inner=off")
+pub(crate) fn start_with(config: &Config, mut layers: Vec<ExtraLayer>) {
+    // Validated when the configuration was read.
+    let (filter, handle) = reload::Layer::new(filter(&config.log_level).unwrap_or_else(|| EnvFilter::new("info")));
+    let stderr = tracing_subscriber::fmt::layer().with_writer(io::stderr);
+    let stderr = match config.log_format {
+        LogFormat::Text => stderr.with_ansi(io::IsTerminal::is_terminal(&io::stderr())).boxed(),
+        LogFormat::Json => stderr.json().flatten_event(true).boxed(),
     };
-    // Checked when the configuration was read.
-    level.parse().unwrap_or_else(|_| EnvFilter::new("info"))
+    layers.push(stderr.with_filter(filter_fn(|record| record.target() != SPAN_TARGET)).boxed());
+    if Registry::default().with(filter).with(layers).try_init().is_ok() {
+        FILTER.get_or_init(|| (handle, Mutex::new(config.log_level.clone())));
+    }
+}
+
+/// Sets the level if one is given, and returns the level in force.
+pub(crate) fn level(new: Option<&str>) -> Result<String> {
+    let foreign = || Error::new(Code::InvalidRequest, "the program that embeds this node controls the log");
+    let (handle, level) = FILTER.get().ok_or_else(foreign)?;
+    let mut level = level.lock().unwrap_or_else(PoisonError::into_inner);
+    if let Some(new) = new {
+        // A misspelled level would be taken as a target, and silence everything else.
+        let is_plain = |part: &str| part.contains('=') || (!part.is_empty() && part.parse::<LevelFilter>().is_ok());
+        let filter = (new.len() <= LEVEL_BYTES_MAX && new.split(',').all(is_plain)).then(|| filter(new)).flatten();
+        let message = "`level` must be error, warn, info, debug or trace, or a filter such as info,orbit_raft=debug";
+        handle.reload(filter.ok_or_else(|| Error::new(Code::InvalidRequest, message))?).map_err(|_| foreign())?;
+        new.clone_into(&mut level);
+    }
+    Ok(level.clone())
+}
+
+/// Libraries that are quiet unless the level names them. openraft logs every election and missed heartbeat, and errors
+/// during a clean shutdown. OpenTelemetry logs every failed export, and the response bodies of the collector.
+const QUIET: [(&str, &str); 2] =
+    [("openraft", ",openraft=error,openraft::raft::raft_inner=off"), ("opentelemetry", ",opentelemetry=off")];
+
+fn filter(level: &str) -> Option<EnvFilter> {
+    let quiet: String = QUIET.iter().filter(|(name, _)| !level.contains(name)).map(|(_, quiet)| *quiet).collect();
+    format!("{level}{quiet},{SPAN_TARGET}=debug").parse().ok()
 }

@@ -14,9 +14,7 @@
 //! - [`log`]: the log.
 
 use std::collections::BTreeMap;
-use std::net::SocketAddr;
 use std::path::PathBuf;
-use std::sync::Arc;
 use std::time::Duration;
 
 use orbit_actors::engine::{self, Engine};
@@ -34,6 +32,7 @@ use uuid::Uuid;
 
 pub mod addresses;
 mod disk;
+mod error;
 pub(crate) mod files;
 mod health;
 pub mod log;
@@ -43,6 +42,7 @@ mod serve;
 
 pub use addresses::Addresses;
 use addresses::Listeners;
+pub use error::Error;
 use newcomer::{Newcomer, Settled};
 use open::Open;
 
@@ -50,9 +50,9 @@ pub(crate) use newcomer::Founded;
 
 use crate::builtin::{self, Worker};
 use crate::config::Config;
-use crate::gateway::counters::Counters;
 use crate::gateway::guard::Names;
 use crate::gateway::{self, Service, Standing, grpc, http, service};
+use crate::telemetry::{Telemetry, gauges};
 
 /// How long the engine may take to finish what it has.
 const FINISH_TIME_MAX: Duration = Duration::from_secs(20);
@@ -72,65 +72,10 @@ pub enum Exposure {
     Anywhere,
 }
 
-/// A node does not start. One sentence that says what to do.
-#[derive(Debug, thiserror::Error)]
-pub enum Error {
-    /// The data cannot be used.
-    #[error("DATA_NOT_OPENED: {0}")]
-    Data(#[from] orbit_raft::identity::Error),
-    /// The replication does not start.
-    #[error("NODE_NOT_STARTED: {0}")]
-    Node(#[from] orbit_raft::node::Error),
-    /// The engine does not start.
-    #[error("NODE_NOT_STARTED: {0}")]
-    Engine(#[from] orbit_actors::error::Error),
-    /// Something that is built in is wrong.
-    #[error("INTERNAL: {0}")]
-    Descriptors(#[from] grpc::DescriptorError),
-    /// An address is one that others reach.
-    #[error(
-        "NOT_LOOPBACK: {key}.listen is {address}, which is not a loopback address, and there is no authentication; \
-         listen on 127.0.0.1, or {}",
-        if *.key == "peer" { "run `orbit server --insecure-listen` for a cluster" } else {
-            "pass --insecure-listen to allow this"
-        }
-    )]
-    NotLoopback {
-        /// The first part of the key.
-        key: &'static str,
-        /// The address.
-        address: SocketAddr,
-    },
-    /// Other nodes would not know where this one is.
-    #[error(
-        "NOT_ADVERTISED: other nodes cannot reach this one at {address}; set peer.advertise to a host:port that they \
-         can reach"
-    )]
-    NotAdvertised {
-        /// The address.
-        address: SocketAddr,
-    },
-    /// An address cannot be listened on.
-    #[error(
-        "CANNOT_LISTEN: {key}.listen {address}: {source}; stop the process that uses it, or choose another address \
-         (port 0 picks a free port)"
-    )]
-    Listen {
-        /// The first part of the key.
-        key: &'static str,
-        /// The address.
-        address: SocketAddr,
-        /// Why.
-        source: std::io::Error,
-    },
-    /// A file in the data directory cannot be written.
-    #[error("CANNOT_WRITE: {path}: {source}; check the disk, free space and permissions")]
-    File {
-        /// The file.
-        path: PathBuf,
-        /// Why.
-        source: std::io::Error,
-    },
+/// Optional facilities that the `orbit` binary adds to a server.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Extensions {
+    pub(crate) telemetry: Telemetry,
 }
 
 /// A node that runs.
@@ -161,6 +106,10 @@ impl Server {
     /// # Errors
     /// It does not start; nothing of what was there has been changed.
     pub async fn start_alone(config: &Config, exposure: Exposure) -> Result<Self, Error> {
+        Self::start_alone_with(config, exposure, Extensions::default()).await
+    }
+
+    pub(crate) async fn start_alone_with(config: &Config, exposure: Exposure, with: Extensions) -> Result<Self, Error> {
         // A node that is alone has no others.
         addresses::check(config, exposure, Exposure::Loopback)?;
         let new = || Identity { cluster: Uuid::now_v7(), node: FIRST_NODE, incarnation: Uuid::now_v7() };
@@ -174,7 +123,7 @@ impl Server {
         };
         listeners.announce(config)?;
         let open = Open::of(listeners, config);
-        Self::start_on(config, storage, open, true).await
+        Self::start_on(config, with, storage, open, true).await
     }
 
     /// Starts a node of a cluster. One without data waits until it makes a cluster or finds one to join; none if it is
@@ -187,6 +136,15 @@ impl Server {
         exposure: Exposure,
         stop: watch::Receiver<bool>,
     ) -> Result<Option<Self>, Error> {
+        Self::start_member_with(config, exposure, stop, Extensions::default()).await
+    }
+
+    pub(crate) async fn start_member_with(
+        config: &Config,
+        exposure: Exposure,
+        stop: watch::Receiver<bool>,
+        with: Extensions,
+    ) -> Result<Option<Self>, Error> {
         addresses::check(config, exposure, exposure)?;
         addresses::advertised(config, config.peer_listen)?;
         match Storage::open(&config.data_dir, None) {
@@ -194,7 +152,7 @@ impl Server {
                 let listeners = Listeners::bind(config).await?;
                 listeners.announce(config)?;
                 let open = Open::of(listeners, config);
-                return Self::start_on(config, storage, open, false).await.map(Some);
+                return Self::start_on(config, with, storage, open, false).await.map(Some);
             }
             Err(orbit_raft::identity::Error::Missing { .. }) => {}
             Err(error) => return Err(error.into()),
@@ -216,15 +174,23 @@ impl Server {
             Settled::Joins(identity) => (identity, false),
         };
         let storage = Storage::create(&config.data_dir, identity)?;
-        let server = Self::start_on(config, storage, open, founds).await?;
+        let server = Self::start_on(config, with, storage, open, founds).await?;
         newcomer.stands(identity);
         Ok(Some(server))
     }
 
-    async fn start_on(config: &Config, storage: Storage, open: Open, founds: bool) -> Result<Self, Error> {
+    async fn start_on(
+        config: &Config,
+        with: Extensions,
+        storage: Storage,
+        open: Open,
+        founds: bool,
+    ) -> Result<Self, Error> {
         let identity = storage.identity;
         let start = count_start(&config.data_dir)?;
-        let node = RaftNode::<Production>::start(Parts {
+        let Telemetry { counters, tracing } = with.telemetry;
+        gauges::observe_storage(counters.instruments().meter(), config.data_dir.clone());
+        let parts = Parts {
             identity,
             settings: orbit_raft::phase::tuned(orbit_raft::Settings {
                 knows: format::knows(),
@@ -236,13 +202,13 @@ impl Server {
             transport: GrpcTransport,
             clock: SystemClock,
             fatal: FatalHook::exit(),
-        })
-        .await?;
+        };
+        let node = RaftNode::<Production>::start_instrumented(parts, counters.instruments().clone()).await?;
         let peer_service = GrpcPeerService::service(node.peer_server());
         open.peer_switch.set(Routes::new(peer_service).prepare().into_axum_router());
         let address = PeerAddress(addresses::advertised(config, open.addresses.peer)?);
         let create = founds.then(|| address.clone());
-        let engine = Engine::open(node, settings(config, address), create).await?;
+        let engine = Engine::open_traced(node, settings(config, address), create, tracing).await?;
         let built_in = Worker::start(engine.clone(), identity.incarnation, http_task(config))?;
         let (standing, heard) = watch::channel(Standing::Started);
         let limits = service::Limits {
@@ -256,7 +222,7 @@ impl Server {
             node: config.node_name.clone(),
             standing: heard,
             drain: drain.clone(),
-            counters: Arc::new(Counters::default()),
+            counters,
         });
         let names = names(config);
         let (grpc_router, serving) = grpc::router(service.clone(), names.clone())?;

@@ -12,7 +12,7 @@ use tonic_types::{ErrorDetails, StatusExt};
 use crate::gateway::status::{RETRY_AFTER_SECONDS, grpc};
 
 /// Where the code stands in metadata.
-const CODE: &str = "orbit-error-code";
+pub(super) const CODE: &str = "orbit-error-code";
 /// Whose codes these are.
 const DOMAIN: &str = "orbit";
 /// Statuses travel in headers, which have little room.

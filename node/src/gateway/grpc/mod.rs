@@ -11,23 +11,24 @@ use axum::Router;
 use axum::extract::{Request, State};
 use axum::middleware::{Next, from_fn_with_state};
 use axum::response::Response;
-use orbit_actors::error::Code;
 use orbit_proto::api::orbit_service_server::OrbitServiceServer;
 use orbit_proto::worker::worker_service_server::WorkerServiceServer;
 use orbit_raft::Environment;
 use tonic::Status;
 use tonic::service::Routes;
 use tonic_health::server::{HealthReporter, health_reporter};
+use tracing::Instrument;
 
 mod convert;
 mod error;
+pub(crate) mod methods;
 mod orbit;
 mod stream;
 mod worker;
 
-use super::Service;
 use super::counters::Surface;
 use super::guard::{self, Names};
+use super::{Service, request_span};
 
 /// Names of the services whose health is told, beside the node as a whole (the empty name).
 const SERVICES: [&str; 3] = ["", "orbit.api.v1.OrbitService", "orbit.worker.v1.WorkerService"];
@@ -102,14 +103,18 @@ pub fn router<E: Environment>(service: Service<E>, names: Names) -> Result<(Rout
 
 /// Lets in what may come in, and gives errors of the library below the form that ours have.
 async fn at_the_border<E: Environment>(State(border): State<Arc<Border<E>>>, request: Request, next: Next) -> Response {
-    let method = request.uri().path().to_owned();
+    // Callers can make up any number of paths, so unknown ones share a label.
+    let route = methods::find(request.uri().path()).map_or("none", |(path, _)| path);
+    let counters = border.service.counters();
+    let span = request_span::grpc(counters, request.headers(), route);
     let response = match guard::check(&border.names, request.uri(), request.headers()) {
         Err(refused) => error::status(&refused).into_http(),
-        Ok(()) => error::coded(next.run(request).await),
+        Ok(()) => error::coded(next.run(request).instrument(span.clone()).await),
     };
-    let code = Status::from_header_map(response.headers()).map_or(tonic::Code::Ok, |status| status.code());
-    // What is no method is counted together, for callers could make up any number of names.
-    let route = if code == super::status::grpc(Code::MethodNotAllowed) { "none" } else { method.as_str() };
-    border.service.counters().request(Surface::Grpc, route, code as u16);
+    let status = Status::from_header_map(response.headers()).map_or(tonic::Code::Ok, |status| status.code());
+    let code = response.headers().get(error::CODE).and_then(|code| code.to_str().ok());
+    request_span::finish_grpc(&span, status, code);
+    counters.request(Surface::Grpc, route, status as u16);
+    code.inspect(|code| counters.rejection(code));
     response
 }

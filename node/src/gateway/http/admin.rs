@@ -1,13 +1,14 @@
-//! Looking after what is stored.
+//! The consistency check and the log level.
 
+use axum::extract::{Request, State};
 use axum::http::StatusCode;
 use axum::response::Response;
 use orbit_actors::error::Result;
 use orbit_raft::Environment;
 use serde::Deserialize;
 
-use super::answer::json;
-use super::call::Call;
+use super::answer::{json, refusal};
+use super::call::{Call, read_json};
 use super::number::Number;
 use super::operation::CALLER;
 use super::query::Nothing;
@@ -24,4 +25,16 @@ pub(super) async fn check<E: Environment>(service: &Service<E>, call: &Call) -> 
     let Nothing {} = call.query()?;
     let body: CheckBody = call.json()?;
     json(StatusCode::OK, &service.check(CALLER, body.shard.map(Number::small)).await?)
+}
+
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+struct LogLevelBody {
+    level: Option<String>,
+}
+
+pub(super) async fn log_level<E: Environment>(State(service): State<Service<E>>, request: Request) -> Response {
+    let level = read_json(request).await.and_then(|LogLevelBody { level }| service.log_level(CALLER, level.as_deref()));
+    let response = level.and_then(|level| json(StatusCode::OK, &serde_json::json!({ "level": level })));
+    response.unwrap_or_else(|error| refusal(&error))
 }

@@ -141,6 +141,17 @@ impl Call {
     }
 }
 
+/// Reads the small JSON body of a route outside the route table.
+pub(super) async fn read_json<T: DeserializeOwned>(request: Request) -> Result<T> {
+    let (parts, body) = request.into_parts();
+    let (body, _room) = read_body(&parts.headers, body, BODY_KIB_FREE << 10).await?;
+    if body.is_empty() {
+        return json::object(b"{}");
+    }
+    format(&parts.headers, Takes::Json)?;
+    json::object(&body)
+}
+
 async fn read_body(headers: &HeaderMap, body: Body, bytes_max: usize) -> Result<(Bytes, Room)> {
     if headers.get(header::CONTENT_ENCODING).is_some_and(|encoding| encoding != "identity") {
         return Err(Error::new(Code::UnsupportedMediaType, "the body is compressed; send it uncompressed"));

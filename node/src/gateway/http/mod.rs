@@ -27,6 +27,7 @@ use axum::routing::{MethodFilter, on, post};
 use futures::FutureExt;
 use orbit_actors::error::{Code, Error};
 use orbit_raft::Environment;
+use tracing::Instrument;
 use uuid::Uuid;
 
 mod admin;
@@ -50,7 +51,7 @@ use route::{ROUTES, Route};
 
 use super::counters::Surface;
 use super::guard::{self, Names};
-use super::{API_VERSION, Service};
+use super::{API_VERSION, Service, request_span};
 
 const REQUEST_ID: HeaderName = HeaderName::from_static("x-request-id");
 const VERSION: HeaderName = HeaderName::from_static("x-orbit-api-version");
@@ -86,6 +87,7 @@ pub fn router<E: Environment>(service: Service<E>, names: Names) -> Router {
                 ))
             }),
         )
+        .route("/v1/admin/log-level", post(admin::log_level::<E>))
         .fallback(|| async { refusal(&Error::new(Code::NotFound, "there is no such route; docs/api.md lists them")) })
         .method_not_allowed_fallback(|| async {
             refusal(&Error::new(Code::MethodNotAllowed, "method not allowed; see the `allow` header"))
@@ -113,15 +115,22 @@ async fn at_the_border<E: Environment>(State(border): State<Arc<Border<E>>>, req
     let id = Uuid::now_v7().to_string();
     let method = request.method().clone();
     let route = request.extensions().get::<MatchedPath>().map_or("none", MatchedPath::as_str).to_owned();
+    let span = request_span::http(border.service.counters(), request.headers(), &method, &route);
     let mut response = match guard::check(&border.names, request.uri(), request.headers()) {
         Err(error) => refusal(&error),
-        Ok(()) => AssertUnwindSafe(next.run(request)).catch_unwind().await.unwrap_or_else(|_| {
-            tracing::error!(request_id = %id, %method, route, "a request handler panicked");
-            refusal(&Error::new(Code::Internal, format!("internal error; see the node's log for request {id}")))
-        }),
+        Ok(()) => {
+            AssertUnwindSafe(next.run(request).instrument(span.clone())).catch_unwind().await.unwrap_or_else(|_| {
+                tracing::error!(request_id = %id, %method, route, "a request handler panicked");
+                refusal(&Error::new(Code::Internal, format!("internal error; see the node's log for request {id}")))
+            })
+        }
     };
     let status = response.status();
-    tracing::debug!(request_id = %id, %method, route, status = status.as_u16(), "answered");
+    let code = response.extensions().get::<Code>().map(|code| code.as_str());
+    request_span::finish_http(&span, status, code);
+    code.inspect(|code| border.service.counters().rejection(code));
+    let trace_id = request_span::trace_id(&span);
+    tracing::debug!(request_id = %id, trace_id, %method, route, status = status.as_u16(), "answered");
     if method == Method::HEAD {
         border.service.counters().request(Surface::Http, &format!("HEAD {route}"), status.as_u16());
     } else {

@@ -2,7 +2,7 @@
 
 use axum::http::StatusCode;
 use axum::response::Response;
-use orbit_actors::api::{Complete, Fail, Register, StartExecution, StoredWorkflow, TaskVersion};
+use orbit_actors::api::{Complete, ExecutionState, Fail, Register, StartExecution, StoredWorkflow, TaskVersion};
 use orbit_actors::error::{Code, Error, Result};
 use orbit_raft::Environment;
 use serde::Deserialize;
@@ -26,7 +26,7 @@ pub(super) const CALLER: Caller = Caller::Open;
 /// Does what a call asks for.
 pub(super) async fn run<E: Environment>(service: &Service<E>, operation: Operation, call: &Call) -> Result<Response> {
     match operation {
-        Operation::Health | Operation::Metrics | Operation::OpenApi => node(service, operation, call),
+        Operation::Health | Operation::Metrics | Operation::OpenApi => node(service, operation, call).await,
         Operation::Deploy | Operation::Workflows | Operation::LatestWorkflow | Operation::Workflow => {
             workflows(service, operation, call).await
         }
@@ -60,11 +60,11 @@ pub(super) async fn run<E: Environment>(service: &Service<E>, operation: Operati
     }
 }
 
-fn node<E: Environment>(service: &Service<E>, operation: Operation, call: &Call) -> Result<Response> {
+async fn node<E: Environment>(service: &Service<E>, operation: Operation, call: &Call) -> Result<Response> {
     let Nothing {} = call.query()?;
     match operation {
         Operation::Metrics => {
-            Ok(raw(StatusCode::OK, "text/plain; version=0.0.4; charset=utf-8", service.metrics(CALLER)?))
+            Ok(raw(StatusCode::OK, "text/plain; version=0.0.4; charset=utf-8", service.scrape(CALLER).await?))
         }
         Operation::OpenApi => {
             authorize(CALLER, Action::Inspect)?;
@@ -169,8 +169,19 @@ async fn look<E: Environment>(service: &Service<E>, operation: Operation, call: 
     match operation {
         Operation::Input => Ok(payload(&service.input(CALLER, id, run).await?)),
         Operation::Output => Ok(payload(&service.output(CALLER, id, run).await?)),
-        _ => json(StatusCode::OK, &service.show(CALLER, id, run).await?),
+        _ => {
+            let state = service.show(CALLER, id, run).await?;
+            json(StatusCode::OK, &Traced { trace_id: service.engine().trace_id(id, state.summary.run), state })
+        }
     }
+}
+
+#[derive(serde::Serialize)]
+struct Traced {
+    #[serde(flatten)]
+    state: ExecutionState,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    trace_id: Option<String>,
 }
 
 fn payload(payload: &Payload) -> Response {

@@ -1,0 +1,35 @@
+//! `orbit admin log-level`.
+
+use serde::Deserialize;
+use serde_json::json;
+
+use super::Error;
+use super::print::Output;
+use super::remote::{Asks, Remote};
+use crate::client::{Call, Client, Harm};
+
+/// Show the log level of one node, or change it until the node restarts.
+#[derive(Debug, clap::Args)]
+pub(super) struct LogLevel {
+    /// New level: error, warn, info, debug or trace, or a filter such as info,orbit_raft=debug.
+    level: Option<String>,
+    #[command(flatten)]
+    remote: Remote,
+}
+
+#[derive(Deserialize)]
+struct Response {
+    level: String,
+}
+
+impl Asks for LogLevel {
+    fn remote(&self) -> &Remote {
+        &self.remote
+    }
+
+    async fn ask(&self, client: &Client, output: &mut Output) -> Result<(), Error> {
+        let call = Call::post(["v1", "admin", "log-level"], Harm::None).json(&json!({ "level": self.level }));
+        let response = client.to_one().send(&call).await?;
+        self.remote.show(&response, output, |output, Response { level }| output.line(level))
+    }
+}

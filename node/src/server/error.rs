@@ -1,0 +1,67 @@
+//! Start-up errors.
+
+use std::net::SocketAddr;
+use std::path::PathBuf;
+
+use crate::gateway::grpc;
+
+/// A node does not start. One sentence that says what to do.
+#[derive(Debug, thiserror::Error)]
+pub enum Error {
+    /// The data cannot be used.
+    #[error("DATA_NOT_OPENED: {0}")]
+    Data(#[from] orbit_raft::identity::Error),
+    /// The replication does not start.
+    #[error("NODE_NOT_STARTED: {0}")]
+    Node(#[from] orbit_raft::node::Error),
+    /// The engine does not start.
+    #[error("NODE_NOT_STARTED: {0}")]
+    Engine(#[from] orbit_actors::error::Error),
+    /// Something that is built in is wrong.
+    #[error("INTERNAL: {0}")]
+    Descriptors(#[from] grpc::DescriptorError),
+    /// An address is one that others reach.
+    #[error(
+        "NOT_LOOPBACK: {key}.listen is {address}, which is not a loopback address, and there is no authentication; \
+         listen on 127.0.0.1, or {}",
+        if *.key == "peer" { "run `orbit server --insecure-listen` for a cluster" } else {
+            "pass --insecure-listen to allow this"
+        }
+    )]
+    NotLoopback {
+        /// The first part of the key.
+        key: &'static str,
+        /// The address.
+        address: SocketAddr,
+    },
+    /// Other nodes would not know where this one is.
+    #[error(
+        "NOT_ADVERTISED: other nodes cannot reach this one at {address}; set peer.advertise to a host:port that they \
+         can reach"
+    )]
+    NotAdvertised {
+        /// The address.
+        address: SocketAddr,
+    },
+    /// An address cannot be listened on.
+    #[error(
+        "CANNOT_LISTEN: {key}.listen {address}: {source}; stop the process that uses it, or choose another address \
+         (port 0 picks a free port)"
+    )]
+    Listen {
+        /// The first part of the key.
+        key: &'static str,
+        /// The address.
+        address: SocketAddr,
+        /// Why.
+        source: std::io::Error,
+    },
+    /// A file in the data directory cannot be written.
+    #[error("CANNOT_WRITE: {path}: {source}; check the disk, free space and permissions")]
+    File {
+        /// The file.
+        path: PathBuf,
+        /// Why.
+        source: std::io::Error,
+    },
+}

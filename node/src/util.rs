@@ -1,0 +1,56 @@
+//! Bounded reads, error text and log throttling.
+
+use std::error::Error;
+use std::io::Read;
+use std::path::Path;
+use std::sync::{Mutex, PoisonError};
+use std::time::Duration;
+
+use bytes::Bytes;
+use http_body_util::{BodyExt, Limited};
+use tokio::time::Instant;
+
+const FILE_BYTES_MAX: u64 = 4 << 20;
+
+/// Reads a text file of at most 4 MiB, without its byte order mark. The error names the file.
+pub(crate) fn read_text(path: impl AsRef<Path>) -> Result<String, String> {
+    let (mut bytes, shown) = (Vec::new(), path.as_ref().display());
+    let read = std::fs::File::open(&path).and_then(|file| file.take(FILE_BYTES_MAX + 1).read_to_end(&mut bytes));
+    if read.map_err(|error| format!("cannot read {shown}: {error}"))? as u64 > FILE_BYTES_MAX {
+        return Err(format!("{shown} is larger than {FILE_BYTES_MAX} bytes"));
+    }
+    let text = std::str::from_utf8(&bytes).map_err(|_| format!("{shown} is not UTF-8 text"))?;
+    Ok(text.trim_start_matches('\u{feff}').to_owned())
+}
+
+pub(crate) async fn read_body(
+    response: reqwest::Response,
+    bytes_max: usize,
+) -> Result<http::Response<Bytes>, Box<dyn Error + Send + Sync>> {
+    let (head, body) = http::Response::from(response).into_parts();
+    Ok(http::Response::from_parts(head, Limited::new(body, bytes_max).collect().await?.to_bytes()))
+}
+
+/// An error followed by its causes.
+pub(crate) fn causes(error: &(dyn Error + 'static)) -> String {
+    let chain = std::iter::successors(Some(error), |error| (*error).source());
+    chain.map(ToString::to_string).collect::<Vec<_>>().join(": ")
+}
+
+/// Limits log lines that callers can cause: each distinct one passes once per minute.
+#[derive(Debug, Default)]
+pub(crate) struct LogThrottle(Mutex<Vec<(String, Instant)>>);
+
+impl LogThrottle {
+    const PERIOD: Duration = Duration::from_secs(60);
+    /// Distinct lines per period.
+    const LINES_MAX: usize = 60;
+
+    pub(crate) fn allows(&self, line: &str) -> bool {
+        let (now, mut recent) = (Instant::now(), self.0.lock().unwrap_or_else(PoisonError::into_inner));
+        recent.retain(|(_, at)| now - *at < Self::PERIOD);
+        let is_new = recent.len() < Self::LINES_MAX && recent.iter().all(|(known, _)| known != line);
+        recent.extend(is_new.then(|| (line.to_owned(), now)));
+        is_new
+    }
+}

@@ -1,0 +1,190 @@
+//! The `orbit` binary as a child process, with its log in a file.
+
+use std::fs::File;
+use std::net::{Ipv4Addr, SocketAddr, TcpStream};
+use std::path::PathBuf;
+use std::process::{Child, Command, Stdio};
+use std::sync::atomic::{AtomicU16, Ordering};
+use std::time::Duration;
+
+use serde_json::Value;
+use tempfile::TempDir;
+
+use crate::support::{Ask, PATIENCE};
+
+/// Polls another process until `check` yields a value.
+#[allow(clippy::disallowed_methods, reason = "the tests that use it are not async")]
+#[track_caller]
+pub fn eventually<T>(what: &str, mut check: impl FnMut() -> Option<T>) -> T {
+    let start = std::time::Instant::now();
+    loop {
+        if let Some(value) = check() {
+            return value;
+        }
+        assert!(start.elapsed() < PATIENCE, "timed out waiting for {what}");
+        std::thread::sleep(Duration::from_millis(20));
+    }
+}
+
+/// A loopback address that no other test process uses, so its ports stay free across restarts.
+pub fn own_ip() -> Ipv4Addr {
+    Ipv4Addr::from_bits(0x7f80_0000 + std::process::id())
+}
+
+pub fn free_address() -> SocketAddr {
+    static NEXT: AtomicU16 = AtomicU16::new(21_000);
+    (own_ip(), NEXT.fetch_add(1, Ordering::Relaxed)).into()
+}
+
+pub fn orbit() -> Command {
+    let mut command = Command::new(env!("CARGO_BIN_EXE_orbit"));
+    command.env_clear().envs(std::env::var("PATH").map(|path| ("PATH", path))).stdin(Stdio::null());
+    command
+}
+
+/// The standard output of a command, or all its output if it fails.
+pub fn run(command: &mut Command) -> Result<String, String> {
+    let output = command.output().unwrap();
+    let text = |bytes| String::from_utf8(bytes).unwrap();
+    if output.status.success() { Ok(text(output.stdout)) } else { Err(text(output.stderr) + &text(output.stdout)) }
+}
+
+/// Kills the process when dropped.
+pub struct Guard(pub Child);
+
+impl Drop for Guard {
+    fn drop(&mut self) {
+        let _ = (self.0.kill(), self.0.wait());
+    }
+}
+
+pub struct NodeProcess {
+    process: Option<Guard>,
+    pub dir: TempDir,
+    pub http: SocketAddr,
+    pub grpc: SocketAddr,
+    pub peer: SocketAddr,
+    pub health: SocketAddr,
+}
+
+impl NodeProcess {
+    pub fn new() -> Self {
+        let [http, grpc, peer, health] = [(); 4].map(|()| free_address());
+        Self { process: None, dir: tempfile::tempdir().unwrap(), http, grpc, peer, health }
+    }
+
+    /// A ready `orbit dev`.
+    pub fn dev(settings: &str) -> Self {
+        let mut node = Self::new();
+        node.start("dev", settings);
+        node.wait_until_ready();
+        node
+    }
+
+    /// A ready cluster of three nodes without credentials.
+    pub fn cluster(settings: &str) -> [Self; 3] {
+        let mut nodes = [(); 3].map(|()| Self::new());
+        let seed = nodes[0].peer;
+        nodes.iter_mut().for_each(|node| node.start("server", &format!("--cluster-seeds={seed} {settings}")));
+        eventually("the cluster", || nodes[0].cli("init").ok());
+        nodes.iter().for_each(Self::wait_until_ready);
+        eventually("three voters", || nodes[0].cli("cluster plan").ok().filter(|plan| plan == "nothing to do\n"));
+        nodes
+    }
+
+    /// `settings` holds `--flag=value` and `VARIABLE=value`, separated by spaces.
+    pub fn command(&self, mode: &str, settings: &str) -> Command {
+        let mut command = orbit();
+        command.current_dir(&self.dir).arg(mode).env("ORBIT_CLUSTER_SHARDS", "2");
+        command.env("ORBIT_NODE_NAME", format!("n{}", self.peer.port()));
+        for (name, address) in [("HTTP", self.http), ("GRPC", self.grpc), ("PEER", self.peer), ("HEALTH", self.health)]
+        {
+            command.env(format!("ORBIT_{name}_LISTEN"), address.to_string());
+        }
+        let (flags, variables): (Vec<_>, Vec<_>) = settings.split_whitespace().partition(|word| word.starts_with('-'));
+        command.args(flags).envs(variables.iter().map(|word| word.split_once('=').unwrap()));
+        command
+    }
+
+    /// Returns once the node listens.
+    pub fn start(&mut self, mode: &str, settings: &str) {
+        let log = File::options().create(true).append(true).open(self.dir.path().join("log")).unwrap();
+        let mut process = Guard(self.command(mode, settings).stdout(Stdio::null()).stderr(log).spawn().unwrap());
+        eventually("the node to listen", || {
+            assert!(process.0.try_wait().unwrap().is_none(), "the node exited");
+            TcpStream::connect(self.health).ok()
+        });
+        self.process = Some(process);
+    }
+
+    pub fn wait_until_ready(&self) {
+        eventually("readiness", || (Ask::new("GET", "/readyz").send(self.health).status == 200).then_some(()));
+    }
+
+    pub fn kill(&mut self) {
+        self.process = None;
+    }
+
+    pub fn stop(&mut self) {
+        let mut process = self.process.take().unwrap();
+        rustix::process::kill_process(rustix::process::Pid::from_child(&process.0), rustix::process::Signal::TERM)
+            .unwrap();
+        assert!(eventually("the node to stop", || process.0.try_wait().unwrap()).success());
+    }
+
+    /// Replaces a file in the node's working directory atomically.
+    pub fn write(&self, name: &str, text: impl AsRef<[u8]>) -> PathBuf {
+        let (new, path) = (self.dir.path().join("new"), self.dir.path().join(name));
+        std::fs::write(&new, text).and_then(|()| std::fs::rename(&new, &path)).unwrap();
+        path
+    }
+
+    pub fn client(&self, arguments: &str) -> Command {
+        let mut command = orbit();
+        command.current_dir(&self.dir).env("ORBIT_ADDRESS", self.http.to_string()).args(arguments.split_whitespace());
+        command
+    }
+
+    pub fn cli(&self, arguments: &str) -> Result<String, String> {
+        run(&mut self.client(arguments))
+    }
+
+    pub fn deploy(&self, source: &str) {
+        self.write("workflow.yaml", source);
+        self.cli("deploy workflow.yaml --retry-for 60s").unwrap();
+    }
+
+    /// The body of a request, which is repeated while there is no leader.
+    pub fn ok(&self, request: Ask) -> Value {
+        let response =
+            eventually("a leader", || Some(request.send(self.http)).filter(|response| response.status < 503));
+        assert!(response.status < 300, "{}", response.text());
+        serde_json::from_slice(&response.body).unwrap_or_default()
+    }
+
+    pub fn log(&self) -> String {
+        std::fs::read_to_string(self.dir.path().join("log")).unwrap_or_default()
+    }
+
+    #[track_caller]
+    pub fn wait_for_log(&self, text: &str) -> String {
+        eventually(text, || self.log().lines().find(|line| line.contains(text)).map(str::to_owned))
+    }
+
+    pub fn metrics(&self) -> String {
+        Ask::new("GET", "/metrics").send(self.health).text().to_owned()
+    }
+
+    pub fn metric(&self, series: &str) -> Option<f64> {
+        self.metrics().lines().find_map(|line| line.strip_prefix(series)?.strip_prefix(' ')?.parse().ok())
+    }
+}
+
+impl Drop for NodeProcess {
+    fn drop(&mut self) {
+        if std::thread::panicking() {
+            let log = self.log();
+            eprintln!("log of {}:\n{}", self.http, &log[log.floor_char_boundary(log.len().saturating_sub(1_500))..]);
+        }
+    }
+}
