@@ -10,11 +10,13 @@
 //! - [`config`]: what can be set, and where from;
 //! - [`server`]: how a node starts, listens and stops;
 //! - [`gateway`]: what clients and workers talk to;
+//! - `auth` and `tls`: credentials and certificates;
 //! - `telemetry`: OTLP export;
 //! - [`builtin`]: tasks that the node carries out itself;
 //! - `client`: the other side of it, for commands;
 //! - `bench`: measures a node from outside.
 
+mod auth;
 mod bench;
 pub mod builtin;
 pub mod cli;

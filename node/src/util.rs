@@ -1,4 +1,4 @@
-//! Bounded reads, error text and log throttling.
+//! Bounded reads, error text, log throttling, and the clock and randomness of credentials.
 
 use std::error::Error;
 use std::io::Read;
@@ -29,6 +29,20 @@ pub(crate) async fn read_body(
 ) -> Result<http::Response<Bytes>, Box<dyn Error + Send + Sync>> {
     let (head, body) = http::Response::from(response).into_parts();
     Ok(http::Response::from_parts(head, Limited::new(body, bytes_max).collect().await?.to_bytes()))
+}
+
+#[allow(clippy::disallowed_methods, reason = "credentials expire by the real clock, and simulations have none")]
+pub(crate) fn unix_time() -> Duration {
+    std::time::SystemTime::now().duration_since(std::time::UNIX_EPOCH).unwrap_or_default()
+}
+
+pub(crate) fn unix_seconds() -> u64 {
+    unix_time().as_secs()
+}
+
+pub(crate) fn random_bytes() -> std::io::Result<[u8; 32]> {
+    let random = ring::rand::generate(&ring::rand::SystemRandom::new());
+    random.map(ring::rand::Random::expose).map_err(|_| std::io::Error::other("the system provides no randomness"))
 }
 
 /// An error followed by its causes.

@@ -141,7 +141,7 @@ fn nobody_there_ends_with_3() {
     let (out, err, code) = run(&mut orbit(&["list", "--address", &address, "--retry-for", "100ms"]));
     assert_eq!((out.as_str(), code), ("", 3));
     assert!(err.starts_with(&format!("error: UNREACHABLE: cannot reach a node at http://{address}: ")), "{err}");
-    for address in ["ftp://h", "https://h", "http://"] {
+    for address in ["ftp://h", "http://"] {
         let (_, err, code) = run(&mut orbit(&["list", "--address", address]));
         assert_eq!(code, 2, "{address}: {err}");
     }

@@ -154,6 +154,15 @@ impl Desk {
         self.lock().workers(now, now_ms)
     }
 
+    /// The worker id, runtime and contracts of a session.
+    pub(crate) fn session_identity(&self, session: &str) -> Option<Register> {
+        self.with(|state| {
+            let session = state.sessions.get(state.sessions.find(session)?)?;
+            let (runtime, contracts) = (session.runtime.clone(), session.contracts.clone());
+            Some(Register { worker_id: session.worker_id.to_string(), runtime, contracts, ..Register::default() })
+        })
+    }
+
     /// Sessions that recently contacted this node and their idle slots, by task name.
     pub(crate) fn capacity(&self, now: Instant) -> BTreeMap<String, (u64, u64)> {
         self.with(|state| {

@@ -53,6 +53,14 @@ impl<E: Environment> Engine<E> {
     /// # Errors
     /// `INVALID_REQUEST` for a cursor of another list.
     pub async fn list(&self, request: ListExecutions) -> Result<ExecutionPage> {
+        self.list_among(request, None).await
+    }
+
+    /// Like [`Engine::list`], and only of `workflows` if they are given.
+    ///
+    /// # Errors
+    /// Those of [`Engine::list`].
+    pub async fn list_among(&self, request: ListExecutions, workflows: Option<&[String]>) -> Result<ExecutionPage> {
         let running = self.running()?;
         let groups = self.all_groups(&running).await?;
         let as_of_ms = groups.iter().map(|group| group.now_ms()).min().unwrap_or(0);
@@ -63,7 +71,7 @@ impl<E: Environment> Engine<E> {
             let created_at_ms = seen.state.head.first_created_at_ms;
             Ok(Summary { created_at_ms, ..read::summary(id, &seen)? })
         };
-        let (executions, next_cursor) = read::page(groups.iter(), &request, summarize)?;
+        let (executions, next_cursor) = read::page(groups.iter(), &request, workflows, summarize)?;
         Ok(ExecutionPage { executions, next_cursor, as_of_ms })
     }
 
@@ -72,8 +80,16 @@ impl<E: Environment> Engine<E> {
     /// # Errors
     /// As of all reads.
     pub async fn count(&self, request: ListExecutions) -> Result<(u64, bool)> {
+        self.count_among(request, None).await
+    }
+
+    /// Like [`Engine::count`], and only of `workflows` if they are given.
+    ///
+    /// # Errors
+    /// Those of all reads.
+    pub async fn count_among(&self, request: ListExecutions, workflows: Option<&[String]>) -> Result<(u64, bool)> {
         let groups = self.all_groups(&*self.running()?).await?;
-        read::count(groups.iter(), &request)
+        read::count(groups.iter(), &request, workflows)
     }
 
     async fn all_groups(&self, running: &Running<E>) -> Result<Vec<orbit_raft::Group<E>>> {

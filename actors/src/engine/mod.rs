@@ -6,7 +6,7 @@
 //! - `shipper`, `keeper`, `batch`: what a leader does for its shard by itself
 //! - `inspect`, `replica`: checking the cluster while it works
 //! - `lookout`: how this node is and the others are
-//! - `open`: start-up; `telemetry`: trace ids and gauges
+//! - `open`: start-up; `telemetry`: trace ids and gauges; `ownership`: lookups for access control
 //! - here: how it ends, and the way of an ask to its execution
 
 mod announce;
@@ -25,6 +25,7 @@ mod lookout;
 pub mod membership;
 mod moves;
 mod open;
+mod ownership;
 pub mod raise;
 mod replica;
 mod route;

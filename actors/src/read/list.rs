@@ -54,20 +54,37 @@ pub(crate) fn read_cursor(filter: &ListExecutions) -> Result<Option<Place>> {
     Ok(Some(Place { newest_first: u64::from_be_bytes(*newest_first), id: id.to_owned() }))
 }
 
-fn find<E: Environment>(group: &Group<E>, filter: &ListExecutions, after: Option<&Place>) -> Result<Found> {
-    group.read(|reader| walk::find(reader, filter, after))
+/// Searches one shard. With a scope, it searches each of those workflows.
+fn find<E: Environment>(
+    group: &Group<E>,
+    filter: &ListExecutions,
+    scope: Option<&[String]>,
+    after: Option<&Place>,
+) -> Result<Found> {
+    let Some(scope) = scope else { return group.read(|reader| walk::find(reader, filter, after)) };
+    let mut all = Found { hits: Vec::new(), upto: None };
+    for name in scope.iter().filter(|name| filter.workflow.as_ref().is_none_or(|wanted| wanted == *name)) {
+        let filter = ListExecutions { workflow: Some(name.clone()), ..filter.clone() };
+        let Found { hits, mut upto } = find(group, &filter, None, after)?;
+        // The search may have stopped at an execution outside the scope, whose id must not appear in a cursor.
+        upto.iter_mut().filter(|upto| hits.last() != Some(upto)).for_each(|upto| upto.id.clear());
+        all.upto = all.upto.into_iter().chain(upto).min();
+        all.hits.extend(hits);
+    }
+    Ok(all)
 }
 
 /// A page over all shards; `summarize` reads one execution.
 pub(crate) fn page<'g, E: Environment>(
     groups: impl Iterator<Item = &'g Group<E>>,
     filter: &ListExecutions,
+    scope: Option<&[String]>,
     summarize: impl Fn(&str) -> Result<Summary>,
 ) -> Result<(Vec<Summary>, Option<String>)> {
     let after = read_cursor(filter)?;
     let (mut hits, mut upto) = (Vec::new(), None::<Place>);
     for group in groups {
-        let found = find(group, filter, after.as_ref())?;
+        let found = find(group, filter, scope, after.as_ref())?;
         hits.extend(found.hits);
         // Nothing may be told that lies behind a place up to which one shard has not looked.
         upto = match (upto, found.upto) {
@@ -124,11 +141,12 @@ fn size(summary: &Summary) -> usize {
 pub(crate) fn count<'g, E: Environment>(
     groups: impl Iterator<Item = &'g Group<E>>,
     filter: &ListExecutions,
+    scope: Option<&[String]>,
 ) -> Result<(u64, bool)> {
     let filter = ListExecutions { limit: usize::MAX, cursor: None, ..filter.clone() };
     let (mut count, mut at_least) = (0, false);
     for group in groups {
-        let found = find(group, &filter, None)?;
+        let found = find(group, &filter, scope, None)?;
         count += found.hits.len() as u64;
         at_least |= found.upto.is_some();
     }

@@ -17,6 +17,7 @@ use tonic::{Request, Status};
 use super::Error;
 use super::documents::Document;
 use super::target::Target;
+use crate::{client, tls};
 
 /// Callers on one connection.
 const CALLERS_PER_CONNECTION: u32 = 128;
@@ -64,11 +65,14 @@ impl Connection {
         let mut channels = Vec::new();
         for _ in 0..callers.div_ceil(CALLERS_PER_CONNECTION).max(1) {
             for grpc in &node.grpc {
-                let endpoint = Endpoint::from_shared(format!("http://{grpc}"))?.tcp_nodelay(true);
-                channels.push(endpoint.connect().await?);
+                channels.push(endpoint(node, grpc)?.tcp_nodelay(true).connect().await?);
             }
         }
-        let bearer = node.token.as_ref().map(|token| format!("Bearer {token}").parse());
+        let bearer = node
+            .credentials
+            .token()
+            .map_err(client::Error::Credentials)?
+            .map(|token| format!("Bearer {token}").parse());
         let value = bearer.transpose().map_err(|_| Error::Node("the token is not a valid header value".to_owned()))?;
         Ok(Self { channels, credential: Credential(value) })
     }
@@ -87,6 +91,15 @@ impl Connection {
         let workers = WorkerServiceClient::with_interceptor(channel, self.credential.clone());
         workers.max_decoding_message_size(MESSAGE_BYTES_MAX)
     }
+}
+
+fn endpoint(node: &Target, address: &str) -> Result<Endpoint, Error> {
+    if !node.tls {
+        return Ok(Endpoint::from_shared(format!("http://{address}"))?);
+    }
+    let client::Credentials { ca, client_cert, client_key, .. } = &node.credentials;
+    let tls = tls::grpc_client_config(ca.as_ref(), client_cert.as_ref().zip(client_key.as_ref()));
+    Ok(Endpoint::from_shared(format!("https://{address}"))?.tls_config(tls.map_err(client::Error::Credentials)?)?)
 }
 
 impl Caller {

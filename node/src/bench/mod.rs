@@ -32,9 +32,11 @@ mod sleepers;
 mod target;
 mod throughput;
 mod timers;
+mod variant;
 mod worker;
 
 pub(crate) use report::{Report, Spread};
+pub(crate) use variant::Variant;
 
 /// How executions look.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -70,7 +72,7 @@ pub(crate) enum What {
 pub(crate) struct Foreign {
     pub(crate) address: String,
     pub(crate) grpc_address: String,
-    pub(crate) token: Option<String>,
+    pub(crate) credentials: client::Credentials,
     /// Its process, if it runs on this machine.
     pub(crate) pid: Option<u32>,
 }
@@ -79,6 +81,7 @@ pub(crate) struct Foreign {
 #[derive(Clone, Debug)]
 pub(crate) struct Options {
     pub(crate) what: What,
+    pub(crate) variant: Variant,
     pub(crate) callers: u32,
     pub(crate) slots: u32,
     pub(crate) hands: Hands,
@@ -128,6 +131,9 @@ pub(crate) async fn run(options: &Options, nodes: u16) -> Result<Report, Error> 
     let version = node.version().await;
     node.stop().await;
     let mut report = measured?;
+    if options.variant != Variant::Plain {
+        report.what += &format!(", with {}", options.variant);
+    }
     report.server_version = version;
     Ok(report)
 }

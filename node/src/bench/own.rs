@@ -14,6 +14,7 @@ use serde_json::{Value, json};
 use tokio::process::{Child, Command};
 use tokio::time::{Instant, sleep, timeout};
 
+use super::variant::Setup;
 use super::{Error, Options};
 use crate::client::{Call, Client, Harm};
 
@@ -31,6 +32,7 @@ const SURFACES: [&str; 4] = ["peer", "http", "grpc", "health"];
 pub(super) struct Own {
     nodes: Vec<Node>,
     home: Home,
+    pub(super) setup: Setup,
 }
 
 struct Node {
@@ -62,11 +64,12 @@ impl Own {
         let home = Home(parent.join(format!("orbit-bench-{}", std::process::id())));
         let ports = free_ports(usize::from(nodes) * SURFACES.len())?;
         let ports: Vec<_> = ports.chunks(SURFACES.len()).collect();
-        let mut own = Self { nodes: Vec::new(), home };
+        let setup = options.variant.set_up(&home.0).await?;
+        let mut own = Self { nodes: Vec::new(), home, setup };
         for place in 0..ports.len() {
             let dir = own.home.0.join(format!("n{}", place + 1));
             std::fs::create_dir_all(&dir)?;
-            let child = spawn(&dir, &ports, place, options.shards)?;
+            let child = spawn(&dir, &ports, place, options.shards, &own.setup)?;
             own.nodes.push(Node { child, dir, at: Addresses::default() });
         }
         for node in &mut own.nodes {
@@ -81,7 +84,7 @@ impl Own {
 
     /// Makes one cluster of them, if they are several, and waits until each answers and leads its share.
     async fn one_cluster(&self) {
-        let clients = self.nodes.iter().map(|node| Client::new(&node.at.http, None, START));
+        let clients = self.nodes.iter().map(|node| Client::new(&node.at.http, &self.setup.credentials, START));
         let clients: Vec<_> = clients.filter_map(Result::ok).collect();
         if clients.len() > 1 {
             let init = Call::post(["v1", "cluster", "init"], Harm::None).json(&json!({}));
@@ -121,9 +124,16 @@ fn free_ports(count: usize) -> std::io::Result<Vec<SocketAddr>> {
     held.iter().map(TcpListener::local_addr).collect()
 }
 
-fn spawn(dir: &Path, ports: &[&[SocketAddr]], place: usize, shards: Option<u16>) -> Result<Child, Error> {
+fn spawn(
+    dir: &Path,
+    ports: &[&[SocketAddr]],
+    place: usize,
+    shards: Option<u16>,
+    setup: &Setup,
+) -> Result<Child, Error> {
     let log = File::create(dir.join("log"))?;
     let mut command = Command::new(std::env::current_exe()?);
+    command.envs(setup.variables.clone());
     if ports.len() == 1 {
         command.arg("dev");
     } else {

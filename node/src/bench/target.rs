@@ -8,7 +8,7 @@ use serde_json::Value;
 use super::kernel::{cpu_time, rss_bytes, written_bytes};
 use super::own::Own;
 use super::{Error, Options, number};
-use crate::client::{Call, Client};
+use crate::client::{Call, Client, Credentials};
 
 /// How long a call to a node may take.
 const PATIENCE: Duration = Duration::from_secs(5);
@@ -19,7 +19,8 @@ pub(super) struct Target {
     clients: Vec<Client>,
     /// `host:port` of the gRPC side of each.
     pub(super) grpc: Vec<String>,
-    pub(super) token: Option<String>,
+    pub(super) credentials: Credentials,
+    pub(super) tls: bool,
     /// Their processes, as far as they are known.
     pub(super) pids: Vec<u32>,
     own: Option<Own>,
@@ -29,18 +30,32 @@ impl Target {
     /// The node that was named, or new ones.
     pub(super) async fn get(options: &Options, nodes: u16) -> Result<Self, Error> {
         let Some(foreign) = &options.node else { return Self::start(options, nodes).await };
-        let client = Client::new(&foreign.address, foreign.token.clone(), PATIENCE)?;
+        let client = Client::new(&foreign.address, &foreign.credentials, PATIENCE)?;
         client.send(&Call::get(["v1", "health"])).await?;
         // With or without the scheme, as a node prints it and as it is written in `addresses.json`.
-        let grpc = foreign.grpc_address.trim_start_matches("http://").trim_end_matches('/').to_owned();
+        let grpc = foreign
+            .grpc_address
+            .trim_start_matches("http://")
+            .trim_start_matches("https://")
+            .trim_end_matches('/')
+            .to_owned();
+        let tls = foreign.credentials.expects_tls() || foreign.address.starts_with("https://");
         let pids = foreign.pid.into_iter().collect();
-        Ok(Self { clients: vec![client], grpc: vec![grpc], token: foreign.token.clone(), pids, own: None })
+        Ok(Self {
+            clients: vec![client],
+            grpc: vec![grpc],
+            credentials: foreign.credentials.clone(),
+            tls,
+            pids,
+            own: None,
+        })
     }
 
     async fn start(options: &Options, nodes: u16) -> Result<Self, Error> {
         let own = Own::start(options, nodes).await?;
-        let clients = own.http().map(|http| Client::new(http, None, PATIENCE)).collect::<Result<_, _>>()?;
-        Ok(Self { clients, grpc: own.grpc(), token: None, pids: own.pids(), own: Some(own) })
+        let (credentials, tls) = (own.setup.credentials.clone(), own.setup.credentials.expects_tls());
+        let clients = own.http().map(|http| Client::new(http, &credentials, PATIENCE)).collect::<Result<_, _>>()?;
+        Ok(Self { clients, grpc: own.grpc(), credentials, tls, pids: own.pids(), own: Some(own) })
     }
 
     /// Where its data lies, if that is known.

@@ -7,6 +7,7 @@ use super::Error;
 use super::print::{Form, Output};
 use super::remote::{block_on, duration};
 use crate::bench::{self, Foreign, Hands, Options, Report, Shape, Spread, What};
+use crate::client::Credentials;
 
 /// Benchmark a running node, or a temporary node or cluster (one process per node).
 ///
@@ -56,6 +57,9 @@ pub(crate) struct Bench {
     #[arg(long, value_name = "COUNT", conflicts_with = "address")]
     #[arg(value_parser = clap::value_parser!(u16).range(1..=256))]
     shards: Option<u16>,
+    /// Node settings to compare, separated by commas: plain, tls, traces or traces=RATIO.
+    #[arg(long, value_name = "VARIANT", default_value = "plain", value_delimiter = ',', conflicts_with = "address")]
+    variants: Vec<bench::Variant>,
     /// Number of rounds; each round measures every cluster size once.
     #[arg(long, value_name = "COUNT", default_value_t = 1, value_parser = clap::value_parser!(u16).range(1..=100))]
     rounds: u16,
@@ -68,9 +72,8 @@ pub(crate) struct Bench {
     /// Process id of that node, used to read kernel counters.
     #[arg(long, value_name = "PID", requires = "address")]
     server_pid: Option<u32>,
-    /// Authentication token.
-    #[arg(long, env = "ORBIT_TOKEN", hide_env_values = true)]
-    token: Option<String>,
+    #[command(flatten)]
+    credentials: Credentials,
     /// Directory for the temporary data of started nodes; defaults to the system's temporary directory.
     #[arg(long, value_name = "DIR", conflicts_with = "address")]
     data_dir: Option<PathBuf>,
@@ -82,8 +85,9 @@ pub(crate) struct Bench {
 impl Bench {
     pub(crate) fn run(&self, output: &mut Output) -> Vec<Error> {
         let mut reports = Vec::new();
-        for nodes in (0..self.rounds).flat_map(|_| &self.nodes) {
-            let report = match block_on(bench::run(&self.options(), *nodes)) {
+        let sizes = (0..self.rounds).flat_map(|_| &self.nodes);
+        for (nodes, variant) in sizes.flat_map(|nodes| self.variants.iter().map(move |variant| (nodes, variant))) {
+            let report = match block_on(bench::run(&self.options(*variant), *nodes)) {
                 Ok(Ok(report)) => report,
                 Ok(Err(error)) => return vec![error.into()],
                 Err(error) => return vec![error],
@@ -106,19 +110,22 @@ impl Bench {
         reports.iter().filter_map(Report::fault).map(Error::Bench).collect()
     }
 
-    fn options(&self) -> Options {
+    fn options(&self, variant: bench::Variant) -> Options {
         let what = match (self.sleepers, self.timers, self.fan_out) {
             (Some(count), ..) => What::Sleepers(count),
             (None, Some(count), _) => What::Timers { count, within: self.within },
             (None, None, Some(tasks)) => What::Throughput(Shape::FanOut(tasks)),
             (None, None, None) => What::Throughput(Shape::Chain(self.chain.unwrap_or(5))),
         };
-        let node = self.address.clone().zip(self.grpc_address.clone()).map(|(address, grpc_address)| {
-            let token = self.token.clone().filter(|token| !token.is_empty());
-            Foreign { address, grpc_address, token, pid: self.server_pid }
+        let node = self.address.clone().zip(self.grpc_address.clone()).map(|(address, grpc_address)| Foreign {
+            address,
+            grpc_address,
+            credentials: self.credentials.clone(),
+            pid: self.server_pid,
         });
         Options {
             what,
+            variant,
             callers: self.callers,
             slots: self.slots,
             hands: if self.poll { Hands::Poll } else { Hands::Stream },

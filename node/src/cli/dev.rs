@@ -12,8 +12,8 @@ use super::Error;
 use super::nodes::Nodes;
 use super::print::Output;
 use crate::config::{self, Config, Flags, Options};
-use crate::server::{Exposure, Extensions, Server, files, log};
-use crate::telemetry::{self, Exporters};
+use crate::server::{Exposure, Extensions, Security, Server, files, log};
+use crate::telemetry::{self, Exporters, Telemetry};
 
 /// Run a standalone development node, with its data in ./.orbit.
 #[derive(Debug, clap::Args)]
@@ -21,7 +21,7 @@ pub(crate) struct Dev {
     /// Configuration file (TOML).
     #[arg(long, value_name = "FILE")]
     config: Option<PathBuf>,
-    /// Allow listening on non-loopback addresses. Anyone who can connect has full access.
+    /// Allow listening on non-loopback addresses without authentication. Anyone who can connect has full access.
     #[arg(long)]
     insecure_listen: bool,
     /// Run a cluster of this many nodes, one process each, on ports 10 apart; a node that exits is restarted.
@@ -42,8 +42,11 @@ impl Dev {
 
     fn serve_many(&self, count: u16, output: &mut Output) -> Result<(), Error> {
         let environment = environment();
-        let (mut config, _) = Config::load_with_options(self.config.as_deref(), &environment, &self.flags)?;
+        let (mut config, options) = Config::load_with_options(self.config.as_deref(), &environment, &self.flags)?;
         config.http_task_enabled.get_or_insert(true);
+        if options.security.has_credentials() || options.security.tls_cert.is_some() {
+            return Err(Error::Usage("--nodes runs without credentials and TLS; use `orbit server`".to_owned()));
+        }
         log::start(&config);
         let nodes = Nodes::new(&config, self.config.as_deref(), &self.flags, self.insecure_listen, count)?;
         on_a_runtime(nodes.run(output))
@@ -54,15 +57,16 @@ impl Dev {
         let (mut config, options) = Config::load_with_options(self.config.as_deref(), &environment, &self.flags)?;
         // Whoever deploys here is whoever runs it.
         config.http_task_enabled.get_or_insert(true);
-        let (extensions, _exporters) = prepare(&config, &options, &environment);
+        let (telemetry, _exporters) = prepare(&config, &options, &environment);
         let exposure = if self.insecure_listen { Exposure::Anywhere } else { Exposure::Loopback };
         on_a_runtime(async {
+            let extensions = extensions(&options, telemetry)?;
             let mut signals = Signals::listen(false)?;
             let server = tokio::select! {
                 started = Server::start_alone_with(&config, exposure, extensions) => started?,
                 () = signals.stop() => return Ok(()),
             };
-            until_stopped(server, &mut signals, |server| greet(&config, server, output)).await
+            until_stopped(server, &mut signals, |server| greet(&config, &options, server, output)).await
         })
     }
 }
@@ -72,13 +76,24 @@ pub(super) fn prepare(
     config: &Config,
     options: &Options,
     environment: &BTreeMap<String, String>,
-) -> (Extensions, Exporters) {
+) -> (Telemetry, Exporters) {
     let (telemetry, exporters) = telemetry::start(config, &options.otlp, environment);
     files::raise_limit();
     for (name, meant) in config::doubtful(environment) {
         tracing::warn!(name, meant, "unknown environment variable, possibly misspelled");
     }
-    (Extensions { telemetry }, exporters)
+    (telemetry, exporters)
+}
+
+/// Loads the credentials and certificates. Needs the runtime.
+pub(super) fn extensions(options: &Options, telemetry: Telemetry) -> Result<Extensions, config::Error> {
+    let security = Security::start(&options.security, telemetry.counters.instruments().meter());
+    Ok(Extensions { security: security.map_err(config::Error::Together)?, telemetry })
+}
+
+/// The URL scheme of the HTTP and gRPC ports.
+pub(super) fn scheme(options: &Options) -> &'static str {
+    if options.security.tls_cert.is_some() { "https" } else { "http" }
 }
 
 /// Runs a node to its end.
@@ -171,13 +186,17 @@ pub(super) async fn stopped(server: Server, signals: &mut Signals, ended: Result
     }
 }
 
-fn greet(config: &Config, server: &Server, output: &mut Output) {
-    let at = &server.addresses;
+fn greet(config: &Config, options: &Options, server: &Server, output: &mut Output) {
+    let (at, scheme) = (&server.addresses, scheme(options));
     output.line(format_args!("Orbit runs, with its data in {}", config.data_dir.display()));
-    output.line(format_args!("  HTTP    http://{}", at.http));
-    output.line(format_args!("  gRPC    http://{}", at.grpc));
+    output.line(format_args!("  HTTP    {scheme}://{}", at.http));
+    output.line(format_args!("  gRPC    {scheme}://{}", at.grpc));
     output.line(format_args!("  health  http://{}/readyz", at.health));
     output.line(format_args!("  metrics http://{}/metrics", at.health));
+    if options.security.has_credentials() {
+        output.line("Authentication is on. Ctrl-C stops it.");
+        return output.flush();
+    }
     output.line("No credential is asked for: only this machine reaches it. Ctrl-C stops it.");
     output.flush();
     tracing::info!(node = config.node_name, cluster = config.cluster_name, http = %at.http, grpc = %at.grpc, "open to \

@@ -40,6 +40,7 @@ mod cancel;
 mod check;
 mod cluster;
 mod completion;
+mod credentials;
 mod delete;
 mod deploy;
 mod dev;
@@ -102,6 +103,8 @@ enum Command {
     Cluster(cluster::Cluster),
     Admin(admin::Admin),
     Probe(probe::Probe),
+    Token(credentials::Token),
+    Tls(credentials::Tls),
     Test(test::Test),
     Deploy(deploy::Deploy),
     Workflows(workflows::Workflows),
@@ -140,6 +143,8 @@ impl Command {
             Self::Cluster(cluster) => cluster.run(output),
             Self::Admin(admin) => admin.run(output),
             Self::Probe(probe) => probe.run(output),
+            Self::Token(token) => token.run(output),
+            Self::Tls(tls) => tls.run(output),
             Self::Test(test) => test.run(output),
             Self::Deploy(deploy) => deploy.run(output),
             Self::Workflows(workflows) => workflows.run(output),
@@ -259,7 +264,9 @@ impl Error {
             | Self::NotConfirmed(_)
             | Self::NoHistory { .. } => End::WrongUsage,
             Self::Doubtful { .. } => End::Unknown,
-            Self::Client(client::Error::Address { .. }) | Self::Config(_) => End::WrongUsage,
+            Self::Client(client::Error::Address { .. } | client::Error::Credentials(_)) | Self::Config(_) => {
+                End::WrongUsage
+            }
             Self::Client(error) | Self::NotMeasured(crate::bench::Error::Client(error)) if error.is_unknown() => {
                 End::Unknown
             }

@@ -15,7 +15,7 @@ use tokio_util::sync::CancellationToken;
 use super::Error;
 use super::dev::Signals;
 use super::print::Output;
-use crate::client::{Call, Client, Harm};
+use crate::client::{Call, Client, Credentials, Harm};
 use crate::config::{Config, Flags};
 
 /// From one node to the next.
@@ -173,7 +173,7 @@ impl Node {
 
     /// Makes a cluster of it, unless it belongs to one.
     async fn init(&self) -> Result<(), Error> {
-        let client = Client::new(&format!("http://{}", self.http), None, INIT_WAIT)?;
+        let client = Client::new(&format!("http://{}", self.http), &Credentials::default(), INIT_WAIT)?;
         let call = Call::post(["v1", "cluster", "init"], Harm::None).json(&serde_json::json!({}));
         client.send(&call).await?;
         Ok(())

@@ -10,7 +10,7 @@ use workflow::value::Payload;
 use super::json::Json;
 use super::print::{Form, Output};
 use super::{Error, source};
-use crate::client::{self, Answer, Client, Refusal};
+use crate::client::{self, Answer, Client, Credentials, Refusal};
 
 /// Connection and output options.
 #[derive(Debug, clap::Args)]
@@ -18,9 +18,8 @@ pub(crate) struct Remote {
     /// Node address, or comma-separated addresses in one cluster; unreachable nodes are skipped.
     #[arg(long, env = "ORBIT_ADDRESS", default_value = "http://127.0.0.1:7400", value_name = "URL")]
     address: String,
-    /// Authentication token.
-    #[arg(long, env = "ORBIT_TOKEN", hide_env_values = true)]
-    token: Option<String>,
+    #[command(flatten)]
+    credentials: Credentials,
     /// Maximum time to retry a request while no node can accept it.
     #[arg(long, default_value = "5s", value_parser = duration, value_name = "DURATION")]
     retry_for: Duration,
@@ -32,8 +31,7 @@ pub(crate) struct Remote {
 impl Remote {
     /// The way to the node.
     pub(crate) fn client(&self) -> Result<Client, client::Error> {
-        let token = self.token.clone().filter(|token| !token.is_empty());
-        Client::new(&self.address, token, self.retry_for)
+        Client::new(&self.address, &self.credentials, self.retry_for)
     }
 
     /// Shows an answer: what the node said, or what `table` makes of it.

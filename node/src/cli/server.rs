@@ -7,7 +7,7 @@ use orbit_raft::disk::end_process;
 use tokio::sync::watch;
 
 use super::Error;
-use super::dev::{Signals, environment, on_a_runtime, prepare, stopped, until_stopped};
+use super::dev::{Signals, environment, extensions, on_a_runtime, prepare, scheme, stopped, until_stopped};
 use super::print::Output;
 use crate::config::{Config, Flags};
 use crate::server::{self, Exposure};
@@ -21,7 +21,7 @@ pub(crate) struct Server {
     /// Configuration file (TOML).
     #[arg(long, value_name = "FILE")]
     config: Option<PathBuf>,
-    /// Allow listening on non-loopback addresses. Anyone who can connect has full access.
+    /// Allow listening on non-loopback addresses without authentication. Anyone who can connect has full access.
     #[arg(long)]
     insecure_listen: bool,
     /// Exit when standard input closes, for example when the parent process exits.
@@ -39,9 +39,13 @@ impl Server {
     fn serve(&self, output: &mut Output) -> Result<(), Error> {
         let environment = environment();
         let (config, options) = Config::load_with_options(self.config.as_deref(), &environment, &self.flags)?;
-        let (extensions, _exporters) = prepare(&config, &options, &environment);
+        if options.security.tls_cert.is_some() && options.security.tls_ca.is_none() {
+            return Err(crate::config::Error::Together("tls.cert needs tls.ca in a cluster".to_owned()).into());
+        }
+        let (telemetry, _exporters) = prepare(&config, &options, &environment);
         let exposure = if self.insecure_listen { Exposure::Anywhere } else { Exposure::Loopback };
         on_a_runtime(async {
+            let extensions = extensions(&options, telemetry)?;
             let mut signals = Signals::listen(self.until_stdin_ends)?;
             let (stop, heard) = watch::channel(false);
             let starting = server::Server::start_member_with(&config, exposure, heard, extensions);
@@ -64,14 +68,14 @@ impl Server {
                 return stopped(server, &mut signals, Ok(())).await;
             }
             until_stopped(server, &mut signals, |server| {
-                let at = &server.addresses;
+                let (at, scheme) = (&server.addresses, scheme(&options));
                 output.line(format_args!(
                     "Orbit node {} runs, with its data in {}",
                     config.node_name,
                     config.data_dir.display()
                 ));
                 output.line(format_args!(
-                    "  HTTP http://{}  gRPC http://{}  health http://{}/readyz",
+                    "  HTTP {scheme}://{}  gRPC {scheme}://{}  health http://{}/readyz",
                     at.http, at.grpc, at.health
                 ));
                 output.flush();

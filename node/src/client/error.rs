@@ -25,6 +25,10 @@ pub(crate) enum Error {
     NotUnderstood { why: String },
     #[error("INVALID_ADDRESS: invalid address {address:?}: {why}; expected http://HOST:PORT")]
     Address { address: String, why: String },
+    #[error("INVALID_CREDENTIALS: {0}")]
+    Credentials(String),
+    #[error("TLS_FAILED: {address}: {why}; check the address, --ca and --client-cert")]
+    Tls { address: String, why: String },
 }
 
 impl Error {
@@ -120,7 +124,14 @@ impl From<Refusal> for Error {
 impl Error {
     /// Whether it is certain that nothing came of the call.
     pub(crate) fn did_nothing(&self) -> bool {
-        matches!(self, Self::Refused(_) | Self::Unreachable { .. } | Self::Address { .. })
+        matches!(
+            self,
+            Self::Refused(_)
+                | Self::Unreachable { .. }
+                | Self::Address { .. }
+                | Self::Credentials(_)
+                | Self::Tls { .. }
+        )
     }
 
     /// Whether the same call may go well a little later.
@@ -128,8 +139,10 @@ impl Error {
         match self {
             Self::Refused(refusal) => matches!(refusal.code.as_str(), "NO_LEADER" | "OVERLOADED"),
             Self::Unreachable { .. } | Self::Silent { .. } | Self::OutcomeUnknown { .. } => true,
+            // Another node may have a valid certificate.
+            Self::Tls { .. } => true,
             Self::Foreign { status, .. } => *status >= 500,
-            Self::NotUnderstood { .. } | Self::Address { .. } => false,
+            Self::NotUnderstood { .. } | Self::Address { .. } | Self::Credentials(_) => false,
         }
     }
 

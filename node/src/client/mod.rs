@@ -18,10 +18,12 @@ use tokio::time::Instant;
 
 pub(crate) mod answers;
 mod call;
+mod credentials;
 mod error;
 mod patience;
 
 pub(crate) use call::{Call, Harm};
+pub(crate) use credentials::Credentials;
 pub(crate) use error::{Error, Refusal};
 pub(crate) use patience::Patience;
 
@@ -37,7 +39,7 @@ pub(crate) struct Client {
     bases: Arc<[Url]>,
     /// Which of them is asked: one that could do something, or has not been tried.
     at: Arc<AtomicUsize>,
-    token: Option<String>,
+    credentials: Arc<Credentials>,
     retry_for: Duration,
 }
 
@@ -56,13 +58,23 @@ impl Answer {
 }
 
 impl Client {
-    /// `addresses`: `http://host:port`, also without `http://`; several with commas between them.
-    pub(crate) fn new(addresses: &str, token: Option<String>, retry_for: Duration) -> Result<Self, Error> {
-        let bases: Vec<_> = addresses.split(',').map(|address| base(address.trim())).collect::<Result<_, _>>()?;
+    /// `addresses`: URLs or `host:port`, separated by commas.
+    pub(crate) fn new(addresses: &str, credentials: &Credentials, retry_for: Duration) -> Result<Self, Error> {
+        let bases = addresses.split(',').map(|address| base(address.trim(), credentials.expects_tls()));
+        let bases: Vec<_> = bases.collect::<Result<_, _>>()?;
         // A proxy of the environment is for the outside world, not for a node.
-        let http = reqwest::Client::builder().no_proxy().connect_timeout(CONNECT).build();
-        let http = http.map_err(|error| bad(addresses, &error.to_string()))?;
-        Ok(Self { http, bases: bases.into(), at: Arc::default(), token, retry_for })
+        let mut http = reqwest::Client::builder().no_proxy().connect_timeout(CONNECT);
+        if bases.iter().any(|base| base.scheme() == "https") {
+            http = http.use_preconfigured_tls(credentials.tls().map_err(Error::Credentials)?);
+        }
+        let http = http.build().map_err(|error| bad(addresses, &error.to_string()))?;
+        Ok(Self {
+            http,
+            bases: bases.into(),
+            at: Arc::default(),
+            credentials: Arc::new(credentials.clone()),
+            retry_for,
+        })
     }
 
     /// The way to the first of the nodes alone: for what is said to a node, and not to the cluster.
@@ -125,7 +137,7 @@ impl Client {
             segments.pop_if_empty().extend(&call.path);
         }
         let mut request = self.http.request(call.method.clone(), url).timeout(call.timeout).query(&call.query);
-        if let Some(token) = &self.token {
+        if let Some(token) = self.credentials.token().map_err(Error::Credentials)? {
             request = request.bearer_auth(token);
         }
         if let Some((media_type, body)) = &call.body {
@@ -158,7 +170,13 @@ impl Client {
         if error.is_request() && why.contains("invalid HTTP version") {
             why.push_str("; this is not the HTTP port (default 7400)");
         }
-        if error.is_connect() || error.is_builder() {
+        // In TLS 1.3 a client hears only after its first request that its certificate was refused.
+        if why.contains("peer certificate")
+            || why.contains("fatal alert")
+            || (error.is_connect() && why.contains("corrupt"))
+        {
+            Error::Tls { address, why }
+        } else if error.is_connect() || error.is_builder() {
             Error::Unreachable { address, why }
         } else if call.is_read() {
             Error::Silent { address, why }
@@ -176,11 +194,15 @@ fn bad(address: &str, why: &str) -> Error {
     Error::Address { address: address.to_owned(), why: why.to_owned() }
 }
 
-fn base(address: &str) -> Result<Url, Error> {
-    let full = if address.contains("://") { address.to_owned() } else { format!("http://{address}") };
+fn base(address: &str, expects_tls: bool) -> Result<Url, Error> {
+    let scheme = if expects_tls { "https" } else { "http" };
+    let full = if address.contains("://") { address.to_owned() } else { format!("{scheme}://{address}") };
     let base = Url::parse(&full).map_err(|error| bad(address, &error.to_string()))?;
-    if base.scheme() != "http" || base.cannot_be_a_base() || !base.has_host() {
-        return Err(bad(address, "only http:// is supported"));
+    if !matches!(base.scheme(), "http" | "https") || base.cannot_be_a_base() || !base.has_host() {
+        return Err(bad(address, "only http:// and https:// are supported"));
+    }
+    if expects_tls && base.scheme() == "http" {
+        return Err(Error::Credentials(format!("--ca and --client-cert need an https:// address, not {address}")));
     }
     Ok(base)
 }

@@ -4,7 +4,7 @@ use std::path::Path;
 
 use toml::{Table, Value};
 
-use super::{Config, Error, Key, Kind, OPTION_KEYS, Options, find, nearest, nearest_table};
+use super::{Config, Error, Key, Kind, Options, find, nearest, nearest_table, option_keys};
 
 /// Longest file that is read, in bytes.
 const FILE_BYTES_MAX: u64 = 1 << 20;
@@ -35,7 +35,7 @@ fn lacks_quotes(line: &str) -> bool {
 fn set_all(table: &Table, prefix: &str, place: &str, config: &mut Config, options: &mut Options) -> Result<(), Error> {
     for (name, value) in table {
         let name = if prefix.is_empty() { name.clone() } else { format!("{prefix}.{name}") };
-        match (find(&name), OPTION_KEYS.iter().find(|key| key.name == name), value) {
+        match (find(&name), option_keys().find(|key| key.name == name), value) {
             (Some(key), ..) => set(key, value, place, config)?,
             (_, Some(key), _) => set(key, value, place, options)?,
             (.., Value::Table(inner)) if is_table(&name) => set_all(inner, &name, place, config, options)?,

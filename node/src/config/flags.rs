@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use clap::error::ErrorKind;
 use clap::{Arg, ArgMatches, Args, Command, FromArgMatches};
 
-use super::{KEYS, Key, OPTION_KEYS};
+use super::{KEYS, Key, option_keys};
 
 /// What was said by flags, by key.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -27,7 +27,11 @@ impl Flags {
         self.0.iter().map(|(name, text)| format!("--{}={text}", name.replace(['.', '_'], "-")))
     }
 
-    fn read<T: Default>(&mut self, keys: &[Key<T>], matches: &ArgMatches) -> Result<(), clap::Error> {
+    fn read<T: Default + 'static>(
+        &mut self,
+        keys: impl IntoIterator<Item = &'static Key<T>>,
+        matches: &ArgMatches,
+    ) -> Result<(), clap::Error> {
         for key in keys {
             if let Some(text) = matches.get_one::<String>(key.name) {
                 let said = (key.set)(&mut T::default(), text);
@@ -57,13 +61,13 @@ impl FromArgMatches for Flags {
 
     fn update_from_arg_matches(&mut self, matches: &ArgMatches) -> Result<(), clap::Error> {
         self.read(KEYS, matches)?;
-        self.read(OPTION_KEYS, matches)
+        self.read(option_keys(), matches)
     }
 }
 
 impl Args for Flags {
     fn augment_args(command: Command) -> Command {
-        command.args(KEYS.iter().map(argument)).args(OPTION_KEYS.iter().map(argument))
+        command.args(KEYS.iter().map(argument)).args(option_keys().map(argument))
     }
 
     fn augment_args_for_update(command: Command) -> Command {

@@ -1,6 +1,6 @@
 //! What can be set, and where from: flag before environment before file before default.
 //!
-//! The file, the environment and the flags are read through two tables: [`KEYS`] fills [`Config`], and `OPTION_KEYS`
+//! The file, the environment and the flags are read through two tables: [`KEYS`] fills [`Config`], and `option_keys`
 //! fills `Options`. New keys belong in the second.
 
 use std::collections::BTreeMap;
@@ -12,11 +12,13 @@ mod file;
 mod flags;
 mod key;
 mod options;
+mod security;
 
 pub use flags::Flags;
 pub use key::{KEYS, Key, Kind, find};
-use options::OPTION_KEYS;
+use options::option_keys;
 pub(crate) use options::{Options, Otlp, ratio};
+pub(crate) use security::{SecurityOptions, parse_secrets};
 
 use orbit_actors::disk::DiskLimits;
 
@@ -175,7 +177,7 @@ impl Config {
             file::read(path, &mut config, &mut options)?;
         }
         apply_overrides(KEYS, &mut config, environment, flags)?;
-        apply_overrides(OPTION_KEYS, &mut options, environment, flags)?;
+        apply_overrides(option_keys(), &mut options, environment, flags)?;
         if config.heartbeat_interval * 2 > config.session_timeout {
             return Err(Error::Together(
                 "limits.session_timeout_ms is less than twice limits.heartbeat_interval_ms; \
@@ -194,8 +196,8 @@ impl Config {
     }
 }
 
-fn apply_overrides<T>(
-    keys: &[Key<T>],
+fn apply_overrides<T: 'static>(
+    keys: impl IntoIterator<Item = &'static Key<T>>,
     target: &mut T,
     environment: &BTreeMap<String, String>,
     flags: &Flags,
@@ -214,14 +216,14 @@ fn apply_overrides<T>(
 
 /// The names of all keys.
 fn names() -> impl Iterator<Item = &'static str> {
-    KEYS.iter().map(|key| key.name).chain(OPTION_KEYS.iter().map(|key| key.name))
+    KEYS.iter().map(|key| key.name).chain(option_keys().map(|key| key.name))
 }
 
 /// Variables of the environment that look like a slip of a key, with the right name. Others that begin with `ORBIT_`
 /// belong to somebody else: clients, workers, or the platform the node runs on.
 #[must_use]
 pub fn doubtful(environment: &BTreeMap<String, String>) -> Vec<(String, String)> {
-    let known: Vec<String> = KEYS.iter().map(Key::variable).chain(OPTION_KEYS.iter().map(Key::variable)).collect();
+    let known: Vec<String> = KEYS.iter().map(Key::variable).chain(option_keys().map(Key::variable)).collect();
     let ours = environment.keys().filter(|name| name.starts_with("ORBIT_") && !known.contains(name));
     ours.filter_map(|name| {
         let near = known.iter().find(|known| strsim::osa_distance(name, known) <= 2)?;

@@ -1,11 +1,17 @@
 //! Settings of the `orbit` binary that are not part of [`Config`](super::Config), whose public fields are fixed.
 
 use super::key::switch;
+use super::security::{SECURITY_KEYS, SecurityOptions};
 use super::{Key, Kind};
 
 #[derive(Clone, Debug, Default, PartialEq)]
 pub(crate) struct Options {
     pub(crate) otlp: Otlp,
+    pub(crate) security: SecurityOptions,
+}
+
+pub(super) fn option_keys() -> impl Iterator<Item = &'static Key<Options>> {
+    SECURITY_KEYS.iter().chain(OTLP_KEYS)
 }
 
 /// The `otlp.*` keys. An unset key falls back to the `OTEL_*` variables.
@@ -21,7 +27,7 @@ pub(crate) struct Otlp {
     pub(crate) payloads: Option<bool>,
 }
 
-pub(super) const OPTION_KEYS: &[Key<Options>] = &[
+const OTLP_KEYS: &[Key<Options>] = &[
     Key {
         name: "otlp.endpoint",
         kind: Kind::Text,
@@ -81,7 +87,7 @@ pub(super) const OPTION_KEYS: &[Key<Options>] = &[
 ];
 
 /// An empty value unsets the key.
-fn optional<T: From<String>>(field: &mut Option<T>, text: &str) -> Result<(), String> {
+pub(super) fn optional<T: From<String>>(field: &mut Option<T>, text: &str) -> Result<(), String> {
     *field = Some(text.trim()).filter(|text| !text.is_empty()).map(|text| text.to_owned().into());
     Ok(())
 }

@@ -1,36 +1,64 @@
-//! The audit log: who changed what, as lines of the node's log with the target `orbit::audit`.
-//!
-//! Written are the calls of operators that cannot be taken back, or that reach many executions: a cancel with force, a
-//! delete, the start and the stop of a batch, the removal and the drain of a node, the raise of the format of
-//! the cluster; and the transfer of a leadership. A line is written once the outcome is known, also of what failed.
+//! The audit log: one record per requested change, written once its outcome is known.
+
+use std::fs::File;
+use std::io::{self, Write};
+use std::net::SocketAddr;
+use std::os::unix::fs::OpenOptionsExt;
+use std::path::Path;
+use std::sync::{Arc, Mutex, PoisonError};
 
 use orbit_actors::api::BatchAction;
-use orbit_actors::error::Result;
+use serde::Serialize;
+use serde_json::{Value, json};
 
-use super::caller::Caller;
+use crate::config::SecurityOptions;
+use crate::server::reload::Reloader;
+use crate::util::unix_time;
 
-/// What was done.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Deed {
-    /// An execution was ended without undoing anything.
-    ForceCancel,
-    /// An execution was removed.
-    Delete,
-    /// An action on many began.
-    StartBatch(&'static str),
-    /// It was stopped.
-    StopBatch,
-    /// A node was removed from the cluster.
-    Leave,
-    /// A leadership was given to this node.
-    Transfer(u64),
-    /// The format of the cluster was raised.
-    Raise,
-    /// A node was told to go away.
-    Drain,
+/// Irreversible and bulk changes, which always go to the node's log.
+const ALWAYS_LOGGED: [&str; 8] =
+    ["force-cancel", "delete", "batch-start", "batch-stop", "leave", "transfer", "raise", "drain"];
+/// Longer values are cut. The longest valid id has 1,000 bytes.
+const VALUE_BYTES_MAX: usize = 4_096;
+
+/// A requested change. It never holds a payload.
+#[derive(Debug, Default, Serialize)]
+pub(super) struct Change {
+    pub(super) action: &'static str,
+    pub(super) execution_id: Option<String>,
+    pub(super) workflow: Option<String>,
+    pub(super) signal: Option<String>,
+    pub(super) batch_id: Option<String>,
+    pub(super) of_each: Option<&'static str>,
+    pub(super) group: Option<String>,
+    /// A name, or the number of a transfer's target.
+    pub(super) node: Value,
+    pub(super) log_level: Option<String>,
+    /// Set if the request was refused before its target was known.
+    pub(super) path: Option<String>,
 }
 
-/// The word for what a batch does to each execution.
+impl Change {
+    pub(super) fn new(action: &'static str) -> Self {
+        Self { action, ..Self::default() }
+    }
+
+    pub(super) fn of_execution(action: &'static str, id: &str) -> Self {
+        Self { execution_id: Some(id.to_owned()), ..Self::new(action) }
+    }
+
+    pub(super) fn of_node(action: &'static str, node: impl Into<Value>) -> Self {
+        Self { node: node.into(), ..Self::new(action) }
+    }
+}
+
+pub(super) struct Origin<'a> {
+    pub(super) caller: &'a str,
+    pub(super) subject: Option<&'a str>,
+    pub(super) from: Option<SocketAddr>,
+}
+
+/// The action that a batch applies to each execution.
 pub(super) fn verb(action: &BatchAction) -> &'static str {
     match action {
         BatchAction::Cancel { force: true, .. } => "force-cancel",
@@ -43,28 +71,79 @@ pub(super) fn verb(action: &BatchAction) -> &'static str {
     }
 }
 
-/// Writes down what a caller did, or tried to do, to an execution or a batch.
-pub(super) fn record<T>(caller: Caller, deed: Deed, id: &str, result: &Result<T>) {
-    let outcome = match result {
-        Ok(_) => "DONE",
-        Err(error) => error.code.as_str(),
-    };
-    match deed {
-        Deed::ForceCancel => {
-            tracing::info!(target: "orbit::audit", action = "force-cancel", execution_id = id, %caller, outcome);
+#[derive(Default)]
+pub(crate) struct AuditLog {
+    file: Option<Arc<Mutex<File>>>,
+    /// Without a file, every change goes to the node's log.
+    logs_all: bool,
+}
+
+fn append_to(path: &Path) -> io::Result<File> {
+    File::options().create(true).append(true).mode(0o600).open(path)
+}
+
+impl AuditLog {
+    pub(crate) fn open(options: &SecurityOptions, reloader: &mut Reloader) -> Result<Self, String> {
+        let Some(path) = options.audit_file.clone() else {
+            return Ok(Self { file: None, logs_all: options.has_credentials() });
+        };
+        let file = append_to(&path).map_err(|error| format!("audit.file: cannot open {}: {error}", path.display()))?;
+        let file = Arc::new(Mutex::new(file));
+        let current = Arc::clone(&file);
+        // Reopening follows log rotation. If it fails, the old file stays in use.
+        reloader.poll(move || {
+            if let Ok(reopened) = append_to(&path) {
+                *current.lock().unwrap_or_else(PoisonError::into_inner) = reopened;
+            }
+        });
+        Ok(Self { file: Some(file), logs_all: false })
+    }
+
+    pub(super) fn write(&self, origin: &Origin<'_>, change: &Change, outcome: &str) {
+        if self.logs_all || ALWAYS_LOGGED.contains(&change.action) {
+            log(origin, change, outcome);
         }
-        Deed::Delete => tracing::info!(target: "orbit::audit", action = "delete", execution_id = id, %caller, outcome),
-        Deed::StartBatch(of_each) => {
-            tracing::info!(target: "orbit::audit", action = "batch-start", of_each, batch_id = id, %caller, outcome);
-        }
-        Deed::Leave => tracing::info!(target: "orbit::audit", action = "leave", node = id, %caller, outcome),
-        Deed::Transfer(node) => {
-            tracing::info!(target: "orbit::audit", action = "transfer", group = id, node, %caller, outcome);
-        }
-        Deed::Raise => tracing::info!(target: "orbit::audit", action = "raise", node = id, %caller, outcome),
-        Deed::Drain => tracing::info!(target: "orbit::audit", action = "drain", node = id, %caller, outcome),
-        Deed::StopBatch => {
-            tracing::info!(target: "orbit::audit", action = "batch-stop", batch_id = id, %caller, outcome);
+        let Some(file) = &self.file else { return };
+        let record = json_line(origin, change, outcome);
+        if let Err(error) = file.lock().unwrap_or_else(PoisonError::into_inner).write_all(record.as_bytes()) {
+            tracing::error!(%error, record, "cannot write to audit.file");
         }
     }
+}
+
+fn cut(text: &str) -> &str {
+    &text[..text.floor_char_boundary(VALUE_BYTES_MAX)]
+}
+
+fn json_line(origin: &Origin<'_>, change: &Change, outcome: &str) -> String {
+    let time = (chrono::DateTime::UNIX_EPOCH + unix_time()).to_rfc3339_opts(chrono::SecondsFormat::Millis, true);
+    let Origin { caller, subject, from } = origin;
+    let parts =
+        [json!({"time": time, "caller": caller, "subject": subject, "from": from, "outcome": outcome}), json!(change)];
+    let fields = parts.iter().filter_map(Value::as_object).flatten().filter(|(_, value)| !value.is_null());
+    let fields =
+        fields.map(|(name, value)| (name, value.as_str().map_or_else(|| value.clone(), |text| cut(text).into())));
+    format!("{}\n", Value::from_iter(fields))
+}
+
+fn log(origin: &Origin<'_>, change: &Change, outcome: &str) {
+    let (number, name) = (change.node.as_u64(), change.node.as_str());
+    let node: &dyn tracing::Value = if number.is_some() { &number } else { &name };
+    tracing::info!(
+        target: "orbit::audit",
+        action = change.action,
+        of_each = change.of_each,
+        execution_id = change.execution_id.as_deref().map(cut),
+        workflow = change.workflow.as_deref().map(cut),
+        signal = change.signal.as_deref().map(cut),
+        batch_id = change.batch_id.as_deref().map(cut),
+        group = change.group,
+        node,
+        log_level = change.log_level.as_deref().map(cut),
+        path = change.path.as_deref().map(cut),
+        caller = %origin.caller,
+        outcome,
+        subject = origin.subject,
+        from = origin.from.map(display),
+    );
 }

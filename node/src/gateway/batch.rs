@@ -1,12 +1,12 @@
 //! One action on many executions: from the fields that callers write to what the engine does.
 
 use orbit_actors::api::{BatchAction, BatchStarted, BatchState, StartBatch};
-use orbit_actors::error::{Error, Result};
+use orbit_actors::error::Result;
 use orbit_raft::Environment;
 use workflow::value::Payload;
 
-use super::audit::{self, Deed};
-use super::caller::{Action, Caller, authorize};
+use super::audit::{self, Change};
+use super::caller::{Action, Caller};
 use super::service::Service;
 use super::validate;
 
@@ -81,9 +81,9 @@ fn authority(action: &BatchAction) -> Action {
 #[allow(missing_docs)] // each is the operation of the engine with the same name
 impl<E: Environment> Service<E> {
     /// Listing must be allowed as well, for the answer tells how many there are.
-    pub async fn start_batch(&self, caller: Caller, request: StartBatch) -> Result<BatchStarted> {
-        authorize(caller, Action::List)?;
-        authorize(caller, authority(&request.action))?;
+    pub async fn start_batch(&self, _: Caller, request: StartBatch) -> Result<BatchStarted> {
+        self.access().require(authority(&request.action))?;
+        self.check_batch_filter(request.filter.workflow.as_deref())?;
         let filter = validate::filter(request.filter)?;
         match &request.action {
             BatchAction::Cancel { reason, .. } => validate::text("reason", reason)?,
@@ -94,28 +94,34 @@ impl<E: Environment> Service<E> {
             }
             BatchAction::Pause | BatchAction::Resume | BatchAction::Delete => {}
         }
-        let (what, dry_run) = (audit::verb(&request.action), request.dry_run);
+        let (of_each, workflow, dry_run) =
+            (Some(audit::verb(&request.action)), filter.workflow.clone(), request.dry_run);
         let started = self.engine().start_batch(StartBatch { filter, ..request }).await;
-        if !dry_run {
-            let id = started.as_ref().ok().and_then(|started| started.batch_id.as_deref()).unwrap_or_default();
-            audit::record(caller, Deed::StartBatch(what), id, &started);
+        if dry_run {
+            self.access().skip_audit();
+            return started;
         }
-        started
+        let batch_id = Some(started.as_ref().ok().and_then(|started| started.batch_id.clone()).unwrap_or_default());
+        self.access().audit(&Change { batch_id, of_each, workflow, ..Change::new("batch-start") }, started)
     }
 
-    pub async fn batch(&self, caller: Caller, id: &str) -> Result<BatchState> {
-        authorize(caller, Action::List)?;
+    async fn check_batch(&self, id: &str) -> Result<()> {
         validate::batch_id(id)?;
+        if self.sees_all_workflows() {
+            return Ok(());
+        }
+        self.check_batch_filter(self.engine().workflow_of_batch(id).await?.as_deref())
+    }
+
+    pub async fn batch(&self, _: Caller, id: &str) -> Result<BatchState> {
+        self.check_batch(id).await?;
         self.engine().batch(id).await
     }
 
-    /// Whoever may cancel may stop.
-    pub async fn stop_batch(&self, caller: Caller, id: &str) -> Result<BatchState> {
-        authorize(caller, Action::Cancel)?;
-        validate::batch_id(id)?;
-        let stopped: Result<BatchState, Error> = self.engine().stop_batch(id).await;
-        audit::record(caller, Deed::StopBatch, id, &stopped);
-        stopped
+    pub async fn stop_batch(&self, _: Caller, id: &str) -> Result<BatchState> {
+        self.check_batch(id).await?;
+        let change = Change { batch_id: Some(id.to_owned()), ..Change::new("batch-stop") };
+        self.access().audit(&change, self.engine().stop_batch(id).await)
     }
 }
 

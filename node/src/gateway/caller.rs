@@ -1,11 +1,11 @@
-//! Who asks, and whether he may.
+//! Actions that permissions refer to, and the caller argument of the service.
 
 use orbit_actors::error::Result;
 
-/// Who asks.
+/// The caller argument of the [`Service`](super::Service) methods.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Caller {
-    /// Whoever reaches the node. There is no credential, so the node listens where only this machine reaches it.
+    /// Has all rights of the service handle.
     Open,
 }
 
@@ -48,10 +48,10 @@ pub enum Action {
     Administer,
 }
 
-/// Whether a caller may do this: the one place where that is decided.
+/// Checks a [`Caller`]. Requests over HTTP and gRPC are checked against the permission table instead.
 ///
 /// # Errors
-/// He may not.
+/// None: [`Caller::Open`] may do everything.
 pub fn authorize(caller: Caller, action: Action) -> Result<()> {
     match (caller, action) {
         (Caller::Open, _) => Ok(()),

@@ -8,8 +8,8 @@ use orbit_actors::error::Result;
 use orbit_raft::{Environment, Identity};
 use serde::Serialize;
 
-use super::audit::{self, Deed};
-use super::caller::{Action, Caller, authorize};
+use super::audit::Change;
+use super::caller::Caller;
 use super::service::Service;
 
 /// How long a leadership stays with a node that was given it, unless something else is asked for.
@@ -26,67 +26,55 @@ pub struct ClusterState {
 
 #[allow(missing_docs)] // as in docs/api.md
 impl<E: Environment> Service<E> {
-    pub async fn cluster(&self, caller: Caller) -> Result<ClusterState> {
-        authorize(caller, Action::Inspect)?;
+    pub async fn cluster(&self, _: Caller) -> Result<ClusterState> {
         let (engine, cluster) = (self.engine(), self.engine().identity().cluster);
         let nodes = engine.nodes().await?;
         Ok(ClusterState { cluster, format: engine.format()?, nodes })
     }
 
-    pub fn identity(&self, caller: Caller) -> Result<Identity> {
-        authorize(caller, Action::Inspect)?;
+    pub fn identity(&self, _: Caller) -> Result<Identity> {
         Ok(self.engine().identity())
     }
 
-    pub async fn leave(&self, caller: Caller, node: u64, lost: bool) -> Result<()> {
-        authorize(caller, Action::Administer)?;
-        let left = self.engine().leave(node, lost).await;
-        audit::record(caller, Deed::Leave, &node.to_string(), &left);
-        left
+    pub async fn leave(&self, _: Caller, node: u64, lost: bool) -> Result<()> {
+        self.access().audit(&Change::of_node("leave", node.to_string()), self.engine().leave(node, lost).await)
     }
 
-    pub async fn plan(&self, caller: Caller, without: Option<u64>, lost: bool) -> Result<ClusterPlan> {
-        authorize(caller, Action::Inspect)?;
+    pub async fn plan(&self, _: Caller, without: Option<u64>, lost: bool) -> Result<ClusterPlan> {
         self.engine().plan(without, lost).await
     }
 
-    pub async fn transfer(
-        &self,
-        caller: Caller,
-        shard: Option<u32>,
-        to: u64,
-        hold_ms: Option<u64>,
-    ) -> Result<Transferred> {
-        authorize(caller, Action::Administer)?;
+    pub async fn transfer(&self, _: Caller, shard: Option<u32>, to: u64, hold_ms: Option<u64>) -> Result<Transferred> {
         let given = self.engine().transfer(shard, to, hold_ms.map_or(HOLD, Duration::from_millis)).await;
         let what = shard.map_or_else(|| "above the shards".to_owned(), |shard| format!("shard {shard}"));
-        audit::record(caller, Deed::Transfer(to), &what, &given);
-        given
+        self.access().audit(&Change { group: Some(what), ..Change::of_node("transfer", to) }, given)
     }
 
-    pub async fn raise(&self, caller: Caller, intent: Intent) -> Result<Raised> {
-        authorize(caller, Action::Administer)?;
+    pub async fn raise(&self, _: Caller, intent: Intent) -> Result<Raised> {
         let raised = self.engine().raise(intent).await;
-        if intent == Intent::Do {
-            audit::record(caller, Deed::Raise, &self.0.node, &raised);
+        if intent == Intent::Try {
+            self.access().skip_audit();
+            return raised;
         }
-        raised
+        self.access().audit(&Change::of_node("raise", self.0.node.as_str()), raised)
     }
 
-    pub fn drain(&self, caller: Caller) -> Result<()> {
-        authorize(caller, Action::Administer)?;
-        audit::record(caller, Deed::Drain, &self.0.node, &Ok(()));
+    pub fn drain(&self, _: Caller) -> Result<()> {
+        self.access().audit(&Change::of_node("drain", self.0.node.as_str()), Ok(()))?;
         self.0.drain.send_replace(true);
         Ok(())
     }
 
-    pub(super) fn log_level(&self, caller: Caller, level: Option<&str>) -> Result<String> {
-        authorize(caller, Action::Administer)?;
-        crate::server::log::level(level)
+    pub(super) fn log_level(&self, level: Option<&str>) -> Result<String> {
+        let result = crate::server::log::level(level);
+        if level.is_none() {
+            self.access().skip_audit();
+            return result;
+        }
+        self.access().audit(&Change { log_level: level.map(str::to_owned), ..Change::new("log-level") }, result)
     }
 
-    pub async fn check(&self, caller: Caller, shard: Option<u32>) -> Result<CheckReport> {
-        authorize(caller, Action::Administer)?;
+    pub async fn check(&self, _: Caller, shard: Option<u32>) -> Result<CheckReport> {
         // One beyond all that can be: there is none, and that is said.
         let shard = shard.map(|shard| u16::try_from(shard).unwrap_or(u16::MAX));
         self.engine().check_cluster(shard).await

@@ -1,33 +1,38 @@
 //! What clients and workers talk to: HTTP and gRPC, thin over one [`Service`].
 //!
 //! ```text
-//!   HTTP ──▶ guard ──▶ routes ──┐
-//!                               ├──▶ Service: who may, what fits ──▶ engine
-//!   gRPC ──▶ guard ──▶ calls  ──┘
+//!   HTTP ──┐
+//!          ├──▶ guard ──▶ access: credential, permission ──▶ Service: scope, validation, audit ──▶ engine
+//!   gRPC ──┘
 //! ```
 //!
-//! - [`caller`]: who asks, and whether he may;
-//! - [`service`]: every operation once, typed: checked, cut to its limits, handed to the engine;
-//! - [`batch`], [`cluster`]: the same for actions on many executions, and for the nodes;
-//! - `audit`: who changed what, in the log;
+//! - [`caller`] and `permission`: actions, and the one that each operation needs;
+//! - `access` and `scope`: enforce the permission, and the caller's workflows or tasks;
+//! - [`service`], `commands`, `workers`, [`batch`], [`cluster`]: the operations;
+//! - `audit`: the audit log;
 //! - [`status`]: what a code is in HTTP and in gRPC;
 //! - [`guard`]: requests that a web page made a browser send;
 //! - [`counters`] and `request_span`: metrics and spans;
 //! - [`http`]: the routes, as one table;
 //! - [`grpc`]: the services.
 
-mod audit;
+pub(crate) mod access;
+pub(crate) mod audit;
 pub mod batch;
 pub mod caller;
 pub mod cluster;
+mod commands;
 pub mod counters;
 pub mod grpc;
 pub mod guard;
 pub mod http;
+mod permission;
 mod request_span;
+mod scope;
 pub mod service;
 pub mod status;
 mod validate;
+mod workers;
 
 pub use service::{Service, Standing};
 

@@ -7,6 +7,15 @@ use tonic::Code as Grpc;
 /// After how many seconds to try again what was refused for load.
 pub const RETRY_AFTER_SECONDS: u64 = 1;
 
+/// The gRPC metadata key of an error code.
+pub(super) const CODE_METADATA: &str = "orbit-error-code";
+
+/// The error code of an HTTP or gRPC response.
+pub(super) fn error_code(response: &axum::response::Response) -> Option<&str> {
+    let of_http = response.extensions().get::<Code>().map(|code| code.as_str());
+    of_http.or_else(|| response.headers().get(CODE_METADATA)?.to_str().ok())
+}
+
 /// Both statuses of a code.
 fn row(code: Code) -> (StatusCode, Grpc) {
     match code {

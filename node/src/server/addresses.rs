@@ -7,7 +7,7 @@ use std::path::Path;
 use serde::Serialize;
 use tokio::net::TcpListener;
 
-use super::{Error, Exposure};
+use super::{Error, Exposure, Security};
 use crate::config::Config;
 
 /// Where a node listens.
@@ -34,18 +34,22 @@ pub(super) struct Listeners {
 
 const FILE: &str = "addresses.json";
 
-/// Refuses addresses that others reach.
-///
-/// `peers`: who may reach the port for other nodes. Whoever does is taken for one: nothing lets a node be known by yet.
-pub(super) fn check(config: &Config, exposure: Exposure, peers: Exposure) -> Result<(), Error> {
+/// Refuses an address other than loopback unless it needs a credential, or the exposure allows it.
+pub(super) fn check(config: &Config, security: &Security, exposure: Exposure, peers: Exposure) -> Result<(), Error> {
     let reached = [
-        ("http", config.http_listen, exposure),
-        ("grpc", config.grpc_listen, exposure),
-        ("health", config.health_listen, exposure),
-        ("peer", config.peer_listen, peers),
+        ("http", config.http_listen, exposure, &security.api),
+        ("grpc", config.grpc_listen, exposure, &security.api),
+        ("health", config.health_listen, exposure, &security.api),
+        ("peer", config.peer_listen, peers, &security.peer),
     ];
-    for (key, address, exposure) in reached {
+    for (key, address, exposure, handshake) in reached {
         if address.ip().to_canonical().is_loopback() {
+            continue;
+        }
+        if handshake.needs_credential {
+            if handshake.tls.is_none() && key != "health" {
+                tracing::warn!(%address, "{key}.listen has no TLS: the network can read and change its traffic");
+            }
             continue;
         }
         if exposure == Exposure::Loopback {

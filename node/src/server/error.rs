@@ -24,8 +24,10 @@ pub enum Error {
     #[error(
         "NOT_LOOPBACK: {key}.listen is {address}, which is not a loopback address, and there is no authentication; \
          listen on 127.0.0.1, or {}",
-        if *.key == "peer" { "run `orbit server --insecure-listen` for a cluster" } else {
-            "pass --insecure-listen to allow this"
+        if *.key == "peer" {
+            "set tls.cert or cluster.secret, or run `orbit server --insecure-listen` for a cluster"
+        } else {
+            "set auth.admin_token_file, or pass --insecure-listen to allow this"
         }
     )]
     NotLoopback {

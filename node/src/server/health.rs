@@ -12,7 +12,6 @@ use orbit_actors::error::{Code, Error};
 use orbit_raft::Environment;
 
 use crate::gateway::Service;
-use crate::gateway::caller::Caller;
 use crate::gateway::http::refusal;
 
 /// The service of a node, once it is there.
@@ -50,7 +49,7 @@ async fn ready<E: Environment>(State(service): State<Later<E>>) -> Response {
 
 async fn metrics<E: Environment>(State(service): State<Later<E>>) -> Response {
     let Some(service) = service.get() else { return told(false, "starting\n") };
-    match service.scrape(Caller::Open).await {
+    match service.scrape().await {
         Ok(text) => ([(header::CONTENT_TYPE, "text/plain; version=0.0.4; charset=utf-8")], text).into_response(),
         Err(error) => refusal(&error),
     }

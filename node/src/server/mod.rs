@@ -7,6 +7,7 @@
 //!
 //! - [`addresses`]: where it listens, and the file that says so;
 //! - `open` and `serve`: listeners and connections;
+//! - `security`, `handshake`, `challenge`, `connection`, `reload`: TLS and credentials on those connections;
 //! - `newcomer`: a node without data;
 //! - `disk`: how full the disk is;
 //! - `files`: how many files and connections may be open;
@@ -31,13 +32,18 @@ use tonic::service::Routes;
 use uuid::Uuid;
 
 pub mod addresses;
+mod challenge;
+pub(crate) mod connection;
 mod disk;
 mod error;
 pub(crate) mod files;
+mod handshake;
 mod health;
 pub mod log;
 mod newcomer;
 mod open;
+pub(crate) mod reload;
+mod security;
 mod serve;
 
 pub use addresses::Addresses;
@@ -47,6 +53,7 @@ use newcomer::{Newcomer, Settled};
 use open::Open;
 
 pub(crate) use newcomer::Founded;
+pub(crate) use security::Security;
 
 use crate::builtin::{self, Worker};
 use crate::config::Config;
@@ -73,9 +80,10 @@ pub enum Exposure {
 }
 
 /// Optional facilities that the `orbit` binary adds to a server.
-#[derive(Clone, Debug, Default)]
+#[derive(Clone, Default)]
 pub(crate) struct Extensions {
     pub(crate) telemetry: Telemetry,
+    pub(crate) security: Security,
 }
 
 /// A node that runs.
@@ -111,7 +119,7 @@ impl Server {
 
     pub(crate) async fn start_alone_with(config: &Config, exposure: Exposure, with: Extensions) -> Result<Self, Error> {
         // A node that is alone has no others.
-        addresses::check(config, exposure, Exposure::Loopback)?;
+        addresses::check(config, &with.security, exposure, Exposure::Loopback)?;
         let new = || Identity { cluster: Uuid::now_v7(), node: FIRST_NODE, incarnation: Uuid::now_v7() };
         // A node that cannot listen leaves no new data behind. Where there is some, another node may run on it: its
         // file of addresses stays until the data is ours.
@@ -122,7 +130,7 @@ impl Server {
             None => Listeners::bind(config).await?,
         };
         listeners.announce(config)?;
-        let open = Open::of(listeners, config);
+        let open = Open::of(listeners, config, &with.security);
         Self::start_on(config, with, storage, open, true).await
     }
 
@@ -145,13 +153,13 @@ impl Server {
         stop: watch::Receiver<bool>,
         with: Extensions,
     ) -> Result<Option<Self>, Error> {
-        addresses::check(config, exposure, exposure)?;
+        addresses::check(config, &with.security, exposure, exposure)?;
         addresses::advertised(config, config.peer_listen)?;
         match Storage::open(&config.data_dir, None) {
             Ok(storage) => {
                 let listeners = Listeners::bind(config).await?;
                 listeners.announce(config)?;
-                let open = Open::of(listeners, config);
+                let open = Open::of(listeners, config, &with.security);
                 return Self::start_on(config, with, storage, open, false).await.map(Some);
             }
             Err(orbit_raft::identity::Error::Missing { .. }) => {}
@@ -162,9 +170,9 @@ impl Server {
         let file = |source| Error::File { path: config.data_dir.clone(), source };
         let mut newcomer = Newcomer::new(config, address).map_err(file)?;
         listeners.announce(config)?;
-        let open = Open::of(listeners, config);
+        let open = Open::of(listeners, config, &with.security);
         open.peer_switch.set(newcomer.peer_router());
-        open.http_switch.set(newcomer.http_router());
+        open.http_switch.set(http::protect(newcomer.http_router(), names(config), with.security.access.clone()));
         let Some(settled) = newcomer.settle(stop).await else {
             open.stop().await;
             return Ok(None);
@@ -225,8 +233,9 @@ impl Server {
             counters,
         });
         let names = names(config);
-        let (grpc_router, serving) = grpc::router(service.clone(), names.clone())?;
-        open.http_switch.set(http::router(service.clone(), names));
+        let (grpc_router, serving) =
+            grpc::secured_router(service.clone(), names.clone(), with.security.access.clone())?;
+        open.http_switch.set(http::secured_router(service.clone(), names, with.security.access));
         open.grpc_switch.set(grpc_router);
         let telling = tokio::spawn(tell(engine.ready(), serving.clone()));
         // Set once: this is the only place.

@@ -16,9 +16,10 @@ use tokio_util::sync::CancellationToken;
 use tower::ServiceExt;
 
 use super::addresses::{Addresses, Listeners};
-use super::files;
+use super::handshake::Handshake;
 use super::health::{self, Later};
 use super::serve::{Speaks, serve};
+use super::{Security, files};
 use crate::config::Config;
 use crate::gateway::http::refusal;
 use orbit_actors::error::{Code, Error};
@@ -30,9 +31,16 @@ pub(super) struct Served {
 }
 
 impl Served {
-    fn start(listener: TcpListener, router: Router, speaks: Speaks, connections_max: usize) -> Self {
+    fn start(
+        listener: TcpListener,
+        router: Router,
+        speaks: Speaks,
+        handshake: &Arc<Handshake>,
+        connections_max: usize,
+    ) -> Self {
         let stop = CancellationToken::new();
-        let served = tokio::spawn(serve(listener, router, speaks, connections_max, stop.clone()));
+        let served =
+            tokio::spawn(serve(listener, router, speaks, Arc::clone(handshake), connections_max, stop.clone()));
         Self { stop, served }
     }
 
@@ -91,17 +99,17 @@ pub(super) struct Open {
 }
 
 impl Open {
-    pub(super) fn of(listeners: Listeners, config: &Config) -> Self {
+    pub(super) fn of(listeners: Listeners, config: &Config, security: &Security) -> Self {
         let Listeners { http, grpc, peer, health, addresses } = listeners;
         let later = Arc::new(OnceLock::new());
         let most = files::connections(config.connections_max);
-        let health = Served::start(health, health::router(Arc::clone(&later)), Speaks::Http, most);
+        let health = Served::start(health, health::router(Arc::clone(&later)), Speaks::Http, &Arc::default(), most);
         let (http_switch, router) = Switch::new();
-        let http = Served::start(http, router, Speaks::Http, most);
+        let http = Served::start(http, router, Speaks::Http, &security.api, most);
         let (grpc_switch, router) = Switch::new();
-        let grpc = Served::start(grpc, router, Speaks::Grpc, most);
+        let grpc = Served::start(grpc, router, Speaks::Grpc, &security.api, most);
         let (peer_switch, router) = Switch::new();
-        let peer = Served::start(peer, router, Speaks::Peer, most);
+        let peer = Served::start(peer, router, Speaks::Peer, &security.peer, most);
         Self { addresses, later, http, http_switch, grpc, grpc_switch, peer, peer_switch, health }
     }
 

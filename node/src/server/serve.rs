@@ -1,7 +1,8 @@
 //! Connections: how many, for how long, and how they end.
 
+use std::collections::VecDeque;
 use std::io;
-use std::sync::Arc;
+use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use axum::Router;
@@ -9,14 +10,20 @@ use hyper_util::rt::{TokioExecutor, TokioIo, TokioTimer};
 use hyper_util::server::conn::auto::Builder;
 use hyper_util::server::graceful::GracefulShutdown;
 use hyper_util::service::TowerToHyperService;
-use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite};
-use tokio::net::{TcpListener, TcpStream};
+use tokio::io::AsyncReadExt;
+use tokio::net::TcpListener;
 use tokio::sync::Semaphore;
 use tokio::task::JoinSet;
 use tokio_util::sync::CancellationToken;
+use tower::Layer;
+
+use super::connection::Connection;
+use super::handshake::{Handshake, Stream};
 
 /// How long a client may take for the head of a request.
 const HEAD_TIME_MAX: Duration = Duration::from_secs(15);
+/// Longest head of an HTTP/1 request where a credential is needed. HTTP/2 allows 16 KiB.
+const HEAD_BYTES_MAX: usize = 64 << 10;
 /// How often an idle HTTP/2 connection is asked whether anybody is there, and how long an answer may take.
 const KEEP_ALIVE: Duration = Duration::from_secs(10);
 /// How many calls one HTTP/2 connection carries at a time.
@@ -40,9 +47,12 @@ pub(super) enum Speaks {
     Peer,
 }
 
-fn builder(speaks: Speaks) -> Builder<TokioExecutor> {
+fn builder(speaks: Speaks, handshake: &Handshake) -> Builder<TokioExecutor> {
     let mut builder = Builder::new(TokioExecutor::new());
     builder.http1().timer(TokioTimer::new()).header_read_timeout(HEAD_TIME_MAX);
+    if handshake.needs_credential {
+        builder.http1().max_buf_size(HEAD_BYTES_MAX);
+    }
     let window = if speaks == Speaks::Peer { PEER_WINDOW } else { WINDOW };
     builder
         .http2()
@@ -59,8 +69,8 @@ fn builder(speaks: Speaks) -> Builder<TokioExecutor> {
 const PREFACE: &[u8] = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n";
 
 /// Reads what a connection begins with, until it is clear whether that is HTTP/2; nothing below sets a time for that.
-async fn begin(stream: TcpStream) -> io::Result<impl AsyncRead + AsyncWrite + Unpin + Send> {
-    let (mut reader, writer) = stream.into_split();
+async fn begin(stream: impl Stream) -> io::Result<impl Stream> {
+    let (mut reader, writer) = tokio::io::split(stream);
     let mut first = Vec::with_capacity(PREFACE.len());
     while first.len() < PREFACE.len() && PREFACE.starts_with(&first) {
         if (&mut reader).take((PREFACE.len() - first.len()) as u64).read_buf(&mut first).await? == 0 {
@@ -70,15 +80,28 @@ async fn begin(stream: TcpStream) -> io::Result<impl AsyncRead + AsyncWrite + Un
     Ok(tokio::io::join(io::Cursor::new(first).chain(reader), writer))
 }
 
+/// Closes a connection that has not authenticated by the time `max` newer ones arrive, so that anonymous connections
+/// cannot fill the listener.
+fn evict_anonymous(recent: &mut VecDeque<Weak<Connection>>, new: &Arc<Connection>, max: usize) {
+    if recent.len() >= max
+        && let Some(oldest) = recent.pop_front().and_then(|oldest| oldest.upgrade())
+    {
+        oldest.evict_if_anonymous();
+    }
+    recent.push_back(Arc::downgrade(new));
+}
+
 /// Serves until `stop`, then lets what is under way finish.
 pub(super) async fn serve(
     listener: TcpListener,
     router: Router,
     speaks: Speaks,
+    handshake: Arc<Handshake>,
     connections_max: usize,
     stop: CancellationToken,
 ) {
-    let builder = builder(speaks);
+    let builder = builder(speaks, &handshake);
+    let mut recent = VecDeque::new();
     let graceful = GracefulShutdown::new();
     let room = Arc::new(Semaphore::new(connections_max));
     let mut connections = JoinSet::new();
@@ -93,8 +116,8 @@ pub(super) async fn serve(
             Some(_) = connections.join_next() => continue,
             accepted = accepted => accepted,
         };
-        let (stream, place) = match accepted {
-            Some((Ok((stream, _)), place)) => (stream, place),
+        let (stream, connection, place) = match accepted {
+            Some((Ok((stream, remote)), place)) => (stream, Arc::new(Connection::new(remote)), place),
             Some((Err(error), _)) => {
                 tracing::warn!(%error, "failed to accept a connection");
                 tokio::time::sleep(ACCEPT_PAUSE).await;
@@ -104,21 +127,23 @@ pub(super) async fn serve(
         };
         // Without it small answers wait for nothing; where it cannot be set they do.
         let _ = stream.set_nodelay(true);
-        let (service, builder) = (TowerToHyperService::new(router.clone()), builder.clone());
-        let (watcher, stop) = (graceful.watcher(), stop.clone());
-        connections.spawn(async move {
+        if handshake.needs_credential {
+            evict_anonymous(&mut recent, &connection, connections_max / 2);
+        }
+        let service = TowerToHyperService::new(axum::Extension(Arc::clone(&connection)).layer(router.clone()));
+        let (builder, handshake, watcher, stop) =
+            (builder.clone(), handshake.clone(), graceful.watcher(), stop.clone());
+        connections.spawn(connection.evicted.clone().run_until_cancelled_owned(async move {
             let _place = place;
-            let begun = tokio::select! {
-                begun = tokio::time::timeout(HEAD_TIME_MAX, begin(stream)) => begun,
-                () = stop.cancelled() => return,
-            };
-            // Whoever says nothing takes up a place that somebody else could have.
-            let Ok(Ok(stream)) = begun else { return };
-            let connection = watcher.watch(builder.serve_connection(TokioIo::new(stream), service).into_owned());
-            if let Err(error) = connection.await {
+            let begun = async { begin(handshake.accept(stream, &connection).await?).await.ok() };
+            // A silent client would hold its place for ever.
+            let begun = stop.run_until_cancelled(tokio::time::timeout(HEAD_TIME_MAX, begun)).await;
+            let Some(Ok(Some(stream))) = begun else { return };
+            let served = watcher.watch(builder.serve_connection(TokioIo::new(stream), service).into_owned());
+            if let Err(error) = served.await {
                 tracing::debug!(error, "a connection failed");
             }
-        });
+        }));
     }
     drop(listener);
     if tokio::time::timeout(DRAIN_TIME_MAX, graceful.shutdown()).await.is_err() {

@@ -18,7 +18,6 @@ use opentelemetry_sdk::metrics::exporter::PushMetricExporter;
 use prost::Message;
 use tokio::runtime::Handle;
 use tonic::metadata::MetadataMap;
-use tonic::transport::{Certificate, ClientTlsConfig, Identity};
 
 use super::settings::Target;
 use crate::tls::{self, pem};
@@ -91,14 +90,7 @@ impl Link {
         if url.scheme() == "http" {
             return Ok(builder);
         }
-        let mut tls = match ca {
-            Some(path) => ClientTlsConfig::new().ca_certificate(Certificate::from_pem(read_text(path)?)),
-            None => ClientTlsConfig::new().with_native_roots(),
-        };
-        if let Some((certificate, key)) = identity {
-            tls = tls.identity(Identity::from_pem(read_text(certificate)?, read_text(key)?));
-        }
-        Ok(builder.with_tls_config(tls))
+        Ok(builder.with_tls_config(tls::grpc_client_config(ca.clone(), identity.clone())?))
     }
 
     fn http<B: WithExportConfig + WithHttpConfig>(&self, builder: B) -> Result<B> {
@@ -107,7 +99,7 @@ impl Link {
         if url.scheme() == "https" {
             let identity = identity.as_ref().map(|(cert, key)| pem::Identity::read(cert.as_ref(), key.as_ref()));
             let roots = pem::roots_or_system(ca.as_ref().map(AsRef::as_ref))?;
-            client = client.use_preconfigured_tls(tls::client_config(roots, identity.transpose()?.as_ref())?);
+            client = client.use_preconfigured_tls(tls::client_config(roots, identity.transpose()?.as_ref()));
         }
         let client = Http { client: client.build()?, last_cause: Arc::clone(&self.last_cause) };
         let builder = builder.with_protocol(Protocol::HttpBinary).with_endpoint(url.as_str()).with_timeout(*timeout);

@@ -24,7 +24,11 @@ impl Identity {
         Ok(Self(Arc::new(pair)))
     }
 
-    pub(crate) fn resolver(&self) -> Arc<SingleCertAndKey> {
+    pub(super) fn chain(&self) -> &[CertificateDer<'static>] {
+        &self.0.cert
+    }
+
+    pub(super) fn resolver(&self) -> Arc<SingleCertAndKey> {
         Arc::new(Arc::clone(&self.0).into())
     }
 }

@@ -1,10 +1,11 @@
 //! gRPC between nodes.
 
 use std::pin::Pin;
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use bytes::Bytes;
+use futures::future::BoxFuture;
 use futures::{Stream, StreamExt, TryStreamExt};
 use orbit_proto::peer::peer_service_client::PeerServiceClient;
 use orbit_proto::peer::peer_service_server::{PeerService, PeerServiceServer};
@@ -21,11 +22,23 @@ use crate::types::PeerAddress;
 /// How much may be under way on a stream before the receiver has taken it, in bytes.
 const WINDOW: u32 = 8 << 20;
 
-/// Connects over gRPC without encryption.
+type Connector =
+    dyn Fn(Endpoint, PeerAddress) -> BoxFuture<'static, Result<Channel, tonic::transport::Error>> + Send + Sync;
+
+/// Process-wide, because [`GrpcTransport`] is a public unit struct and can hold no state.
+static CONNECTOR: OnceLock<Box<Connector>> = OnceLock::new();
+
+/// Connects over gRPC. The `orbit` binary adds TLS or the cluster secret.
 #[derive(Debug, Clone, Copy, Default)]
 pub struct GrpcTransport;
 
 impl GrpcTransport {
+    /// Replaces plain TCP for all later connections of this process. The first connector stays.
+    #[doc(hidden)]
+    pub fn install_connector(connector: Box<Connector>) {
+        CONNECTOR.get_or_init(|| connector);
+    }
+
     async fn client(&self, address: &PeerAddress) -> Result<PeerServiceClient<Channel>, Error> {
         let unreachable =
             |e: &dyn std::fmt::Display| Error::Unreachable { address: address.clone(), reason: e.to_string() };
@@ -37,7 +50,11 @@ impl GrpcTransport {
             .initial_connection_window_size(2 * WINDOW)
             .http2_keep_alive_interval(KEEP_ALIVE)
             .keep_alive_timeout(KEEP_ALIVE);
-        let channel = endpoint.connect().await.map_err(|e| unreachable(&innermost(&e)))?;
+        let channel = match CONNECTOR.get() {
+            Some(connect) => connect(endpoint, address.clone()).await,
+            None => endpoint.connect().await,
+        };
+        let channel = channel.map_err(|e| unreachable(&innermost(&e)))?;
         Ok(PeerServiceClient::new(channel)
             .max_decoding_message_size(MESSAGE_BYTES_MAX)
             .max_encoding_message_size(MESSAGE_BYTES_MAX))
@@ -60,7 +77,8 @@ fn not_introduced(address: &PeerAddress, answer: &Status) -> Error {
         Code::FailedPrecondition | Code::Unavailable | Code::DeadlineExceeded | Code::Cancelled => status(answer),
         _ => {
             let reason = "the service there does not speak the peer protocol; \
-                          is it the port of that node's peer.advertise?";
+                          is it the port of that node's peer.advertise? \
+                          If so, compare the TLS and cluster.secret settings of both nodes";
             Error::Unreachable { address: address.clone(), reason: reason.to_owned() }
         }
     }

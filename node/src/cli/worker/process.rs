@@ -74,6 +74,9 @@ impl Process<'_> {
             .envs(self.task.traceparent.iter().map(|context| ("TRACEPARENT", context)))
             // Commands have no business with the node.
             .env_remove("ORBIT_TOKEN")
+            .env_remove("ORBIT_TOKEN_FILE")
+            .env_remove("ORBIT_CLIENT_CERT")
+            .env_remove("ORBIT_CLIENT_KEY")
             .stdin(Stdio::piped())
             .stdout(Stdio::piped())
             .stderr(Stdio::piped())

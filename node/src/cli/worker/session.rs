@@ -94,6 +94,10 @@ impl Session {
                     continue;
                 }
                 Ok(()) => self.register(&mut known).await,
+                Err(error) if error.code() == Some("FORBIDDEN") => {
+                    self.say.line("a worker's credential cannot look up task versions; pass --task NAME@VERSION");
+                    Err(error)
+                }
                 Err(error) => Err(error),
             };
             match opened {

@@ -9,10 +9,8 @@ use tonic::metadata::{MetadataMap, MetadataValue};
 use tonic::{Code as Grpc, Status};
 use tonic_types::{ErrorDetails, StatusExt};
 
-use crate::gateway::status::{RETRY_AFTER_SECONDS, grpc};
+use crate::gateway::status::{CODE_METADATA, RETRY_AFTER_SECONDS, grpc};
 
-/// Where the code stands in metadata.
-pub(super) const CODE: &str = "orbit-error-code";
 /// Whose codes these are.
 const DOMAIN: &str = "orbit";
 /// Statuses travel in headers, which have little room.
@@ -35,7 +33,7 @@ fn build(code: Grpc, error: &Error) -> Status {
         details.set_retry_info(Some(Duration::from_secs(RETRY_AFTER_SECONDS)));
     }
     let mut metadata = MetadataMap::new();
-    metadata.insert(CODE, MetadataValue::from_static(error.code.as_str()));
+    metadata.insert(CODE_METADATA, MetadataValue::from_static(error.code.as_str()));
     Status::with_error_details_and_metadata(code, cut(&error.message), details, metadata)
 }
 
@@ -50,7 +48,7 @@ fn cut(message: &str) -> String {
 /// the form that our own errors have.
 pub(super) fn coded(response: Response) -> Response {
     match Status::from_header_map(response.headers()) {
-        Some(below) if below.code() != Grpc::Ok && !response.headers().contains_key(CODE) => {
+        Some(below) if below.code() != Grpc::Ok && !response.headers().contains_key(CODE_METADATA) => {
             from_below(&below).into_http()
         }
         _ => response,
@@ -59,7 +57,7 @@ pub(super) fn coded(response: Response) -> Response {
 
 /// An error of the library below as one of ours.
 pub(super) fn from_below(below: &Status) -> Status {
-    if below.metadata().contains_key(CODE) {
+    if below.metadata().contains_key(CODE_METADATA) {
         return below.clone();
     }
     let message = below.message();
@@ -87,7 +85,7 @@ mod tests {
         let error = Error::new(Code::Overloaded, "later").with_details(json!({"a": 1}));
         let status = status(&error);
         assert_eq!(status.code(), Grpc::ResourceExhausted);
-        assert_eq!(status.metadata().get(CODE).unwrap(), "OVERLOADED");
+        assert_eq!(status.metadata().get(CODE_METADATA).unwrap(), "OVERLOADED");
         let details = status.get_error_details();
         let info = details.error_info().unwrap();
         assert_eq!((info.reason.as_str(), info.domain.as_str()), ("OVERLOADED", "orbit"));

@@ -9,7 +9,7 @@ use std::sync::Arc;
 
 use axum::Router;
 use axum::extract::{Request, State};
-use axum::middleware::{Next, from_fn_with_state};
+use axum::middleware::{Next, from_fn_with_state, map_response};
 use axum::response::Response;
 use orbit_proto::api::orbit_service_server::OrbitServiceServer;
 use orbit_proto::worker::worker_service_server::WorkerServiceServer;
@@ -26,8 +26,12 @@ mod orbit;
 mod stream;
 mod worker;
 
+use super::access::AccessControl;
+use super::caller::Action;
 use super::counters::Surface;
 use super::guard::{self, Names};
+use super::permission::Permission;
+use super::status::error_code;
 use super::{Service, request_span};
 
 /// Names of the services whose health is told, beside the node as a whole (the empty name).
@@ -40,6 +44,7 @@ const STANDARD: [&str; 3] =
 struct Border<E: Environment> {
     service: Service<E>,
     names: Names,
+    access: Arc<AccessControl>,
 }
 
 /// Tells clients of `grpc.health.v1` whether the node takes requests.
@@ -88,6 +93,14 @@ fn reflection() -> tonic_reflection::server::Builder<'static> {
 /// # Errors
 /// The descriptors that are built in are no descriptors.
 pub fn router<E: Environment>(service: Service<E>, names: Names) -> Result<(Router, Serving), DescriptorError> {
+    secured_router(service, names, Arc::default())
+}
+
+pub(crate) fn secured_router<E: Environment>(
+    service: Service<E>,
+    names: Names,
+    access: Arc<AccessControl>,
+) -> Result<(Router, Serving), DescriptorError> {
     let bytes_max = service.limits().request_bytes_max;
     let (reporter, health) = health_reporter();
     let worker = WorkerServiceServer::new(worker::Workers(service.clone())).max_decoding_message_size(bytes_max);
@@ -96,25 +109,36 @@ pub fn router<E: Environment>(service: Service<E>, names: Names) -> Result<(Rout
     let (newer, older) = (reflection().build_v1()?, reflection().build_v1alpha()?);
     let routes = Routes::new(worker).add_service(orbit).add_service(health);
     let routes = routes.add_service(newer).add_service(older).prepare();
-    let border = Arc::new(Border { service, names });
-    let router = routes.into_axum_router().layer(from_fn_with_state(border, at_the_border));
+    let border = Arc::new(Border { service, names, access });
+    let router = routes
+        .into_axum_router()
+        .layer(map_response(|response| async { error::coded(response) }))
+        .layer(from_fn_with_state(border, at_the_border));
     Ok((router, Serving(reporter)))
 }
 
-/// Lets in what may come in, and gives errors of the library below the form that ours have.
+/// Applies the host check and access control, and records the request.
 async fn at_the_border<E: Environment>(State(border): State<Arc<Border<E>>>, request: Request, next: Next) -> Response {
     // Callers can make up any number of paths, so unknown ones share a label.
-    let route = methods::find(request.uri().path()).map_or("none", |(path, _)| path);
+    let method = methods::find(request.uri().path());
+    let route = method.map_or("none", |(path, _)| path);
+    let permission = method.map_or(Permission::Needs(Action::Administer), |(_, operation)| Permission::of(operation));
     let counters = border.service.counters();
     let span = request_span::grpc(counters, request.headers(), route);
     let response = match guard::check(&border.names, request.uri(), request.headers()) {
-        Err(refused) => error::status(&refused).into_http(),
-        Ok(()) => error::coded(next.run(request).instrument(span.clone()).await),
+        Err(refused) => Err(refused),
+        Ok(()) => border.access.serve(permission, request, next).instrument(span.clone()).await,
     };
+    let response = response.unwrap_or_else(|refused| error::status(&refused).into_http());
     let status = Status::from_header_map(response.headers()).map_or(tonic::Code::Ok, |status| status.code());
-    let code = response.headers().get(error::CODE).and_then(|code| code.to_str().ok());
+    let code = error_code(&response);
     request_span::finish_grpc(&span, status, code);
     counters.request(Surface::Grpc, route, status as u16);
     code.inspect(|code| counters.rejection(code));
     response
+}
+
+/// The service, acting for the caller of a request.
+fn for_caller<E: Environment, T>(service: &Service<E>, request: &tonic::Request<T>) -> Result<Service<E>, Status> {
+    service.for_request(request.extensions()).map_err(|refused| error::status(&refused))
 }

@@ -21,6 +21,7 @@ use workflow::document::Format;
 
 use super::convert;
 use super::error::status;
+use super::for_caller;
 use super::worker::CALLER;
 use crate::gateway::Service;
 use crate::gateway::cluster::intent;
@@ -44,6 +45,7 @@ impl<E: Environment> OrbitService for Clients<E> {
         &self,
         request: Request<RegisterWorkflowsRequest>,
     ) -> Answer<RegisterWorkflowsResponse> {
+        let service = for_caller(&self.0, &request)?;
         let RegisterWorkflowsRequest { source, format } = request.into_inner();
         let format = match format.as_str() {
             "yaml" => Format::Yaml,
@@ -53,22 +55,24 @@ impl<E: Environment> OrbitService for Clients<E> {
                 return answer(Err(Error::new(Code::InvalidRequest, message)));
             }
         };
-        let registered = self.0.deploy(CALLER, &source, format).await;
+        let registered = service.deploy(CALLER, &source, format).await;
         answer(registered.map(|workflows| RegisterWorkflowsResponse {
             workflows: workflows.into_iter().map(convert::workflow).collect(),
         }))
     }
 
-    async fn list_workflows(&self, _: Request<ListWorkflowsRequest>) -> Answer<ListWorkflowsResponse> {
-        let workflows = self.0.workflows(CALLER).await;
+    async fn list_workflows(&self, request: Request<ListWorkflowsRequest>) -> Answer<ListWorkflowsResponse> {
+        let service = for_caller(&self.0, &request)?;
+        let workflows = service.workflows(CALLER).await;
         answer(workflows.map(|workflows| ListWorkflowsResponse {
             workflows: workflows.into_iter().map(convert::workflow_summary).collect(),
         }))
     }
 
     async fn get_workflow(&self, request: Request<GetWorkflowRequest>) -> Answer<GetWorkflowResponse> {
+        let service = for_caller(&self.0, &request)?;
         let GetWorkflowRequest { name, version, source } = request.into_inner();
-        let stored = self.0.workflow(CALLER, &name, version.as_deref()).await;
+        let stored = service.workflow(CALLER, &name, version.as_deref()).await;
         answer(stored.map(|stored| GetWorkflowResponse {
             name: stored.name,
             version: stored.version,
@@ -78,10 +82,11 @@ impl<E: Environment> OrbitService for Clients<E> {
     }
 
     async fn start_execution(&self, request: Request<StartExecutionRequest>) -> Answer<StartExecutionResponse> {
+        let service = for_caller(&self.0, &request)?;
         let traceparent = traceparent(&request);
         let request = request.into_inner();
         let input = convert::payload("input", &request.input, "{}").map_err(|error| status(&error))?;
-        let started = self.0.start(
+        let started = service.start(
             CALLER,
             StartExecution {
                 workflow: request.workflow,
@@ -101,10 +106,11 @@ impl<E: Environment> OrbitService for Clients<E> {
     }
 
     async fn list_executions(&self, request: Request<ListExecutionsRequest>) -> Answer<ListExecutionsResponse> {
+        let service = for_caller(&self.0, &request)?;
         let request = request.into_inner();
         let limit = request.limit.map(u64::from);
         let request = convert::list(request).map_err(|error| status(&error))?;
-        let page = self.0.list(CALLER, request, limit).await.map_err(|error| status(&error))?;
+        let page = service.list(CALLER, request, limit).await.map_err(|error| status(&error))?;
         let executions: Result<Vec<_>, Error> = page.executions.iter().map(convert::summary).collect();
         answer(executions.map(|executions| ListExecutionsResponse {
             executions,
@@ -114,13 +120,15 @@ impl<E: Environment> OrbitService for Clients<E> {
     }
 
     async fn get_execution(&self, request: Request<GetExecutionRequest>) -> Answer<ExecutionState> {
+        let service = for_caller(&self.0, &request)?;
         let GetExecutionRequest { execution_id, run } = request.into_inner();
-        answer(self.0.show(CALLER, &execution_id, run).await.and_then(|state| convert::state(&state)))
+        answer(service.show(CALLER, &execution_id, run).await.and_then(|state| convert::state(&state)))
     }
 
     async fn get_history(&self, request: Request<GetHistoryRequest>) -> Answer<GetHistoryResponse> {
+        let service = for_caller(&self.0, &request)?;
         let GetHistoryRequest { execution_id, run, from, limit } = request.into_inner();
-        let page = self.0.history(CALLER, &execution_id, run, from, limit.map(u64::from)).await;
+        let page = service.history(CALLER, &execution_id, run, from, limit.map(u64::from)).await;
         let page = page.map_err(|error| status(&error))?;
         let events: Result<Vec<_>, Error> = page.events.iter().map(convert::json).collect();
         answer(events.map(|events| GetHistoryResponse {
@@ -132,49 +140,58 @@ impl<E: Environment> OrbitService for Clients<E> {
     }
 
     async fn wait_execution(&self, request: Request<WaitExecutionRequest>) -> Answer<ExecutionState> {
+        let service = for_caller(&self.0, &request)?;
         let WaitExecutionRequest { execution_id, timeout_ms } = request.into_inner();
-        answer(self.0.wait(CALLER, &execution_id, timeout_ms).await.and_then(|state| convert::state(&state)))
+        answer(service.wait(CALLER, &execution_id, timeout_ms).await.and_then(|state| convert::state(&state)))
     }
 
     async fn cancel_execution(&self, request: Request<CancelExecutionRequest>) -> Answer<ExecutionState> {
+        let service = for_caller(&self.0, &request)?;
         let CancelExecutionRequest { execution_id, reason, force } = request.into_inner();
-        answer(self.0.cancel(CALLER, &execution_id, &reason, force).await.and_then(|state| convert::state(&state)))
+        answer(service.cancel(CALLER, &execution_id, &reason, force).await.and_then(|state| convert::state(&state)))
     }
 
     async fn signal_execution(&self, request: Request<SignalExecutionRequest>) -> Answer<SignalExecutionResponse> {
+        let service = for_caller(&self.0, &request)?;
         let traceparent = traceparent(&request);
         let request = convert::signal(request.into_inner(), traceparent).map_err(|error| status(&error))?;
-        answer(self.0.signal(CALLER, request).await.map(convert::signalled))
+        answer(service.signal(CALLER, request).await.map(convert::signalled))
     }
 
     async fn query_execution(&self, request: Request<QueryExecutionRequest>) -> Answer<QueryExecutionResponse> {
+        let service = for_caller(&self.0, &request)?;
         let QueryExecutionRequest { execution_id, query, wait_ms } = request.into_inner();
-        answer(self.0.query(CALLER, &execution_id, &query, wait_ms).await.and_then(convert::query_answer))
+        answer(service.query(CALLER, &execution_id, &query, wait_ms).await.and_then(convert::query_answer))
     }
 
     async fn pause_execution(&self, request: Request<PauseExecutionRequest>) -> Answer<ExecutionState> {
+        let service = for_caller(&self.0, &request)?;
         let PauseExecutionRequest { execution_id } = request.into_inner();
-        answer(self.0.pause(CALLER, &execution_id).await.and_then(|state| convert::state(&state)))
+        answer(service.pause(CALLER, &execution_id).await.and_then(|state| convert::state(&state)))
     }
 
     async fn resume_execution(&self, request: Request<ResumeExecutionRequest>) -> Answer<ExecutionState> {
+        let service = for_caller(&self.0, &request)?;
         let ResumeExecutionRequest { execution_id } = request.into_inner();
-        answer(self.0.resume(CALLER, &execution_id).await.and_then(|state| convert::state(&state)))
+        answer(service.resume(CALLER, &execution_id).await.and_then(|state| convert::state(&state)))
     }
 
     async fn redrive_execution(&self, request: Request<RedriveExecutionRequest>) -> Answer<ExecutionState> {
+        let service = for_caller(&self.0, &request)?;
         let request = convert::redrive(request.into_inner()).map_err(|error| status(&error))?;
-        answer(self.0.redrive(CALLER, request).await.and_then(|state| convert::state(&state)))
+        answer(service.redrive(CALLER, request).await.and_then(|state| convert::state(&state)))
     }
 
     async fn delete_execution(&self, request: Request<DeleteExecutionRequest>) -> Answer<DeleteExecutionResponse> {
+        let service = for_caller(&self.0, &request)?;
         let DeleteExecutionRequest { execution_id } = request.into_inner();
-        answer(self.0.delete(CALLER, &execution_id).await.map(|()| DeleteExecutionResponse {}))
+        answer(service.delete(CALLER, &execution_id).await.map(|()| DeleteExecutionResponse {}))
     }
 
     async fn start_batch(&self, request: Request<StartBatchRequest>) -> Answer<StartBatchResponse> {
+        let service = for_caller(&self.0, &request)?;
         let request = convert::start_batch(request.into_inner()).map_err(|error| status(&error))?;
-        answer(self.0.start_batch(CALLER, request).await.map(|started| StartBatchResponse {
+        answer(service.start_batch(CALLER, request).await.map(|started| StartBatchResponse {
             batch_id: started.batch_id,
             total: started.total,
             at_least: started.at_least,
@@ -182,28 +199,33 @@ impl<E: Environment> OrbitService for Clients<E> {
     }
 
     async fn get_batch(&self, request: Request<GetBatchRequest>) -> Answer<Batch> {
-        answer(self.0.batch(CALLER, &request.into_inner().batch_id).await.map(convert::batch))
+        let service = for_caller(&self.0, &request)?;
+        answer(service.batch(CALLER, &request.into_inner().batch_id).await.map(convert::batch))
     }
 
     async fn stop_batch(&self, request: Request<StopBatchRequest>) -> Answer<Batch> {
-        answer(self.0.stop_batch(CALLER, &request.into_inner().batch_id).await.map(convert::batch))
+        let service = for_caller(&self.0, &request)?;
+        answer(service.stop_batch(CALLER, &request.into_inner().batch_id).await.map(convert::batch))
     }
 
-    async fn get_cluster(&self, _: Request<GetClusterRequest>) -> Answer<Cluster> {
-        answer(self.0.cluster(CALLER).await.map(convert::cluster))
+    async fn get_cluster(&self, request: Request<GetClusterRequest>) -> Answer<Cluster> {
+        let service = for_caller(&self.0, &request)?;
+        answer(service.cluster(CALLER).await.map(convert::cluster))
     }
 
     async fn get_cluster_plan(&self, request: Request<GetClusterPlanRequest>) -> Answer<ClusterPlan> {
+        let service = for_caller(&self.0, &request)?;
         let GetClusterPlanRequest { without, lost } = request.into_inner();
-        answer(self.0.plan(CALLER, without, lost).await.map(convert::plan))
+        answer(service.plan(CALLER, without, lost).await.map(convert::plan))
     }
 
     async fn transfer_leadership(
         &self,
         request: Request<TransferLeadershipRequest>,
     ) -> Answer<TransferLeadershipResponse> {
+        let service = for_caller(&self.0, &request)?;
         let TransferLeadershipRequest { shard, to, hold_ms } = request.into_inner();
-        answer(self.0.transfer(CALLER, shard, to, hold_ms).await.map(|given| TransferLeadershipResponse {
+        answer(service.transfer(CALLER, shard, to, hold_ms).await.map(|given| TransferLeadershipResponse {
             shard: given.shard.map(u32::from),
             from: given.from,
             to: given.to,
@@ -212,21 +234,25 @@ impl<E: Environment> OrbitService for Clients<E> {
     }
 
     async fn leave_cluster(&self, request: Request<LeaveClusterRequest>) -> Answer<Cluster> {
+        let service = for_caller(&self.0, &request)?;
         let LeaveClusterRequest { node_id, lost } = request.into_inner();
-        self.0.leave(CALLER, node_id, lost).await.map_err(|error| status(&error))?;
-        answer(self.0.cluster(CALLER).await.map(convert::cluster))
+        service.leave(CALLER, node_id, lost).await.map_err(|error| status(&error))?;
+        answer(service.cluster(CALLER).await.map(convert::cluster))
     }
 
     async fn raise_cluster(&self, request: Request<RaiseClusterRequest>) -> Answer<RaiseClusterResponse> {
-        let asked = self.0.raise(CALLER, intent(request.into_inner().dry_run)).await;
+        let service = for_caller(&self.0, &request)?;
+        let asked = service.raise(CALLER, intent(request.into_inner().dry_run)).await;
         answer(asked.map(|Raised { from, to, raised }| RaiseClusterResponse { from, to, raised }))
     }
 
-    async fn drain_node(&self, _: Request<DrainNodeRequest>) -> Answer<DrainNodeResponse> {
-        answer(self.0.drain(CALLER).map(|()| DrainNodeResponse {}))
+    async fn drain_node(&self, request: Request<DrainNodeRequest>) -> Answer<DrainNodeResponse> {
+        let service = for_caller(&self.0, &request)?;
+        answer(service.drain(CALLER).map(|()| DrainNodeResponse {}))
     }
 
     async fn check_cluster(&self, request: Request<CheckClusterRequest>) -> Answer<CheckReport> {
-        answer(self.0.check(CALLER, request.into_inner().shard).await.map(convert::check))
+        let service = for_caller(&self.0, &request)?;
+        answer(service.check(CALLER, request.into_inner().shard).await.map(convert::check))
     }
 }

@@ -113,7 +113,14 @@ impl<E: Environment> WorkerStream<E> {
     async fn serve(mut self, first: WorkerMessage, mut incoming: Streaming<WorkerMessage>) {
         let end = match self.take(first) {
             Err(end) => end,
-            Ok(()) => self.until_the_end(&mut incoming).await,
+            Ok(()) => {
+                let service = self.service.clone();
+                tokio::select! {
+                    biased;
+                    error = service.access().revoked() => End::Refused(status(&error)),
+                    end = self.until_the_end(&mut incoming) => end,
+                }
+            }
         };
         let Self { connection, answers, mut queued, mut under_way, service } = self;
         // Only now goes back what was not received: results of the last message may name it.

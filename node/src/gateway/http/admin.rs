@@ -34,7 +34,8 @@ struct LogLevelBody {
 }
 
 pub(super) async fn log_level<E: Environment>(State(service): State<Service<E>>, request: Request) -> Response {
-    let level = read_json(request).await.and_then(|LogLevelBody { level }| service.log_level(CALLER, level.as_deref()));
+    let service = service.for_request(request.extensions());
+    let level = read_json(request).await.and_then(|LogLevelBody { level }| service?.log_level(level.as_deref()));
     let response = level.and_then(|level| json(StatusCode::OK, &serde_json::json!({ "level": level })));
     response.unwrap_or_else(|error| refusal(&error))
 }

@@ -29,6 +29,9 @@ pub(crate) fn refusal(error: &Error) -> Response {
     let text = serde_json::to_vec(&Envelope { error: inside }).unwrap_or_default();
     let mut response = raw(status::http(error.code), "application/json", text);
     response.extensions_mut().insert(error.code);
+    if error.code == Code::Unauthenticated {
+        response.headers_mut().insert(header::WWW_AUTHENTICATE, HeaderValue::from_static("Bearer"));
+    }
     if error.code == Code::Overloaded {
         response.headers_mut().insert(header::RETRY_AFTER, HeaderValue::from(RETRY_AFTER_SECONDS));
     }

@@ -49,8 +49,12 @@ use call::Call;
 pub(crate) use filter::status as status_filter;
 use route::{ROUTES, Route};
 
+use super::access::AccessControl;
+use super::caller::Action;
 use super::counters::Surface;
 use super::guard::{self, Names};
+use super::permission::{NODE_ROUTES, Permission};
+use super::status::error_code;
 use super::{API_VERSION, Service, request_span};
 
 const REQUEST_ID: HeaderName = HeaderName::from_static("x-request-id");
@@ -59,11 +63,16 @@ const VERSION: HeaderName = HeaderName::from_static("x-orbit-api-version");
 struct Border<E: Environment> {
     service: Service<E>,
     names: Names,
+    access: Arc<AccessControl>,
 }
 
 /// All routes.
 pub fn router<E: Environment>(service: Service<E>, names: Names) -> Router {
-    let border = Arc::new(Border { service: service.clone(), names });
+    secured_router(service, names, Arc::default())
+}
+
+pub(crate) fn secured_router<E: Environment>(service: Service<E>, names: Names, access: Arc<AccessControl>) -> Router {
+    let border = Arc::new(Border { service: service.clone(), names, access });
     let mut router = Router::new();
     for route in ROUTES.iter().filter(|route| route.is_plain()) {
         let filter = match route.method {
@@ -102,11 +111,41 @@ async fn answer_one<E: Environment>(
     path: Result<RawPathParams, RawPathParamsRejection>,
     request: Request,
 ) -> Response {
-    let answered = match Call::read(route, path, request, service.limits()).await {
-        Ok(call) => operation::run(&service, call.operation(), &call).await,
+    let answered = async {
+        let service = service.for_request(request.extensions())?;
+        let call = Call::read(route, path, request, service.limits()).await?;
+        operation::run(&service, call.operation(), &call).await
+    };
+    answered.await.unwrap_or_else(|error| refusal(&error))
+}
+
+/// A route that is served without a row in the permission table is for admins only.
+fn permission(request: &Request) -> Permission {
+    let matched = request.extensions().get::<MatchedPath>().map(MatchedPath::as_str);
+    let path = matched.unwrap_or(request.uri().path());
+    let method = if request.method() == Method::HEAD { "GET" } else { request.method().as_str() };
+    let mut routes = ROUTES.iter().filter(|route| route.path == path).peekable();
+    let is_not_served = matched.is_none() || routes.peek().is_some();
+    let of_operation = routes.find(|route| route.method == method).map(|route| Permission::of(route.operation));
+    let listed = of_operation.or_else(|| NODE_ROUTES.iter().find(|(known, _)| *known == path).map(|row| row.1));
+    listed.unwrap_or(if is_not_served { Permission::Authenticated } else { Permission::Needs(Action::Administer) })
+}
+
+async fn admit(names: &Names, access: &Arc<AccessControl>, request: Request, next: Next) -> Response {
+    let response = match guard::check(names, request.uri(), request.headers()) {
+        Ok(()) => access.serve(permission(&request), request, next).await,
         Err(error) => Err(error),
     };
-    answered.unwrap_or_else(|error| refusal(&error))
+    response.unwrap_or_else(|error| refusal(&error))
+}
+
+/// Protects the routes of a node without data. Without credentials, they answer under any host name.
+pub(crate) fn protect(router: Router, names: Names, access: Arc<AccessControl>) -> Router {
+    if access.authenticator.is_none() {
+        return router;
+    }
+    let check = |State((names, access)), request, next| async move { admit(&names, &access, request, next).await };
+    router.layer(from_fn_with_state((names, access), check))
 }
 
 /// Lets in what may come in, and sees to it that every answer is one.
@@ -116,17 +155,13 @@ async fn at_the_border<E: Environment>(State(border): State<Arc<Border<E>>>, req
     let method = request.method().clone();
     let route = request.extensions().get::<MatchedPath>().map_or("none", MatchedPath::as_str).to_owned();
     let span = request_span::http(border.service.counters(), request.headers(), &method, &route);
-    let mut response = match guard::check(&border.names, request.uri(), request.headers()) {
-        Err(error) => refusal(&error),
-        Ok(()) => {
-            AssertUnwindSafe(next.run(request).instrument(span.clone())).catch_unwind().await.unwrap_or_else(|_| {
-                tracing::error!(request_id = %id, %method, route, "a request handler panicked");
-                refusal(&Error::new(Code::Internal, format!("internal error; see the node's log for request {id}")))
-            })
-        }
-    };
+    let response = admit(&border.names, &border.access, request, next).instrument(span.clone());
+    let mut response = AssertUnwindSafe(response).catch_unwind().await.unwrap_or_else(|_| {
+        tracing::error!(request_id = %id, %method, route, "a request handler panicked");
+        refusal(&Error::new(Code::Internal, format!("internal error; see the node's log for request {id}")))
+    });
     let status = response.status();
-    let code = response.extensions().get::<Code>().map(|code| code.as_str());
+    let code = error_code(&response);
     request_span::finish_http(&span, status, code);
     code.inspect(|code| border.service.counters().rejection(code));
     let trace_id = request_span::trace_id(&span);

@@ -18,9 +18,9 @@ use super::query::{Form, History, Nothing, Run, Units, Wait};
 use super::route::Operation;
 use super::{admin, batch, cluster, command, openapi};
 use crate::gateway::Service;
-use crate::gateway::caller::{Action, Caller, authorize};
+use crate::gateway::caller::Caller;
 
-/// Whoever calls: there is no credential yet.
+/// The service handle carries the real caller.
 pub(super) const CALLER: Caller = Caller::Open;
 
 /// Does what a call asks for.
@@ -64,10 +64,9 @@ async fn node<E: Environment>(service: &Service<E>, operation: Operation, call: 
     let Nothing {} = call.query()?;
     match operation {
         Operation::Metrics => {
-            Ok(raw(StatusCode::OK, "text/plain; version=0.0.4; charset=utf-8", service.scrape(CALLER).await?))
+            Ok(raw(StatusCode::OK, "text/plain; version=0.0.4; charset=utf-8", service.scrape().await?))
         }
         Operation::OpenApi => {
-            authorize(CALLER, Action::Inspect)?;
             let document = openapi::document();
             let document = document.map_err(|error| Error::new(Code::Internal, format!("the document: {error}")))?;
             json(StatusCode::OK, &document)

@@ -1,0 +1,153 @@
+//! Limits on the documents that a client deploys.
+//!
+//! Executions run without an identity, so everything is checked here.
+
+use serde_json::Value;
+use workflow::definition::{Definition, Kind, Step, Task, UndoAction};
+use workflow::expression::Template;
+
+use super::ClientScope;
+
+const HTTP_TASK: &str = "orbit.http.request";
+
+/// The error completes the sentence "CALLER may not …".
+pub(crate) fn check(client: &ClientScope, definition: &Definition) -> Result<(), String> {
+    if !client.workflows.matches(&definition.name) {
+        return Err(format!("deploy the workflow {}", definition.name));
+    }
+    definition.workflows.keys().try_for_each(|name| child_name(client, name))?;
+    definition.tasks.keys().try_for_each(|name| task_name(client, name))?;
+    definition.steps.iter().try_for_each(|one| step(client, one).map_err(|what| format!("{what} (step {})", one.id)))
+}
+
+fn step(client: &ClientScope, step: &Step) -> Result<(), String> {
+    match &step.kind {
+        Kind::Task(work) => task(client, work)?,
+        Kind::Workflow { name, .. } => child(client, name)?,
+        Kind::Signal(_) => signal(client)?,
+        Kind::Await(_)
+        | Kind::Sleep(_)
+        | Kind::SleepUntil(_)
+        | Kind::Compute(_)
+        | Kind::Steps(_)
+        | Kind::Fail { .. }
+        | Kind::ContinueAsNew { .. } => {}
+    }
+    match step.compensate.as_ref().map(|compensate| &compensate.action) {
+        Some(UndoAction::Task(work)) => task(client, work),
+        Some(UndoAction::Workflow { name, .. }) => child(client, name),
+        Some(UndoAction::Signal(_)) => signal(client),
+        None => Ok(()),
+    }
+}
+
+fn require(allowed: bool, what: impl FnOnce() -> String) -> Result<(), String> {
+    if allowed { Ok(()) } else { Err(what()) }
+}
+
+fn literal(value: &Value) -> Option<&str> {
+    value.as_str().filter(|text| !text.contains("${"))
+}
+
+fn child_name(client: &ClientScope, name: &str) -> Result<(), String> {
+    require(client.workflows.matches(name), || format!("start {name} as a child"))
+}
+
+fn task_name(client: &ClientScope, name: &str) -> Result<(), String> {
+    require(client.tasks.matches(name), || format!("use the task {name}"))
+}
+
+/// The engine refuses a computed name that is not among the declared `workflows`, which are checked.
+fn child(client: &ClientScope, name: &Template) -> Result<(), String> {
+    name.constant().and_then(|name| name.as_str()).map_or(Ok(()), |name| child_name(client, name))
+}
+
+fn signal(client: &ClientScope) -> Result<(), String> {
+    require(client.signal_steps || client.workflows.is_all(), || {
+        "send signals from a workflow without `signal_steps`".into()
+    })
+}
+
+/// Other tasks, and all computed names, must be among the declared `tasks`, which are checked.
+fn task(client: &ClientScope, task: &Task) -> Result<(), String> {
+    if task.name.constant().and_then(|name| name.as_str()) != Some(HTTP_TASK) {
+        return Ok(());
+    }
+    task_name(client, HTTP_TASK)?;
+    if client.secrets.is_all() {
+        return Ok(());
+    }
+    let computed = || "compute a whole HTTP input or header value, because it could name any secret".to_owned();
+    let input = task.input.source();
+    let headers = match (&input, &input["headers"]) {
+        (Value::Null | Value::Object(_), Value::Null) => return Ok(()),
+        (_, Value::Object(headers)) => headers,
+        _ => return Err(computed()),
+    };
+    headers.values().try_for_each(|value| match value {
+        Value::Object(_) => {
+            let secret = literal(&value["secret"]).ok_or_else(computed)?;
+            require(client.secrets.matches(secret), || format!("use the secret {secret}"))
+        }
+        Value::String(text) => require(!may_be_an_object(text), computed),
+        _ => Ok(()),
+    })
+}
+
+/// Only a text that is exactly one expression keeps the type of its value.
+fn may_be_an_object(text: &str) -> bool {
+    let is_spliced = || Template::text(text).is_ok_and(|template| template.expressions().count() > 1);
+    text.trim().starts_with("${") && text.trim().ends_with('}') && !is_spliced()
+}
+
+#[cfg(test)]
+mod tests {
+    use workflow::document::{self, Format};
+
+    use super::*;
+    use crate::auth::principal::Patterns;
+
+    fn verdict(body: &str) -> String {
+        let patterns = |text: &str| Patterns(text.split(' ').map(str::to_owned).collect());
+        let (workflows, tasks, secrets) = (patterns("shop-*"), patterns("shop.* orbit.*"), patterns("shop_*"));
+        let client = ClientScope { workflows, tasks, secrets, actions: Vec::new(), signal_steps: false };
+        let source = format!("{{name: shop-a, version: 1.0.0, {body}}}");
+        let compiled = document::compile(&source, Format::Yaml).unwrap_or_else(|faults| panic!("{source}: {faults}"));
+        check(&client, &compiled[0].definition).err().unwrap_or_else(|| "allowed".to_owned())
+    }
+
+    #[test]
+    fn every_place_of_a_step_is_checked() {
+        let http = |headers| format!("task: {HTTP_TASK}, input: {{url: 'https://a.example', headers: {headers}}}");
+        for (work, expected) in [
+            ("workflow: {name: shop-b, version: 1.0.0}".to_owned(), "allowed"),
+            ("workflow: {name: payroll, version: 1.0.0}".to_owned(), "start payroll as a child"),
+            ("signal: {execution: x, name: go}".to_owned(), "send signals"),
+            (http("{a: {secret: shop_key}, b: 'id ${input.b}', c: '${input.c}${null}'}"), "allowed"),
+            (http("{a: {secret: bank_key}}"), "use the secret bank_key"),
+            (http("{a: {secret: 'shop_${input.a}'}}"), "compute"),
+            (http("{a: '${input.a}'}"), "compute"),
+            (http("'${input.a}'"), "compute"),
+            (format!("task: {HTTP_TASK}, input: '${{input}}'"), "compute"),
+        ] {
+            for place in [
+                "steps: [{id: a, WORK}]",
+                "steps: [{id: a, steps: [{id: b, WORK}]}]",
+                "steps: [{id: a, task: shop.t, compensate: {WORK}}]",
+                "steps: [{id: a, task: shop.t}], handlers: {exit: [{id: b, WORK}]}",
+            ] {
+                let body = format!("tasks: {{shop.t: {{version: 1.0.0}}}}, {}", place.replace("WORK", &work));
+                assert!(verdict(&body).starts_with(expected), "{body}: {}", verdict(&body));
+            }
+        }
+    }
+
+    #[test]
+    fn declarations_bound_computed_names() {
+        let child = "{version: 1.0.0}}, steps: [{id: a, workflow: {name: '${input.name}'}}]";
+        assert_eq!(verdict(&format!("workflows: {{shop-b: {child}")), "allowed");
+        assert_eq!(verdict(&format!("workflows: {{payroll: {child}")), "start payroll as a child");
+        let task = "tasks: {bank.pay: {version: 1.0.0}}, steps: [{id: a, task: '${input.name}'}]";
+        assert_eq!(verdict(task), "use the task bank.pay");
+    }
+}

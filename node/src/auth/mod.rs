@@ -1,0 +1,167 @@
+//! Authentication: from the credential of a request to a principal.
+//!
+//! - `principal`: roles, and what each may do
+//! - `callers`: the callers file and the built-in tokens
+//! - `oidc`: JWTs of an OpenID Connect issuer
+//! - `quota`: rate and connection limits per caller
+//! - [`deploy`]: limits on the documents that a client deploys
+//!
+//! `gateway::permission` maps operations to actions, and `gateway::access` enforces all of it.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use http::HeaderMap;
+use orbit_actors::error::{Code, Error, Result};
+use tokio::sync::watch;
+
+mod callers;
+pub(crate) mod deploy;
+mod oidc;
+mod principal;
+mod quota;
+
+pub(crate) use callers::{to_hex, token_digest};
+pub(crate) use principal::{CLIENT_ACTIONS, ClientScope, Principal, Role, WorkerScope};
+
+use crate::config::SecurityOptions;
+use crate::server::connection::Connection;
+use crate::server::reload::{Reloader, Watched};
+use crate::tls::Certificates;
+use crate::util::{LogThrottle, unix_seconds};
+use callers::Callers;
+use oidc::Issuer;
+
+pub(crate) struct Authenticator {
+    callers: Watched<Callers>,
+    certificates: Option<Watched<Certificates>>,
+    issuer: Option<Arc<Issuer>>,
+    /// Requests without a credential have full access.
+    optional: bool,
+    /// Signals a change of the callers, the certificates or the issuer's keys.
+    changes: watch::Sender<()>,
+    quotas: quota::Quotas,
+    log: LogThrottle,
+}
+
+/// The result of authenticating one request.
+pub(crate) struct Login {
+    pub(crate) principal: Arc<Principal>,
+    /// The `sub` claim of a JWT.
+    pub(crate) subject: Option<String>,
+    /// Seconds since 1970.
+    expires: Option<u64>,
+    token: Option<String>,
+    /// Subscribed before the credential was checked, so that no change is missed.
+    changes: watch::Receiver<()>,
+}
+
+/// The same for every cause, which only the log names.
+fn unauthenticated() -> Error {
+    Error::new(Code::Unauthenticated, "a valid credential is required")
+}
+
+impl Authenticator {
+    /// `None` if no credential is configured.
+    pub(crate) fn new(
+        options: &SecurityOptions,
+        certificates: Option<Watched<Certificates>>,
+        reloader: &mut Reloader,
+    ) -> Result<Option<Self>, String> {
+        if !options.has_credentials() {
+            return Ok(None);
+        }
+        let files = [&options.callers_file, &options.admin_token.file, &options.worker_token.file];
+        let owned = options.clone();
+        Ok(Some(Self {
+            callers: reloader.watch("credentials", &files, move || Callers::load(&owned))?,
+            certificates,
+            issuer: Issuer::start(options, reloader.changes())?,
+            optional: options.auth_optional,
+            changes: reloader.changes(),
+            quotas: quota::Quotas::default(),
+            log: LogThrottle::default(),
+        }))
+    }
+
+    pub(crate) fn is_required(&self) -> bool {
+        !self.optional
+    }
+
+    /// Authenticates a request and charges it to the caller's quota. `None`: it may proceed without a credential.
+    pub(crate) async fn login(&self, headers: &HeaderMap, connection: &Connection) -> Result<Option<Login>> {
+        let from = connection.remote.ip();
+        let login = match bearer_token(headers) {
+            Ok(None) if self.optional && !connection.has_certificate() => {
+                if self.log.allows(&from.to_string()) {
+                    tracing::warn!(%from, "auth.optional admitted a request without a credential");
+                }
+                return Ok(None);
+            }
+            Ok(token) => self.verify(token, connection).await,
+            Err(cause) => Err(cause.to_owned()),
+        };
+        let login = login.map_err(|cause| self.refuse(connection, &cause))?;
+        self.quotas.charge(&login.principal, connection)?;
+        connection.mark_authenticated();
+        Ok(Some(login))
+    }
+
+    fn refuse(&self, connection: &Connection, cause: &str) -> Error {
+        let from = connection.remote.ip();
+        if self.log.allows(&format!("{from} {cause}")) {
+            tracing::warn!(%from, cause, "authentication failed");
+        }
+        unauthenticated()
+    }
+
+    /// A token takes precedence over a client certificate.
+    async fn verify(&self, token: Option<&str>, connection: &Connection) -> Result<Login, String> {
+        let changes = self.changes.subscribe();
+        let callers = self.callers.get();
+        let (principal, subject, expires) = match (token, &self.certificates) {
+            (Some(token), _) => match (callers.by_token(token), &self.issuer) {
+                (Some(principal), _) => (principal, None, None),
+                (None, Some(issuer)) if token.matches('.').count() == 2 => {
+                    let jwt = issuer.verify(token).await?;
+                    let unknown = || format!("no caller matches the claims of {:?}", jwt.subject().unwrap_or_default());
+                    (callers.by_claims(&jwt.claims).ok_or_else(unknown)?, jwt.subject(), Some(jwt.expires))
+                }
+                (None, _) => return Err("unknown token".to_owned()),
+            },
+            (None, Some(certificates)) if connection.has_certificate() => {
+                let certificate = connection.verified_certificate(&certificates.get())?;
+                let unknown = || format!("no caller has a client_cert among {:?}", certificate.names);
+                (callers.by_certificate(&certificate.names).ok_or_else(unknown)?, None, Some(certificate.expires))
+            }
+            (None, _) => return Err("no credential".to_owned()),
+        };
+        if expires.is_some_and(|expires| expires <= unix_seconds()) {
+            return Err(format!("the credential of {} has expired", principal.name));
+        }
+        Ok(Login { principal, subject, expires, token: token.map(str::to_owned), changes })
+    }
+
+    /// Resolves once the credential is revoked or expires, or its permissions change.
+    pub(crate) async fn revoked(&self, login: &Login, connection: &Connection) -> Error {
+        let mut changes = login.changes.clone();
+        loop {
+            let remaining = login.expires.unwrap_or(u64::MAX).saturating_sub(unix_seconds());
+            let _ = tokio::time::timeout(Duration::from_secs(remaining.clamp(1, 3_600)), changes.changed()).await;
+            match self.verify(login.token.as_deref(), connection).await {
+                Ok(now) if now.principal == login.principal => {}
+                Ok(_) => return Error::new(Code::NoLeader, "the caller's permissions have changed; retry the request"),
+                Err(cause) => return self.refuse(connection, &cause),
+            }
+        }
+    }
+}
+
+fn bearer_token(headers: &HeaderMap) -> Result<Option<&str>, &'static str> {
+    let mut values = headers.get_all(http::header::AUTHORIZATION).iter();
+    let Some(value) = values.next() else { return Ok(None) };
+    match (value.to_str().ok().and_then(|value| value.split_once(' ')), values.next()) {
+        (Some((scheme, token)), None) if scheme.eq_ignore_ascii_case("bearer") => Ok(Some(token.trim())),
+        _ => Err("expected one authorization header of the form `Bearer TOKEN`"),
+    }
+}

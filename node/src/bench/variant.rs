@@ -1,0 +1,86 @@
+//! Features of the started nodes whose cost a benchmark compares.
+
+use std::fmt;
+use std::net::Ipv4Addr;
+use std::path::Path;
+use std::str::FromStr;
+
+use tokio::net::TcpListener;
+use tokio::task::JoinSet;
+
+use super::Error;
+use crate::auth::to_hex;
+use crate::client::Credentials;
+use crate::util::random_bytes;
+
+#[derive(Clone, Copy, Debug, PartialEq)]
+pub(crate) enum Variant {
+    Plain,
+    /// OTLP export of this fraction of executions.
+    Traces(f64),
+    /// TLS on all ports, and an admin token.
+    Tls,
+}
+
+impl FromStr for Variant {
+    type Err = String;
+
+    fn from_str(text: &str) -> Result<Self, String> {
+        match text.split_once('=').unwrap_or((text, "")) {
+            ("plain", "") => Ok(Self::Plain),
+            ("tls", "") => Ok(Self::Tls),
+            ("traces", ratio) => Ok(Self::Traces(crate::config::ratio(ratio)?.unwrap_or(1.0))),
+            _ => Err("expected plain, tls, traces or traces=RATIO".to_owned()),
+        }
+    }
+}
+
+impl fmt::Display for Variant {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Plain => f.write_str("plain"),
+            Self::Traces(ratio) => write!(f, "traces={ratio}"),
+            Self::Tls => f.write_str("tls"),
+        }
+    }
+}
+
+/// The settings of a variant, for the nodes and for their callers.
+#[derive(Default)]
+pub(super) struct Setup {
+    pub(super) variables: Vec<(&'static str, std::ffi::OsString)>,
+    pub(super) credentials: Credentials,
+    /// A collector that discards what it receives. It stops when dropped.
+    collector: JoinSet<std::io::Result<()>>,
+}
+
+impl Variant {
+    pub(super) async fn set_up(self, dir: &Path) -> Result<Setup, Error> {
+        let mut setup = Setup::default();
+        match self {
+            Self::Plain => {}
+            Self::Traces(ratio) => {
+                let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).await?;
+                setup.variables = vec![
+                    ("ORBIT_OTLP_ENDPOINT", format!("http://{}", listener.local_addr()?).into()),
+                    ("ORBIT_OTLP_PROTOCOL", "http/protobuf".into()),
+                    ("ORBIT_OTLP_SAMPLE_RATIO", ratio.to_string().into()),
+                ];
+                let discard = axum::Router::new().fallback(|_: bytes::Bytes| async {});
+                setup.collector.spawn(axum::serve(listener, discard).into_future());
+            }
+            Self::Tls => {
+                crate::tls::dev::create(dir, &[], &[]).map_err(|error| Error::Node(error.to_string()))?;
+                let token = to_hex(&random_bytes()?);
+                setup.variables = vec![
+                    ("ORBIT_TLS_CA", dir.join("ca.pem").into()),
+                    ("ORBIT_TLS_CERT", dir.join("node.pem").into()),
+                    ("ORBIT_TLS_KEY", dir.join("node-key.pem").into()),
+                    ("ORBIT_AUTH_ADMIN_TOKEN", token.clone().into()),
+                ];
+                (setup.credentials.token, setup.credentials.ca) = (Some(token), Some(dir.join("ca.pem")));
+            }
+        }
+        Ok(setup)
+    }
+}

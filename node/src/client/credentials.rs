@@ -1,0 +1,54 @@
+//! The token and certificates of a command.
+
+use std::fmt;
+use std::path::PathBuf;
+
+use rustls::ClientConfig;
+
+use crate::tls::{self, pem};
+use crate::util::read_text;
+
+#[derive(Clone, Default, clap::Args)]
+pub(crate) struct Credentials {
+    /// Authentication token.
+    #[arg(long, env = "ORBIT_TOKEN", hide_env_values = true)]
+    pub(crate) token: Option<String>,
+    /// File that holds the token; it is read for each request, unless a token is given directly.
+    #[arg(long, env = "ORBIT_TOKEN_FILE", value_name = "FILE")]
+    pub(crate) token_file: Option<PathBuf>,
+    /// CA certificates (PEM) that verify an https address; defaults to the system's.
+    #[arg(long, env = "ORBIT_CA", value_name = "FILE")]
+    pub(crate) ca: Option<PathBuf>,
+    /// Client certificate (PEM).
+    #[arg(long, env = "ORBIT_CLIENT_CERT", value_name = "FILE", requires = "client_key")]
+    pub(crate) client_cert: Option<PathBuf>,
+    /// Private key (PEM) of the client certificate.
+    #[arg(long, env = "ORBIT_CLIENT_KEY", value_name = "FILE", requires = "client_cert")]
+    pub(crate) client_key: Option<PathBuf>,
+}
+
+impl fmt::Debug for Credentials {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Credentials").finish_non_exhaustive()
+    }
+}
+
+impl Credentials {
+    /// A file may hold several tokens during a rotation. The first is used.
+    pub(crate) fn token(&self) -> Result<Option<String>, String> {
+        let given = self.token.as_deref().map(str::trim).filter(|token| !token.is_empty());
+        let (None, Some(file)) = (given, &self.token_file) else { return Ok(given.map(str::to_owned)) };
+        let first = read_text(file)?.lines().map(str::trim).find(|line| !line.is_empty()).map(str::to_owned);
+        first.map(Some).ok_or_else(|| format!("{} is empty", file.display()))
+    }
+
+    pub(crate) fn expects_tls(&self) -> bool {
+        self.ca.is_some() || self.client_cert.is_some()
+    }
+
+    pub(crate) fn tls(&self) -> Result<ClientConfig, String> {
+        let files = self.client_cert.as_ref().zip(self.client_key.as_ref());
+        let identity = files.map(|(cert, key)| pem::Identity::read(cert, key)).transpose()?;
+        Ok(tls::client_config(pem::roots_or_system(self.ca.as_deref())?, identity.as_ref()))
+    }
+}

@@ -1,0 +1,62 @@
+//! Builds the handshakes and the access control of a node from its settings.
+
+use std::sync::Arc;
+
+use opentelemetry::metrics::Meter;
+
+use super::challenge::Secrets;
+use super::handshake::Handshake;
+use super::reload::{Reloader, Watched};
+use crate::auth::Authenticator;
+use crate::config::SecurityOptions;
+use crate::gateway::access::AccessControl;
+use crate::gateway::audit::AuditLog;
+use crate::tls::{self, Certificates};
+
+/// The default is a node without TLS and credentials.
+#[derive(Clone, Default)]
+pub(crate) struct Security {
+    pub(super) api: Arc<Handshake>,
+    pub(super) peer: Arc<Handshake>,
+    pub(super) access: Arc<AccessControl>,
+}
+
+impl Security {
+    /// Reads all files and starts watching them. Call it once per process.
+    pub(crate) fn start(options: &SecurityOptions, meter: &Meter) -> Result<Self, String> {
+        options.validate()?;
+        let mut reloader = Reloader::default();
+        let tls = certificates(options, &mut reloader)?;
+        tls.iter().for_each(|tls| tls::watch_expiry(tls.clone(), meter));
+        let requires_tls = tls.is_some() && !options.tls_optional;
+
+        let secret = options.cluster_secret.clone();
+        let load = move || Ok(Secrets::new(&secret.values("cluster.secret")?));
+        let watch = || reloader.watch("cluster secrets", &[&options.cluster_secret.file], load);
+        let secrets = (options.cluster_secret.is_set() && !requires_tls).then(watch).transpose()?;
+        let refuses_plain = requires_tls || (secrets.is_some() && !options.auth_optional);
+        let peer = Handshake { is_peer: true, tls: tls.clone(), secrets, ..Handshake::default() };
+        let peer = Arc::new(Handshake { refuses_plain, needs_credential: refuses_plain, ..peer });
+        if peer.tls.is_some() || peer.secrets.is_some() {
+            Arc::clone(&peer).use_for_dialing();
+        }
+
+        let authenticator = Authenticator::new(options, tls.clone(), &mut reloader)?;
+        let needs_credential = authenticator.as_ref().is_some_and(Authenticator::is_required);
+        let api = Arc::new(Handshake { tls, refuses_plain: requires_tls, needs_credential, ..Handshake::default() });
+        let audit = AuditLog::open(options, &mut reloader)?;
+        for (key, is_set) in [("auth.optional", options.auth_optional), ("tls.optional", options.tls_optional)] {
+            if is_set {
+                tracing::warn!("{key} is set, so this node is not secure; unset it when the migration is complete");
+            }
+        }
+        tokio::spawn(reloader.run());
+        Ok(Self { api, peer, access: Arc::new(AccessControl { authenticator, audit }) })
+    }
+}
+
+fn certificates(options: &SecurityOptions, reloader: &mut Reloader) -> Result<Option<Watched<Certificates>>, String> {
+    let Some((cert, key)) = options.tls_cert.clone().zip(options.tls_key.clone()) else { return Ok(None) };
+    let (files, owned) = ([&options.tls_cert, &options.tls_key, &options.tls_ca, &options.client_ca], options.clone());
+    reloader.watch("certificates", &files, move || Certificates::load(&cert, &key, &owned)).map(Some)
+}
