@@ -1,0 +1,89 @@
+"""Runs all scenarios under load, or those named as arguments."""
+
+import json
+import os
+import subprocess
+import sys
+import time
+from collections.abc import Callable
+from pathlib import Path
+from typing import Any
+
+import scenarios
+import tls_scenarios
+from kube import ORBIT, run
+from workload import Workload
+
+Scenario = Callable[[Workload], None]
+ALL: list[Scenario] = [
+    scenarios.refused_changes,
+    scenarios.rolling_upgrade,
+    scenarios.rollback,
+    scenarios.zombies,
+    scenarios.missing_image,
+    scenarios.drain,
+    scenarios.kill_container,
+    scenarios.lost_machine,
+    scenarios.cut_link,
+    scenarios.lost_volume,
+    scenarios.scale,
+    scenarios.reinstall,
+    scenarios.full_disk,
+    tls_scenarios.enable_tls,
+    tls_scenarios.rotate_certificates,
+    tls_scenarios.gitops_install,
+]
+# In these, the Service has no endpoints or an unreachable one for longer than a client retries.
+MAY_FAIL_REQUESTS = {"lost_machine", "cut_link", "reinstall"}
+CHANGES_MEMBERS = {"lost_volume"}
+
+
+def run_scenario(scenario: Scenario, load: Workload) -> dict[str, int]:
+    started, members = time.monotonic(), ORBIT.members()
+    acknowledged, retries, failures = len(load.acknowledged), load.retries, len(load.failures)
+    scenario(load)
+    ORBIT.wait_healthy()
+    load.wait_for_progress()
+    assert scenario.__name__ in MAY_FAIL_REQUESTS or not load.failures[failures:], load.failures[failures:]
+    assert scenario.__name__ in CHANGES_MEMBERS or ORBIT.members() == members
+    return {
+        "seconds": round(time.monotonic() - started),
+        "acknowledged": len(load.acknowledged) - acknowledged,
+        "retries": load.retries - retries,
+        "failed_requests": len(load.failures) - failures,
+    }
+
+
+def run_suite(selected: list[Scenario], figures: dict[str, Any]) -> None:
+    if "orbit" not in run("helm list --short").split():
+        scenarios.install_with_late_dns()
+    figures["orbit"] = run("kubectl exec orbit-0 -- orbit --version").strip()
+    figures["kubernetes"] = json.loads(run("kubectl version -o json"))["serverVersion"]["gitVersion"]
+    load = Workload()
+    for scenario in selected:
+        figures[scenario.__name__] = run_scenario(scenario, load)
+        print(scenario.__name__, figures[scenario.__name__], flush=True)
+    figures["ledger"] = load.verify()
+    run("kubectl exec orbit-0 -- orbit admin check")
+    status = run("kubectl exec orbit-0 -- cat /proc/1/status").split()
+    figures["node_peak_rss_mib"] = int(status[status.index("VmHWM:") + 1]) // 1024
+    print("ledger", figures["ledger"])
+
+
+def main() -> None:
+    by_name = {scenario.__name__: scenario for scenario in ALL}
+    if not set(sys.argv[1:]) <= set(by_name):
+        sys.exit(f"the scenarios are: {' '.join(by_name)}")
+    figures: dict[str, Any] = {}
+    try:
+        run_suite([by_name[name] for name in sys.argv[1:]] or ALL, figures)
+    except Exception:
+        subprocess.run(["kubectl", "get", "pods", "-o", "wide"], check=False)
+        subprocess.run(["kubectl", "logs", "--prefix", "-l", "app.kubernetes.io/name=orbit"], check=False)
+        raise
+    finally:
+        Path(os.environ.get("ORBIT_FIGURES", os.devnull)).write_text(json.dumps({"figures": figures}))
+
+
+if __name__ == "__main__":
+    main()

@@ -1,0 +1,10 @@
+# The timer keeps executions open, so that every fault interrupts some.
+name: ledger
+version: 1.0.0
+tasks:
+  ledger.write: {version: 1.0.0, timeout: 10m}
+steps:
+  - {id: debit, task: ledger.write, input: "${input}"}
+  - {id: pause, after: [debit], sleep: 2s}
+  - {id: credit, after: [pause], task: ledger.write, input: "${steps.debit.output}"}
+result: "${steps.credit.output}"

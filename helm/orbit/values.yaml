@@ -1,0 +1,130 @@
+# See docs/kubernetes.md for the guide, and docs/kubernetes-runbooks.md before you change a running cluster.
+
+# Number of nodes. It must be odd.
+replicas: 3
+# Number of shards. It cannot change after the first install.
+shards: 16
+
+image:
+  # No image is published. Build it with `docker build -t orbit:0.5.0 .`
+  repository: orbit
+  # Defaults to the chart's appVersion.
+  tag: ""
+  # Takes precedence over the tag.
+  digest: ""
+  pullPolicy: IfNotPresent
+imagePullSecrets: []
+
+# The memory limit also sizes the caches. It must be at least 256Mi.
+resources:
+  requests: {cpu: 250m, memory: 1Gi}
+  limits: {memory: 1Gi}
+# Resources of the init Job and the test pod.
+jobResources:
+  requests: {cpu: 10m, memory: 32Mi}
+  limits: {memory: 128Mi}
+
+persistence:
+  size: 20Gi
+  # Empty selects the default storage class.
+  storageClass: ""
+
+auth:
+  # Secret with the keys admin-token, worker-token and cluster-secret. If empty, the chart generates one.
+  # Set it for tools that use `helm template`, such as Argo CD: they would generate new tokens on every render.
+  existingSecret: ""
+  # Secret with the key callers.toml, which lists further identities.
+  callersSecret: ""
+
+tls:
+  # Needs either existingSecret or certManager.issuerRef.
+  enabled: false
+  # Secret with the keys tls.crt, tls.key and ca.crt.
+  existingSecret: ""
+  certManager:
+    # For example {name: orbit-ca, kind: Issuer}. The issuer must provide ca.crt.
+    issuerRef: {}
+    duration: 2160h
+  # DNS name that identifies the certificate of a node.
+  peerName: node.orbit.internal
+  # Also allows plain connections, while a running cluster switches to TLS.
+  optional: false
+
+# Further node settings, nested as in the configuration file. Example: {retention: 7d, log: {format: json}}
+config: {}
+
+service:
+  type: ClusterIP
+  annotations: {}
+# Further DNS names that clients use, such as that of an Ingress. Nodes reject unknown Host headers.
+extraHostNames: []
+clusterDomain: cluster.local
+
+podDisruptionBudget:
+  enabled: true
+  # 0 or 1. A shard has three voters in a cluster of any size.
+  maxUnavailable: 1
+
+networkPolicy:
+  enabled: true
+  # Sources that may use the HTTP and gRPC ports. The default is the release's namespace.
+  clients: [{podSelector: {}}]
+  # Sources that may use the health and metrics port. The default is every namespace.
+  monitoring: [{namespaceSelector: {}}]
+
+serviceAccount:
+  create: true
+  # Defaults to the name of the StatefulSet.
+  name: ""
+  annotations: {}
+
+otlp:
+  # Base URL of an OpenTelemetry collector. Other OTLP settings go in config.otlp.
+  endpoint: ""
+  protocol: http/protobuf
+# These two need the Prometheus Operator.
+serviceMonitor:
+  enabled: false
+  interval: 15s
+  labels: {}
+prometheusRule:
+  enabled: false
+  labels: {}
+# A ConfigMap for Grafana's dashboard sidecar.
+dashboards:
+  enabled: false
+  labels: {grafana_dashboard: "1"}
+
+# The chart adds the label selector.
+topologySpreadConstraints:
+  - {topologyKey: kubernetes.io/hostname, maxSkew: 1, whenUnsatisfiable: DoNotSchedule}
+  - {topologyKey: topology.kubernetes.io/zone, maxSkew: 1, whenUnsatisfiable: ScheduleAnyway}
+affinity: {}
+nodeSelector: {}
+tolerations: []
+priorityClassName: ""
+terminationGracePeriodSeconds: 60
+
+podSecurityContext:
+  runAsNonRoot: true
+  runAsUser: 10001
+  runAsGroup: 10001
+  fsGroup: 10001
+  fsGroupChangePolicy: OnRootMismatch
+  seccompProfile: {type: RuntimeDefault}
+securityContext:
+  allowPrivilegeEscalation: false
+  readOnlyRootFilesystem: true
+  capabilities: {drop: [ALL]}
+
+fullnameOverride: ""
+commonLabels: {}
+podLabels: {}
+podAnnotations: {}
+# Annotations of the init and test pods, for example to turn off sidecar injection.
+jobPodAnnotations: {}
+extraEnv: []
+extraVolumes: []
+extraVolumeMounts: []
+extraInitContainers: []
+extraContainers: []
