@@ -1,0 +1,48 @@
+# docker build -t orbit:0.5.0 .
+# Both base images must be based on Debian. The runtime's release must be at least as new as the builder's.
+ARG RUST_IMAGE=docker.io/library/rust:1.95.0-slim-bookworm
+ARG RUNTIME_IMAGE=docker.io/library/debian:bookworm-slim
+
+FROM ${RUST_IMAGE} AS skeleton
+WORKDIR /src
+COPY . .
+RUN sh packaging/skeleton /skeleton
+
+FROM ${RUST_IMAGE} AS build
+RUN apt-get update \
+    && apt-get install --yes --no-install-recommends g++ libclang-dev make \
+    && rm -rf /var/lib/apt/lists/*
+WORKDIR /src
+# Source edits leave the skeleton unchanged, so RocksDB and the other dependencies stay cached.
+COPY --from=skeleton /skeleton/ ./
+RUN cargo build --locked --release --package orbit-node --bin orbit
+COPY . .
+# COPY keeps modification times. Without touch, cargo would consider the compiled stubs current.
+RUN find . -path ./target -prune -o -name '*.rs' -exec touch {} + \
+    && cargo build --locked --release --package orbit-node --bin orbit \
+    && strip -o /orbit target/release/orbit
+
+FROM ${RUNTIME_IMAGE}
+RUN apt-get update \
+    && apt-get install --yes --no-install-recommends ca-certificates libstdc++6 \
+    && rm -rf /var/lib/apt/lists/* \
+    && groupadd --gid 10001 orbit \
+    && useradd --uid 10001 --gid 10001 --no-log-init --home-dir /var/lib/orbit --shell /usr/sbin/nologin orbit \
+    && install -d -o 10001 -g 10001 -m 0750 /var/lib/orbit
+COPY LICENSE /usr/share/doc/orbit/copyright
+# `--build-context build=DIR` takes DIR/orbit instead of compiling.
+COPY --from=build /orbit /usr/bin/orbit
+ARG VERSION=0.5.0
+ARG REVISION=unknown
+LABEL org.opencontainers.image.title="Orbit" \
+    org.opencontainers.image.description="Durable workflow runtime" \
+    org.opencontainers.image.licenses="Apache-2.0" \
+    org.opencontainers.image.version="${VERSION}" \
+    org.opencontainers.image.revision="${REVISION}"
+ENV ORBIT_DATA_DIR=/var/lib/orbit
+USER 10001:10001
+VOLUME /var/lib/orbit
+# HTTP, gRPC, peers, health and metrics.
+EXPOSE 7400 7401 7402 7403
+ENTRYPOINT ["/usr/bin/orbit"]
+CMD ["server"]
