@@ -98,8 +98,20 @@ def in_turn(addresses: Sequence[str]) -> Callable[[], str]:
 
 
 def open_plainly(address: str) -> grpc.aio.Channel:
-    """A connection without TLS. With TLS or credentials, give `Worker` a function of your own."""
+    """A connection without TLS."""
     return grpc.aio.insecure_channel(address, KEEPALIVE)
+
+
+def open_with_tls(
+    ca: Path | None, cert: Path | None = None, key: Path | None = None
+) -> Callable[[str], grpc.aio.Channel]:
+    """An `open_channel` with TLS and an optional client certificate. The PEM files are read for each connection."""
+
+    def open_channel(address: str) -> grpc.aio.Channel:
+        files = (file.read_bytes() if file else None for file in (ca, key, cert))
+        return grpc.aio.secure_channel(address, grpc.ssl_channel_credentials(*files), KEEPALIVE)
+
+    return open_channel
 
 
 class Worker:
@@ -117,8 +129,10 @@ class Worker:
         slots: int = 4,
         session_file: Path | None = None,
         open_channel: Callable[[str], grpc.aio.Channel] = open_plainly,
+        token: str | None = None,
     ) -> None:
         self._next_node, self._open_channel = next_node, open_channel
+        self._metadata = [("authorization", f"Bearer {token}")] if token else []
         self._worker_id, self._slots, self._session_file = worker_id, slots, session_file
         self._session = session_file.read_text() if session_file and session_file.exists() else None
         self._handlers: dict[tuple[str, str], Handler] = {}
@@ -169,7 +183,7 @@ class Worker:
 
     async def _converse(self, stub: WorkerServiceStub) -> None:
         """One connection from hello to its end."""
-        stream = stub.Work()
+        stream = stub.Work(metadata=self._metadata)
         await stream.write(pb.WorkerMessage(hello=self._hello()))
         first = await asyncio.wait_for(stream.read(), WELCOME_TIMEOUT_S)
         if first is grpc.aio.EOF or not first.HasField("welcome"):
@@ -186,7 +200,8 @@ class Worker:
             part.cancel()
         await asyncio.gather(*others, return_exceptions=True)
         if self._finished.is_set():
-            await stub.Unregister(pb.UnregisterRequest(worker_session_id=self._session), timeout=5)
+            request = pb.UnregisterRequest(worker_session_id=self._session)
+            await stub.Unregister(request, timeout=5, metadata=self._metadata)
             self._forget_session()
         stream.cancel()
         for part in done:

@@ -13,7 +13,7 @@ from pathlib import Path
 from typing import Any
 
 from ledger import Ledger
-from orbit_worker import Failure, Task, Worker, in_turn
+from orbit_worker import Failure, Task, Worker, in_turn, open_plainly, open_with_tls
 
 SERVED = {"DE", "FR", "NO", "SE"}
 
@@ -92,7 +92,14 @@ def main() -> None:
     parser.add_argument("--session-file", type=Path, help="where the session is kept over restarts")
     parser.add_argument("--pace", type=float, default=0.2, metavar="SECONDS", help="how long a task takes")
     parser.add_argument("--stall-file", type=Path, help="while it is there, stand still at the place that it names")
+    parser.add_argument("--token-file", type=Path, help="file whose first line is a bearer token")
+    parser.add_argument("--ca", type=Path, help="CA certificates of the nodes; turns on TLS")
+    parser.add_argument("--client-cert", type=Path, help="client certificate")
+    parser.add_argument("--client-key", type=Path, help="private key of the client certificate")
     options = parser.parse_args()
+    if bool(options.client_cert) != bool(options.client_key):
+        parser.error("--client-cert and --client-key need each other")
+    tls = (options.ca, options.client_cert, options.client_key)
     logging.basicConfig(level=logging.INFO, format="%(asctime)s %(levelname)s %(message)s")
 
     next_file = itertools.cycle(options.addresses_file or [])
@@ -104,6 +111,8 @@ def main() -> None:
         in_turn(options.address) if options.address else from_file,
         worker_id=options.id,
         session_file=options.session_file,
+        open_channel=open_with_tls(*tls) if any(tls) else open_plainly,
+        token=options.token_file.read_text().split()[0] if options.token_file else None,
     )
     add_tasks(worker, Shop(Ledger(options.ledger), options.pace, options.stall_file))
     worker.main()
