@@ -91,8 +91,8 @@ class Release:
         assert "hello" in run(f"helm test {self.name} --logs")
         run(f"kubectl delete pod {self.name}-test")
 
-    def orbit(self, arguments: str, pod: int = 0, stdin: str = "") -> Any:
-        return json.loads(run(f"kubectl exec -i {self.name}-{pod} -- orbit {arguments} --output json", stdin))
+    def orbit(self, arguments: str, pod: int = 0) -> Any:
+        return json.loads(run(f"kubectl exec {self.name}-{pod} -- orbit {arguments} --output json"))
 
     def token(self) -> str:
         return base64.b64decode(get(f"secret/{self.name}-auth")["data"]["admin-token"]).decode()

@@ -32,7 +32,8 @@ def install_with_late_dns() -> None:
     assert not any(container["restartCount"] for container in containers().values())
     assert len({machine_of(pod) for pod in containers()}) == 3
     ORBIT.test()
-    ORBIT.orbit("deploy /dev/stdin", stdin=(HERE / "workflow.yaml").read_text())
+    workflow = (HERE / "workflow.yaml").read_text()
+    run("kubectl exec -i orbit-0 -- sh -c 'cat >/tmp/ledger.yaml && orbit deploy /tmp/ledger.yaml'", workflow)
     run("kubectl apply -f cluster-tests/kubernetes/workers.yaml")
     run("kubectl rollout status daemonset/worker")
 

@@ -41,6 +41,7 @@ class Workload:
         connection = http.client.HTTPConnection("orbit", 7400)
         try:
             connection.sock = socket.create_connection((self.address, 7400), timeout=2)
+            connection.sock.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
             if self.tls:
                 connection.sock = self.tls.wrap_socket(connection.sock, server_hostname="orbit")
             headers = {"authorization": f"Bearer {self.token}", "content-type": "application/json"}

@@ -8,6 +8,7 @@ cluster.seeds:
   {{- range include "orbit.seeds" . | fromYamlArray }}
   - {{ . }}:7402
   {{- end }}
+cluster.init_needs_all_seeds: true
 cluster.secret_file: /etc/orbit/auth/cluster-secret
 http.listen: 0.0.0.0:7400
 grpc.listen: 0.0.0.0:7401
