@@ -8,7 +8,7 @@ use crate::faults::{Fault, Trouble};
 type Story = fn() -> Plan;
 
 /// All of them by name.
-pub const ALL: [(&str, Story); 16] = [
+pub const ALL: [(&str, Story); 17] = [
     ("ack-before-disk", ack_before_disk),
     ("sync-good-after-bad", sync_good_after_bad),
     ("lost-disk-votes", lost_disk_votes),
@@ -25,6 +25,7 @@ pub const ALL: [(&str, Story); 16] = [
     ("successor-ready-late", successor_ready_late),
     ("half-of-the-nodes-back", half_of_the_nodes_back),
     ("format-raised-too-early", format_raised_too_early),
+    ("commit-after-its-deadline", commit_after_its_deadline),
 ];
 
 fn plan(seed: u64, faults: impl IntoIterator<Item = (u64, u64, Fault)>) -> Plan {
@@ -184,4 +185,11 @@ fn format_raised_too_early() -> Plan {
     let upgrades = [0, 1].map(|node: usize| (1_000 + 5_000 * node as u64, 700, Fault::Upgrade { node }));
     let kill = (10_000, 500, Fault::Kill { node: 2 });
     Plan { documents: 9, ..plan(16, upgrades.into_iter().chain(raises).chain([kill])) }
+}
+
+/// All disks stall for longer than callers wait for a commit. The leaders stay, and must still carry out the late
+/// commits.
+fn commit_after_its_deadline() -> Plan {
+    let stall = |at_ms| (0..3).map(move |node| (at_ms, 300, Fault::SlowDisk { node, sync_us: 11_000_000 }));
+    Plan { callers: 8, trouble_ms: 33_000, ..plan(17, stall(3_000).chain(stall(18_000))) }
 }
