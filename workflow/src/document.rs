@@ -71,12 +71,19 @@ pub struct Compiled {
     pub warnings: Vec<Warning>,
 }
 
+/// Each compiled document holds a copy of the whole source. This is far more than one deployment can store.
+const SOURCE_COPIES_BYTES_MAX: usize = 256 << 20;
+
 /// Compiles every document of a source, in its order.
 ///
 /// # Errors
 /// Every fault of every document.
 pub fn compile(source: &str, format: Format) -> Result<Vec<Compiled>, Faults> {
     let documents = read(source, format)?;
+    if documents.len() * source.len() > SOURCE_COPIES_BYTES_MAX {
+        let message = format!("{} documents are too many for a source of this size; split it", documents.len());
+        return Err(Fault::new(marked::Place { line: 1, column: 1 }, "", message).into());
+    }
     let mut compiled = Vec::new();
     let mut faults = Found::default();
     for document in &documents {

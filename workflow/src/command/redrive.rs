@@ -33,7 +33,7 @@ impl Command for Redrive {
             return Err(Refusal::NotRedrivable("only a failed or timed-out execution goes on"));
         }
         if !state.undo_lists.is_empty() {
-            return Err(Refusal::NotRedrivable("something has been undone"));
+            return Err(Refusal::NotRedrivable("compensations have already run"));
         }
         if state.head.parent.is_some() {
             return Err(Refusal::NotRedrivable("the parent has been told of the end"));

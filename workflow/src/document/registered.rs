@@ -16,7 +16,7 @@ pub trait Registry {
     fn definition(&self, name: &str, version: &Version) -> Option<std::sync::Arc<Definition>>;
 }
 
-/// Task versions that nobody works for, and children with compensations that are called without `compensate`: when
+/// Task versions without a worker, and children with compensations that are called without `compensate`: when
 /// such a child has succeeded and the parent fails later, what the child did stays done.
 ///
 /// The definition knows no places: line and column are 0, the path is that of the normal form.
@@ -25,7 +25,7 @@ pub fn registry_warnings(definition: &Definition, registry: &dyn Registry) -> Ve
     let mut warnings = Vec::new();
     for (name, task) in &definition.tasks {
         if !registry.is_served(name, &task.version) && !BUILT_IN_TASKS.contains(&name.as_str()) {
-            let message = format!("nobody works for the task {name} {}", task.version);
+            let message = format!("no worker serves the task {name} {}", task.version);
             warnings.push(Warning::new(Place::default(), join("/tasks", name), message));
         }
     }

@@ -288,3 +288,9 @@ proptest! {
         }
     }
 }
+
+#[test]
+fn thousands_of_documents_in_one_source_are_refused() {
+    let source = "---\n{name: a, version: 1.0.0, steps: [{id: a, compute: '1'}]}\n".repeat(2_500);
+    assert!(super::compile(&source, super::Format::Yaml).unwrap_err().to_string().contains("2500 documents"));
+}
