@@ -128,7 +128,7 @@ async fn a_plan_without_a_node_changes_nothing() {
     }
     assert!(shown.moves.iter().all(|one| one.waits_for.is_none()), "{shown:#?}");
     let own = cluster.node(1).plan(Some(1), false).await.unwrap();
-    assert!(own.refused.is_some_and(|reason| reason.contains("does not remove itself")));
+    assert!(own.refused.is_some_and(|reason| reason.contains("cannot remove itself")));
     assert_eq!(cluster.node(1).plan(Some(9), false).await.unwrap_err().code, Code::NotFound);
     assert_eq!(plan(cluster.node(2)).await.moves, []);
     let nodes = cluster.node(2).nodes().await.unwrap();

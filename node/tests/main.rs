@@ -6,6 +6,7 @@ mod process;
 mod site;
 mod support;
 
+mod access;
 mod bad_input;
 mod bad_runs;
 mod bad_worker;
@@ -21,6 +22,7 @@ mod cli_replay;
 mod cli_worker;
 mod commands;
 mod compat;
+mod container;
 mod contract;
 mod dev;
 mod http_task;

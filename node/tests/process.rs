@@ -7,6 +7,7 @@ use std::process::{Child, Command, Stdio};
 use std::sync::atomic::{AtomicU16, Ordering};
 use std::time::Duration;
 
+use rustix::process::{Pid, Signal, kill_process};
 use serde_json::Value;
 use tempfile::TempDir;
 
@@ -125,10 +126,13 @@ impl NodeProcess {
         self.process = None;
     }
 
+    pub fn signal(&self, signal: Signal) {
+        kill_process(Pid::from_child(&self.process.as_ref().unwrap().0), signal).unwrap();
+    }
+
     pub fn stop(&mut self) {
+        self.signal(Signal::TERM);
         let mut process = self.process.take().unwrap();
-        rustix::process::kill_process(rustix::process::Pid::from_child(&process.0), rustix::process::Signal::TERM)
-            .unwrap();
         assert!(eventually("the node to stop", || process.0.try_wait().unwrap()).success());
     }
 

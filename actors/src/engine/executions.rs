@@ -92,6 +92,15 @@ impl<E: Environment> Engine<E> {
         read::count(groups.iter(), &request, workflows)
     }
 
+    /// Returns once this node has applied everything that was committed before the call.
+    ///
+    /// # Errors
+    /// Those of all reads.
+    pub async fn catch_up(&self) -> Result<()> {
+        let running = self.running()?;
+        tokio::try_join!(running.definitions.be_current(), self.all_groups(&running)).map(drop)
+    }
+
     async fn all_groups(&self, running: &Running<E>) -> Result<Vec<orbit_raft::Group<E>>> {
         let groups: Vec<_> = running.shards.iter().map(|shard| shard.context.group.clone()).collect();
         let reads = groups.iter().map(|group| running.cluster.read_index(group, None));

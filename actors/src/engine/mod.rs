@@ -65,6 +65,7 @@ use crate::remote::Cluster;
 use crate::remote::cluster::Seen;
 use crate::shard::shard_of;
 use crate::supervisor::Shard;
+use crate::telemetry::trace::exporter;
 
 /// The longest id of an execution.
 const ID_MAX: usize = 200;
@@ -167,6 +168,7 @@ impl<E: Environment> Engine<E> {
         let running = self.0.running.write().unwrap_or_else(PoisonError::into_inner).take();
         if let Some(running) = running {
             self.0.ready.send_replace(false);
+            futures::future::join_all(running.shards.iter().map(|shard| exporter::flush(shard))).await;
             running.helpers.iter().for_each(JoinHandle::abort);
             running.replicas.forget();
             for shard in &running.shards {

@@ -180,7 +180,7 @@ impl<E: Environment> Running<E> {
             );
         }
         if node == self.cluster.me {
-            return refused("a node does not remove itself; ask another one".to_owned());
+            return refused("a node cannot remove itself; ask another one".to_owned());
         }
         if record.left_at_ms.is_some() {
             return Ok(());

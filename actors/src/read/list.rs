@@ -16,6 +16,8 @@ use crate::facet::{self, Place};
 const CURSOR_MAX: usize = 2 * (16 + 1_000);
 /// About how many bytes the summaries of a page have.
 const BYTES_MAX: usize = ANSWER_BYTES_MAX / 2;
+/// The workflows of a scope share the rows that a search may read, but each gets this many.
+const ROWS_PER_WORKFLOW_MIN: usize = 200;
 
 fn digest(filter: &ListExecutions) -> u64 {
     let ListExecutions { status, workflow, version, since_ms, until_ms, attention, attributes, .. } = filter;
@@ -61,13 +63,18 @@ fn find<E: Environment>(
     scope: Option<&[String]>,
     after: Option<&Place>,
 ) -> Result<Found> {
-    let Some(scope) = scope else { return group.read(|reader| walk::find(reader, filter, after)) };
+    let search = |filter: &ListExecutions, rows_max| group.read(|reader| walk::find(reader, filter, after, rows_max));
+    let Some(scope) = scope else { return search(filter, walk::LOOKED_AT_MAX) };
+    let names: Vec<_> =
+        scope.iter().filter(|name| filter.workflow.as_ref().is_none_or(|wanted| wanted == *name)).collect();
+    let rows_max = (walk::LOOKED_AT_MAX / names.len().max(1)).max(ROWS_PER_WORKFLOW_MIN);
     let mut all = Found { hits: Vec::new(), upto: None };
-    for name in scope.iter().filter(|name| filter.workflow.as_ref().is_none_or(|wanted| wanted == *name)) {
+    for name in names {
         let filter = ListExecutions { workflow: Some(name.clone()), ..filter.clone() };
-        let Found { hits, mut upto } = find(group, &filter, None, after)?;
-        // The search may have stopped at an execution outside the scope, whose id must not appear in a cursor.
-        upto.iter_mut().filter(|upto| hits.last() != Some(upto)).for_each(|upto| upto.id.clear());
+        let Found { hits, mut upto } = search(&filter, rows_max)?;
+        // The search may have stopped outside the scope. The cursor omits that id, unless it could then not advance.
+        let advances = |upto: &Place| after.is_none_or(|after| after.newest_first < upto.newest_first);
+        upto.iter_mut().filter(|upto| hits.last() != Some(upto) && advances(upto)).for_each(|upto| upto.id.clear());
         all.upto = all.upto.into_iter().chain(upto).min();
         all.hits.extend(hits);
     }

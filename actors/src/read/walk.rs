@@ -52,14 +52,19 @@ struct Candidate {
 }
 
 /// Looks for what fits the filter and comes after a place, until there are enough or enough was looked at.
-pub(super) fn find(reader: &Reader<'_>, filter: &ListExecutions, after: Option<&Place>) -> Result<Found> {
+pub(super) fn find(
+    reader: &Reader<'_>,
+    filter: &ListExecutions,
+    after: Option<&Place>,
+    rows_max: usize,
+) -> Result<Found> {
     let candidate = narrowest(reader, filter, after)?;
     let mut merged = Merged::new(filter, after, &candidate.prefixes);
     let mut found = Found { hits: Vec::new(), upto: None };
     let mut last = None;
     for looked_at in 0.. {
         let Some(place) = merged.next(reader)? else { break };
-        if looked_at >= LOOKED_AT_MAX || found.hits.len() >= filter.limit {
+        if looked_at >= rows_max || found.hits.len() >= filter.limit {
             found.upto = last;
             break;
         }

@@ -336,7 +336,7 @@ pub(crate) fn keeps_from_leaving(views: &[View], roll: &Roll, node: NodeId) -> O
                 false => format!("bring back {silent:?} first"),
             };
             let group = named(view.group);
-            return Some(format!("too few nodes answer to go on without node {node}: {first} ({group})"));
+            return Some(format!("too few nodes respond to continue without node {node}: {first} ({group})"));
         }
     }
     None

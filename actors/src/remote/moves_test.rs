@@ -177,7 +177,7 @@ fn a_node_may_leave_while_a_majority_of_the_others_answers() {
     let keeps = |live: &[u64], node| keeps_from_leaving(&views, &roll(&[1, 2, 3], live), NodeId(node));
     assert_eq!(keeps(&[1, 2, 3], 2), None);
     assert_eq!(keeps(&[1, 3], 2), None, "it is lost");
-    let told = "too few nodes answer to go on without node 2: bring back [3] first (the group above the shards)";
+    let told = "too few nodes respond to continue without node 2: bring back [3] first (the group above the shards)";
     assert_eq!(keeps(&[1, 2], 2).as_deref(), Some(told));
     assert!(keeps(&[1], 2).is_some());
     let two = keeps_from_leaving(&[view(0, &[1, 2], &[])], &roll(&[1, 2], &[1]), NodeId(2)).unwrap();

@@ -20,6 +20,7 @@ use crate::error::Result;
 use crate::failure;
 use crate::post::Waiting;
 use crate::telemetry::Telemetry;
+use crate::telemetry::trace::exporter;
 
 /// What a shard and its executions share.
 pub(crate) struct Context<E: Environment> {
@@ -45,6 +46,7 @@ pub(crate) struct Context<E: Environment> {
     pub(crate) batches: Notify,
     pub(crate) dice: Dice,
     pub(crate) telemetry: Arc<Telemetry>,
+    pub(crate) trace_progress: exporter::Progress,
     /// Longest output of a worker, bytes.
     pub(crate) output_bytes_max: usize,
     /// How long what is over is kept where the document does not say, ms.
@@ -108,6 +110,7 @@ impl<E: Environment> Context<E> {
             batches: Notify::new(),
             dice,
             telemetry,
+            trace_progress: exporter::Progress::default(),
             retention_ms,
             output_bytes_max,
             places: Arc::new(Semaphore::new(places)),

@@ -175,7 +175,8 @@ fn a_second_node_of_a_name_is_not_taken_in() {
         let config = Config::new().with("cluster.seeds", seeds).with("node.name", "n1");
         let second = world.add_node("n4", &options().config(config)).unwrap();
         second.start(&launch()).unwrap();
-        until("the second n1 says that it is not taken in", async || second.log().contains("not taken in")).await;
+        until("the second n1 says that it is not taken in", async || second.log().contains("join request was refused"))
+            .await;
         println!("{}", second.log().lines().find(|line| line.contains("not taken in")).unwrap());
         // It was said that it is not reached, with the name of an HTTP/2 frame.
         let ports: Vec<String> = scene.nodes.iter().map(|node| node.addresses().http).collect();

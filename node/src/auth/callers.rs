@@ -61,6 +61,7 @@ enum Digests {
 impl Entry {
     /// Takes the keys of the role, and refuses those of other roles.
     fn role(&mut self, table: &str) -> Result<Role, String> {
+        let names_tasks = self.tasks.is_some();
         let role = match table {
             "admin" => Role::Admin,
             "client" => Role::Client(ClientScope {
@@ -76,6 +77,9 @@ impl Entry {
                 runtime: self.runtime.take(),
             }),
         };
+        if !names_tasks && role.allows(Action::Deploy) && matches!(&role, Role::Client(c) if !c.workflows.is_all()) {
+            tracing::warn!(client = self.id, "this client may deploy workflows that use any task; set its `tasks`");
+        }
         let left = [
             ("workflows", self.workflows.is_some()),
             ("actions", self.actions.is_some()),

@@ -123,7 +123,7 @@ impl Authenticator {
             (Some(token), _) => match (callers.by_token(token), &self.issuer) {
                 (Some(principal), _) => (principal, None, None),
                 (None, Some(issuer)) if token.matches('.').count() == 2 => {
-                    let jwt = issuer.verify(token).await?;
+                    let jwt = issuer.verify(token, connection.remote.ip()).await?;
                     let unknown = || format!("no caller matches the claims of {:?}", jwt.subject().unwrap_or_default());
                     (callers.by_claims(&jwt.claims).ok_or_else(unknown)?, jwt.subject(), Some(jwt.expires))
                 }

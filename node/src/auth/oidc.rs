@@ -1,6 +1,8 @@
 //! Verifies JWTs against the published keys of an OpenID Connect issuer.
 
 use std::collections::HashMap;
+use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher};
+use std::net::IpAddr;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
@@ -35,6 +37,8 @@ pub(super) struct Issuer {
     refresh: Notify,
     /// Signatures are checked one at a time and off the runtime, so forged tokens cannot starve other requests.
     checking: Arc<Semaphore>,
+    /// By a hash of the address. Each has one place in the queue for `checking`, so no sender delays the others.
+    senders: [tokio::sync::Mutex<()>; 32],
 }
 
 #[derive(Default)]
@@ -78,7 +82,7 @@ impl Issuer {
         let http = if is_loopback(&parsed) { http.no_proxy() } else { http.https_only(true) };
         let http = http.build().map_err(|error| causes(&error))?;
         let (keys, refresh, checking) = (watch::Sender::default(), Notify::new(), Arc::new(Semaphore::new(1)));
-        let issuer = Arc::new(Self { url, audience, http, keys, refresh, checking });
+        let issuer = Arc::new(Self { url, audience, http, keys, refresh, checking, senders: Default::default() });
         tokio::spawn(Arc::clone(&issuer).keep_keys_current(changes));
         Ok(Some(issuer))
     }
@@ -128,7 +132,7 @@ impl Issuer {
     }
 
     /// The caller checks [`Jwt::expires`], since the result may come from the cache.
-    pub(super) async fn verify(&self, token: &str) -> Result<Arc<Jwt>, String> {
+    pub(super) async fn verify(&self, token: &str, from: IpAddr) -> Result<Arc<Jwt>, String> {
         let (digest, mut updates) = (token_digest(token), self.keys.subscribe());
         let mut keys = Arc::clone(&updates.borrow_and_update());
         if let Some(jwt) = keys.verified.lock().unwrap_or_else(PoisonError::into_inner).get(&digest) {
@@ -143,6 +147,8 @@ impl Issuer {
             keys = Arc::clone(&updates.borrow());
         }
         let key = keys.find(&header).ok_or("the JWT is signed with a key that the issuer does not publish")?;
+        let sender = BuildHasherDefault::<DefaultHasher>::new().hash_one(from) as usize % self.senders.len();
+        let _turn = self.senders[sender].lock().await;
         let claims = self.check(token.to_owned(), &header, key).await.map_err(|why| format!("invalid JWT: {why}"))?;
         let expires = (claims["exp"].as_f64().unwrap_or(0.0) as u64).saturating_add(LEEWAY);
         let jwt = Arc::new(Jwt { claims, expires });

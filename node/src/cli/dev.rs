@@ -79,6 +79,9 @@ pub(super) fn prepare(
 ) -> (Telemetry, Exporters) {
     let (telemetry, exporters) = telemetry::start(config, &options.otlp, environment);
     files::raise_limit();
+    if let Some(bytes) = options.cache_bytes {
+        orbit_raft::disk::set_state_cache_bytes(bytes);
+    }
     for (name, meant) in config::doubtful(environment) {
         tracing::warn!(name, meant, "unknown environment variable, possibly misspelled");
     }
@@ -88,7 +91,12 @@ pub(super) fn prepare(
 /// Loads the credentials and certificates. Needs the runtime.
 pub(super) fn extensions(options: &Options, telemetry: Telemetry) -> Result<Extensions, config::Error> {
     let security = Security::start(&options.security, telemetry.counters.instruments().meter());
-    Ok(Extensions { security: security.map_err(config::Error::Together)?, telemetry })
+    Ok(Extensions {
+        security: security.map_err(config::Error::Together)?,
+        telemetry,
+        cache_bytes: options.cache_bytes,
+        init_needs_all_seeds: options.init_needs_all_seeds,
+    })
 }
 
 /// The URL scheme of the HTTP and gRPC ports.

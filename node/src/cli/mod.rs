@@ -52,12 +52,14 @@ mod junit;
 mod leave;
 mod list;
 mod log_level;
+mod man;
 mod many;
 mod moves;
 mod near;
 mod nodes;
 mod order;
 mod pause;
+mod pre_stop;
 mod print;
 mod probe;
 mod proto;
@@ -103,6 +105,7 @@ enum Command {
     Cluster(cluster::Cluster),
     Admin(admin::Admin),
     Probe(probe::Probe),
+    PreStop(pre_stop::PreStop),
     Token(credentials::Token),
     Tls(credentials::Tls),
     Test(test::Test),
@@ -126,6 +129,7 @@ enum Command {
     Worker(worker::Worker),
     Bench(bench::Bench),
     Proto(proto::Proto),
+    Man(man::Man),
     #[command(visible_alias = "completions")]
     Completion(completion::Completion),
 }
@@ -143,6 +147,8 @@ impl Command {
             Self::Cluster(cluster) => cluster.run(output),
             Self::Admin(admin) => admin.run(output),
             Self::Probe(probe) => probe.run(output),
+            Self::PreStop(hook) => hook.run(),
+            Self::Man(man) => man.run(),
             Self::Token(token) => token.run(output),
             Self::Tls(tls) => tls.run(output),
             Self::Test(test) => test.run(output),

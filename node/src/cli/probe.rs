@@ -49,7 +49,10 @@ impl Probe {
             Ok(runtime) => runtime,
             Err(error) => return vec![Error::Runtime(error)],
         };
-        match runtime.block_on(asked) {
+        let result = runtime.block_on(asked);
+        // A DNS lookup that hangs must not delay the exit.
+        runtime.shutdown_background();
+        match result {
             Ok((true, text)) => {
                 output.line(text.trim_end());
                 Vec::new()

@@ -273,6 +273,8 @@ pub(crate) struct Task {
     pub(crate) input: Box<RawValue>,
     pub(crate) idempotency_key: String,
     pub(crate) attempt: u32,
+    #[serde(default)]
+    pub(crate) redelivery: bool,
     pub(crate) traceparent: Option<String>,
     /// The longest silence about the task.
     #[serde(default)]

@@ -1,6 +1,6 @@
 //! Settings of the `orbit` binary that are not part of [`Config`](super::Config), whose public fields are fixed.
 
-use super::key::switch;
+use super::key::{number, switch};
 use super::security::{SECURITY_KEYS, SecurityOptions};
 use super::{Key, Kind};
 
@@ -8,10 +8,13 @@ use super::{Key, Kind};
 pub(crate) struct Options {
     pub(crate) otlp: Otlp,
     pub(crate) security: SecurityOptions,
+    /// Size of the block cache, and of the cache of executions.
+    pub(crate) cache_bytes: Option<usize>,
+    pub(crate) init_needs_all_seeds: bool,
 }
 
 pub(super) fn option_keys() -> impl Iterator<Item = &'static Key<Options>> {
-    SECURITY_KEYS.iter().chain(OTLP_KEYS)
+    [&MEMORY, &INIT].into_iter().chain(SECURITY_KEYS).chain(OTLP_KEYS)
 }
 
 /// The `otlp.*` keys. An unset key falls back to the `OTEL_*` variables.
@@ -26,6 +29,22 @@ pub(crate) struct Otlp {
     pub(crate) node_sample_ratio: Option<f64>,
     pub(crate) payloads: Option<bool>,
 }
+
+const MEMORY: Key<Options> = Key {
+    name: "limits.memory_bytes",
+    kind: Kind::Number,
+    default: "",
+    help: "Memory available to the node; the block cache and the cache of executions each get an eighth",
+    set: |options, text| number(text, 256 << 20, 1 << 44).map(|bytes| options.cache_bytes = Some(bytes as usize / 8)),
+};
+
+const INIT: Key<Options> = Key {
+    name: "cluster.init_needs_all_seeds",
+    kind: Kind::Switch,
+    default: "false",
+    help: "Refuse orbit init while a seed is unreachable, because it may belong to a cluster",
+    set: |options, text| switch(text).map(|on| options.init_needs_all_seeds = on == Some(true)),
+};
 
 const OTLP_KEYS: &[Key<Options>] = &[
     Key {

@@ -4,9 +4,11 @@ use std::fmt;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
+use axum::body::Body;
 use axum::extract::Request;
 use axum::middleware::Next;
 use axum::response::Response;
+use futures::{TryStreamExt, stream};
 use orbit_actors::error::{Code, Error, Result};
 use tracing::Instrument;
 
@@ -66,6 +68,9 @@ impl AccessControl {
                 error = access.revoked() => Err(error),
             };
         };
+        if access.login.is_some() {
+            request = request.map(|body| until_revoked(body, Arc::clone(&access)));
+        }
         // A change runs in its own task, so it reaches the audit log even if the caller disconnects.
         let change = async move {
             let uri = request.uri().clone();
@@ -82,6 +87,18 @@ impl AccessControl {
         let aborted = |_| Error::new(Code::Internal, "the request handler failed; see the node's log");
         tokio::spawn(change.in_current_span()).await.map_err(aborted)?
     }
+}
+
+/// Fails a body that is still arriving when its credential is revoked.
+fn until_revoked(body: Body, access: Arc<Access>) -> Body {
+    Body::from_stream(stream::try_unfold((body.into_data_stream(), access), |(mut body, access)| async {
+        let data = tokio::select! {
+            biased;
+            error = access.revoked() => return Err(axum::Error::new(error)),
+            data = body.try_next() => data?,
+        };
+        Ok(data.map(|data| (data, (body, access))))
+    }))
 }
 
 pub(super) fn unknown_caller() -> Error {

@@ -28,7 +28,9 @@ pub struct Counters {
     _provider: SdkMeterProvider,
     registry: Registry,
     instruments: Instruments,
-    exports_spans: bool,
+    /// Absent unless spans are exported.
+    pub(super) sample_ratio: Option<f64>,
+    pub(super) scraping: Arc<tokio::sync::Mutex<()>>,
     http_requests: Counter<u64>,
     grpc_requests: Counter<u64>,
     rejections: Counter<u64>,
@@ -100,7 +102,8 @@ impl Counters {
         Self {
             _provider: provider,
             registry,
-            exports_spans: sample_ratio.is_some(),
+            sample_ratio,
+            scraping: Arc::default(),
             http_requests: counter("orbit.http.requests", "Requests over HTTP by route and status."),
             grpc_requests: counter("orbit.grpc.requests", "Requests over gRPC by method and status."),
             rejections,
@@ -112,10 +115,6 @@ impl Counters {
 
     pub(crate) fn instruments(&self) -> &Instruments {
         &self.instruments
-    }
-
-    pub(super) fn exports_spans(&self) -> bool {
-        self.exports_spans
     }
 
     /// Sets the source of health gauges for OTLP export. The first source stays.

@@ -17,15 +17,13 @@ static MALFORMED: LazyLock<LogThrottle> = LazyLock::new(LogThrottle::default);
 
 /// The span of a request, if it is sampled. A caller's `traceparent` decides that, and becomes the parent.
 fn start(counters: &Counters, headers: &HeaderMap, name: impl FnOnce() -> String) -> Option<Span> {
-    if !counters.exports_spans() {
-        return None;
-    }
+    let is_off = counters.sample_ratio? == 0.0;
     let header = headers.get("traceparent");
     let parent = header.and_then(|header| parse_traceparent(header.to_str().ok()?));
     if header.is_some() && parent.is_none() && MALFORMED.allows("") {
         tracing::warn!("ignoring a malformed traceparent header; expected 00-<32 hex digits>-<16 hex digits>-<flags>");
     }
-    if !parent.as_ref().map_or_else(|| counters.instruments().sample(), |parent| parent.is_sampled()) {
+    if is_off || !parent.as_ref().map_or_else(|| counters.instruments().sample(), |parent| parent.is_sampled()) {
         return None;
     }
     let span = debug_span!(target: SPAN_TARGET, parent: None, "request", otel.name = name(), otel.kind = "server");

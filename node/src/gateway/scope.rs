@@ -1,6 +1,6 @@
 //! Limits a client to its workflows, and a worker identity to its tasks, sessions and task tokens.
 
-use orbit_actors::api::{ExecutionState, Register, TaskVersion};
+use orbit_actors::api::{ExecutionState, Register, StoredWorkflow, TaskVersion};
 use orbit_actors::error::{Code, Error, Result};
 use orbit_raft::Environment;
 use workflow::document::{self, Format};
@@ -56,6 +56,18 @@ impl<E: Environment> Service<E> {
             (state.summary.attributes, state.summary.error) = Default::default();
         }
         state
+    }
+
+    /// A source holds all documents that were deployed together. If one is out of scope, the normal form replaces it.
+    pub(super) async fn with_visible_source(&self, mut stored: StoredWorkflow) -> StoredWorkflow {
+        if !self.sees_all_workflows() {
+            let source = stored.source.clone();
+            let compiled = E::apart(move || document::compile(&source, Format::Yaml).ok()).await.flatten();
+            if !compiled.is_some_and(|all| all.iter().all(|one| self.sees(&one.definition.name))) {
+                stored.source.clone_from(&stored.normal_form);
+            }
+        }
+        stored
     }
 
     pub(super) async fn check_documents(&self, source: &str, format: Format) -> Result<()> {

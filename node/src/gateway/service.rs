@@ -146,7 +146,7 @@ impl<E: Environment> Service<E> {
         &self.1
     }
 
-    pub(super) fn engine(&self) -> &Engine<E> {
+    pub(crate) fn engine(&self) -> &Engine<E> {
         &self.0.engine
     }
 
@@ -205,10 +205,10 @@ impl<E: Environment> Service<E> {
         Ok(self.0.counters.text(&self.health()))
     }
 
-    /// [`Service::metrics`] on a thread that may block.
+    /// [`Service::metrics`] on a thread that may block, one scrape at a time.
     pub(crate) async fn scrape(&self) -> Result<String> {
-        let service = self.clone();
-        let text = E::apart(move || service.metrics(Caller::Open)).await;
+        let (service, turn) = (self.clone(), Arc::clone(&self.counters().scraping).lock_owned().await);
+        let text = E::apart(move || (service.metrics(Caller::Open), turn).0).await;
         text.unwrap_or_else(|| Err(Error::new(Code::Internal, "collecting the metrics failed")))
     }
 
@@ -226,7 +226,7 @@ impl<E: Environment> Service<E> {
             validate::name("version", version)?;
         }
         self.check_workflow(name)?;
-        self.engine().workflow(name, version).await
+        Ok(self.with_visible_source(self.engine().workflow(name, version).await?).await)
     }
 
     // ---- executions

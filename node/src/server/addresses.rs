@@ -46,7 +46,7 @@ pub(super) fn check(config: &Config, security: &Security, exposure: Exposure, pe
         if address.ip().to_canonical().is_loopback() {
             continue;
         }
-        if handshake.needs_credential {
+        if handshake.is_guarded {
             if handshake.tls.is_none() && key != "health" {
                 tracing::warn!(%address, "{key}.listen has no TLS: the network can read and change its traffic");
             }

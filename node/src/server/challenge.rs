@@ -22,6 +22,12 @@ pub(super) const GREETING: &[u8; 8] = b"\x00orbit/1";
 
 type Block = [u8; 32];
 
+/// Kept so that an open connection can be checked against new secrets.
+pub(super) struct Proof {
+    nonces: [Block; 2],
+    tag: Block,
+}
+
 /// A dialer uses the first secret. A listener accepts all, which allows rotation.
 pub(super) struct Secrets(Vec<hmac::Key>);
 
@@ -38,11 +44,17 @@ impl Secrets {
         hmac::verify(key, &transcript("listener", &nonces), &proof).map_err(|_| mismatch())
     }
 
-    pub(super) async fn accept(&self, stream: &mut impl Stream) -> io::Result<()> {
+    pub(super) async fn accept(&self, stream: &mut impl Stream) -> io::Result<Proof> {
         let nonces = [receive_nonce(stream).await?, send_nonce(stream).await?];
-        let proof: Block = receive(stream).await?;
-        let key = self.0.iter().find(|key| hmac::verify(key, &transcript("dialer", &nonces), &proof).is_ok());
-        stream.write_all(hmac::sign(key.ok_or_else(mismatch)?, &transcript("listener", &nonces)).as_ref()).await
+        let proof = Proof { nonces, tag: receive(stream).await? };
+        stream.write_all(hmac::sign(self.verify(&proof)?, &transcript("listener", &nonces)).as_ref()).await?;
+        Ok(proof)
+    }
+
+    /// The secret that the dialer has proved.
+    pub(super) fn verify(&self, proof: &Proof) -> io::Result<&hmac::Key> {
+        let transcript = transcript("dialer", &proof.nonces);
+        self.0.iter().find(|key| hmac::verify(key, &transcript, &proof.tag).is_ok()).ok_or_else(mismatch)
     }
 }
 

@@ -13,6 +13,8 @@ pub(crate) struct Connection {
     pub(crate) remote: SocketAddr,
     /// The client's certificates, set by the handshake.
     pub(super) chain: OnceLock<Vec<CertificateDer<'static>>>,
+    /// A peer's proof of the cluster secret, set by the handshake.
+    pub(super) proof: OnceLock<super::challenge::Proof>,
     pub(super) evicted: CancellationToken,
     authenticated: AtomicBool,
     /// Valid until the node's certificates are reloaded.
@@ -23,18 +25,20 @@ pub(crate) struct Connection {
 
 impl Connection {
     pub(super) fn new(remote: SocketAddr) -> Self {
-        let (chain, evicted, authenticated, verified, counters) = Default::default();
-        Self { remote, chain, evicted, authenticated, verified, counters }
+        let (chain, proof, evicted, authenticated, verified, counters) = Default::default();
+        Self { remote, chain, proof, evicted, authenticated, verified, counters }
     }
 
     pub(crate) fn mark_authenticated(&self) {
         self.authenticated.store(true, Ordering::Relaxed);
     }
 
-    pub(super) fn evict_if_anonymous(&self) {
+    /// Returns whether it was anonymous.
+    pub(super) fn evict_if_anonymous(&self) -> bool {
         if !self.authenticated.load(Ordering::Relaxed) {
             self.evicted.cancel();
         }
+        self.evicted.is_cancelled()
     }
 
     pub(crate) fn has_certificate(&self) -> bool {

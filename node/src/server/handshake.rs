@@ -34,8 +34,8 @@ pub(super) struct Handshake {
     pub(super) tls: Option<Watched<Certificates>>,
     pub(super) secrets: Option<Watched<Secrets>>,
     pub(super) refuses_plain: bool,
-    /// Nothing is served without a credential, in the handshake or in a request.
-    pub(super) needs_credential: bool,
+    /// The node requires credentials, so the port may face a network, and anonymous connections are limited.
+    pub(super) is_guarded: bool,
     pub(super) log: LogThrottle,
 }
 
@@ -53,9 +53,24 @@ impl Handshake {
         accepted.ok()
     }
 
+    /// Resolves once a reload invalidates the certificate or secret of a peer connection.
+    pub(super) async fn revoked(&self, connection: &Connection) {
+        let certified = self.tls.clone().zip(connection.chain.get()).filter(|_| self.is_peer);
+        let error = match (certified, self.secrets.clone().zip(connection.proof.get())) {
+            (Some((tls, chain)), _) => io::Error::other(tls.first_error(|tls| tls.verify_peer(chain)).await),
+            (_, Some((secrets, proof))) => secrets.first_error(|secrets| secrets.verify(proof).map(drop)).await,
+            _ => std::future::pending().await,
+        };
+        self.warn(
+            &connection.remote.ip().to_string(),
+            &error,
+            "closed a connection whose credential is no longer valid",
+        );
+    }
+
     fn warn(&self, remote: &str, error: &io::Error, message: &str) {
         // Errors about expiry include the current time.
-        if self.log.allows(&format!("{remote} {}", error.to_string().replace(char::is_numeric, ""))) {
+        if self.log.allows(&format!("{remote} {message} {}", error.to_string().replace(char::is_numeric, ""))) {
             tracing::warn!(
                 remote,
                 port = if self.is_peer { "peer" } else { "api" },
@@ -73,7 +88,10 @@ impl Handshake {
     ) -> io::Result<Box<dyn Stream>> {
         match (&self.tls, &self.secrets) {
             (Some(tls), _) if first == TLS_RECORD => return self.accept_tls(&tls.get(), stream, connection).await,
-            (_, Some(secrets)) if first == GREETING[0] => secrets.get().accept(&mut stream).await?,
+            (_, Some(secrets)) if first == GREETING[0] => {
+                let proof = secrets.get().accept(&mut stream).await?;
+                connection.proof.get_or_init(|| proof);
+            }
             _ if !self.refuses_plain => {}
             (_, Some(_)) => return Err(io::Error::other("this port requires cluster.secret")),
             (_, None) => {
@@ -95,7 +113,7 @@ impl Handshake {
         let chain =
             connection.chain.get_or_init(|| stream.get_ref().1.peer_certificates().unwrap_or_default().to_vec());
         if self.is_peer {
-            tls.verify_peer_name(chain).map_err(io::Error::other)?;
+            tls.verify_peer(chain).map_err(io::Error::other)?;
         }
         Ok(Box::new(stream))
     }
@@ -112,6 +130,11 @@ impl Handshake {
         }));
     }
 
+    fn failed(&self, address: &str, error: io::Error) -> io::Error {
+        self.warn(address, &error, "the handshake with a node failed");
+        error
+    }
+
     /// Tries the handshakes that this node accepts itself, strongest first.
     async fn dial(&self, address: &str) -> io::Result<Box<dyn Stream>> {
         if let Some(tls) = self.tls.as_ref().map(Watched::get) {
@@ -119,7 +142,7 @@ impl Handshake {
             match connector.connect(tls.peer_name.clone(), connect(address).await?).await {
                 Ok(stream) => return Ok(Box::new(stream)),
                 Err(error) if self.refuses_plain && self.secrets.is_none() => {
-                    return Err(io::Error::other(format!("TLS: {error}")));
+                    return Err(self.failed(address, io::Error::other(format!("TLS: {error}"))));
                 }
                 Err(error) => self.warn(address, &error, "tls.optional: connecting to a node without TLS"),
             }
@@ -128,7 +151,7 @@ impl Handshake {
             let mut stream = connect(address).await?;
             match secrets.get().dial(&mut stream).await {
                 Ok(()) => return Ok(Box::new(stream)),
-                Err(error) if self.refuses_plain => return Err(error),
+                Err(error) if self.refuses_plain => return Err(self.failed(address, error)),
                 Err(error) => self.warn(address, &error, "auth.optional: connecting to a node without cluster.secret"),
             }
         }

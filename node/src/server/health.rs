@@ -1,18 +1,22 @@
-//! The port for probes and metrics: these four, and nothing else. Who runs the machine asks here, by whatever name;
-//! there is nothing to be done here and nothing to be known of any workflow.
+//! The port for probes and metrics. It has no credential or host check. Metrics include workflow and task names.
 
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, OnceLock};
+use std::time::Duration;
 
-use axum::Router;
 use axum::extract::State;
 use axum::http::{StatusCode, header};
 use axum::response::{IntoResponse, Response};
 use axum::routing::get;
+use axum::{Extension, Router};
 use orbit_actors::error::{Code, Error};
 use orbit_raft::Environment;
 
 use crate::gateway::Service;
 use crate::gateway::http::refusal;
+
+/// Time that a readiness probe waits for the node to catch up.
+const CATCH_UP_TIME_MAX: Duration = Duration::from_millis(900);
 
 /// The service of a node, once it is there.
 pub(super) type Later<E> = Arc<OnceLock<Service<E>>>;
@@ -22,7 +26,7 @@ pub(super) fn router<E: Environment>(service: Later<E>) -> Router {
     Router::new()
         .route("/livez", get(|| async { "ok\n" }))
         .route("/startupz", get(started::<E>))
-        .route("/readyz", get(ready::<E>))
+        .route("/readyz", get(ready::<E>).layer(Extension(Arc::new(AtomicBool::new(false)))))
         .route("/metrics", get(metrics::<E>))
         .fallback(|| async {
             refusal(&Error::new(Code::NotFound, "this port serves /startupz, /livez, /readyz and /metrics"))
@@ -41,8 +45,19 @@ async fn started<E: Environment>(State(service): State<Later<E>>) -> Response {
     told(service.get().is_some(), "starting\n")
 }
 
-async fn ready<E: Environment>(State(service): State<Later<E>>) -> Response {
-    let Some(health) = service.get().map(Service::health) else { return told(false, "starting\n") };
+/// A node must catch up once after it starts, so that a rolling restart never stops a second node too early.
+async fn ready<E: Environment>(
+    State(service): State<Later<E>>,
+    Extension(caught_up): Extension<Arc<AtomicBool>>,
+) -> Response {
+    let Some(service) = service.get() else { return told(false, "starting\n") };
+    let health = service.health();
+    if health.is_ok() && !caught_up.load(Ordering::Relaxed) {
+        if !matches!(tokio::time::timeout(CATCH_UP_TIME_MAX, service.engine().catch_up()).await, Ok(Ok(()))) {
+            return told(false, "catching up\n");
+        }
+        caught_up.store(true, Ordering::Relaxed);
+    }
     let reason = health.reason.as_deref().map_or_else(|| format!("{}\n", health.status), |why| format!("{why}\n"));
     told(health.is_ok(), reason)
 }

@@ -84,6 +84,9 @@ pub enum Exposure {
 pub(crate) struct Extensions {
     pub(crate) telemetry: Telemetry,
     pub(crate) security: Security,
+    /// Size of the cache of executions, over all shards.
+    pub(crate) cache_bytes: Option<usize>,
+    pub(crate) init_needs_all_seeds: bool,
 }
 
 /// A node that runs.
@@ -168,7 +171,7 @@ impl Server {
         let listeners = Listeners::bind(config).await?;
         let address = PeerAddress(addresses::advertised(config, listeners.addresses.peer)?);
         let file = |source| Error::File { path: config.data_dir.clone(), source };
-        let mut newcomer = Newcomer::new(config, address).map_err(file)?;
+        let mut newcomer = Newcomer::new(config, address, with.init_needs_all_seeds).map_err(file)?;
         listeners.announce(config)?;
         let open = Open::of(listeners, config, &with.security);
         open.peer_switch.set(newcomer.peer_router());
@@ -216,7 +219,7 @@ impl Server {
         open.peer_switch.set(Routes::new(peer_service).prepare().into_axum_router());
         let address = PeerAddress(addresses::advertised(config, open.addresses.peer)?);
         let create = founds.then(|| address.clone());
-        let engine = Engine::open_traced(node, settings(config, address), create, tracing).await?;
+        let engine = Engine::open_traced(node, settings(config, address, with.cache_bytes), create, tracing).await?;
         let built_in = Worker::start(engine.clone(), identity.incarnation, http_task(config))?;
         let (standing, heard) = watch::channel(Standing::Started);
         let limits = service::Limits {
@@ -331,7 +334,8 @@ impl Server {
     }
 }
 
-fn settings(config: &Config, address: PeerAddress) -> engine::Settings {
+fn settings(config: &Config, address: PeerAddress, cache_bytes: Option<usize>) -> engine::Settings {
+    let defaults = engine::Settings::default();
     engine::Settings {
         shards: config.shards,
         shards_are_asked_for: config.shards_set,
@@ -346,7 +350,8 @@ fn settings(config: &Config, address: PeerAddress) -> engine::Settings {
         disk: disk::probe(&config.data_dir),
         disk_limits: config.disk_limits,
         node_name: config.node_name.clone(),
-        ..engine::Settings::default()
+        alive_bytes_max: cache_bytes.map_or(defaults.alive_bytes_max, |bytes| bytes / usize::from(config.shards)),
+        ..defaults
     }
 }
 

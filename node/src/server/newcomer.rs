@@ -63,6 +63,7 @@ pub(super) struct Newcomer {
     name: String,
     address: PeerAddress,
     seeds: Vec<String>,
+    needs_all_seeds: bool,
     incarnation: Uuid,
     makes_a_cluster: Arc<AtomicBool>,
     sender: mpsc::Sender<Command>,
@@ -74,7 +75,7 @@ pub(super) struct Newcomer {
 }
 
 impl Newcomer {
-    pub(super) fn new(config: &Config, address: PeerAddress) -> Result<Self, std::io::Error> {
+    pub(super) fn new(config: &Config, address: PeerAddress, needs_all_seeds: bool) -> Result<Self, std::io::Error> {
         let (sender, commands) = mpsc::channel(8);
         let seeds = config.seeds.iter().filter(|seed| **seed != address.0).cloned().collect();
         let incarnation = incarnation(&config.data_dir)?;
@@ -84,6 +85,7 @@ impl Newcomer {
             name,
             address,
             seeds,
+            needs_all_seeds,
             incarnation,
             makes_a_cluster,
             sender,
@@ -178,7 +180,7 @@ impl Newcomer {
             let (transport, knows) = (GrpcTransport, format::knows());
             match membership::join(&transport, &at, &self.name, &self.address, self.incarnation, knows).await {
                 Ok(invitation) => return Some(invitation),
-                Err(error) => self.say(&seed, &error, "this node is not taken in; it asks every second"),
+                Err(error) => self.say(&seed, &error, "the join request was refused; retrying every second"),
             }
         }
         None
@@ -209,6 +211,10 @@ impl Newcomer {
                     return refused(format!("{seed} is also creating a cluster; run `orbit init` on one node only"));
                 }
                 Ok(_) => {}
+                Err(error) if self.needs_all_seeds => {
+                    let message = format!("{seed} is unreachable and may belong to a cluster: {}", error.message);
+                    return Err(Error::new(Code::NoLeader, message));
+                }
                 Err(error) => {
                     tracing::warn!(seed, %error, "a seed is unreachable; if it has a cluster, this one is separate");
                     silent.push(seed.clone());

@@ -103,7 +103,8 @@ impl Open {
         let Listeners { http, grpc, peer, health, addresses } = listeners;
         let later = Arc::new(OnceLock::new());
         let most = files::connections(config.connections_max);
-        let health = Served::start(health, health::router(Arc::clone(&later)), Speaks::Http, &Arc::default(), most);
+        let probes = Arc::new(Handshake { is_guarded: security.api.is_guarded, ..Handshake::default() });
+        let health = Served::start(health, health::router(Arc::clone(&later)), Speaks::Http, &probes, most);
         let (http_switch, router) = Switch::new();
         let http = Served::start(http, router, Speaks::Http, &security.api, most);
         let (grpc_switch, router) = Switch::new();

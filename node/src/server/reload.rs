@@ -30,6 +30,16 @@ impl<T> Watched<T> {
         Arc::clone(&self.0.borrow())
     }
 
+    /// Checks each reloaded value until a check fails.
+    pub(super) async fn first_error<E>(mut self, check: impl Fn(&T) -> Result<(), E>) -> E {
+        loop {
+            self.changed().await;
+            if let Err(error) = check(&self.get()) {
+                return error;
+            }
+        }
+    }
+
     pub(crate) async fn changed(&mut self) {
         if self.0.changed().await.is_err() {
             std::future::pending::<()>().await;

@@ -36,14 +36,14 @@ impl Security {
         let secrets = (options.cluster_secret.is_set() && !requires_tls).then(watch).transpose()?;
         let refuses_plain = requires_tls || (secrets.is_some() && !options.auth_optional);
         let peer = Handshake { is_peer: true, tls: tls.clone(), secrets, ..Handshake::default() };
-        let peer = Arc::new(Handshake { refuses_plain, needs_credential: refuses_plain, ..peer });
+        let peer = Arc::new(Handshake { refuses_plain, is_guarded: refuses_plain, ..peer });
         if peer.tls.is_some() || peer.secrets.is_some() {
             Arc::clone(&peer).use_for_dialing();
         }
 
         let authenticator = Authenticator::new(options, tls.clone(), &mut reloader)?;
-        let needs_credential = authenticator.as_ref().is_some_and(Authenticator::is_required);
-        let api = Arc::new(Handshake { tls, refuses_plain: requires_tls, needs_credential, ..Handshake::default() });
+        let is_guarded = authenticator.as_ref().is_some_and(Authenticator::is_required);
+        let api = Arc::new(Handshake { tls, refuses_plain: requires_tls, is_guarded, ..Handshake::default() });
         let audit = AuditLog::open(options, &mut reloader)?;
         for (key, is_set) in [("auth.optional", options.auth_optional), ("tls.optional", options.tls_optional)] {
             if is_set {

@@ -50,7 +50,7 @@ pub(super) enum Speaks {
 fn builder(speaks: Speaks, handshake: &Handshake) -> Builder<TokioExecutor> {
     let mut builder = Builder::new(TokioExecutor::new());
     builder.http1().timer(TokioTimer::new()).header_read_timeout(HEAD_TIME_MAX);
-    if handshake.needs_credential {
+    if handshake.is_guarded {
         builder.http1().max_buf_size(HEAD_BYTES_MAX);
     }
     let window = if speaks == Speaks::Peer { PEER_WINDOW } else { WINDOW };
@@ -80,15 +80,13 @@ async fn begin(stream: impl Stream) -> io::Result<impl Stream> {
     Ok(tokio::io::join(io::Cursor::new(first).chain(reader), writer))
 }
 
-/// Closes a connection that has not authenticated by the time `max` newer ones arrive, so that anonymous connections
-/// cannot fill the listener.
-fn evict_anonymous(recent: &mut VecDeque<Weak<Connection>>, new: &Arc<Connection>, max: usize) {
-    if recent.len() >= max
-        && let Some(oldest) = recent.pop_front().and_then(|oldest| oldest.upgrade())
-    {
-        oldest.evict_if_anonymous();
+/// Closes the oldest anonymous connection that is not among the `keep` newest, so that they cannot fill the listener.
+fn evict_anonymous(recent: &mut VecDeque<Weak<Connection>>, keep: usize) {
+    while recent.len() > keep {
+        if recent.pop_front().and_then(|oldest| oldest.upgrade()).is_some_and(|oldest| oldest.evict_if_anonymous()) {
+            return;
+        }
     }
-    recent.push_back(Arc::downgrade(new));
 }
 
 /// Serves until `stop`, then lets what is under way finish.
@@ -127,8 +125,9 @@ pub(super) async fn serve(
         };
         // Without it small answers wait for nothing; where it cannot be set they do.
         let _ = stream.set_nodelay(true);
-        if handshake.needs_credential {
-            evict_anonymous(&mut recent, &connection, connections_max / 2);
+        if handshake.is_guarded {
+            recent.push_back(Arc::downgrade(&connection));
+            evict_anonymous(&mut recent, if room.available_permits() == 0 { 1 } else { connections_max / 2 });
         }
         let service = TowerToHyperService::new(axum::Extension(Arc::clone(&connection)).layer(router.clone()));
         let (builder, handshake, watcher, stop) =
@@ -140,8 +139,9 @@ pub(super) async fn serve(
             let begun = stop.run_until_cancelled(tokio::time::timeout(HEAD_TIME_MAX, begun)).await;
             let Some(Ok(Some(stream))) = begun else { return };
             let served = watcher.watch(builder.serve_connection(TokioIo::new(stream), service).into_owned());
-            if let Err(error) = served.await {
-                tracing::debug!(error, "a connection failed");
+            tokio::select! {
+                served = served => served.unwrap_or_else(|error| tracing::debug!(error, "a connection failed")),
+                () = handshake.revoked(&connection) => {}
             }
         }));
     }

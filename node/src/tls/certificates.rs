@@ -32,6 +32,7 @@ pub(crate) struct Certificates {
     pub(crate) peer_server: Arc<ServerConfig>,
     pub(crate) peer_client: Arc<ClientConfig>,
     pub(crate) peer_name: ServerName<'static>,
+    peers: Arc<dyn ClientCertVerifier>,
     clients: Option<Arc<dyn ClientCertVerifier>>,
     /// The earliest expiry in each file, in seconds since 1970.
     expiry: Vec<(&'static str, u64)>,
@@ -75,7 +76,8 @@ impl Certificates {
         let clients = clients.transpose().map_err(|error| format!("auth.client_ca: {error}"))?;
         Ok(Self {
             api: server_config(&identity, clients.clone().unwrap_or_else(WebPkiClientVerifier::no_client_auth)),
-            peer_server: server_config(&identity, peers),
+            peer_server: server_config(&identity, Arc::clone(&peers)),
+            peers,
             peer_client: Arc::new(super::client_config(ca, Some(&identity))),
             peer_name,
             clients,
@@ -83,9 +85,9 @@ impl Certificates {
         })
     }
 
-    /// Checks the name in a chain that the handshake has verified.
-    pub(crate) fn verify_peer_name(&self, chain: &Chain) -> Result<(), rustls::Error> {
-        let leaf = chain.first().ok_or(rustls::Error::NoCertificatesPresented)?;
+    pub(crate) fn verify_peer(&self, chain: &Chain) -> Result<(), rustls::Error> {
+        let (leaf, rest) = chain.split_first().ok_or(rustls::Error::NoCertificatesPresented)?;
+        self.peers.verify_client_cert(leaf, rest, UnixTime::now())?;
         verify_server_name(&ParsedCertificate::try_from(leaf)?, &self.peer_name)
     }
 

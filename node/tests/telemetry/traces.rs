@@ -121,8 +121,9 @@ fn a_restart_rebuilds_open_spans_and_repeats_nothing_before_the_checkpoint() {
     node.deploy(ECHO);
     node.deploy(
         "{name: long, version: 1.0.0, signals: {go: {}}, steps: [\
-         {id: many, for: {each: 'range(50)'}, steps: [{id: one, compute: '1'}]}, {id: pause, after: [many], await: {signal: go}},\
-         {id: nap, after: [pause], sleep: 10ms}]}"
+         {id: many, for: {each: 'range(50)'}, steps: [{id: one, compute: '1'}]},\
+         {id: pause, after: [many], await: {signal: go}},\
+         {id: nap, after: [pause], sleep: 10ms}]}",
     );
     node.ok(start("long", "l"));
     let trace = trace_id(&node, "l");
@@ -190,4 +191,15 @@ fn the_log_level_changes_at_run_time_and_lines_carry_the_trace_id() {
     let trace = trace_id(&node, "loud");
     assert_eq!([&line["execution"], &line["trace_id"], &line["status"]], ["loud", &trace, "completed"]);
     eventually("the exported line", || collector.received().logs.find(&trace));
+}
+
+#[test]
+fn the_last_spans_are_exported_at_shutdown() {
+    let collector = Collector::start();
+    let mut node = NodeProcess::dev(&format!("{} OTEL_BSP_SCHEDULE_DELAY=3600000", collector.settings()));
+    node.deploy(ECHO);
+    node.ok(start("echo", "e"));
+    let trace = trace_id(&node, "e");
+    node.stop();
+    assert_eq!(tree(&spans(&collector, &trace, 2), &[], 0), "workflow echo\n  step copy\n");
 }

@@ -35,6 +35,7 @@ pub use memory::{MemoryDisk, MemoryFrozen, MemoryHeld};
 pub use rocks::{RocksDisk, RocksRole};
 pub use rocks_held::RocksHeld;
 pub use rocks_image::{RocksFrozen, SstFile, SstWriter};
+pub use rocks_options::set_state_cache_bytes;
 
 /// What a scan calls for each row; it stops at `Break`.
 pub type Visit<'a> = dyn FnMut(&[u8], &[u8]) -> ControlFlow<()> + 'a;

@@ -1,11 +1,20 @@
 //! RocksDB tuning.
 
+use std::sync::atomic::{AtomicUsize, Ordering};
+
 use rocksdb::{BlockBasedOptions, Cache, DBCompressionType, Env, Options};
 
 use super::{Error, RocksRole};
 
 /// Databases per node: the log and the state.
 const DATABASES: i32 = 2;
+
+static STATE_CACHE_BYTES: AtomicUsize = AtomicUsize::new(64 << 20);
+
+/// Sizes the block cache of the state databases that this process opens from now on.
+pub fn set_state_cache_bytes(bytes: usize) {
+    STATE_CACHE_BYTES.store(bytes, Ordering::Relaxed);
+}
 
 /// Sizes RocksDB's process-wide thread pools. A database runs at most one flush and one compaction at a time, so with
 /// one thread per database in each pool, neither waits for the other.
@@ -42,7 +51,7 @@ pub(super) fn options(role: RocksRole) -> Options {
             options.set_max_write_buffer_number(4);
             options.set_compression_type(DBCompressionType::Lz4);
             table.set_bloom_filter(10.0, false);
-            table.set_block_cache(&Cache::new_lru_cache(64 << 20));
+            table.set_block_cache(&Cache::new_lru_cache(STATE_CACHE_BYTES.load(Ordering::Relaxed)));
         }
     }
     options.set_block_based_table_factory(&table);

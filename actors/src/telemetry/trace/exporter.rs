@@ -4,9 +4,12 @@
 //! writes no rows. The next leader resumes from the last checkpoint, so spans may be repeated but are not skipped.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use opentelemetry_sdk::trace::SpanData;
 use orbit_raft::{Environment, Group, LogId, Part};
+use tokio::sync::{Notify, watch};
+use tokio::time::Instant;
 
 use super::Tracing;
 use super::runs::ActiveRuns;
@@ -23,6 +26,26 @@ const CHUNK_BYTES: usize = 256 << 10;
 const SPANS_MAX: usize = 512;
 /// Entries searched at a time for a checkpoint, going backwards.
 const SEARCH_ENTRIES: u64 = 256;
+const FLUSH_TIME_MAX: Duration = Duration::from_secs(2);
+
+/// Connects a shard's exporter with [`flush`].
+#[derive(Default)]
+pub(crate) struct Progress {
+    /// The first unexported log index.
+    exported: watch::Sender<u64>,
+    flush: Notify,
+}
+
+/// Exports the remaining spans of a shard at shutdown, unless another leader has taken over.
+pub(crate) async fn flush<E: Environment>(shard: &Shard<E>) {
+    let Context { group, telemetry, trace_progress: progress, .. } = &*shard.context;
+    let exports = telemetry.tracing.is_some() && *shard.leads.borrow();
+    if exports && let Ok(last) = applied(group) {
+        progress.flush.notify_one();
+        let mut exported = progress.exported.subscribe();
+        let _ = tokio::time::timeout(FLUSH_TIME_MAX, exported.wait_for(|next| *next > last.index)).await;
+    }
+}
 
 /// Runs until it is dropped with the engine.
 pub(crate) async fn run<E: Environment>(shard: Arc<Shard<E>>, tracing: Tracing) {
@@ -47,6 +70,7 @@ async fn follow<E: Environment>(context: &Context<E>, tracing: &Tracing) -> Resu
     let runs = ActiveRuns::new(group.clone(), context.definitions.clone(), tracing.clone());
     let mut cursor =
         blocking::<E, _>(move || Ok(Cursor { next: resume_index(&group)?, group, runs, has_news: true })).await?;
+    let mut end = 0;
     loop {
         // A checkpoint does not cause another one, so an idle shard writes nothing.
         if cursor.has_news && !context.is_read_only() {
@@ -54,9 +78,13 @@ async fn follow<E: Environment>(context: &Context<E>, tracing: &Tracing) -> Resu
             let checkpoint = Part { kind: PART_TRACE_CHECKPOINT, execution_id, ..Part::default() };
             cursor.has_news = context.group.propose(vec![checkpoint]).await.is_err();
         }
-        tokio::time::sleep(tracing.interval).await;
-        let end = applied(&context.group)?.index + 1;
-        while cursor.next < end {
+        context.trace_progress.exported.send_replace(cursor.next);
+        if cursor.next >= end {
+            let _ = tokio::time::timeout(tracing.interval, context.trace_progress.flush.notified()).await;
+        }
+        end = applied(&context.group)?.index + 1;
+        let next_checkpoint = Instant::now() + tracing.interval;
+        while cursor.next < end && Instant::now() < next_checkpoint {
             let spans;
             (spans, cursor) = blocking::<E, _>(move || Ok((cursor.read(end)?, cursor))).await?;
             if !spans.is_empty() {

@@ -26,6 +26,7 @@ use super::remote::{self, Asks, Remote};
 use crate::client::Client;
 
 mod held;
+mod init;
 mod process;
 mod session;
 mod tasks;
@@ -54,15 +55,22 @@ enum Kind {
 impl Worker {
     pub(crate) fn run(&self, output: &mut Output) -> Vec<Error> {
         let Kind::Exec(exec) = &self.kind;
-        exec.run(output)
+        if std::process::id() != 1 {
+            return exec.run(output);
+        }
+        match remote::block_on(init::supervise()) {
+            Ok(Ok(code)) => std::process::exit(code),
+            Ok(Err(error)) => vec![Error::Runtime(error)],
+            Err(error) => vec![error],
+        }
     }
 }
 
 /// Run a command for each task, passing JSON input on stdin and reading JSON output from stdout.
 ///
 /// Empty stdout means null. A non-zero exit code n fails the task with the code EXIT_n and the end of stderr as the
-/// message. ORBIT_EXECUTION_ID, ORBIT_UNIT, ORBIT_ATTEMPT and ORBIT_IDEMPOTENCY_KEY are set in the command's
-/// environment. If the task is cancelled, the command gets SIGTERM, then SIGKILL after the grace period.
+/// message. ORBIT_EXECUTION_ID, ORBIT_UNIT, ORBIT_ATTEMPT, ORBIT_REDELIVERY and ORBIT_IDEMPOTENCY_KEY are set in the
+/// command's environment. If the task is cancelled, the command gets SIGTERM, then SIGKILL after the grace period.
 #[derive(Debug, clap::Args)]
 pub(crate) struct Exec {
     /// Task to serve, as NAME or NAME@VERSION; NAME alone serves every version that a workflow uses. May be repeated.

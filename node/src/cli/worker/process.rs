@@ -71,6 +71,7 @@ impl Process<'_> {
             .env("ORBIT_UNIT", &self.task.step_id)
             .env("ORBIT_ATTEMPT", self.task.attempt.to_string())
             .env("ORBIT_IDEMPOTENCY_KEY", &self.task.idempotency_key)
+            .env("ORBIT_REDELIVERY", self.task.redelivery.to_string())
             .envs(self.task.traceparent.iter().map(|context| ("TRACEPARENT", context)))
             // Commands have no business with the node.
             .env_remove("ORBIT_TOKEN")

@@ -41,6 +41,9 @@ const SERVICES: [&str; 3] = ["", "orbit.api.v1.OrbitService", "orbit.worker.v1.W
 const STANDARD: [&str; 3] =
     ["grpc.health.v1.Health", "grpc.reflection.v1.ServerReflection", "grpc.reflection.v1alpha.ServerReflection"];
 
+/// Longest health request. It needs no credential, and holds only a service name.
+const HEALTH_BYTES_MAX: usize = 1_024;
+
 struct Border<E: Environment> {
     service: Service<E>,
     names: Names,
@@ -107,7 +110,7 @@ pub(crate) fn secured_router<E: Environment>(
     let orbit = OrbitServiceServer::new(orbit::Clients(service.clone())).max_decoding_message_size(bytes_max);
     // Both, for many clients still know the older one only.
     let (newer, older) = (reflection().build_v1()?, reflection().build_v1alpha()?);
-    let routes = Routes::new(worker).add_service(orbit).add_service(health);
+    let routes = Routes::new(worker).add_service(orbit).add_service(health.max_decoding_message_size(HEALTH_BYTES_MAX));
     let routes = routes.add_service(newer).add_service(older).prepare();
     let border = Arc::new(Border { service, names, access });
     let router = routes

@@ -1,0 +1,35 @@
+//! The duties of PID 1 in a container.
+//!
+//! Orphaned processes become children of PID 1 and stay zombies until it waits for them. Waiting for any child would
+//! take exit statuses from the worker, so the worker runs as a child of this loop.
+
+use std::io;
+use std::os::unix::process::CommandExt;
+use std::process::Command;
+
+use rustix::process::{Pid, Signal, WaitOptions, kill_process, wait};
+use tokio::signal::unix::{SignalKind, signal};
+
+/// Runs this command line again, forwards stop signals to it, and returns its exit code.
+pub(super) async fn supervise() -> io::Result<i32> {
+    let (mut interrupt, mut terminate) = (signal(SignalKind::interrupt())?, signal(SignalKind::terminate())?);
+    let mut exits = signal(SignalKind::child())?;
+    // In this process group, it would get Ctrl-C twice.
+    let worker = Command::new(std::env::current_exe()?).args(std::env::args_os().skip(1)).process_group(0).spawn()?;
+    let worker = Pid::from_child(&worker);
+    loop {
+        tokio::select! {
+            _ = interrupt.recv() => kill_process(worker, Signal::INT)?,
+            _ = terminate.recv() => kill_process(worker, Signal::TERM)?,
+            _ = exits.recv() => {}
+        }
+        while let Some((pid, status)) = wait(WaitOptions::NOHANG)? {
+            if pid == worker {
+                return Ok(status
+                    .exit_status()
+                    .or(status.terminating_signal().map(|signal| 128 + signal))
+                    .unwrap_or(1));
+            }
+        }
+    }
+}

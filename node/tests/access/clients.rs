@@ -1,0 +1,110 @@
+//! A client reaches only its own workflows.
+
+use orbit_node::gateway::http::route::ROUTES;
+use orbit_proto::api::GetExecutionRequest;
+use orbit_proto::api::orbit_service_client::OrbitServiceClient;
+use serde_json::{Value, json};
+
+use super::{call, channel, document, entry, get, grpc, secured, start};
+use crate::process::NodeProcess;
+
+/// Executions `e0` to `e8`. Every third belongs to `bank`.
+fn with_executions() -> NodeProcess {
+    let client = |id, actions| entry("client", id, &format!("workflows = ['shop-*'];actions = [{actions}]"));
+    let node = secured(&(client("shop", "'*'") + &client("limited", "'pause', 'signal', 'list'")));
+    for number in 0..9 {
+        assert_eq!(start(&node, "admin", ["bank", "shop-a", "shop-b"][number % 3], &format!("e{number}")), 201);
+    }
+    node
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn every_route_of_an_execution_checks_its_workflow() {
+    let node = with_executions();
+    for route in ROUTES.iter().filter(|route| route.path.starts_with("/v1/executions/{id}")) {
+        let body = if route.path.ends_with(":start") { json!({"workflow": "shop-a"}) } else { Value::Null };
+        let path = route
+            .path
+            .replace("signals/{name}", "signals/go")
+            .replace("{name}", "all")
+            .replace("/wait", "/wait?timeout_ms=1");
+        let status =
+            |id| call(&node, "shop", &format!("{} {}", route.method, path.replace("{id}", id)), body.clone()).status;
+        assert_eq!(status("e0"), 403, "{path}");
+        assert!(matches!(status("e1"), 200..300 | 409), "{path}");
+    }
+    assert_eq!(get(&node, "admin", "/v1/executions/e0").json()["last_seq"], 3);
+    assert_eq!([start(&node, "shop", "bank", "x"), start(&node, "shop", "shop-a", "x")], [403, 201]);
+    let show = grpc("shop", GetExecutionRequest { execution_id: "e0".to_owned(), run: None });
+    let refused = OrbitServiceClient::new(channel(&node).await).get_execution(show).await.unwrap_err();
+    assert_eq!(refused.code(), tonic::Code::PermissionDenied);
+}
+
+#[test]
+fn lists_counts_and_batches_leave_out_other_workflows() {
+    let node = with_executions();
+    let (mut ids, mut cursor) = (Vec::new(), Some(String::new()));
+    while let Some(after) = cursor {
+        let page = get(&node, "shop", &format!("/v1/executions?limit=1{after}")).json();
+        ids.extend(
+            page["executions"].as_array().unwrap().iter().map(|one| one["execution_id"].as_str().unwrap().to_owned()),
+        );
+        cursor = page["next_cursor"].as_str().map(|cursor| format!("&cursor={cursor}"));
+    }
+    ids.sort();
+    assert_eq!(ids, ["e1", "e2", "e4", "e5", "e7", "e8"]);
+    for (filter, count) in [("", 6), ("?workflow=shop-a", 3), ("?workflow=bank", 0)] {
+        assert_eq!(get(&node, "shop", &format!("/v1/executions:count{filter}")).json()["count"], count);
+    }
+    assert_eq!(get(&node, "shop", "/v1/workflows").json()["workflows"].as_array().unwrap().len(), 2);
+    assert_eq!(get(&node, "shop", "/v1/workflows/bank").status, 403);
+
+    let batch = |caller, filter: &Value| {
+        call(&node, caller, "POST /v1/executions:batch", json!({"filter": filter, "action": "cancel"}))
+    };
+    assert_eq!(batch("limited", &json!({"workflow": "shop-a"})).status, 403);
+    for (filter, allowed) in
+        [(json!({"workflow": "shop-a"}), true), (json!({"workflow": "bank"}), false), (json!({"since": 0}), false)]
+    {
+        let path = format!("/v1/batches/{}", batch("admin", &filter).json()["batch_id"].as_str().unwrap());
+        let stop = call(&node, "shop", &format!("POST {path}/stop"), Value::Null);
+        for response in [batch("shop", &filter), get(&node, "shop", &path), stop] {
+            assert!(
+                if allowed { response.status < 300 } else { response.status == 403 },
+                "{filter}: {}",
+                response.text()
+            );
+        }
+    }
+}
+
+#[test]
+fn one_action_does_not_imply_another() {
+    let node = with_executions();
+    let pause = |caller| call(&node, caller, "POST /v1/executions/e1/pause", Value::Null);
+    assert_eq!(pause("limited").json()["status"], "PAUSED");
+    assert!(pause("shop").text().contains("private") && !pause("limited").text().contains("private"));
+    let body = json!({"workflow": "shop-a"});
+    assert_eq!(call(&node, "limited", "POST /v1/executions/new/signals/go:start", body).status, 403);
+}
+
+#[test]
+fn a_client_deploys_only_documents_within_its_scope() {
+    let node = with_executions();
+    let mut parent = document("shop-parent");
+    parent["steps"] = json!([{"id": "call", "workflow": {"name": "bank", "version": "1.0.0"}}]);
+    for (document, status) in [(document("shop-c"), 201), (document("other"), 403), (parent, 403), (json!({}), 400)] {
+        assert_eq!(call(&node, "shop", "POST /v1/workflows", document).status, status);
+    }
+}
+
+#[test]
+fn a_source_does_not_reveal_the_documents_beside_it() {
+    let node = with_executions();
+    let source = format!("---\n{}\n---\n{}", document("shop-c"), document("payroll"));
+    let deploy = super::request("admin", "POST /v1/workflows", Value::Null).body("application/yaml", source);
+    assert_eq!(deploy.send(node.http).status, 201);
+    let source = |caller, name| get(&node, caller, &format!("/v1/workflows/{name}?form=source")).text().to_owned();
+    assert_eq!(["admin", "shop"].map(|caller| source(caller, "shop-c").contains("payroll")), [true, false]);
+    assert_eq!(source("shop", "shop-a"), document("shop-a").to_string());
+}

@@ -1,0 +1,80 @@
+//! Every route and method with every caller, against the table in the manual.
+
+use orbit_node::gateway::http::route::ROUTES;
+use serde_json::{Value, json};
+
+use super::{SETTINGS, bearer, call, channel, entry, request, secured, unstarted};
+use crate::process::eventually;
+use crate::support::{frame, raw_call};
+
+/// Each has a client of the same name.
+const ACTIONS: [&str; 12] =
+    ["start", "read", "list", "signal", "query", "cancel", "pause", "redrive", "delete", "deploy", "inspect", "*"];
+
+fn expected_refusal(caller: &str, allowed: &str) -> Option<&'static str> {
+    let action = allowed.strip_prefix("clients with ");
+    match (caller, allowed) {
+        (_, "anyone") => None,
+        ("" | "unknown", _) => Some("UNAUTHENTICATED"),
+        ("admin" | "named-admin", _) | (_, "any caller") | ("worker" | "identity", "workers") => None,
+        _ if action.is_some_and(|action| action == caller || (caller == "*" && action != "inspect")) => None,
+        _ => Some("FORBIDDEN"),
+    }
+}
+
+fn refusal(code: &str) -> Option<&str> {
+    ["UNAUTHENTICATED", "FORBIDDEN"].contains(&code).then_some(code)
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn every_route_and_method_follows_the_table() {
+    let clients = ACTIONS.map(|action| entry("client", action, &format!("workflows = ['*'];actions = ['{action}']")));
+    let node = secured(
+        &(clients.concat() + &entry("worker", "identity", "tasks = ['*']") + &entry("admin", "named-admin", "")),
+    );
+    let mut channel = channel(&node).await;
+    let manual = include_str!("../../../docs/permissions.md").replace('`', "");
+    let rows: Vec<Vec<_>> = manual
+        .lines()
+        .filter(|line| line.contains(" /v1/"))
+        .map(|line| line.split('|').map(str::trim).collect())
+        .collect();
+    assert_eq!(rows.len(), ROUTES.len() + 2);
+    for caller in ["", "unknown", "admin", "named-admin", "worker", "identity"].into_iter().chain(ACTIONS) {
+        for row in &rows {
+            // The requests are invalid, so the permitted ones change nothing.
+            let (route, expected) =
+                (format!("{}?invalid=1", row[1].replace(['{', '}'], "")), expected_refusal(caller, row[3]));
+            let response = call(&node, caller, &route, Value::Null);
+            assert_eq!(response.json()["error"]["code"].as_str().and_then(refusal), expected, "{caller:?} {route}");
+            assert_eq!(call(&node, caller, &route.replace("GET", "HEAD"), Value::Null).status, response.status);
+            let service = match row[3] {
+                "anyone" => "grpc.health.v1.Health",
+                "any caller" => "grpc.reflection.v1.ServerReflection",
+                "workers" => "orbit.worker.v1.WorkerService",
+                _ => "orbit.api.v1.OrbitService",
+            };
+            for method in row[2].split(", ").filter(|method| !method.is_empty()) {
+                let token = bearer(caller);
+                let headers = Vec::from_iter((!caller.is_empty()).then_some(("authorization", token.as_str())));
+                let ended =
+                    raw_call(&mut channel, &format!("/{service}/{method}"), frame(0, 1, &[0xff]), &headers).await;
+                assert_ne!(ended.code, tonic::Code::Unimplemented, "{method}");
+                assert_eq!(ended.orbit.as_deref().and_then(refusal), expected, "{caller:?} {method}");
+            }
+        }
+    }
+    assert_eq!(call(&node, "", "GET /v1/other", Value::Null).headers["www-authenticate"], "Bearer");
+}
+
+#[test]
+fn a_node_without_data_checks_the_host_and_the_credential() {
+    let mut node = unstarted("");
+    node.start("server", SETTINGS);
+    eventually("the routes", || (call(&node, "", "POST /v1/cluster/init", Value::Null).status != 503).then_some(()));
+    for route in ["POST /v1/cluster/init", "POST /v1/cluster/join"] {
+        assert_eq!(["", "worker"].map(|caller| call(&node, caller, route, Value::Null).status), [401, 403]);
+        assert_eq!(request("admin", route, Value::Null).header("host", "other.example").send(node.http).status, 403);
+    }
+    assert_eq!(call(&node, "admin", "POST /v1/cluster/init", json!({})).status, 200);
+}

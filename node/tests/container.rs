@@ -1,0 +1,65 @@
+//! Behaviour that container platforms rely on.
+
+use std::process::{Command, Stdio};
+
+use rustix::process::{Pid, Signal, kill_process};
+
+use crate::process::{Guard, NodeProcess, eventually, run};
+
+#[test]
+fn the_memory_limit_sizes_the_block_cache() {
+    let mut node = NodeProcess::dev("--limits-memory-bytes=2147483648");
+    node.stop();
+    let rocksdb_log = std::fs::read_to_string(node.dir.path().join(".orbit/state/LOG")).unwrap();
+    assert!(rocksdb_log.contains("capacity : 268435456"));
+}
+
+#[test]
+fn a_restarted_node_is_ready_only_when_it_has_caught_up() {
+    const APPLIED: &str = "orbit_shard_applied_index{shard=\"0\"}";
+    let [node, _second, late] = &mut NodeProcess::cluster("--cluster-shards=1");
+    late.stop();
+    node.deploy("{name: one, version: 1.0.0, steps: [{id: a, compute: '1'}]}");
+    let body = serde_json::json!({"workflow": "one", "input": {"text": "x".repeat(500_000)}}).to_string();
+    for _ in 0..40 {
+        node.ok(crate::support::Ask::new("POST", "/v1/executions").json(&body));
+    }
+    let committed = node.metric(APPLIED).unwrap();
+    late.start("server", "--cluster-shards=1");
+    late.wait_until_ready();
+    assert!(late.metric(APPLIED).unwrap() >= committed);
+}
+
+#[test]
+fn a_worker_that_is_pid_1_reaps_orphans_and_stops_on_sigterm() {
+    let unshare = || {
+        let mut command = Command::new("unshare");
+        command.args(["--pid", "--kill-child", "--mount-proc"]);
+        command
+    };
+    if let Err(error) = run(unshare().arg("true")) {
+        assert!(std::env::var_os("CI").is_none(), "{error}");
+        return eprintln!("skipped: this user cannot create a PID namespace");
+    }
+    let node = NodeProcess::dev("");
+    node.deploy("{name: one, version: 1.0.0, tasks: {work: {version: 1.0.0}}, steps: [{id: a, task: work}]}");
+    // The task ends once its orphan has left the process table.
+    let script = "orphan=$(sleep 0.1 & echo $!); while [ -e /proc/$orphan ]; do sleep 0.05; done";
+    let mut worker = unshare();
+    worker.args([env!("CARGO_BIN_EXE_orbit"), "worker", "exec", "--task=work", "--", "sh", "-c", script]);
+    let mut worker = Guard(worker.env("ORBIT_ADDRESS", node.http.to_string()).stdout(Stdio::null()).spawn().unwrap());
+    node.cli("start one --id e").unwrap();
+    eventually("the task", || node.cli("show e").unwrap().find("e: COMPLETED"));
+    let pid_1 = run(Command::new("pgrep").args(["-P", &worker.0.id().to_string()])).unwrap();
+    kill_process(Pid::from_raw(pid_1.trim().parse().unwrap()).unwrap(), Signal::TERM).unwrap();
+    assert!(eventually("the worker to stop", || worker.0.try_wait().unwrap()).success());
+}
+
+#[test]
+fn init_can_be_made_to_wait_for_every_seed() {
+    let (mut node, mut seed) = (NodeProcess::new(), NodeProcess::new());
+    node.start("server", &format!("--cluster-seeds={} --cluster-init-needs-all-seeds=true", seed.peer));
+    eventually("the refusal", || node.cli("init --retry-for 0").unwrap_err().find("may belong to a cluster"));
+    seed.start("server", "");
+    node.cli("init --retry-for 60s").unwrap();
+}
