@@ -120,6 +120,7 @@ def scale(load: Workload) -> None:
     ORBIT.upgrade("--set replicas=5")
     ORBIT.wait_healthy(5)
     load.wait_for_progress()
+    run("kubectl label pod orbit-3 orbit-4 orbit/serving-")
     for pod in ("orbit-4", "orbit-3"):
         run(f"kubectl exec orbit-0 -- orbit leave --node {ORBIT.members()[pod]}")
         wait_unready(pod)

@@ -17,6 +17,7 @@ from workload import Workload
 Scenario = Callable[[Workload], None]
 ALL: list[Scenario] = [
     scenarios.refused_changes,
+    scenarios.scale,
     scenarios.rolling_upgrade,
     scenarios.rollback,
     scenarios.zombies,
@@ -26,7 +27,6 @@ ALL: list[Scenario] = [
     scenarios.lost_machine,
     scenarios.cut_link,
     scenarios.lost_volume,
-    scenarios.scale,
     scenarios.reinstall,
     scenarios.full_disk,
     tls_scenarios.enable_tls,

@@ -9,6 +9,8 @@ metadata:
 spec:
   type: {{ .Values.service.type }}
   selector: {{- include "orbit.serverSelector" . | nindent 4 }}
+    # Removing this label from a pod stops new client connections to it.
+    orbit/serving: "true"
   ports:
     - {name: http, port: 7400, targetPort: http}
     - {name: grpc, port: 7401, targetPort: grpc}

@@ -16,7 +16,8 @@ spec:
   template:
     metadata:
       {{- $selector := include "orbit.serverSelector" . | fromYaml }}
-      labels: {{- merge (dict) $selector .Values.podLabels .Values.commonLabels | toYaml | nindent 8 }}
+      {{- $serving := dict "orbit/serving" "true" }}
+      labels: {{- merge $serving $selector .Values.podLabels .Values.commonLabels | toYaml | nindent 8 }}
       {{- with .Values.podAnnotations }}
       annotations: {{- toYaml . | nindent 8 }}
       {{- end }}

@@ -112,6 +112,8 @@ spec:
     app.kubernetes.io/name: orbit
     app.kubernetes.io/instance: "orbit"
     app.kubernetes.io/component: server
+    # Removing this label from a pod stops new client connections to it.
+    orbit/serving: "true"
   ports:
     - {name: http, port: 7400, targetPort: http}
     - {name: grpc, port: 7401, targetPort: grpc}
@@ -170,6 +172,7 @@ spec:
         app.kubernetes.io/component: server
         app.kubernetes.io/instance: orbit
         app.kubernetes.io/name: orbit
+        orbit/serving: "true"
     spec:
       serviceAccountName: orbit
       automountServiceAccountToken: false

@@ -99,6 +99,8 @@ spec:
     app.kubernetes.io/name: orbit
     app.kubernetes.io/instance: "orbit"
     app.kubernetes.io/component: server
+    # Removing this label from a pod stops new client connections to it.
+    orbit/serving: "true"
   ports:
     - {name: http, port: 7400, targetPort: http}
     - {name: grpc, port: 7401, targetPort: grpc}
@@ -159,6 +161,7 @@ spec:
         app.kubernetes.io/component: server
         app.kubernetes.io/instance: orbit
         app.kubernetes.io/name: orbit
+        orbit/serving: "true"
         team: platform
         tier: data
       annotations:
