@@ -148,6 +148,11 @@ async fn a_cancelled_parent_waits_for_its_children() {
     node.cancel("p", "enough", false).await.unwrap();
     // Both are waited for; what they did is undone before they say that they have ended.
     for task in &tasks {
+        // The cancel travels through the outbox. A child that completes before it arrives has nothing to undo.
+        eventually("the cancel of the child", async || {
+            events(&node, &task.execution_id).await.into_iter().find(|event| event.starts_with("CancelRequested"))
+        })
+        .await;
         assert_eq!(node.show("p", None).await.unwrap().summary.status, "RUNNING");
         complete(&node, task, "{}").await;
         let undo = poll(&node, &session).await;

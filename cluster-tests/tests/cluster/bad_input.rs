@@ -177,7 +177,6 @@ fn a_second_node_of_a_name_is_not_taken_in() {
         second.start(&launch()).unwrap();
         until("the second n1 says that it is not taken in", async || second.log().contains("join request was refused"))
             .await;
-        println!("{}", second.log().lines().find(|line| line.contains("not taken in")).unwrap());
         // It was said that it is not reached, with the name of an HTTP/2 frame.
         let ports: Vec<String> = scene.nodes.iter().map(|node| node.addresses().http).collect();
         let lost = world.add_node("n5", &options().config(Config::new().with("cluster.seeds", ports))).unwrap();
