@@ -43,8 +43,9 @@ impl Fields {
             ("payload", "signal", self.payload.is_some()),
         ];
         let action = self.action.as_str();
+        let unknown = || validate::refused(format!("`action` is {action:?}; expected one of {}", ACTIONS.join(", ")));
         if !ACTIONS.contains(&action) {
-            return validate::refused(format!("`action` is {action:?}; expected one of {}", ACTIONS.join(", ")));
+            return unknown();
         }
         if let Some((field, of, _)) = said.into_iter().find(|(_, of, is_said)| *is_said && *of != action) {
             return validate::refused(format!("`{field}` belongs to the action {of}, not to {action}; leave it out"));
@@ -62,7 +63,8 @@ impl Fields {
                 }
                 None => return validate::refused("`signal` is missing; name the signal"),
             },
-            _ => BatchAction::Delete,
+            "delete" => BatchAction::Delete,
+            _ => return unknown(),
         })
     }
 }

@@ -9,6 +9,9 @@ pub enum Caller {
     Open,
 }
 
+/// Placeholder argument of service methods. The service handle carries the real caller.
+pub(super) const CALLER: Caller = Caller::Open;
+
 impl std::fmt::Display for Caller {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         match self {

@@ -22,8 +22,8 @@ use workflow::document::Format;
 use super::convert;
 use super::error::status;
 use super::for_caller;
-use super::worker::CALLER;
 use crate::gateway::Service;
+use crate::gateway::caller::CALLER;
 use crate::gateway::cluster::intent;
 
 /// Answers clients.

@@ -31,8 +31,8 @@ use tonic::{Status, Streaming};
 
 use super::convert::{self, payload};
 use super::error::{from_below, status};
-use super::worker::CALLER;
 use crate::gateway::Service;
+use crate::gateway::caller::CALLER;
 
 /// How long a worker may take for its first message.
 const HELLO_TIME_MAX: Duration = Duration::from_secs(10);

@@ -17,10 +17,7 @@ use super::error::status;
 use super::for_caller;
 use super::stream;
 use crate::gateway::Service;
-use crate::gateway::caller::Caller;
-
-/// The service handle carries the real caller.
-pub(super) const CALLER: Caller = Caller::Open;
+use crate::gateway::caller::CALLER;
 
 /// Answers workers.
 pub(super) struct Workers<E: Environment>(pub(super) Service<E>);

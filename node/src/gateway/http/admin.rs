@@ -10,9 +10,9 @@ use serde::Deserialize;
 use super::answer::{json, refusal};
 use super::call::{Call, read_json};
 use super::number::Number;
-use super::operation::CALLER;
 use super::query::Nothing;
 use crate::gateway::Service;
+use crate::gateway::caller::CALLER;
 
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]

@@ -1,4 +1,4 @@
-//! One action on many executions.
+//! Handlers of batches, which apply one action to all executions that match a filter.
 
 use axum::http::StatusCode;
 use axum::response::Response;
@@ -12,11 +12,10 @@ use super::answer::json;
 use super::call::Call;
 use super::filter::Filter;
 use super::json::given;
-use super::operation::CALLER;
 use super::query::Nothing;
-use super::route::Operation;
 use crate::gateway::Service;
 use crate::gateway::batch::Fields;
+use crate::gateway::caller::CALLER;
 
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
@@ -56,19 +55,20 @@ impl BatchBody {
     }
 }
 
-pub(super) async fn run<E: Environment>(service: &Service<E>, operation: Operation, call: &Call) -> Result<Response> {
+pub(super) async fn start<E: Environment>(service: &Service<E>, call: &Call) -> Result<Response> {
     let Nothing {} = call.query()?;
-    let id = call.path("id");
-    match operation {
-        Operation::StartBatch => {
-            let started = service.start_batch(CALLER, call.json::<BatchBody>()?.request()?).await?;
-            let status = if started.batch_id.is_some() { StatusCode::ACCEPTED } else { StatusCode::OK };
-            json(status, &started)
-        }
-        Operation::StopBatch => {
-            let Nothing {} = call.json()?;
-            json(StatusCode::OK, &service.stop_batch(CALLER, id).await?)
-        }
-        _ => json(StatusCode::OK, &service.batch(CALLER, id).await?),
-    }
+    let started = service.start_batch(CALLER, call.json::<BatchBody>()?.request()?).await?;
+    let status = if started.batch_id.is_some() { StatusCode::ACCEPTED } else { StatusCode::OK };
+    json(status, &started)
+}
+
+pub(super) async fn get<E: Environment>(service: &Service<E>, call: &Call) -> Result<Response> {
+    let Nothing {} = call.query()?;
+    json(StatusCode::OK, &service.batch(CALLER, call.path("id")).await?)
+}
+
+pub(super) async fn stop<E: Environment>(service: &Service<E>, call: &Call) -> Result<Response> {
+    let Nothing {} = call.query()?;
+    let Nothing {} = call.json()?;
+    json(StatusCode::OK, &service.stop_batch(CALLER, call.path("id")).await?)
 }

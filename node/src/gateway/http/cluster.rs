@@ -1,4 +1,4 @@
-//! The nodes of the cluster.
+//! Handlers of cluster administration.
 
 use axum::http::StatusCode;
 use axum::response::Response;
@@ -10,10 +10,9 @@ use serde::Deserialize;
 use super::answer::json;
 use super::call::Call;
 use super::number::Number;
-use super::operation::CALLER;
 use super::query::{Nothing, Without};
-use super::route::Operation;
 use crate::gateway::Service;
+use crate::gateway::caller::CALLER;
 use crate::gateway::cluster::intent;
 use crate::server::Founded;
 
@@ -40,37 +39,46 @@ struct RaiseBody {
     dry_run: bool,
 }
 
-pub(super) async fn run<E: Environment>(service: &Service<E>, operation: Operation, call: &Call) -> Result<Response> {
-    if operation == Operation::Plan {
-        let Without { without, lost } = call.query()?;
-        return json(StatusCode::OK, &service.plan(CALLER, without.map(|node| node.0), lost).await?);
-    }
+pub(super) async fn get<E: Environment>(service: &Service<E>, call: &Call) -> Result<Response> {
     let Nothing {} = call.query()?;
-    match operation {
-        Operation::Init => {
-            let Nothing {} = call.json()?;
-            json(StatusCode::OK, &Founded::from(&service.identity(CALLER)?))
-        }
-        Operation::Leave => {
-            let body: LeaveBody = call.json()?;
-            service.leave(CALLER, body.node_id.0, body.lost).await?;
-            json(StatusCode::OK, &service.cluster(CALLER).await?)
-        }
-        Operation::Transfer => {
-            let TransferBody { shard, to, hold_ms } = call.json()?;
-            let (shard, hold_ms) = (shard.map(Number::small), hold_ms.map(|time| time.0));
-            json(StatusCode::OK, &service.transfer(CALLER, shard, to.0, hold_ms).await?)
-        }
-        Operation::Raise => {
-            let body: RaiseBody = call.json()?;
-            let Raised { from, to, raised } = service.raise(CALLER, intent(body.dry_run)).await?;
-            json(StatusCode::OK, &serde_json::json!({ "from": from, "to": to, "raised": raised }))
-        }
-        Operation::Drain => {
-            let Nothing {} = call.json()?;
-            service.drain(CALLER)?;
-            json(StatusCode::ACCEPTED, &serde_json::json!({}))
-        }
-        _ => json(StatusCode::OK, &service.cluster(CALLER).await?),
-    }
+    json(StatusCode::OK, &service.cluster(CALLER).await?)
+}
+
+pub(super) fn init<E: Environment>(service: &Service<E>, call: &Call) -> Result<Response> {
+    let Nothing {} = call.query()?;
+    let Nothing {} = call.json()?;
+    json(StatusCode::OK, &Founded::from(&service.identity(CALLER)?))
+}
+
+pub(super) async fn plan<E: Environment>(service: &Service<E>, call: &Call) -> Result<Response> {
+    let Without { without, lost } = call.query()?;
+    json(StatusCode::OK, &service.plan(CALLER, without.map(|node| node.0), lost).await?)
+}
+
+pub(super) async fn leave<E: Environment>(service: &Service<E>, call: &Call) -> Result<Response> {
+    let Nothing {} = call.query()?;
+    let body: LeaveBody = call.json()?;
+    service.leave(CALLER, body.node_id.0, body.lost).await?;
+    json(StatusCode::OK, &service.cluster(CALLER).await?)
+}
+
+pub(super) async fn transfer<E: Environment>(service: &Service<E>, call: &Call) -> Result<Response> {
+    let Nothing {} = call.query()?;
+    let TransferBody { shard, to, hold_ms } = call.json()?;
+    let (shard, hold_ms) = (shard.map(Number::small), hold_ms.map(|time| time.0));
+    json(StatusCode::OK, &service.transfer(CALLER, shard, to.0, hold_ms).await?)
+}
+
+pub(super) async fn upgrade_format<E: Environment>(service: &Service<E>, call: &Call) -> Result<Response> {
+    let Nothing {} = call.query()?;
+    let body: RaiseBody = call.json()?;
+    let Raised { from, to, raised } = service.raise(CALLER, intent(body.dry_run)).await?;
+    json(StatusCode::OK, &serde_json::json!({ "from": from, "to": to, "raised": raised }))
+}
+
+pub(super) fn drain<E: Environment>(service: &Service<E>, call: &Call) -> Result<Response> {
+    let Nothing {} = call.query()?;
+    let Nothing {} = call.json()?;
+    service.drain(CALLER)?;
+    json(StatusCode::ACCEPTED, &serde_json::json!({}))
 }

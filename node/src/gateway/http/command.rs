@@ -1,4 +1,4 @@
-//! What is said to an execution that is there, and what it is asked.
+//! Handlers of commands and queries on one execution.
 
 use axum::http::StatusCode;
 use axum::response::Response;
@@ -11,10 +11,9 @@ use workflow::value::Payload;
 use super::answer::{empty, json};
 use super::call::Call;
 use super::json::{Input, given};
-use super::operation::CALLER;
 use super::query::{Ask, Dedup, Nothing};
-use super::route::Operation;
 use crate::gateway::Service;
+use crate::gateway::caller::CALLER;
 
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
@@ -47,42 +46,38 @@ struct RedriveBody {
     output: Option<Payload>,
 }
 
-pub(super) async fn run<E: Environment>(service: &Service<E>, operation: Operation, call: &Call) -> Result<Response> {
-    match operation {
-        Operation::Signal => return signal(service, call).await,
-        Operation::Query => return query(service, call).await,
-        _ => {
-            let Nothing {} = call.query()?;
-        }
-    }
-    let id = call.path("id");
-    let state = match operation {
-        Operation::SignalWithStart => return signal_with_start(service, call).await,
-        Operation::Delete => {
-            service.delete(CALLER, id).await?;
-            return Ok(empty());
-        }
-        Operation::Redrive => {
-            let RedriveBody { steps, action, output } = call.json()?;
-            service.redrive(CALLER, Redrive { execution_id: id.to_owned(), steps, action, output }).await?
-        }
-        Operation::Pause => {
-            let Nothing {} = call.json()?;
-            service.pause(CALLER, id).await?
-        }
-        Operation::Resume => {
-            let Nothing {} = call.json()?;
-            service.resume(CALLER, id).await?
-        }
-        _ => {
-            let CancelBody { reason, force } = call.json()?;
-            service.cancel(CALLER, id, &reason, force).await?
-        }
-    };
-    json(StatusCode::OK, &state)
+pub(super) async fn cancel<E: Environment>(service: &Service<E>, call: &Call) -> Result<Response> {
+    let Nothing {} = call.query()?;
+    let CancelBody { reason, force } = call.json()?;
+    json(StatusCode::OK, &service.cancel(CALLER, call.path("id"), &reason, force).await?)
 }
 
-async fn signal<E: Environment>(service: &Service<E>, call: &Call) -> Result<Response> {
+pub(super) async fn pause<E: Environment>(service: &Service<E>, call: &Call) -> Result<Response> {
+    let Nothing {} = call.query()?;
+    let Nothing {} = call.json()?;
+    json(StatusCode::OK, &service.pause(CALLER, call.path("id")).await?)
+}
+
+pub(super) async fn resume<E: Environment>(service: &Service<E>, call: &Call) -> Result<Response> {
+    let Nothing {} = call.query()?;
+    let Nothing {} = call.json()?;
+    json(StatusCode::OK, &service.resume(CALLER, call.path("id")).await?)
+}
+
+pub(super) async fn redrive<E: Environment>(service: &Service<E>, call: &Call) -> Result<Response> {
+    let Nothing {} = call.query()?;
+    let RedriveBody { steps, action, output } = call.json()?;
+    let request = Redrive { execution_id: call.path("id").to_owned(), steps, action, output };
+    json(StatusCode::OK, &service.redrive(CALLER, request).await?)
+}
+
+pub(super) async fn delete<E: Environment>(service: &Service<E>, call: &Call) -> Result<Response> {
+    let Nothing {} = call.query()?;
+    service.delete(CALLER, call.path("id")).await?;
+    Ok(empty())
+}
+
+pub(super) async fn signal<E: Environment>(service: &Service<E>, call: &Call) -> Result<Response> {
     let Dedup { dedup_id } = call.query()?;
     let request = SendSignal {
         execution_id: call.path("id").to_owned(),
@@ -94,7 +89,8 @@ async fn signal<E: Environment>(service: &Service<E>, call: &Call) -> Result<Res
     json(StatusCode::OK, &service.signal(CALLER, request).await?)
 }
 
-async fn signal_with_start<E: Environment>(service: &Service<E>, call: &Call) -> Result<Response> {
+pub(super) async fn signal_with_start<E: Environment>(service: &Service<E>, call: &Call) -> Result<Response> {
+    let Nothing {} = call.query()?;
     let body: SignalWithStartBody = call.json()?;
     let id = call.path("id").to_owned();
     let start = StartExecution {
@@ -117,7 +113,7 @@ async fn signal_with_start<E: Environment>(service: &Service<E>, call: &Call) ->
     json(status, &signalled)
 }
 
-async fn query<E: Environment>(service: &Service<E>, call: &Call) -> Result<Response> {
+pub(super) async fn query<E: Environment>(service: &Service<E>, call: &Call) -> Result<Response> {
     let Ask { wait_ms } = call.query()?;
     let answer = service.query(CALLER, call.path("id"), call.path("name"), wait_ms.map(|time| time.0)).await?;
     json(StatusCode::OK, &answer)

@@ -1,18 +1,13 @@
-//! HTTP: the routes of the API, one table, over the service.
+//! The HTTP API.
 //!
-//! - [`route`]: the table;
-//! - `call`: a request as operations see it, with its body read;
-//! - `json`: what bodies and payloads must look like;
-//! - `query`: what may stand behind the question mark;
-//! - `filter`: which executions are wanted;
-//! - `answer`: answers and errors;
-//! - `openapi`: what the routes take and answer, for programs;
-//! - `operation`: from a call to the service and back;
-//! - `command`: the same for what is said to an execution that is there;
-//! - `batch`, `cluster`: the same for what is done to many, and for the nodes.
+//! - [`route`]: the route table;
+//! - `operation`: maps each operation to its handler;
+//! - `node`, `workflows`, `executions`, `command`, `batch`, `cluster`, `admin`, `workers`: the handlers;
+//! - `call`, `json`, `query`, `filter`, `number`: request parsing;
+//! - `answer`: response and error encoding;
+//! - `openapi`: the OpenAPI document.
 //!
-//! A request goes through [`guard`](super::guard) first. Every answer, also to what was never understood, carries the
-//! version of the API and an id of the request.
+//! Every request passes [`guard`](super::guard) first. Every response carries the API version and a request id.
 
 use std::panic::AssertUnwindSafe;
 use std::sync::Arc;
@@ -36,13 +31,17 @@ mod batch;
 mod call;
 mod cluster;
 mod command;
+mod executions;
 mod filter;
 mod json;
+mod node;
 mod number;
 mod openapi;
 mod operation;
 mod query;
 pub mod route;
+mod workers;
+mod workflows;
 
 pub(crate) use answer::refusal;
 use call::Call;
@@ -114,7 +113,7 @@ async fn answer_one<E: Environment>(
     let answered = async {
         let service = service.for_request(request.extensions())?;
         let call = Call::read(route, path, request, service.limits()).await?;
-        operation::run(&service, call.operation(), &call).await
+        operation::run(&service, &call).await
     };
     answered.await.unwrap_or_else(|error| refusal(&error))
 }

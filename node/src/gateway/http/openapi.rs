@@ -3,9 +3,11 @@
 //!
 //! Answers may get further fields in later versions; so their shapes do not forbid them.
 
+#![deny(clippy::wildcard_enum_match_arm, clippy::match_wildcard_for_single_variants)]
+
 use serde_json::{Map, Value, json};
 
-use super::route::{Operation, ROUTES, Route, Takes};
+use super::route::{Operation as Op, ROUTES, Route, Takes};
 use crate::gateway::API_VERSION;
 
 /// Parameters and shapes, by name.
@@ -37,17 +39,10 @@ fn operation(route: &Route) -> Value {
         "summary": summary(route.operation),
         "responses": responses(route.operation),
     });
-    let in_path = route.path.split('/').filter_map(|part| part.strip_prefix('{')?.split('}').next());
-    let in_path = in_path.map(|name| match (name, route.operation) {
-        ("id", Operation::Batch | Operation::StopBatch) => "batch_id",
-        ("name", Operation::Signal | Operation::SignalWithStart) => "signal",
-        ("name", Operation::Query) => "query",
-        (name, _) => name,
-    });
-    let parameters: Vec<_> = in_path.chain(parameters(route.operation).iter().copied()).collect();
+    let parameters = parameters(route.operation);
     if !parameters.is_empty() {
         let refer = |name| json!({"$ref": format!("#/components/parameters/{name}")});
-        operation["parameters"] = parameters.into_iter().map(refer).collect();
+        operation["parameters"] = parameters.iter().map(refer).collect();
     }
     if let Some(body) = body(route) {
         operation["requestBody"] = body;
@@ -55,123 +50,119 @@ fn operation(route: &Route) -> Value {
     operation
 }
 
-fn summary(operation: Operation) -> &'static str {
+fn summary(operation: Op) -> &'static str {
     match operation {
-        Operation::Health => "Get the node's health",
-        Operation::Metrics => "Get Prometheus metrics",
-        Operation::OpenApi => "Get this OpenAPI document",
-        Operation::Deploy => "Register workflows atomically",
-        Operation::Workflows => "List workflows",
-        Operation::LatestWorkflow => "Get the latest version of a workflow",
-        Operation::Workflow => "Get a version of a workflow",
-        Operation::Start => "Start an execution",
-        Operation::List => "List executions, newest first",
-        Operation::Count => "Count executions",
-        Operation::Show => "Get the state of an execution",
-        Operation::Units => "List the units of an execution",
-        Operation::Input => "Get the input of an execution",
-        Operation::Output => "Get the output of an execution",
-        Operation::History => "Get the history of an execution",
-        Operation::Runs => "List the runs of an execution",
-        Operation::Wait => "Get the state once the execution finishes or the wait times out",
-        Operation::Cancel => "Cancel an execution and run its compensations",
-        Operation::Signal => "Send a signal; the body is the payload",
-        Operation::SignalWithStart => "Send a signal, starting the execution if it does not exist",
-        Operation::Query => "Evaluate a query",
-        Operation::Pause => "Pause an execution",
-        Operation::Resume => "Resume a paused execution",
-        Operation::Redrive => "Redrive a failed execution or suspended units",
-        Operation::Delete => "Delete a finished execution with all its runs",
-        Operation::StartBatch => "Start a batch: one action on all executions that match a filter",
-        Operation::Batch => "Get the progress of a batch",
-        Operation::StopBatch => "Stop a batch",
-        Operation::Cluster => "List the nodes of the cluster",
-        Operation::Init => "Create a cluster on this node, unless it belongs to one",
-        Operation::Plan => "List pending shard moves, optionally as if a node had left",
-        Operation::Transfer => "Transfer the leadership of a shard to one of its voters",
-        Operation::Leave => "Permanently remove a node from the cluster",
-        Operation::Raise => "Upgrade the cluster format to the newest this node supports",
-        Operation::Drain => "Transfer leadership, finish in-flight work and shut down",
-        Operation::Check => "Check the consistency of one or all shards (read-only)",
-        Operation::Workers => "List workers recently seen by this node",
-        Operation::Register => "Register a worker, or resume its session",
-        Operation::Heartbeat => "Send a worker heartbeat with the tokens it holds",
-        Operation::Poll => "Poll for tasks",
-        Operation::Unregister => "End a session",
-        Operation::Complete => "Report a success",
-        Operation::Fail => "Report a failure",
-        Operation::TaskHeartbeat => "Send a task heartbeat",
+        Op::Health => "Get the node's health",
+        Op::Metrics => "Get Prometheus metrics",
+        Op::OpenApi => "Get this OpenAPI document",
+        Op::Deploy => "Register workflows atomically",
+        Op::Workflows => "List workflows",
+        Op::LatestWorkflow => "Get the latest version of a workflow",
+        Op::Workflow => "Get a version of a workflow",
+        Op::Start => "Start an execution",
+        Op::List => "List executions, newest first",
+        Op::Count => "Count executions",
+        Op::Show => "Get the state of an execution",
+        Op::Units => "List the units of an execution",
+        Op::Input => "Get the input of an execution",
+        Op::Output => "Get the output of an execution",
+        Op::History => "Get the history of an execution",
+        Op::Runs => "List the runs of an execution",
+        Op::Wait => "Get the state once the execution finishes or the wait times out",
+        Op::Cancel => "Cancel an execution and run its compensations",
+        Op::Signal => "Send a signal; the body is the payload",
+        Op::SignalWithStart => "Send a signal, starting the execution if it does not exist",
+        Op::Query => "Evaluate a query",
+        Op::Pause => "Pause an execution",
+        Op::Resume => "Resume a paused execution",
+        Op::Redrive => "Redrive a failed execution or suspended units",
+        Op::Delete => "Delete a finished execution with all its runs",
+        Op::StartBatch => "Start a batch: one action on all executions that match a filter",
+        Op::Batch => "Get the progress of a batch",
+        Op::StopBatch => "Stop a batch",
+        Op::Cluster => "List the nodes of the cluster",
+        Op::Init => "Create a cluster on this node, unless it belongs to one",
+        Op::Plan => "List pending shard moves, optionally as if a node had left",
+        Op::Transfer => "Transfer the leadership of a shard to one of its voters",
+        Op::Leave => "Permanently remove a node from the cluster",
+        Op::Raise => "Upgrade the cluster format to the newest this node supports",
+        Op::Drain => "Transfer leadership, finish in-flight work and shut down",
+        Op::Check => "Check the consistency of one or all shards (read-only)",
+        Op::Workers => "List workers recently seen by this node",
+        Op::Register => "Register a worker, or resume its session",
+        Op::Heartbeat => "Send a worker heartbeat with the tokens it holds",
+        Op::Poll => "Poll for tasks",
+        Op::Unregister => "End a session",
+        Op::Complete => "Report a success",
+        Op::Fail => "Report a failure",
+        Op::TaskHeartbeat => "Send a task heartbeat",
     }
 }
 
-/// What may stand behind the question mark or in a header, by the names of the components.
-fn parameters(operation: Operation) -> &'static [&'static str] {
+/// Component names of the path, query and header parameters, in that order.
+fn parameters(operation: Op) -> &'static [&'static str] {
     match operation {
-        Operation::LatestWorkflow | Operation::Workflow => &["form"],
-        Operation::Start | Operation::SignalWithStart => &["traceparent"],
-        Operation::Signal => &["dedup_id"],
-        Operation::Query => &["wait_ms"],
-        Operation::List => {
+        Op::LatestWorkflow => &["name", "form"],
+        Op::Workflow => &["name", "version", "form"],
+        Op::Start => &["traceparent"],
+        Op::SignalWithStart => &["id", "signal", "traceparent"],
+        Op::Signal => &["id", "signal", "dedup_id"],
+        Op::Query => &["id", "query", "wait_ms"],
+        Op::List => {
             &["status", "of_workflow", "of_version", "since", "until", "attention", "attributes", "limit", "cursor"]
         }
-        Operation::Count => &["status", "of_workflow", "of_version", "since", "until", "attention", "attributes"],
-        Operation::Show | Operation::Input | Operation::Output => &["run"],
-        Operation::Units => &["run", "prefix", "cursor"],
-        Operation::History => &["run", "from", "events"],
-        Operation::Wait => &["timeout_ms"],
-        Operation::Plan => &["without", "lost"],
-        _ => &[],
+        Op::Count => &["status", "of_workflow", "of_version", "since", "until", "attention", "attributes"],
+        Op::Show | Op::Input | Op::Output => &["id", "run"],
+        Op::Units => &["id", "run", "prefix", "cursor"],
+        Op::History => &["id", "run", "from", "events"],
+        Op::Wait => &["id", "timeout_ms"],
+        Op::Runs | Op::Cancel | Op::Pause | Op::Resume | Op::Redrive | Op::Delete => &["id"],
+        Op::Batch | Op::StopBatch => &["batch_id"],
+        Op::Plan => &["without", "lost"],
+        Op::Health | Op::Metrics | Op::OpenApi | Op::Deploy | Op::Workflows | Op::StartBatch => &[],
+        Op::Cluster | Op::Init | Op::Transfer | Op::Leave | Op::Raise | Op::Drain | Op::Check => &[],
+        Op::Workers | Op::Register | Op::Heartbeat | Op::Poll | Op::Unregister => &[],
+        Op::Complete | Op::Fail | Op::TaskHeartbeat => &[],
     }
 }
 
 fn body(route: &Route) -> Option<Value> {
-    let shape = match route.operation {
-        Operation::Start => "StartBody",
-        Operation::Cancel => "CancelBody",
-        Operation::Signal => "Json",
-        Operation::SignalWithStart => "SignalWithStartBody",
-        Operation::Pause | Operation::Resume => "NoBody",
-        Operation::Redrive => "RedriveBody",
-        Operation::StartBatch => "BatchBody",
-        Operation::StopBatch | Operation::Init | Operation::Drain => "NoBody",
-        Operation::Leave => "LeaveBody",
-        Operation::Transfer => "TransferBody",
-        Operation::Check => "CheckBody",
-        Operation::Raise => "RaiseBody",
-        Operation::Register => "RegisterRequest",
-        Operation::Heartbeat => "HeartbeatRequest",
-        Operation::Poll => "PollRequest",
-        Operation::Unregister => "UnregisterRequest",
-        Operation::Complete => "CompleteRequest",
-        Operation::Fail => "FailRequest",
-        Operation::TaskHeartbeat => "TaskHeartbeatRequest",
-        _ => "Document",
+    const REQUIRED: bool = true;
+    // An absent body is read as `{}`.
+    const OPTIONAL: bool = false;
+    let (shape, required) = match route.operation {
+        Op::Deploy => ("Document", REQUIRED),
+        Op::Start => ("StartBody", REQUIRED),
+        Op::Cancel => ("CancelBody", OPTIONAL),
+        Op::Signal => ("Json", OPTIONAL),
+        Op::SignalWithStart => ("SignalWithStartBody", REQUIRED),
+        Op::Pause | Op::Resume => ("NoBody", OPTIONAL),
+        Op::Redrive => ("RedriveBody", OPTIONAL),
+        Op::StartBatch => ("BatchBody", REQUIRED),
+        Op::StopBatch | Op::Init | Op::Drain => ("NoBody", OPTIONAL),
+        Op::Leave => ("LeaveBody", REQUIRED),
+        Op::Transfer => ("TransferBody", REQUIRED),
+        Op::Check => ("CheckBody", OPTIONAL),
+        Op::Raise => ("RaiseBody", REQUIRED),
+        Op::Register => ("RegisterRequest", REQUIRED),
+        Op::Heartbeat => ("HeartbeatRequest", REQUIRED),
+        Op::Poll => ("PollRequest", REQUIRED),
+        Op::Unregister => ("UnregisterRequest", REQUIRED),
+        Op::Complete => ("CompleteRequest", REQUIRED),
+        Op::Fail => ("FailRequest", REQUIRED),
+        Op::TaskHeartbeat => ("TaskHeartbeatRequest", REQUIRED),
+        Op::Health | Op::Metrics | Op::OpenApi | Op::Cluster | Op::Plan | Op::Workers => return None,
+        Op::Workflows | Op::LatestWorkflow | Op::Workflow | Op::List | Op::Count | Op::Batch => return None,
+        Op::Show | Op::Units | Op::Input | Op::Output | Op::History | Op::Runs => return None,
+        Op::Wait | Op::Query | Op::Delete => return None,
     };
     let json = json!({"schema": shape_of(shape)});
-    match route.takes {
-        Takes::Nothing => None,
-        Takes::Document => {
-            let yaml = json!({"schema": {"type": "string"}});
-            Some(json!({"required": true, "content": {"application/yaml": yaml, "application/json": json}}))
-        }
-        // An absent body is `{}`.
-        Takes::Json | Takes::Payload | Takes::WorkerJson => {
-            let optional = matches!(
-                route.operation,
-                Operation::Cancel
-                    | Operation::Signal
-                    | Operation::Pause
-                    | Operation::Resume
-                    | Operation::Redrive
-                    | Operation::StopBatch
-                    | Operation::Init
-                    | Operation::Drain
-                    | Operation::Check
-            );
-            let required = !optional;
-            Some(json!({"required": required, "content": {"application/json": json}}))
-        }
-    }
+    let content = match route.takes {
+        Takes::Nothing => return None,
+        Takes::Document => json!({"application/yaml": {"schema": {"type": "string"}}, "application/json": json}),
+        Takes::Json | Takes::Payload | Takes::WorkerJson => json!({"application/json": json}),
+    };
+    Some(json!({"required": required, "content": content}))
 }
 
 fn shape_of(name: &str) -> Value {
@@ -186,55 +177,50 @@ enum Answer {
     Nothing,
 }
 
-fn responses(operation: Operation) -> Value {
+fn responses(operation: Op) -> Value {
     use Answer::{Json, JsonOrText, Nothing, Text};
     let answers = match operation {
-        Operation::Health => vec![(200, Json("Health")), (503, Json("Health"))],
-        Operation::Metrics => vec![(200, Text)],
-        Operation::OpenApi => vec![(200, Json("Document"))],
-        Operation::Deploy => vec![(200, Json("Registered")), (201, Json("Registered"))],
-        Operation::Workflows => vec![(200, Json("Workflows"))],
-        Operation::LatestWorkflow | Operation::Workflow => vec![(200, JsonOrText("Document"))],
-        Operation::Start => vec![(200, Json("Started")), (201, Json("Started"))],
-        Operation::List => vec![(200, Json("Executions"))],
-        Operation::Count => vec![(200, Json("Counted"))],
-        Operation::Show
-        | Operation::Wait
-        | Operation::Cancel
-        | Operation::Pause
-        | Operation::Resume
-        | Operation::Redrive => vec![(200, Json("State"))],
-        Operation::Delete => vec![(204, Nothing)],
-        Operation::StartBatch => vec![(200, Json("BatchStarted")), (202, Json("BatchStarted"))],
-        Operation::Batch | Operation::StopBatch => vec![(200, Json("Batch"))],
-        Operation::Signal => vec![(200, Json("Signalled"))],
-        Operation::SignalWithStart => vec![(200, Json("Signalled")), (201, Json("Signalled"))],
-        Operation::Query => vec![(200, Json("QueryAnswer"))],
-        Operation::Units => vec![(200, Json("Units"))],
-        Operation::Input | Operation::Output => vec![(200, Json("Json"))],
-        Operation::History => vec![(200, Json("History"))],
-        Operation::Runs => vec![(200, Json("Runs"))],
-        Operation::Cluster | Operation::Leave => vec![(200, Json("Cluster"))],
-        Operation::Init => vec![(200, Json("Founded"))],
-        Operation::Plan => vec![(200, Json("ClusterPlan"))],
-        Operation::Transfer => vec![(200, Json("Transferred"))],
-        Operation::Raise => vec![(200, Json("Raised"))],
-        Operation::Drain => vec![(202, Json("NoBody"))],
-        Operation::Check => vec![(200, Json("CheckReport"))],
-        Operation::Workers => vec![(200, Json("Workers"))],
-        Operation::Register => vec![(200, Json("RegisterResponse"))],
-        Operation::Heartbeat => vec![(200, Json("HeartbeatResponse"))],
-        Operation::Poll => vec![(200, Json("Polled")), (204, Nothing)],
-        Operation::Unregister => vec![(200, Json("UnregisterResponse"))],
-        Operation::Complete | Operation::Fail => vec![(200, Json("ResultResponse"))],
-        Operation::TaskHeartbeat => vec![(200, Json("TaskHeartbeatResponse"))],
+        Op::Health => vec![(200, Json("Health")), (503, Json("Health"))],
+        Op::Metrics => vec![(200, Text)],
+        Op::OpenApi => vec![(200, Json("Document"))],
+        Op::Deploy => vec![(200, Json("Registered")), (201, Json("Registered"))],
+        Op::Workflows => vec![(200, Json("Workflows"))],
+        Op::LatestWorkflow | Op::Workflow => vec![(200, JsonOrText("Document"))],
+        Op::Start => vec![(200, Json("Started")), (201, Json("Started"))],
+        Op::List => vec![(200, Json("Executions"))],
+        Op::Count => vec![(200, Json("Counted"))],
+        Op::Show | Op::Wait | Op::Cancel | Op::Pause | Op::Resume | Op::Redrive => vec![(200, Json("State"))],
+        Op::Delete => vec![(204, Nothing)],
+        Op::StartBatch => vec![(200, Json("BatchStarted")), (202, Json("BatchStarted"))],
+        Op::Batch | Op::StopBatch => vec![(200, Json("Batch"))],
+        Op::Signal => vec![(200, Json("Signalled"))],
+        Op::SignalWithStart => vec![(200, Json("Signalled")), (201, Json("Signalled"))],
+        Op::Query => vec![(200, Json("QueryAnswer"))],
+        Op::Units => vec![(200, Json("Units"))],
+        Op::Input | Op::Output => vec![(200, Json("Json"))],
+        Op::History => vec![(200, Json("History"))],
+        Op::Runs => vec![(200, Json("Runs"))],
+        Op::Cluster | Op::Leave => vec![(200, Json("Cluster"))],
+        Op::Init => vec![(200, Json("Founded"))],
+        Op::Plan => vec![(200, Json("ClusterPlan"))],
+        Op::Transfer => vec![(200, Json("Transferred"))],
+        Op::Raise => vec![(200, Json("Raised"))],
+        Op::Drain => vec![(202, Json("NoBody"))],
+        Op::Check => vec![(200, Json("CheckReport"))],
+        Op::Workers => vec![(200, Json("Workers"))],
+        Op::Register => vec![(200, Json("RegisterResponse"))],
+        Op::Heartbeat => vec![(200, Json("HeartbeatResponse"))],
+        Op::Poll => vec![(200, Json("Polled")), (204, Nothing)],
+        Op::Unregister => vec![(200, Json("UnregisterResponse"))],
+        Op::Complete | Op::Fail => vec![(200, Json("ResultResponse"))],
+        Op::TaskHeartbeat => vec![(200, Json("TaskHeartbeatResponse"))],
     };
     let mut responses = json!({"default": response("Refused", &Json("Error"))});
     for (status, answer) in answers {
         let description = match status {
             201 => "Created",
             202 => "Started",
-            204 if operation == Operation::Delete => "Deleted",
+            204 if operation == Op::Delete => "Deleted",
             204 => "No task became available before the timeout",
             503 => "The node is not accepting requests",
             _ => "Done",

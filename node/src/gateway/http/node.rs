@@ -1,0 +1,30 @@
+//! Handlers that describe this node: health, metrics and the OpenAPI document.
+
+use axum::http::StatusCode;
+use axum::response::Response;
+use orbit_actors::error::{Code, Error, Result};
+use orbit_raft::Environment;
+
+use super::answer::{json, raw};
+use super::call::Call;
+use super::openapi;
+use super::query::Nothing;
+use crate::gateway::Service;
+
+pub(super) fn health<E: Environment>(service: &Service<E>, call: &Call) -> Result<Response> {
+    let Nothing {} = call.query()?;
+    let health = service.health();
+    json(if health.is_ok() { StatusCode::OK } else { StatusCode::SERVICE_UNAVAILABLE }, &health)
+}
+
+pub(super) async fn metrics<E: Environment>(service: &Service<E>, call: &Call) -> Result<Response> {
+    let Nothing {} = call.query()?;
+    Ok(raw(StatusCode::OK, "text/plain; version=0.0.4; charset=utf-8", service.scrape().await?))
+}
+
+pub(super) fn openapi(call: &Call) -> Result<Response> {
+    let Nothing {} = call.query()?;
+    let document = openapi::document();
+    let document = document.map_err(|error| Error::new(Code::Internal, format!("the document: {error}")))?;
+    json(StatusCode::OK, &document)
+}
