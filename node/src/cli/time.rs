@@ -1,53 +1,37 @@
 //! Times as people read and write them.
 
-use std::time::{SystemTime, UNIX_EPOCH};
-
+use chrono::{DateTime, Datelike};
 use workflow::expression::text::parse_duration_ms;
+
+use crate::util::unix_time;
 
 /// A moment of the command line: how long ago, or what a node reads.
 #[allow(clippy::unnecessary_wraps, reason = "the form of a parser of arguments; the node says what is no time")]
 pub(crate) fn moment(text: &str) -> Result<String, String> {
-    Ok(ago(text, now_ms()).map_or_else(|| text.to_owned(), |ms| ms.to_string()))
+    let now_ms = u64::try_from(unix_time().as_millis()).unwrap_or(u64::MAX);
+    Ok(ago(text, now_ms).map_or_else(|| text.to_owned(), |ms| ms.to_string()))
 }
 
 fn ago(text: &str, now_ms: u64) -> Option<u64> {
     parse_duration_ms(text).map(|ms| now_ms.saturating_sub(ms))
 }
 
-#[allow(clippy::disallowed_methods, reason = "what somebody means by an hour ago is told by the clock on their wall")]
-fn now_ms() -> u64 {
-    let since = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
-    u64::try_from(since.as_millis()).unwrap_or(u64::MAX)
-}
-
-/// A moment in UTC: `2026-01-31 12:00:00Z`.
+/// Formats a Unix time in milliseconds as `2026-01-31 12:00:00Z`.
 pub(crate) fn seconds(ms: u64) -> String {
-    let (year, month, day) = date(ms / 86_400_000);
-    format!("{year:04}-{month:02}-{day:02} {}Z", clock(ms / 1_000 % 86_400))
+    format_utc(ms, "%m-%d %TZ")
 }
 
-/// The same with its milliseconds: `2026-01-31 12:00:00.123Z`.
+/// Formats a Unix time in milliseconds as `2026-01-31 12:00:00.123Z`.
 pub(crate) fn milliseconds(ms: u64) -> String {
-    let text = seconds(ms);
-    format!("{}.{:03}Z", text.trim_end_matches('Z'), ms % 1_000)
+    format_utc(ms, "%m-%d %T%.3fZ")
 }
 
-fn clock(seconds: u64) -> String {
-    format!("{:02}:{:02}:{:02}", seconds / 3_600, seconds / 60 % 60, seconds % 60)
-}
-
-/// Year, month and day of a day since 1970. Years are counted from March, so that a leap day ends one.
-fn date(days: u64) -> (u64, u64, u64) {
-    const DAYS_TO_1970: u64 = 719_468;
-    const ERA: u64 = 146_097;
-    let days = days + DAYS_TO_1970;
-    let (era, day) = (days / ERA, days % ERA);
-    let year = (day - day / 1_460 + day / 36_524 - day / 146_096) / 365;
-    let of_year = day - (365 * year + year / 4 - year / 100);
-    let month = (5 * of_year + 2) / 153;
-    let of_month = of_year - (153 * month + 2) / 5 + 1;
-    let (month, next) = if month < 10 { (month + 3, 0) } else { (month - 9, 1) };
-    (era * 400 + year + next, month, of_month)
+fn format_utc(ms: u64, after_year: &str) -> String {
+    // A timer may be due after the last year that chrono supports. The calendar repeats every 400 years.
+    const CYCLE_MS: u64 = 146_097 * 86_400_000;
+    let time = DateTime::UNIX_EPOCH + std::time::Duration::from_millis(ms % CYCLE_MS);
+    let year = u64::from(time.year().unsigned_abs()) + ms / CYCLE_MS * 400;
+    format!("{year}-{}", time.format(after_year))
 }
 
 #[cfg(test)]
@@ -70,5 +54,11 @@ mod tests {
         assert_eq!(seconds(1_735_689_599_999), "2024-12-31 23:59:59Z");
         assert_eq!(seconds(4_107_542_400_000), "2100-03-01 00:00:00Z");
         assert_eq!(milliseconds(1_769_860_800_123), "2026-01-31 12:00:00.123Z");
+    }
+
+    #[test]
+    fn distant_times_are_formatted() {
+        assert_eq!(seconds(253_402_300_800_000), "10000-01-01 00:00:00Z");
+        assert_eq!(milliseconds(u64::MAX), "584556019-04-03 14:25:51.615Z");
     }
 }

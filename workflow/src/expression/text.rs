@@ -1,5 +1,7 @@
 //! Durations and times as texts: shared by expressions and documents.
 
+use chrono::NaiveDate;
+
 /// The milliseconds of a duration like `250ms`, `30s`, `1.5s`, `1h30m`, `7d`: one or more numbers, each with its unit
 /// (`ms`, `s`, `m`, `h`, `d`), added up exactly and rounded down. None for anything else, or beyond u64.
 pub fn parse_duration_ms(text: &str) -> Option<u64> {
@@ -30,18 +32,19 @@ fn digits(text: &str) -> Option<(&str, &str)> {
 /// (half to even). None for anything else: there is always a zone, and no second 60.
 pub fn parse_timestamp_ms(text: &str) -> Option<i64> {
     let bytes = text.as_bytes();
-    let number = |from: usize, length: usize| -> Option<i64> {
+    let number = |from: usize, length: usize| -> Option<u32> {
         let digits = bytes.get(from..from + length)?;
-        digits.iter().try_fold(0, |sum, byte| byte.is_ascii_digit().then(|| sum * 10 + i64::from(byte - b'0')))
+        digits.iter().try_fold(0, |sum, byte| byte.is_ascii_digit().then(|| sum * 10 + u32::from(byte - b'0')))
     };
     let is = |at: usize, allowed: &[u8]| bytes.get(at).is_some_and(|byte| allowed.contains(byte));
     let (year, month, day) = (number(0, 4)?, number(5, 2)?, number(8, 2)?);
     let (hour, minute, second) = (number(11, 2)?, number(14, 2)?, number(17, 2)?);
     let separated = is(4, b"-") && is(7, b"-") && is(10, b"Tt ") && is(13, b":") && is(16, b":");
-    let within = year > 0 && (1..=12).contains(&month) && (1..=days_in(year, month)).contains(&day);
-    if !separated || !within || hour > 23 || minute > 59 || second > 59 {
+    if !separated || year == 0 {
         return None;
     }
+    // The syntax is checked here because it is part of the language; chrono's parser accepts more.
+    let local = NaiveDate::from_ymd_opt(year.try_into().ok()?, month, day)?.and_hms_opt(hour, minute, second)?;
     let mut at = 19;
     let mut micros = 0;
     if is(at, b".") {
@@ -56,31 +59,13 @@ pub fn parse_timestamp_ms(text: &str) -> Option<i64> {
             if hours > 23 || minutes > 59 {
                 return None;
             }
-            (hours * 60 + minutes) * if *sign == b'+' { 1 } else { -1 }
+            i64::from(hours * 60 + minutes) * if *sign == b'+' { 1 } else { -1 }
         }
         _ => return None,
     };
-    let minutes = (days_since_1970(year, month, day) * 24 + hour) * 60 + minute - offset_minutes;
     let (ms, rest) = (micros / 1_000, micros % 1_000);
     let up = rest > 500 || rest == 500 && ms % 2 == 1;
-    Some((minutes * 60 + second) * 1_000 + ms + i64::from(up))
-}
-
-fn days_in(year: i64, month: i64) -> i64 {
-    match month {
-        2 if year % 4 == 0 && (year % 100 != 0 || year % 400 == 0) => 29,
-        2 => 28,
-        4 | 6 | 9 | 11 => 30,
-        _ => 31,
-    }
-}
-
-/// Days from 1970-01-01 to a date of the proleptic Gregorian calendar. Years are counted from March, so that the leap
-/// day is their last.
-fn days_since_1970(year: i64, month: i64, day: i64) -> i64 {
-    let (year, month) = if month > 2 { (year, month - 3) } else { (year - 1, month + 9) };
-    let leap_days = year.div_euclid(4) - year.div_euclid(100) + year.div_euclid(400);
-    year * 365 + leap_days + (153 * month + 2) / 5 + day - 1 - 719_468
+    Some(local.and_utc().timestamp_millis() - offset_minutes * 60_000 + ms + i64::from(up))
 }
 
 #[cfg(test)]
