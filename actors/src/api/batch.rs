@@ -1,6 +1,6 @@
 //! One action on many executions.
 
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 use workflow::value::Payload;
 
 use super::ListExecutions;
@@ -29,7 +29,7 @@ pub enum BatchAction {
 }
 
 /// A batch that has begun.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct BatchStarted {
     /// Its id; none if the executions were only counted.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -37,7 +37,7 @@ pub struct BatchStarted {
     /// How many executions fit.
     pub total: u64,
     /// There are more: counting stopped.
-    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub at_least: bool,
 }
 
@@ -65,12 +65,13 @@ pub struct BatchState {
 }
 
 /// An execution that a batch could not act on.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct BatchFault {
     /// Which.
     pub execution_id: String,
     /// For programs.
     pub code: String,
     /// For people.
+    #[serde(default)]
     pub message: String,
 }

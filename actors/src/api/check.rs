@@ -1,6 +1,6 @@
 //! What a check of the cluster found.
 
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 
 /// What a check found.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
@@ -58,7 +58,7 @@ pub struct Finding {
 }
 
 /// One replica of a shard.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ReplicaCheck {
     /// The node.
     pub node: u64,

@@ -1,6 +1,7 @@
 //! `orbit admin check`: whether what the cluster stores is what it must be.
 
 use clap::Subcommand;
+use orbit_actors::api::ReplicaCheck;
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 
@@ -61,7 +62,7 @@ struct Shard {
     rows: u64,
     findings: Vec<Finding>,
     findings_total: u64,
-    replicas: Vec<Replica>,
+    replicas: Vec<ReplicaCheck>,
 }
 
 #[derive(Debug, Serialize, Deserialize)]
@@ -75,16 +76,6 @@ struct Finding {
     found: String,
     expected: String,
     advice: String,
-}
-
-#[derive(Debug, Serialize, Deserialize)]
-struct Replica {
-    node: u64,
-    name: String,
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    hash: Option<String>,
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    not_compared: Option<String>,
 }
 
 #[derive(Debug, Deserialize)]

@@ -1,5 +1,6 @@
 //! `orbit cluster plan` and `transfer`: who is to vote on what and to lead it, and how far that is.
 
+use orbit_actors::api::{HeldLeadership, Transferred};
 use serde::Deserialize;
 use serde_json::json;
 use workflow::case;
@@ -45,7 +46,7 @@ pub(super) struct Planned {
     without: Option<u64>,
     refused: Option<String>,
     pub(super) moves: Vec<Move>,
-    held: Vec<Held>,
+    held: Vec<HeldLeadership>,
 }
 
 /// A move of a shard.
@@ -57,21 +58,6 @@ pub(super) struct Move {
     entries_missing: Option<u64>,
     percent: Option<u32>,
     pub(super) waits_for: Option<String>,
-}
-
-#[derive(Debug, Deserialize)]
-struct Held {
-    shard: Option<u16>,
-    node: u64,
-    remaining_ms: u64,
-}
-
-#[derive(Debug, Deserialize)]
-struct Transferred {
-    shard: Option<u16>,
-    from: u64,
-    to: u64,
-    hold_ms: u64,
 }
 
 /// What a shard is called.

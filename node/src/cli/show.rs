@@ -10,7 +10,7 @@ use super::json::members;
 use super::print::{Form, Output};
 use super::remote::{self, Asks, Remote};
 use super::{Error, table, time};
-use crate::client::answers::{Failure, State, Unit, UnitPage};
+use crate::client::answers::{ErrorSummary, State, Unit, UnitPage};
 use crate::client::{self, Call, Client};
 
 /// Show the state of an execution.
@@ -118,7 +118,7 @@ fn print(output: &mut Output, state: State) {
     if let Some(trace_id) = &state.trace_id {
         output.line(format_args!("trace     {trace_id}"));
     }
-    if let Some(Failure { code, message }) = &state.error {
+    if let Some(ErrorSummary { code, message }) = &state.error {
         output.line(format_args!("error     {code} {message}"));
     }
     for (what, value) in [("input", &state.input), ("output", &state.output)] {
@@ -193,7 +193,7 @@ fn row(key: String, unit: Unit, created_at_ms: u64) -> Vec<String> {
     // Of what is over nobody asks any more by when it had to be.
     let deadline = unit.deadline_ms.filter(|_| unit.finished_at_ms.is_none()).map(after).unwrap_or_default();
     let attempt = if unit.attempt > 1 { unit.attempt.to_string() } else { String::new() };
-    let error = unit.error.map(|Failure { code, message }| format!("{code} {message}")).unwrap_or_default();
+    let error = unit.error.map(|ErrorSummary { code, message }| format!("{code} {message}")).unwrap_or_default();
     vec![key, unit.status, attempt, unit.worker_id.unwrap_or_default(), when, deadline, error]
 }
 

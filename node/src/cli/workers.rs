@@ -27,7 +27,7 @@ impl Asks for Workers {
 }
 
 fn print(output: &mut Output, answer: Answer) {
-    let row = |worker: crate::client::answers::Worker| {
+    let row = |worker: crate::client::answers::WorkerSummary| {
         vec![
             worker.worker_id,
             worker.runtime,

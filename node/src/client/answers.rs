@@ -1,56 +1,21 @@
-//! What nodes answer, as far as commands look into it. Unknown members are passed over: nodes may be newer.
+//! Response bodies. Unknown fields are ignored, because the node may be newer than the client.
+//!
+//! A type is defined here only if the API type does not fit: that one has `&'static str` fields, which cannot hold a
+//! newer node's values, or the client reads only part of it or keeps its JSON unparsed.
 
 use std::collections::BTreeMap;
 
+pub(crate) use orbit_actors::api::{
+    Alive, BatchFault, BatchStarted, ErrorSummary, Registered, RegisteredWorkflow, Signalled, Started, TaskAlive,
+    TaskVersion, WorkerSummary, WorkflowSummary,
+};
 use serde::Deserialize;
 use serde_json::value::RawValue;
-
-/// What became of a document.
-#[derive(Debug, Deserialize)]
-pub(crate) struct RegisteredWorkflow {
-    pub(crate) name: String,
-    pub(crate) version: String,
-    pub(crate) definition_hash: String,
-    pub(crate) created: bool,
-    #[serde(default)]
-    pub(crate) warnings: Vec<String>,
-}
-
-/// A workflow in a list.
-#[derive(Debug, Deserialize)]
-pub(crate) struct WorkflowSummary {
-    pub(crate) name: String,
-    pub(crate) version: String,
-    #[serde(default)]
-    pub(crate) description: Option<String>,
-    pub(crate) definition_hash: String,
-    #[serde(default)]
-    pub(crate) tasks: Vec<String>,
-}
 
 /// All workflows.
 #[derive(Debug, Deserialize)]
 pub(crate) struct Workflows {
     pub(crate) workflows: Vec<WorkflowSummary>,
-}
-
-/// A started execution.
-#[derive(Debug, Deserialize)]
-pub(crate) struct Started {
-    pub(crate) execution_id: String,
-    pub(crate) run: u32,
-    pub(crate) created: bool,
-}
-
-/// A signal that an execution has.
-#[derive(Debug, Deserialize)]
-pub(crate) struct Signalled {
-    pub(crate) execution_id: String,
-    pub(crate) run: u32,
-    pub(crate) signal: String,
-    pub(crate) seq: u64,
-    #[serde(default)]
-    pub(crate) created: Option<bool>,
 }
 
 /// The answer of a query.
@@ -64,14 +29,6 @@ pub(crate) struct QueryAnswer {
 /// Not an option of it, for which `null` would be as if nothing was said.
 fn given<'de, D: serde::Deserializer<'de>>(deserializer: D) -> Result<Option<Box<RawValue>>, D::Error> {
     Box::<RawValue>::deserialize(deserializer).map(Some)
-}
-
-/// Why something failed.
-#[derive(Debug, Deserialize)]
-pub(crate) struct Failure {
-    pub(crate) code: String,
-    #[serde(default)]
-    pub(crate) message: String,
 }
 
 /// An execution in a list.
@@ -89,7 +46,7 @@ pub(crate) struct Summary {
     #[serde(default)]
     pub(crate) attributes: BTreeMap<String, Box<RawValue>>,
     #[serde(default)]
-    pub(crate) error: Option<Failure>,
+    pub(crate) error: Option<ErrorSummary>,
 }
 
 /// A page of executions.
@@ -100,16 +57,6 @@ pub(crate) struct ExecutionPage {
     pub(crate) next_cursor: Option<String>,
     #[serde(default)]
     pub(crate) as_of_ms: u64,
-}
-
-/// A batch that has begun, or what it would be about.
-#[derive(Debug, Deserialize)]
-pub(crate) struct BatchStarted {
-    #[serde(default)]
-    pub(crate) batch_id: Option<String>,
-    pub(crate) total: u64,
-    #[serde(default)]
-    pub(crate) at_least: bool,
 }
 
 /// How far a batch is.
@@ -128,15 +75,6 @@ pub(crate) struct Batch {
     pub(crate) errors: Vec<BatchFault>,
 }
 
-/// An execution that a batch could not act on.
-#[derive(Debug, Deserialize)]
-pub(crate) struct BatchFault {
-    pub(crate) execution_id: String,
-    pub(crate) code: String,
-    #[serde(default)]
-    pub(crate) message: String,
-}
-
 /// The state of an execution.
 #[derive(Debug, Deserialize)]
 pub(crate) struct State {
@@ -152,7 +90,7 @@ pub(crate) struct State {
     #[serde(default)]
     pub(crate) finished_at_ms: Option<u64>,
     #[serde(default)]
-    pub(crate) error: Option<Failure>,
+    pub(crate) error: Option<ErrorSummary>,
     #[serde(default)]
     pub(crate) input: Option<Box<RawValue>>,
     #[serde(default)]
@@ -180,7 +118,7 @@ pub(crate) struct Unit {
     pub(crate) status: String,
     pub(crate) attempt: u32,
     #[serde(default)]
-    pub(crate) error: Option<Failure>,
+    pub(crate) error: Option<ErrorSummary>,
     #[serde(default)]
     pub(crate) worker_id: Option<String>,
     #[serde(default)]
@@ -211,50 +149,10 @@ pub(crate) struct HistoryPage {
     pub(crate) next: Option<u64>,
 }
 
-/// A version of a task.
-#[derive(Debug, Deserialize)]
-pub(crate) struct TaskVersion {
-    pub(crate) task_name: String,
-    pub(crate) contract_version: String,
-}
-
 /// All workers.
 #[derive(Debug, Deserialize)]
 pub(crate) struct Workers {
-    pub(crate) workers: Vec<Worker>,
-}
-
-/// A worker.
-#[derive(Debug, Deserialize)]
-pub(crate) struct Worker {
-    pub(crate) worker_id: String,
-    pub(crate) runtime: String,
-    #[serde(default)]
-    pub(crate) contracts: Vec<TaskVersion>,
-    pub(crate) online: bool,
-    #[serde(default)]
-    pub(crate) sessions: u32,
-    #[serde(default)]
-    pub(crate) in_flight: u64,
-    #[serde(default)]
-    pub(crate) last_seen_ms: u64,
-}
-
-/// A worker's session.
-#[derive(Debug, Deserialize)]
-pub(crate) struct Registered {
-    pub(crate) worker_session_id: String,
-    pub(crate) heartbeat_interval_ms: u64,
-    #[serde(default)]
-    pub(crate) warnings: Vec<String>,
-}
-
-/// The answer to a heartbeat.
-#[derive(Debug, Deserialize)]
-pub(crate) struct Alive {
-    pub(crate) accepted: bool,
-    #[serde(default)]
-    pub(crate) cancel: Vec<String>,
+    pub(crate) workers: Vec<WorkerSummary>,
 }
 
 /// Tasks, as a poll with `max_tasks` answers.
@@ -287,10 +185,4 @@ pub(crate) struct ResultAnswer {
     pub(crate) accepted: bool,
     #[serde(default)]
     pub(crate) reason: Option<String>,
-}
-
-/// What a worker hears about one task.
-#[derive(Debug, Deserialize)]
-pub(crate) struct TaskAlive {
-    pub(crate) cancel: bool,
 }

@@ -13,9 +13,9 @@ use tokio::sync::Mutex;
 use tokio::time::{Instant, sleep};
 
 use super::super::Error;
-use super::tasks::{Contract, Wanted};
+use super::tasks::Wanted;
 use super::{Held, Say};
-use crate::client::answers::{Alive, Registered};
+use crate::client::answers::{Alive, Registered, TaskVersion};
 use crate::client::{self, Call, Client, Harm, Patience};
 
 /// How often new workflows are looked for.
@@ -45,7 +45,7 @@ pub(super) struct Session {
 /// What is wanted, and what the nodes have been told of it.
 struct Known {
     wanted: Wanted,
-    told: BTreeSet<Contract>,
+    told: BTreeSet<TaskVersion>,
 }
 
 #[derive(Serialize)]
@@ -53,7 +53,7 @@ struct Register<'a> {
     worker_id: &'a str,
     runtime: &'a str,
     sdk: &'a str,
-    contracts: &'a BTreeSet<Contract>,
+    contracts: &'a BTreeSet<TaskVersion>,
     slots: u32,
     tokens: Vec<String>,
     #[serde(skip_serializing_if = "Option::is_none")]

@@ -2,26 +2,19 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use serde::{Deserialize, Serialize};
+use serde::Deserialize;
 
 use super::super::{Error, near};
-use crate::client::answers::Workflows;
+use crate::client::answers::{TaskVersion, Workflows};
 use crate::client::{self, Call, Client};
-
-/// A version of a task.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
-pub(super) struct Contract {
-    task_name: String,
-    contract_version: String,
-}
 
 /// What was asked for, and what the workflows that have been looked at so far use of it.
 pub(super) struct Wanted {
-    fixed: BTreeSet<Contract>,
+    fixed: BTreeSet<TaskVersion>,
     /// Tasks in all versions.
     any: BTreeSet<String>,
     /// Definitions never change, so each is looked at once.
-    used: BTreeMap<String, BTreeSet<Contract>>,
+    used: BTreeMap<String, BTreeSet<TaskVersion>>,
     /// All tasks that workflows use.
     known: BTreeSet<String>,
 }
@@ -54,7 +47,7 @@ impl Wanted {
                     if !is_name(name) || semver::Version::parse(version).is_err() {
                         return Err(Error::Task(text.clone()));
                     }
-                    fixed.insert(Contract { task_name: name.to_owned(), contract_version: version.to_owned() });
+                    fixed.insert(TaskVersion { task_name: name.to_owned(), contract_version: version.to_owned() });
                 }
                 None if !is_name(text) => return Err(Error::Task(text.clone())),
                 None => _ = any.insert(text.clone()),
@@ -85,7 +78,7 @@ impl Wanted {
             let call = Call::get(["v1", "workflows", &workflow.name, &workflow.version]);
             let Definition { tasks } = client.send(&call).await?.read()?;
             let wanted = tasks.into_iter().filter(|(name, _)| self.any.contains(name));
-            let contracts = wanted.map(|(task_name, task)| Contract { task_name, contract_version: task.version });
+            let contracts = wanted.map(|(task_name, task)| TaskVersion { task_name, contract_version: task.version });
             self.used.insert(workflow.definition_hash.clone(), contracts.collect());
         }
         Ok(())
@@ -100,7 +93,7 @@ impl Wanted {
     }
 
     /// All that is worked for.
-    pub(super) fn contracts(&self) -> BTreeSet<Contract> {
+    pub(super) fn contracts(&self) -> BTreeSet<TaskVersion> {
         self.used.values().flatten().chain(&self.fixed).cloned().collect()
     }
 }
