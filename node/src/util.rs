@@ -1,4 +1,4 @@
-//! Bounded reads, error text, log throttling, and the clock and randomness of credentials.
+//! Bounded reads, error text, log throttling, the wall clock and randomness.
 
 use std::error::Error;
 use std::io::Read;
@@ -31,7 +31,7 @@ pub(crate) async fn read_body(
     Ok(http::Response::from_parts(head, Limited::new(body, bytes_max).collect().await?.to_bytes()))
 }
 
-#[allow(clippy::disallowed_methods, reason = "credentials expire by the real clock, and simulations have none")]
+#[allow(clippy::disallowed_methods, reason = "used by credentials and commands, which are not simulated")]
 pub(crate) fn unix_time() -> Duration {
     std::time::SystemTime::now().duration_since(std::time::UNIX_EPOCH).unwrap_or_default()
 }

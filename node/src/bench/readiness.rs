@@ -11,7 +11,6 @@
 use std::collections::HashMap;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Mutex, PoisonError};
-use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use orbit_proto::worker::Task;
 use serde_json::Value;
@@ -94,10 +93,8 @@ fn scheduled(events: &[Value]) -> HashMap<(String, u32), u64> {
 }
 
 /// The wall clock, µs since 1970.
-#[allow(clippy::disallowed_methods, reason = "what is measured is the time between two clocks")]
 pub(super) fn wall_us() -> u64 {
-    let since = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or(Duration::ZERO);
-    u64::try_from(since.as_micros()).unwrap_or(u64::MAX)
+    u64::try_from(crate::util::unix_time().as_micros()).unwrap_or(u64::MAX)
 }
 
 #[cfg(test)]

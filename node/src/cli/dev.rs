@@ -5,12 +5,11 @@ use std::path::PathBuf;
 
 use orbit_raft::StillOpen;
 use orbit_raft::disk::end_process;
-use tokio::io::Stdin;
-use tokio::signal::unix::{Signal, SignalKind, signal};
 
 use super::Error;
 use super::nodes::Nodes;
 use super::print::Output;
+use super::shutdown::Signals;
 use crate::config::{self, Config, Flags, Options};
 use crate::server::{Exposure, Extensions, Security, Server, files, log};
 use crate::telemetry::{self, Exporters, Telemetry};
@@ -61,7 +60,7 @@ impl Dev {
         let exposure = if self.insecure_listen { Exposure::Anywhere } else { Exposure::Loopback };
         on_a_runtime(async {
             let extensions = extensions(&options, telemetry)?;
-            let mut signals = Signals::listen(false)?;
+            let mut signals = Signals::listen(false).map_err(Error::Runtime)?;
             let server = tokio::select! {
                 started = Server::start_alone_with(&config, exposure, extensions) => started?,
                 () = signals.stop() => return Ok(()),
@@ -111,39 +110,6 @@ pub(super) fn on_a_runtime(node: impl Future<Output = Result<(), Error>>) -> Res
     // Nothing of the node is left; what still waits, waits for nothing.
     runtime.shutdown_background();
     ended
-}
-
-/// What tells a node to stop.
-pub(super) struct Signals {
-    interrupt: Signal,
-    terminate: Signal,
-    /// Standard input, if its end is such a word.
-    input: Option<Stdin>,
-}
-
-impl Signals {
-    pub(super) fn listen(until_stdin_ends: bool) -> Result<Self, Error> {
-        let listen = |kind| signal(kind).map_err(Error::Runtime);
-        let input = until_stdin_ends.then(tokio::io::stdin);
-        Ok(Self { interrupt: listen(SignalKind::interrupt())?, terminate: listen(SignalKind::terminate())?, input })
-    }
-
-    /// Returns when somebody wants it to stop.
-    pub(super) async fn stop(&mut self) {
-        let ends = async {
-            match &mut self.input {
-                // Whatever comes is not for a node.
-                Some(input) => drop(tokio::io::copy(input, &mut tokio::io::sink()).await),
-                None => std::future::pending().await,
-            }
-        };
-        tokio::select! {
-            _ = self.interrupt.recv() => {}
-            _ = self.terminate.recv() => {}
-            // It ends once; a second word would cut off what the first one lets finish.
-            () = ends => self.input = None,
-        }
-    }
 }
 
 /// Serves until somebody wants the node to stop; `greet` once it takes requests.

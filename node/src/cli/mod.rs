@@ -69,6 +69,7 @@ mod remote;
 mod replay;
 mod server;
 mod show;
+mod shutdown;
 mod signal;
 mod source;
 mod start;

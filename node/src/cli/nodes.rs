@@ -13,8 +13,8 @@ use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
 
 use super::Error;
-use super::dev::Signals;
 use super::print::Output;
+use super::shutdown::Signals;
 use crate::client::{Call, Client, Credentials, Harm};
 use crate::config::{Config, Flags};
 
@@ -54,7 +54,7 @@ impl Nodes {
 
     /// Runs them until somebody wants them to stop.
     pub(super) async fn run(self, output: &mut Output) -> Result<(), Error> {
-        let mut signals = Signals::listen(false)?;
+        let mut signals = Signals::listen(false).map_err(Error::Runtime)?;
         let stop = CancellationToken::new();
         let (process, pids) = watch::channel(vec![0; self.all.len()]);
         let running = self.all.iter().enumerate().map(|(place, node)| node.keep(&self.program, place, &process, &stop));

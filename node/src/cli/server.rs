@@ -7,8 +7,9 @@ use orbit_raft::disk::end_process;
 use tokio::sync::watch;
 
 use super::Error;
-use super::dev::{Signals, environment, extensions, on_a_runtime, prepare, scheme, stopped, until_stopped};
+use super::dev::{environment, extensions, on_a_runtime, prepare, scheme, stopped, until_stopped};
 use super::print::Output;
+use super::shutdown::Signals;
 use crate::config::{Config, Flags};
 use crate::server::{self, Exposure};
 
@@ -46,7 +47,7 @@ impl Server {
         let exposure = if self.insecure_listen { Exposure::Anywhere } else { Exposure::Loopback };
         on_a_runtime(async {
             let extensions = extensions(&options, telemetry)?;
-            let mut signals = Signals::listen(self.until_stdin_ends)?;
+            let mut signals = Signals::listen(self.until_stdin_ends).map_err(Error::Runtime)?;
             let (stop, heard) = watch::channel(false);
             let starting = server::Server::start_member_with(&config, exposure, heard, extensions);
             tokio::pin!(starting);

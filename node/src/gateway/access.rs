@@ -19,6 +19,13 @@ use super::status::error_code;
 use crate::auth::{Authenticator, CLIENT_ACTIONS, ClientScope, Login, Role, WorkerScope};
 use crate::server::connection::Connection;
 
+/// State of the HTTP and gRPC middleware.
+pub(super) struct MiddlewareState<E: orbit_raft::Environment> {
+    pub(super) service: super::Service<E>,
+    pub(super) names: super::guard::Names,
+    pub(super) access: Arc<AccessControl>,
+}
+
 /// The default lets everyone do everything.
 #[derive(Default)]
 pub(crate) struct AccessControl {

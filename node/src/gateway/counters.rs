@@ -13,6 +13,9 @@ use prometheus::{Registry, TextEncoder};
 use super::service::Health;
 use crate::telemetry::gauges;
 
+/// Media type of the Prometheus text format.
+pub(crate) const METRICS_MEDIA_TYPE: &str = "text/plain; version=0.0.4; charset=utf-8";
+
 /// The protocol of a request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Surface {

@@ -13,6 +13,7 @@ use orbit_actors::error::{Code, Error};
 use orbit_raft::Environment;
 
 use crate::gateway::Service;
+use crate::gateway::counters::METRICS_MEDIA_TYPE;
 use crate::gateway::http::refusal;
 
 /// Time that a readiness probe waits for the node to catch up.
@@ -65,7 +66,7 @@ async fn ready<E: Environment>(
 async fn metrics<E: Environment>(State(service): State<Later<E>>) -> Response {
     let Some(service) = service.get() else { return told(false, "starting\n") };
     match service.scrape().await {
-        Ok(text) => ([(header::CONTENT_TYPE, "text/plain; version=0.0.4; charset=utf-8")], text).into_response(),
+        Ok(text) => ([(header::CONTENT_TYPE, METRICS_MEDIA_TYPE)], text).into_response(),
         Err(error) => refusal(&error),
     }
 }

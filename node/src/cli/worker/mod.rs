@@ -15,7 +15,6 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
-use tokio::signal::unix::{SignalKind, signal};
 use tokio::sync::mpsc;
 use tokio::time::timeout;
 use tokio_util::sync::CancellationToken;
@@ -23,6 +22,7 @@ use tokio_util::sync::CancellationToken;
 use super::Error;
 use super::print::Output;
 use super::remote::{self, Asks, Remote};
+use super::shutdown::Signals;
 use crate::client::Client;
 
 mod held;
@@ -142,14 +142,14 @@ impl Asks for Exec {
 
 impl Exec {
     async fn work(&self, client: &Client, say: Say) -> Result<(), Error> {
-        let mut stop = Stop::new()?;
+        let mut signals = Signals::listen(false).map_err(|error| Error::System(error.to_string()))?;
         let wanted = Wanted::parse(&self.tasks)?;
         let held = Arc::new(Held::default());
         let worker_id = self.worker_id.clone().unwrap_or_else(own_name);
         let identity = session::Identity { worker_id, runtime: self.runtime.clone(), slots: self.slots };
         let session = tokio::select! {
             session = Session::open(client.clone(), identity, wanted, Arc::clone(&held), say.clone()) => session?,
-            () = stop.asked() => return Ok(()),
+            () = signals.stop() => return Ok(()),
         };
         let session = Arc::new(session);
         let work = Work::new(self, client.clone(), Arc::clone(&session), Arc::clone(&held), say.clone());
@@ -157,7 +157,7 @@ impl Exec {
         let mut taking = tokio::spawn(work.clone().take(no_more.clone()));
         let alive = tokio::spawn(Arc::clone(&session).stay_alive());
         tokio::select! {
-            () = stop.asked() => {}
+            () = signals.stop() => {}
             // Only a fault of its own ends it.
             ended = &mut taking => return Err(Error::System(format!("the worker stopped: {ended:?}"))),
         }
@@ -166,7 +166,7 @@ impl Exec {
         let _ = taking.await;
         tokio::select! {
             _ = timeout(self.drain, work.idle()) => {}
-            () = stop.asked() => {}
+            () = signals.stop() => {}
         }
         held.cancel_all();
         // What is left is being killed; its tasks go to others as soon as the session ends.
@@ -174,27 +174,6 @@ impl Exec {
         alive.abort();
         session.close().await;
         Ok(())
-    }
-}
-
-/// Whether somebody asked to stop, with Ctrl-C or SIGTERM.
-struct Stop {
-    interrupt: tokio::signal::unix::Signal,
-    terminate: tokio::signal::unix::Signal,
-}
-
-impl Stop {
-    fn new() -> Result<Self, Error> {
-        let listen = |kind| signal(kind).map_err(|error| Error::System(error.to_string()));
-        Ok(Self { interrupt: listen(SignalKind::interrupt())?, terminate: listen(SignalKind::terminate())? })
-    }
-
-    /// Waits for the next time that somebody asks.
-    async fn asked(&mut self) {
-        tokio::select! {
-            _ = self.interrupt.recv() => {}
-            _ = self.terminate.recv() => {}
-        }
     }
 }
 

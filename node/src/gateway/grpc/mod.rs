@@ -26,7 +26,7 @@ mod orbit;
 mod stream;
 mod worker;
 
-use super::access::AccessControl;
+use super::access::{AccessControl, MiddlewareState};
 use super::caller::Action;
 use super::counters::Surface;
 use super::guard::{self, Names};
@@ -43,12 +43,6 @@ const STANDARD: [&str; 3] =
 
 /// Longest health request. It needs no credential, and holds only a service name.
 const HEALTH_BYTES_MAX: usize = 1_024;
-
-struct Border<E: Environment> {
-    service: Service<E>,
-    names: Names,
-    access: Arc<AccessControl>,
-}
 
 /// Tells clients of `grpc.health.v1` whether the node takes requests.
 #[derive(Clone)]
@@ -112,25 +106,29 @@ pub(crate) fn secured_router<E: Environment>(
     let (newer, older) = (reflection().build_v1()?, reflection().build_v1alpha()?);
     let routes = Routes::new(worker).add_service(orbit).add_service(health.max_decoding_message_size(HEALTH_BYTES_MAX));
     let routes = routes.add_service(newer).add_service(older).prepare();
-    let border = Arc::new(Border { service, names, access });
+    let state = Arc::new(MiddlewareState { service, names, access });
     let router = routes
         .into_axum_router()
         .layer(map_response(|response| async { error::coded(response) }))
-        .layer(from_fn_with_state(border, at_the_border));
+        .layer(from_fn_with_state(state, middleware));
     Ok((router, Serving(reporter)))
 }
 
 /// Applies the host check and access control, and records the request.
-async fn at_the_border<E: Environment>(State(border): State<Arc<Border<E>>>, request: Request, next: Next) -> Response {
+async fn middleware<E: Environment>(
+    State(state): State<Arc<MiddlewareState<E>>>,
+    request: Request,
+    next: Next,
+) -> Response {
     // Callers can make up any number of paths, so unknown ones share a label.
     let method = methods::find(request.uri().path());
     let route = method.map_or("none", |(path, _)| path);
     let permission = method.map_or(Permission::Needs(Action::Administer), |(_, operation)| Permission::of(operation));
-    let counters = border.service.counters();
+    let counters = state.service.counters();
     let span = request_span::grpc(counters, request.headers(), route);
-    let response = match guard::check(&border.names, request.uri(), request.headers()) {
+    let response = match guard::check(&state.names, request.uri(), request.headers()) {
         Err(refused) => Err(refused),
-        Ok(()) => border.access.serve(permission, request, next).instrument(span.clone()).await,
+        Ok(()) => state.access.serve(permission, request, next).instrument(span.clone()).await,
     };
     let response = response.unwrap_or_else(|refused| error::status(&refused).into_http());
     let status = Status::from_header_map(response.headers()).map_or(tonic::Code::Ok, |status| status.code());

@@ -48,7 +48,7 @@ use call::Call;
 pub(crate) use filter::status as status_filter;
 use route::{ROUTES, Route};
 
-use super::access::AccessControl;
+use super::access::{AccessControl, MiddlewareState};
 use super::caller::Action;
 use super::counters::Surface;
 use super::guard::{self, Names};
@@ -59,19 +59,13 @@ use super::{API_VERSION, Service, request_span};
 const REQUEST_ID: HeaderName = HeaderName::from_static("x-request-id");
 const VERSION: HeaderName = HeaderName::from_static("x-orbit-api-version");
 
-struct Border<E: Environment> {
-    service: Service<E>,
-    names: Names,
-    access: Arc<AccessControl>,
-}
-
 /// All routes.
 pub fn router<E: Environment>(service: Service<E>, names: Names) -> Router {
     secured_router(service, names, Arc::default())
 }
 
 pub(crate) fn secured_router<E: Environment>(service: Service<E>, names: Names, access: Arc<AccessControl>) -> Router {
-    let border = Arc::new(Border { service: service.clone(), names, access });
+    let state = Arc::new(MiddlewareState { service: service.clone(), names, access });
     let mut router = Router::new();
     for route in ROUTES.iter().filter(|route| route.is_plain()) {
         let filter = match route.method {
@@ -100,7 +94,7 @@ pub(crate) fn secured_router<E: Environment>(service: Service<E>, names: Names, 
         .method_not_allowed_fallback(|| async {
             refusal(&Error::new(Code::MethodNotAllowed, "method not allowed; see the `allow` header"))
         })
-        .layer(from_fn_with_state(border, at_the_border))
+        .layer(from_fn_with_state(state, middleware))
         .with_state(service)
 }
 
@@ -147,14 +141,18 @@ pub(crate) fn protect(router: Router, names: Names, access: Arc<AccessControl>) 
     router.layer(from_fn_with_state((names, access), check))
 }
 
-/// Lets in what may come in, and sees to it that every answer is one.
-async fn at_the_border<E: Environment>(State(border): State<Arc<Border<E>>>, request: Request, next: Next) -> Response {
-    let _under_way = border.service.counters().begin();
+/// Applies the host check and access control, catches panics, records the request and sets the common headers.
+async fn middleware<E: Environment>(
+    State(state): State<Arc<MiddlewareState<E>>>,
+    request: Request,
+    next: Next,
+) -> Response {
+    let _under_way = state.service.counters().begin();
     let id = Uuid::now_v7().to_string();
     let method = request.method().clone();
     let route = request.extensions().get::<MatchedPath>().map_or("none", MatchedPath::as_str).to_owned();
-    let span = request_span::http(border.service.counters(), request.headers(), &method, &route);
-    let response = admit(&border.names, &border.access, request, next).instrument(span.clone());
+    let span = request_span::http(state.service.counters(), request.headers(), &method, &route);
+    let response = admit(&state.names, &state.access, request, next).instrument(span.clone());
     let mut response = AssertUnwindSafe(response).catch_unwind().await.unwrap_or_else(|_| {
         tracing::error!(request_id = %id, %method, route, "a request handler panicked");
         refusal(&Error::new(Code::Internal, format!("internal error; see the node's log for request {id}")))
@@ -162,13 +160,13 @@ async fn at_the_border<E: Environment>(State(border): State<Arc<Border<E>>>, req
     let status = response.status();
     let code = error_code(&response);
     request_span::finish_http(&span, status, code);
-    code.inspect(|code| border.service.counters().rejection(code));
+    code.inspect(|code| state.service.counters().rejection(code));
     let trace_id = request_span::trace_id(&span);
     tracing::debug!(request_id = %id, trace_id, %method, route, status = status.as_u16(), "answered");
     if method == Method::HEAD {
-        border.service.counters().request(Surface::Http, &format!("HEAD {route}"), status.as_u16());
+        state.service.counters().request(Surface::Http, &format!("HEAD {route}"), status.as_u16());
     } else {
-        border.service.counters().request(Surface::Http, &route, status.as_u16());
+        state.service.counters().request(Surface::Http, &route, status.as_u16());
     }
     let headers = response.headers_mut();
     headers.insert(VERSION, HeaderValue::from_static(API_VERSION));

@@ -10,6 +10,7 @@ use super::call::Call;
 use super::openapi;
 use super::query::Nothing;
 use crate::gateway::Service;
+use crate::gateway::counters::METRICS_MEDIA_TYPE;
 
 pub(super) fn health<E: Environment>(service: &Service<E>, call: &Call) -> Result<Response> {
     let Nothing {} = call.query()?;
@@ -19,7 +20,7 @@ pub(super) fn health<E: Environment>(service: &Service<E>, call: &Call) -> Resul
 
 pub(super) async fn metrics<E: Environment>(service: &Service<E>, call: &Call) -> Result<Response> {
     let Nothing {} = call.query()?;
-    Ok(raw(StatusCode::OK, "text/plain; version=0.0.4; charset=utf-8", service.scrape().await?))
+    Ok(raw(StatusCode::OK, METRICS_MEDIA_TYPE, service.scrape().await?))
 }
 
 pub(super) fn openapi(call: &Call) -> Result<Response> {
