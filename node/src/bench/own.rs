@@ -16,7 +16,7 @@ use tokio::time::{Instant, sleep, timeout};
 
 use super::variant::Setup;
 use super::{Error, Options};
-use crate::client::{Call, Client, Harm};
+use crate::client::{Call, Client, Idempotency};
 
 /// How long nodes may take to be ready.
 const START: Duration = Duration::from_secs(60);
@@ -87,7 +87,7 @@ impl Own {
         let clients = self.nodes.iter().map(|node| Client::new(&node.at.http, &self.setup.credentials, START));
         let clients: Vec<_> = clients.filter_map(Result::ok).collect();
         if clients.len() > 1 {
-            let init = Call::post(["v1", "cluster", "init"], Harm::None).json(&json!({}));
+            let init = Call::post(["v1", "cluster", "init"], Idempotency::Idempotent).json(&json!({}));
             while clients[0].once(&init).await.is_err() {
                 sleep(LOOK).await;
             }

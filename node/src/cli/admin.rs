@@ -8,7 +8,7 @@ use serde_json::json;
 use super::print::{Form, Output};
 use super::remote::{Asks, Remote, duration};
 use super::{Error, counted, table};
-use crate::client::{Call, Client, Harm};
+use crate::client::{Call, Client, Idempotency};
 
 /// Check stored data, or change the log level.
 #[derive(Debug, clap::Args)]
@@ -103,7 +103,7 @@ impl Asks for Check {
         };
         let (mut report, total) = (Report::default(), shards.len());
         for (place, shard) in (1..).zip(shards) {
-            let call = Call::post(["v1", "admin", "check"], Harm::None).json(&json!({ "shard": shard }));
+            let call = Call::post(["v1", "admin", "check"], Idempotency::Idempotent).json(&json!({ "shard": shard }));
             let answer = client.send(&call.within(self.timeout)).await?;
             let checked: Report = answer.read()?;
             for one in &checked.shards {

@@ -4,8 +4,8 @@ use super::Error;
 use super::many;
 use super::print::Output;
 use super::remote::{self, Asks, Remote};
-use crate::client::answers::Batch as State;
-use crate::client::{Call, Client, Harm};
+use crate::client::responses::Batch as State;
+use crate::client::{Call, Client, Idempotency};
 
 /// Show the progress of a batch (an action on many executions), or stop it.
 #[derive(Debug, clap::Args)]
@@ -27,7 +27,7 @@ impl Asks for Batch {
 
     async fn ask(&self, client: &Client, output: &mut Output) -> Result<(), Error> {
         let call = match self.stop {
-            true => Call::post(["v1", "batches", &self.id, "stop"], Harm::None),
+            true => Call::post(["v1", "batches", &self.id, "stop"], Idempotency::Idempotent),
             false => Call::get(["v1", "batches", &self.id]),
         };
         let next = || format!("check with `orbit batch {}`; retrying is safe", self.id);

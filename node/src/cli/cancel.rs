@@ -6,8 +6,8 @@ use super::Error;
 use super::many::{Deed, Many};
 use super::print::Output;
 use super::remote::{self, Asks, Remote};
-use crate::client::answers::State;
-use crate::client::{Call, Client, Harm};
+use crate::client::responses::State;
+use crate::client::{Call, Client, Idempotency};
 
 /// Cancel an execution and run its compensations.
 #[derive(Debug, clap::Args)]
@@ -47,7 +47,7 @@ impl Asks for Cancel {
             return self.many.act(&self.remote, client, output, &deed).await;
         };
         let request = Request { reason: self.reason.as_deref(), force: self.force };
-        let call = Call::post(["v1", "executions", id, "cancel"], Harm::None).json(&request);
+        let call = Call::post(["v1", "executions", id, "cancel"], Idempotency::Idempotent).json(&request);
         let answer = client.send(&call).await.map_err(|error| Error::from(error).about(id))?;
         self.remote.show(&answer, output, |output, state: State| {
             let State { execution_id, status, .. } = &state;

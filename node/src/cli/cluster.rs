@@ -11,7 +11,7 @@ use super::moves::{self, Plan, Planned, Transfer};
 use super::print::{Form, Output};
 use super::remote::{Asks, Remote};
 use super::{Error, table, time};
-use crate::client::{Answer, Call, Client, Harm};
+use crate::client::{Call, Client, Idempotency, Response};
 
 /// How often a watcher looks.
 const LOOK: Duration = Duration::from_secs(1);
@@ -178,8 +178,8 @@ impl Asks for Init {
     }
 
     async fn ask(&self, client: &Client, output: &mut Output) -> Result<(), Error> {
-        let call = Call::post(["v1", "cluster", "init"], Harm::None).json(&json!({}));
-        let answer = client.to_one().send(&call).await?;
+        let call = Call::post(["v1", "cluster", "init"], Idempotency::Idempotent).json(&json!({}));
+        let answer = client.first_node_only().send(&call).await?;
         self.remote.show(&answer, output, |output, founded: Founded| {
             output.line(format_args!("node {} of cluster {}", founded.node_id, founded.cluster));
             for seed in founded.silent_seeds {
@@ -197,8 +197,8 @@ impl Asks for Join {
     }
 
     async fn ask(&self, client: &Client, output: &mut Output) -> Result<(), Error> {
-        let call = Call::post(["v1", "cluster", "join"], Harm::None).json(&json!({ "seeds": self.seeds }));
-        let answer = client.to_one().send(&call).await?;
+        let call = Call::post(["v1", "cluster", "join"], Idempotency::Idempotent).json(&json!({ "seeds": self.seeds }));
+        let answer = client.first_node_only().send(&call).await?;
         self.remote.show(&answer, output, |output, _: serde_json::Value| {
             output.line(format_args!("it asks {} to take it in", self.seeds.join(", ")));
         })
@@ -211,8 +211,8 @@ impl Asks for Drain {
     }
 
     async fn ask(&self, client: &Client, output: &mut Output) -> Result<(), Error> {
-        let call = Call::post(["v1", "cluster", "drain"], Harm::None).json(&json!({}));
-        let answer = client.to_one().send(&call).await?;
+        let call = Call::post(["v1", "cluster", "drain"], Idempotency::Idempotent).json(&json!({}));
+        let answer = client.first_node_only().send(&call).await?;
         self.remote.show(&answer, output, |output, _: serde_json::Value| {
             output.line("it gives its leaderships away, finishes what it has, and ends");
         })
@@ -226,7 +226,7 @@ impl Asks for Raise {
 
     async fn ask(&self, client: &Client, output: &mut Output) -> Result<(), Error> {
         let body = json!({ "dry_run": self.dry_run });
-        let call = Call::post(["v1", "cluster", "raise"], Harm::None).json(&body);
+        let call = Call::post(["v1", "cluster", "raise"], Idempotency::Idempotent).json(&body);
         let answer = client.send(&call).await?;
         self.remote.show(&answer, output, |output, Raised { from, to, raised }: Raised| {
             output.line(match (from == to, raised) {
@@ -305,7 +305,7 @@ impl Asks for Watched<'_> {
 
 impl Watched<'_> {
     /// Both answers as one value, unless they are what was shown last.
-    fn show_both(&self, form: Form, [cluster, plan]: [&Answer; 2], shown: &mut String, output: &mut Output) {
+    fn show_both(&self, form: Form, [cluster, plan]: [&Response; 2], shown: &mut String, output: &mut Output) {
         let both = format!("{{\"cluster\":{},\"plan\":{}}}", cluster.text.trim_end(), plan.text.trim_end());
         if both != *shown {
             if form == Form::Yaml {

@@ -10,8 +10,8 @@ use super::order::children_first;
 use super::print::{Form, Output};
 use super::remote::{Asks, Remote};
 use super::{Error, counted, source};
-use crate::client::answers::RegisteredWorkflow;
-use crate::client::{self, Answer, Call, Client, Harm};
+use crate::client::responses::RegisteredWorkflow;
+use crate::client::{self, Call, Client, Idempotency, Response};
 
 /// Register workflows, children first. Each file is registered atomically.
 #[derive(Debug, clap::Args)]
@@ -100,7 +100,7 @@ impl Deploy {
         Ok(files)
     }
 
-    async fn register(&self, file: &File, client: &Client, output: &mut Output) -> Result<Answer, Error> {
+    async fn register(&self, file: &File, client: &Client, output: &mut Output) -> Result<Response, Error> {
         let text = match source::read(&file.path)? {
             Ok(text) => text,
             Err(fault) => return Err(Error::Json { from: file.name.clone(), why: fault.to_string() }),
@@ -108,7 +108,7 @@ impl Deploy {
         let json = file.path.extension().is_some_and(|ending| ending == "json");
         let media_type = if json { "application/json" } else { "application/yaml" };
         // Definitions are immutable: registering the same one again changes nothing.
-        let call = Call::post(["v1", "workflows"], Harm::None).body(media_type, text);
+        let call = Call::post(["v1", "workflows"], Idempotency::Idempotent).body(media_type, text);
         let answered = client.send(&call).await;
         if let Err(client::Error::Refused(refusal)) = &answered
             && self.remote.output == Form::Table
@@ -130,7 +130,7 @@ impl Deploy {
 }
 
 /// What a node says of each document of a source.
-fn documents(answer: &Answer) -> Result<Vec<Box<RawValue>>, client::Error> {
+fn documents(answer: &Response) -> Result<Vec<Box<RawValue>>, client::Error> {
     #[derive(serde::Deserialize)]
     struct Several {
         workflows: Vec<Box<RawValue>>,
@@ -141,7 +141,7 @@ fn documents(answer: &Answer) -> Result<Vec<Box<RawValue>>, client::Error> {
     }
 }
 
-fn print(file: &File, answer: &Answer, output: &mut Output) -> Result<(), Error> {
+fn print(file: &File, answer: &Response, output: &mut Output) -> Result<(), Error> {
     for document in documents(answer)? {
         let read = serde_json::from_str(document.get());
         let registered: RegisteredWorkflow =

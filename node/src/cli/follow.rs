@@ -4,14 +4,14 @@ use std::time::Duration;
 
 use super::Error;
 use super::print::Output;
-use crate::client::answers::State;
-use crate::client::{Answer, Call, Client};
+use crate::client::responses::State;
+use crate::client::{Call, Client, Response};
 
 /// How long a node is asked to wait at a time.
 const WAIT: Duration = Duration::from_secs(60);
 
 /// The state of an execution once it is over.
-pub(crate) async fn wait(client: &Client, id: &str) -> Result<Answer, Error> {
+pub(crate) async fn wait(client: &Client, id: &str) -> Result<Response, Error> {
     loop {
         let answer = wait_once(client, id).await?;
         if answer.read::<State>()?.is_over() {
@@ -21,7 +21,7 @@ pub(crate) async fn wait(client: &Client, id: &str) -> Result<Answer, Error> {
 }
 
 /// The state of an execution when it is over, or some time later. Nodes follow it from run to run.
-pub(crate) async fn wait_once(client: &Client, id: &str) -> Result<Answer, Error> {
+pub(crate) async fn wait_once(client: &Client, id: &str) -> Result<Response, Error> {
     let call = Call::get(["v1", "executions", id, "wait"]).query("timeout_ms", Some(WAIT.as_millis()));
     Ok(client.send(&call.within(WAIT + Duration::from_secs(15))).await?)
 }

@@ -7,7 +7,7 @@ use super::event::{Line, values};
 use super::print::{Form, Output};
 use super::remote::{self, Asks, Remote};
 use super::{Error, table, time};
-use crate::client::answers::{HistoryPage, State};
+use crate::client::responses::{HistoryPage, State};
 use crate::client::{Call, Client};
 
 /// Show the event history of an execution.

@@ -10,7 +10,7 @@ use tokio::time::{Instant, sleep};
 use super::print::Output;
 use super::remote::{Asks, Remote, duration};
 use super::{Error, cluster, counted, moves};
-use crate::client::{Call, Client, Harm};
+use crate::client::{Call, Client, Idempotency};
 
 /// How often it is looked how far it is.
 const LOOK: Duration = Duration::from_secs(1);
@@ -45,7 +45,7 @@ impl Asks for Leave {
             return moves::show(&self.remote, &answer, output);
         }
         let body = json!({ "node_id": self.node, "lost": self.lost });
-        let call = Call::post(["v1", "cluster", "leave"], Harm::None).json(&body);
+        let call = Call::post(["v1", "cluster", "leave"], Idempotency::Idempotent).json(&body);
         let until = Instant::now() + self.timeout;
         let mut progress = Progress { node: self.node, in_place: io::stderr().is_terminal(), told: String::new() };
         loop {

@@ -6,8 +6,8 @@ use serde_json::value::RawValue;
 use super::print::{Form, Output};
 use super::remote::{Asks, Remote};
 use super::{Error, table, time};
-use crate::client::answers::{ExecutionPage, Summary};
-use crate::client::{self, Answer, Call, Client};
+use crate::client::responses::{ExecutionPage, Summary};
+use crate::client::{self, Call, Client, Response};
 
 /// List executions, newest first.
 #[derive(Debug, clap::Args)]
@@ -57,7 +57,7 @@ struct All {
 }
 
 impl List {
-    async fn page(&self, client: &Client, cursor: Option<&String>) -> Result<Answer, client::Error> {
+    async fn page(&self, client: &Client, cursor: Option<&String>) -> Result<Response, client::Error> {
         let mut call = Call::get(["v1", "executions"])
             .query("status", self.status.as_ref())
             .query("workflow", self.workflow.as_ref())

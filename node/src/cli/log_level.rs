@@ -6,7 +6,7 @@ use serde_json::json;
 use super::Error;
 use super::print::Output;
 use super::remote::{Asks, Remote};
-use crate::client::{Call, Client, Harm};
+use crate::client::{Call, Client, Idempotency};
 
 /// Show the log level of one node, or change it until the node restarts.
 #[derive(Debug, clap::Args)]
@@ -28,8 +28,9 @@ impl Asks for LogLevel {
     }
 
     async fn ask(&self, client: &Client, output: &mut Output) -> Result<(), Error> {
-        let call = Call::post(["v1", "admin", "log-level"], Harm::None).json(&json!({ "level": self.level }));
-        let response = client.to_one().send(&call).await?;
+        let call =
+            Call::post(["v1", "admin", "log-level"], Idempotency::Idempotent).json(&json!({ "level": self.level }));
+        let response = client.first_node_only().send(&call).await?;
         self.remote.show(&response, output, |output, Response { level }| output.line(level))
     }
 }

@@ -14,8 +14,8 @@ use workflow::value::Payload;
 use super::print::{Form, Output};
 use super::remote::Remote;
 use super::{Error, counted, near, table, time};
-use crate::client::answers::{Batch, BatchStarted, ExecutionPage, Summary};
-use crate::client::{self, Answer, Call, Client, Harm};
+use crate::client::responses::{Batch, BatchStarted, ExecutionPage, Summary};
+use crate::client::{self, Call, Client, Idempotency, Response};
 
 /// Keys of a filter; any name may stand behind `attr.`.
 const KEYS: [&str; 6] = ["status", "workflow", "version", "since", "until", "attention"];
@@ -117,7 +117,7 @@ impl Many {
         }
         let mut request = Request { filter, deed, dry_run: true };
         // Counting may be repeated.
-        let counted = client.send(&batch(&request, Harm::None)).await?;
+        let counted = client.send(&batch(&request, Idempotency::Idempotent)).await?;
         let found: BatchStarted = counted.read()?;
         if found.total == 0 {
             match remote.output {
@@ -130,7 +130,7 @@ impl Many {
         self.ask(deed, &found)?;
         request.dry_run = false;
         let next = || "check progress with `orbit list` and the same filter".to_owned();
-        let started = client.send(&batch(&request, Harm::Possible)).await;
+        let started = client.send(&batch(&request, Idempotency::NotIdempotent)).await;
         let started = started.map_err(|error| Error::from(error).doubted(next))?;
         let BatchStarted { batch_id, .. } = started.read()?;
         let missing = || client::Error::NotUnderstood { why: "the batch id is missing".to_owned() };
@@ -203,12 +203,12 @@ fn question(deed: &Deed<'_>, found: &BatchStarted) -> String {
     format!("{verb} {at_least}{}{with}?", counted(count, "execution"))
 }
 
-fn batch(request: &Request<'_>, harm: Harm) -> Call {
-    Call::post(["v1", "executions:batch"], harm).json(request)
+fn batch(request: &Request<'_>, idempotency: Idempotency) -> Call {
+    Call::post(["v1", "executions:batch"], idempotency).json(request)
 }
 
 /// Waits until a batch is done, and tells on stderr how far it is.
-async fn follow(client: &Client, id: &str) -> Result<Answer, Error> {
+async fn follow(client: &Client, id: &str) -> Result<Response, Error> {
     let in_place = io::stderr().is_terminal();
     let (mut pause, mut told) = (LOOK.0, Instant::now());
     loop {

@@ -8,7 +8,7 @@ use workflow::case;
 use super::print::{Form, Output};
 use super::remote::{Asks, Remote, duration};
 use super::{Error, table};
-use crate::client::{self, Answer, Call, Client, Harm};
+use crate::client::{self, Call, Client, Idempotency, Response};
 
 /// Show pending replica and leadership moves. Each shard applies its moves automatically, one at a time.
 #[derive(Debug, clap::Args)]
@@ -131,7 +131,7 @@ pub(super) fn call(without: Option<u64>, lost: bool) -> Call {
 }
 
 /// Shows a plan, and fails if it says that the node may not leave.
-pub(super) fn show(remote: &Remote, answer: &Answer, output: &mut Output) -> Result<(), Error> {
+pub(super) fn show(remote: &Remote, answer: &Response, output: &mut Output) -> Result<(), Error> {
     let planned: Planned = answer.read()?;
     match (&planned.refused, remote.output) {
         (None, Form::Table) => planned.print(output),
@@ -164,7 +164,7 @@ impl Asks for Transfer {
         if let Some(shard) = self.shard {
             body["shard"] = shard.into();
         }
-        let call = Call::post(["v1", "cluster", "transfer"], Harm::None).json(&body);
+        let call = Call::post(["v1", "cluster", "transfer"], Idempotency::Idempotent).json(&body);
         let next = || "check with `orbit cluster plan`; retrying is safe".to_owned();
         let answer = client.send(&call).await.map_err(|error: client::Error| Error::from(error).doubted(next))?;
         self.remote.show(&answer, output, |output, given: Transferred| {

@@ -15,7 +15,7 @@ use tokio_util::sync::CancellationToken;
 use super::Error;
 use super::print::Output;
 use super::shutdown::Signals;
-use crate::client::{Call, Client, Credentials, Harm};
+use crate::client::{Call, Client, Credentials, Idempotency};
 use crate::config::{Config, Flags};
 
 /// From one node to the next.
@@ -174,7 +174,7 @@ impl Node {
     /// Makes a cluster of it, unless it belongs to one.
     async fn init(&self) -> Result<(), Error> {
         let client = Client::new(&format!("http://{}", self.http), &Credentials::default(), INIT_WAIT)?;
-        let call = Call::post(["v1", "cluster", "init"], Harm::None).json(&serde_json::json!({}));
+        let call = Call::post(["v1", "cluster", "init"], Idempotency::Idempotent).json(&serde_json::json!({}));
         client.send(&call).await?;
         Ok(())
     }

@@ -4,8 +4,8 @@ use super::Error;
 use super::many::{Deed, Many};
 use super::print::Output;
 use super::remote::{self, Asks, Remote};
-use crate::client::answers::State;
-use crate::client::{Answer, Call, Client, Harm};
+use crate::client::responses::State;
+use crate::client::{Call, Client, Idempotency, Response};
 
 /// Pause an execution: it makes no progress and dispatches no tasks until it is resumed.
 #[derive(Debug, clap::Args)]
@@ -66,8 +66,8 @@ impl Asks for Resume {
 }
 
 /// Twice is the same as once.
-async fn ask(client: &Client, id: &str, what: &str) -> Result<Answer, Error> {
-    let call = Call::post(["v1", "executions", id, what], Harm::None);
+async fn ask(client: &Client, id: &str, what: &str) -> Result<Response, Error> {
+    let call = Call::post(["v1", "executions", id, what], Idempotency::Idempotent);
     let next = || format!("check with `orbit show {id}`; retrying is safe");
     client.send(&call).await.map_err(|error| Error::from(error).doubted(next))
 }

@@ -8,7 +8,7 @@ use workflow::case;
 use super::Error;
 use super::print::Output;
 use super::remote::{self, Asks, Remote};
-use crate::client::answers::QueryAnswer;
+use crate::client::responses::QueryAnswer;
 use crate::client::{Call, Client};
 
 /// How long a node is asked to wait at a time.

@@ -8,8 +8,8 @@ use super::Error;
 use super::many::{Deed, Many};
 use super::print::Output;
 use super::remote::{self, Asks, Remote};
-use crate::client::answers::State;
-use crate::client::{Call, Client, Harm};
+use crate::client::responses::State;
+use crate::client::{Call, Client, Idempotency};
 
 /// Continue a failed execution from the point of failure, or retry, resolve or fail suspended units.
 #[derive(Debug, clap::Args)]
@@ -72,7 +72,7 @@ impl Asks for Redrive {
         };
         let request = Request { steps: &self.steps, action: self.action, output: value };
         // Once more could move what has failed again since.
-        let call = Call::post(["v1", "executions", id, "redrive"], Harm::Possible).json(&request);
+        let call = Call::post(["v1", "executions", id, "redrive"], Idempotency::NotIdempotent).json(&request);
         let next = || format!("check `orbit history {id}` for a recent WorkflowRedriven event");
         let answer = client.send(&call).await.map_err(|error| Error::from(error).doubted(next))?;
         self.remote.show(&answer, output, |output, state: State| {

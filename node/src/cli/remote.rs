@@ -10,7 +10,7 @@ use workflow::value::Payload;
 use super::json::Json;
 use super::print::{Form, Output};
 use super::{Error, source};
-use crate::client::{self, Answer, Client, Credentials, Refusal};
+use crate::client::{self, ApiError, Client, Credentials, Response};
 
 /// Connection and output options.
 #[derive(Debug, clap::Args)]
@@ -37,7 +37,7 @@ impl Remote {
     /// Shows an answer: what the node said, or what `table` makes of it.
     pub(crate) fn show<T: serde::de::DeserializeOwned>(
         &self,
-        answer: &Answer,
+        answer: &Response,
         output: &mut Output,
         table: impl FnOnce(&mut Output, T),
     ) -> Result<(), Error> {
@@ -57,7 +57,7 @@ impl Remote {
     }
 
     /// Shows what a refusal says beside its sentence: faults that do not stand in it.
-    fn show_refusal(&self, refusal: &Refusal, output: &mut Output) {
+    fn show_refusal(&self, refusal: &ApiError, output: &mut Output) {
         match self.output {
             Form::Table => {
                 let faults = refusal.faults().into_iter().filter(|fault| !refusal.message.contains(&fault.message));

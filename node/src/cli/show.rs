@@ -10,7 +10,7 @@ use super::json::members;
 use super::print::{Form, Output};
 use super::remote::{self, Asks, Remote};
 use super::{Error, table, time};
-use crate::client::answers::{ErrorSummary, State, Unit, UnitPage};
+use crate::client::responses::{ErrorSummary, State, Unit, UnitPage};
 use crate::client::{self, Call, Client};
 
 /// Show the state of an execution.

@@ -7,8 +7,8 @@ use super::many::{Deed, Many};
 use super::print::Output;
 use super::remote::{self, Asks, Remote};
 use super::{Error, start};
-use crate::client::answers::Signalled;
-use crate::client::{Call, Client, Harm};
+use crate::client::responses::Signalled;
+use crate::client::{Call, Client, Idempotency};
 
 /// Send a signal to an execution.
 #[derive(Debug, clap::Args)]
@@ -104,7 +104,7 @@ impl Signal {
         let id = remote::execution_id(id).map_err(Error::Usage)?;
         let (name, payload) = self.said(said)?;
         let Some(workflow) = &self.start_workflow else {
-            let call = Call::post(["v1", "executions", &id, "signals", name], Harm::None);
+            let call = Call::post(["v1", "executions", &id, "signals", name], Idempotency::Idempotent);
             let call = call.query("dedup_id", Some(dedup_id));
             return Ok(match payload {
                 Some(payload) => call.json(&payload),
@@ -119,6 +119,6 @@ impl Signal {
             dedup_id,
         };
         let name = format!("{name}:start");
-        Ok(Call::post(["v1", "executions", &id, "signals", &name], Harm::None).json(&request))
+        Ok(Call::post(["v1", "executions", &id, "signals", &name], Idempotency::Idempotent).json(&request))
     }
 }

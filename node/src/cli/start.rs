@@ -6,8 +6,8 @@ use workflow::value::Payload;
 use super::print::{Form, Output};
 use super::remote::{self, Asks, Remote, payload};
 use super::{Error, follow, near};
-use crate::client::answers::{Started, State, Workflows};
-use crate::client::{self, Call, Client, Harm};
+use crate::client::responses::{Started, State, Workflows};
+use crate::client::{self, Call, Client, Idempotency};
 
 /// Start an execution of a workflow.
 #[derive(Debug, clap::Args)]
@@ -71,7 +71,7 @@ impl Asks for Start {
             fairness_key: self.fairness_key.as_deref(),
             priority: self.priority,
         };
-        let call = Call::post(["v1", "executions"], Harm::None).json(&request);
+        let call = Call::post(["v1", "executions"], Idempotency::Idempotent).json(&request);
         let answer = match client.send(&call).await {
             Ok(answer) => answer,
             Err(error) => return Err(Error::from(explain(error, &self.name, client).await).about(&id)),

@@ -10,7 +10,7 @@ use super::print::{Form, Output};
 use super::remote::{self, Asks, Remote};
 use super::{Error, follow, history, table};
 use crate::client::Client;
-use crate::client::answers::State;
+use crate::client::responses::State;
 
 /// Pauses between two looks at a history: the first after something happened, then twice as long each time.
 const PAUSE_FIRST: Duration = Duration::from_millis(100);

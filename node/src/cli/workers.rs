@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use super::print::Output;
 use super::remote::{Asks, Remote};
 use super::{Error, table, time};
-use crate::client::answers::{TaskVersion, Workers as Answer};
+use crate::client::responses::{TaskVersion, Workers as Response};
 use crate::client::{Call, Client};
 
 /// List workers and the tasks they serve.
@@ -26,8 +26,8 @@ impl Asks for Workers {
     }
 }
 
-fn print(output: &mut Output, answer: Answer) {
-    let row = |worker: crate::client::answers::WorkerSummary| {
+fn print(output: &mut Output, answer: Response) {
+    let row = |worker: crate::client::responses::WorkerSummary| {
         vec![
             worker.worker_id,
             worker.runtime,

@@ -3,7 +3,7 @@
 use super::print::Output;
 use super::remote::{Asks, Remote};
 use super::{Error, table};
-use crate::client::answers::{WorkflowSummary, Workflows as Answer};
+use crate::client::responses::{WorkflowSummary, Workflows as Response};
 use crate::client::{Call, Client};
 
 /// List deployed workflows and the tasks they use.
@@ -24,7 +24,7 @@ impl Asks for Workflows {
     }
 }
 
-fn print(output: &mut Output, answer: Answer) {
+fn print(output: &mut Output, answer: Response) {
     let row = |workflow: WorkflowSummary| {
         let WorkflowSummary { name, version, description, tasks, .. } = workflow;
         vec![name, version, description.unwrap_or_default(), tasks.join(" ")]

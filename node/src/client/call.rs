@@ -7,16 +7,16 @@ use bytes::Bytes;
 use reqwest::Method;
 use serde::Serialize;
 
-/// How long an answer may take, unless the call says otherwise.
+/// Default response timeout.
 const TIMEOUT: Duration = Duration::from_secs(30);
 
-/// What a call does when it is made twice.
+/// Decides if a request with an unknown outcome is retried.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Harm {
-    /// The same as when it is made once.
-    None,
-    /// Possibly more.
-    Possible,
+pub(crate) enum Idempotency {
+    /// Repeating the request has no further effect.
+    Idempotent,
+    /// Repeating the request may apply it twice.
+    NotIdempotent,
 }
 
 /// A request to a node.
@@ -26,29 +26,29 @@ pub(crate) struct Call {
     pub(super) path: Vec<String>,
     pub(super) query: Vec<(Cow<'static, str>, String)>,
     pub(super) body: Option<(&'static str, Bytes)>,
-    pub(super) harm: Harm,
+    pub(super) idempotency: Idempotency,
     pub(super) timeout: Duration,
 }
 
 impl Call {
-    fn new<'a>(method: Method, path: impl IntoIterator<Item = &'a str>, harm: Harm) -> Self {
+    fn new<'a>(method: Method, path: impl IntoIterator<Item = &'a str>, idempotency: Idempotency) -> Self {
         let path = path.into_iter().map(str::to_owned).collect();
-        Self { method, path, query: Vec::new(), body: None, harm, timeout: TIMEOUT }
+        Self { method, path, query: Vec::new(), body: None, idempotency, timeout: TIMEOUT }
     }
 
-    /// Asks for something. Each segment of the path is written so that it stays one.
+    /// A GET request. Each path segment is percent-encoded.
     pub(crate) fn get<'a>(path: impl IntoIterator<Item = &'a str>) -> Self {
-        Self::new(Method::GET, path, Harm::None)
+        Self::new(Method::GET, path, Idempotency::Idempotent)
     }
 
-    /// Changes something.
-    pub(crate) fn post<'a>(path: impl IntoIterator<Item = &'a str>, harm: Harm) -> Self {
-        Self::new(Method::POST, path, harm)
+    /// A POST request.
+    pub(crate) fn post<'a>(path: impl IntoIterator<Item = &'a str>, idempotency: Idempotency) -> Self {
+        Self::new(Method::POST, path, idempotency)
     }
 
-    /// Removes something. A second time it is not there any more, so this is not repeated blindly.
+    /// A DELETE request. It counts as not idempotent, because a repeat would report `NOT_FOUND`.
     pub(crate) fn delete<'a>(path: impl IntoIterator<Item = &'a str>) -> Self {
-        Self::new(Method::DELETE, path, Harm::Possible)
+        Self::new(Method::DELETE, path, Idempotency::NotIdempotent)
     }
 
     /// Adds a parameter if there is a value for it.
@@ -69,13 +69,13 @@ impl Call {
         self.body("application/json", serde_json::to_vec(body).unwrap_or_default())
     }
 
-    /// The answer may take this long.
+    /// Sets the response timeout.
     pub(crate) fn within(mut self, timeout: Duration) -> Self {
         self.timeout = timeout;
         self
     }
 
-    /// Whether it changes nothing.
+    /// True for read-only requests.
     pub(super) fn is_read(&self) -> bool {
         self.method == Method::GET
     }

@@ -1,26 +1,26 @@
-//! Why a call gave nothing, and what is known about what it did.
+//! Client errors and their classification.
 
 use std::time::Duration;
 
 use serde::Deserialize;
 use serde_json::Value;
 
-/// Why a call gave nothing.
+/// A failed request.
 #[derive(Clone, Debug, thiserror::Error)]
 pub(crate) enum Error {
     #[error("{}: {}{}", .0.code, .0.message, .0.hint())]
-    Refused(Box<Refusal>),
+    Refused(Box<ApiError>),
     #[error(
         "UNREACHABLE: cannot reach a node at {address}: {why}; choose another with --address, or start one (`orbit \
          dev` if you have none yet)"
     )]
     Unreachable { address: String, why: String },
     #[error("UNREACHABLE: {address} did not respond: {why}; try again")]
-    Silent { address: String, why: String },
-    #[error("OUTCOME_UNKNOWN: {message}; the request may have been applied: {}", ask(.execution_id.as_deref()))]
+    NoResponse { address: String, why: String },
+    #[error("OUTCOME_UNKNOWN: {message}; the request may have been applied: {}", next_step(.execution_id.as_deref()))]
     OutcomeUnknown { message: String, execution_id: Option<String> },
     #[error("NOT_A_NODE: {address} returned status {status}, but not an Orbit response; check --address")]
-    Foreign { address: String, status: u16 },
+    NotANode { address: String, status: u16 },
     #[error("NOT_UNDERSTOOD: cannot parse the node's response: {why}; use the same `orbit` version as the node")]
     NotUnderstood { why: String },
     #[error("INVALID_ADDRESS: invalid address {address:?}: {why}; expected http://HOST:PORT")]
@@ -38,23 +38,23 @@ impl Error {
     }
 }
 
-/// How to find out.
-fn ask(execution_id: Option<&str>) -> String {
+/// Advice after an unknown outcome.
+fn next_step(execution_id: Option<&str>) -> String {
     match execution_id {
         Some(id) => format!("check with `orbit show {id}`; retrying with --id {id} is safe"),
         None => "check with `orbit list` or `orbit show` before retrying".to_owned(),
     }
 }
 
-/// A refusal in a node's own words.
+/// An error response from a node.
 #[derive(Clone, Debug, PartialEq, Deserialize)]
-pub(crate) struct Refusal {
+pub(crate) struct ApiError {
     pub(crate) code: String,
     #[serde(default)]
     pub(crate) message: String,
     #[serde(default)]
     pub(crate) details: Value,
-    /// The whole answer.
+    /// The response body.
     #[serde(skip)]
     pub(crate) text: String,
     #[serde(skip)]
@@ -85,23 +85,23 @@ impl Fault {
     }
 }
 
-impl Refusal {
+impl ApiError {
     pub(super) fn read(text: String, retry_after: Option<Duration>) -> Option<Self> {
         #[derive(Deserialize)]
         struct Envelope {
-            error: Refusal,
+            error: ApiError,
         }
         let Envelope { error } = serde_json::from_str(&text).ok()?;
         Some(Self { text, retry_after, ..error })
     }
 
-    /// What is wrong, each with its place.
+    /// Validation errors with their locations.
     pub(crate) fn faults(&self) -> Vec<Fault> {
         let faults = self.details.get("faults").cloned().unwrap_or_default();
         serde_json::from_value(faults).unwrap_or_default()
     }
 
-    /// What the one who calls a command can do, where the node cannot know it.
+    /// Advice that is specific to the command line.
     fn hint(&self) -> &'static str {
         match self.code.as_str() {
             "UNAUTHENTICATED" => "; give a token with --token or ORBIT_TOKEN",
@@ -111,8 +111,8 @@ impl Refusal {
     }
 }
 
-impl From<Refusal> for Error {
-    fn from(refusal: Refusal) -> Self {
+impl From<ApiError> for Error {
+    fn from(refusal: ApiError) -> Self {
         if refusal.code != "OUTCOME_UNKNOWN" {
             return Self::Refused(Box::new(refusal));
         }
@@ -122,8 +122,8 @@ impl From<Refusal> for Error {
 }
 
 impl Error {
-    /// Whether it is certain that nothing came of the call.
-    pub(crate) fn did_nothing(&self) -> bool {
+    /// True if the request was certainly not applied.
+    pub(crate) fn had_no_effect(&self) -> bool {
         matches!(
             self,
             Self::Refused(_)
@@ -134,21 +134,21 @@ impl Error {
         )
     }
 
-    /// Whether the same call may go well a little later.
-    pub(crate) fn may_pass(&self) -> bool {
+    /// True if a retry may succeed.
+    pub(crate) fn is_transient(&self) -> bool {
         match self {
             Self::Refused(refusal) => matches!(refusal.code.as_str(), "NO_LEADER" | "OVERLOADED"),
-            Self::Unreachable { .. } | Self::Silent { .. } | Self::OutcomeUnknown { .. } => true,
+            Self::Unreachable { .. } | Self::NoResponse { .. } | Self::OutcomeUnknown { .. } => true,
             // Another node may have a valid certificate.
             Self::Tls { .. } => true,
-            Self::Foreign { status, .. } => *status >= 500,
+            Self::NotANode { status, .. } => *status >= 500,
             Self::NotUnderstood { .. } | Self::Address { .. } | Self::Credentials(_) => false,
         }
     }
 
-    /// Whether nobody can say what came of the call, or nobody was there.
+    /// True if the outcome is unknown or no node was reached.
     pub(crate) fn is_unknown(&self) -> bool {
-        matches!(self, Self::Unreachable { .. } | Self::Silent { .. } | Self::OutcomeUnknown { .. })
+        matches!(self, Self::Unreachable { .. } | Self::NoResponse { .. } | Self::OutcomeUnknown { .. })
     }
 
     /// The code of a refusal.
@@ -159,7 +159,7 @@ impl Error {
         }
     }
 
-    /// How long the node asks to wait.
+    /// Retry delay requested by the node.
     pub(super) fn retry_after(&self) -> Option<Duration> {
         match self {
             Self::Refused(refusal) => refusal.retry_after,

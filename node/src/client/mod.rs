@@ -1,12 +1,11 @@
-//! Speaks to a node over HTTP, on behalf of one who calls commands.
+//! The HTTP client of the command line.
 //!
-//! - [`error`]: why a call gave nothing, and what is known about what it did
+//! - [`error`]: errors and their classification
 //! - [`call`]: one request
-//! - [`patience`]: when a call is made again
-//! - [`answers`]: what nodes answer
+//! - [`backoff`]: retry delays
+//! - [`responses`]: response bodies
 //!
-//! A call is repeated while that cannot do harm and the time for it is not over: always when the node was not reached
-//! or says that it did nothing, otherwise only when repeating it is the same as having been called once.
+//! After a transient error, a request is retried until its deadline if it had no effect or is idempotent.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -16,42 +15,42 @@ use reqwest::Url;
 use serde::de::DeserializeOwned;
 use tokio::time::Instant;
 
-pub(crate) mod answers;
+mod backoff;
 mod call;
 mod credentials;
 mod error;
-mod patience;
+pub(crate) mod responses;
 
-pub(crate) use call::{Call, Harm};
+pub(crate) use backoff::Backoff;
+pub(crate) use call::{Call, Idempotency};
 pub(crate) use credentials::Credentials;
-pub(crate) use error::{Error, Refusal};
-pub(crate) use patience::Patience;
+pub(crate) use error::{ApiError, Error};
 
-/// How long a connection may take.
+/// Connection timeout.
 const CONNECT: Duration = Duration::from_secs(3);
-/// An answer beyond this is none of a node.
-const ANSWER_BYTES_MAX: usize = 64 << 20;
+/// Largest accepted response.
+const RESPONSE_BYTES_MAX: usize = 64 << 20;
 
-/// A node, whatever stands before several, or several nodes of one cluster. Clones go from one to the next together.
+/// Client of a node, a load balancer or several nodes of one cluster. Clones fail over together.
 #[derive(Clone)]
 pub(crate) struct Client {
     http: reqwest::Client,
     bases: Arc<[Url]>,
-    /// Which of them is asked: one that could do something, or has not been tried.
+    /// Index of the current address.
     at: Arc<AtomicUsize>,
     credentials: Arc<Credentials>,
     retry_for: Duration,
 }
 
-/// What a node answered: JSON, byte for byte.
+/// A successful response with its unparsed JSON body.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Answer {
+pub(crate) struct Response {
     pub(crate) status: u16,
     pub(crate) text: String,
 }
 
-impl Answer {
-    /// What it says.
+impl Response {
+    /// Parses the body.
     pub(crate) fn read<T: DeserializeOwned>(&self) -> Result<T, Error> {
         serde_json::from_str(&self.text).map_err(|error| Error::NotUnderstood { why: error.to_string() })
     }
@@ -67,7 +66,7 @@ impl Client {
         if bases.iter().any(|base| base.scheme() == "https") {
             http = http.use_preconfigured_tls(credentials.tls().map_err(Error::Credentials)?);
         }
-        let http = http.build().map_err(|error| bad(addresses, &error.to_string()))?;
+        let http = http.build().map_err(|error| invalid_address(addresses, &error.to_string()))?;
         Ok(Self {
             http,
             bases: bases.into(),
@@ -77,8 +76,8 @@ impl Client {
         })
     }
 
-    /// The way to the first of the nodes alone: for what is said to a node, and not to the cluster.
-    pub(crate) fn to_one(&self) -> Self {
+    /// A client without failover, for requests that concern one node.
+    pub(crate) fn first_node_only(&self) -> Self {
         Self { bases: self.bases.iter().take(1).cloned().collect(), at: Arc::default(), ..self.clone() }
     }
 
@@ -86,9 +85,9 @@ impl Client {
         &self.bases[self.at.load(Ordering::Relaxed) % self.bases.len()]
     }
 
-    /// Makes a call, again and again as far as that is harmless and there is time.
-    pub(crate) async fn send(&self, call: &Call) -> Result<Answer, Error> {
-        let mut patience = Patience::new(Instant::now() + self.retry_for);
+    /// Sends a request, with retries where they are safe.
+    pub(crate) async fn send(&self, call: &Call) -> Result<Response, Error> {
+        let mut backoff = Backoff::new(Instant::now() + self.retry_for);
         // Once a try may have done something, a later one that did nothing does not make it undone.
         let mut doubt = None;
         // One that answers knows more than one that does not.
@@ -98,9 +97,12 @@ impl Client {
                 Ok(answer) => return Ok(answer),
                 Err(error) => error,
             };
-            let again =
-                if error.did_nothing() { error.may_pass() } else { call.harm == Harm::None && error.may_pass() };
-            if !error.did_nothing() && !call.is_read() {
+            let again = if error.had_no_effect() {
+                error.is_transient()
+            } else {
+                call.idempotency == Idempotency::Idempotent && error.is_transient()
+            };
+            if !error.had_no_effect() && !call.is_read() {
                 doubt = Some(error.clone());
             }
             if matches!(error, Error::Refused(_)) {
@@ -108,9 +110,9 @@ impl Client {
             }
             // Whoever names several nodes wants each to be asked, however long the first one took to say no.
             let others = again && tries < self.bases.len();
-            if !others && (!again || !patience.wait(error.retry_after()).await) {
+            if !others && (!again || !backoff.wait(error.retry_after()).await) {
                 return Err(match doubt {
-                    Some(doubt) if error.may_pass() => doubt,
+                    Some(doubt) if error.is_transient() => doubt,
                     _ if matches!(error, Error::Unreachable { .. }) => refused.unwrap_or(error),
                     _ => error,
                 });
@@ -119,19 +121,19 @@ impl Client {
         unreachable!("there is no last number")
     }
 
-    /// Makes a call once. Where that came to nothing that may be otherwise elsewhere, the next one goes to the next
-    /// node: one that answers may be cut off from the others.
-    pub(crate) async fn once(&self, call: &Call) -> Result<Answer, Error> {
+    /// Sends a request once. After a transient error the next request goes to the next node, because this one may be
+    /// partitioned.
+    pub(crate) async fn once(&self, call: &Call) -> Result<Response, Error> {
         let asked = self.at.load(Ordering::Relaxed);
-        let answer = self.ask(call).await;
-        if answer.as_ref().is_err_and(Error::may_pass) {
+        let answer = self.request(call).await;
+        if answer.as_ref().is_err_and(Error::is_transient) {
             // Of several calls that fail at the same time one goes on.
             let _ = self.at.compare_exchange(asked, asked.wrapping_add(1), Ordering::Relaxed, Ordering::Relaxed);
         }
         answer
     }
 
-    async fn ask(&self, call: &Call) -> Result<Answer, Error> {
+    async fn request(&self, call: &Call) -> Result<Response, Error> {
         let mut url = self.base().clone();
         if let Ok(mut segments) = url.path_segments_mut() {
             segments.pop_if_empty().extend(&call.path);
@@ -143,30 +145,30 @@ impl Client {
         if let Some((media_type, body)) = &call.body {
             request = request.header("content-type", *media_type).body(body.clone());
         }
-        let mut response = request.send().await.map_err(|error| self.broken(&error, call))?;
+        let mut response = request.send().await.map_err(|error| self.transport_error(&error, call))?;
         let (status, headers) = (response.status(), response.headers().clone());
         let mut body = Vec::new();
-        while let Some(chunk) = response.chunk().await.map_err(|error| self.broken(&error, call))? {
-            if body.len() + chunk.len() > ANSWER_BYTES_MAX {
+        while let Some(chunk) = response.chunk().await.map_err(|error| self.transport_error(&error, call))? {
+            if body.len() + chunk.len() > RESPONSE_BYTES_MAX {
                 return Err(Error::NotUnderstood { why: "the response is too large".to_owned() });
             }
             body.extend_from_slice(&chunk);
         }
         let text = String::from_utf8_lossy(&body).into_owned();
         if status.is_success() {
-            return Ok(Answer { status: status.as_u16(), text });
+            return Ok(Response { status: status.as_u16(), text });
         }
         let header = |name: &str| headers.get(name).and_then(|value| value.to_str().ok());
         let retry_after = header("retry-after").and_then(|seconds| seconds.parse().ok()).map(Duration::from_secs);
-        Err(match Refusal::read(text, retry_after) {
+        Err(match ApiError::read(text, retry_after) {
             Some(refusal) => Error::from(refusal),
-            None => Error::Foreign { address: self.address(), status: status.as_u16() },
+            None => Error::NotANode { address: self.address(), status: status.as_u16() },
         })
     }
 
-    /// What a request that got no answer means.
-    fn broken(&self, error: &reqwest::Error, call: &Call) -> Error {
-        let (address, mut why) = (self.address(), innermost(error));
+    /// Classifies the error of a request that got no response.
+    fn transport_error(&self, error: &reqwest::Error, call: &Call) -> Error {
+        let (address, mut why) = (self.address(), root_cause(error));
         if error.is_request() && why.contains("invalid HTTP version") {
             why.push_str("; this is not the HTTP port (default 7400)");
         }
@@ -179,7 +181,7 @@ impl Client {
         } else if error.is_connect() || error.is_builder() {
             Error::Unreachable { address, why }
         } else if call.is_read() {
-            Error::Silent { address, why }
+            Error::NoResponse { address, why }
         } else {
             Error::OutcomeUnknown { message: format!("{address} did not respond: {why}"), execution_id: None }
         }
@@ -190,16 +192,16 @@ impl Client {
     }
 }
 
-fn bad(address: &str, why: &str) -> Error {
+fn invalid_address(address: &str, why: &str) -> Error {
     Error::Address { address: address.to_owned(), why: why.to_owned() }
 }
 
 fn base(address: &str, expects_tls: bool) -> Result<Url, Error> {
     let scheme = if expects_tls { "https" } else { "http" };
     let full = if address.contains("://") { address.to_owned() } else { format!("{scheme}://{address}") };
-    let base = Url::parse(&full).map_err(|error| bad(address, &error.to_string()))?;
+    let base = Url::parse(&full).map_err(|error| invalid_address(address, &error.to_string()))?;
     if !matches!(base.scheme(), "http" | "https") || base.cannot_be_a_base() || !base.has_host() {
-        return Err(bad(address, "only http:// and https:// are supported"));
+        return Err(invalid_address(address, "only http:// and https:// are supported"));
     }
     if expects_tls && base.scheme() == "http" {
         return Err(Error::Credentials(format!("--ca and --client-cert need an https:// address, not {address}")));
@@ -207,8 +209,8 @@ fn base(address: &str, expects_tls: bool) -> Result<Url, Error> {
     Ok(base)
 }
 
-/// The sentence of the cause that all others wrap.
-fn innermost(error: &dyn std::error::Error) -> String {
+/// Message of the innermost cause.
+fn root_cause(error: &dyn std::error::Error) -> String {
     let mut cause = error;
     while let Some(source) = cause.source() {
         cause = source;

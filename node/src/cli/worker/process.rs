@@ -16,7 +16,7 @@ use tokio::process::{Child, Command};
 use tokio::time::timeout;
 use tokio_util::sync::CancellationToken;
 
-use crate::client::answers::Task;
+use crate::client::responses::Task;
 
 /// Longest output, the limit of a payload.
 const OUTPUT_BYTES_MAX: usize = 2 << 20;

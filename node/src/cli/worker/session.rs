@@ -15,8 +15,8 @@ use tokio::time::{Instant, sleep};
 use super::super::Error;
 use super::tasks::Wanted;
 use super::{Held, Say};
-use crate::client::answers::{Alive, Registered, TaskVersion};
-use crate::client::{self, Call, Client, Harm, Patience};
+use crate::client::responses::{Alive, Registered, TaskVersion};
+use crate::client::{self, Backoff, Call, Client, Idempotency};
 
 /// How often new workflows are looked for.
 const REFRESH: Duration = Duration::from_secs(5);
@@ -84,7 +84,7 @@ impl Session {
 
     async fn first(&self) -> Result<(), Error> {
         let mut known = self.wanted.lock().await;
-        let (mut patience, mut told) = (Patience::endless(), String::new());
+        let (mut backoff, mut told) = (Backoff::without_deadline(), String::new());
         loop {
             let opened = match known.wanted.refresh(&self.client).await {
                 Ok(()) if known.wanted.contracts().is_empty() => {
@@ -109,10 +109,10 @@ impl Session {
                     }
                     return Ok(());
                 }
-                Err(error) if error.may_pass() => self.say_once(&error.to_string(), &mut told),
+                Err(error) if error.is_transient() => self.say_once(&error.to_string(), &mut told),
                 Err(error) => return Err(error.into()),
             }
-            patience.wait(None).await;
+            backoff.wait(None).await;
         }
     }
 
@@ -140,7 +140,7 @@ impl Session {
             tokens: self.held.list(),
             worker_session_id: Some(earlier).filter(|id| !id.is_empty()),
         };
-        let call = Call::post(["v1", "workers", "register"], Harm::None).json(&request);
+        let call = Call::post(["v1", "workers", "register"], Idempotency::Idempotent).json(&request);
         let registered: Registered = self.client.once(&call).await?.read()?;
         for warning in &registered.warnings {
             self.say.line(format_args!("warning: {warning}"));
@@ -187,7 +187,7 @@ impl Session {
         let id = self.id();
         let request = Heartbeat { worker_session_id: id.clone(), tokens: self.held.list() };
         // Late is as good as never: the next one says the same.
-        let call = Call::post(["v1", "workers", "heartbeat"], Harm::None).json(&request).within(interval);
+        let call = Call::post(["v1", "workers", "heartbeat"], Idempotency::Idempotent).json(&request).within(interval);
         match self.client.once(&call).await {
             Ok(answer) => match answer.read()? {
                 Alive { accepted: true, cancel } => {
@@ -221,7 +221,7 @@ impl Session {
             worker_session_id: String,
         }
         let request = Unregister { worker_session_id: self.id() };
-        let call = Call::post(["v1", "workers", "unregister"], Harm::None).json(&request).within(CLOSE);
+        let call = Call::post(["v1", "workers", "unregister"], Idempotency::Idempotent).json(&request).within(CLOSE);
         match self.client.once(&call).await {
             Ok(_) => self.say.line("unregistered"),
             Err(error) => self.say.line(format_args!("not unregistered: {error}")),

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use serde::Deserialize;
 
 use super::super::{Error, near};
-use crate::client::answers::{TaskVersion, Workflows};
+use crate::client::responses::{TaskVersion, Workflows};
 use crate::client::{self, Call, Client};
 
 /// What was asked for, and what the workflows that have been looked at so far use of it.

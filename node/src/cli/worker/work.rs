@@ -16,8 +16,8 @@ use tokio_util::sync::CancellationToken;
 use super::process::{Outcome, Process};
 use super::session::Session;
 use super::{Exec, Held, Say};
-use crate::client::answers::{ResultAnswer, Task, TaskAlive, Tasks};
-use crate::client::{Call, Client, Harm, Patience};
+use crate::client::responses::{ResultAnswer, Task, TaskAlive, Tasks};
+use crate::client::{Backoff, Call, Client, Idempotency};
 
 /// How long a poll waits for a task.
 const POLL: Duration = Duration::from_secs(20);
@@ -65,7 +65,7 @@ struct Fail<'a> {
 fn stopped(token: &str) -> Call {
     let (error_code, error_message) = ("STOPPED", "the command was stopped because the node asked for it");
     let request = Fail { token, error_code, error_message, retryable: false, unknown: true };
-    Call::post(["v1", "tasks", "fail"], Harm::None).json(&request)
+    Call::post(["v1", "tasks", "fail"], Idempotency::Idempotent).json(&request)
 }
 
 impl Work {
@@ -117,7 +117,7 @@ impl Work {
         let worker_session_id = self.0.session.id();
         let wait_ms = u64::try_from(POLL.as_millis()).unwrap_or(u64::MAX);
         let request = Poll { worker_session_id: worker_session_id.clone(), wait_ms, max_tasks: slots.len() };
-        let call = Call::post(["v1", "workers", "poll"], Harm::Possible).json(&request);
+        let call = Call::post(["v1", "workers", "poll"], Idempotency::NotIdempotent).json(&request);
         let answered = self.0.client.once(&call.within(POLL + Duration::from_secs(15))).await;
         let tasks = match answered {
             Ok(answer) if answer.status == 204 => return,
@@ -138,7 +138,7 @@ impl Work {
             }
             Err(error) => {
                 // That no node answers is said once, where signs of life are sent.
-                if !error.may_pass() {
+                if !error.is_transient() {
                     self.0.say.line(format_args!("no tasks: {error}"));
                 }
                 sleep(Duration::from_secs(1)).await;
@@ -157,13 +157,13 @@ impl Work {
         let (what, answered) = match &outcome {
             Outcome::Done(output) => {
                 let request = Complete { token: &task.token, output };
-                let call = Call::post(["v1", "tasks", "complete"], Harm::None).json(&request);
+                let call = Call::post(["v1", "tasks", "complete"], Idempotency::Idempotent).json(&request);
                 ("succeeded".to_owned(), self.report(&call).await)
             }
             Outcome::Failed { code, message, retryable, unknown } => {
                 let (retryable, unknown) = (*retryable, *unknown);
                 let request = Fail { token: &task.token, error_code: code, error_message: message, retryable, unknown };
-                let call = Call::post(["v1", "tasks", "fail"], Harm::None).json(&request);
+                let call = Call::post(["v1", "tasks", "fail"], Idempotency::Idempotent).json(&request);
                 (format!("failed with {code}"), self.report(&call).await)
             }
             // Another hand-over follows: this one is not reported.
@@ -182,7 +182,7 @@ impl Work {
 
     /// Says a result until somebody has taken or refused it; why it does not count, if it does not.
     async fn report(&self, call: &Call) -> Option<String> {
-        let mut patience = Patience::endless();
+        let mut backoff = Backoff::without_deadline();
         loop {
             match self.0.client.once(call).await {
                 Ok(answer) => match answer.read() {
@@ -191,11 +191,11 @@ impl Work {
                     Err(error) => return Some(error.to_string()),
                 },
                 // A token of this worker may be exchanged under way.
-                Err(error) if error.may_pass() || error.code() == Some("UNAUTHENTICATED") => {}
+                Err(error) if error.is_transient() || error.code() == Some("UNAUTHENTICATED") => {}
                 Err(error) if matches!(error.code(), Some("INTERNAL" | "STORAGE_ERROR")) => {}
                 Err(error) => return Some(error.to_string()),
             }
-            patience.wait(None).await;
+            backoff.wait(None).await;
         }
     }
 
@@ -207,7 +207,7 @@ impl Work {
         }
         let Some(silence_ms) = task.heartbeat_timeout_ms else { return std::future::pending().await };
         let pause = Duration::from_millis((silence_ms / 3).max(10));
-        let call = Call::post(["v1", "tasks", "heartbeat"], Harm::None).json(&Beat { token: &task.token });
+        let call = Call::post(["v1", "tasks", "heartbeat"], Idempotency::Idempotent).json(&Beat { token: &task.token });
         let call = call.within(pause.max(Duration::from_secs(1)));
         loop {
             sleep(pause).await;

@@ -21,12 +21,12 @@ pub(crate) struct Workflows {
 /// The answer of a query.
 #[derive(Debug, Deserialize)]
 pub(crate) struct QueryAnswer {
-    /// None when it would be too large for an answer; what is null is `null`.
+    /// `None` if the value is too large for a response. A null value is `Some`.
     #[serde(default, deserialize_with = "given")]
     pub(crate) value: Option<Box<RawValue>>,
 }
 
-/// Not an option of it, for which `null` would be as if nothing was said.
+/// Distinguishes `null` from an absent field.
 fn given<'de, D: serde::Deserializer<'de>>(deserializer: D) -> Result<Option<Box<RawValue>>, D::Error> {
     Box::<RawValue>::deserialize(deserializer).map(Some)
 }
@@ -59,7 +59,7 @@ pub(crate) struct ExecutionPage {
     pub(crate) as_of_ms: u64,
 }
 
-/// How far a batch is.
+/// Progress of a batch.
 #[derive(Debug, Deserialize)]
 pub(crate) struct Batch {
     pub(crate) action: String,
@@ -106,7 +106,7 @@ pub(crate) struct State {
 }
 
 impl State {
-    /// Whether this run is over.
+    /// True if this run has finished.
     pub(crate) fn is_over(&self) -> bool {
         !matches!(self.status.as_str(), "RUNNING" | "PAUSED")
     }
@@ -174,12 +174,12 @@ pub(crate) struct Task {
     #[serde(default)]
     pub(crate) redelivery: bool,
     pub(crate) traceparent: Option<String>,
-    /// The longest silence about the task.
+    /// Longest allowed time between task heartbeats.
     #[serde(default)]
     pub(crate) heartbeat_timeout_ms: Option<u64>,
 }
 
-/// What became of a result.
+/// Acknowledgement of a task result.
 #[derive(Debug, Deserialize)]
 pub(crate) struct ResultAnswer {
     pub(crate) accepted: bool,

@@ -1,4 +1,4 @@
-//! When a call is made again.
+//! Exponential backoff between retries.
 
 use std::time::Duration;
 
@@ -9,39 +9,39 @@ const FIRST: Duration = Duration::from_millis(50);
 /// The longest pause.
 const LONGEST: Duration = Duration::from_secs(2);
 
-/// Pauses between tries, up to a deadline if there is one.
+/// Retry delays, with an optional deadline.
 #[derive(Debug)]
-pub(crate) struct Patience {
+pub(crate) struct Backoff {
     until: Option<Instant>,
     next: Duration,
 }
 
-impl Patience {
-    /// For as long as this.
+impl Backoff {
+    /// Retries until the deadline.
     pub(crate) fn new(until: Instant) -> Self {
         Self { until: Some(until), next: FIRST }
     }
 
-    /// For ever.
-    pub(crate) fn endless() -> Self {
+    /// Retries indefinitely.
+    pub(crate) fn without_deadline() -> Self {
         Self { until: None, next: FIRST }
     }
 
-    /// Waits before the next try, at least as long as was asked for; false when there is no time for one.
+    /// Sleeps before the next attempt. Returns false if the deadline leaves no time for one.
     pub(crate) async fn wait(&mut self, at_least: Option<Duration>) -> bool {
         let Some(pause) = self.pause(Instant::now(), at_least) else { return false };
         sleep(pause).await;
         true
     }
 
-    /// How long to wait before the next try.
+    /// Delay before the next attempt.
     fn pause(&mut self, now: Instant, at_least: Option<Duration>) -> Option<Duration> {
         let least = at_least.unwrap_or_default().min(LONGEST);
         let left = self.until.map_or(LONGEST, |until| until.saturating_duration_since(now));
         if left.is_zero() || least > left {
             return None;
         }
-        // The last try comes when the time is over, not long before because a whole pause would not fit any more.
+        // Shorten the last delay, so that the final attempt happens at the deadline.
         let pause = self.next.min(left).max(least);
         self.next = (self.next * 2).min(LONGEST);
         Some(pause)
@@ -55,9 +55,9 @@ mod tests {
     /// The moments of all tries after the first.
     fn tries(whole: Duration, at_least: Option<Duration>) -> Vec<Duration> {
         let began = Instant::now();
-        let (mut patience, mut now) = (Patience::new(began + whole), began);
+        let (mut backoff, mut now) = (Backoff::new(began + whole), began);
         std::iter::from_fn(|| {
-            now += patience.pause(now, at_least)?;
+            now += backoff.pause(now, at_least)?;
             Some(now - began)
         })
         .collect()
