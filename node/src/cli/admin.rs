@@ -5,8 +5,8 @@ use orbit_actors::api::ReplicaCheck;
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 
-use super::print::{Form, Output};
-use super::remote::{Asks, Remote, duration};
+use super::print::{Output, OutputFormat};
+use super::remote::{Remote, RemoteCommand, duration};
 use super::{Error, counted, table};
 use crate::client::{Call, Client, Idempotency};
 
@@ -88,12 +88,12 @@ struct ShardHealth {
     id: u16,
 }
 
-impl Asks for Check {
+impl RemoteCommand for Check {
     fn remote(&self) -> &Remote {
         &self.remote
     }
 
-    async fn ask(&self, client: &Client, output: &mut Output) -> Result<(), Error> {
+    async fn execute(&self, client: &Client, output: &mut Output) -> Result<(), Error> {
         let shards = match self.shard {
             Some(shard) => vec![shard],
             None => {
@@ -113,7 +113,7 @@ impl Asks for Check {
             report.shards.extend(checked.shards);
         }
         match self.remote.output {
-            Form::Table => show(&report, output),
+            OutputFormat::Table => show(&report, output),
             form => output.value(form, &report),
         }
         match report.findings_total {

@@ -1,9 +1,9 @@
 //! `orbit batch ID`: how far an action on many executions is.
 
 use super::Error;
-use super::many;
+use super::bulk;
 use super::print::Output;
-use super::remote::{self, Asks, Remote};
+use super::remote::{self, Remote, RemoteCommand};
 use crate::client::responses::Batch as State;
 use crate::client::{Call, Client, Idempotency};
 
@@ -20,18 +20,18 @@ pub(crate) struct Batch {
     remote: Remote,
 }
 
-impl Asks for Batch {
+impl RemoteCommand for Batch {
     fn remote(&self) -> &Remote {
         &self.remote
     }
 
-    async fn ask(&self, client: &Client, output: &mut Output) -> Result<(), Error> {
+    async fn execute(&self, client: &Client, output: &mut Output) -> Result<(), Error> {
         let call = match self.stop {
             true => Call::post(["v1", "batches", &self.id, "stop"], Idempotency::Idempotent),
             false => Call::get(["v1", "batches", &self.id]),
         };
         let next = || format!("check with `orbit batch {}`; retrying is safe", self.id);
-        let answer = client.send(&call).await.map_err(|error| Error::from(error).doubted(next))?;
-        self.remote.show(&answer, output, |output, state: State| many::print(output, &state))
+        let answer = client.send(&call).await.map_err(|error| Error::from(error).with_next_step(next))?;
+        self.remote.show(&answer, output, |output, state: State| bulk::print(output, &state))
     }
 }

@@ -4,7 +4,7 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use super::Error;
-use super::print::{Form, Output};
+use super::print::{Output, OutputFormat};
 use super::remote::{block_on, duration};
 use crate::bench::{self, Foreign, Hands, Options, Report, Shape, Spread, What};
 use crate::client::Credentials;
@@ -78,8 +78,8 @@ pub(crate) struct Bench {
     #[arg(long, value_name = "DIR", conflicts_with = "address")]
     data_dir: Option<PathBuf>,
     /// Output format.
-    #[arg(long, value_enum, default_value_t = Form::Table)]
-    output: Form,
+    #[arg(long, value_enum, default_value_t = OutputFormat::Table)]
+    output: OutputFormat,
 }
 
 impl Bench {
@@ -92,7 +92,7 @@ impl Bench {
                 Ok(Err(error)) => return vec![error.into()],
                 Err(error) => return vec![error],
             };
-            if self.output == Form::Table {
+            if self.output == OutputFormat::Table {
                 print(&report, output);
                 if let Some(first) = reports.first() {
                     compare(first, &report, output);
@@ -103,7 +103,7 @@ impl Bench {
             reports.push(report);
         }
         match (self.output, &reports[..]) {
-            (Form::Table, _) => {}
+            (OutputFormat::Table, _) => {}
             (form, [report]) => output.value(form, report),
             (form, reports) => output.value(form, &reports),
         }

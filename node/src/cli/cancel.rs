@@ -3,9 +3,9 @@
 use serde::Serialize;
 
 use super::Error;
-use super::many::{Deed, Many};
+use super::bulk::{BulkAction, BulkOptions};
 use super::print::Output;
-use super::remote::{self, Asks, Remote};
+use super::remote::{self, Remote, RemoteCommand};
 use crate::client::responses::State;
 use crate::client::{Call, Client, Idempotency};
 
@@ -24,7 +24,7 @@ pub(crate) struct Cancel {
     #[command(flatten)]
     remote: Remote,
     #[command(flatten)]
-    many: Many,
+    bulk: BulkOptions,
 }
 
 #[derive(Serialize)]
@@ -35,16 +35,16 @@ struct Request<'a> {
     force: bool,
 }
 
-impl Asks for Cancel {
+impl RemoteCommand for Cancel {
     fn remote(&self) -> &Remote {
         &self.remote
     }
 
-    async fn ask(&self, client: &Client, output: &mut Output) -> Result<(), Error> {
-        let Some(id) = self.many.or(self.id.as_ref())? else {
+    async fn execute(&self, client: &Client, output: &mut Output) -> Result<(), Error> {
+        let Some(id) = self.bulk.single_id(self.id.as_ref())? else {
             let (reason, force) = (self.reason.as_deref(), self.force);
-            let deed = Deed { action: "cancel", reason, force, ..Deed::default() };
-            return self.many.act(&self.remote, client, output, &deed).await;
+            let action = BulkAction { action: "cancel", reason, force, ..BulkAction::default() };
+            return self.bulk.act(&self.remote, client, output, &action).await;
         };
         let request = Request { reason: self.reason.as_deref(), force: self.force };
         let call = Call::post(["v1", "executions", id, "cancel"], Idempotency::Idempotent).json(&request);

@@ -9,7 +9,7 @@ use workflow::definition::Definition;
 use workflow::document::{self, Fault, Faults, Registry, Warning};
 
 use super::order::children_first;
-use super::print::{Form, Output};
+use super::print::{Output, OutputFormat};
 use super::{Error, counted, source};
 
 /// Validate workflow documents and show every error with its location.
@@ -19,13 +19,13 @@ pub(crate) struct Check {
     #[arg(required = true, value_name = "FILE")]
     files: Vec<PathBuf>,
     /// Output format.
-    #[arg(long, value_enum, default_value_t = Form::Table)]
-    output: Form,
+    #[arg(long, value_enum, default_value_t = OutputFormat::Table)]
+    output: OutputFormat,
 }
 
-/// What was found in all files.
+/// Results for all files.
 #[derive(Debug, Default, Serialize)]
-struct Found {
+struct Report {
     /// Children first: in the order in which they can be registered.
     documents: Vec<Document>,
     cases: Vec<Cases>,
@@ -59,7 +59,7 @@ struct InFile<T> {
 impl Check {
     pub(crate) fn run(&self, output: &mut Output) -> Vec<Error> {
         let mut errors: Vec<Error> = Vec::new();
-        let mut found = Found::default();
+        let mut found = Report::default();
         for path in &self.files {
             if let Err(error) = found.add(path) {
                 errors.push(error.into());
@@ -68,7 +68,7 @@ impl Check {
         found.warn_about_children();
         found.documents = children_first(found.documents, |document| vec![&document.definition]);
         match self.output {
-            Form::Table => found.print(output),
+            OutputFormat::Table => found.print(output),
             form => output.value(form, &found),
         }
         if !found.faults.is_empty() {
@@ -81,7 +81,7 @@ impl Check {
     }
 }
 
-impl Found {
+impl Report {
     fn add(&mut self, path: &Path) -> Result<(), source::Error> {
         let file = path.display().to_string();
         let mut refused = |faults: &[Fault]| {
@@ -114,7 +114,7 @@ impl Found {
 
     /// What can only be seen when parent and child are known.
     fn warn_about_children(&mut self) {
-        let known = Known(self.documents.iter().map(|document| Arc::clone(&document.definition)).collect());
+        let known = LocalDefinitions(self.documents.iter().map(|document| Arc::clone(&document.definition)).collect());
         for document in &mut self.documents {
             document.warnings.extend(document::registry_warnings(&document.definition, &known));
         }
@@ -149,10 +149,10 @@ fn cases_of(path: &Path, text: &str) -> Result<Vec<Case>, Faults> {
     }
 }
 
-/// The documents of this call; whether somebody works for a task is not known here.
-struct Known(Vec<Arc<Definition>>);
+/// The documents on the command line. Workers are not known here.
+struct LocalDefinitions(Vec<Arc<Definition>>);
 
-impl Registry for Known {
+impl Registry for LocalDefinitions {
     fn is_served(&self, _task: &str, _version: &semver::Version) -> bool {
         true
     }

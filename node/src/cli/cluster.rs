@@ -7,9 +7,9 @@ use serde::Deserialize;
 use serde_json::json;
 use tokio::time::sleep;
 
-use super::moves::{self, Plan, Planned, Transfer};
-use super::print::{Form, Output};
-use super::remote::{Asks, Remote};
+use super::moves::{self, Plan, PlanResponse, Transfer};
+use super::print::{Output, OutputFormat};
+use super::remote::{Remote, RemoteCommand};
 use super::{Error, table, time};
 use crate::client::{Call, Client, Idempotency, Response};
 
@@ -73,7 +73,7 @@ pub(crate) struct Raise {
 }
 
 #[derive(Debug, Deserialize)]
-struct Founded {
+struct InitResponse {
     cluster: String,
     node_id: u64,
     #[serde(default)]
@@ -82,7 +82,7 @@ struct Founded {
 
 /// A cluster.
 #[derive(Debug, Deserialize)]
-pub(super) struct Nodes {
+pub(super) struct ClusterState {
     cluster: String,
     format: u32,
     nodes: Vec<Node>,
@@ -103,7 +103,7 @@ struct Node {
     format: u32,
     #[serde(default)]
     leaving: bool,
-    condition: Option<Condition>,
+    condition: Option<NodeHealth>,
 }
 
 fn yes() -> bool {
@@ -111,14 +111,14 @@ fn yes() -> bool {
 }
 
 #[derive(Debug, Deserialize)]
-struct Condition {
+struct NodeHealth {
     disk: String,
     disk_used_ratio: f64,
     clock_ahead_ms: Option<i64>,
     clock_off: bool,
 }
 
-impl Condition {
+impl NodeHealth {
     fn disk(&self) -> String {
         let used = format!("{:.0} %", self.disk_used_ratio * 100.0);
         if self.disk == "ok" { used } else { format!("{used} ({})", self.disk) }
@@ -131,21 +131,21 @@ impl Condition {
 }
 
 #[derive(Debug, Deserialize)]
-struct Raised {
+struct FormatUpgrade {
     from: u32,
     to: u32,
     raised: bool,
 }
 
 /// Prints the nodes.
-pub(super) fn list(output: &mut Output, nodes: Nodes) {
+pub(super) fn list(output: &mut Output, nodes: ClusterState) {
     output.line(format_args!("cluster {}, format {}", nodes.cluster, nodes.format));
     let row = |node: Node| {
         let this = if node.is_this { " (this one)" } else { "" };
         let leaving = if node.leaving { " (leaving)" } else { "" };
         let name = format!("{}{this}{leaving}", node.name);
-        let said = |what: fn(&Condition) -> String| node.condition.as_ref().map_or_else(|| "?".to_owned(), what);
-        let (disk, clock) = (said(Condition::disk), said(Condition::clock));
+        let said = |what: fn(&NodeHealth) -> String| node.condition.as_ref().map_or_else(|| "?".to_owned(), what);
+        let (disk, clock) = (said(NodeHealth::disk), said(NodeHealth::clock));
         let answers = if node.answers { "yes" } else { "NO" };
         let joined = if node.joined_at_ms == 0 { String::new() } else { time::seconds(node.joined_at_ms) };
         let knows = if node.format == 0 { String::new() } else { format!("{}, format {}", node.version, node.format) };
@@ -172,15 +172,15 @@ pub(super) fn list(output: &mut Output, nodes: Nodes) {
     }
 }
 
-impl Asks for Init {
+impl RemoteCommand for Init {
     fn remote(&self) -> &Remote {
         &self.remote
     }
 
-    async fn ask(&self, client: &Client, output: &mut Output) -> Result<(), Error> {
+    async fn execute(&self, client: &Client, output: &mut Output) -> Result<(), Error> {
         let call = Call::post(["v1", "cluster", "init"], Idempotency::Idempotent).json(&json!({}));
         let answer = client.first_node_only().send(&call).await?;
-        self.remote.show(&answer, output, |output, founded: Founded| {
+        self.remote.show(&answer, output, |output, founded: InitResponse| {
             output.line(format_args!("node {} of cluster {}", founded.node_id, founded.cluster));
             for seed in founded.silent_seeds {
                 output.note(format!(
@@ -191,12 +191,12 @@ impl Asks for Init {
     }
 }
 
-impl Asks for Join {
+impl RemoteCommand for Join {
     fn remote(&self) -> &Remote {
         &self.remote
     }
 
-    async fn ask(&self, client: &Client, output: &mut Output) -> Result<(), Error> {
+    async fn execute(&self, client: &Client, output: &mut Output) -> Result<(), Error> {
         let call = Call::post(["v1", "cluster", "join"], Idempotency::Idempotent).json(&json!({ "seeds": self.seeds }));
         let answer = client.first_node_only().send(&call).await?;
         self.remote.show(&answer, output, |output, _: serde_json::Value| {
@@ -205,12 +205,12 @@ impl Asks for Join {
     }
 }
 
-impl Asks for Drain {
+impl RemoteCommand for Drain {
     fn remote(&self) -> &Remote {
         &self.remote
     }
 
-    async fn ask(&self, client: &Client, output: &mut Output) -> Result<(), Error> {
+    async fn execute(&self, client: &Client, output: &mut Output) -> Result<(), Error> {
         let call = Call::post(["v1", "cluster", "drain"], Idempotency::Idempotent).json(&json!({}));
         let answer = client.first_node_only().send(&call).await?;
         self.remote.show(&answer, output, |output, _: serde_json::Value| {
@@ -219,16 +219,16 @@ impl Asks for Drain {
     }
 }
 
-impl Asks for Raise {
+impl RemoteCommand for Raise {
     fn remote(&self) -> &Remote {
         &self.remote
     }
 
-    async fn ask(&self, client: &Client, output: &mut Output) -> Result<(), Error> {
+    async fn execute(&self, client: &Client, output: &mut Output) -> Result<(), Error> {
         let body = json!({ "dry_run": self.dry_run });
         let call = Call::post(["v1", "cluster", "raise"], Idempotency::Idempotent).json(&body);
         let answer = client.send(&call).await?;
-        self.remote.show(&answer, output, |output, Raised { from, to, raised }: Raised| {
+        self.remote.show(&answer, output, |output, FormatUpgrade { from, to, raised }: FormatUpgrade| {
             output.line(match (from == to, raised) {
                 (true, _) => format!("the cluster has format {to} already, the newest that this node knows"),
                 (false, true) => {
@@ -246,41 +246,41 @@ impl Cluster {
             Some(Change::Plan(plan)) => plan.run(output),
             Some(Change::Transfer(transfer)) => transfer.run(output),
             Some(Change::Raise(raise)) => raise.run(output),
-            None if self.watch => Watched(self).run(output),
-            None => Listed(self).run(output),
+            None if self.watch => WatchNodes(self).run(output),
+            None => ListNodes(self).run(output),
         }
     }
 }
 
-/// The nodes, listed.
-struct Listed<'c>(&'c Cluster);
+/// Lists the nodes once.
+struct ListNodes<'c>(&'c Cluster);
 
-impl Asks for Listed<'_> {
+impl RemoteCommand for ListNodes<'_> {
     fn remote(&self) -> &Remote {
         &self.0.remote
     }
 
-    async fn ask(&self, client: &Client, output: &mut Output) -> Result<(), Error> {
+    async fn execute(&self, client: &Client, output: &mut Output) -> Result<(), Error> {
         let answer = client.send(&Call::get(["v1", "cluster"])).await?;
         self.remote().show(&answer, output, list)
     }
 }
 
-/// The nodes and the plan, again and again.
-struct Watched<'c>(&'c Cluster);
+/// Polls the nodes and the plan, and prints changes.
+struct WatchNodes<'c>(&'c Cluster);
 
-impl Asks for Watched<'_> {
+impl RemoteCommand for WatchNodes<'_> {
     fn remote(&self) -> &Remote {
         &self.0.remote
     }
 
-    async fn ask(&self, client: &Client, output: &mut Output) -> Result<(), Error> {
+    async fn execute(&self, client: &Client, output: &mut Output) -> Result<(), Error> {
         let (mut known, mut shown) = (BTreeMap::new(), String::new());
         loop {
             let cluster = client.send(&Call::get(["v1", "cluster"])).await?;
             let plan = client.send(&moves::call(None, false)).await?;
             match self.remote().output {
-                Form::Table => {
+                OutputFormat::Table => {
                     let now = lines(&cluster.read()?, &plan.read()?);
                     for (what, line) in &now {
                         if known.get(what) != Some(line) {
@@ -303,12 +303,12 @@ impl Asks for Watched<'_> {
     }
 }
 
-impl Watched<'_> {
+impl WatchNodes<'_> {
     /// Both answers as one value, unless they are what was shown last.
-    fn show_both(&self, form: Form, [cluster, plan]: [&Response; 2], shown: &mut String, output: &mut Output) {
+    fn show_both(&self, form: OutputFormat, [cluster, plan]: [&Response; 2], shown: &mut String, output: &mut Output) {
         let both = format!("{{\"cluster\":{},\"plan\":{}}}", cluster.text.trim_end(), plan.text.trim_end());
         if both != *shown {
-            if form == Form::Yaml {
+            if form == OutputFormat::Yaml {
                 output.line("---");
             }
             self.remote().show_text(form, &both, output);
@@ -317,16 +317,16 @@ impl Watched<'_> {
     }
 }
 
-/// What a line of a watcher is about.
+/// Subject of a line of `--watch`.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
-enum About {
+enum Subject {
     Node(u64),
     Move(Option<u16>, String, Vec<u64>),
     Idle,
 }
 
 /// How each node is, and each move, in what changes seldom.
-fn lines(nodes: &Nodes, planned: &Planned) -> Vec<(About, String)> {
+fn lines(nodes: &ClusterState, planned: &PlanResponse) -> Vec<(Subject, String)> {
     let node = |node: &Node| {
         let (mut line, shards) = (format!("node {} {}: leads {} shard", node.id, node.name, node.leads), node.leads);
         line.push_str(if shards == 1 { "" } else { "s" });
@@ -341,21 +341,21 @@ fn lines(nodes: &Nodes, planned: &Planned) -> Vec<(About, String)> {
         if node.leaving {
             line.push_str(", leaving");
         }
-        (About::Node(node.id), line)
+        (Subject::Node(node.id), line)
     };
-    let about = |one: &moves::Move| About::Move(one.shard, one.kind.clone(), one.nodes.clone());
+    let about = |one: &moves::Move| Subject::Move(one.shard, one.kind.clone(), one.nodes.clone());
     let mut lines: Vec<_> = nodes.nodes.iter().map(node).collect();
-    lines.extend(planned.moves.iter().map(|one| (about(one), one.told())));
+    lines.extend(planned.moves.iter().map(|one| (about(one), one.describe())));
     if planned.moves.is_empty() {
-        lines.push((About::Idle, "nothing to do".to_owned()));
+        lines.push((Subject::Idle, "nothing to do".to_owned()));
     }
     lines
 }
 
 /// A node that is not there any more. A move that is made shows in what comes after it.
-fn gone(what: &About, now: &BTreeMap<About, String>) -> Option<String> {
+fn gone(what: &Subject, now: &BTreeMap<Subject, String>) -> Option<String> {
     match what {
-        About::Node(node) if !now.contains_key(what) => Some(format!("node {node} is gone")),
+        Subject::Node(node) if !now.contains_key(what) => Some(format!("node {node} is gone")),
         _ => None,
     }
 }

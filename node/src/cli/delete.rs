@@ -1,9 +1,9 @@
 //! `orbit delete ID`: removes an execution that is over.
 
 use super::Error;
-use super::many::{Deed, Many};
-use super::print::{Form, Output};
-use super::remote::{self, Asks, Remote};
+use super::bulk::{BulkAction, BulkOptions};
+use super::print::{Output, OutputFormat};
+use super::remote::{self, Remote, RemoteCommand};
 use crate::client::{Call, Client};
 
 /// Delete a finished execution with all its runs and histories; child executions are kept.
@@ -15,23 +15,23 @@ pub(crate) struct Delete {
     #[command(flatten)]
     remote: Remote,
     #[command(flatten)]
-    many: Many,
+    bulk: BulkOptions,
 }
 
-impl Asks for Delete {
+impl RemoteCommand for Delete {
     fn remote(&self) -> &Remote {
         &self.remote
     }
 
-    async fn ask(&self, client: &Client, output: &mut Output) -> Result<(), Error> {
-        let Some(id) = self.many.or(self.id.as_ref())? else {
-            let deed = Deed { action: "delete", ..Deed::default() };
-            return self.many.act(&self.remote, client, output, &deed).await;
+    async fn execute(&self, client: &Client, output: &mut Output) -> Result<(), Error> {
+        let Some(id) = self.bulk.single_id(self.id.as_ref())? else {
+            let action = BulkAction { action: "delete", ..BulkAction::default() };
+            return self.bulk.act(&self.remote, client, output, &action).await;
         };
         let next = || format!("check with `orbit show {id}` whether it still exists");
         let deleted = client.send(&Call::delete(["v1", "executions", id])).await;
-        deleted.map_err(|error| Error::from(error).doubted(next))?;
-        if self.remote.output == Form::Table {
+        deleted.map_err(|error| Error::from(error).with_next_step(next))?;
+        if self.remote.output == OutputFormat::Table {
             output.line(format_args!("{id} deleted"));
         }
         Ok(())

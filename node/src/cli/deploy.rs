@@ -7,8 +7,8 @@ use serde_json::value::RawValue;
 use workflow::document::Compiled;
 
 use super::order::children_first;
-use super::print::{Form, Output};
-use super::remote::{Asks, Remote};
+use super::print::{Output, OutputFormat};
+use super::remote::{Remote, RemoteCommand};
 use super::{Error, counted, source};
 use crate::client::responses::RegisteredWorkflow;
 use crate::client::{self, Call, Client, Idempotency, Response};
@@ -36,25 +36,25 @@ struct Registered {
     workflows: Vec<Box<RawValue>>,
 }
 
-impl Asks for Deploy {
+impl RemoteCommand for Deploy {
     fn remote(&self) -> &Remote {
         &self.remote
     }
 
-    async fn ask(&self, client: &Client, output: &mut Output) -> Result<(), Error> {
+    async fn execute(&self, client: &Client, output: &mut Output) -> Result<(), Error> {
         let files = children_first(self.compile(output)?, |file| {
             file.compiled.iter().map(|compiled| &compiled.definition).collect()
         });
         let mut answers = Vec::new();
         for file in &files {
             let answer = self.register(file, client, output).await?;
-            if self.remote.output == Form::Table {
+            if self.remote.output == OutputFormat::Table {
                 print(file, &answer, output)?;
             }
             answers.push(answer);
         }
         match (self.remote.output, answers.as_slice()) {
-            (Form::Table, _) => {}
+            (OutputFormat::Table, _) => {}
             (form, [answer]) => self.remote.show_text(form, &answer.text, output),
             (form, answers) => {
                 let mut workflows = Vec::new();
@@ -111,7 +111,7 @@ impl Deploy {
         let call = Call::post(["v1", "workflows"], Idempotency::Idempotent).body(media_type, text);
         let answered = client.send(&call).await;
         if let Err(client::Error::Refused(refusal)) = &answered
-            && self.remote.output == Form::Table
+            && self.remote.output == OutputFormat::Table
         {
             for fault in refusal.faults() {
                 output.line(fault.shown(&file.name));
@@ -119,7 +119,7 @@ impl Deploy {
         }
         answered.map_err(|error| match error {
             // Its faults are shown with the name of the file.
-            client::Error::Refused(mut refusal) if self.remote.output == Form::Table => {
+            client::Error::Refused(mut refusal) if self.remote.output == OutputFormat::Table => {
                 refusal.message = format!("{}: {}", file.name, refusal.message);
                 refusal.details = serde_json::Value::Null;
                 client::Error::Refused(refusal).into()

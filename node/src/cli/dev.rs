@@ -7,7 +7,7 @@ use orbit_raft::StillOpen;
 use orbit_raft::disk::end_process;
 
 use super::Error;
-use super::nodes::Nodes;
+use super::nodes::DevCluster;
 use super::print::Output;
 use super::shutdown::Signals;
 use crate::config::{self, Config, Flags, Options};
@@ -47,8 +47,8 @@ impl Dev {
             return Err(Error::Usage("--nodes runs without credentials and TLS; use `orbit server`".to_owned()));
         }
         log::start(&config);
-        let nodes = Nodes::new(&config, self.config.as_deref(), &self.flags, self.insecure_listen, count)?;
-        on_a_runtime(nodes.run(output))
+        let nodes = DevCluster::new(&config, self.config.as_deref(), &self.flags, self.insecure_listen, count)?;
+        run_node(nodes.run(output))
     }
 
     fn serve(&self, output: &mut Output) -> Result<(), Error> {
@@ -58,14 +58,14 @@ impl Dev {
         config.http_task_enabled.get_or_insert(true);
         let (telemetry, _exporters) = prepare(&config, &options, &environment);
         let exposure = if self.insecure_listen { Exposure::Anywhere } else { Exposure::Loopback };
-        on_a_runtime(async {
+        run_node(async {
             let extensions = extensions(&options, telemetry)?;
             let mut signals = Signals::listen(false).map_err(Error::Runtime)?;
             let server = tokio::select! {
                 started = Server::start_alone_with(&config, exposure, extensions) => started?,
                 () = signals.stop() => return Ok(()),
             };
-            until_stopped(server, &mut signals, |server| greet(&config, &options, server, output)).await
+            until_stopped(server, &mut signals, |server| print_banner(&config, &options, server, output)).await
         })
     }
 }
@@ -104,7 +104,7 @@ pub(super) fn scheme(options: &Options) -> &'static str {
 }
 
 /// Runs a node to its end.
-pub(super) fn on_a_runtime(node: impl Future<Output = Result<(), Error>>) -> Result<(), Error> {
+pub(super) fn run_node(node: impl Future<Output = Result<(), Error>>) -> Result<(), Error> {
     let runtime = tokio::runtime::Builder::new_multi_thread().enable_all().build().map_err(Error::Runtime)?;
     let ended = runtime.block_on(node);
     // Nothing of the node is left; what still waits, waits for nothing.
@@ -116,7 +116,7 @@ pub(super) fn on_a_runtime(node: impl Future<Output = Result<(), Error>>) -> Res
 pub(super) async fn until_stopped(
     server: Server,
     signals: &mut Signals,
-    greet: impl FnOnce(&Server),
+    print_banner: impl FnOnce(&Server),
 ) -> Result<(), Error> {
     let early = tokio::select! {
         () = server.ready() => None,
@@ -127,7 +127,7 @@ pub(super) async fn until_stopped(
     let ended = match early {
         Some(ended) => ended,
         None => {
-            greet(&server);
+            print_banner(&server);
             tokio::select! {
                 () = signals.stop() => Ok(()),
                 () = server.told_to_drain() => Ok(()),
@@ -160,7 +160,7 @@ pub(super) async fn stopped(server: Server, signals: &mut Signals, ended: Result
     }
 }
 
-fn greet(config: &Config, options: &Options, server: &Server, output: &mut Output) {
+fn print_banner(config: &Config, options: &Options, server: &Server, output: &mut Output) {
     let (at, scheme) = (&server.addresses, scheme(options));
     output.line(format_args!("Orbit runs, with its data in {}", config.data_dir.display()));
     output.line(format_args!("  HTTP    {scheme}://{}", at.http));

@@ -5,8 +5,8 @@ use serde_json::value::RawValue;
 use workflow::event::Recorded;
 
 use super::Error;
+use super::event_details::details;
 use super::json::members;
-use super::why::why;
 use crate::client;
 
 /// What is shown of an event.
@@ -54,7 +54,7 @@ impl Line {
             .map_err(|error| client::Error::NotUnderstood { why: error.to_string() })?;
         // A newer node may write events that this version does not know.
         let (text, why) = match Recorded::from_json(event.get()) {
-            Ok(recorded) => (recorded.event.to_string(), why(&recorded)),
+            Ok(recorded) => (recorded.event.to_string(), details(&recorded)),
             Err(_) => {
                 let text = format!("{} {}", any.r#type, any.step.as_deref().unwrap_or_default());
                 (text.trim_end().to_owned(), String::new())

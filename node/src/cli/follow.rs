@@ -39,7 +39,7 @@ pub(crate) fn print_end(state: &State, output: &mut Output) {
 }
 
 /// An execution that did not complete is a failure of the command that waited for it.
-pub(crate) fn judge(state: &State) -> Result<(), Error> {
+pub(crate) fn require_completed(state: &State) -> Result<(), Error> {
     if state.status == "COMPLETED" {
         return Ok(());
     }

@@ -4,8 +4,8 @@ use serde::{Deserialize, Serialize};
 use serde_json::value::RawValue;
 
 use super::event::{Line, values};
-use super::print::{Form, Output};
-use super::remote::{self, Asks, Remote};
+use super::print::{Output, OutputFormat};
+use super::remote::{self, Remote, RemoteCommand};
 use super::{Error, table, time};
 use crate::client::responses::{HistoryPage, State};
 use crate::client::{Call, Client};
@@ -34,7 +34,7 @@ const VALUE_MAX: usize = 2_000;
 
 /// A history that can be replayed without a node.
 #[derive(Debug, Serialize, Deserialize)]
-pub(crate) struct Whole {
+pub(crate) struct HistoryExport {
     pub(crate) execution_id: String,
     pub(crate) run: u32,
     pub(crate) events: Vec<Box<RawValue>>,
@@ -61,25 +61,25 @@ pub(crate) async fn all(client: &Client, id: &str, run: Option<u32>, from: u64) 
 }
 
 /// A history with its definition.
-pub(crate) async fn whole(client: &Client, history: HistoryPage) -> Result<Whole, Error> {
+pub(crate) async fn export(client: &Client, history: HistoryPage) -> Result<HistoryExport, Error> {
     let HistoryPage { execution_id, run, events, .. } = history;
     let call = Call::get(["v1", "executions", &execution_id]).query("run", Some(run));
     let State { workflow, version, .. } = client.send(&call).await?.read()?;
     let definition = client.send(&Call::get(["v1", "workflows", &workflow, &version])).await?.read()?;
-    Ok(Whole { execution_id, run, events, definition })
+    Ok(HistoryExport { execution_id, run, events, definition })
 }
 
-impl Asks for History {
+impl RemoteCommand for History {
     fn remote(&self) -> &Remote {
         &self.remote
     }
 
-    async fn ask(&self, client: &Client, output: &mut Output) -> Result<(), Error> {
+    async fn execute(&self, client: &Client, output: &mut Output) -> Result<(), Error> {
         let history = all(client, &self.id, self.run, self.from).await?;
-        if self.remote.output == Form::Table {
+        if self.remote.output == OutputFormat::Table {
             return self.print(&history, output);
         }
-        let whole = whole(client, history).await?;
+        let whole = export(client, history).await?;
         let text = serde_json::to_string(&whole).map_err(|error| Error::System(error.to_string()))?;
         self.remote.show_text(self.remote.output, &text, output);
         Ok(())

@@ -8,7 +8,7 @@ use serde_json::json;
 use tokio::time::{Instant, sleep};
 
 use super::print::Output;
-use super::remote::{Asks, Remote, duration};
+use super::remote::{Remote, RemoteCommand, duration};
 use super::{Error, cluster, counted, moves};
 use crate::client::{Call, Client, Idempotency};
 
@@ -34,12 +34,12 @@ pub(crate) struct Leave {
     remote: Remote,
 }
 
-impl Asks for Leave {
+impl RemoteCommand for Leave {
     fn remote(&self) -> &Remote {
         &self.remote
     }
 
-    async fn ask(&self, client: &Client, output: &mut Output) -> Result<(), Error> {
+    async fn execute(&self, client: &Client, output: &mut Output) -> Result<(), Error> {
         if self.dry_run {
             let answer = client.send(&moves::call(Some(self.node), self.lost)).await?;
             return moves::show(&self.remote, &answer, output);
@@ -55,13 +55,13 @@ impl Asks for Leave {
                 loop {
                     tokio::select! {
                         answer = &mut asked => break answer,
-                        () = sleep(LOOK) => progress.look(client, output).await,
+                        () = sleep(LOOK) => progress.update(client, output).await,
                     }
                 }
             };
             match answered {
                 Err(error) if error.code() == Some("OVERLOADED") && Instant::now() < until => {
-                    progress.look(client, output).await;
+                    progress.update(client, output).await;
                 }
                 answered => {
                     progress.end();
@@ -88,11 +88,11 @@ struct Progress {
 }
 
 impl Progress {
-    async fn look(&mut self, client: &Client, output: &mut Output) {
+    async fn update(&mut self, client: &Client, output: &mut Output) {
         // What cannot be seen now is seen a second later, or never: it is told beside what is done.
         let Ok(answer) = client.once(&moves::call(None, false)).await else { return };
-        let Ok(planned) = answer.read::<moves::Planned>() else { return };
-        let Some(told) = told(self.node, &planned) else { return };
+        let Ok(planned) = answer.read::<moves::PlanResponse>() else { return };
+        let Some(told) = describe(self.node, &planned) else { return };
         if told == self.told {
             return;
         }
@@ -113,7 +113,7 @@ impl Progress {
 }
 
 /// `node 2 is leaving: 3 shards still count on it`, if any does, and what they wait for.
-fn told(node: u64, planned: &moves::Planned) -> Option<String> {
+fn describe(node: u64, planned: &moves::PlanResponse) -> Option<String> {
     let about = |one: &&moves::Move| ["remove", "stop_voting"].contains(&one.kind.as_str()) && one.nodes == [node];
     let groups: BTreeSet<_> = planned.moves.iter().filter(about).map(|one| one.shard).collect();
     let shards = groups.iter().flatten().count();

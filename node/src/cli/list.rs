@@ -3,8 +3,8 @@
 use serde::Serialize;
 use serde_json::value::RawValue;
 
-use super::print::{Form, Output};
-use super::remote::{Asks, Remote};
+use super::print::{Output, OutputFormat};
+use super::remote::{Remote, RemoteCommand};
 use super::{Error, table, time};
 use crate::client::responses::{ExecutionPage, Summary};
 use crate::client::{self, Call, Client, Response};
@@ -74,16 +74,16 @@ impl List {
     }
 }
 
-impl Asks for List {
+impl RemoteCommand for List {
     fn remote(&self) -> &Remote {
         &self.remote
     }
 
-    async fn ask(&self, client: &Client, output: &mut Output) -> Result<(), Error> {
+    async fn execute(&self, client: &Client, output: &mut Output) -> Result<(), Error> {
         let answer = self.page(client, self.cursor.as_ref()).await?;
         if !self.all {
             match self.remote.output {
-                Form::Table => print(answer.read()?, output)?,
+                OutputFormat::Table => print(answer.read()?, output)?,
                 form => self.remote.show_text(form, &answer.text, output),
             }
             return Ok(());
@@ -94,7 +94,7 @@ impl Asks for List {
             page.executions.extend(next.executions);
             page.next_cursor = next.next_cursor;
         }
-        if self.remote.output == Form::Table {
+        if self.remote.output == OutputFormat::Table {
             return print(page, output);
         }
         let all = All { executions: page.executions, as_of_ms: page.as_of_ms };

@@ -5,7 +5,7 @@ use serde_json::json;
 
 use super::Error;
 use super::print::Output;
-use super::remote::{Asks, Remote};
+use super::remote::{Remote, RemoteCommand};
 use crate::client::{Call, Client, Idempotency};
 
 /// Show the log level of one node, or change it until the node restarts.
@@ -22,12 +22,12 @@ struct Response {
     level: String,
 }
 
-impl Asks for LogLevel {
+impl RemoteCommand for LogLevel {
     fn remote(&self) -> &Remote {
         &self.remote
     }
 
-    async fn ask(&self, client: &Client, output: &mut Output) -> Result<(), Error> {
+    async fn execute(&self, client: &Client, output: &mut Output) -> Result<(), Error> {
         let call =
             Call::post(["v1", "admin", "log-level"], Idempotency::Idempotent).json(&json!({ "level": self.level }));
         let response = client.first_node_only().send(&call).await?;

@@ -12,8 +12,8 @@
 //!
 //! - [`deploy`], [`workflows`], [`start`], [`list`], [`show`], [`history`], [`watch`], [`workers`]
 //! - [`signal`], [`query`], [`pause`] (also resume), [`redrive`], [`cancel`], [`delete`]: act on one execution; all but
-//!   query, by [`many`], also on those that fit a filter
-//! - [`batch`]: how far that is
+//!   query, by [`bulk`], also on those that fit a filter
+//! - [`batch`]: progress of a bulk action
 //! - [`replay`]: decides a history again, from a node or a file
 //! - [`cluster`], [`leave`], [`moves`], [`admin`]: the nodes, and what the shards do when one comes or goes
 //! - [`worker`]: a worker without code
@@ -22,8 +22,8 @@
 //! What they use:
 //!
 //! - [`source`], [`order`]: files as they are named on the command line, and documents in order of registration
-//! - [`follow`], [`event`], [`why`]: waiting for an end, events as lines, and what is said beside them
-//! - [`print`], [`table`], [`json`], [`time`], [`near`]: everything that is printed
+//! - [`follow`], [`event`], [`event_details`]: waiting for executions and printing events
+//! - [`print`], [`table`], [`json`], [`time`], [`suggestion`]: everything that is printed
 //! - [`junit`]: results of cases for other tools
 //!
 //! Exit codes: 0 done, 1 refused or failed, 2 wrong usage, which includes files that are not there, 3 nobody was
@@ -36,6 +36,7 @@ use clap::{Parser, Subcommand};
 mod admin;
 mod batch;
 mod bench;
+mod bulk;
 mod cancel;
 mod check;
 mod cluster;
@@ -45,6 +46,7 @@ mod delete;
 mod deploy;
 mod dev;
 mod event;
+mod event_details;
 mod follow;
 mod history;
 mod json;
@@ -53,9 +55,7 @@ mod leave;
 mod list;
 mod log_level;
 mod man;
-mod many;
 mod moves;
-mod near;
 mod nodes;
 mod order;
 mod pause;
@@ -73,18 +73,18 @@ mod shutdown;
 mod signal;
 mod source;
 mod start;
+mod suggestion;
 mod table;
 mod test;
 mod time;
 mod watch;
-mod why;
 mod worker;
 mod workers;
 mod workflows;
 
 use crate::client;
 use print::Output;
-use remote::Asks as _;
+use remote::RemoteCommand as _;
 
 /// Durable workflows that must finish, whatever fails.
 #[derive(Debug, Parser)]
@@ -178,9 +178,9 @@ impl Command {
     }
 }
 
-/// How a command ended; the higher one counts when it ended in several ways.
+/// Exit status. The highest one wins if there are several errors.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-enum End {
+enum ExitStatus {
     Done = 0,
     Failed = 1,
     WrongUsage = 2,
@@ -199,7 +199,7 @@ enum Error {
     #[error("NOT_COMPLETED: {id} ended as {status}{why}; `orbit history {id}` shows what happened")]
     NotCompleted { id: String, status: String, why: String },
     #[error("OUTCOME_UNKNOWN: {message}; the request may have been applied: {next}")]
-    Doubtful { message: String, next: String },
+    OutcomeUnknown { message: String, next: String },
     #[error("STILL_NULL: {query} of {id} was still null after {waited}; wait longer, or check `orbit show {id}`")]
     StillNull { query: String, id: String, waited: String },
     #[error("TOO_LARGE: {query} of {id} exceeds the 3 MiB response limit; declare a query that returns less")]
@@ -253,15 +253,15 @@ enum Error {
     #[error("INVALID_REQUEST: {reason}; nothing was changed")]
     MayNotLeave { reason: String },
     #[error("NOT_READY: the node reports: {0}")]
-    NotWell(String),
+    NotReady(String),
     #[error("RUNTIME: cannot set up threads or signal handlers: {0}; check the process's resource limits")]
     Runtime(std::io::Error),
 }
 
 impl Error {
-    fn end(&self) -> End {
+    fn end(&self) -> ExitStatus {
         match self {
-            Self::Source(error) if error.is_usage() => End::WrongUsage,
+            Self::Source(error) if error.is_usage() => ExitStatus::WrongUsage,
             Self::NoCases(_)
             | Self::OnlyCases
             | Self::Json { .. }
@@ -269,15 +269,15 @@ impl Error {
             | Self::NoCommand(_)
             | Self::Usage(_)
             | Self::NotConfirmed(_)
-            | Self::NoHistory { .. } => End::WrongUsage,
-            Self::Doubtful { .. } => End::Unknown,
+            | Self::NoHistory { .. } => ExitStatus::WrongUsage,
+            Self::OutcomeUnknown { .. } => ExitStatus::Unknown,
             Self::Client(client::Error::Address { .. } | client::Error::Credentials(_)) | Self::Config(_) => {
-                End::WrongUsage
+                ExitStatus::WrongUsage
             }
             Self::Client(error) | Self::NotMeasured(crate::bench::Error::Client(error)) if error.is_unknown() => {
-                End::Unknown
+                ExitStatus::Unknown
             }
-            _ => End::Failed,
+            _ => ExitStatus::Failed,
         }
     }
 
@@ -291,10 +291,12 @@ impl Error {
         }
     }
 
-    /// If nobody knows what came of a call: what to do next, where the same call with an id is not the answer.
-    fn doubted(self, next: impl FnOnce() -> String) -> Self {
+    /// Replaces the default advice of an unknown outcome.
+    fn with_next_step(self, next: impl FnOnce() -> String) -> Self {
         match self {
-            Self::Client(client::Error::OutcomeUnknown { message, .. }) => Self::Doubtful { message, next: next() },
+            Self::Client(client::Error::OutcomeUnknown { message, .. }) => {
+                Self::OutcomeUnknown { message, next: next() }
+            }
             other => other,
         }
     }
@@ -307,18 +309,22 @@ pub fn run() -> ExitCode {
         Err(error) => {
             // Help and version go to stdout and are no errors; a closed pipe is nobody's fault.
             let _ = error.print();
-            return ExitCode::from(if error.use_stderr() { End::WrongUsage as u8 } else { End::Done as u8 });
+            return ExitCode::from(if error.use_stderr() {
+                ExitStatus::WrongUsage as u8
+            } else {
+                ExitStatus::Done as u8
+            });
         }
     };
     let mut output = Output::new();
     let errors = arguments.command.run(&mut output);
-    let mut end = errors.iter().map(Error::end).max().unwrap_or(End::Done);
+    let mut end = errors.iter().map(Error::end).max().unwrap_or(ExitStatus::Done);
     for error in &errors {
         output.error(error);
     }
     if let Err(error) = output.finish() {
         Output::new().error(&Error::Output { file: "the output".to_owned(), error: error.to_string() });
-        end = end.max(End::Failed);
+        end = end.max(ExitStatus::Failed);
     }
     if !errors.is_empty() && matches!(arguments.command, Command::Dev(_) | Command::Server(_)) {
         // What is left of a node that did not start may still use its data, and an ordinary end could become an abort.

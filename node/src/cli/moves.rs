@@ -1,12 +1,12 @@
-//! `orbit cluster plan` and `transfer`: who is to vote on what and to lead it, and how far that is.
+//! `orbit cluster plan` and `transfer`: replica and leadership moves.
 
 use orbit_actors::api::{HeldLeadership, Transferred};
 use serde::Deserialize;
 use serde_json::json;
 use workflow::case;
 
-use super::print::{Form, Output};
-use super::remote::{Asks, Remote, duration};
+use super::print::{Output, OutputFormat};
+use super::remote::{Remote, RemoteCommand, duration};
 use super::{Error, table};
 use crate::client::{self, Call, Client, Idempotency, Response};
 
@@ -40,9 +40,9 @@ pub(crate) struct Transfer {
     remote: Remote,
 }
 
-/// What the shards have yet to do.
+/// Pending moves and pinned leaderships.
 #[derive(Debug, Default, Deserialize)]
-pub(super) struct Planned {
+pub(super) struct PlanResponse {
     without: Option<u64>,
     refused: Option<String>,
     pub(super) moves: Vec<Move>,
@@ -60,8 +60,8 @@ pub(super) struct Move {
     pub(super) waits_for: Option<String>,
 }
 
-/// What a shard is called.
-pub(super) fn named(shard: Option<u16>) -> String {
+/// Display name of a shard.
+pub(super) fn shard_label(shard: Option<u16>) -> String {
     shard.map_or_else(|| "the group above the shards".to_owned(), |shard| format!("shard {shard}"))
 }
 
@@ -70,7 +70,7 @@ impl Move {
         self.nodes.iter().map(u64::to_string).collect::<Vec<_>>().join(", ")
     }
 
-    fn deed(&self) -> &str {
+    fn action(&self) -> &str {
         match self.kind.as_str() {
             "learn" => "learns",
             "catch_up" => "catches up",
@@ -88,25 +88,25 @@ impl Move {
         self.entries_missing.map_or_else(String::new, |missing| format!("{missing} entries missing{percent}"))
     }
 
-    /// In a line.
-    pub(super) fn told(&self) -> String {
+    /// One-line description.
+    pub(super) fn describe(&self) -> String {
         let (some, behind) = (if self.nodes.len() == 1 { "node" } else { "nodes" }, |text: String, before: &str| {
             if text.is_empty() { text } else { format!("{before}{text}") }
         });
         let waits = self.waits_for.clone().unwrap_or_default();
         let (progress, waits) = (behind(self.progress(), ": "), behind(waits, "; waits: "));
-        format!("{}: {some} {} {}{progress}{waits}", named(self.shard), self.nodes(), self.deed())
+        format!("{}: {some} {} {}{progress}{waits}", shard_label(self.shard), self.nodes(), self.action())
     }
 }
 
-impl Planned {
+impl PlanResponse {
     /// Leaderships that are held, a line each.
     fn held(&self) -> impl Iterator<Item = String> {
         self.held.iter().map(|held| {
             // To the second, as far as there is one.
             let rest_ms = if held.remaining_ms < 1000 { 0 } else { held.remaining_ms % 1000 };
             let time = case::duration(held.remaining_ms - rest_ms);
-            format!("node {} keeps the leadership of {} for {time}", held.node, named(held.shard))
+            format!("node {} keeps the leadership of {} for {time}", held.node, shard_label(held.shard))
         })
     }
 
@@ -117,7 +117,7 @@ impl Planned {
         let row = |planned: &Move| {
             let shard = planned.shard.map_or_else(|| "above".to_owned(), |shard| shard.to_string());
             let waits = planned.waits_for.clone().unwrap_or_default();
-            vec![shard, planned.nodes(), planned.deed().to_owned(), planned.progress(), waits]
+            vec![shard, planned.nodes(), planned.action().to_owned(), planned.progress(), waits]
         };
         let head = ["SHARD", "NODE", "MOVE", "PROGRESS", "WAITS FOR"];
         table::print(output, &head, self.moves.iter().map(row).collect(), "nothing to do");
@@ -125,40 +125,40 @@ impl Planned {
     }
 }
 
-/// What the shards have yet to do, or would have without a node.
+/// Requests the plan, optionally as if a node had left.
 pub(super) fn call(without: Option<u64>, lost: bool) -> Call {
     Call::get(["v1", "cluster", "plan"]).query("without", without).query("lost", lost.then_some(true))
 }
 
 /// Shows a plan, and fails if it says that the node may not leave.
 pub(super) fn show(remote: &Remote, answer: &Response, output: &mut Output) -> Result<(), Error> {
-    let planned: Planned = answer.read()?;
+    let planned: PlanResponse = answer.read()?;
     match (&planned.refused, remote.output) {
-        (None, Form::Table) => planned.print(output),
-        (Some(_), Form::Table) => {}
+        (None, OutputFormat::Table) => planned.print(output),
+        (Some(_), OutputFormat::Table) => {}
         (_, form) => remote.show_text(form, &answer.text, output),
     }
     planned.refused.map_or(Ok(()), |reason| Err(Error::MayNotLeave { reason }))
 }
 
-impl Asks for Plan {
+impl RemoteCommand for Plan {
     fn remote(&self) -> &Remote {
         &self.remote
     }
 
-    async fn ask(&self, client: &Client, output: &mut Output) -> Result<(), Error> {
+    async fn execute(&self, client: &Client, output: &mut Output) -> Result<(), Error> {
         // It is shown also for a node that does not answer: whether it is lost is told when it leaves.
         let answer = client.send(&call(self.without, self.without.is_some())).await?;
         show(&self.remote, &answer, output)
     }
 }
 
-impl Asks for Transfer {
+impl RemoteCommand for Transfer {
     fn remote(&self) -> &Remote {
         &self.remote
     }
 
-    async fn ask(&self, client: &Client, output: &mut Output) -> Result<(), Error> {
+    async fn execute(&self, client: &Client, output: &mut Output) -> Result<(), Error> {
         let hold_ms = u64::try_from(self.hold.as_millis()).unwrap_or(u64::MAX);
         let mut body = json!({ "to": self.to, "hold_ms": hold_ms });
         if let Some(shard) = self.shard {
@@ -166,9 +166,10 @@ impl Asks for Transfer {
         }
         let call = Call::post(["v1", "cluster", "transfer"], Idempotency::Idempotent).json(&body);
         let next = || "check with `orbit cluster plan`; retrying is safe".to_owned();
-        let answer = client.send(&call).await.map_err(|error: client::Error| Error::from(error).doubted(next))?;
+        let answer =
+            client.send(&call).await.map_err(|error: client::Error| Error::from(error).with_next_step(next))?;
         self.remote.show(&answer, output, |output, given: Transferred| {
-            let (what, time) = (named(given.shard), case::duration(given.hold_ms));
+            let (what, time) = (shard_label(given.shard), case::duration(given.hold_ms));
             let from = if given.from == given.to { String::new() } else { format!(" (before: node {})", given.from) };
             output.line(format_args!("node {} leads {what}{from}, and keeps it for {time}", given.to));
         })

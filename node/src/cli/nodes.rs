@@ -26,7 +26,7 @@ const AGAIN_AFTER: Duration = Duration::from_secs(2);
 const INIT_WAIT: Duration = Duration::from_secs(30);
 
 /// The nodes of a cluster on one machine.
-pub(super) struct Nodes {
+pub(super) struct DevCluster {
     program: PathBuf,
     data_dir: PathBuf,
     all: Vec<Node>,
@@ -39,7 +39,7 @@ struct Node {
     arguments: Vec<String>,
 }
 
-impl Nodes {
+impl DevCluster {
     pub(super) fn new(
         config: &Config,
         file: Option<&Path>,
@@ -57,7 +57,8 @@ impl Nodes {
         let mut signals = Signals::listen(false).map_err(Error::Runtime)?;
         let stop = CancellationToken::new();
         let (process, pids) = watch::channel(vec![0; self.all.len()]);
-        let running = self.all.iter().enumerate().map(|(place, node)| node.keep(&self.program, place, &process, &stop));
+        let running =
+            self.all.iter().enumerate().map(|(place, node)| node.supervise(&self.program, place, &process, &stop));
         let running = join_all(running);
         tokio::pin!(running);
         let made = tokio::select! {
@@ -66,7 +67,7 @@ impl Nodes {
             () = signals.stop() => Ok(()),
         };
         if made.is_ok() {
-            self.greet(output, &pids.borrow());
+            self.print_banner(output, &pids.borrow());
             tokio::select! { _ = &mut running => {} () = signals.stop() => {} }
         }
         tracing::info!("stopping all nodes");
@@ -75,7 +76,7 @@ impl Nodes {
         made
     }
 
-    fn greet(&self, output: &mut Output, pids: &[u32]) {
+    fn print_banner(&self, output: &mut Output, pids: &[u32]) {
         output.line(format_args!(
             "Orbit runs with {} nodes, their data in {}",
             self.all.len(),
@@ -119,17 +120,17 @@ impl Node {
         let seeds = (0..count).map(|other| Ok(at(config.peer_listen, other)?.to_string()));
         arguments.push(format!("--cluster-seeds={}", seeds.collect::<Result<Vec<_>, Error>>()?.join(",")));
         // The last word on a key counts, so what is said once for all nodes gives way.
-        let arguments = last_words(arguments);
+        let arguments = keep_last_flags(arguments);
         Ok(Self { name, http: at(config.http_listen, number)?, arguments })
     }
 
-    /// Runs it, again and again, until it is to stop.
-    async fn keep(&self, program: &Path, place: usize, pids: &watch::Sender<Vec<u32>>, stop: &CancellationToken) {
+    /// Runs the node and restarts it until shutdown.
+    async fn supervise(&self, program: &Path, place: usize, pids: &watch::Sender<Vec<u32>>, stop: &CancellationToken) {
         while !stop.is_cancelled() {
             match self.spawn(program) {
                 Ok(mut child) => {
                     pids.send_modify(|pids| pids[place] = child.id().unwrap_or(0));
-                    self.until_its_end(&mut child, stop).await;
+                    self.wait_for_exit(&mut child, stop).await;
                 }
                 Err(error) => tracing::error!(node = self.name, %error, "failed to start a node"),
             }
@@ -144,7 +145,7 @@ impl Node {
         command.process_group(0).kill_on_drop(true).spawn()
     }
 
-    async fn until_its_end(&self, child: &mut Child, stop: &CancellationToken) {
+    async fn wait_for_exit(&self, child: &mut Child, stop: &CancellationToken) {
         let log = child.stderr.take().map(BufReader::new);
         // Waiting for a child would close it.
         let mut input = child.stdin.take();
@@ -188,8 +189,8 @@ fn at(address: SocketAddr, number: u16) -> Result<SocketAddr, Error> {
     Ok(SocketAddr::new(address.ip(), port))
 }
 
-/// Of several words on one flag the last.
-fn last_words(arguments: Vec<String>) -> Vec<String> {
+/// Keeps the last value of each repeated flag.
+fn keep_last_flags(arguments: Vec<String>) -> Vec<String> {
     let flag = |argument: &String| argument.split_once('=').map(|(flag, _)| flag.to_owned());
     let flags: Vec<_> = arguments.iter().map(flag).collect();
     let later = |place: usize| flags[place].is_some() && flags[place + 1..].contains(&flags[place]);

@@ -1,9 +1,9 @@
 //! `orbit pause ID` and `orbit resume ID`: halt an execution, and let it go on.
 
 use super::Error;
-use super::many::{Deed, Many};
+use super::bulk::{BulkAction, BulkOptions};
 use super::print::Output;
-use super::remote::{self, Asks, Remote};
+use super::remote::{self, Remote, RemoteCommand};
 use crate::client::responses::State;
 use crate::client::{Call, Client, Idempotency, Response};
 
@@ -16,7 +16,7 @@ pub(crate) struct Pause {
     #[command(flatten)]
     remote: Remote,
     #[command(flatten)]
-    many: Many,
+    bulk: BulkOptions,
 }
 
 /// Resume a paused execution.
@@ -28,37 +28,37 @@ pub(crate) struct Resume {
     #[command(flatten)]
     remote: Remote,
     #[command(flatten)]
-    many: Many,
+    bulk: BulkOptions,
 }
 
-impl Asks for Pause {
+impl RemoteCommand for Pause {
     fn remote(&self) -> &Remote {
         &self.remote
     }
 
-    async fn ask(&self, client: &Client, output: &mut Output) -> Result<(), Error> {
-        let Some(id) = self.many.or(self.id.as_ref())? else {
-            let deed = Deed { action: "pause", ..Deed::default() };
-            return self.many.act(&self.remote, client, output, &deed).await;
+    async fn execute(&self, client: &Client, output: &mut Output) -> Result<(), Error> {
+        let Some(id) = self.bulk.single_id(self.id.as_ref())? else {
+            let action = BulkAction { action: "pause", ..BulkAction::default() };
+            return self.bulk.act(&self.remote, client, output, &action).await;
         };
-        let answer = ask(client, id, "pause").await?;
+        let answer = send(client, id, "pause").await?;
         self.remote.show(&answer, output, |output, State { execution_id, status, .. }: State| {
             output.line(format_args!("{execution_id} {status}; `orbit resume {execution_id}` lets it go on"));
         })
     }
 }
 
-impl Asks for Resume {
+impl RemoteCommand for Resume {
     fn remote(&self) -> &Remote {
         &self.remote
     }
 
-    async fn ask(&self, client: &Client, output: &mut Output) -> Result<(), Error> {
-        let Some(id) = self.many.or(self.id.as_ref())? else {
-            let deed = Deed { action: "resume", ..Deed::default() };
-            return self.many.act(&self.remote, client, output, &deed).await;
+    async fn execute(&self, client: &Client, output: &mut Output) -> Result<(), Error> {
+        let Some(id) = self.bulk.single_id(self.id.as_ref())? else {
+            let action = BulkAction { action: "resume", ..BulkAction::default() };
+            return self.bulk.act(&self.remote, client, output, &action).await;
         };
-        let answer = ask(client, id, "resume").await?;
+        let answer = send(client, id, "resume").await?;
         self.remote.show(&answer, output, |output, State { execution_id, status, .. }: State| {
             output.line(format_args!("{execution_id} {status}"));
         })
@@ -66,8 +66,8 @@ impl Asks for Resume {
 }
 
 /// Twice is the same as once.
-async fn ask(client: &Client, id: &str, what: &str) -> Result<Response, Error> {
+async fn send(client: &Client, id: &str, what: &str) -> Result<Response, Error> {
     let call = Call::post(["v1", "executions", id, what], Idempotency::Idempotent);
     let next = || format!("check with `orbit show {id}`; retrying is safe");
-    client.send(&call).await.map_err(|error| Error::from(error).doubted(next))
+    client.send(&call).await.map_err(|error| Error::from(error).with_next_step(next))
 }

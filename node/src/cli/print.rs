@@ -11,7 +11,7 @@ use serde::Serialize;
 
 /// Output format.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
-pub(crate) enum Form {
+pub(crate) enum OutputFormat {
     /// Human-readable text.
     Table,
     /// One JSON value.
@@ -51,10 +51,10 @@ impl Output {
     }
 
     /// A value as JSON or YAML.
-    pub(crate) fn value(&mut self, form: Form, value: &impl Serialize) {
+    pub(crate) fn value(&mut self, form: OutputFormat, value: &impl Serialize) {
         let text = match form {
-            Form::Yaml => serde_saphyr::to_string(value).map_err(io::Error::other),
-            Form::Json | Form::Table => serde_json::to_string_pretty(value).map_err(io::Error::other),
+            OutputFormat::Yaml => serde_saphyr::to_string(value).map_err(io::Error::other),
+            OutputFormat::Json | OutputFormat::Table => serde_json::to_string_pretty(value).map_err(io::Error::other),
         };
         match text {
             Ok(text) => self.line(text.trim_end()),

@@ -58,9 +58,9 @@ impl Probe {
                 Vec::new()
             }
             Ok((false, text)) if text.starts_with('{') => {
-                vec![Error::NotWell("this is not the health port (default 7403)".to_owned())]
+                vec![Error::NotReady("this is not the health port (default 7403)".to_owned())]
             }
-            Ok((false, text)) => vec![Error::NotWell(text.trim_end().to_owned())],
+            Ok((false, text)) => vec![Error::NotReady(text.trim_end().to_owned())],
             Err(error) => vec![Error::Client(client::Error::unreachable(&url, &error))],
         }
     }

@@ -7,7 +7,7 @@ use workflow::case;
 
 use super::Error;
 use super::print::Output;
-use super::remote::{self, Asks, Remote};
+use super::remote::{self, Remote, RemoteCommand};
 use crate::client::responses::QueryAnswer;
 use crate::client::{Call, Client};
 
@@ -30,12 +30,12 @@ pub(crate) struct Query {
     remote: Remote,
 }
 
-impl Asks for Query {
+impl RemoteCommand for Query {
     fn remote(&self) -> &Remote {
         &self.remote
     }
 
-    async fn ask(&self, client: &Client, output: &mut Output) -> Result<(), Error> {
+    async fn execute(&self, client: &Client, output: &mut Output) -> Result<(), Error> {
         let until = Instant::now() + self.wait.unwrap_or_default();
         loop {
             let left = until.saturating_duration_since(Instant::now()).min(WAIT);

@@ -5,9 +5,9 @@ use serde::Serialize;
 use workflow::value::Payload;
 
 use super::Error;
-use super::many::{Deed, Many};
+use super::bulk::{BulkAction, BulkOptions};
 use super::print::Output;
-use super::remote::{self, Asks, Remote};
+use super::remote::{self, Remote, RemoteCommand};
 use crate::client::responses::State;
 use crate::client::{Call, Client, Idempotency};
 
@@ -29,7 +29,7 @@ pub(crate) struct Redrive {
     #[command(flatten)]
     remote: Remote,
     #[command(flatten)]
-    many: Many,
+    bulk: BulkOptions,
 }
 
 /// Action to apply to the units.
@@ -53,28 +53,28 @@ struct Request<'a> {
     output: Option<Payload>,
 }
 
-impl Asks for Redrive {
+impl RemoteCommand for Redrive {
     fn remote(&self) -> &Remote {
         &self.remote
     }
 
-    async fn ask(&self, client: &Client, output: &mut Output) -> Result<(), Error> {
+    async fn execute(&self, client: &Client, output: &mut Output) -> Result<(), Error> {
         let value = self.value.as_deref().map(remote::payload).transpose()?;
-        let Some(id) = self.many.or(self.id.as_ref())? else {
-            let deed = Deed {
+        let Some(id) = self.bulk.single_id(self.id.as_ref())? else {
+            let action = BulkAction {
                 action: "redrive",
                 steps: &self.steps,
                 redrive_action: Some(self.action),
                 output: value,
-                ..Deed::default()
+                ..BulkAction::default()
             };
-            return self.many.act(&self.remote, client, output, &deed).await;
+            return self.bulk.act(&self.remote, client, output, &action).await;
         };
         let request = Request { steps: &self.steps, action: self.action, output: value };
         // Once more could move what has failed again since.
         let call = Call::post(["v1", "executions", id, "redrive"], Idempotency::NotIdempotent).json(&request);
         let next = || format!("check `orbit history {id}` for a recent WorkflowRedriven event");
-        let answer = client.send(&call).await.map_err(|error| Error::from(error).doubted(next))?;
+        let answer = client.send(&call).await.map_err(|error| Error::from(error).with_next_step(next))?;
         self.remote.show(&answer, output, |output, state: State| {
             let State { execution_id, status, attention, .. } = &state;
             let open = match attention {

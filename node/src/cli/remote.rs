@@ -1,4 +1,4 @@
-//! What all commands that speak to a node have in common.
+//! Options and helpers of commands that call a node.
 
 use std::future::Future;
 use std::io::Read;
@@ -8,7 +8,7 @@ use workflow::expression::text::parse_duration_ms;
 use workflow::value::Payload;
 
 use super::json::Json;
-use super::print::{Form, Output};
+use super::print::{Output, OutputFormat};
 use super::{Error, source};
 use crate::client::{self, ApiError, Client, Credentials, Response};
 
@@ -24,12 +24,12 @@ pub(crate) struct Remote {
     #[arg(long, default_value = "5s", value_parser = duration, value_name = "DURATION")]
     retry_for: Duration,
     /// Output format.
-    #[arg(long, value_enum, default_value_t = Form::Table)]
-    pub(crate) output: Form,
+    #[arg(long, value_enum, default_value_t = OutputFormat::Table)]
+    pub(crate) output: OutputFormat,
 }
 
 impl Remote {
-    /// The way to the node.
+    /// Builds the client.
     pub(crate) fn client(&self) -> Result<Client, client::Error> {
         Client::new(&self.address, &self.credentials, self.retry_for)
     }
@@ -42,24 +42,24 @@ impl Remote {
         table: impl FnOnce(&mut Output, T),
     ) -> Result<(), Error> {
         match self.output {
-            Form::Table => table(output, answer.read()?),
+            OutputFormat::Table => table(output, answer.read()?),
             form => self.show_text(form, &answer.text, output),
         }
         Ok(())
     }
 
     /// Shows JSON as it is, or as YAML.
-    pub(crate) fn show_text(&self, form: Form, text: &str, output: &mut Output) {
+    pub(crate) fn show_text(&self, form: OutputFormat, text: &str, output: &mut Output) {
         match form {
-            Form::Yaml => output.value(form, &Json(text)),
-            Form::Json | Form::Table => output.line(text.trim_end()),
+            OutputFormat::Yaml => output.value(form, &Json(text)),
+            OutputFormat::Json | OutputFormat::Table => output.line(text.trim_end()),
         }
     }
 
     /// Shows what a refusal says beside its sentence: faults that do not stand in it.
     fn show_refusal(&self, refusal: &ApiError, output: &mut Output) {
         match self.output {
-            Form::Table => {
+            OutputFormat::Table => {
                 let faults = refusal.faults().into_iter().filter(|fault| !refusal.message.contains(&fault.message));
                 let what = if refusal.code == "INVALID_SIGNAL" { "payload" } else { "input" };
                 faults.for_each(|fault| output.note(fault.shown(what)));
@@ -69,18 +69,18 @@ impl Remote {
     }
 }
 
-/// A command that speaks to a node.
-pub(crate) trait Asks {
-    /// Which node.
+/// A command that calls a node.
+pub(crate) trait RemoteCommand {
+    /// Connection and output options.
     fn remote(&self) -> &Remote;
 
-    /// Does it.
-    async fn ask(&self, client: &Client, output: &mut Output) -> Result<(), Error>;
+    /// Executes the command.
+    async fn execute(&self, client: &Client, output: &mut Output) -> Result<(), Error>;
 
-    /// Does it from outside any runtime.
+    /// Executes the command on a new runtime.
     fn run(&self, output: &mut Output) -> Vec<Error> {
         let asked = match self.remote().client() {
-            Ok(client) => block_on(self.ask(&client, output)).and_then(|asked| asked),
+            Ok(client) => block_on(self.execute(&client, output)).and_then(|asked| asked),
             Err(error) => Err(error.into()),
         };
         if let Err(Error::Client(client::Error::Refused(refusal))) = &asked {

@@ -8,8 +8,8 @@ use workflow::definition::Definition;
 use workflow::event::{Event, Recorded};
 use workflow::replay::{self, Difference, Replayed};
 
-use super::history::{self, Whole};
-use super::print::{Form, Output};
+use super::history::{self, HistoryExport};
+use super::print::{Output, OutputFormat};
 use super::remote::{self, Remote, block_on};
 use super::{Error, source};
 use crate::client::Client;
@@ -59,18 +59,18 @@ impl Replay {
         replayed.err().into_iter().collect()
     }
 
-    async fn fetch(&self, client: &Client) -> Result<Whole, Error> {
+    async fn fetch(&self, client: &Client) -> Result<HistoryExport, Error> {
         let pages = history::all(client, &self.what, self.run, 1).await?;
-        history::whole(client, pages).await
+        history::export(client, pages).await
     }
 
     fn no_history(&self, why: impl ToString) -> Error {
         Error::NoHistory { file: self.what.clone(), why: why.to_string() }
     }
 
-    fn read(&self) -> Result<Whole, Error> {
+    fn read(&self) -> Result<HistoryExport, Error> {
         let text = source::read(self.what.as_ref())?.map_err(|fault| self.no_history(fault))?;
-        let whole: Whole = serde_json::from_str(&text).map_err(|error| self.no_history(error))?;
+        let whole: HistoryExport = serde_json::from_str(&text).map_err(|error| self.no_history(error))?;
         match self.run {
             Some(run) if run != whole.run => Err(Error::Usage(format!(
                 "{} contains run {}, not run {run}; pass the file of that run",
@@ -80,7 +80,7 @@ impl Replay {
         }
     }
 
-    fn replay(&self, whole: &Whole, output: &mut Output) -> Result<(), Error> {
+    fn replay(&self, whole: &HistoryExport, output: &mut Output) -> Result<(), Error> {
         let definition = Definition::from_normal_form(whole.definition.get());
         let definition = definition.map_err(|error| self.no_history(format!("its definition: {error}")))?;
         let read = |(place, event): (usize, &RawValue)| {
@@ -100,10 +100,10 @@ impl Replay {
         }
     }
 
-    fn same(&self, whole: &Whole, Replayed { events, decided }: Replayed, output: &mut Output) {
-        let Whole { execution_id, run, .. } = whole;
+    fn same(&self, whole: &HistoryExport, Replayed { events, decided }: Replayed, output: &mut Output) {
+        let HistoryExport { execution_id, run, .. } = whole;
         match self.remote.output {
-            Form::Table => output.line(format_args!(
+            OutputFormat::Table => output.line(format_args!(
                 "{execution_id} run {run}: the same, {} of which {decided} were decided again",
                 super::counted(events as usize, "event")
             )),
@@ -114,9 +114,9 @@ impl Replay {
         }
     }
 
-    fn different(&self, whole: &Whole, difference: &Difference, output: &mut Output) {
+    fn different(&self, whole: &HistoryExport, difference: &Difference, output: &mut Output) {
         let Difference { seq, expected, recorded } = difference;
-        if self.remote.output != Form::Table {
+        if self.remote.output != OutputFormat::Table {
             let sides = (expected.as_ref(), recorded.as_ref());
             let report = Report { seq: Some(*seq), expected: sides.0, recorded: sides.1, ..report(whole, false) };
             return self.remote.show_text(self.remote.output, &written(&report), output);
@@ -129,8 +129,8 @@ impl Replay {
     }
 }
 
-fn report(whole: &Whole, same: bool) -> Report<'_> {
-    let Whole { execution_id, run, .. } = whole;
+fn report(whole: &HistoryExport, same: bool) -> Report<'_> {
+    let HistoryExport { execution_id, run, .. } = whole;
     Report { execution_id, run: *run, same, events: None, decided: None, seq: None, expected: None, recorded: None }
 }
 

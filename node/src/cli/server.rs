@@ -7,7 +7,7 @@ use orbit_raft::disk::end_process;
 use tokio::sync::watch;
 
 use super::Error;
-use super::dev::{environment, extensions, on_a_runtime, prepare, scheme, stopped, until_stopped};
+use super::dev::{environment, extensions, prepare, run_node, scheme, stopped, until_stopped};
 use super::print::Output;
 use super::shutdown::Signals;
 use crate::config::{Config, Flags};
@@ -45,7 +45,7 @@ impl Server {
         }
         let (telemetry, _exporters) = prepare(&config, &options, &environment);
         let exposure = if self.insecure_listen { Exposure::Anywhere } else { Exposure::Loopback };
-        on_a_runtime(async {
+        run_node(async {
             let extensions = extensions(&options, telemetry)?;
             let mut signals = Signals::listen(self.until_stdin_ends).map_err(Error::Runtime)?;
             let (stop, heard) = watch::channel(false);

@@ -7,8 +7,8 @@ use serde_json::value::RawValue;
 use workflow::case;
 
 use super::json::members;
-use super::print::{Form, Output};
-use super::remote::{self, Asks, Remote};
+use super::print::{Output, OutputFormat};
+use super::remote::{self, Remote, RemoteCommand};
 use super::{Error, table, time};
 use crate::client::responses::{ErrorSummary, State, Unit, UnitPage};
 use crate::client::{self, Call, Client};
@@ -32,12 +32,12 @@ pub(crate) struct Show {
     remote: Remote,
 }
 
-impl Asks for Show {
+impl RemoteCommand for Show {
     fn remote(&self) -> &Remote {
         &self.remote
     }
 
-    async fn ask(&self, client: &Client, output: &mut Output) -> Result<(), Error> {
+    async fn execute(&self, client: &Client, output: &mut Output) -> Result<(), Error> {
         let call = Call::get(["v1", "executions", &self.id]).query("run", self.run);
         let answer = client.send(&call).await?;
         let form = self.remote.output;
@@ -46,7 +46,7 @@ impl Asks for Show {
         }
         let mut state: State = answer.read()?;
         let units = self.all_units(client, state.run).await?;
-        if form == Form::Table {
+        if form == OutputFormat::Table {
             let read = |(key, unit): (String, Box<RawValue>)| Ok((key, serde_json::from_str(unit.get())?));
             let units: serde_json::Result<_> = units.into_iter().map(read).collect();
             state.units = units.map_err(|error| client::Error::NotUnderstood { why: error.to_string() })?;

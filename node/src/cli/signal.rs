@@ -3,9 +3,9 @@
 use serde::Serialize;
 use workflow::value::Payload;
 
-use super::many::{Deed, Many};
+use super::bulk::{BulkAction, BulkOptions};
 use super::print::Output;
-use super::remote::{self, Asks, Remote};
+use super::remote::{self, Remote, RemoteCommand};
 use super::{Error, start};
 use crate::client::responses::Signalled;
 use crate::client::{Call, Client, Idempotency};
@@ -34,7 +34,7 @@ pub(crate) struct Signal {
     #[command(flatten)]
     remote: Remote,
     #[command(flatten)]
-    many: Many,
+    bulk: BulkOptions,
 }
 
 #[derive(Serialize)]
@@ -49,16 +49,16 @@ struct WithStart<'a> {
     dedup_id: &'a str,
 }
 
-impl Asks for Signal {
+impl RemoteCommand for Signal {
     fn remote(&self) -> &Remote {
         &self.remote
     }
 
-    async fn ask(&self, client: &Client, output: &mut Output) -> Result<(), Error> {
-        if self.many.is_given() {
-            let (name, payload) = self.said(&self.words)?;
-            let deed = Deed { action: "signal", signal: Some(name), payload, ..Deed::default() };
-            return self.many.act(&self.remote, client, output, &deed).await;
+    async fn execute(&self, client: &Client, output: &mut Output) -> Result<(), Error> {
+        if self.bulk.is_given() {
+            let (name, payload) = self.parse_arguments(&self.words)?;
+            let action = BulkAction { action: "signal", signal: Some(name), payload, ..BulkAction::default() };
+            return self.bulk.act(&self.remote, client, output, &action).await;
         }
         // With a name of our own the call may be repeated, whatever became of the one before.
         let dedup_id = self.dedup_id.clone().unwrap_or_else(|| uuid::Uuid::now_v7().to_string());
@@ -69,7 +69,9 @@ impl Asks for Signal {
                     Some(workflow) => start::explain(error, workflow, client).await,
                     None => error,
                 };
-                return Err(Error::from(error).doubted(|| format!("retrying with --dedup-id {dedup_id} is safe")));
+                return Err(
+                    Error::from(error).with_next_step(|| format!("retrying with --dedup-id {dedup_id} is safe"))
+                );
             }
         };
         self.remote.show(&answer, output, |output, signalled: Signalled| {
@@ -83,26 +85,26 @@ impl Asks for Signal {
 
 impl Signal {
     /// `NAME [JSON]`.
-    fn said<'a>(&self, words: &'a [String]) -> Result<(&'a str, Option<Payload>), Error> {
+    fn parse_arguments<'a>(&self, words: &'a [String]) -> Result<(&'a str, Option<Payload>), Error> {
         let (name, payload) = match words {
             [name] => (name, None),
             [name, payload] => (name, Some(remote::payload(payload)?)),
-            _ => return Err(self.misused()),
+            _ => return Err(self.usage_error()),
         };
         remote::name(name).map_err(Error::Usage)?;
         Ok((name, payload))
     }
 
-    fn misused(&self) -> Error {
-        let said = if self.many.is_given() { "NAME [JSON] with --filter" } else { "ID NAME [JSON]" };
+    fn usage_error(&self) -> Error {
+        let said = if self.bulk.is_given() { "NAME [JSON] with --filter" } else { "ID NAME [JSON]" };
         Error::Usage(format!("expected {said}"))
     }
 
     fn call(&self, dedup_id: &str) -> Result<Call, Error> {
-        let [id, said @ ..] = self.words.as_slice() else { return Err(self.misused()) };
-        self.many.or(Some(id))?;
+        let [id, said @ ..] = self.words.as_slice() else { return Err(self.usage_error()) };
+        self.bulk.single_id(Some(id))?;
         let id = remote::execution_id(id).map_err(Error::Usage)?;
-        let (name, payload) = self.said(said)?;
+        let (name, payload) = self.parse_arguments(said)?;
         let Some(workflow) = &self.start_workflow else {
             let call = Call::post(["v1", "executions", &id, "signals", name], Idempotency::Idempotent);
             let call = call.query("dedup_id", Some(dedup_id));

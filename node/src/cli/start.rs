@@ -3,9 +3,9 @@
 use serde::Serialize;
 use workflow::value::Payload;
 
-use super::print::{Form, Output};
-use super::remote::{self, Asks, Remote, payload};
-use super::{Error, follow, near};
+use super::print::{Output, OutputFormat};
+use super::remote::{self, Remote, RemoteCommand, payload};
+use super::{Error, follow, suggestion};
 use crate::client::responses::{Started, State, Workflows};
 use crate::client::{self, Call, Client, Idempotency};
 
@@ -54,12 +54,12 @@ struct Request<'a> {
     priority: Option<u8>,
 }
 
-impl Asks for Start {
+impl RemoteCommand for Start {
     fn remote(&self) -> &Remote {
         &self.remote
     }
 
-    async fn ask(&self, client: &Client, output: &mut Output) -> Result<(), Error> {
+    async fn execute(&self, client: &Client, output: &mut Output) -> Result<(), Error> {
         let input = self.input.as_deref().map(payload).transpose()?;
         // With an id of our own the call may be repeated, whatever became of the one before.
         let id = self.id.clone().unwrap_or_else(|| uuid::Uuid::now_v7().to_string());
@@ -77,26 +77,26 @@ impl Asks for Start {
             Err(error) => return Err(Error::from(explain(error, &self.name, client).await).about(&id)),
         };
         if !self.wait {
-            return self.remote.show(&answer, output, |output, started: Started| output.line(self.said(&started)));
+            return self.remote.show(&answer, output, |output, started: Started| output.line(self.describe(&started)));
         }
         let started: Started = answer.read()?;
-        if self.remote.output == Form::Table {
-            output.line(self.said(&started));
+        if self.remote.output == OutputFormat::Table {
+            output.line(self.describe(&started));
             output.flush();
         }
         let answer = follow::wait(client, &started.execution_id).await?;
         let state: State = answer.read()?;
         match self.remote.output {
-            Form::Table if self.quiet => {}
-            Form::Table => follow::print_end(&state, output),
+            OutputFormat::Table if self.quiet => {}
+            OutputFormat::Table => follow::print_end(&state, output),
             form => self.remote.show_text(form, &answer.text, output),
         }
-        follow::judge(&state)
+        follow::require_completed(&state)
     }
 }
 
 impl Start {
-    fn said(&self, started: &Started) -> String {
+    fn describe(&self, started: &Started) -> String {
         let Started { execution_id, run, created } = started;
         match created {
             _ if self.quiet => execution_id.clone(),
@@ -115,7 +115,7 @@ pub(crate) async fn explain(error: client::Error, workflow: &str, client: &Clien
         && let Ok(Workflows { workflows }) = answer.read()
     {
         let known = workflows.iter().map(|workflow| workflow.name.as_str()).filter(|name| *name != workflow);
-        refusal.message += &near::meant(workflow, known);
+        refusal.message += &suggestion::did_you_mean(workflow, known);
     }
     client::Error::Refused(refusal)
 }

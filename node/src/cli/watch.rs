@@ -6,8 +6,8 @@ use tokio::time::sleep;
 use workflow::case;
 
 use super::event::{End, Line};
-use super::print::{Form, Output};
-use super::remote::{self, Asks, Remote};
+use super::print::{Output, OutputFormat};
+use super::remote::{self, Remote, RemoteCommand};
 use super::{Error, follow, history, table};
 use crate::client::Client;
 use crate::client::responses::State;
@@ -32,32 +32,32 @@ pub(crate) struct Watch {
     remote: Remote,
 }
 
-/// How far a watcher has seen.
-struct Seen {
+/// Position of a watcher in the history.
+struct Cursor {
     run: Option<u32>,
     next: u64,
     began_ms: Option<u64>,
 }
 
-impl Asks for Watch {
+impl RemoteCommand for Watch {
     fn remote(&self) -> &Remote {
         &self.remote
     }
 
-    async fn ask(&self, client: &Client, output: &mut Output) -> Result<(), Error> {
-        let mut seen = Seen { run: self.run, next: 1, began_ms: None };
+    async fn execute(&self, client: &Client, output: &mut Output) -> Result<(), Error> {
+        let mut cursor = Cursor { run: self.run, next: 1, began_ms: None };
         let mut pause = PAUSE_FIRST;
         let mut waiting = Box::pin(follow::wait_once(client, &self.id));
         loop {
-            let before = (seen.run, seen.next);
-            if self.look(client, &mut seen, output).await? {
+            let before = (cursor.run, cursor.next);
+            if self.poll(client, &mut cursor, output).await? {
                 break;
             }
             // `| head` has seen enough.
             if output.is_closed() {
                 return Ok(());
             }
-            pause = if (seen.run, seen.next) == before { (pause * 2).min(PAUSE_LONGEST) } else { PAUSE_FIRST };
+            pause = if (cursor.run, cursor.next) == before { (pause * 2).min(PAUSE_LONGEST) } else { PAUSE_FIRST };
             tokio::select! {
                 () = sleep(pause) => {}
                 state = &mut waiting => {
@@ -70,49 +70,49 @@ impl Asks for Watch {
             }
         }
         let state: State = follow::wait(client, &self.id).await?.read()?;
-        if self.remote.output == Form::Table {
+        if self.remote.output == OutputFormat::Table {
             follow::print_end(&state, output);
         }
-        follow::judge(&state)
+        follow::require_completed(&state)
     }
 }
 
 impl Watch {
-    /// Prints what is new; true when the execution is over.
-    async fn look(&self, client: &Client, seen: &mut Seen, output: &mut Output) -> Result<bool, Error> {
+    /// Prints new events. Returns true once the execution has finished.
+    async fn poll(&self, client: &Client, cursor: &mut Cursor, output: &mut Output) -> Result<bool, Error> {
         loop {
-            let page = history::page(client, &self.id, seen.run, seen.next).await?;
-            seen.run = Some(page.run);
+            let page = history::page(client, &self.id, cursor.run, cursor.next).await?;
+            cursor.run = Some(page.run);
             let mut end = None;
             for event in &page.events {
                 let line = Line::read(event)?;
-                seen.next = line.seq + 1;
+                cursor.next = line.seq + 1;
                 end = line.end;
-                self.print(&line, event.get(), seen, output);
+                self.print(&line, event.get(), cursor, output);
             }
             output.flush();
             match end {
                 Some(End::Over) => return Ok(true),
-                Some(End::Continued(run)) => (seen.run, seen.next) = (Some(run), 1),
+                Some(End::Continued(run)) => (cursor.run, cursor.next) = (Some(run), 1),
                 None if page.next.is_some() => {}
                 None => return Ok(false),
             }
         }
     }
 
-    fn print(&self, line: &Line, event: &str, seen: &mut Seen, output: &mut Output) {
+    fn print(&self, line: &Line, event: &str, cursor: &mut Cursor, output: &mut Output) {
         match self.remote.output {
-            Form::Table => {
-                let began_ms = *seen.began_ms.get_or_insert(line.timestamp_ms);
+            OutputFormat::Table => {
+                let began_ms = *cursor.began_ms.get_or_insert(line.timestamp_ms);
                 let after = case::duration(line.timestamp_ms.saturating_sub(began_ms));
                 let gap = if line.why.is_empty() { "" } else { "  " };
                 let why = table::cut(&line.why, WHY_MAX);
                 output.line(format_args!("{:>12}  {}{gap}{why}", format!("+{after}"), line.text));
             }
-            Form::Json => output.line(event),
-            Form::Yaml => {
+            OutputFormat::Json => output.line(event),
+            OutputFormat::Yaml => {
                 output.line("---");
-                self.remote.show_text(Form::Yaml, event, output);
+                self.remote.show_text(OutputFormat::Yaml, event, output);
             }
         }
     }

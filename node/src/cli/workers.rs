@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use super::print::Output;
-use super::remote::{Asks, Remote};
+use super::remote::{Remote, RemoteCommand};
 use super::{Error, table, time};
 use crate::client::responses::{TaskVersion, Workers as Response};
 use crate::client::{Call, Client};
@@ -15,12 +15,12 @@ pub(crate) struct Workers {
     remote: Remote,
 }
 
-impl Asks for Workers {
+impl RemoteCommand for Workers {
     fn remote(&self) -> &Remote {
         &self.remote
     }
 
-    async fn ask(&self, client: &Client, output: &mut Output) -> Result<(), Error> {
+    async fn execute(&self, client: &Client, output: &mut Output) -> Result<(), Error> {
         let answer = client.send(&Call::get(["v1", "workers"])).await?;
         self.remote.show(&answer, output, print)
     }

@@ -1,7 +1,7 @@
 //! `orbit workflows`: what is deployed.
 
 use super::print::Output;
-use super::remote::{Asks, Remote};
+use super::remote::{Remote, RemoteCommand};
 use super::{Error, table};
 use crate::client::responses::{WorkflowSummary, Workflows as Response};
 use crate::client::{Call, Client};
@@ -13,12 +13,12 @@ pub(crate) struct Workflows {
     remote: Remote,
 }
 
-impl Asks for Workflows {
+impl RemoteCommand for Workflows {
     fn remote(&self) -> &Remote {
         &self.remote
     }
 
-    async fn ask(&self, client: &Client, output: &mut Output) -> Result<(), Error> {
+    async fn execute(&self, client: &Client, output: &mut Output) -> Result<(), Error> {
         let answer = client.send(&Call::get(["v1", "workflows"])).await?;
         self.remote.show(&answer, output, print)
     }

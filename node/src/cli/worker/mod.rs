@@ -21,7 +21,7 @@ use tokio_util::sync::CancellationToken;
 
 use super::Error;
 use super::print::Output;
-use super::remote::{self, Asks, Remote};
+use super::remote::{self, Remote, RemoteCommand};
 use super::shutdown::Signals;
 use crate::client::Client;
 
@@ -111,12 +111,12 @@ impl Say {
     }
 }
 
-impl Asks for Exec {
+impl RemoteCommand for Exec {
     fn remote(&self) -> &Remote {
         &self.remote
     }
 
-    async fn ask(&self, client: &Client, output: &mut Output) -> Result<(), Error> {
+    async fn execute(&self, client: &Client, output: &mut Output) -> Result<(), Error> {
         if !can_be_run(&self.command[0]) {
             return Err(Error::NoCommand(self.command[0].to_string_lossy().into_owned()));
         }

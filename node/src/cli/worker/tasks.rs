@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde::Deserialize;
 
-use super::super::{Error, near};
+use super::super::{Error, suggestion};
 use crate::client::responses::{TaskVersion, Workflows};
 use crate::client::{self, Call, Client};
 
@@ -88,7 +88,7 @@ impl Wanted {
     pub(super) fn said_of_unused(&self) -> Option<String> {
         let known = || self.known.iter().map(String::as_str);
         let unused = self.any.iter().filter(|name| !self.known.contains(*name));
-        let names: Vec<_> = unused.map(|name| format!("{name}{}", near::meant(name, known()))).collect();
+        let names: Vec<_> = unused.map(|name| format!("{name}{}", suggestion::did_you_mean(name, known()))).collect();
         (!names.is_empty()).then(|| format!("no workflow uses {} yet", names.join(", ")))
     }
 

@@ -1,7 +1,7 @@
-//! Acting on all executions that fit a filter, in place of one.
+//! Bulk actions on all executions that match a filter.
 //!
-//! First they are counted and the first of them shown; then somebody agrees; then the node carries it out as a batch,
-//! which goes on also when nobody watches.
+//! The command previews the matches and asks for confirmation. The node then runs a batch, which continues if the
+//! command exits.
 
 use std::collections::BTreeMap;
 use std::io::{self, IsTerminal, Write};
@@ -11,25 +11,25 @@ use serde::Serialize;
 use tokio::time::{Instant, sleep};
 use workflow::value::Payload;
 
-use super::print::{Form, Output};
+use super::print::{Output, OutputFormat};
 use super::remote::Remote;
-use super::{Error, counted, near, table, time};
+use super::{Error, counted, suggestion, table, time};
 use crate::client::responses::{Batch, BatchStarted, ExecutionPage, Summary};
 use crate::client::{self, Call, Client, Idempotency, Response};
 
-/// Keys of a filter; any name may stand behind `attr.`.
+/// Filter keys. Any name may follow `attr.`.
 const KEYS: [&str; 6] = ["status", "workflow", "version", "since", "until", "attention"];
-/// How many executions are shown before, and errors after.
+/// Number of executions in a preview, and of errors in a result.
 const SHOWN: usize = 5;
-/// How often a batch is looked at: at first, and later.
+/// Initial and later polling interval.
 const LOOK: (Duration, Duration) = (Duration::from_millis(50), Duration::from_secs(1));
-/// How often its progress is told where it cannot be told in place.
+/// Interval between progress lines when stderr is not a terminal.
 const TELL: Duration = Duration::from_secs(5);
 
 /// Options that select many executions instead of one.
 #[derive(Debug, clap::Args)]
 #[command(next_help_heading = "Batch options")]
-pub(crate) struct Many {
+pub(crate) struct BulkOptions {
     /// Act on all matching executions. Keys: status, workflow, version, since, until, attention and attr.NAME; times as
     /// in `list`.
     #[arg(long, value_name = "KEY=VALUE,…", value_delimiter = ',', value_parser = condition)]
@@ -42,19 +42,19 @@ pub(crate) struct Many {
     no_wait: bool,
 }
 
-/// A batch, in the words of a node.
+/// Request body that starts a batch.
 #[derive(Serialize)]
 struct Request<'a> {
     filter: BTreeMap<&'a str, &'a str>,
     #[serde(flatten)]
-    deed: &'a Deed<'a>,
+    action: &'a BulkAction<'a>,
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     dry_run: bool,
 }
 
-/// What is done to each execution.
+/// The action applied to each execution.
 #[derive(Debug, Default, Serialize)]
-pub(crate) struct Deed<'a> {
+pub(crate) struct BulkAction<'a> {
     pub(crate) action: &'static str,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) reason: Option<&'a str>,
@@ -79,21 +79,21 @@ fn condition(text: &str) -> Result<(String, String), String> {
     };
     let is_attribute = key.strip_prefix("attr.").is_some_and(|name| !name.is_empty());
     if !is_attribute && !KEYS.contains(&key) {
-        let meant = near::meant(key, KEYS);
+        let meant = suggestion::did_you_mean(key, KEYS);
         return Err(format!("unknown key {key:?}{meant}; valid keys are {} and attr.NAME", KEYS.join(", ")));
     }
     let value = if matches!(key, "since" | "until") { time::moment(value)? } else { value.to_owned() };
     Ok((key.to_owned(), value))
 }
 
-impl Many {
-    /// Whether a filter was given.
+impl BulkOptions {
+    /// True if a filter was given.
     pub(crate) fn is_given(&self) -> bool {
         !self.filter.is_empty()
     }
 
-    /// The one execution, if it is about one.
-    pub(crate) fn or<'a>(&self, id: Option<&'a String>) -> Result<Option<&'a str>, Error> {
+    /// The execution id, or `None` for a bulk action.
+    pub(crate) fn single_id<'a>(&self, id: Option<&'a String>) -> Result<Option<&'a str>, Error> {
         match id {
             Some(_) if self.is_given() => Err(Error::Usage("specify either an execution id or --filter".to_owned())),
             Some(_) if self.yes || self.no_wait => Err(Error::Usage("--yes and --no-wait require --filter".to_owned())),
@@ -101,13 +101,13 @@ impl Many {
         }
     }
 
-    /// Shows which executions these are, asks, and does it.
+    /// Previews the matches, asks for confirmation and runs the batch.
     pub(crate) async fn act(
         &self,
         remote: &Remote,
         client: &Client,
         output: &mut Output,
-        deed: &Deed<'_>,
+        action: &BulkAction<'_>,
     ) -> Result<(), Error> {
         let mut filter = BTreeMap::new();
         for (key, value) in &self.filter {
@@ -115,29 +115,29 @@ impl Many {
                 return Err(Error::Usage(format!("duplicate filter key {key}; conditions are combined with AND")));
             }
         }
-        let mut request = Request { filter, deed, dry_run: true };
+        let mut request = Request { filter, action, dry_run: true };
         // Counting may be repeated.
         let counted = client.send(&batch(&request, Idempotency::Idempotent)).await?;
         let found: BatchStarted = counted.read()?;
         if found.total == 0 {
             match remote.output {
-                Form::Table => output.line("no execution fits"),
+                OutputFormat::Table => output.line("no execution fits"),
                 form => remote.show_text(form, &counted.text, output),
             }
             return Ok(());
         }
         self.preview(client, output, &found).await?;
-        self.ask(deed, &found)?;
+        self.confirm(action, &found)?;
         request.dry_run = false;
         let next = || "check progress with `orbit list` and the same filter".to_owned();
         let started = client.send(&batch(&request, Idempotency::NotIdempotent)).await;
-        let started = started.map_err(|error| Error::from(error).doubted(next))?;
+        let started = started.map_err(|error| Error::from(error).with_next_step(next))?;
         let BatchStarted { batch_id, .. } = started.read()?;
         let missing = || client::Error::NotUnderstood { why: "the batch id is missing".to_owned() };
         let id = batch_id.ok_or_else(missing)?;
         if self.no_wait {
             match remote.output {
-                Form::Table => output.line(id),
+                OutputFormat::Table => output.line(id),
                 form => remote.show_text(form, &started.text, output),
             }
             return Ok(());
@@ -149,7 +149,7 @@ impl Many {
         if failed > 0 { Err(Error::BatchFailed { id, failed, total }) } else { Ok(()) }
     }
 
-    /// How many, and the first of them.
+    /// Prints the number of matches and the first few.
     async fn preview(&self, client: &Client, output: &mut Output, found: &BatchStarted) -> Result<(), Error> {
         let mut call = Call::get(["v1", "executions"]).query("limit", Some(SHOWN));
         for (key, value) in &self.filter {
@@ -172,12 +172,12 @@ impl Many {
         Ok(())
     }
 
-    /// Somebody must agree: at a terminal, or by an option.
-    fn ask(&self, deed: &Deed<'_>, found: &BatchStarted) -> Result<(), Error> {
+    /// Requires confirmation at a terminal, or `--yes`.
+    fn confirm(&self, action: &BulkAction<'_>, found: &BatchStarted) -> Result<(), Error> {
         if self.yes {
             return Ok(());
         }
-        let question = question(deed, found);
+        let question = question(action, found);
         if !io::stdin().is_terminal() {
             return Err(Error::NotConfirmed(question));
         }
@@ -190,10 +190,10 @@ impl Many {
 }
 
 /// `Cancel 120 executions?`
-fn question(deed: &Deed<'_>, found: &BatchStarted) -> String {
-    let action = deed.action;
+fn question(action: &BulkAction<'_>, found: &BatchStarted) -> String {
+    let action = action.action;
     let verb = action[..1].to_uppercase() + &action[1..];
-    let with = match (deed.force, deed.signal) {
+    let with = match (action.force, action.signal) {
         (true, _) => ", without undoing anything".to_owned(),
         (false, Some(signal)) => format!(" with {signal}"),
         (false, None) => String::new(),
@@ -207,7 +207,7 @@ fn batch(request: &Request<'_>, idempotency: Idempotency) -> Call {
     Call::post(["v1", "executions:batch"], idempotency).json(request)
 }
 
-/// Waits until a batch is done, and tells on stderr how far it is.
+/// Waits for a batch to finish and prints its progress to stderr.
 async fn follow(client: &Client, id: &str) -> Result<Response, Error> {
     let in_place = io::stderr().is_terminal();
     let (mut pause, mut told) = (LOOK.0, Instant::now());
@@ -238,7 +238,7 @@ fn progress(state: &Batch) -> String {
     format!("{action}: {} of {total}{more}{failures}", done + failed)
 }
 
-/// How a batch is, or what came of it.
+/// Prints the progress or result of a batch.
 pub(crate) fn print(output: &mut Output, state: &Batch) {
     let Batch { action, done, failed, errors, .. } = state;
     let how = match (state.status.as_str(), state.stopped) {
@@ -259,7 +259,7 @@ pub(crate) fn print(output: &mut Output, state: &Batch) {
 
 #[cfg(test)]
 mod tests {
-    use super::{BatchStarted, Deed, condition, question};
+    use super::{BatchStarted, BulkAction, condition, question};
 
     #[test]
     fn a_filter_names_known_keys_only() {
@@ -277,15 +277,15 @@ mod tests {
     #[test]
     fn a_question_says_what_is_done_to_how_many() {
         let found = |total, at_least| BatchStarted { batch_id: None, total, at_least };
-        let of = |action| Deed { action, ..Deed::default() };
+        let of = |action| BulkAction { action, ..BulkAction::default() };
         assert_eq!(question(&of("cancel"), &found(120, false)), "Cancel 120 executions?");
         assert_eq!(question(&of("delete"), &found(1, false)), "Delete 1 execution?");
-        let force = Deed { force: true, ..of("cancel") };
+        let force = BulkAction { force: true, ..of("cancel") };
         assert_eq!(
             question(&force, &found(20_000, true)),
             "Cancel at least 20000 executions, without undoing anything?"
         );
-        let signal = Deed { signal: Some("tell"), ..of("signal") };
+        let signal = BulkAction { signal: Some("tell"), ..of("signal") };
         assert_eq!(question(&signal, &found(2, false)), "Signal 2 executions with tell?");
     }
 }

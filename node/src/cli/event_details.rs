@@ -1,13 +1,12 @@
-//! What an event's line leaves out and its reader asks next: why, by whom, when.
+//! Details printed beside an event: reason, worker or time.
 //!
-//! Lines of events are what test cases are compared with, so they stay short and are not to be changed; this stands
-//! beside them.
+//! Test cases are compared with event lines, so those lines cannot change and the details are separate.
 
 use workflow::case;
 use workflow::event::{Event, Recorded, TaskError};
 
 /// Reason, message, worker or time of an event; empty when there is none.
-pub(crate) fn why(recorded: &Recorded) -> String {
+pub(crate) fn details(recorded: &Recorded) -> String {
     let until = |at_ms: u64| format!("in {}", case::duration(at_ms.saturating_sub(recorded.timestamp_ms)));
     match &recorded.event {
         Event::WorkflowCreated(e) => format!("{} {}", e.workflow, e.version),
@@ -52,7 +51,7 @@ fn both(first: &str, second: &str) -> String {
 mod tests {
     use workflow::event::Recorded;
 
-    use super::why;
+    use super::details;
 
     #[test]
     fn each_event_tells_what_its_reader_asks_next() {
@@ -76,7 +75,7 @@ mod tests {
             (r#""WorkflowStarted""#, ""),
         ] {
             let text = format!(r#"{{"seq":1,"timestamp_ms":1000,"type":{fields}}}"#);
-            assert_eq!(why(&Recorded::from_json(&text).expect("an event")), said, "{text}");
+            assert_eq!(details(&Recorded::from_json(&text).expect("an event")), said, "{text}");
         }
     }
 }
