@@ -1,14 +1,13 @@
 //! `orbit worker exec`: a worker without code, which runs a command for each task.
 //!
-//! - [`tasks`]: which versions of which tasks are worked for
-//! - [`session`]: being known to the nodes, and staying so
-//! - [`held`]: what has been taken and not been answered for
-//! - [`work`]: takes tasks, runs them, reports what came of them
+//! - [`tasks`]: the task versions to serve
+//! - [`session`]: registration and heartbeats
+//! - [`in_flight`]: unacknowledged tasks
+//! - [`work`]: polls for tasks, runs them and reports results
 //! - [`process`]: one run of the command
 //!
-//! A token is listed in every sign of life from the moment it arrives until its result has been answered, so neither a
-//! lost answer nor a lost node loses work: results are repeated until somebody takes them, and the session is resumed
-//! through whichever node answers.
+//! Heartbeats list a token until its result is acknowledged. Results are retried and the session can resume on any
+//! node, so a lost response or node loses no work.
 
 use std::ffi::OsString;
 use std::path::Path;
@@ -25,17 +24,17 @@ use super::remote::{self, Remote, RemoteCommand};
 use super::shutdown::Signals;
 use crate::client::Client;
 
-mod held;
+mod in_flight;
 mod init;
 mod process;
 mod session;
 mod tasks;
 mod work;
 
-use held::Held;
+use in_flight::InFlightTasks;
 use session::Session;
-use tasks::Wanted;
-use work::Work;
+use tasks::TaskSelection;
+use work::TaskRunner;
 
 /// Lines that may wait to be printed.
 const LINES_MAX: usize = 256;
@@ -101,11 +100,11 @@ pub(crate) struct Exec {
     command: Vec<OsString>,
 }
 
-/// Says a line to whoever looks at the worker; a line too many is not waited for.
+/// Prints status lines. Drops a line if the buffer is full.
 #[derive(Clone)]
-struct Say(mpsc::Sender<String>);
+struct Logger(mpsc::Sender<String>);
 
-impl Say {
+impl Logger {
     fn line(&self, text: impl ToString) {
         let _ = self.0.try_send(text.to_string());
     }
@@ -117,11 +116,11 @@ impl RemoteCommand for Exec {
     }
 
     async fn execute(&self, client: &Client, output: &mut Output) -> Result<(), Error> {
-        if !can_be_run(&self.command[0]) {
+        if !is_executable(&self.command[0]) {
             return Err(Error::NoCommand(self.command[0].to_string_lossy().into_owned()));
         }
-        let (say, mut lines) = mpsc::channel(LINES_MAX);
-        let working = self.work(client, Say(say));
+        let (log, mut lines) = mpsc::channel(LINES_MAX);
+        let working = self.work(client, Logger(log));
         tokio::pin!(working);
         loop {
             tokio::select! {
@@ -141,34 +140,34 @@ impl RemoteCommand for Exec {
 }
 
 impl Exec {
-    async fn work(&self, client: &Client, say: Say) -> Result<(), Error> {
+    async fn work(&self, client: &Client, log: Logger) -> Result<(), Error> {
         let mut signals = Signals::listen(false).map_err(|error| Error::System(error.to_string()))?;
-        let wanted = Wanted::parse(&self.tasks)?;
-        let held = Arc::new(Held::default());
-        let worker_id = self.worker_id.clone().unwrap_or_else(own_name);
+        let wanted = TaskSelection::parse(&self.tasks)?;
+        let in_flight = Arc::new(InFlightTasks::default());
+        let worker_id = self.worker_id.clone().unwrap_or_else(default_worker_id);
         let identity = session::Identity { worker_id, runtime: self.runtime.clone(), slots: self.slots };
         let session = tokio::select! {
-            session = Session::open(client.clone(), identity, wanted, Arc::clone(&held), say.clone()) => session?,
+            session = Session::open(client.clone(), identity, wanted, Arc::clone(&in_flight), log.clone()) => session?,
             () = signals.stop() => return Ok(()),
         };
         let session = Arc::new(session);
-        let work = Work::new(self, client.clone(), Arc::clone(&session), Arc::clone(&held), say.clone());
+        let work = TaskRunner::new(self, client.clone(), Arc::clone(&session), Arc::clone(&in_flight), log.clone());
         let no_more = CancellationToken::new();
         let mut taking = tokio::spawn(work.clone().take(no_more.clone()));
-        let alive = tokio::spawn(Arc::clone(&session).stay_alive());
+        let alive = tokio::spawn(Arc::clone(&session).send_heartbeats());
         tokio::select! {
             () = signals.stop() => {}
             // Only a fault of its own ends it.
             ended = &mut taking => return Err(Error::System(format!("the worker stopped: {ended:?}"))),
         }
-        say.line("stopping: no more tasks are taken, running ones may finish; Ctrl-C again stops them");
+        log.line("stopping: no more tasks are taken, running ones may finish; Ctrl-C again stops them");
         no_more.cancel();
         let _ = taking.await;
         tokio::select! {
             _ = timeout(self.drain, work.idle()) => {}
             () = signals.stop() => {}
         }
-        held.cancel_all();
+        in_flight.cancel_all();
         // What is left is being killed; its tasks go to others as soon as the session ends.
         let _ = timeout(self.grace + Duration::from_secs(2), work.idle()).await;
         alive.abort();
@@ -177,8 +176,8 @@ impl Exec {
     }
 }
 
-/// A command that is nowhere would fail every task.
-fn can_be_run(command: &OsString) -> bool {
+/// Checked at startup, because a missing command would fail every task.
+fn is_executable(command: &OsString) -> bool {
     let path = Path::new(command);
     if path.components().count() > 1 {
         return path.is_file();
@@ -188,7 +187,7 @@ fn can_be_run(command: &OsString) -> bool {
 }
 
 /// A name that no other worker has at the same time.
-fn own_name() -> String {
+fn default_worker_id() -> String {
     let host = std::fs::read_to_string("/proc/sys/kernel/hostname").unwrap_or_default();
     let host = if host.trim().is_empty() { "worker" } else { host.trim() };
     format!("{host}-{}", std::process::id())

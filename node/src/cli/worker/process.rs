@@ -54,7 +54,7 @@ impl Process<'_> {
             return Outcome::Stopped;
         }
         match self.spawn() {
-            Ok(child) => self.attend(child).await,
+            Ok(child) => self.supervise(child).await,
             Err(error) => Outcome::Failed {
                 code: "COMMAND_NOT_STARTED".to_owned(),
                 message: format!("{}: {error}", self.command[0].display()),
@@ -86,7 +86,7 @@ impl Process<'_> {
             .spawn()
     }
 
-    async fn attend(&self, mut child: Child) -> Outcome {
+    async fn supervise(&self, mut child: Child) -> Outcome {
         let group = Group(child.id().and_then(|id| i32::try_from(id).ok()).and_then(Pid::from_raw));
         let (stdin, stdout, stderr) = (child.stdin.take(), child.stdout.take(), child.stderr.take());
         let input = self.task.input.get().to_owned();

@@ -1,8 +1,7 @@
-//! Being known to the nodes, and staying so.
+//! Worker registration and heartbeats.
 //!
-//! Register and heartbeats carry all tokens that are held, so that any node, also one that has just started, knows what
-//! this worker holds. Whoever hears that the session is unknown registers again; all who hear it at the same time do
-//! so once.
+//! Both carry all in-flight tokens, so any node can resume the session. Concurrent `UNKNOWN_SESSION` errors cause a
+//! single new registration.
 
 use std::collections::BTreeSet;
 use std::sync::{Arc, Mutex as StdMutex, PoisonError};
@@ -13,8 +12,8 @@ use tokio::sync::Mutex;
 use tokio::time::{Instant, sleep};
 
 use super::super::Error;
-use super::tasks::Wanted;
-use super::{Held, Say};
+use super::tasks::TaskSelection;
+use super::{InFlightTasks, Logger};
 use crate::client::responses::{Alive, Registered, TaskVersion};
 use crate::client::{self, Backoff, Call, Client, Idempotency};
 
@@ -34,17 +33,17 @@ pub(super) struct Identity {
 pub(super) struct Session {
     client: Client,
     identity: Identity,
-    held: Arc<Held>,
-    say: Say,
+    in_flight: Arc<InFlightTasks>,
+    log: Logger,
     /// Held while registering.
-    wanted: Mutex<Known>,
+    wanted: Mutex<Registration>,
     id: StdMutex<String>,
     interval: StdMutex<Duration>,
 }
 
-/// What is wanted, and what the nodes have been told of it.
-struct Known {
-    wanted: Wanted,
+/// The selected tasks and the versions last registered.
+struct Registration {
+    wanted: TaskSelection,
     told: BTreeSet<TaskVersion>,
 }
 
@@ -71,13 +70,13 @@ impl Session {
     pub(super) async fn open(
         client: Client,
         identity: Identity,
-        wanted: Wanted,
-        held: Arc<Held>,
-        say: Say,
+        wanted: TaskSelection,
+        in_flight: Arc<InFlightTasks>,
+        log: Logger,
     ) -> Result<Self, Error> {
         let (id, interval) = (StdMutex::default(), StdMutex::default());
-        let known = Mutex::new(Known { wanted, told: BTreeSet::new() });
-        let session = Self { client, identity, held, say, wanted: known, id, interval };
+        let known = Mutex::new(Registration { wanted, told: BTreeSet::new() });
+        let session = Self { client, identity, in_flight, log, wanted: known, id, interval };
         session.first().await?;
         Ok(session)
     }
@@ -88,14 +87,14 @@ impl Session {
         loop {
             let opened = match known.wanted.refresh(&self.client).await {
                 Ok(()) if known.wanted.contracts().is_empty() => {
-                    let unused = known.wanted.said_of_unused().unwrap_or_default();
-                    self.say_once(&format!("{unused}; waiting for one that does"), &mut told);
+                    let unused = known.wanted.unused_warning().unwrap_or_default();
+                    self.log_once(&format!("{unused}; waiting for one that does"), &mut told);
                     sleep(REFRESH).await;
                     continue;
                 }
                 Ok(()) => self.register(&mut known).await,
                 Err(error) if error.code() == Some("FORBIDDEN") => {
-                    self.say.line("a worker's credential cannot look up task versions; pass --task NAME@VERSION");
+                    self.log.line("a worker's credential cannot look up task versions; pass --task NAME@VERSION");
                     Err(error)
                 }
                 Err(error) => Err(error),
@@ -103,22 +102,22 @@ impl Session {
             match opened {
                 Ok(()) => {
                     let Identity { worker_id, slots, .. } = &self.identity;
-                    self.say.line(format_args!("{worker_id} waits for tasks, {slots} at a time"));
-                    if let Some(unused) = known.wanted.said_of_unused() {
-                        self.say.line(format_args!("warning: {unused}"));
+                    self.log.line(format_args!("{worker_id} waits for tasks, {slots} at a time"));
+                    if let Some(unused) = known.wanted.unused_warning() {
+                        self.log.line(format_args!("warning: {unused}"));
                     }
                     return Ok(());
                 }
-                Err(error) if error.is_transient() => self.say_once(&error.to_string(), &mut told),
+                Err(error) if error.is_transient() => self.log_once(&error.to_string(), &mut told),
                 Err(error) => return Err(error.into()),
             }
             backoff.wait(None).await;
         }
     }
 
-    fn say_once(&self, text: &str, told: &mut String) {
+    fn log_once(&self, text: &str, told: &mut String) {
         if told != text {
-            self.say.line(text);
+            self.log.line(text);
             text.clone_into(told);
         }
     }
@@ -128,7 +127,7 @@ impl Session {
         self.id.lock().unwrap_or_else(PoisonError::into_inner).clone()
     }
 
-    async fn register(&self, known: &mut Known) -> Result<(), client::Error> {
+    async fn register(&self, known: &mut Registration) -> Result<(), client::Error> {
         let contracts = known.wanted.contracts();
         let earlier = self.id();
         let request = Register {
@@ -137,13 +136,13 @@ impl Session {
             sdk: concat!("orbit-worker-exec/", env!("CARGO_PKG_VERSION")),
             contracts: &contracts,
             slots: self.identity.slots,
-            tokens: self.held.list(),
+            tokens: self.in_flight.list(),
             worker_session_id: Some(earlier).filter(|id| !id.is_empty()),
         };
         let call = Call::post(["v1", "workers", "register"], Idempotency::Idempotent).json(&request);
         let registered: Registered = self.client.once(&call).await?.read()?;
         for warning in &registered.warnings {
-            self.say.line(format_args!("warning: {warning}"));
+            self.log.line(format_args!("warning: {warning}"));
         }
         *self.id.lock().unwrap_or_else(PoisonError::into_inner) = registered.worker_session_id;
         let interval = Duration::from_millis(registered.heartbeat_interval_ms.max(100));
@@ -160,13 +159,13 @@ impl Session {
         }
         let renewed = self.register(&mut known).await;
         if renewed.is_ok() {
-            self.say.line("registered again");
+            self.log.line("registered again");
         }
         renewed
     }
 
-    /// Sends signs of life and looks for new workflows, for ever.
-    pub(super) async fn stay_alive(self: Arc<Self>) {
+    /// Sends heartbeats and checks for new workflows until dropped.
+    pub(super) async fn send_heartbeats(self: Arc<Self>) {
         let (mut told, mut refreshed) = (String::new(), Instant::now());
         loop {
             let interval = *self.interval.lock().unwrap_or_else(PoisonError::into_inner);
@@ -178,20 +177,20 @@ impl Session {
             }
             match done {
                 Ok(()) => told.clear(),
-                Err(error) => self.say_once(&error.to_string(), &mut told),
+                Err(error) => self.log_once(&error.to_string(), &mut told),
             }
         }
     }
 
     async fn heartbeat(&self, interval: Duration) -> Result<(), client::Error> {
         let id = self.id();
-        let request = Heartbeat { worker_session_id: id.clone(), tokens: self.held.list() };
+        let request = Heartbeat { worker_session_id: id.clone(), tokens: self.in_flight.list() };
         // Late is as good as never: the next one says the same.
         let call = Call::post(["v1", "workers", "heartbeat"], Idempotency::Idempotent).json(&request).within(interval);
         match self.client.once(&call).await {
             Ok(answer) => match answer.read()? {
                 Alive { accepted: true, cancel } => {
-                    self.held.cancel(&cancel);
+                    self.in_flight.cancel(&cancel);
                     Ok(())
                 }
                 Alive { accepted: false, .. } => self.renew(&id).await,
@@ -223,8 +222,8 @@ impl Session {
         let request = Unregister { worker_session_id: self.id() };
         let call = Call::post(["v1", "workers", "unregister"], Idempotency::Idempotent).json(&request).within(CLOSE);
         match self.client.once(&call).await {
-            Ok(_) => self.say.line("unregistered"),
-            Err(error) => self.say.line(format_args!("not unregistered: {error}")),
+            Ok(_) => self.log.line("unregistered"),
+            Err(error) => self.log.line(format_args!("not unregistered: {error}")),
         }
     }
 }

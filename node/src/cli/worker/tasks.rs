@@ -1,4 +1,4 @@
-//! Which versions of which tasks a worker works for.
+//! The task versions that a worker serves.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -8,8 +8,8 @@ use super::super::{Error, suggestion};
 use crate::client::responses::{TaskVersion, Workflows};
 use crate::client::{self, Call, Client};
 
-/// What was asked for, and what the workflows that have been looked at so far use of it.
-pub(super) struct Wanted {
+/// The requested tasks, and their versions in the workflows read so far.
+pub(super) struct TaskSelection {
     fixed: BTreeSet<TaskVersion>,
     /// Tasks in all versions.
     any: BTreeSet<String>,
@@ -37,7 +37,7 @@ fn is_name(text: &str) -> bool {
     (1..=100).contains(&text.len()) && text.bytes().all(inside) && text.as_bytes()[0].is_ascii_alphanumeric()
 }
 
-impl Wanted {
+impl TaskSelection {
     /// `NAME` or `NAME@VERSION`.
     pub(super) fn parse(tasks: &[String]) -> Result<Self, Error> {
         let (mut fixed, mut any) = (BTreeSet::new(), BTreeSet::new());
@@ -84,8 +84,8 @@ impl Wanted {
         Ok(())
     }
 
-    /// What is said of tasks without a version that no workflow uses; none: all are used.
-    pub(super) fn said_of_unused(&self) -> Option<String> {
+    /// A warning about unversioned tasks that no workflow uses, if there are any.
+    pub(super) fn unused_warning(&self) -> Option<String> {
         let known = || self.known.iter().map(String::as_str);
         let unused = self.any.iter().filter(|name| !self.known.contains(*name));
         let names: Vec<_> = unused.map(|name| format!("{name}{}", suggestion::did_you_mean(name, known()))).collect();

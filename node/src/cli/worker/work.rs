@@ -1,4 +1,4 @@
-//! Takes tasks, runs them, reports what came of them.
+//! Polls for tasks, runs them and reports results.
 //!
 //! A free slot is always in a poll: a poll asks for as many tasks as there are slots free, and the slots it got nothing
 //! for go into the next one.
@@ -15,22 +15,22 @@ use tokio_util::sync::CancellationToken;
 
 use super::process::{Outcome, Process};
 use super::session::Session;
-use super::{Exec, Held, Say};
+use super::{Exec, InFlightTasks, Logger};
 use crate::client::responses::{ResultAnswer, Task, TaskAlive, Tasks};
 use crate::client::{Backoff, Call, Client, Idempotency};
 
 /// How long a poll waits for a task.
 const POLL: Duration = Duration::from_secs(20);
 
-/// The working part of a worker; a clone is another handle.
+/// Runs the tasks of a worker. Clones share their state.
 #[derive(Clone)]
-pub(super) struct Work(Arc<Inner>);
+pub(super) struct TaskRunner(Arc<Inner>);
 
 struct Inner {
     client: Client,
     session: Arc<Session>,
-    held: Arc<Held>,
-    say: Say,
+    in_flight: Arc<InFlightTasks>,
+    log: Logger,
     slots: u32,
     free: Arc<Semaphore>,
     command: Vec<OsString>,
@@ -68,13 +68,19 @@ fn stopped(token: &str) -> Call {
     Call::post(["v1", "tasks", "fail"], Idempotency::Idempotent).json(&request)
 }
 
-impl Work {
-    pub(super) fn new(exec: &Exec, client: Client, session: Arc<Session>, held: Arc<Held>, say: Say) -> Self {
+impl TaskRunner {
+    pub(super) fn new(
+        exec: &Exec,
+        client: Client,
+        session: Arc<Session>,
+        in_flight: Arc<InFlightTasks>,
+        log: Logger,
+    ) -> Self {
         Self(Arc::new(Inner {
             client,
             session,
-            held,
-            say,
+            in_flight,
+            log,
             slots: exec.slots,
             free: Arc::new(Semaphore::new(exec.slots as usize)),
             command: exec.command.clone(),
@@ -132,27 +138,27 @@ impl Work {
         match tasks {
             Ok(Tasks { tasks }) => {
                 for task in tasks {
-                    let Some(stop) = self.0.held.add(&task.token) else { continue };
-                    tokio::spawn(self.clone().carry_out(task, stop, slots.pop()));
+                    let Some(stop) = self.0.in_flight.add(&task.token) else { continue };
+                    tokio::spawn(self.clone().run_task(task, stop, slots.pop()));
                 }
             }
             Err(error) => {
                 // That no node answers is said once, where signs of life are sent.
                 if !error.is_transient() {
-                    self.0.say.line(format_args!("no tasks: {error}"));
+                    self.0.log.line(format_args!("no tasks: {error}"));
                 }
                 sleep(Duration::from_secs(1)).await;
             }
         }
     }
 
-    /// Runs the command for a task and reports what came of it.
-    async fn carry_out(self, task: Task, stop: CancellationToken, slot: Option<OwnedSemaphorePermit>) {
+    /// Runs the command for a task and reports its result.
+    async fn run_task(self, task: Task, stop: CancellationToken, slot: Option<OwnedSemaphorePermit>) {
         let process =
             Process { command: &self.0.command, fatal: &self.0.fatal, grace: self.0.grace, task: &task, stop: &stop };
         let outcome = tokio::select! {
             outcome = process.run() => outcome,
-            never = self.tell_alive(&task, &stop) => match never {},
+            never = self.send_task_heartbeats(&task, &stop) => match never {},
         };
         let (what, answered) = match &outcome {
             Outcome::Done(output) => {
@@ -167,17 +173,17 @@ impl Work {
                 (format!("failed with {code}"), self.report(&call).await)
             }
             // Another hand-over follows: this one is not reported.
-            Outcome::Stopped if self.0.held.is_ending() => ("was stopped".to_owned(), None),
+            Outcome::Stopped if self.0.in_flight.is_shutting_down() => ("was stopped".to_owned(), None),
             Outcome::Stopped => {
                 self.report(&stopped(&task.token)).await;
                 ("was stopped".to_owned(), None)
             }
         };
-        self.0.held.remove(&task.token);
+        self.0.in_flight.remove(&task.token);
         drop(slot);
         let Task { execution_id, step_id, task_name, attempt, .. } = &task;
         let but = answered.map(|why| format!(", but that does not count: {why}")).unwrap_or_default();
-        self.0.say.line(format_args!("{execution_id} {step_id} ({task_name}, attempt {attempt}) {what}{but}"));
+        self.0.log.line(format_args!("{execution_id} {step_id} ({task_name}, attempt {attempt}) {what}{but}"));
     }
 
     /// Says a result until somebody has taken or refused it; why it does not count, if it does not.
@@ -199,15 +205,16 @@ impl Work {
         }
     }
 
-    /// For a task that must not be silent for long: a running command is a sign of life.
-    async fn tell_alive(&self, task: &Task, stop: &CancellationToken) -> std::convert::Infallible {
+    /// Sends heartbeats while the command runs, if the task has a heartbeat timeout.
+    async fn send_task_heartbeats(&self, task: &Task, stop: &CancellationToken) -> std::convert::Infallible {
         #[derive(Serialize)]
-        struct Beat<'a> {
+        struct TaskHeartbeat<'a> {
             token: &'a str,
         }
         let Some(silence_ms) = task.heartbeat_timeout_ms else { return std::future::pending().await };
         let pause = Duration::from_millis((silence_ms / 3).max(10));
-        let call = Call::post(["v1", "tasks", "heartbeat"], Idempotency::Idempotent).json(&Beat { token: &task.token });
+        let call = Call::post(["v1", "tasks", "heartbeat"], Idempotency::Idempotent)
+            .json(&TaskHeartbeat { token: &task.token });
         let call = call.within(pause.max(Duration::from_secs(1)));
         loop {
             sleep(pause).await;

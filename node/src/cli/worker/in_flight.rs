@@ -1,4 +1,4 @@
-//! What a worker has taken and not been answered for.
+//! Tasks that the worker has received and whose results are not yet acknowledged.
 
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -6,27 +6,27 @@ use std::sync::{Mutex, PoisonError};
 
 use tokio_util::sync::CancellationToken;
 
-/// Tokens, each with the way to stop what runs for it.
+/// Task tokens, each with its cancellation handle.
 #[derive(Debug, Default)]
-pub(super) struct Held {
+pub(super) struct InFlightTasks {
     tokens: Mutex<BTreeMap<String, CancellationToken>>,
-    /// The worker itself ends.
+    /// Signals the shutdown of the worker.
     ending: AtomicBool,
 }
 
-impl Held {
-    /// From now on it is listed. None when it is held already: a hand-over that arrived twice is carried out once.
+impl InFlightTasks {
+    /// Adds a task. Returns `None` for a duplicate delivery, which must not run again.
     pub(super) fn add(&self, token: &str) -> Option<CancellationToken> {
-        let mut held = self.tokens.lock().unwrap_or_else(PoisonError::into_inner);
-        if held.contains_key(token) {
+        let mut in_flight = self.tokens.lock().unwrap_or_else(PoisonError::into_inner);
+        if in_flight.contains_key(token) {
             return None;
         }
         let stop = CancellationToken::new();
-        held.insert(token.to_owned(), stop.clone());
+        in_flight.insert(token.to_owned(), stop.clone());
         Some(stop)
     }
 
-    /// It has been answered for.
+    /// Removes an acknowledged task.
     pub(super) fn remove(&self, token: &str) {
         self.tokens.lock().unwrap_or_else(PoisonError::into_inner).remove(token);
     }
@@ -36,20 +36,20 @@ impl Held {
         self.tokens.lock().unwrap_or_else(PoisonError::into_inner).keys().cloned().collect()
     }
 
-    /// Stops what runs for these.
+    /// Cancels these tasks.
     pub(super) fn cancel(&self, tokens: &[String]) {
-        let held = self.tokens.lock().unwrap_or_else(PoisonError::into_inner);
-        tokens.iter().filter_map(|token| held.get(token)).for_each(CancellationToken::cancel);
+        let in_flight = self.tokens.lock().unwrap_or_else(PoisonError::into_inner);
+        tokens.iter().filter_map(|token| in_flight.get(token)).for_each(CancellationToken::cancel);
     }
 
-    /// Stops everything, because the worker ends: others will do what it held.
+    /// Cancels all tasks at shutdown. They are dispatched again to other workers.
     pub(super) fn cancel_all(&self) {
         self.ending.store(true, Ordering::SeqCst);
         self.tokens.lock().unwrap_or_else(PoisonError::into_inner).values().for_each(CancellationToken::cancel);
     }
 
-    /// Whether the worker ends.
-    pub(super) fn is_ending(&self) -> bool {
+    /// True once shutdown has cancelled all tasks.
+    pub(super) fn is_shutting_down(&self) -> bool {
         self.ending.load(Ordering::SeqCst)
     }
 }
