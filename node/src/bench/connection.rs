@@ -53,8 +53,8 @@ pub(super) struct Connection {
 #[derive(Clone)]
 pub(super) struct Caller(Api);
 
-/// Why an execution is not begun.
-pub(super) enum NotStarted {
+/// Failure to start an execution.
+pub(super) enum StartError {
     /// The node asks to come again later.
     Busy,
     Refused(Box<Status>),
@@ -108,7 +108,7 @@ impl Caller {
         self.0.register_workflows(request).await.map(drop).map_err(Error::call("registering a workflow"))
     }
 
-    pub(super) async fn start(&mut self, workflow: &str, id: &str, input: String) -> Result<(), NotStarted> {
+    pub(super) async fn start(&mut self, workflow: &str, id: &str, input: String) -> Result<(), StartError> {
         let request = StartExecutionRequest {
             workflow: workflow.to_owned(),
             input: input.into_bytes().into(),
@@ -116,8 +116,8 @@ impl Caller {
             ..StartExecutionRequest::default()
         };
         self.0.start_execution(request).await.map(drop).map_err(|status| match code(&status) {
-            "OVERLOADED" | "NO_LEADER" | "OUTCOME_UNKNOWN" => NotStarted::Busy,
-            _ => NotStarted::Refused(Box::new(status)),
+            "OVERLOADED" | "NO_LEADER" | "OUTCOME_UNKNOWN" => StartError::Busy,
+            _ => StartError::Refused(Box::new(status)),
         })
     }
 

@@ -35,9 +35,9 @@ pub(super) enum Syncs {
     Uncounted,
 }
 
-/// How many, and who counted.
+/// Number of syncs and the method that counted them.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) struct Counted {
+pub(super) struct SyncCount {
     pub(super) syncs: Option<u64>,
     pub(super) by: &'static str,
 }
@@ -57,13 +57,13 @@ impl Syncs {
     }
 
     /// What was counted since the beginning.
-    pub(super) async fn end(self) -> Counted {
+    pub(super) async fn end(self) -> SyncCount {
         match self {
-            Self::Perf(child) => Counted { syncs: perf_end(child).await, by: "perf" },
+            Self::Perf(child) => SyncCount { syncs: perf_end(child).await, by: "perf" },
             Self::Device { stat, before } => {
-                Counted { syncs: flushes(&stat).map(|after| after.saturating_sub(before)), by: "device" }
+                SyncCount { syncs: flushes(&stat).map(|after| after.saturating_sub(before)), by: "device" }
             }
-            Self::Uncounted => Counted { syncs: None, by: "none" },
+            Self::Uncounted => SyncCount { syncs: None, by: "none" },
         }
     }
 }
@@ -159,11 +159,11 @@ mod tests {
 
     #[test]
     fn the_kernel_tells_about_a_process() {
-        let own = std::process::id();
-        assert!(rss_bytes(own).is_some_and(|bytes| bytes > 100_000));
-        assert!(written_bytes(own).is_some());
-        let before = cpu_time(own).unwrap();
-        while cpu_time(own).unwrap() == before {
+        let local_cluster = std::process::id();
+        assert!(rss_bytes(local_cluster).is_some_and(|bytes| bytes > 100_000));
+        assert!(written_bytes(local_cluster).is_some());
+        let before = cpu_time(local_cluster).unwrap();
+        while cpu_time(local_cluster).unwrap() == before {
             std::hint::black_box([0_u64; 4096]);
         }
         assert_eq!((rss_bytes(u32::MAX), cpu_time(u32::MAX)), (None, None));

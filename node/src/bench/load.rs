@@ -8,9 +8,9 @@ use hdrhistogram::Histogram;
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep};
 
-use super::connection::{Caller, Connection, NotStarted};
+use super::connection::{Caller, Connection, StartError};
 use super::readiness::Receipts;
-use super::report::{Spread, histogram, micros};
+use super::report::{Percentiles, histogram, micros};
 
 /// How long a caller waits when the node is busy.
 const BUSY: Duration = Duration::from_millis(10);
@@ -26,7 +26,7 @@ pub(super) struct Tally {
     tasks: AtomicU64,
     busy: AtomicU64,
     failures: AtomicU64,
-    told: Mutex<Vec<String>>,
+    failure_messages: Mutex<Vec<String>>,
     times: Mutex<Histogram<u64>>,
 }
 
@@ -40,7 +40,7 @@ impl Tally {
             tasks: AtomicU64::new(0),
             busy: AtomicU64::new(0),
             failures: AtomicU64::new(0),
-            told: Mutex::default(),
+            failure_messages: Mutex::default(),
             times: Mutex::new(histogram()),
         }
     }
@@ -59,9 +59,9 @@ impl Tally {
     /// Something went wrong.
     pub(super) fn failed(&self, why: String) {
         self.failures.fetch_add(1, Ordering::Relaxed);
-        let mut told = self.told.lock().unwrap_or_else(PoisonError::into_inner);
-        if told.len() < TOLD_MAX && !told.contains(&why) {
-            told.push(why);
+        let mut failure_messages = self.failure_messages.lock().unwrap_or_else(PoisonError::into_inner);
+        if failure_messages.len() < TOLD_MAX && !failure_messages.contains(&why) {
+            failure_messages.push(why);
         }
     }
 
@@ -101,12 +101,12 @@ impl Tally {
         self.failures.load(Ordering::Relaxed)
     }
 
-    pub(super) fn told(&self) -> Vec<String> {
-        self.told.lock().unwrap_or_else(PoisonError::into_inner).clone()
+    pub(super) fn failure_messages(&self) -> Vec<String> {
+        self.failure_messages.lock().unwrap_or_else(PoisonError::into_inner).clone()
     }
 
-    pub(super) fn times(&self) -> Spread {
-        Spread::of(&self.times.lock().unwrap_or_else(PoisonError::into_inner))
+    pub(super) fn times(&self) -> Percentiles {
+        Percentiles::of(&self.times.lock().unwrap_or_else(PoisonError::into_inner))
     }
 }
 
@@ -159,8 +159,8 @@ pub(super) async fn start(
     loop {
         match caller.start(workflow, id, input.to_owned()).await {
             Ok(()) => return Ok(()),
-            Err(NotStarted::Busy) => tally.was_busy(),
-            Err(NotStarted::Refused(status)) => return Err(status),
+            Err(StartError::Busy) => tally.was_busy(),
+            Err(StartError::Refused(status)) => return Err(status),
         }
         sleep(BUSY).await;
     }

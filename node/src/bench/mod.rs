@@ -1,7 +1,7 @@
 //! Measures a node from outside, as its clients and workers see it.
 //!
 //! - [`target`]: the node that is measured, or the cluster
-//! - [`own`]: nodes that are started for it, each a process of its own
+//! - [`local_cluster`]: nodes that are started for it, each a process of its own
 //! - [`kernel`]: what the kernel counts about these processes
 //! - [`documents`]: the workflows that are run
 //! - [`connection`]: the way to the node
@@ -25,7 +25,7 @@ mod connection;
 mod documents;
 mod kernel;
 mod load;
-mod own;
+mod local_cluster;
 mod readiness;
 mod report;
 mod sleepers;
@@ -35,7 +35,7 @@ mod timers;
 mod variant;
 mod worker;
 
-pub(crate) use report::{Report, Spread};
+pub(crate) use report::{Percentiles, Report};
 pub(crate) use variant::Variant;
 
 /// How executions look.
@@ -47,18 +47,18 @@ pub(crate) enum Shape {
     FanOut(u32),
 }
 
-/// How tasks come to the worker.
+/// Delivery of tasks to the worker.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Hands {
+pub(crate) enum DeliveryMode {
     /// Over one gRPC stream.
     Stream,
-    /// Each slot asks by itself, and takes the next task with the answer to a result.
+    /// Each slot polls, and receives its next task with the acknowledgement of a result.
     Poll,
 }
 
-/// What is measured.
+/// The workload to measure.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum What {
+pub(crate) enum Workload {
     /// Executions from their start to their end.
     Throughput(Shape),
     /// Memory of this many executions that sleep.
@@ -67,9 +67,9 @@ pub(crate) enum What {
     Timers { count: u32, within: Duration },
 }
 
-/// A node that runs already.
+/// A running node that the benchmark did not start.
 #[derive(Clone, Debug)]
-pub(crate) struct Foreign {
+pub(crate) struct ExternalTarget {
     pub(crate) address: String,
     pub(crate) grpc_address: String,
     pub(crate) credentials: client::Credentials,
@@ -80,15 +80,15 @@ pub(crate) struct Foreign {
 /// What is done, and with what.
 #[derive(Clone, Debug)]
 pub(crate) struct Options {
-    pub(crate) what: What,
+    pub(crate) what: Workload,
     pub(crate) variant: Variant,
     pub(crate) callers: u32,
     pub(crate) slots: u32,
-    pub(crate) hands: Hands,
+    pub(crate) delivery: DeliveryMode,
     pub(crate) time: Duration,
     pub(crate) warm_up: Duration,
     /// None: one is started.
-    pub(crate) node: Option<Foreign>,
+    pub(crate) node: Option<ExternalTarget>,
     /// How many shards nodes that are started have, if not the usual number.
     pub(crate) shards: Option<u16>,
     /// Where the data of nodes that are started lies; it is removed afterwards.
@@ -124,9 +124,9 @@ impl Error {
 pub(crate) async fn run(options: &Options, nodes: u16) -> Result<Report, Error> {
     let node = target::Target::get(options, nodes).await?;
     let measured = match options.what {
-        What::Throughput(shape) => throughput::measure(options, shape, &node).await,
-        What::Sleepers(count) => sleepers::measure(options, count, &node).await,
-        What::Timers { count, within } => timers::measure(options, count, within, &node).await,
+        Workload::Throughput(shape) => throughput::measure(options, shape, &node).await,
+        Workload::Sleepers(count) => sleepers::measure(options, count, &node).await,
+        Workload::Timers { count, within } => timers::measure(options, count, within, &node).await,
     };
     let version = node.version().await;
     node.stop().await;

@@ -16,7 +16,7 @@ use orbit_proto::worker::Task;
 use serde_json::Value;
 
 use super::connection::Caller;
-use super::report::{Spread, histogram};
+use super::report::{Percentiles, histogram};
 use super::{Error, number};
 
 /// One execution of so many is looked at.
@@ -66,7 +66,7 @@ impl Receipts {
     }
 
     /// Reads the histories and compares.
-    pub(super) async fn compare(&self, caller: &mut Caller) -> Result<Spread, Error> {
+    pub(super) async fn compare(&self, caller: &mut Caller) -> Result<Percentiles, Error> {
         let arrived = std::mem::take(&mut *self.arrived.lock().unwrap_or_else(PoisonError::into_inner));
         let mut times = histogram();
         for (id, receipts) in arrived {
@@ -77,7 +77,7 @@ impl Receipts {
                 }
             }
         }
-        Ok(Spread::of(&times))
+        Ok(Percentiles::of(&times))
     }
 }
 

@@ -5,15 +5,15 @@ use std::time::Duration;
 use hdrhistogram::Histogram;
 use serde::Serialize;
 
-use super::kernel::Counted;
+use super::kernel::SyncCount;
 use super::target::Target;
 
 /// Longest time that is told apart.
 const TIME_US_MAX: u64 = 3_600_000_000;
 
-/// How times are spread, ms.
+/// Latency distribution in milliseconds.
 #[derive(Clone, Debug, Default, PartialEq, Serialize)]
-pub(crate) struct Spread {
+pub(crate) struct Percentiles {
     pub(crate) count: u64,
     pub(crate) p50: f64,
     pub(crate) p90: f64,
@@ -32,7 +32,7 @@ pub(super) fn micros(time: Duration) -> u64 {
     u64::try_from(time.as_micros()).unwrap_or(u64::MAX)
 }
 
-impl Spread {
+impl Percentiles {
     pub(super) fn of(times: &Histogram<u64>) -> Self {
         #[allow(clippy::cast_precision_loss)] // an hour of µs is exact in a double
         let ms = |us: u64| us as f64 / 1_000.0;
@@ -59,13 +59,13 @@ pub(crate) struct Report {
     pub(crate) tasks_per_s: Option<f64>,
     /// From the call that starts it to the answer that says that it is over.
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub(crate) execution_ms: Option<Spread>,
+    pub(crate) execution_ms: Option<Percentiles>,
     /// From `StepScheduled` in the history to the worker.
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub(crate) ready_to_worker_ms: Option<Spread>,
+    pub(crate) ready_to_worker_ms: Option<Percentiles>,
     /// From when a timer was due to its `TimerFired`.
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub(crate) timer_late_ms: Option<Spread>,
+    pub(crate) timer_late_ms: Option<Percentiles>,
     /// Entries that the shards applied.
     pub(crate) commits: u64,
     pub(crate) commits_per_execution: f64,
@@ -150,7 +150,7 @@ impl Report {
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Counts {
     pub(super) commits: u64,
-    pub(super) syncs: Counted,
+    pub(super) syncs: SyncCount,
     pub(super) written_bytes: Option<u64>,
     pub(super) cpu_time: Option<Duration>,
 }

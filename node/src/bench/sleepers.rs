@@ -45,7 +45,7 @@ pub(super) async fn measure(options: &Options, count: u32, node: &Target) -> Res
     #[allow(clippy::cast_precision_loss)] // a figure for people
     let each = |full: u64, empty: u64| full.saturating_sub(empty) as f64 / f64::from(count.max(1));
     report.rss_bytes_per_execution = full.zip(empty).map(|(full, empty)| each(full, empty));
-    (report.busy, report.failures, report.failed) = (tally.busy(), tally.failures(), tally.told());
+    (report.busy, report.failures, report.failed) = (tally.busy(), tally.failures(), tally.failure_messages());
     Ok(report)
 }
 

@@ -6,7 +6,7 @@ use std::time::Duration;
 use serde_json::Value;
 
 use super::kernel::{cpu_time, rss_bytes, written_bytes};
-use super::own::Own;
+use super::local_cluster::LocalCluster;
 use super::{Error, Options, number};
 use crate::client::{Call, Client, Credentials};
 
@@ -23,7 +23,7 @@ pub(super) struct Target {
     pub(super) tls: bool,
     /// Their processes, as far as they are known.
     pub(super) pids: Vec<u32>,
-    own: Option<Own>,
+    local_cluster: Option<LocalCluster>,
 }
 
 impl Target {
@@ -47,20 +47,29 @@ impl Target {
             credentials: foreign.credentials.clone(),
             tls,
             pids,
-            own: None,
+            local_cluster: None,
         })
     }
 
     async fn start(options: &Options, nodes: u16) -> Result<Self, Error> {
-        let own = Own::start(options, nodes).await?;
-        let (credentials, tls) = (own.setup.credentials.clone(), own.setup.credentials.expects_tls());
-        let clients = own.http().map(|http| Client::new(http, &credentials, PATIENCE)).collect::<Result<_, _>>()?;
-        Ok(Self { clients, grpc: own.grpc(), credentials, tls, pids: own.pids(), own: Some(own) })
+        let local_cluster = LocalCluster::start(options, nodes).await?;
+        let (credentials, tls) =
+            (local_cluster.setup.credentials.clone(), local_cluster.setup.credentials.expects_tls());
+        let clients =
+            local_cluster.http().map(|http| Client::new(http, &credentials, PATIENCE)).collect::<Result<_, _>>()?;
+        Ok(Self {
+            clients,
+            grpc: local_cluster.grpc(),
+            credentials,
+            tls,
+            pids: local_cluster.pids(),
+            local_cluster: Some(local_cluster),
+        })
     }
 
     /// Where its data lies, if that is known.
     pub(super) fn data(&self) -> Option<PathBuf> {
-        self.own.as_ref().map(Own::data)
+        self.local_cluster.as_ref().map(LocalCluster::data)
     }
 
     /// Entries that its shards have applied since they exist.
@@ -72,7 +81,7 @@ impl Target {
 
     /// Executions that are not over; none if a node was named, for it speaks only of the shards that it leads.
     pub(super) async fn active(&self) -> Result<Option<u64>, Error> {
-        if self.own.is_none() {
+        if self.local_cluster.is_none() {
             return Ok(None);
         }
         let mut active = 0;
@@ -111,8 +120,8 @@ impl Target {
 
     /// Stops what was started here.
     pub(super) async fn stop(self) {
-        if let Some(own) = self.own {
-            own.stop().await;
+        if let Some(local_cluster) = self.local_cluster {
+            local_cluster.stop().await;
         }
     }
 }

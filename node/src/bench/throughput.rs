@@ -13,8 +13,8 @@ use super::load::{Tally, call};
 use super::readiness::Receipts;
 use super::report::{Counts, Report};
 use super::target::Target;
-use super::worker::{Notes, Worker, work};
-use super::{Error, Hands, Options, Shape, documents};
+use super::worker::{Recorder, Worker, work};
+use super::{DeliveryMode, Error, Options, Shape, documents};
 
 /// How long executions under way may take to end.
 const LAST: Duration = Duration::from_secs(60);
@@ -55,14 +55,14 @@ pub(super) async fn measure(options: &Options, shape: Shape, node: &Target) -> R
     connection.caller(0).register(&document).await?;
     let tally = Arc::new(Tally::new());
     let receipts = Arc::new(Receipts::new(prefix()));
-    let notes = Notes { tally: Arc::clone(&tally), receipts: Arc::clone(&receipts) };
+    let recorder = Recorder { tally: Arc::clone(&tally), receipts: Arc::clone(&receipts) };
     let nodes = node.grpc.len();
     let (known, mut are_known) = watch::channel(0);
     let mut working = JoinSet::new();
     for at in 0..nodes {
         let slots = options.slots.div_ceil(u32::try_from(nodes).unwrap_or(1));
-        let (connection, notes, known) = (connection.clone(), notes.clone(), known.clone());
-        working.spawn(work(Worker { connection, at, slots, notes, known }, options.hands));
+        let (connection, recorder, known) = (connection.clone(), recorder.clone(), known.clone());
+        working.spawn(work(Worker { connection, at, slots, recorder, known }, options.delivery));
     }
     let ended = |ended: Option<Result<Error, JoinError>>| match ended {
         Some(Ok(error)) => error,
@@ -93,7 +93,7 @@ pub(super) async fn measure(options: &Options, shape: Shape, node: &Target) -> R
     report.tasks_per_s = Some(tasks_per_s);
     report.execution_ms = Some(tally.times());
     report.ready_to_worker_ms = Some(receipts.compare(&mut connection.caller(0)).await?);
-    (report.busy, report.failures, report.failed) = (tally.busy(), tally.failures(), tally.told());
+    (report.busy, report.failures, report.failed) = (tally.busy(), tally.failures(), tally.failure_messages());
     Ok(report)
 }
 
@@ -117,10 +117,10 @@ fn what(options: &Options, shape: Shape, nodes: usize) -> String {
         Shape::Chain(tasks) => format!("chain of {tasks}"),
         Shape::FanOut(tasks) => format!("fan-out of {tasks}"),
     };
-    let hands = match options.hands {
-        Hands::Stream => "a stream",
-        Hands::Poll => "polls",
+    let delivery = match options.delivery {
+        DeliveryMode::Stream => "a stream",
+        DeliveryMode::Poll => "polls",
     };
     let of = if nodes == 1 { String::new() } else { format!("{nodes} nodes, ") };
-    format!("{of}{shape}, {} callers, {} slots over {hands}", options.callers, options.slots)
+    format!("{of}{shape}, {} callers, {} slots over {delivery}", options.callers, options.slots)
 }

@@ -9,7 +9,7 @@ use tokio::task::JoinSet;
 use super::connection::{Caller, Connection};
 use super::load::{Tally, start_all};
 use super::readiness::wall_us;
-use super::report::{Report, Spread, histogram};
+use super::report::{Percentiles, Report, histogram};
 use super::target::Target;
 use super::throughput::{Span, prefix};
 use super::{Error, Options, documents, number};
@@ -38,7 +38,7 @@ pub(super) async fn measure(options: &Options, count: u32, within: Duration, nod
     if wall_us() / 1_000 >= first_ms {
         return Err(Error::TooSlow(format!("timers were due before {count} executions had started; use fewer timers")));
     }
-    let late = Arc::new(Late { names: Mutex::new(names.into_iter()), times: Mutex::new(histogram()) });
+    let late = Arc::new(TimerDelays { names: Mutex::new(names.into_iter()), times: Mutex::new(histogram()) });
     let mut all = JoinSet::new();
     for number in 0..options.callers {
         let (caller, late, tally) = (connection.caller(number), Arc::clone(&late), Arc::clone(&tally));
@@ -49,18 +49,18 @@ pub(super) async fn measure(options: &Options, count: u32, within: Duration, nod
     let what = format!("{count} timers within {} ms, {} callers", within_ms, options.callers);
     let mut report = Report::about(what, node);
     report.count(u64::from(count), took, counts);
-    report.timer_late_ms = Some(Spread::of(&late.times.lock().unwrap_or_else(PoisonError::into_inner)));
-    (report.busy, report.failures, report.failed) = (tally.busy(), tally.failures(), tally.told());
+    report.timer_late_ms = Some(Percentiles::of(&late.times.lock().unwrap_or_else(PoisonError::into_inner)));
+    (report.busy, report.failures, report.failed) = (tally.busy(), tally.failures(), tally.failure_messages());
     Ok(report)
 }
 
-/// Executions whose timers are looked at, and how late these were, µs.
-struct Late {
+/// Executions to inspect and the delays of their timers, in µs.
+struct TimerDelays {
     names: Mutex<std::vec::IntoIter<String>>,
     times: Mutex<hdrhistogram::Histogram<u64>>,
 }
 
-impl Late {
+impl TimerDelays {
     /// Waits for the end of one execution after the other and reads its history.
     async fn listen(&self, mut caller: Caller, tally: &Tally) {
         loop {

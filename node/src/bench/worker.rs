@@ -16,16 +16,16 @@ use super::connection::{Connection, Workers};
 use super::documents::{TASK, TASK_VERSION};
 use super::load::Tally;
 use super::readiness::Receipts;
-use super::{Error, Hands};
+use super::{DeliveryMode, Error};
 
 /// Messages that may wait to be sent.
 const MESSAGES_MAX: usize = 1_024;
 /// Codes after which a result is said again.
 const AGAIN: [&str; 3] = ["NO_LEADER", "OVERLOADED", "OUTCOME_UNKNOWN"];
 
-/// What the worker notes.
+/// Records the tasks that the worker receives.
 #[derive(Clone)]
-pub(super) struct Notes {
+pub(super) struct Recorder {
     pub(super) tally: Arc<Tally>,
     pub(super) receipts: Arc<Receipts>,
 }
@@ -36,16 +36,16 @@ pub(super) struct Worker {
     /// Which node.
     pub(super) at: usize,
     pub(super) slots: u32,
-    pub(super) notes: Notes,
+    pub(super) recorder: Recorder,
     /// One more once it is registered.
     pub(super) known: watch::Sender<usize>,
 }
 
 /// Works until dropped; ends by itself only when something is wrong.
-pub(super) async fn work(worker: Worker, hands: Hands) -> Error {
-    let worked = match hands {
-        Hands::Stream => stream(&worker).await,
-        Hands::Poll => poll(&worker).await,
+pub(super) async fn work(worker: Worker, delivery: DeliveryMode) -> Error {
+    let worked = match delivery {
+        DeliveryMode::Stream => stream(&worker).await,
+        DeliveryMode::Poll => poll(&worker).await,
     };
     match worked {
         Ok(()) => Error::Worker("the node ended the stream".to_owned()),
@@ -104,13 +104,13 @@ async fn stream(worker: &Worker) -> Result<(), Error> {
                     held.remove(&ack.token);
                     if !ack.accepted {
                         let why = code.or(ack.reason.as_deref()).unwrap_or("no reason");
-                        worker.notes.tally.failed(format!("a result was not accepted: {why}"));
+                        worker.recorder.tally.failed(format!("a result was not accepted: {why}"));
                     }
                 }
             }
         }
         for task in tasks {
-            worker.notes.took(&task);
+            worker.recorder.took(&task);
             held.insert(task.token.clone());
             answer.slots += 1;
             answer.receipts.push(task.token.clone());
@@ -132,8 +132,8 @@ async fn poll(worker: &Worker) -> Result<(), Error> {
     let mut asking = tokio::task::JoinSet::new();
     for _ in 0..worker.slots {
         let (workers, session) = (worker.connection.workers(worker.at), session.clone());
-        let (notes, held) = (worker.notes.clone(), Arc::clone(&held));
-        asking.spawn(async move { ask(workers, session, &notes, &held).await });
+        let (recorder, held) = (worker.recorder.clone(), Arc::clone(&held));
+        asking.spawn(async move { poll_slot(workers, session, &recorder, &held).await });
     }
     let mut beat = interval(Duration::from_millis(registered.heartbeat_interval_ms.max(100)));
     loop {
@@ -153,7 +153,12 @@ async fn poll(worker: &Worker) -> Result<(), Error> {
 }
 
 /// One slot: a poll when there is nothing, and the next task with the answer to a result.
-async fn ask(mut workers: Workers, session: String, notes: &Notes, held: &Mutex<HashSet<String>>) -> Result<(), Error> {
+async fn poll_slot(
+    mut workers: Workers,
+    session: String,
+    recorder: &Recorder,
+    held: &Mutex<HashSet<String>>,
+) -> Result<(), Error> {
     let mut tasks = Vec::new();
     loop {
         let Some(task) = tasks.pop() else {
@@ -163,7 +168,7 @@ async fn ask(mut workers: Workers, session: String, notes: &Notes, held: &Mutex<
             continue;
         };
         let task: Task = task;
-        notes.took(&task);
+        recorder.took(&task);
         held.lock().unwrap_or_else(PoisonError::into_inner).insert(task.token.clone());
         let token = task.token.clone();
         let (worker_session_id, free_slots) = (Some(session.clone()), Some(1));
@@ -171,13 +176,13 @@ async fn ask(mut workers: Workers, session: String, notes: &Notes, held: &Mutex<
         let answer = workers.complete(request).await.map_err(Error::call("a result"))?.into_inner();
         held.lock().unwrap_or_else(PoisonError::into_inner).remove(&token);
         if !answer.accepted {
-            notes.tally.failed(format!("a result was not accepted: {}", answer.reason.unwrap_or_default()));
+            recorder.tally.failed(format!("a result was not accepted: {}", answer.reason.unwrap_or_default()));
         }
         tasks = answer.tasks;
     }
 }
 
-impl Notes {
+impl Recorder {
     fn took(&self, task: &Task) {
         self.tally.took_task();
         self.receipts.note(task);

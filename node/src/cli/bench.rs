@@ -6,7 +6,7 @@ use std::time::Duration;
 use super::Error;
 use super::print::{Output, OutputFormat};
 use super::remote::{block_on, duration};
-use crate::bench::{self, Foreign, Hands, Options, Report, Shape, Spread, What};
+use crate::bench::{self, DeliveryMode, ExternalTarget, Options, Percentiles, Report, Shape, Workload};
 use crate::client::Credentials;
 
 /// Benchmark a running node, or a temporary node or cluster (one process per node).
@@ -112,12 +112,12 @@ impl Bench {
 
     fn options(&self, variant: bench::Variant) -> Options {
         let what = match (self.sleepers, self.timers, self.fan_out) {
-            (Some(count), ..) => What::Sleepers(count),
-            (None, Some(count), _) => What::Timers { count, within: self.within },
-            (None, None, Some(tasks)) => What::Throughput(Shape::FanOut(tasks)),
-            (None, None, None) => What::Throughput(Shape::Chain(self.chain.unwrap_or(5))),
+            (Some(count), ..) => Workload::Sleepers(count),
+            (None, Some(count), _) => Workload::Timers { count, within: self.within },
+            (None, None, Some(tasks)) => Workload::Throughput(Shape::FanOut(tasks)),
+            (None, None, None) => Workload::Throughput(Shape::Chain(self.chain.unwrap_or(5))),
         };
-        let node = self.address.clone().zip(self.grpc_address.clone()).map(|(address, grpc_address)| Foreign {
+        let node = self.address.clone().zip(self.grpc_address.clone()).map(|(address, grpc_address)| ExternalTarget {
             address,
             grpc_address,
             credentials: self.credentials.clone(),
@@ -128,7 +128,7 @@ impl Bench {
             variant,
             callers: self.callers,
             slots: self.slots,
-            hands: if self.poll { Hands::Poll } else { Hands::Stream },
+            delivery: if self.poll { DeliveryMode::Poll } else { DeliveryMode::Stream },
             time: self.time,
             warm_up: self.warm_up,
             node,
@@ -152,7 +152,7 @@ fn print(report: &Report, output: &mut Output) {
         ("timer late", &report.timer_late_ms),
     ];
     for (name, spread) in spreads {
-        if let Some(Spread { count, p50, p90, p99, max }) = spread {
+        if let Some(Percentiles { count, p50, p90, p99, max }) = spread {
             row(name, format!("p50 {p50:.2} ms, p90 {p90:.2}, p99 {p99:.2}, max {max:.2} (of {count})"));
         }
     }

@@ -1,4 +1,4 @@
-//! Nodes of our own: processes, and a directory with their data that is removed in the end.
+//! Node processes started for a benchmark, with a temporary data directory.
 
 use std::collections::BTreeSet;
 use std::fs::File;
@@ -18,20 +18,20 @@ use super::variant::Setup;
 use super::{Error, Options};
 use crate::client::{Call, Client, Idempotency};
 
-/// How long nodes may take to be ready.
+/// Startup timeout.
 const START: Duration = Duration::from_secs(60);
-/// How long one may take to stop.
+/// Shutdown timeout.
 const STOP: Duration = Duration::from_secs(20);
-/// How often it is looked whether it is ready.
+/// Readiness polling interval.
 const LOOK: Duration = Duration::from_millis(20);
-/// How much of a log is shown when a node fails.
+/// Length of the log excerpt shown when a node fails.
 const LOG_LINES: usize = 5;
 /// Where a node listens.
 const SURFACES: [&str; 4] = ["peer", "http", "grpc", "health"];
 
-pub(super) struct Own {
+pub(super) struct LocalCluster {
     nodes: Vec<Node>,
-    home: Home,
+    home: TempDir,
     pub(super) setup: Setup,
 }
 
@@ -41,49 +41,49 @@ struct Node {
     at: Addresses,
 }
 
-/// A directory that is removed in the end.
-struct Home(PathBuf);
+/// A directory that is removed on drop.
+struct TempDir(PathBuf);
 
-impl Drop for Home {
+impl Drop for TempDir {
     fn drop(&mut self) {
         let _ = std::fs::remove_dir_all(&self.0);
     }
 }
 
-/// What a node writes down when it listens.
+/// Contents of `addresses.json`.
 #[derive(Default, Deserialize)]
 struct Addresses {
     http: String,
     grpc: String,
 }
 
-impl Own {
-    /// Starts so many nodes, and returns once they are one cluster whose leaders are where they belong.
+impl LocalCluster {
+    /// Starts the nodes and waits for a cluster with balanced leadership.
     pub(super) async fn start(options: &Options, nodes: u16) -> Result<Self, Error> {
         let parent = options.data_dir.clone().unwrap_or_else(std::env::temp_dir);
-        let home = Home(parent.join(format!("orbit-bench-{}", std::process::id())));
+        let home = TempDir(parent.join(format!("orbit-bench-{}", std::process::id())));
         let ports = free_ports(usize::from(nodes) * SURFACES.len())?;
         let ports: Vec<_> = ports.chunks(SURFACES.len()).collect();
         let setup = options.variant.set_up(&home.0).await?;
-        let mut own = Self { nodes: Vec::new(), home, setup };
+        let mut local_cluster = Self { nodes: Vec::new(), home, setup };
         for place in 0..ports.len() {
-            let dir = own.home.0.join(format!("n{}", place + 1));
+            let dir = local_cluster.home.0.join(format!("n{}", place + 1));
             std::fs::create_dir_all(&dir)?;
-            let child = spawn(&dir, &ports, place, options.shards, &own.setup)?;
-            own.nodes.push(Node { child, dir, at: Addresses::default() });
+            let child = spawn(&dir, &ports, place, options.shards, &local_cluster.setup)?;
+            local_cluster.nodes.push(Node { child, dir, at: Addresses::default() });
         }
-        for node in &mut own.nodes {
-            node.at = node.listens().await?;
+        for node in &mut local_cluster.nodes {
+            node.at = node.wait_for_addresses().await?;
         }
-        if timeout(START, own.one_cluster()).await.is_err() {
-            let logs: Vec<_> = own.nodes.iter().map(|node| node.log()).collect();
+        if timeout(START, local_cluster.form_cluster()).await.is_err() {
+            let logs: Vec<_> = local_cluster.nodes.iter().map(|node| node.log()).collect();
             return Err(Error::Node(format!("the nodes are listening but not ready; last log lines: {logs:?}")));
         }
-        Ok(own)
+        Ok(local_cluster)
     }
 
-    /// Makes one cluster of them, if they are several, and waits until each answers and leads its share.
-    async fn one_cluster(&self) {
+    /// Bootstraps a cluster of several nodes, and waits until each leads its share.
+    async fn form_cluster(&self) {
         let clients = self.nodes.iter().map(|node| Client::new(&node.at.http, &self.setup.credentials, START));
         let clients: Vec<_> = clients.filter_map(Result::ok).collect();
         if clients.len() > 1 {
@@ -92,7 +92,7 @@ impl Own {
                 sleep(LOOK).await;
             }
         }
-        while !are_even(&join_all(clients.iter().map(led)).await) {
+        while !is_balanced(&join_all(clients.iter().map(led)).await) {
             sleep(LOOK).await;
         }
     }
@@ -118,7 +118,7 @@ impl Own {
     }
 }
 
-/// Ports that are free now. They must be certain ones: the nodes of a cluster find each other again by them.
+/// Free ports. Peers need fixed addresses, so port 0 cannot be used.
 fn free_ports(count: usize) -> std::io::Result<Vec<SocketAddr>> {
     let held: Vec<_> = (0..count).map(|_| TcpListener::bind((Ipv4Addr::LOCALHOST, 0))).collect::<Result<_, _>>()?;
     held.iter().map(TcpListener::local_addr).collect()
@@ -149,15 +149,16 @@ fn spawn(
 }
 
 /// The shards that a node leads, and how many there are, if it answers.
-async fn led(client: &Client) -> Option<(BTreeSet<u64>, usize)> {
+async fn led_shards(client: &Client) -> Option<(BTreeSet<u64>, usize)> {
     let health: Value = client.once(&Call::get(["v1", "health"])).await.ok()?.read().ok()?;
     let shards = health.get("shards")?.as_array()?;
-    let own = shards.iter().filter(|shard| shard["role"] == "leader").filter_map(|shard| shard["id"].as_u64());
-    Some((own.collect(), shards.len()))
+    let local_cluster =
+        shards.iter().filter(|shard| shard["role"] == "leader").filter_map(|shard| shard["id"].as_u64());
+    Some((local_cluster.collect(), shards.len()))
 }
 
-/// Whether each shard has one leader, and no node leads two more than another.
-fn are_even(nodes: &[Option<(BTreeSet<u64>, usize)>]) -> bool {
+/// True if each shard has one leader and leader counts differ by at most one.
+fn is_balanced(nodes: &[Option<(BTreeSet<u64>, usize)>]) -> bool {
     let Some(nodes) = nodes.iter().cloned().collect::<Option<Vec<_>>>() else { return false };
     let led: BTreeSet<_> = nodes.iter().flat_map(|(led, _)| led).collect();
     let counts = || nodes.iter().map(|(led, _)| led.len());
@@ -166,7 +167,7 @@ fn are_even(nodes: &[Option<(BTreeSet<u64>, usize)>]) -> bool {
 }
 
 impl Node {
-    async fn listens(&mut self) -> Result<Addresses, Error> {
+    async fn wait_for_addresses(&mut self) -> Result<Addresses, Error> {
         let (file, until) = (self.dir.join("data").join("addresses.json"), Instant::now() + START);
         loop {
             if let Some(addresses) = read(&file) {
@@ -210,15 +211,15 @@ fn read(file: &Path) -> Option<Addresses> {
 
 #[cfg(test)]
 mod tests {
-    use super::are_even;
+    use super::is_balanced;
 
     #[test]
     fn leaders_are_spread_when_each_shard_has_one_and_nobody_two_more() {
         let node = |led: &[u64]| Some((led.iter().copied().collect(), 4));
-        assert!(are_even(&[node(&[0, 3]), node(&[1]), node(&[2])]));
-        assert!(!are_even(&[node(&[0, 3]), node(&[1]), None]), "one does not answer");
-        assert!(!are_even(&[node(&[0, 3]), node(&[1]), node(&[])]), "nobody leads 2");
-        assert!(!are_even(&[node(&[0, 3]), node(&[1]), node(&[2, 3])]), "two say that they lead 3");
-        assert!(!are_even(&[node(&[0, 1, 3]), node(&[2]), node(&[])]), "one has too many");
+        assert!(is_balanced(&[node(&[0, 3]), node(&[1]), node(&[2])]));
+        assert!(!is_balanced(&[node(&[0, 3]), node(&[1]), None]), "one does not answer");
+        assert!(!is_balanced(&[node(&[0, 3]), node(&[1]), node(&[])]), "nobody leads 2");
+        assert!(!is_balanced(&[node(&[0, 3]), node(&[1]), node(&[2, 3])]), "two say that they lead 3");
+        assert!(!is_balanced(&[node(&[0, 1, 3]), node(&[2]), node(&[])]), "one has too many");
     }
 }
