@@ -18,13 +18,13 @@ use super::address::is_public;
 /// One entry.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Rule {
-    whom: Whom,
+    whom: Destination,
     /// None: any.
     port: Option<u16>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
-enum Whom {
+enum Destination {
     /// In lower case, as it is looked up, without the dot at the end.
     Name(String),
     Net(IpNet),
@@ -53,12 +53,12 @@ impl FromStr for Rule {
         };
         let port = port.map(|port| port.parse().ok().filter(|port| *port > 0).ok_or_else(wrong)).transpose()?;
         let whom = match (whom.parse::<IpNet>(), whom.parse::<IpAddr>()) {
-            (Ok(net), _) => Whom::Net(net.trunc()),
-            (_, Ok(address)) => Whom::Net(IpNet::from(address.to_canonical())),
+            (Ok(net), _) => Destination::Net(net.trunc()),
+            (_, Ok(address)) => Destination::Net(IpNet::from(address.to_canonical())),
             // As the host of a URL is read: 127.1 is an address there, and ä becomes what is looked up.
             _ => match Host::parse(whom).map_err(|_| wrong())? {
                 Host::Domain(name) if name.contains('*') => return Err(wrong()),
-                Host::Domain(name) => Whom::Name(plain(&name).to_owned()),
+                Host::Domain(name) => Destination::Name(plain(&name).to_owned()),
                 Host::Ipv4(_) | Host::Ipv6(_) => return Err(wrong()),
             },
         };
@@ -74,9 +74,9 @@ impl Rules {
     /// Whether an entry names this host or this address of it.
     pub(super) fn name(&self, host: &str, address: IpAddr, port: u16) -> bool {
         let address = address.to_canonical();
-        let names = |whom: &Whom| match whom {
-            Whom::Name(name) => name == plain(&host.to_ascii_lowercase()),
-            Whom::Net(net) => net.contains(&address),
+        let names = |whom: &Destination| match whom {
+            Destination::Name(name) => name == plain(&host.to_ascii_lowercase()),
+            Destination::Net(net) => net.contains(&address),
         };
         self.0.iter().any(|rule| rule.port.is_none_or(|only| only == port) && names(&rule.whom))
     }

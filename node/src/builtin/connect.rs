@@ -63,7 +63,7 @@ impl Connector {
         Self { rules: Arc::new(rules), room: places(CONNECTIONS_MAX), lookups: places(LOOKUPS_MAX) }
     }
 
-    async fn connect(self, uri: Uri) -> Result<Line, Error> {
+    async fn connect(self, uri: Uri) -> Result<CountedConnection, Error> {
         let host = uri.host().unwrap_or_default();
         let host = host.strip_prefix('[').and_then(|host| host.strip_suffix(']')).unwrap_or(host).to_owned();
         let port = uri.port_u16().unwrap_or(if uri.scheme_str() == Some("https") { 443 } else { 80 });
@@ -80,7 +80,7 @@ impl Connector {
                 Ok(stream) => {
                     // Without it small requests wait for nothing; where it cannot be set they do.
                     let _ = stream.set_nodelay(true);
-                    return Ok(Line { stream: TokioIo::new(stream), _room: room });
+                    return Ok(CountedConnection { stream: TokioIo::new(stream), _room: room });
                 }
                 Err(error) => last = error,
             }
@@ -135,9 +135,9 @@ fn closed() -> io::Error {
 }
 
 impl tower::Service<Uri> for Connector {
-    type Response = Line;
+    type Response = CountedConnection;
     type Error = Error;
-    type Future = Pin<Box<dyn Future<Output = Result<Line, Error>> + Send>>;
+    type Future = Pin<Box<dyn Future<Output = Result<CountedConnection, Error>> + Send>>;
 
     fn poll_ready(&mut self, _: &mut Context<'_>) -> Poll<Result<(), Error>> {
         Poll::Ready(Ok(()))
@@ -148,13 +148,13 @@ impl tower::Service<Uri> for Connector {
     }
 }
 
-/// A connector whose connections are ready in time, or not at all.
+/// Applies a timeout to a connector.
 #[derive(Clone, Debug)]
-pub(super) struct Timely<C>(pub(super) C);
+pub(super) struct TimeoutConnector<C>(pub(super) C);
 
 type BoxError = Box<dyn std::error::Error + Send + Sync>;
 
-impl<C> tower::Service<Uri> for Timely<C>
+impl<C> tower::Service<Uri> for TimeoutConnector<C>
 where
     C: tower::Service<Uri, Error = BoxError>,
     C::Future: Send + 'static,
@@ -173,26 +173,26 @@ where
     }
 }
 
-/// A connection and its place among those of the node.
+/// A connection that counts towards the node's connection limit.
 #[derive(Debug)]
-pub(super) struct Line {
+pub(super) struct CountedConnection {
     stream: TokioIo<TcpStream>,
     _room: OwnedSemaphorePermit,
 }
 
-impl Connection for Line {
+impl Connection for CountedConnection {
     fn connected(&self) -> Connected {
         Connected::new()
     }
 }
 
-impl Read for Line {
+impl Read for CountedConnection {
     fn poll_read(mut self: Pin<&mut Self>, cx: &mut Context<'_>, into: ReadBufCursor<'_>) -> Poll<io::Result<()>> {
         Pin::new(&mut self.stream).poll_read(cx, into)
     }
 }
 
-impl Write for Line {
+impl Write for CountedConnection {
     fn poll_write(mut self: Pin<&mut Self>, cx: &mut Context<'_>, bytes: &[u8]) -> Poll<io::Result<usize>> {
         Pin::new(&mut self.stream).poll_write(cx, bytes)
     }

@@ -25,7 +25,7 @@ use rustls::crypto::ring;
 use url::Url;
 
 use super::allow::Rules;
-use super::connect::{self, Connector, Timely};
+use super::connect::{self, Connector, TimeoutConnector};
 use super::failure::{Failure, Refusal};
 use super::request::{Call, check};
 use super::secret::Secret;
@@ -43,9 +43,9 @@ const HEAD_BYTES_MAX: usize = 64 << 10;
 /// What may come over from one origin to another.
 const OF_ONE_ORIGIN: [HeaderName; 3] = [header::AUTHORIZATION, header::COOKIE, header::PROXY_AUTHORIZATION];
 
-/// An answer.
+/// The final response to a request.
 #[derive(Debug)]
-pub(super) struct Answer {
+pub(super) struct HttpResponse {
     pub(super) status: StatusCode,
     /// Names in lower case; repeated ones are joined by a comma.
     pub(super) headers: BTreeMap<String, String>,
@@ -57,10 +57,10 @@ pub(super) struct Answer {
     pub(super) redirected_to_get: bool,
 }
 
-/// Sends requests. Connections are used again.
+/// HTTP client with a connection pool.
 #[derive(Clone, Debug)]
-pub(super) struct Exchanger {
-    client: Client<Timely<HttpsConnector<Connector>>, Full<Bytes>>,
+pub(super) struct HttpClient {
+    client: Client<TimeoutConnector<HttpsConnector<Connector>>, Full<Bytes>>,
     bytes_max: usize,
 }
 
@@ -72,7 +72,7 @@ struct Hop {
     body: Bytes,
 }
 
-impl Exchanger {
+impl HttpClient {
     /// Reads the certificates that this machine trusts. Where there are none, HTTPS fails and HTTP goes on.
     pub(super) fn new(rules: Rules, bytes_max: usize) -> Self {
         let connector = HttpsConnectorBuilder::new()
@@ -86,18 +86,22 @@ impl Exchanger {
             .pool_max_idle_per_host(IDLE_MAX)
             .http1_max_headers(HEADERS_MAX)
             .http1_max_buf_size(HEAD_BYTES_MAX)
-            .build(Timely(connector));
+            .build(TimeoutConnector(connector));
         Self { client, bytes_max }
     }
 
     /// Sends a call with its secrets. Dropping the future closes the connection.
-    pub(super) async fn exchange(&self, call: &Call, secrets: &[(HeaderName, Secret)]) -> Result<Answer, Failure> {
+    pub(super) async fn exchange(
+        &self,
+        call: &Call,
+        secrets: &[(HeaderName, Secret)],
+    ) -> Result<HttpResponse, Failure> {
         let exchanged = tokio::time::timeout(call.timeout, self.follow(call, secrets)).await;
         let late = |_| Failure::unreachable(format!("no answer within {} ms", call.timeout.as_millis()));
         exchanged.map_err(late)?
     }
 
-    async fn follow(&self, call: &Call, secrets: &[(HeaderName, Secret)]) -> Result<Answer, Failure> {
+    async fn follow(&self, call: &Call, secrets: &[(HeaderName, Secret)]) -> Result<HttpResponse, Failure> {
         let mut headers = call.headers.clone();
         for (name, secret) in secrets {
             headers.extend(secret.header().map(|value| (name.clone(), value)));
@@ -106,7 +110,7 @@ impl Exchanger {
         let mut redirects = 0;
         loop {
             let response = self.send(&hop).await.map_err(|failure| failure.after(redirects > 0))?;
-            let place = place(&response, call);
+            let place = redirect_location(&response, call);
             match place {
                 Some(place) if redirects < REDIRECTS_MAX => {
                     hop = hop.redirected(response.status(), &place, secrets).map_err(|failure| failure.after(true))?;
@@ -114,7 +118,7 @@ impl Exchanger {
                 }
                 leads_on => {
                     let answer = self.read(response, call, leads_on.is_some()).await?;
-                    return Ok(Answer { redirected_to_get: hop.method != call.method, ..answer });
+                    return Ok(HttpResponse { redirected_to_get: hop.method != call.method, ..answer });
                 }
             }
         }
@@ -126,10 +130,10 @@ impl Exchanger {
         *request.method_mut() = hop.method.clone();
         *request.uri_mut() = uri;
         *request.headers_mut() = hop.headers.clone();
-        self.client.request(request).await.map_err(|error| no_answer(&error))
+        self.client.request(request).await.map_err(|error| transport_failure(&error))
     }
 
-    async fn read(&self, response: Response<Incoming>, call: &Call, leads_on: bool) -> Result<Answer, Failure> {
+    async fn read(&self, response: Response<Incoming>, call: &Call, leads_on: bool) -> Result<HttpResponse, Failure> {
         let (head, mut incoming) = response.into_parts();
         let mut headers = BTreeMap::<String, String>::new();
         for (name, value) in &head.headers {
@@ -142,7 +146,7 @@ impl Exchanger {
                 })
                 .or_insert_with(|| value.into_owned());
         }
-        let mut answer = Answer {
+        let mut answer = HttpResponse {
             status: head.status,
             headers,
             body: Some(Vec::new()),
@@ -169,8 +173,8 @@ impl Exchanger {
     }
 }
 
-/// Where an answer leads, unless the author wants to see it as it is.
-fn place(response: &Response<Incoming>, call: &Call) -> Option<HeaderValue> {
+/// The redirect target, unless the workflow accepts this status.
+fn redirect_location(response: &Response<Incoming>, call: &Call) -> Option<HeaderValue> {
     let follows = matches!(response.status().as_u16(), 301 | 302 | 303 | 307 | 308);
     let wanted = call.accept.contains(&response.status().as_u16());
     response.headers().get(header::LOCATION).filter(|_| follows && !wanted).cloned()
@@ -223,8 +227,8 @@ fn tls() -> ClientConfig {
     }
 }
 
-/// What is said when no answer came. Our own refusals lie inside what the library reports.
-fn no_answer(error: &legacy::Error) -> Failure {
+/// Converts a transport error, which may wrap a refusal by the connector.
+fn transport_failure(error: &legacy::Error) -> Failure {
     let mut cause: Option<&(dyn StdError + 'static)> = Some(error);
     let mut last = error.to_string();
     while let Some(inner) = cause {

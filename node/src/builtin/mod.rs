@@ -34,7 +34,7 @@ use orbit_actors::api::Task;
 use workflow::value::Payload;
 
 use allow::Rules;
-use exchange::Exchanger;
+use exchange::HttpClient;
 use failure::{Failure, Refusal};
 use request::Call;
 use secret::{Redactor, Secrets};
@@ -61,16 +61,16 @@ pub(crate) struct Settings {
 struct Adapter {
     enabled: bool,
     secrets: Secrets,
-    exchanger: Exchanger,
+    http_client: HttpClient,
 }
 
 impl Adapter {
     fn new(settings: Settings) -> Self {
-        let exchanger = Exchanger::new(settings.allow, settings.payload_bytes_max);
-        Self { enabled: settings.enabled, secrets: Secrets(settings.secrets_dir), exchanger }
+        let http_client = HttpClient::new(settings.allow, settings.payload_bytes_max);
+        Self { enabled: settings.enabled, secrets: Secrets(settings.secrets_dir), http_client }
     }
 
-    async fn carry_out(&self, task: &Task) -> Result<Payload, Failure> {
+    async fn execute(&self, task: &Task) -> Result<Payload, Failure> {
         if !self.enabled {
             let message = "orbit.http.request is switched off on this node; its operator sets http_task.enabled";
             return Err(Failure::refused(Refusal::Disabled, message));
@@ -81,7 +81,7 @@ impl Adapter {
             secrets.push((header.clone(), self.secrets.read(name).await?));
         }
         let redactor = Redactor::new(secrets.iter().map(|(_, secret)| secret))?;
-        let answer = self.exchanger.exchange(&call, &secrets).await?;
+        let answer = self.http_client.exchange(&call, &secrets).await?;
         response::outcome(&answer, &call, &redactor, now())
     }
 }

@@ -11,7 +11,7 @@ use serde_json::value::{RawValue, to_raw_value};
 use workflow::event::TaskError;
 use workflow::value::Payload;
 
-use super::exchange::Answer;
+use super::exchange::HttpResponse;
 use super::failure::Failure;
 use super::request::Call;
 use super::secret::Redactor;
@@ -34,7 +34,12 @@ struct Record<'a> {
 }
 
 /// What became of a call that was answered. `now` is for a server that names a time and does not say what time it is.
-pub(super) fn outcome(answer: &Answer, call: &Call, redactor: &Redactor, now: SystemTime) -> Result<Payload, Failure> {
+pub(super) fn outcome(
+    answer: &HttpResponse,
+    call: &Call,
+    redactor: &Redactor,
+    now: SystemTime,
+) -> Result<Payload, Failure> {
     let failed = !call.accepts(answer.status) || answer.too_many_redirects;
     let body = answer.body.as_deref().map(|body| redactor.bytes(body));
     if body.is_none() && !failed {
@@ -63,7 +68,7 @@ pub(super) fn outcome(answer: &Answer, call: &Call, redactor: &Redactor, now: Sy
 }
 
 /// A failed request must be compensated unless its method is safe or the server states that it did not process it.
-fn may_have_taken_effect(answer: &Answer, call: &Call) -> bool {
+fn may_have_taken_effect(answer: &HttpResponse, call: &Call) -> bool {
     let not_processed = !answer.status.is_server_error() || matches!(answer.status.as_u16(), 501 | 503 | 505);
     !call.method.is_safe() && (answer.redirected_to_get || !not_processed)
 }

@@ -14,8 +14,8 @@ fn call(accept: &[u16]) -> Call {
     }
 }
 
-fn answer(status: u16, headers: &[(&str, &str)], body: Option<&[u8]>) -> Answer {
-    Answer {
+fn answer(status: u16, headers: &[(&str, &str)], body: Option<&[u8]>) -> HttpResponse {
+    HttpResponse {
         status: StatusCode::from_u16(status).unwrap(),
         headers: headers.iter().map(|(name, value)| ((*name).to_owned(), (*value).to_owned())).collect(),
         body: body.map(<[u8]>::to_vec),
@@ -24,7 +24,7 @@ fn answer(status: u16, headers: &[(&str, &str)], body: Option<&[u8]>) -> Answer 
     }
 }
 
-fn of(answer: &Answer, accept: &[u16]) -> Result<Value, Failure> {
+fn of(answer: &HttpResponse, accept: &[u16]) -> Result<Value, Failure> {
     let outcome = outcome(answer, &call(accept), &Redactor::default(), SystemTime::UNIX_EPOCH);
     outcome.map(|payload| serde_json::from_str(payload.as_str()).unwrap())
 }
@@ -89,7 +89,7 @@ fn a_status_from_400_on_fails_unless_it_is_accepted() {
     for status in [200, 201, 204, 301, 304, 399] {
         assert!(of(&answer(status, &[], Some(b"")), &[]).is_ok(), "{status}");
     }
-    let astray = Answer { too_many_redirects: true, ..answer(302, &[("location", "/")], Some(b"")) };
+    let astray = HttpResponse { too_many_redirects: true, ..answer(302, &[("location", "/")], Some(b"")) };
     let Failure { error, .. } = of(&astray, &[]).unwrap_err();
     assert_eq!((error.code.as_str(), error.retryable), ("HTTP_ERROR", false));
 }

@@ -50,7 +50,7 @@ impl Worker {
     ) -> Result<Self, Error> {
         let connection = engine.connect_built_in(incarnation, &[])?;
         let (stop, adapter) = (CancellationToken::new(), Adapter::new(settings));
-        let carrying = Carrying { engine, incarnation, adapter, held: HashMap::new(), tasks: JoinSet::new() };
+        let carrying = WorkerLoop { engine, incarnation, adapter, held: HashMap::new(), tasks: JoinSet::new() };
         let carrying = tokio::spawn(carrying.run(connection, stop.clone()));
         Ok(Self { stop, carrying })
     }
@@ -63,7 +63,7 @@ impl Worker {
     }
 }
 
-struct Carrying<E: Environment> {
+struct WorkerLoop<E: Environment> {
     engine: Engine<E>,
     incarnation: Uuid,
     adapter: Adapter,
@@ -72,7 +72,7 @@ struct Carrying<E: Environment> {
     tasks: JoinSet<()>,
 }
 
-impl<E: Environment> Carrying<E> {
+impl<E: Environment> WorkerLoop<E> {
     async fn run(mut self, mut connection: Connection, stop: CancellationToken) {
         connection.offer_slots(SLOTS);
         let mut beat = self.beat(&connection);
@@ -84,7 +84,7 @@ impl<E: Environment> Carrying<E> {
                     Some(Delivery::Cancel(token)) => self.cancel(&connection, &[token]),
                     Some(Delivery::Drain) => taking = false,
                     // The session was silent for too long, say because the machine slept.
-                    None => match self.connect_again() {
+                    None => match self.reconnect() {
                         Some(again) => {
                             connection = again;
                             beat = self.beat(&connection);
@@ -119,7 +119,7 @@ impl<E: Environment> Carrying<E> {
         beat
     }
 
-    fn connect_again(&self) -> Option<Connection> {
+    fn reconnect(&self) -> Option<Connection> {
         let tokens: Vec<_> = self.held.keys().cloned().collect();
         let connection = self.engine.connect_built_in(self.incarnation, &tokens).ok()?;
         let busy = u32::try_from(self.tasks.len()).unwrap_or(SLOTS);
@@ -131,7 +131,7 @@ impl<E: Environment> Carrying<E> {
         let token = task.token.clone();
         connection.received(std::slice::from_ref(&token));
         let (engine, adapter) = (self.engine.clone(), self.adapter.clone());
-        let handle = self.tasks.spawn(carry_out(engine, adapter, task));
+        let handle = self.tasks.spawn(execute(engine, adapter, task));
         self.held.insert(token, handle);
     }
 
@@ -161,10 +161,10 @@ impl<E: Environment> Carrying<E> {
     }
 }
 
-/// One task from its hand-over to its answered result.
-async fn carry_out<E: Environment>(engine: Engine<E>, adapter: Adapter, task: Task) {
+/// Runs one task and reports its result.
+async fn execute<E: Environment>(engine: Engine<E>, adapter: Adapter, task: Task) {
     let result = {
-        let work = adapter.carry_out(&task);
+        let work = adapter.execute(&task);
         tokio::pin!(work);
         // With a `heartbeat_timeout` the node shows that it lives, as any worker does.
         let beat = task.heartbeat_timeout_ms.map(|ms| Duration::from_millis((ms / 3).max(1)));
