@@ -22,6 +22,7 @@ pub mod builtin;
 pub mod cli;
 mod client;
 pub mod config;
+mod deprecated;
 pub mod gateway;
 pub mod server;
 mod telemetry;

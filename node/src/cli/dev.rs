@@ -122,7 +122,7 @@ pub(super) async fn until_stopped(
         () = server.ready() => None,
         () = signals.stop() => Some(Ok(())),
         // A node with which nobody speaks never becomes ready.
-        error = server.outgrown() => Some(Err(Error::from(error))),
+        error = server.fatal_error() => Some(Err(Error::from(error))),
     };
     let ended = match early {
         Some(ended) => ended,
@@ -130,8 +130,8 @@ pub(super) async fn until_stopped(
             print_banner(&server);
             tokio::select! {
                 () = signals.stop() => Ok(()),
-                () = server.told_to_drain() => Ok(()),
-                error = server.outgrown() => Err(Error::from(error)),
+                () = server.drain_requested() => Ok(()),
+                error = server.fatal_error() => Err(Error::from(error)),
             }
         }
     };

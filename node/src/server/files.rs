@@ -20,7 +20,7 @@ pub(crate) fn raise_limit() {
 /// How many connections a listener may hold of the `wanted` ones, so that enough files are left for the store.
 pub(super) fn connections(wanted: usize) -> usize {
     let Some(files) = getrlimit(Resource::Nofile).current else { return wanted };
-    let most = most_of(files);
+    let most = connections_max(files);
     if most < wanted {
         tracing::warn!(
             files,
@@ -32,7 +32,7 @@ pub(super) fn connections(wanted: usize) -> usize {
     most.min(wanted)
 }
 
-fn most_of(files: u64) -> usize {
+fn connections_max(files: u64) -> usize {
     let left = files.saturating_sub(KEPT_BACK).max(files / 4);
     usize::try_from(left / LISTENERS).unwrap_or(usize::MAX).max(1)
 }
@@ -43,6 +43,6 @@ mod tests {
 
     #[test]
     fn the_store_keeps_most_of_few_files() {
-        assert_eq!([64, 1_024, 4_096, 1 << 20].map(most_of), [4, 64, 512, 261_632]);
+        assert_eq!([64, 1_024, 4_096, 1 << 20].map(connections_max), [4, 64, 512, 261_632]);
     }
 }

@@ -20,10 +20,10 @@ use crate::gateway::http::refusal;
 const CATCH_UP_TIME_MAX: Duration = Duration::from_millis(900);
 
 /// The service of a node, once it is there.
-pub(super) type Later<E> = Arc<OnceLock<Service<E>>>;
+pub(super) type ServiceCell<E> = Arc<OnceLock<Service<E>>>;
 
 /// The four routes.
-pub(super) fn router<E: Environment>(service: Later<E>) -> Router {
+pub(super) fn router<E: Environment>(service: ServiceCell<E>) -> Router {
     Router::new()
         .route("/livez", get(|| async { "ok\n" }))
         .route("/startupz", get(started::<E>))
@@ -38,33 +38,33 @@ pub(super) fn router<E: Environment>(service: Later<E>) -> Router {
         .with_state(service)
 }
 
-fn told(yes: bool, otherwise: impl IntoResponse) -> Response {
+fn probe_response(yes: bool, otherwise: impl IntoResponse) -> Response {
     if yes { "ok\n".into_response() } else { (StatusCode::SERVICE_UNAVAILABLE, otherwise).into_response() }
 }
 
-async fn started<E: Environment>(State(service): State<Later<E>>) -> Response {
-    told(service.get().is_some(), "starting\n")
+async fn started<E: Environment>(State(service): State<ServiceCell<E>>) -> Response {
+    probe_response(service.get().is_some(), "starting\n")
 }
 
 /// A node must catch up once after it starts, so that a rolling restart never stops a second node too early.
 async fn ready<E: Environment>(
-    State(service): State<Later<E>>,
+    State(service): State<ServiceCell<E>>,
     Extension(caught_up): Extension<Arc<AtomicBool>>,
 ) -> Response {
-    let Some(service) = service.get() else { return told(false, "starting\n") };
+    let Some(service) = service.get() else { return probe_response(false, "starting\n") };
     let health = service.health();
     if health.is_ok() && !caught_up.load(Ordering::Relaxed) {
         if !matches!(tokio::time::timeout(CATCH_UP_TIME_MAX, service.engine().catch_up()).await, Ok(Ok(()))) {
-            return told(false, "catching up\n");
+            return probe_response(false, "catching up\n");
         }
         caught_up.store(true, Ordering::Relaxed);
     }
     let reason = health.reason.as_deref().map_or_else(|| format!("{}\n", health.status), |why| format!("{why}\n"));
-    told(health.is_ok(), reason)
+    probe_response(health.is_ok(), reason)
 }
 
-async fn metrics<E: Environment>(State(service): State<Later<E>>) -> Response {
-    let Some(service) = service.get() else { return told(false, "starting\n") };
+async fn metrics<E: Environment>(State(service): State<ServiceCell<E>>) -> Response {
+    let Some(service) = service.get() else { return probe_response(false, "starting\n") };
     match service.scrape().await {
         Ok(text) => ([(header::CONTENT_TYPE, METRICS_MEDIA_TYPE)], text).into_response(),
         Err(error) => refusal(&error),

@@ -6,9 +6,9 @@
 //! ```
 //!
 //! - [`addresses`]: where it listens, and the file that says so;
-//! - `open` and `serve`: listeners and connections;
+//! - `listeners` and `serve`: listeners and connections;
 //! - `security`, `handshake`, `challenge`, `connection`, `reload`: TLS and credentials on those connections;
-//! - `newcomer`: a node without data;
+//! - `bootstrap`: creating or joining a cluster;
 //! - `disk`: how full the disk is;
 //! - `files`: how many files and connections may be open;
 //! - `health`: the port for probes;
@@ -32,6 +32,7 @@ use tonic::service::Routes;
 use uuid::Uuid;
 
 pub mod addresses;
+mod bootstrap;
 mod challenge;
 pub(crate) mod connection;
 mod disk;
@@ -39,20 +40,19 @@ mod error;
 pub(crate) mod files;
 mod handshake;
 mod health;
+mod listeners;
 pub mod log;
-mod newcomer;
-mod open;
 pub(crate) mod reload;
 mod security;
 mod serve;
 
 pub use addresses::Addresses;
 use addresses::Listeners;
+use bootstrap::{Bootstrap, BootstrapOutcome};
 pub use error::Error;
-use newcomer::{Newcomer, Settled};
-use open::Open;
+use listeners::RunningListeners;
 
-pub(crate) use newcomer::Founded;
+pub(crate) use bootstrap::InitResponse;
 pub(crate) use security::Security;
 
 use crate::builtin::{self, Worker};
@@ -101,7 +101,7 @@ pub struct Server {
     drain: watch::Sender<bool>,
     serving: grpc::Serving,
     telling: JoinHandle<()>,
-    open: Open,
+    open: RunningListeners,
     data_dir: PathBuf,
 }
 
@@ -133,7 +133,7 @@ impl Server {
             None => Listeners::bind(config).await?,
         };
         listeners.announce(config)?;
-        let open = Open::of(listeners, config, &with.security);
+        let open = RunningListeners::start(listeners, config, &with.security);
         Self::start_on(config, with, storage, open, true).await
     }
 
@@ -162,7 +162,7 @@ impl Server {
             Ok(storage) => {
                 let listeners = Listeners::bind(config).await?;
                 listeners.announce(config)?;
-                let open = Open::of(listeners, config, &with.security);
+                let open = RunningListeners::start(listeners, config, &with.security);
                 return Self::start_on(config, with, storage, open, false).await.map(Some);
             }
             Err(orbit_raft::identity::Error::Missing { .. }) => {}
@@ -171,22 +171,22 @@ impl Server {
         let listeners = Listeners::bind(config).await?;
         let address = PeerAddress(addresses::advertised(config, listeners.addresses.peer)?);
         let file = |source| Error::File { path: config.data_dir.clone(), source };
-        let mut newcomer = Newcomer::new(config, address, with.init_needs_all_seeds).map_err(file)?;
+        let mut bootstrap = Bootstrap::new(config, address, with.init_needs_all_seeds).map_err(file)?;
         listeners.announce(config)?;
-        let open = Open::of(listeners, config, &with.security);
-        open.peer_switch.set(newcomer.peer_router());
-        open.http_switch.set(http::protect(newcomer.http_router(), names(config), with.security.access.clone()));
-        let Some(settled) = newcomer.settle(stop).await else {
+        let open = RunningListeners::start(listeners, config, &with.security);
+        open.peer_switch.set(bootstrap.peer_router());
+        open.http_switch.set(http::protect(bootstrap.http_router(), names(config), with.security.access.clone()));
+        let Some(settled) = bootstrap.run(stop).await else {
             open.stop().await;
             return Ok(None);
         };
         let (identity, founds) = match settled {
-            Settled::Founds(identity) => (identity, true),
-            Settled::Joins(identity) => (identity, false),
+            BootstrapOutcome::Created(identity) => (identity, true),
+            BootstrapOutcome::Joined(identity) => (identity, false),
         };
         let storage = Storage::create(&config.data_dir, identity)?;
         let server = Self::start_on(config, with, storage, open, founds).await?;
-        newcomer.stands(identity);
+        bootstrap.confirm_init(identity);
         Ok(Some(server))
     }
 
@@ -194,7 +194,7 @@ impl Server {
         config: &Config,
         with: Extensions,
         storage: Storage,
-        open: Open,
+        open: RunningListeners,
         founds: bool,
     ) -> Result<Self, Error> {
         let identity = storage.identity;
@@ -240,24 +240,24 @@ impl Server {
             grpc::secured_router(service.clone(), names.clone(), with.security.access.clone())?;
         open.http_switch.set(http::secured_router(service.clone(), names, with.security.access));
         open.grpc_switch.set(grpc_router);
-        let telling = tokio::spawn(tell(engine.ready(), serving.clone()));
+        let telling = tokio::spawn(publish_readiness(engine.ready(), serving.clone()));
         // Set once: this is the only place.
-        let _ = open.later.set(service.clone());
+        let _ = open.service_cell.set(service.clone());
         let (addresses, data_dir) = (open.addresses, config.data_dir.clone());
         Ok(Self { addresses, service, engine, built_in, standing, drain, serving, telling, open, data_dir })
     }
 
-    /// Returns once somebody has told the node to drain: it is to be stopped then.
-    pub async fn told_to_drain(&self) {
+    /// Waits for a drain request. The caller must then stop the node.
+    pub async fn drain_requested(&self) {
         // Its sender lives as long as the server.
         let _ = self.drain.subscribe().wait_for(|drain| *drain).await;
     }
 
-    /// Returns once this node can be no part of the cluster any more, or its data is gone; it is to be stopped then.
-    pub async fn outgrown(&self) -> Error {
+    /// Waits until the node can no longer take part in the cluster, or its data is gone. The caller must then stop it.
+    pub async fn fatal_error(&self) -> Error {
         let error = tokio::select! {
             error = self.engine.outgrown() => error,
-            error = self.data_is_gone() => return error,
+            error = self.data_dir_removed() => return error,
         };
         if error.code == Code::StaleData
             && let Err(cause) = mark_stale(&self.data_dir, &error.message)
@@ -267,8 +267,8 @@ impl Server {
         Error::Engine(error)
     }
 
-    /// Returns once the data directory is no longer there: all that is still written into open files goes with them.
-    async fn data_is_gone(&self) -> Error {
+    /// Waits until the data directory is removed. Later writes to its open files would be lost.
+    async fn data_dir_removed(&self) -> Error {
         let path = self.data_dir.join("IDENTITY");
         loop {
             tokio::time::sleep(LOOK).await;
@@ -322,7 +322,7 @@ impl Server {
         engine.give_leaderships_away(GIVE_AWAY_TIME_MAX).await;
         engine.drain();
         standing.send_replace(Standing::Closing);
-        let Open { http, grpc, peer, health, .. } = open;
+        let RunningListeners { http, grpc, peer, health, .. } = open;
         tokio::join!(http.stop(), grpc.stop(), built_in.stop());
         let ended = tokio::time::timeout(FINISH_TIME_MAX, engine.shutdown()).await;
         tokio::join!(peer.stop(), health.stop());
@@ -371,8 +371,8 @@ fn names(config: &Config) -> gateway::guard::Names {
     Names::new(config.http_names.iter().cloned().chain(certain).collect())
 }
 
-/// Tells over gRPC when the node takes requests.
-async fn tell(mut ready: watch::Receiver<bool>, serving: grpc::Serving) {
+/// Publishes readiness to the gRPC health service.
+async fn publish_readiness(mut ready: watch::Receiver<bool>, serving: grpc::Serving) {
     loop {
         let now = *ready.borrow_and_update();
         serving.set(now).await;

@@ -36,9 +36,9 @@ const DRAIN_TIME_MAX: Duration = Duration::from_secs(5);
 /// How long to wait when no connection can be taken, say because all file handles are in use.
 const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
 
-/// What is spoken on a listener.
+/// The protocol that a listener serves.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Speaks {
+pub(super) enum ListenerKind {
     /// HTTP/1.1, and HTTP/2 to those who know.
     Http,
     /// gRPC.
@@ -47,13 +47,13 @@ pub(super) enum Speaks {
     Peer,
 }
 
-fn builder(speaks: Speaks, handshake: &Handshake) -> Builder<TokioExecutor> {
+fn builder(kind: ListenerKind, handshake: &Handshake) -> Builder<TokioExecutor> {
     let mut builder = Builder::new(TokioExecutor::new());
     builder.http1().timer(TokioTimer::new()).header_read_timeout(HEAD_TIME_MAX);
     if handshake.is_guarded {
         builder.http1().max_buf_size(HEAD_BYTES_MAX);
     }
-    let window = if speaks == Speaks::Peer { PEER_WINDOW } else { WINDOW };
+    let window = if kind == ListenerKind::Peer { PEER_WINDOW } else { WINDOW };
     builder
         .http2()
         .timer(TokioTimer::new())
@@ -62,7 +62,7 @@ fn builder(speaks: Speaks, handshake: &Handshake) -> Builder<TokioExecutor> {
         .max_concurrent_streams(STREAMS_MAX)
         .initial_stream_window_size(window)
         .initial_connection_window_size(window * 2);
-    if speaks == Speaks::Http { builder } else { builder.http2_only() }
+    if kind == ListenerKind::Http { builder } else { builder.http2_only() }
 }
 
 /// How a connection of HTTP/2 begins.
@@ -93,12 +93,12 @@ fn evict_anonymous(recent: &mut VecDeque<Weak<Connection>>, keep: usize) {
 pub(super) async fn serve(
     listener: TcpListener,
     router: Router,
-    speaks: Speaks,
+    kind: ListenerKind,
     handshake: Arc<Handshake>,
     connections_max: usize,
     stop: CancellationToken,
 ) {
-    let builder = builder(speaks, &handshake);
+    let builder = builder(kind, &handshake);
     let mut recent = VecDeque::new();
     let graceful = GracefulShutdown::new();
     let room = Arc::new(Semaphore::new(connections_max));

@@ -14,7 +14,7 @@ use super::query::{Nothing, Without};
 use crate::gateway::Service;
 use crate::gateway::caller::CALLER;
 use crate::gateway::cluster::intent;
-use crate::server::Founded;
+use crate::server::InitResponse;
 
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
@@ -47,7 +47,7 @@ pub(super) async fn get<E: Environment>(service: &Service<E>, call: &Call) -> Re
 pub(super) fn init<E: Environment>(service: &Service<E>, call: &Call) -> Result<Response> {
     let Nothing {} = call.query()?;
     let Nothing {} = call.json()?;
-    json(StatusCode::OK, &Founded::from(&service.identity(CALLER)?))
+    json(StatusCode::OK, &InitResponse::from(&service.identity(CALLER)?))
 }
 
 pub(super) async fn plan<E: Environment>(service: &Service<E>, call: &Call) -> Result<Response> {

@@ -1,4 +1,4 @@
-//! The listeners of a node, and what answers on each: it may change while they are open.
+//! The listeners of a node. Their routers can be replaced while they run.
 
 use std::convert::Infallible;
 use std::sync::{Arc, OnceLock, PoisonError, RwLock};
@@ -17,30 +17,29 @@ use tower::ServiceExt;
 
 use super::addresses::{Addresses, Listeners};
 use super::handshake::Handshake;
-use super::health::{self, Later};
-use super::serve::{Speaks, serve};
+use super::health::{self, ServiceCell};
+use super::serve::{ListenerKind, serve};
 use super::{Security, files};
 use crate::config::Config;
 use crate::gateway::http::refusal;
 use orbit_actors::error::{Code, Error};
 
-/// A listener that is served.
-pub(super) struct Served {
+/// A listener's accept loop.
+pub(super) struct RunningListener {
     stop: CancellationToken,
     served: JoinHandle<()>,
 }
 
-impl Served {
+impl RunningListener {
     fn start(
         listener: TcpListener,
         router: Router,
-        speaks: Speaks,
+        kind: ListenerKind,
         handshake: &Arc<Handshake>,
         connections_max: usize,
     ) -> Self {
         let stop = CancellationToken::new();
-        let served =
-            tokio::spawn(serve(listener, router, speaks, Arc::clone(handshake), connections_max, stop.clone()));
+        let served = tokio::spawn(serve(listener, router, kind, Arc::clone(handshake), connections_max, stop.clone()));
         Self { stop, served }
     }
 
@@ -51,11 +50,11 @@ impl Served {
     }
 }
 
-/// What answers on a listener now.
+/// The current router of a listener.
 #[derive(Clone)]
-pub(super) struct Switch(Arc<RwLock<Router>>);
+pub(super) struct RouterSwitch(Arc<RwLock<Router>>);
 
-impl Switch {
+impl RouterSwitch {
     fn new() -> (Self, Router) {
         let starting = || async { refusal(&Error::new(Code::NoLeader, "this node is starting; retry the request")) };
         let switch = Self(Arc::new(RwLock::new(Router::new().fallback(starting))));
@@ -63,13 +62,13 @@ impl Switch {
         (switch, router)
     }
 
-    /// From now on this answers.
+    /// Replaces the router for new requests.
     pub(super) fn set(&self, router: Router) {
         *self.0.write().unwrap_or_else(PoisonError::into_inner) = router;
     }
 }
 
-impl tower::Service<Request<Body>> for Switch {
+impl tower::Service<Request<Body>> for RouterSwitch {
     type Response = Response<Body>;
     type Error = Infallible;
     type Future = BoxFuture<'static, Result<Response<Body>, Infallible>>;
@@ -84,34 +83,40 @@ impl tower::Service<Request<Body>> for Switch {
     }
 }
 
-/// The listeners of a node, served.
-pub(super) struct Open {
+/// All listeners of a node.
+pub(super) struct RunningListeners {
     pub(super) addresses: Addresses,
-    /// The service, once it is there.
-    pub(super) later: Later<Production>,
-    pub(super) http: Served,
-    pub(super) http_switch: Switch,
-    pub(super) grpc: Served,
-    pub(super) grpc_switch: Switch,
-    pub(super) peer: Served,
-    pub(super) peer_switch: Switch,
-    pub(super) health: Served,
+    /// Set once the service has started.
+    pub(super) service_cell: ServiceCell<Production>,
+    pub(super) http: RunningListener,
+    pub(super) http_switch: RouterSwitch,
+    pub(super) grpc: RunningListener,
+    pub(super) grpc_switch: RouterSwitch,
+    pub(super) peer: RunningListener,
+    pub(super) peer_switch: RouterSwitch,
+    pub(super) health: RunningListener,
 }
 
-impl Open {
-    pub(super) fn of(listeners: Listeners, config: &Config, security: &Security) -> Self {
+impl RunningListeners {
+    pub(super) fn start(listeners: Listeners, config: &Config, security: &Security) -> Self {
         let Listeners { http, grpc, peer, health, addresses } = listeners;
-        let later = Arc::new(OnceLock::new());
+        let service_cell = Arc::new(OnceLock::new());
         let most = files::connections(config.connections_max);
         let probes = Arc::new(Handshake { is_guarded: security.api.is_guarded, ..Handshake::default() });
-        let health = Served::start(health, health::router(Arc::clone(&later)), Speaks::Http, &probes, most);
-        let (http_switch, router) = Switch::new();
-        let http = Served::start(http, router, Speaks::Http, &security.api, most);
-        let (grpc_switch, router) = Switch::new();
-        let grpc = Served::start(grpc, router, Speaks::Grpc, &security.api, most);
-        let (peer_switch, router) = Switch::new();
-        let peer = Served::start(peer, router, Speaks::Peer, &security.peer, most);
-        Self { addresses, later, http, http_switch, grpc, grpc_switch, peer, peer_switch, health }
+        let health = RunningListener::start(
+            health,
+            health::router(Arc::clone(&service_cell)),
+            ListenerKind::Http,
+            &probes,
+            most,
+        );
+        let (http_switch, router) = RouterSwitch::new();
+        let http = RunningListener::start(http, router, ListenerKind::Http, &security.api, most);
+        let (grpc_switch, router) = RouterSwitch::new();
+        let grpc = RunningListener::start(grpc, router, ListenerKind::Grpc, &security.api, most);
+        let (peer_switch, router) = RouterSwitch::new();
+        let peer = RunningListener::start(peer, router, ListenerKind::Peer, &security.peer, most);
+        Self { addresses, service_cell, http, http_switch, grpc, grpc_switch, peer, peer_switch, health }
     }
 
     pub(super) async fn stop(self) {

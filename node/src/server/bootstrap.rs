@@ -1,11 +1,11 @@
-//! A node without data: it waits until it makes a cluster, because somebody says so, or finds one that it joins.
+//! Bootstrap of a node without data: it creates a cluster on `orbit init`, or joins one through a seed.
 //!
 //! ```text
 //!   no data ──┬── init: no seed belongs to a cluster, none is about to make one ──▶ node 1 of a new cluster
 //!             └── a seed belongs to a cluster ──▶ it gives this node a number ─────▶ learns, then votes
 //! ```
 //!
-//! Meanwhile it says who it is, over HTTP that it waits, and nothing else.
+//! Until then it serves only its status to peers, and `init` and `join` over HTTP.
 
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -31,35 +31,35 @@ use uuid::Uuid;
 use crate::config::Config;
 use crate::gateway::http::refusal;
 
-/// How often the seeds are asked.
-const ASK_EVERY: Duration = Duration::from_secs(1);
-/// How long a seed may take to say who it is.
-const ANSWER_WAIT: Duration = Duration::from_secs(2);
-/// Written before a cluster is asked, so that a node that is killed meanwhile asks again as the same.
+/// Interval between attempts to join.
+const SEED_POLL_INTERVAL: Duration = Duration::from_secs(1);
+/// Timeout of a seed status request.
+const SEED_TIMEOUT: Duration = Duration::from_secs(2);
+/// Stores the incarnation before the first join request, so that a restarted node retries with the same one.
 const FILE: &str = "joining.json";
 
-/// Hears what became of a cluster that it asked for.
-type Founder = oneshot::Sender<Result<Founded, Error>>;
+/// Reply channel of an `init` request.
+type InitReply = oneshot::Sender<Result<InitResponse, Error>>;
 
-/// What somebody wants of a newcomer.
+/// An operator's request.
 enum Command {
-    /// That it makes a cluster.
-    Init(Founder),
-    /// That it asks these.
+    /// Create a cluster.
+    Init(InitReply),
+    /// Join through these seeds.
     Join(Vec<String>),
 }
 
-/// What became of it.
+/// Result of the bootstrap.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Settled {
-    /// It makes a cluster.
-    Founds(Identity),
-    /// It was taken in.
-    Joins(Identity),
+pub(super) enum BootstrapOutcome {
+    /// The node is the first of a new cluster.
+    Created(Identity),
+    /// The node joined an existing cluster.
+    Joined(Identity),
 }
 
 /// A node without data.
-pub(super) struct Newcomer {
+pub(super) struct Bootstrap {
     name: String,
     address: PeerAddress,
     seeds: Vec<String>,
@@ -68,13 +68,13 @@ pub(super) struct Newcomer {
     makes_a_cluster: Arc<AtomicBool>,
     sender: mpsc::Sender<Command>,
     commands: mpsc::Receiver<Command>,
-    /// What was said of each seed, so that it is said once as long as it stays so.
-    said: BTreeMap<String, String>,
-    /// Who asked it to make a cluster, to be told once it stands, and the seeds that did not answer then.
-    asked: Option<(Founder, Vec<String>)>,
+    /// Last error logged per seed, to suppress repeats.
+    last_errors: BTreeMap<String, String>,
+    /// The pending `init` request, and the seeds that were unreachable at that time.
+    asked: Option<(InitReply, Vec<String>)>,
 }
 
-impl Newcomer {
+impl Bootstrap {
     pub(super) fn new(config: &Config, address: PeerAddress, needs_all_seeds: bool) -> Result<Self, std::io::Error> {
         let (sender, commands) = mpsc::channel(8);
         let seeds = config.seeds.iter().filter(|seed| **seed != address.0).cloned().collect();
@@ -90,42 +90,42 @@ impl Newcomer {
             makes_a_cluster,
             sender,
             commands,
-            said: BTreeMap::new(),
+            last_errors: BTreeMap::new(),
             asked: None,
         })
     }
 
-    /// What it answers other nodes.
+    /// Routes of the peer port.
     pub(super) fn peer_router(&self) -> Router {
         let (name, makes) = (self.name.clone(), Arc::clone(&self.makes_a_cluster));
         let answer = move |question| membership::answer_alone(question, &name, makes.load(Ordering::SeqCst));
         Routes::new(GrpcNewcomer::service(answer)).prepare().into_axum_router()
     }
 
-    /// What it answers over HTTP.
+    /// Routes of the HTTP port.
     pub(super) fn http_router(&self) -> Router {
         Router::new()
             .route("/v1/cluster/init", post(init))
             .route("/v1/cluster/join", post(join))
-            .fallback(|| async { refusal(&waits()) })
+            .fallback(|| async { refusal(&no_cluster_error()) })
             .with_state(self.sender.clone())
     }
 
-    /// Waits until it is settled; `stop` is looked at meanwhile.
-    pub(super) async fn settle(&mut self, mut stop: watch::Receiver<bool>) -> Option<Settled> {
+    /// Waits until the node creates or joins a cluster. Returns `None` on `stop`.
+    pub(super) async fn run(&mut self, mut stop: watch::Receiver<bool>) -> Option<BootstrapOutcome> {
         tracing::info!(
             name = self.name, address = %self.address, seeds = ?self.seeds,
             "no data yet: waiting for `orbit init`, or to join a cluster through a seed"
         );
         loop {
-            if let Some(invitation) = self.ask_seeds().await {
+            if let Some(invitation) = self.try_join().await {
                 let Invitation { cluster, node } = invitation;
                 tracing::info!(%cluster, %node, "this node joined a cluster");
-                return Some(Settled::Joins(Identity { cluster, node, incarnation: self.incarnation }));
+                return Some(BootstrapOutcome::Joined(Identity { cluster, node, incarnation: self.incarnation }));
             }
             let command = tokio::select! {
                 command = self.commands.recv() => command?,
-                () = tokio::time::sleep(ASK_EVERY) => continue,
+                () = tokio::time::sleep(SEED_POLL_INTERVAL) => continue,
                 _ = stop.wait_for(|stop| *stop) => return None,
             };
             match command {
@@ -136,11 +136,11 @@ impl Newcomer {
                         tracing::info!(%cluster, "creating a cluster");
                         self.asked = Some((reply, silent));
                         let identity = Identity { cluster, node: NodeId(1), incarnation: self.incarnation };
-                        return Some(Settled::Founds(identity));
+                        return Some(BootstrapOutcome::Created(identity));
                     }
                     Err(error) => {
                         self.makes_a_cluster.store(false, Ordering::SeqCst);
-                        // Who no longer waits does not need to know.
+                        // The caller may have disconnected.
                         let _ = reply.send(Err(error));
                     }
                 },
@@ -148,31 +148,31 @@ impl Newcomer {
         }
     }
 
-    /// The cluster stands: whoever asked for it hears that.
-    pub(super) fn stands(self, identity: Identity) {
+    /// Replies to the pending `init` request once the cluster is running.
+    pub(super) fn confirm_init(self, identity: Identity) {
         if let Some((asked, silent_seeds)) = self.asked {
-            let _ = asked.send(Ok(Founded { silent_seeds, ..Founded::from(&identity) }));
+            let _ = asked.send(Ok(InitResponse { silent_seeds, ..InitResponse::from(&identity) }));
         }
     }
 
-    async fn neighbour(&self, seed: &str) -> Result<Neighbour, Error> {
+    async fn seed_status(&self, seed: &str) -> Result<Neighbour, Error> {
         let makes = self.makes_a_cluster.load(Ordering::SeqCst);
         let (transport, seed) = (GrpcTransport, PeerAddress(seed.to_owned()));
         let asked = membership::neighbour(&transport, &seed, makes);
         let late = |_| Error::new(Code::NoLeader, format!("{seed} did not respond: timed out"));
-        tokio::time::timeout(ANSWER_WAIT, asked).await.map_err(late)?
+        tokio::time::timeout(SEED_TIMEOUT, asked).await.map_err(late)?
     }
 
-    async fn ask_seeds(&mut self) -> Option<Invitation> {
+    async fn try_join(&mut self) -> Option<Invitation> {
         for seed in self.seeds.clone() {
-            match self.neighbour(&seed).await {
+            match self.seed_status(&seed).await {
                 Ok(Neighbour { cluster: Some(_), .. }) => {}
                 Ok(_) => {
-                    self.said.remove(&seed);
+                    self.last_errors.remove(&seed);
                     continue;
                 }
                 Err(error) => {
-                    self.say(&seed, &error, "a seed is unreachable; retrying every second");
+                    self.warn_once(&seed, &error, "a seed is unreachable; retrying every second");
                     continue;
                 }
             }
@@ -180,25 +180,25 @@ impl Newcomer {
             let (transport, knows) = (GrpcTransport, format::knows());
             match membership::join(&transport, &at, &self.name, &self.address, self.incarnation, knows).await {
                 Ok(invitation) => return Some(invitation),
-                Err(error) => self.say(&seed, &error, "the join request was refused; retrying every second"),
+                Err(error) => self.warn_once(&seed, &error, "the join request was refused; retrying every second"),
             }
         }
         None
     }
 
-    fn say(&mut self, seed: &str, error: &Error, what: &str) {
+    fn warn_once(&mut self, seed: &str, error: &Error, what: &str) {
         let text = error.to_string();
-        if self.said.get(seed) != Some(&text) {
+        if self.last_errors.get(seed) != Some(&text) {
             tracing::warn!(seed, %error, "{what}");
-            self.said.insert(seed.to_owned(), text);
+            self.last_errors.insert(seed.to_owned(), text);
         }
     }
 
-    /// Whether no other cluster is there or about to be, as far as the seeds answer: those that do not are returned.
+    /// Fails if a seed has or is creating a cluster. Returns the unreachable seeds.
     async fn may_init(&self) -> Result<Vec<String>, Error> {
         let mut silent = Vec::new();
         self.makes_a_cluster.store(true, Ordering::SeqCst);
-        let asked = self.seeds.iter().map(|seed| async move { (seed, self.neighbour(seed).await) });
+        let asked = self.seeds.iter().map(|seed| async move { (seed, self.seed_status(seed).await) });
         for (seed, neighbour) in futures::future::join_all(asked).await {
             let refused = |what: String| Err(Error::new(Code::ClusterExists, what));
             match neighbour {
@@ -225,38 +225,38 @@ impl Newcomer {
     }
 }
 
-fn waits() -> Error {
+fn no_cluster_error() -> Error {
     let message = "this node belongs to no cluster yet; create one with `orbit init`, or set seeds to join one";
     Error::new(Code::NoLeader, message)
 }
 
-fn gone<T>(_: T) -> Response {
+fn unavailable<T>(_: T) -> Response {
     refusal(&Error::new(Code::NoLeader, "this node is shutting down or joining a cluster; retry the request"))
 }
 
 async fn init(State(commands): State<mpsc::Sender<Command>>) -> Response {
     let (reply, answer) = oneshot::channel();
     if let Err(closed) = commands.send(Command::Init(reply)).await {
-        return gone(closed);
+        return unavailable(closed);
     }
     match answer.await {
         Ok(Ok(founded)) => Json(founded).into_response(),
         Ok(Err(error)) => refusal(&error),
-        Err(closed) => gone(closed),
+        Err(closed) => unavailable(closed),
     }
 }
 
-/// What is said of a cluster that stands.
+/// Response to an `init` request.
 #[derive(Debug, Serialize)]
-pub(crate) struct Founded {
+pub(crate) struct InitResponse {
     cluster: Uuid,
     node_id: u64,
-    /// Nobody knows whether these belong to another cluster: they did not answer when this one was made.
+    /// Seeds that were unreachable during `init`. They may belong to another cluster.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     silent_seeds: Vec<String>,
 }
 
-impl From<&Identity> for Founded {
+impl From<&Identity> for InitResponse {
     fn from(identity: &Identity) -> Self {
         Self { cluster: identity.cluster, node_id: identity.node.0, silent_seeds: Vec::new() }
     }
@@ -274,11 +274,11 @@ async fn join(State(commands): State<mpsc::Sender<Command>>, body: axum::body::B
     };
     match commands.send(Command::Join(seeds.clone())).await {
         Ok(()) => Json(json!({ "seeds": seeds })).into_response(),
-        Err(closed) => gone(closed),
+        Err(closed) => unavailable(closed),
     }
 }
 
-/// Who this node is when it asks to join: the same until it has data of its own.
+/// Loads or creates the incarnation used in join requests.
 fn incarnation(data_dir: &Path) -> Result<Uuid, std::io::Error> {
     let file = data_dir.join(FILE);
     if let Ok(text) = std::fs::read(&file)
