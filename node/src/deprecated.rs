@@ -1,6 +1,39 @@
 //! Former names of released public items. Their original modules re-export them.
 
+use orbit_actors::engine::raise::{Intent, Raised};
+use orbit_actors::error::Result;
+use orbit_raft::Environment;
+
+use crate::gateway::caller::Caller;
+use crate::gateway::{Service, counters, grpc};
 use crate::server::{self, Server};
+
+// Enums are re-exported, because variants cannot be imported through a type alias.
+#[deprecated(since = "0.5.0", note = "renamed to `Protocol`")]
+#[doc(hidden)]
+pub use crate::gateway::counters::Protocol as Surface;
+#[deprecated(since = "0.5.0", note = "renamed to `BodyKind`")]
+#[doc(hidden)]
+pub use crate::gateway::http::route::BodyKind as Takes;
+#[deprecated(since = "0.5.0", note = "renamed to `Lifecycle`")]
+#[doc(hidden)]
+pub use crate::gateway::service::Lifecycle as Standing;
+
+#[deprecated(since = "0.5.0", note = "renamed to `InFlightGuard`")]
+#[doc(hidden)]
+pub type UnderWay<'a> = counters::InFlightGuard<'a>;
+
+#[deprecated(since = "0.5.0", note = "renamed to `HealthPublisher`")]
+#[doc(hidden)]
+pub type Serving = grpc::HealthPublisher;
+
+impl<E: Environment> Service<E> {
+    #[deprecated(since = "0.5.0", note = "renamed to `upgrade_format`")]
+    #[doc(hidden)]
+    pub async fn raise(&self, caller: Caller, mode: Intent) -> Result<Raised> {
+        self.upgrade_format(caller, mode).await
+    }
+}
 
 impl Server {
     #[deprecated(since = "0.5.0", note = "renamed to `drain_requested`")]

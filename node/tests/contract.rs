@@ -3,7 +3,7 @@
 
 use std::collections::BTreeSet;
 
-use orbit_node::gateway::http::route::{ROUTES, Route, Takes};
+use orbit_node::gateway::http::route::{BodyKind, ROUTES, Route};
 use prost::Message;
 use prost_types::FileDescriptorSet;
 
@@ -39,7 +39,7 @@ async fn every_route_refuses_what_is_not_for_it() {
         assert!(allowed.contains(route.method) && !allowed.contains("PATCH"), "{}: {allowed:?}", route.path);
 
         let odd = Ask::new(route.method, &format!("{}?colour=red", target(route)));
-        let odd = if route.takes == Takes::Document { odd.json("{}") } else { odd };
+        let odd = if route.takes == BodyKind::Document { odd.json("{}") } else { odd };
         let answer = expect(&node, &what("an unknown parameter"), odd, 400, "INVALID_REQUEST").await;
         assert!(answer.text().contains("colour"), "{}", answer.text());
 
@@ -54,13 +54,13 @@ async fn every_route_refuses_what_is_not_for_it() {
 #[tokio::test(flavor = "multi_thread")]
 async fn every_body_is_looked_at() {
     let node = Node::start().await;
-    for route in ROUTES.iter().filter(|route| route.takes != Takes::Nothing) {
+    for route in ROUTES.iter().filter(|route| route.takes != BodyKind::Nothing) {
         let what = |fault: &str| format!("{} {}: {fault}", route.method, route.path);
         for media_type in ["text/plain", "text/yaml", "", "application/json; charset=latin1", "multipart/form-data"] {
             let text = ask(route).body(media_type, "{}");
             expect(&node, &what(media_type), text, 415, "UNSUPPORTED_MEDIA_TYPE").await;
         }
-        if route.takes != Takes::Document {
+        if route.takes != BodyKind::Document {
             let yaml = ask(route).body("application/yaml", "{}");
             expect(&node, &what("YAML"), yaml, 415, "UNSUPPORTED_MEDIA_TYPE").await;
         }
@@ -80,9 +80,9 @@ async fn every_body_is_looked_at() {
             let answer = node.ask(ask(route).body("application/json", body)).await;
             let code = answer.code();
             let expected: &[(u16, &str)] = match route.takes {
-                Takes::Document => &[(400, "INVALID_IR"), (400, "INVALID_REQUEST")],
+                BodyKind::Document => &[(400, "INVALID_IR"), (400, "INVALID_REQUEST")],
                 // These are payloads, for an execution that is not there.
-                Takes::Payload if [&b"[]"[..], b"null", b"\"text\""].contains(&body) => &[(404, "NOT_FOUND")],
+                BodyKind::Payload if [&b"[]"[..], b"null", b"\"text\""].contains(&body) => &[(404, "NOT_FOUND")],
                 _ => &[(400, "INVALID_REQUEST")],
             };
             assert!(expected.contains(&(answer.status, code.as_str())), "{}: {code}", what(&shown));
@@ -96,11 +96,11 @@ async fn unknown_fields_are_refused_by_name_except_from_workers() {
     let node = Node::start().await;
     for route in ROUTES {
         let answer = match route.takes {
-            Takes::Json | Takes::WorkerJson => node.ask(ask(route).json("{\"colour\": \"red\"}")).await,
+            BodyKind::Json | BodyKind::WorkerJson => node.ask(ask(route).json("{\"colour\": \"red\"}")).await,
             _ => continue,
         };
         let refused = answer.text().contains("unknown field `colour`");
-        assert_eq!(refused, route.takes == Takes::Json, "{} {}: {}", route.method, route.path, answer.text());
+        assert_eq!(refused, route.takes == BodyKind::Json, "{} {}: {}", route.method, route.path, answer.text());
         if refused {
             assert_eq!((answer.status, answer.code().as_str()), (400, "INVALID_REQUEST"));
             let known = ["expected `", "expected one of `", "there are no fields"];

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 
 use jsonschema::{Draft, Validator};
 use orbit_actors::engine::membership;
-use orbit_node::gateway::http::route::{ROUTES, Takes};
+use orbit_node::gateway::http::route::{BodyKind, ROUTES};
 use orbit_raft::PeerAddress;
 use orbit_raft::network::GrpcTransport;
 use prost::Message;
@@ -289,7 +289,7 @@ async fn every_route_its_parameters_and_its_fields_stand_there_and_no_others() {
         let described = &paths[route.path][route.method.to_lowercase()];
         let target = route.path.replace(['{', '}'], "");
         let mut ask = Ask::new(route.method, &format!("{target}?colour=1"));
-        if route.takes == Takes::Document {
+        if route.takes == BodyKind::Document {
             ask = ask.json("{}");
         }
         let known = named(&held.node.ask(ask).await);
@@ -307,19 +307,19 @@ async fn every_route_its_parameters_and_its_fields_stand_there_and_no_others() {
             resolve(&held.document, shape)["properties"].as_object().unwrap().keys().cloned().collect()
         };
         match route.takes {
-            Takes::Json => {
+            BodyKind::Json => {
                 let answer = held.node.ask(Ask::new(route.method, &target).json("{\"colour\": 1}")).await;
                 assert_eq!(fields(shape), named(&answer), "{what}");
             }
             // Unknown fields are ignored there; but the fields are those of gRPC.
-            Takes::WorkerJson => {
+            BodyKind::WorkerJson => {
                 let name = shape["$ref"].as_str().unwrap().rsplit('/').next().unwrap();
                 let file = set.file.iter().find(|file| file.package() == "orbit.worker.v1").unwrap();
                 let message = file.message_type.iter().find(|message| message.name() == name).expect(name);
                 let names: BTreeSet<_> = message.field.iter().map(|field| field.name().to_owned()).collect();
                 assert_eq!(fields(shape), names, "{what}");
             }
-            Takes::Nothing | Takes::Document | Takes::Payload => {}
+            BodyKind::Nothing | BodyKind::Document | BodyKind::Payload => {}
         }
     }
     held.node.server.stop().await.unwrap();

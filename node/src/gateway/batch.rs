@@ -69,8 +69,8 @@ impl Fields {
     }
 }
 
-/// What a caller needs for one of them he needs for many.
-fn authority(action: &BatchAction) -> Action {
+/// A batch needs the same permission as its action on one execution.
+fn required_action(action: &BatchAction) -> Action {
     match action {
         BatchAction::Cancel { .. } => Action::Cancel,
         BatchAction::Pause | BatchAction::Resume => Action::Pause,
@@ -84,7 +84,7 @@ fn authority(action: &BatchAction) -> Action {
 impl<E: Environment> Service<E> {
     /// Listing must be allowed as well, for the answer tells how many there are.
     pub async fn start_batch(&self, _: Caller, request: StartBatch) -> Result<BatchStarted> {
-        self.access().require(authority(&request.action))?;
+        self.access().require(required_action(&request.action))?;
         self.check_batch_filter(request.filter.workflow.as_deref())?;
         let filter = validate::filter(request.filter)?;
         match &request.action {

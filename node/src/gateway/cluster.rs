@@ -50,7 +50,7 @@ impl<E: Environment> Service<E> {
         self.access().audit(&Change { group: Some(what), ..Change::of_node("transfer", to) }, given)
     }
 
-    pub async fn raise(&self, _: Caller, intent: Intent) -> Result<Raised> {
+    pub async fn upgrade_format(&self, _: Caller, intent: Intent) -> Result<Raised> {
         let raised = self.engine().raise(intent).await;
         if intent == Intent::Try {
             self.access().skip_audit();

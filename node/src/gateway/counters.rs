@@ -13,12 +13,16 @@ use prometheus::{Registry, TextEncoder};
 use super::service::Health;
 use crate::telemetry::gauges;
 
+#[allow(deprecated)]
+#[doc(hidden)]
+pub use crate::deprecated::{Surface, UnderWay};
+
 /// Media type of the Prometheus text format.
 pub(crate) const METRICS_MEDIA_TYPE: &str = "text/plain; version=0.0.4; charset=utf-8";
 
 /// The protocol of a request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Surface {
+pub enum Protocol {
     /// HTTP; the status is HTTP's.
     Http,
     /// gRPC; the status is the number of gRPC's code.
@@ -73,9 +77,9 @@ impl Default for Counters {
 
 /// An HTTP request in flight.
 #[derive(Debug)]
-pub struct UnderWay<'a>(&'a Counters);
+pub struct InFlightGuard<'a>(&'a Counters);
 
-impl Drop for UnderWay<'_> {
+impl Drop for InFlightGuard<'_> {
     fn drop(&mut self) {
         self.0.under_way.add(-1, &[]);
     }
@@ -126,17 +130,17 @@ impl Counters {
     }
 
     /// Counts a request as in flight for as long as the guard lives.
-    pub fn begin(&self) -> UnderWay<'_> {
+    pub fn begin(&self) -> InFlightGuard<'_> {
         self.under_way.add(1, &[]);
-        UnderWay(self)
+        InFlightGuard(self)
     }
 
     /// Counts a request. `route` is the pattern, never what a caller wrote.
-    pub fn request(&self, surface: Surface, route: &str, status: u16) {
+    pub fn request(&self, protocol: Protocol, route: &str, status: u16) {
         let (route, status) = (KeyValue::new("route", route.to_owned()), i64::from(status));
-        match surface {
-            Surface::Http => self.http_requests.add(1, &[route, KeyValue::new("status", status)]),
-            Surface::Grpc => self.grpc_requests.add(1, &[KeyValue::new("code", status), route]),
+        match protocol {
+            Protocol::Http => self.http_requests.add(1, &[route, KeyValue::new("status", status)]),
+            Protocol::Grpc => self.grpc_requests.add(1, &[KeyValue::new("code", status), route]),
         }
     }
 

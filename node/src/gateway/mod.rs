@@ -34,7 +34,11 @@ pub mod status;
 mod validate;
 mod workers;
 
-pub use service::{Service, Standing};
+pub use service::{Lifecycle, Service};
+
+#[allow(deprecated)]
+#[doc(hidden)]
+pub use crate::deprecated::Standing;
 
 /// The version of the API, in every answer.
 pub const API_VERSION: &str = "orbit-api/1";

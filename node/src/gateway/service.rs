@@ -19,6 +19,10 @@ use super::caller::Caller;
 use super::counters::Counters;
 use super::validate;
 
+#[allow(deprecated)]
+#[doc(hidden)]
+pub use crate::deprecated::Standing;
+
 /// How many executions or events a page holds when nothing is said, and at most.
 const LIST: (u64, u64) = (50, 1_000);
 const HISTORY: (u64, u64) = (1_000, 10_000);
@@ -26,16 +30,16 @@ const HISTORY: (u64, u64) = (1_000, 10_000);
 const WAIT_MS: (u64, u64) = (30_000, 300_000);
 const QUERY_MS: (u64, u64) = (0, 300_000);
 
-/// How far the node is.
+/// Lifecycle phase of a node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Standing {
-    /// It opens its data.
+pub enum Lifecycle {
+    /// Opening its data.
     Starting,
-    /// It takes requests.
+    /// Accepting requests.
     Started,
-    /// It gives its leaderships away and finishes what it has.
+    /// Transferring leadership and finishing in-flight work.
     Draining,
-    /// Its connections end, each after the answer that is under way.
+    /// Closing each connection after its current response.
     Closing,
 }
 
@@ -57,8 +61,8 @@ pub struct Parts<E: Environment> {
     pub limits: Limits,
     /// What the node is called.
     pub node: String,
-    /// How far it is.
-    pub standing: watch::Receiver<Standing>,
+    /// Current lifecycle phase.
+    pub standing: watch::Receiver<Lifecycle>,
     /// Set to tell the node to go away.
     pub drain: watch::Sender<bool>,
     /// What is counted.
@@ -163,7 +167,7 @@ impl<E: Environment> Service<E> {
     async fn closing(&self) {
         let mut standing = self.0.standing.clone();
         // Nobody is left who could say so: the node has gone.
-        let _ = standing.wait_for(|standing| *standing == Standing::Closing).await;
+        let _ = standing.wait_for(|standing| *standing == Lifecycle::Closing).await;
     }
 
     pub(super) fn payload(&self, field: &str, payload: &Payload) -> Result<()> {
@@ -176,9 +180,9 @@ impl<E: Environment> Service<E> {
     pub fn health(&self) -> Health {
         let reason = self.engine().cut_off();
         let status = match *self.0.standing.borrow() {
-            Standing::Draining | Standing::Closing => "draining",
-            Standing::Started if reason.is_some() => "cut_off",
-            Standing::Started if *self.engine().ready().borrow() => "ok",
+            Lifecycle::Draining | Lifecycle::Closing => "draining",
+            Lifecycle::Started if reason.is_some() => "cut_off",
+            Lifecycle::Started if *self.engine().ready().borrow() => "ok",
             _ => "starting",
         };
         let condition = self.engine().condition();

@@ -29,7 +29,7 @@ use tonic::service::Routes;
 use uuid::Uuid;
 
 use crate::config::Config;
-use crate::gateway::http::refusal;
+use crate::gateway::http::error_response;
 
 /// Interval between attempts to join.
 const SEED_POLL_INTERVAL: Duration = Duration::from_secs(1);
@@ -107,7 +107,7 @@ impl Bootstrap {
         Router::new()
             .route("/v1/cluster/init", post(init))
             .route("/v1/cluster/join", post(join))
-            .fallback(|| async { refusal(&no_cluster_error()) })
+            .fallback(|| async { error_response(&no_cluster_error()) })
             .with_state(self.sender.clone())
     }
 
@@ -231,7 +231,7 @@ fn no_cluster_error() -> Error {
 }
 
 fn unavailable<T>(_: T) -> Response {
-    refusal(&Error::new(Code::NoLeader, "this node is shutting down or joining a cluster; retry the request"))
+    error_response(&Error::new(Code::NoLeader, "this node is shutting down or joining a cluster; retry the request"))
 }
 
 async fn init(State(commands): State<mpsc::Sender<Command>>) -> Response {
@@ -241,7 +241,7 @@ async fn init(State(commands): State<mpsc::Sender<Command>>) -> Response {
     }
     match answer.await {
         Ok(Ok(founded)) => Json(founded).into_response(),
-        Ok(Err(error)) => refusal(&error),
+        Ok(Err(error)) => error_response(&error),
         Err(closed) => unavailable(closed),
     }
 }
@@ -270,7 +270,7 @@ struct JoinBody {
 
 async fn join(State(commands): State<mpsc::Sender<Command>>, body: axum::body::Bytes) -> Response {
     let Ok(JoinBody { seeds }) = serde_json::from_slice(&body) else {
-        return refusal(&Error::new(Code::InvalidRequest, "seeds: a list of host:port is expected"));
+        return error_response(&Error::new(Code::InvalidRequest, "seeds: a list of host:port is expected"));
     };
     match commands.send(Command::Join(seeds.clone())).await {
         Ok(()) => Json(json!({ "seeds": seeds })).into_response(),

@@ -14,7 +14,7 @@ use orbit_raft::Environment;
 
 use crate::gateway::Service;
 use crate::gateway::counters::METRICS_MEDIA_TYPE;
-use crate::gateway::http::refusal;
+use crate::gateway::http::error_response;
 
 /// Time that a readiness probe waits for the node to catch up.
 const CATCH_UP_TIME_MAX: Duration = Duration::from_millis(900);
@@ -30,10 +30,10 @@ pub(super) fn router<E: Environment>(service: ServiceCell<E>) -> Router {
         .route("/readyz", get(ready::<E>).layer(Extension(Arc::new(AtomicBool::new(false)))))
         .route("/metrics", get(metrics::<E>))
         .fallback(|| async {
-            refusal(&Error::new(Code::NotFound, "this port serves /startupz, /livez, /readyz and /metrics"))
+            error_response(&Error::new(Code::NotFound, "this port serves /startupz, /livez, /readyz and /metrics"))
         })
         .method_not_allowed_fallback(|| async {
-            refusal(&Error::new(Code::MethodNotAllowed, "this route is read-only"))
+            error_response(&Error::new(Code::MethodNotAllowed, "this route is read-only"))
         })
         .with_state(service)
 }
@@ -67,6 +67,6 @@ async fn metrics<E: Environment>(State(service): State<ServiceCell<E>>) -> Respo
     let Some(service) = service.get() else { return probe_response(false, "starting\n") };
     match service.scrape().await {
         Ok(text) => ([(header::CONTENT_TYPE, METRICS_MEDIA_TYPE)], text).into_response(),
-        Err(error) => refusal(&error),
+        Err(error) => error_response(&error),
     }
 }

@@ -21,7 +21,7 @@ use super::health::{self, ServiceCell};
 use super::serve::{ListenerKind, serve};
 use super::{Security, files};
 use crate::config::Config;
-use crate::gateway::http::refusal;
+use crate::gateway::http::error_response;
 use orbit_actors::error::{Code, Error};
 
 /// A listener's accept loop.
@@ -56,7 +56,8 @@ pub(super) struct RouterSwitch(Arc<RwLock<Router>>);
 
 impl RouterSwitch {
     fn new() -> (Self, Router) {
-        let starting = || async { refusal(&Error::new(Code::NoLeader, "this node is starting; retry the request")) };
+        let starting =
+            || async { error_response(&Error::new(Code::NoLeader, "this node is starting; retry the request")) };
         let switch = Self(Arc::new(RwLock::new(Router::new().fallback(starting))));
         let router = Router::new().fallback_service(switch.clone());
         (switch, router)

@@ -58,7 +58,7 @@ pub(crate) use security::Security;
 use crate::builtin::{self, Worker};
 use crate::config::Config;
 use crate::gateway::guard::Names;
-use crate::gateway::{self, Service, Standing, grpc, http, service};
+use crate::gateway::{self, Lifecycle, Service, grpc, http, service};
 use crate::telemetry::{Telemetry, gauges};
 
 /// How long the engine may take to finish what it has.
@@ -96,10 +96,10 @@ pub struct Server {
     service: Service<Production>,
     engine: Engine<Production>,
     built_in: Worker,
-    standing: watch::Sender<Standing>,
+    standing: watch::Sender<Lifecycle>,
     /// Somebody has told the node to go away.
     drain: watch::Sender<bool>,
-    serving: grpc::Serving,
+    serving: grpc::HealthPublisher,
     telling: JoinHandle<()>,
     open: RunningListeners,
     data_dir: PathBuf,
@@ -221,7 +221,7 @@ impl Server {
         let create = founds.then(|| address.clone());
         let engine = Engine::open_traced(node, settings(config, address, with.cache_bytes), create, tracing).await?;
         let built_in = Worker::start(engine.clone(), identity.incarnation, http_task(config))?;
-        let (standing, heard) = watch::channel(Standing::Started);
+        let (standing, heard) = watch::channel(Lifecycle::Started);
         let limits = service::Limits {
             payload_bytes_max: config.payload_bytes_max,
             request_bytes_max: config.request_bytes_max,
@@ -315,13 +315,13 @@ impl Server {
     /// [`orbit_raft::disk::end_process`].
     pub async fn stop(self) -> Result<(), StillOpen> {
         let Self { service, engine, built_in, standing, serving, telling, open, .. } = self;
-        standing.send_replace(Standing::Draining);
+        standing.send_replace(Lifecycle::Draining);
         telling.abort();
         serving.set(false).await;
         // Others lead before anything is cut off here; alone there is nobody to take over.
         engine.give_leaderships_away(GIVE_AWAY_TIME_MAX).await;
         engine.drain();
-        standing.send_replace(Standing::Closing);
+        standing.send_replace(Lifecycle::Closing);
         let RunningListeners { http, grpc, peer, health, .. } = open;
         tokio::join!(http.stop(), grpc.stop(), built_in.stop());
         let ended = tokio::time::timeout(FINISH_TIME_MAX, engine.shutdown()).await;
@@ -372,7 +372,7 @@ fn names(config: &Config) -> gateway::guard::Names {
 }
 
 /// Publishes readiness to the gRPC health service.
-async fn publish_readiness(mut ready: watch::Receiver<bool>, serving: grpc::Serving) {
+async fn publish_readiness(mut ready: watch::Receiver<bool>, serving: grpc::HealthPublisher) {
     loop {
         let now = *ready.borrow_and_update();
         serving.set(now).await;

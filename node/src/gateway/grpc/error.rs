@@ -44,19 +44,18 @@ fn cut(message: &str) -> String {
     }
 }
 
-/// Gives an answer that ends with an error of the library below — a frame that is none, a method that is not there —
-/// the form that our own errors have.
-pub(super) fn coded(response: Response) -> Response {
+/// Adds an Orbit error code to tonic's own errors, such as a malformed frame or an unknown method.
+pub(super) fn with_error_code(response: Response) -> Response {
     match Status::from_header_map(response.headers()) {
         Some(below) if below.code() != Grpc::Ok && !response.headers().contains_key(CODE_METADATA) => {
-            from_below(&below).into_http()
+            from_transport(&below).into_http()
         }
         _ => response,
     }
 }
 
-/// An error of the library below as one of ours.
-pub(super) fn from_below(below: &Status) -> Status {
+/// Converts one of tonic's own errors.
+pub(super) fn from_transport(below: &Status) -> Status {
     if below.metadata().contains_key(CODE_METADATA) {
         return below.clone();
     }

@@ -28,11 +28,15 @@ mod worker;
 
 use super::access::{AccessControl, MiddlewareState};
 use super::caller::Action;
-use super::counters::Surface;
+use super::counters::Protocol;
 use super::guard::{self, Names};
 use super::permission::Permission;
 use super::status::error_code;
 use super::{Service, request_span};
+
+#[allow(deprecated)]
+#[doc(hidden)]
+pub use crate::deprecated::Serving;
 
 /// Names of the services whose health is told, beside the node as a whole (the empty name).
 const SERVICES: [&str; 3] = ["", "orbit.api.v1.OrbitService", "orbit.worker.v1.WorkerService"];
@@ -44,22 +48,22 @@ const STANDARD: [&str; 3] =
 /// Longest health request. It needs no credential, and holds only a service name.
 const HEALTH_BYTES_MAX: usize = 1_024;
 
-/// Tells clients of `grpc.health.v1` whether the node takes requests.
+/// Publishes the node's readiness through `grpc.health.v1`.
 #[derive(Clone)]
-pub struct Serving(HealthReporter);
+pub struct HealthPublisher(HealthReporter);
 
-impl std::fmt::Debug for Serving {
+impl std::fmt::Debug for HealthPublisher {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         f.write_str("Serving")
     }
 }
 
-impl Serving {
-    /// Says whether it does.
+impl HealthPublisher {
+    /// Sets the serving status.
     pub async fn set(&self, serving: bool) {
-        use tonic_health::ServingStatus::{NotServing, Serving};
+        use tonic_health::ServingStatus::{HealthPublisher, NotServing};
         for service in SERVICES {
-            self.0.set_service_status(service, if serving { Serving } else { NotServing }).await;
+            self.0.set_service_status(service, if serving { HealthPublisher } else { NotServing }).await;
         }
     }
 }
@@ -89,7 +93,7 @@ fn reflection() -> tonic_reflection::server::Builder<'static> {
 ///
 /// # Errors
 /// The descriptors that are built in are no descriptors.
-pub fn router<E: Environment>(service: Service<E>, names: Names) -> Result<(Router, Serving), DescriptorError> {
+pub fn router<E: Environment>(service: Service<E>, names: Names) -> Result<(Router, HealthPublisher), DescriptorError> {
     secured_router(service, names, Arc::default())
 }
 
@@ -97,7 +101,7 @@ pub(crate) fn secured_router<E: Environment>(
     service: Service<E>,
     names: Names,
     access: Arc<AccessControl>,
-) -> Result<(Router, Serving), DescriptorError> {
+) -> Result<(Router, HealthPublisher), DescriptorError> {
     let bytes_max = service.limits().request_bytes_max;
     let (reporter, health) = health_reporter();
     let worker = WorkerServiceServer::new(worker::Workers(service.clone())).max_decoding_message_size(bytes_max);
@@ -109,9 +113,9 @@ pub(crate) fn secured_router<E: Environment>(
     let state = Arc::new(MiddlewareState { service, names, access });
     let router = routes
         .into_axum_router()
-        .layer(map_response(|response| async { error::coded(response) }))
+        .layer(map_response(|response| async { error::with_error_code(response) }))
         .layer(from_fn_with_state(state, middleware));
-    Ok((router, Serving(reporter)))
+    Ok((router, HealthPublisher(reporter)))
 }
 
 /// Applies the host check and access control, and records the request.
@@ -134,7 +138,7 @@ async fn middleware<E: Environment>(
     let status = Status::from_header_map(response.headers()).map_or(tonic::Code::Ok, |status| status.code());
     let code = error_code(&response);
     request_span::finish_grpc(&span, status, code);
-    counters.request(Surface::Grpc, route, status as u16);
+    counters.request(Protocol::Grpc, route, status as u16);
     code.inspect(|code| counters.rejection(code));
     response
 }

@@ -29,9 +29,9 @@ use crate::gateway::cluster::intent;
 /// Answers clients.
 pub(super) struct Clients<E: Environment>(pub(super) Service<E>);
 
-type Answer<T> = Result<Response<T>, Status>;
+type RpcResult<T> = Result<Response<T>, Status>;
 
-fn answer<T>(result: orbit_actors::error::Result<T>) -> Answer<T> {
+fn respond<T>(result: orbit_actors::error::Result<T>) -> RpcResult<T> {
     result.map(Response::new).map_err(|error| status(&error))
 }
 
@@ -44,7 +44,7 @@ impl<E: Environment> OrbitService for Clients<E> {
     async fn register_workflows(
         &self,
         request: Request<RegisterWorkflowsRequest>,
-    ) -> Answer<RegisterWorkflowsResponse> {
+    ) -> RpcResult<RegisterWorkflowsResponse> {
         let service = for_caller(&self.0, &request)?;
         let RegisterWorkflowsRequest { source, format } = request.into_inner();
         let format = match format.as_str() {
@@ -52,28 +52,28 @@ impl<E: Environment> OrbitService for Clients<E> {
             "json" => Format::Json,
             other => {
                 let message = format!("`format` is {other:?}; expected `yaml` or `json`");
-                return answer(Err(Error::new(Code::InvalidRequest, message)));
+                return respond(Err(Error::new(Code::InvalidRequest, message)));
             }
         };
         let registered = service.deploy(CALLER, &source, format).await;
-        answer(registered.map(|workflows| RegisterWorkflowsResponse {
+        respond(registered.map(|workflows| RegisterWorkflowsResponse {
             workflows: workflows.into_iter().map(convert::workflow).collect(),
         }))
     }
 
-    async fn list_workflows(&self, request: Request<ListWorkflowsRequest>) -> Answer<ListWorkflowsResponse> {
+    async fn list_workflows(&self, request: Request<ListWorkflowsRequest>) -> RpcResult<ListWorkflowsResponse> {
         let service = for_caller(&self.0, &request)?;
         let workflows = service.workflows(CALLER).await;
-        answer(workflows.map(|workflows| ListWorkflowsResponse {
+        respond(workflows.map(|workflows| ListWorkflowsResponse {
             workflows: workflows.into_iter().map(convert::workflow_summary).collect(),
         }))
     }
 
-    async fn get_workflow(&self, request: Request<GetWorkflowRequest>) -> Answer<GetWorkflowResponse> {
+    async fn get_workflow(&self, request: Request<GetWorkflowRequest>) -> RpcResult<GetWorkflowResponse> {
         let service = for_caller(&self.0, &request)?;
         let GetWorkflowRequest { name, version, source } = request.into_inner();
         let stored = service.workflow(CALLER, &name, version.as_deref()).await;
-        answer(stored.map(|stored| GetWorkflowResponse {
+        respond(stored.map(|stored| GetWorkflowResponse {
             name: stored.name,
             version: stored.version,
             definition_hash: stored.definition_hash,
@@ -81,7 +81,7 @@ impl<E: Environment> OrbitService for Clients<E> {
         }))
     }
 
-    async fn start_execution(&self, request: Request<StartExecutionRequest>) -> Answer<StartExecutionResponse> {
+    async fn start_execution(&self, request: Request<StartExecutionRequest>) -> RpcResult<StartExecutionResponse> {
         let service = for_caller(&self.0, &request)?;
         let traceparent = traceparent(&request);
         let request = request.into_inner();
@@ -98,40 +98,40 @@ impl<E: Environment> OrbitService for Clients<E> {
                 traceparent,
             },
         );
-        answer(started.await.map(|started| StartExecutionResponse {
+        respond(started.await.map(|started| StartExecutionResponse {
             execution_id: started.execution_id,
             run: started.run,
             created: started.created,
         }))
     }
 
-    async fn list_executions(&self, request: Request<ListExecutionsRequest>) -> Answer<ListExecutionsResponse> {
+    async fn list_executions(&self, request: Request<ListExecutionsRequest>) -> RpcResult<ListExecutionsResponse> {
         let service = for_caller(&self.0, &request)?;
         let request = request.into_inner();
         let limit = request.limit.map(u64::from);
         let request = convert::list(request).map_err(|error| status(&error))?;
         let page = service.list(CALLER, request, limit).await.map_err(|error| status(&error))?;
         let executions: Result<Vec<_>, Error> = page.executions.iter().map(convert::summary).collect();
-        answer(executions.map(|executions| ListExecutionsResponse {
+        respond(executions.map(|executions| ListExecutionsResponse {
             executions,
             next_cursor: page.next_cursor,
             as_of_ms: page.as_of_ms,
         }))
     }
 
-    async fn get_execution(&self, request: Request<GetExecutionRequest>) -> Answer<ExecutionState> {
+    async fn get_execution(&self, request: Request<GetExecutionRequest>) -> RpcResult<ExecutionState> {
         let service = for_caller(&self.0, &request)?;
         let GetExecutionRequest { execution_id, run } = request.into_inner();
-        answer(service.show(CALLER, &execution_id, run).await.and_then(|state| convert::state(&state)))
+        respond(service.show(CALLER, &execution_id, run).await.and_then(|state| convert::state(&state)))
     }
 
-    async fn get_history(&self, request: Request<GetHistoryRequest>) -> Answer<GetHistoryResponse> {
+    async fn get_history(&self, request: Request<GetHistoryRequest>) -> RpcResult<GetHistoryResponse> {
         let service = for_caller(&self.0, &request)?;
         let GetHistoryRequest { execution_id, run, from, limit } = request.into_inner();
         let page = service.history(CALLER, &execution_id, run, from, limit.map(u64::from)).await;
         let page = page.map_err(|error| status(&error))?;
         let events: Result<Vec<_>, Error> = page.events.iter().map(convert::json).collect();
-        answer(events.map(|events| GetHistoryResponse {
+        respond(events.map(|events| GetHistoryResponse {
             execution_id: page.execution_id,
             run: page.run,
             events,
@@ -139,93 +139,93 @@ impl<E: Environment> OrbitService for Clients<E> {
         }))
     }
 
-    async fn wait_execution(&self, request: Request<WaitExecutionRequest>) -> Answer<ExecutionState> {
+    async fn wait_execution(&self, request: Request<WaitExecutionRequest>) -> RpcResult<ExecutionState> {
         let service = for_caller(&self.0, &request)?;
         let WaitExecutionRequest { execution_id, timeout_ms } = request.into_inner();
-        answer(service.wait(CALLER, &execution_id, timeout_ms).await.and_then(|state| convert::state(&state)))
+        respond(service.wait(CALLER, &execution_id, timeout_ms).await.and_then(|state| convert::state(&state)))
     }
 
-    async fn cancel_execution(&self, request: Request<CancelExecutionRequest>) -> Answer<ExecutionState> {
+    async fn cancel_execution(&self, request: Request<CancelExecutionRequest>) -> RpcResult<ExecutionState> {
         let service = for_caller(&self.0, &request)?;
         let CancelExecutionRequest { execution_id, reason, force } = request.into_inner();
-        answer(service.cancel(CALLER, &execution_id, &reason, force).await.and_then(|state| convert::state(&state)))
+        respond(service.cancel(CALLER, &execution_id, &reason, force).await.and_then(|state| convert::state(&state)))
     }
 
-    async fn signal_execution(&self, request: Request<SignalExecutionRequest>) -> Answer<SignalExecutionResponse> {
+    async fn signal_execution(&self, request: Request<SignalExecutionRequest>) -> RpcResult<SignalExecutionResponse> {
         let service = for_caller(&self.0, &request)?;
         let traceparent = traceparent(&request);
         let request = convert::signal(request.into_inner(), traceparent).map_err(|error| status(&error))?;
-        answer(service.signal(CALLER, request).await.map(convert::signalled))
+        respond(service.signal(CALLER, request).await.map(convert::signalled))
     }
 
-    async fn query_execution(&self, request: Request<QueryExecutionRequest>) -> Answer<QueryExecutionResponse> {
+    async fn query_execution(&self, request: Request<QueryExecutionRequest>) -> RpcResult<QueryExecutionResponse> {
         let service = for_caller(&self.0, &request)?;
         let QueryExecutionRequest { execution_id, query, wait_ms } = request.into_inner();
-        answer(service.query(CALLER, &execution_id, &query, wait_ms).await.and_then(convert::query_answer))
+        respond(service.query(CALLER, &execution_id, &query, wait_ms).await.and_then(convert::query_answer))
     }
 
-    async fn pause_execution(&self, request: Request<PauseExecutionRequest>) -> Answer<ExecutionState> {
+    async fn pause_execution(&self, request: Request<PauseExecutionRequest>) -> RpcResult<ExecutionState> {
         let service = for_caller(&self.0, &request)?;
         let PauseExecutionRequest { execution_id } = request.into_inner();
-        answer(service.pause(CALLER, &execution_id).await.and_then(|state| convert::state(&state)))
+        respond(service.pause(CALLER, &execution_id).await.and_then(|state| convert::state(&state)))
     }
 
-    async fn resume_execution(&self, request: Request<ResumeExecutionRequest>) -> Answer<ExecutionState> {
+    async fn resume_execution(&self, request: Request<ResumeExecutionRequest>) -> RpcResult<ExecutionState> {
         let service = for_caller(&self.0, &request)?;
         let ResumeExecutionRequest { execution_id } = request.into_inner();
-        answer(service.resume(CALLER, &execution_id).await.and_then(|state| convert::state(&state)))
+        respond(service.resume(CALLER, &execution_id).await.and_then(|state| convert::state(&state)))
     }
 
-    async fn redrive_execution(&self, request: Request<RedriveExecutionRequest>) -> Answer<ExecutionState> {
+    async fn redrive_execution(&self, request: Request<RedriveExecutionRequest>) -> RpcResult<ExecutionState> {
         let service = for_caller(&self.0, &request)?;
         let request = convert::redrive(request.into_inner()).map_err(|error| status(&error))?;
-        answer(service.redrive(CALLER, request).await.and_then(|state| convert::state(&state)))
+        respond(service.redrive(CALLER, request).await.and_then(|state| convert::state(&state)))
     }
 
-    async fn delete_execution(&self, request: Request<DeleteExecutionRequest>) -> Answer<DeleteExecutionResponse> {
+    async fn delete_execution(&self, request: Request<DeleteExecutionRequest>) -> RpcResult<DeleteExecutionResponse> {
         let service = for_caller(&self.0, &request)?;
         let DeleteExecutionRequest { execution_id } = request.into_inner();
-        answer(service.delete(CALLER, &execution_id).await.map(|()| DeleteExecutionResponse {}))
+        respond(service.delete(CALLER, &execution_id).await.map(|()| DeleteExecutionResponse {}))
     }
 
-    async fn start_batch(&self, request: Request<StartBatchRequest>) -> Answer<StartBatchResponse> {
+    async fn start_batch(&self, request: Request<StartBatchRequest>) -> RpcResult<StartBatchResponse> {
         let service = for_caller(&self.0, &request)?;
         let request = convert::start_batch(request.into_inner()).map_err(|error| status(&error))?;
-        answer(service.start_batch(CALLER, request).await.map(|started| StartBatchResponse {
+        respond(service.start_batch(CALLER, request).await.map(|started| StartBatchResponse {
             batch_id: started.batch_id,
             total: started.total,
             at_least: started.at_least,
         }))
     }
 
-    async fn get_batch(&self, request: Request<GetBatchRequest>) -> Answer<Batch> {
+    async fn get_batch(&self, request: Request<GetBatchRequest>) -> RpcResult<Batch> {
         let service = for_caller(&self.0, &request)?;
-        answer(service.batch(CALLER, &request.into_inner().batch_id).await.map(convert::batch))
+        respond(service.batch(CALLER, &request.into_inner().batch_id).await.map(convert::batch))
     }
 
-    async fn stop_batch(&self, request: Request<StopBatchRequest>) -> Answer<Batch> {
+    async fn stop_batch(&self, request: Request<StopBatchRequest>) -> RpcResult<Batch> {
         let service = for_caller(&self.0, &request)?;
-        answer(service.stop_batch(CALLER, &request.into_inner().batch_id).await.map(convert::batch))
+        respond(service.stop_batch(CALLER, &request.into_inner().batch_id).await.map(convert::batch))
     }
 
-    async fn get_cluster(&self, request: Request<GetClusterRequest>) -> Answer<Cluster> {
+    async fn get_cluster(&self, request: Request<GetClusterRequest>) -> RpcResult<Cluster> {
         let service = for_caller(&self.0, &request)?;
-        answer(service.cluster(CALLER).await.map(convert::cluster))
+        respond(service.cluster(CALLER).await.map(convert::cluster))
     }
 
-    async fn get_cluster_plan(&self, request: Request<GetClusterPlanRequest>) -> Answer<ClusterPlan> {
+    async fn get_cluster_plan(&self, request: Request<GetClusterPlanRequest>) -> RpcResult<ClusterPlan> {
         let service = for_caller(&self.0, &request)?;
         let GetClusterPlanRequest { without, lost } = request.into_inner();
-        answer(service.plan(CALLER, without, lost).await.map(convert::plan))
+        respond(service.plan(CALLER, without, lost).await.map(convert::plan))
     }
 
     async fn transfer_leadership(
         &self,
         request: Request<TransferLeadershipRequest>,
-    ) -> Answer<TransferLeadershipResponse> {
+    ) -> RpcResult<TransferLeadershipResponse> {
         let service = for_caller(&self.0, &request)?;
         let TransferLeadershipRequest { shard, to, hold_ms } = request.into_inner();
-        answer(service.transfer(CALLER, shard, to, hold_ms).await.map(|given| TransferLeadershipResponse {
+        respond(service.transfer(CALLER, shard, to, hold_ms).await.map(|given| TransferLeadershipResponse {
             shard: given.shard.map(u32::from),
             from: given.from,
             to: given.to,
@@ -233,26 +233,26 @@ impl<E: Environment> OrbitService for Clients<E> {
         }))
     }
 
-    async fn leave_cluster(&self, request: Request<LeaveClusterRequest>) -> Answer<Cluster> {
+    async fn leave_cluster(&self, request: Request<LeaveClusterRequest>) -> RpcResult<Cluster> {
         let service = for_caller(&self.0, &request)?;
         let LeaveClusterRequest { node_id, lost } = request.into_inner();
         service.leave(CALLER, node_id, lost).await.map_err(|error| status(&error))?;
-        answer(service.cluster(CALLER).await.map(convert::cluster))
+        respond(service.cluster(CALLER).await.map(convert::cluster))
     }
 
-    async fn raise_cluster(&self, request: Request<RaiseClusterRequest>) -> Answer<RaiseClusterResponse> {
+    async fn raise_cluster(&self, request: Request<RaiseClusterRequest>) -> RpcResult<RaiseClusterResponse> {
         let service = for_caller(&self.0, &request)?;
-        let asked = service.raise(CALLER, intent(request.into_inner().dry_run)).await;
-        answer(asked.map(|Raised { from, to, raised }| RaiseClusterResponse { from, to, raised }))
+        let asked = service.upgrade_format(CALLER, intent(request.into_inner().dry_run)).await;
+        respond(asked.map(|Raised { from, to, raised }| RaiseClusterResponse { from, to, raised }))
     }
 
-    async fn drain_node(&self, request: Request<DrainNodeRequest>) -> Answer<DrainNodeResponse> {
+    async fn drain_node(&self, request: Request<DrainNodeRequest>) -> RpcResult<DrainNodeResponse> {
         let service = for_caller(&self.0, &request)?;
-        answer(service.drain(CALLER).map(|()| DrainNodeResponse {}))
+        respond(service.drain(CALLER).map(|()| DrainNodeResponse {}))
     }
 
-    async fn check_cluster(&self, request: Request<CheckClusterRequest>) -> Answer<CheckReport> {
+    async fn check_cluster(&self, request: Request<CheckClusterRequest>) -> RpcResult<CheckReport> {
         let service = for_caller(&self.0, &request)?;
-        answer(service.check(CALLER, request.into_inner().shard).await.map(convert::check))
+        respond(service.check(CALLER, request.into_inner().shard).await.map(convert::check))
     }
 }

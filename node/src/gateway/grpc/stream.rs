@@ -5,7 +5,7 @@
 //!   worker ◀── tasks ─ cancels ─ acks ─ drain ◀──────────── engine        what is ready together goes together
 //! ```
 //!
-//! Results and heartbeats are under way many at a time, [`UNDER_WAY_MAX`] at most; while as many are, no further
+//! Results and heartbeats are under way many at a time, [`IN_FLIGHT_MAX`] at most; while as many are, no further
 //! message is read, so a worker that sends faster than the cluster commits is slowed down and nothing piles up. A
 //! worker that does not read for [`UNREAD_MAX`] is cut off.
 //!
@@ -30,7 +30,7 @@ use tokio_stream::wrappers::ReceiverStream;
 use tonic::{Status, Streaming};
 
 use super::convert::{self, payload};
-use super::error::{from_below, status};
+use super::error::{from_transport, status};
 use crate::gateway::Service;
 use crate::gateway::caller::CALLER;
 
@@ -38,21 +38,21 @@ use crate::gateway::caller::CALLER;
 const HELLO_TIME_MAX: Duration = Duration::from_secs(10);
 /// How long the worker may leave messages unread.
 const UNREAD_MAX: Duration = Duration::from_secs(30);
-/// How many results and heartbeats are under way.
-const UNDER_WAY_MAX: usize = 1_024;
+/// Limit of results and heartbeats in flight.
+const IN_FLIGHT_MAX: usize = 1_024;
 /// How many messages wait for the worker.
 const MESSAGES_WAITING_MAX: usize = 4;
-/// How many deliveries and answers go into one message.
-const TOGETHER_MAX: usize = 256;
+/// Limit of deliveries and replies per message.
+const BATCH_MAX: usize = 256;
 /// About how many bytes of tasks go into one message; clients refuse more than four MiB.
 const MESSAGE_BYTES_MAX: usize = 3 << 20;
 /// What a task takes beside its payloads.
 const TASK_BYTES: usize = 1 << 10;
 
-type Answers = mpsc::Sender<Result<NodeMessage, Status>>;
+type ReplySender = mpsc::Sender<Result<NodeMessage, Status>>;
 
-/// What a result or a heartbeat came to.
-enum Answer {
+/// Reply to a result or heartbeat.
+enum Reply {
     Ack(Ack),
     Cancel(Vec<String>),
     /// The session is over.
@@ -67,7 +67,7 @@ pub(super) async fn open<E: Environment>(
     let invalid = |message: &str| status(&Error::new(Code::InvalidRequest, message));
     let first = tokio::time::timeout(HELLO_TIME_MAX, incoming.message()).await;
     let first = first.map_err(|_| invalid("no hello received; a stream must begin with one"))?;
-    let mut first = first.map_err(|below| from_below(&below))?.unwrap_or_default();
+    let mut first = first.map_err(|below| from_transport(&below))?.unwrap_or_default();
     let Some(hello) = first.hello.take() else {
         return Err(invalid("the first message of a stream must have a hello"));
     };
@@ -78,7 +78,7 @@ pub(super) async fn open<E: Environment>(
     // There is room: it is the first.
     let _ = answers.try_send(Ok(welcome));
     let stream =
-        WorkerStream { service, connection, answers, queued: VecDeque::new(), under_way: FuturesUnordered::new() };
+        WorkerStream { service, connection, answers, queued: VecDeque::new(), in_flight: FuturesUnordered::new() };
     tokio::spawn(stream.serve(first, incoming));
     Ok(ReceiverStream::new(waiting))
 }
@@ -93,19 +93,19 @@ enum Work {
 struct WorkerStream<E: Environment> {
     service: Service<E>,
     connection: Connection,
-    answers: Answers,
+    answers: ReplySender,
     /// What came with the last message and is not under way yet.
     queued: VecDeque<Work>,
-    under_way: FuturesUnordered<BoxFuture<'static, Answer>>,
+    in_flight: FuturesUnordered<BoxFuture<'static, Reply>>,
 }
 
-/// Why a stream ends.
-enum End {
-    /// The worker has said everything: answers still go out.
+/// Reason for closing a stream.
+enum CloseReason {
+    /// The worker closed its side. Pending replies are still sent.
     Finished,
-    /// Nobody listens any more.
+    /// The worker is disconnected.
     Gone,
-    /// The worker hears why.
+    /// An error that is sent to the worker.
     Refused(Status),
 }
 
@@ -117,53 +117,53 @@ impl<E: Environment> WorkerStream<E> {
                 let service = self.service.clone();
                 tokio::select! {
                     biased;
-                    error = service.access().revoked() => End::Refused(status(&error)),
-                    end = self.until_the_end(&mut incoming) => end,
+                    error = service.access().revoked() => CloseReason::Refused(status(&error)),
+                    end = self.run(&mut incoming) => end,
                 }
             }
         };
-        let Self { connection, answers, mut queued, mut under_way, service } = self;
+        let Self { connection, answers, mut queued, mut in_flight, service } = self;
         // Only now goes back what was not received: results of the last message may name it.
         drop(connection);
         drop(incoming);
-        if let End::Refused(status) = end {
+        if let CloseReason::Refused(status) = end {
             let _ = tokio::time::timeout(UNREAD_MAX, answers.send(Err(status))).await;
         }
         // Results that have arrived count, whether or not anybody hears it.
         loop {
-            while under_way.len() < UNDER_WAY_MAX
+            while in_flight.len() < IN_FLIGHT_MAX
                 && let Some(work) = queued.pop_front()
             {
                 if matches!(work, Work::Result(_)) {
-                    under_way.push(carry_out(service.clone(), String::new(), work));
+                    in_flight.push(process(service.clone(), String::new(), work));
                 }
             }
-            let Some(answer) = under_way.next().await else { return };
-            let message = collect(&mut under_way, answer, NodeMessage::default());
+            let Some(answer) = in_flight.next().await else { return };
+            let message = collect(&mut in_flight, answer, NodeMessage::default());
             if let Ok(message) = message {
                 let _ = tokio::time::timeout(UNREAD_MAX, answers.send(Ok(message))).await;
             }
         }
     }
 
-    async fn until_the_end(&mut self, incoming: &mut Streaming<WorkerMessage>) -> End {
+    async fn run(&mut self, incoming: &mut Streaming<WorkerMessage>) -> CloseReason {
         let mut deliveries = Vec::new();
         loop {
             self.begin();
-            let reads = self.queued.is_empty() && self.under_way.len() < UNDER_WAY_MAX;
+            let reads = self.queued.is_empty() && self.in_flight.len() < IN_FLIGHT_MAX;
             tokio::select! {
-                () = self.answers.closed() => return End::Gone,
-                Some(answer) = self.under_way.next() => {
-                    let message = match collect(&mut self.under_way, answer, NodeMessage::default()) {
+                () = self.answers.closed() => return CloseReason::Gone,
+                Some(answer) = self.in_flight.next() => {
+                    let message = match collect(&mut self.in_flight, answer, NodeMessage::default()) {
                         Ok(message) => message,
-                        Err(error) => return End::Refused(status(&error)),
+                        Err(error) => return CloseReason::Refused(status(&error)),
                     };
                     if let Err(end) = self.send(message).await { return end }
                 }
-                count = self.connection.deliveries.recv_many(&mut deliveries, TOGETHER_MAX) => {
+                count = self.connection.deliveries.recv_many(&mut deliveries, BATCH_MAX) => {
                     if count == 0 {
                         let message = "the session has ended on this node; reconnect";
-                        return End::Refused(status(&Error::new(Code::UnknownSession, message)));
+                        return CloseReason::Refused(status(&Error::new(Code::UnknownSession, message)));
                     }
                     for message in bundle(deliveries.drain(..)) {
                         if let Err(end) = self.send(message).await { return end }
@@ -171,18 +171,18 @@ impl<E: Environment> WorkerStream<E> {
                 }
                 message = incoming.message(), if reads => match message {
                     Ok(Some(message)) => if let Err(end) = self.take(message) { return end },
-                    Ok(None) => return End::Finished,
-                    Err(below) => return End::Refused(from_below(&below)),
+                    Ok(None) => return CloseReason::Finished,
+                    Err(below) => return CloseReason::Refused(from_transport(&below)),
                 }
             }
         }
     }
 
     /// Takes a message: slots and receipts at once, the rest is queued in its order.
-    fn take(&mut self, message: WorkerMessage) -> Result<(), End> {
+    fn take(&mut self, message: WorkerMessage) -> Result<(), CloseReason> {
         if message.hello.is_some() {
             let error = Error::new(Code::InvalidRequest, "only the first message of a stream may have a hello");
-            return Err(End::Refused(status(&error)));
+            return Err(CloseReason::Refused(status(&error)));
         }
         if message.slots > 0 {
             self.connection.offer_slots(message.slots);
@@ -198,53 +198,53 @@ impl<E: Environment> WorkerStream<E> {
 
     /// Sets under way what fits.
     fn begin(&mut self) {
-        while self.under_way.len() < UNDER_WAY_MAX
+        while self.in_flight.len() < IN_FLIGHT_MAX
             && let Some(work) = self.queued.pop_front()
         {
             let session = self.connection.session.worker_session_id.clone();
-            self.under_way.push(carry_out(self.service.clone(), session, work));
+            self.in_flight.push(process(self.service.clone(), session, work));
         }
     }
 
-    async fn send(&mut self, message: NodeMessage) -> Result<(), End> {
+    async fn send(&mut self, message: NodeMessage) -> Result<(), CloseReason> {
         if message == NodeMessage::default() {
             return Ok(());
         }
         match tokio::time::timeout(UNREAD_MAX, self.answers.send(Ok(message))).await {
             Ok(Ok(())) => Ok(()),
-            Ok(Err(_)) | Err(_) => Err(End::Gone),
+            Ok(Err(_)) | Err(_) => Err(CloseReason::Gone),
         }
     }
 }
 
 /// Puts what else is ready into one message with an answer.
 fn collect(
-    under_way: &mut FuturesUnordered<BoxFuture<'static, Answer>>,
-    first: Answer,
+    in_flight: &mut FuturesUnordered<BoxFuture<'static, Reply>>,
+    first: Reply,
     mut message: NodeMessage,
 ) -> Result<NodeMessage, Error> {
     let mut next = Some(first);
     while let Some(answer) = next {
         match answer {
-            Answer::Ack(ack) => message.acks.push(ack),
-            Answer::Cancel(tokens) => message.cancel.extend(tokens),
-            Answer::Lost(error) => return Err(error),
+            Reply::Ack(ack) => message.acks.push(ack),
+            Reply::Cancel(tokens) => message.cancel.extend(tokens),
+            Reply::Lost(error) => return Err(error),
         }
-        let full = message.acks.len() + message.cancel.len() >= TOGETHER_MAX;
-        next = if full { None } else { under_way.next().now_or_never().flatten() };
+        let full = message.acks.len() + message.cancel.len() >= BATCH_MAX;
+        next = if full { None } else { in_flight.next().now_or_never().flatten() };
     }
     Ok(message)
 }
 
-fn carry_out<E: Environment>(service: Service<E>, session: String, work: Work) -> BoxFuture<'static, Answer> {
+fn process<E: Environment>(service: Service<E>, session: String, work: Work) -> BoxFuture<'static, Reply> {
     match work {
-        Work::Result(result) => async move { Answer::Ack(result_of(&service, result).await) }.boxed(),
+        Work::Result(result) => async move { Reply::Ack(result_of(&service, result).await) }.boxed(),
         Work::Heartbeat(tokens) => async move {
             match service.heartbeat(CALLER, &session, Some(&tokens)).await {
-                Ok(alive) => Answer::Cancel(alive.cancel),
-                Err(error) if error.code == Code::UnknownSession => Answer::Lost(error),
+                Ok(alive) => Reply::Cancel(alive.cancel),
+                Err(error) if error.code == Code::UnknownSession => Reply::Lost(error),
                 // The next one comes soon.
-                Err(_) => Answer::Cancel(Vec::new()),
+                Err(_) => Reply::Cancel(Vec::new()),
             }
         }
         .boxed(),
@@ -252,8 +252,8 @@ fn carry_out<E: Environment>(service: Service<E>, session: String, work: Work) -
             // What is no JSON is left out; that the worker lives counts all the same.
             let details = details.and_then(|details| payload("details", &details, "null").ok());
             match service.task_heartbeat(CALLER, &token, details).await {
-                Ok(alive) if alive.cancel || !alive.accepted => Answer::Cancel(vec![token]),
-                _ => Answer::Cancel(Vec::new()),
+                Ok(alive) if alive.cancel || !alive.accepted => Reply::Cancel(vec![token]),
+                _ => Reply::Cancel(Vec::new()),
             }
         }
         .boxed(),

@@ -7,10 +7,10 @@ use orbit_actors::error::Result;
 use orbit_raft::Environment;
 use serde::Deserialize;
 
-use super::answer::{json, refusal};
 use super::call::{Call, read_json};
 use super::number::Number;
 use super::query::Nothing;
+use super::response::{error_response, json};
 use crate::gateway::Service;
 use crate::gateway::caller::CALLER;
 
@@ -37,5 +37,5 @@ pub(super) async fn log_level<E: Environment>(State(service): State<Service<E>>,
     let service = service.for_request(request.extensions());
     let level = read_json(request).await.and_then(|LogLevelBody { level }| service?.log_level(level.as_deref()));
     let response = level.and_then(|level| json(StatusCode::OK, &serde_json::json!({ "level": level })));
-    response.unwrap_or_else(|error| refusal(&error))
+    response.unwrap_or_else(|error| error_response(&error))
 }

@@ -8,11 +8,11 @@ use orbit_raft::Environment;
 use serde::Deserialize;
 use workflow::value::Payload;
 
-use super::answer::json;
 use super::call::Call;
 use super::filter::Filter;
 use super::json::given;
 use super::query::Nothing;
+use super::response::json;
 use crate::gateway::Service;
 use crate::gateway::batch::Fields;
 use crate::gateway::caller::CALLER;

@@ -16,7 +16,7 @@ use workflow::document::Format;
 use workflow::value::Payload;
 
 use super::json::Input;
-use super::route::{Operation, Route, Takes};
+use super::route::{BodyKind, Operation, Route};
 use super::{json, query};
 use crate::gateway::service::Limits;
 
@@ -26,18 +26,18 @@ const BODY_TIME_MAX: Duration = Duration::from_secs(30);
 /// middle of sending may never see the answer.
 const DROPPED_MAX: usize = 4;
 
-/// What all bodies that arrive or are answered may have together, in KiB. Further ones are refused.
+/// Memory budget of all request bodies in flight, in KiB. Requests beyond it are refused.
 const BODIES_KIB_MAX: usize = 256 << 10;
-/// So much of each is not counted: whoever fills the room with large ones keeps nobody from sending a small one.
+/// KiB per body that are not counted, so that large requests cannot block small ones.
 const BODY_KIB_FREE: usize = 16;
 
-static ROOM: Semaphore = Semaphore::const_new(BODIES_KIB_MAX);
+static BODY_BUDGET: Semaphore = Semaphore::const_new(BODIES_KIB_MAX);
 
-/// The part of the room that one body takes, given back when it is dropped.
+/// One body's share of the memory budget, released on drop.
 #[derive(Default)]
-struct Room(Option<SemaphorePermit<'static>>);
+struct BodyReservation(Option<SemaphorePermit<'static>>);
 
-impl Room {
+impl BodyReservation {
     /// Takes what a body of this length needs.
     fn grown(mut self, length: usize) -> Result<Self> {
         let needs = length.div_ceil(1 << 10).saturating_sub(BODY_KIB_FREE);
@@ -46,9 +46,9 @@ impl Room {
             return Ok(self);
         }
         let full = |_| Error::new(Code::Overloaded, "too many concurrent large requests; retry the request");
-        let taken = ROOM.try_acquire_many(u32::try_from(more).unwrap_or(u32::MAX)).map_err(full)?;
+        let taken = BODY_BUDGET.try_acquire_many(u32::try_from(more).unwrap_or(u32::MAX)).map_err(full)?;
         match &mut self.0 {
-            Some(room) => room.merge(taken),
+            Some(reservation) => reservation.merge(taken),
             None => self.0 = Some(taken),
         }
         Ok(self)
@@ -62,7 +62,7 @@ pub(super) struct Call {
     path: Vec<(String, String)>,
     body: Bytes,
     /// Held as long as the body.
-    room: Room,
+    reservation: BodyReservation,
     format: Format,
 }
 
@@ -78,14 +78,14 @@ impl Call {
         let mut path: Vec<_> = path.iter().map(|(name, value)| (name.to_owned(), value.to_owned())).collect();
         let mut route = route;
         if let Some((_, last)) = path.last_mut() {
-            let (found, name) = route.behind(last);
+            let (found, name) = route.resolve_suffix(last);
             (route, *last) = (found, name.to_owned());
         }
         let (parts, body) = request.into_parts();
-        let (operation, room) = (route.operation, Room::default());
-        let mut call = Self { operation, parts, path, body: Bytes::new(), room, format: Format::Json };
-        if route.takes != Takes::Nothing {
-            (call.body, call.room) = read_body(&call.parts.headers, body, limits.request_bytes_max).await?;
+        let (operation, reservation) = (route.operation, BodyReservation::default());
+        let mut call = Self { operation, parts, path, body: Bytes::new(), reservation, format: Format::Json };
+        if route.takes != BodyKind::Nothing {
+            (call.body, call.reservation) = read_body(&call.parts.headers, body, limits.request_bytes_max).await?;
             // An absent body is `{}` and needs no media type.
             if !call.body.is_empty() {
                 call.format = format(&call.parts.headers, route.takes)?;
@@ -144,15 +144,15 @@ impl Call {
 /// Reads the small JSON body of a route outside the route table.
 pub(super) async fn read_json<T: DeserializeOwned>(request: Request) -> Result<T> {
     let (parts, body) = request.into_parts();
-    let (body, _room) = read_body(&parts.headers, body, BODY_KIB_FREE << 10).await?;
+    let (body, _reservation) = read_body(&parts.headers, body, BODY_KIB_FREE << 10).await?;
     if body.is_empty() {
         return json::object(b"{}");
     }
-    format(&parts.headers, Takes::Json)?;
+    format(&parts.headers, BodyKind::Json)?;
     json::object(&body)
 }
 
-async fn read_body(headers: &HeaderMap, body: Body, bytes_max: usize) -> Result<(Bytes, Room)> {
+async fn read_body(headers: &HeaderMap, body: Body, bytes_max: usize) -> Result<(Bytes, BodyReservation)> {
     if headers.get(header::CONTENT_ENCODING).is_some_and(|encoding| encoding != "identity") {
         return Err(Error::new(Code::UnsupportedMediaType, "the body is compressed; send it uncompressed"));
     }
@@ -165,7 +165,7 @@ async fn read_body(headers: &HeaderMap, body: Body, bytes_max: usize) -> Result<
     }
     let read = async {
         let mut body = Limited::new(body, bytes_max * DROPPED_MAX);
-        let (mut taken, mut length, mut room) = (Vec::new(), 0_usize, Ok(Room::default()));
+        let (mut taken, mut length, mut reservation) = (Vec::new(), 0_usize, Ok(BodyReservation::default()));
         while let Some(frame) = body.frame().await {
             let frame = frame.map_err(|error| {
                 if error.is::<LengthLimitError>() {
@@ -175,22 +175,22 @@ async fn read_body(headers: &HeaderMap, body: Body, bytes_max: usize) -> Result<
             })?;
             if let Ok(data) = frame.into_data() {
                 length += data.len();
-                room = room.and_then(|room| room.grown(length.min(bytes_max)));
+                reservation = reservation.and_then(|reservation| reservation.grown(length.min(bytes_max)));
                 // The rest is taken in and dropped all the same, see `DROPPED_MAX`.
-                if length <= bytes_max && room.is_ok() {
+                if length <= bytes_max && reservation.is_ok() {
                     taken.extend_from_slice(&data);
                 } else {
                     taken = Vec::new();
                 }
             }
         }
-        if length > bytes_max { Err(too_large()) } else { Ok((Bytes::from(taken), room?)) }
+        if length > bytes_max { Err(too_large()) } else { Ok((Bytes::from(taken), reservation?)) }
     };
     let late = |_| Error::new(Code::InvalidRequest, "timed out reading the body; send it again");
     tokio::time::timeout(BODY_TIME_MAX, read).await.map_err(late)?
 }
 
-fn format(headers: &HeaderMap, takes: Takes) -> Result<Format> {
+fn format(headers: &HeaderMap, takes: BodyKind) -> Result<Format> {
     let written = headers.get(header::CONTENT_TYPE).and_then(|value| value.to_str().ok()).unwrap_or_default();
     let mut parts = written.split(';').map(|part| part.trim().to_ascii_lowercase());
     let essence = parts.next().unwrap_or_default();
@@ -200,10 +200,10 @@ fn format(headers: &HeaderMap, takes: Takes) -> Result<Format> {
     });
     match (essence.as_str(), takes) {
         ("application/json", _) if utf8 => Ok(Format::Json),
-        ("application/yaml", Takes::Document) if utf8 => Ok(Format::Yaml),
+        ("application/yaml", BodyKind::Document) if utf8 => Ok(Format::Yaml),
         _ => {
             let expected = match takes {
-                Takes::Document => "application/yaml or application/json",
+                BodyKind::Document => "application/yaml or application/json",
                 _ => "application/json",
             };
             let message = format!("the content-type is {written:?}; send {expected} in UTF-8");

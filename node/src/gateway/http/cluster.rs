@@ -7,10 +7,10 @@ use orbit_actors::error::Result;
 use orbit_raft::Environment;
 use serde::Deserialize;
 
-use super::answer::json;
 use super::call::Call;
 use super::number::Number;
-use super::query::{Nothing, Without};
+use super::query::{Nothing, PlanOptions};
+use super::response::json;
 use crate::gateway::Service;
 use crate::gateway::caller::CALLER;
 use crate::gateway::cluster::intent;
@@ -51,7 +51,7 @@ pub(super) fn init<E: Environment>(service: &Service<E>, call: &Call) -> Result<
 }
 
 pub(super) async fn plan<E: Environment>(service: &Service<E>, call: &Call) -> Result<Response> {
-    let Without { without, lost } = call.query()?;
+    let PlanOptions { without, lost } = call.query()?;
     json(StatusCode::OK, &service.plan(CALLER, without.map(|node| node.0), lost).await?)
 }
 
@@ -72,7 +72,7 @@ pub(super) async fn transfer<E: Environment>(service: &Service<E>, call: &Call) 
 pub(super) async fn upgrade_format<E: Environment>(service: &Service<E>, call: &Call) -> Result<Response> {
     let Nothing {} = call.query()?;
     let body: RaiseBody = call.json()?;
-    let Raised { from, to, raised } = service.raise(CALLER, intent(body.dry_run)).await?;
+    let Raised { from, to, raised } = service.upgrade_format(CALLER, intent(body.dry_run)).await?;
     json(StatusCode::OK, &serde_json::json!({ "from": from, "to": to, "raised": raised }))
 }
 

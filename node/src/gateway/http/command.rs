@@ -8,10 +8,10 @@ use orbit_raft::Environment;
 use serde::Deserialize;
 use workflow::value::Payload;
 
-use super::answer::{empty, json};
 use super::call::Call;
 use super::json::{Input, given};
-use super::query::{Ask, Dedup, Nothing};
+use super::query::{Dedup, Nothing, QueryOptions};
+use super::response::{empty, json};
 use crate::gateway::Service;
 use crate::gateway::caller::CALLER;
 
@@ -114,7 +114,7 @@ pub(super) async fn signal_with_start<E: Environment>(service: &Service<E>, call
 }
 
 pub(super) async fn query<E: Environment>(service: &Service<E>, call: &Call) -> Result<Response> {
-    let Ask { wait_ms } = call.query()?;
+    let QueryOptions { wait_ms } = call.query()?;
     let answer = service.query(CALLER, call.path("id"), call.path("name"), wait_ms.map(|time| time.0)).await?;
     json(StatusCode::OK, &answer)
 }

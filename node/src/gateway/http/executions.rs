@@ -9,12 +9,12 @@ use serde::Deserialize;
 use serde_json::json;
 use workflow::value::Payload;
 
-use super::answer::{json, raw};
 use super::call::Call;
 use super::filter::Filter;
 use super::json::Input;
 use super::number::Number;
 use super::query::{History, Nothing, Run, Units, Wait};
+use super::response::{json, raw};
 use crate::gateway::Service;
 use crate::gateway::caller::CALLER;
 
@@ -62,7 +62,7 @@ pub(super) async fn count<E: Environment>(service: &Service<E>, call: &Call) -> 
 }
 
 #[derive(serde::Serialize)]
-struct Traced {
+struct StateWithTrace {
     #[serde(flatten)]
     state: ExecutionState,
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -73,7 +73,7 @@ pub(super) async fn show<E: Environment>(service: &Service<E>, call: &Call) -> R
     let id = call.path("id");
     let run = call.query::<Run>()?.number();
     let state = service.show(CALLER, id, run).await?;
-    json(StatusCode::OK, &Traced { trace_id: service.engine().trace_id(id, state.summary.run), state })
+    json(StatusCode::OK, &StateWithTrace { trace_id: service.engine().trace_id(id, state.summary.run), state })
 }
 
 pub(super) async fn units<E: Environment>(service: &Service<E>, call: &Call) -> Result<Response> {

@@ -4,7 +4,7 @@
 //! - `operation`: maps each operation to its handler;
 //! - `node`, `workflows`, `executions`, `command`, `batch`, `cluster`, `admin`, `workers`: the handlers;
 //! - `call`, `json`, `query`, `filter`, `number`: request parsing;
-//! - `answer`: response and error encoding;
+//! - `response`: response and error encoding;
 //! - `openapi`: the OpenAPI document.
 //!
 //! Every request passes [`guard`](super::guard) first. Every response carries the API version and a request id.
@@ -26,7 +26,6 @@ use tracing::Instrument;
 use uuid::Uuid;
 
 mod admin;
-mod answer;
 mod batch;
 mod call;
 mod cluster;
@@ -39,18 +38,19 @@ mod number;
 mod openapi;
 mod operation;
 mod query;
+mod response;
 pub mod route;
 mod workers;
 mod workflows;
 
-pub(crate) use answer::refusal;
 use call::Call;
 pub(crate) use filter::status as status_filter;
+pub(crate) use response::error_response;
 use route::{ROUTES, Route};
 
 use super::access::{AccessControl, MiddlewareState};
 use super::caller::Action;
-use super::counters::Surface;
+use super::counters::Protocol;
 use super::guard::{self, Names};
 use super::permission::{NODE_ROUTES, Permission};
 use super::status::error_code;
@@ -75,7 +75,7 @@ pub(crate) fn secured_router<E: Environment>(service: Service<E>, names: Names, 
         };
         let handler = move |State(service): State<Service<E>>,
                             path: Result<RawPathParams, RawPathParamsRejection>,
-                            request: Request| answer_one(service, *route, path, request);
+                            request: Request| handle(service, *route, path, request);
         router = router.route(route.path, on(filter, handler));
     }
     router
@@ -83,22 +83,24 @@ pub(crate) fn secured_router<E: Environment>(service: Service<E>, names: Names, 
         .route(
             "/v1/cluster/join",
             post(|| async {
-                refusal(&Error::new(
+                error_response(&Error::new(
                     Code::ClusterExists,
                     "this node belongs to a cluster already; `orbit cluster` shows it",
                 ))
             }),
         )
         .route("/v1/admin/log-level", post(admin::log_level::<E>))
-        .fallback(|| async { refusal(&Error::new(Code::NotFound, "there is no such route; docs/api.md lists them")) })
+        .fallback(|| async {
+            error_response(&Error::new(Code::NotFound, "there is no such route; docs/api.md lists them"))
+        })
         .method_not_allowed_fallback(|| async {
-            refusal(&Error::new(Code::MethodNotAllowed, "method not allowed; see the `allow` header"))
+            error_response(&Error::new(Code::MethodNotAllowed, "method not allowed; see the `allow` header"))
         })
         .layer(from_fn_with_state(state, middleware))
         .with_state(service)
 }
 
-async fn answer_one<E: Environment>(
+async fn handle<E: Environment>(
     service: Service<E>,
     route: Route,
     path: Result<RawPathParams, RawPathParamsRejection>,
@@ -109,7 +111,7 @@ async fn answer_one<E: Environment>(
         let call = Call::read(route, path, request, service.limits()).await?;
         operation::run(&service, &call).await
     };
-    answered.await.unwrap_or_else(|error| refusal(&error))
+    answered.await.unwrap_or_else(|error| error_response(&error))
 }
 
 /// A route that is served without a row in the permission table is for admins only.
@@ -129,7 +131,7 @@ async fn admit(names: &Names, access: &Arc<AccessControl>, request: Request, nex
         Ok(()) => access.serve(permission(&request), request, next).await,
         Err(error) => Err(error),
     };
-    response.unwrap_or_else(|error| refusal(&error))
+    response.unwrap_or_else(|error| error_response(&error))
 }
 
 /// Protects the routes of a node without data. Without credentials, they answer under any host name.
@@ -147,7 +149,7 @@ async fn middleware<E: Environment>(
     request: Request,
     next: Next,
 ) -> Response {
-    let _under_way = state.service.counters().begin();
+    let _in_flight = state.service.counters().begin();
     let id = Uuid::now_v7().to_string();
     let method = request.method().clone();
     let route = request.extensions().get::<MatchedPath>().map_or("none", MatchedPath::as_str).to_owned();
@@ -155,7 +157,7 @@ async fn middleware<E: Environment>(
     let response = admit(&state.names, &state.access, request, next).instrument(span.clone());
     let mut response = AssertUnwindSafe(response).catch_unwind().await.unwrap_or_else(|_| {
         tracing::error!(request_id = %id, %method, route, "a request handler panicked");
-        refusal(&Error::new(Code::Internal, format!("internal error; see the node's log for request {id}")))
+        error_response(&Error::new(Code::Internal, format!("internal error; see the node's log for request {id}")))
     });
     let status = response.status();
     let code = error_code(&response);
@@ -164,9 +166,9 @@ async fn middleware<E: Environment>(
     let trace_id = request_span::trace_id(&span);
     tracing::debug!(request_id = %id, trace_id, %method, route, status = status.as_u16(), "answered");
     if method == Method::HEAD {
-        state.service.counters().request(Surface::Http, &format!("HEAD {route}"), status.as_u16());
+        state.service.counters().request(Protocol::Http, &format!("HEAD {route}"), status.as_u16());
     } else {
-        state.service.counters().request(Surface::Http, &route, status.as_u16());
+        state.service.counters().request(Protocol::Http, &route, status.as_u16());
     }
     let headers = response.headers_mut();
     headers.insert(VERSION, HeaderValue::from_static(API_VERSION));

@@ -5,10 +5,10 @@ use axum::response::Response;
 use orbit_actors::error::{Code, Error, Result};
 use orbit_raft::Environment;
 
-use super::answer::{json, raw};
 use super::call::Call;
 use super::openapi;
 use super::query::Nothing;
+use super::response::{json, raw};
 use crate::gateway::Service;
 use crate::gateway::counters::METRICS_MEDIA_TYPE;
 

@@ -7,7 +7,7 @@
 
 use serde_json::{Map, Value, json};
 
-use super::route::{Operation as Op, ROUTES, Route, Takes};
+use super::route::{BodyKind, Operation as Op, ROUTES, Route};
 use crate::gateway::API_VERSION;
 
 /// Parameters and shapes, by name.
@@ -158,9 +158,9 @@ fn body(route: &Route) -> Option<Value> {
     };
     let json = json!({"schema": shape_of(shape)});
     let content = match route.takes {
-        Takes::Nothing => return None,
-        Takes::Document => json!({"application/yaml": {"schema": {"type": "string"}}, "application/json": json}),
-        Takes::Json | Takes::Payload | Takes::WorkerJson => json!({"application/json": json}),
+        BodyKind::Nothing => return None,
+        BodyKind::Document => json!({"application/yaml": {"schema": {"type": "string"}}, "application/json": json}),
+        BodyKind::Json | BodyKind::Payload | BodyKind::WorkerJson => json!({"application/json": json}),
     };
     Some(json!({"required": required, "content": content}))
 }
@@ -169,8 +169,8 @@ fn shape_of(name: &str) -> Value {
     json!({"$ref": format!("#/components/schemas/{name}")})
 }
 
-/// What a status comes with.
-enum Answer {
+/// The body of a response.
+enum ResponseBody {
     Json(&'static str),
     Text,
     JsonOrText(&'static str),
@@ -178,7 +178,7 @@ enum Answer {
 }
 
 fn responses(operation: Op) -> Value {
-    use Answer::{Json, JsonOrText, Nothing, Text};
+    use ResponseBody::{Json, JsonOrText, Nothing, Text};
     let answers = match operation {
         Op::Health => vec![(200, Json("Health")), (503, Json("Health"))],
         Op::Metrics => vec![(200, Text)],
@@ -230,13 +230,13 @@ fn responses(operation: Op) -> Value {
     responses
 }
 
-fn response(description: &str, answer: &Answer) -> Value {
+fn response(description: &str, answer: &ResponseBody) -> Value {
     let text = json!({"schema": {"type": "string"}});
     let content = match answer {
-        Answer::Json(shape) => json!({"application/json": {"schema": shape_of(shape)}}),
-        Answer::Text => json!({"text/plain": text}),
-        Answer::JsonOrText(shape) => json!({"application/json": {"schema": shape_of(shape)}, "text/plain": text}),
-        Answer::Nothing => return json!({"description": description}),
+        ResponseBody::Json(shape) => json!({"application/json": {"schema": shape_of(shape)}}),
+        ResponseBody::Text => json!({"text/plain": text}),
+        ResponseBody::JsonOrText(shape) => json!({"application/json": {"schema": shape_of(shape)}, "text/plain": text}),
+        ResponseBody::Nothing => return json!({"description": description}),
     };
     json!({"description": description, "content": content})
 }

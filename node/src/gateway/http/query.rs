@@ -82,13 +82,13 @@ pub(super) struct Dedup {
 
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
-pub(super) struct Ask {
+pub(super) struct QueryOptions {
     pub(super) wait_ms: Option<Number>,
 }
 
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
-pub(super) struct Without {
+pub(super) struct PlanOptions {
     pub(super) without: Option<Number>,
     #[serde(default)]
     pub(super) lost: bool,

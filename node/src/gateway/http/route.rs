@@ -1,9 +1,13 @@
 //! The table of routes: what is served, and what the tests walk.
 
-/// What a route does with a body.
+#[allow(deprecated)]
+#[doc(hidden)]
+pub use crate::deprecated::Takes;
+
+/// The request body that a route accepts.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Takes {
-    /// It has none.
+pub enum BodyKind {
+    /// No body.
     Nothing,
     /// A JSON object; unknown fields are refused.
     Json,
@@ -15,7 +19,7 @@ pub enum Takes {
     Document,
 }
 
-/// What is asked for.
+/// An API operation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 #[allow(missing_docs)] // each is the operation of the service with the same name
 pub enum Operation {
@@ -72,22 +76,22 @@ pub struct Route {
     pub method: &'static str,
     /// With `{names}` for what changes.
     pub path: &'static str,
-    /// What it does with a body.
-    pub takes: Takes,
-    /// What it asks for.
+    /// The accepted request body.
+    pub takes: BodyKind,
+    /// The operation to run.
     pub operation: Operation,
 }
 
 const fn get(path: &'static str, operation: Operation) -> Route {
-    Route { method: "GET", path, takes: Takes::Nothing, operation }
+    Route { method: "GET", path, takes: BodyKind::Nothing, operation }
 }
 
-const fn post(path: &'static str, takes: Takes, operation: Operation) -> Route {
+const fn post(path: &'static str, takes: BodyKind, operation: Operation) -> Route {
     Route { method: "POST", path, takes, operation }
 }
 
 const fn delete(path: &'static str, operation: Operation) -> Route {
-    Route { method: "DELETE", path, takes: Takes::Nothing, operation }
+    Route { method: "DELETE", path, takes: BodyKind::Nothing, operation }
 }
 
 /// What stands behind `{name}` where an execution is started if it is not there.
@@ -100,9 +104,9 @@ impl Route {
         !self.path.ends_with("}:start")
     }
 
-    /// The route that a name in its last place makes of it, and what of that is the name. No signal has a colon in its
-    /// name.
-    pub(super) fn behind(self, name: &str) -> (Self, &str) {
+    /// Selects the `:start` route if the last path parameter has that suffix, and strips it. Signal names have no
+    /// colon.
+    pub(super) fn resolve_suffix(self, name: &str) -> (Self, &str) {
         let longer = |route: &&Self| route.path.strip_suffix(START) == Some(self.path) && route.method == self.method;
         match (ROUTES.iter().find(longer), name.strip_suffix(START)) {
             (Some(route), Some(name)) => (*route, name),
@@ -116,14 +120,14 @@ pub const ROUTES: &[Route] = &[
     get("/v1/health", Operation::Health),
     get("/v1/metrics", Operation::Metrics),
     get("/v1/openapi.json", Operation::OpenApi),
-    post("/v1/workflows", Takes::Document, Operation::Deploy),
+    post("/v1/workflows", BodyKind::Document, Operation::Deploy),
     get("/v1/workflows", Operation::Workflows),
     get("/v1/workflows/{name}", Operation::LatestWorkflow),
     get("/v1/workflows/{name}/{version}", Operation::Workflow),
-    post("/v1/executions", Takes::Json, Operation::Start),
+    post("/v1/executions", BodyKind::Json, Operation::Start),
     get("/v1/executions", Operation::List),
     get("/v1/executions:count", Operation::Count),
-    post("/v1/executions:batch", Takes::Json, Operation::StartBatch),
+    post("/v1/executions:batch", BodyKind::Json, Operation::StartBatch),
     get("/v1/executions/{id}", Operation::Show),
     delete("/v1/executions/{id}", Operation::Delete),
     get("/v1/executions/{id}/units", Operation::Units),
@@ -132,29 +136,29 @@ pub const ROUTES: &[Route] = &[
     get("/v1/executions/{id}/history", Operation::History),
     get("/v1/executions/{id}/runs", Operation::Runs),
     get("/v1/executions/{id}/wait", Operation::Wait),
-    post("/v1/executions/{id}/cancel", Takes::Json, Operation::Cancel),
-    post("/v1/executions/{id}/signals/{name}", Takes::Payload, Operation::Signal),
-    post("/v1/executions/{id}/signals/{name}:start", Takes::Json, Operation::SignalWithStart),
+    post("/v1/executions/{id}/cancel", BodyKind::Json, Operation::Cancel),
+    post("/v1/executions/{id}/signals/{name}", BodyKind::Payload, Operation::Signal),
+    post("/v1/executions/{id}/signals/{name}:start", BodyKind::Json, Operation::SignalWithStart),
     get("/v1/executions/{id}/queries/{name}", Operation::Query),
-    post("/v1/executions/{id}/pause", Takes::Json, Operation::Pause),
-    post("/v1/executions/{id}/resume", Takes::Json, Operation::Resume),
-    post("/v1/executions/{id}/redrive", Takes::Json, Operation::Redrive),
+    post("/v1/executions/{id}/pause", BodyKind::Json, Operation::Pause),
+    post("/v1/executions/{id}/resume", BodyKind::Json, Operation::Resume),
+    post("/v1/executions/{id}/redrive", BodyKind::Json, Operation::Redrive),
     get("/v1/batches/{id}", Operation::Batch),
-    post("/v1/batches/{id}/stop", Takes::Json, Operation::StopBatch),
+    post("/v1/batches/{id}/stop", BodyKind::Json, Operation::StopBatch),
     get("/v1/cluster", Operation::Cluster),
-    post("/v1/cluster/init", Takes::Json, Operation::Init),
+    post("/v1/cluster/init", BodyKind::Json, Operation::Init),
     get("/v1/cluster/plan", Operation::Plan),
-    post("/v1/cluster/transfer", Takes::Json, Operation::Transfer),
-    post("/v1/cluster/leave", Takes::Json, Operation::Leave),
-    post("/v1/cluster/raise", Takes::Json, Operation::Raise),
-    post("/v1/cluster/drain", Takes::Json, Operation::Drain),
-    post("/v1/admin/check", Takes::Json, Operation::Check),
+    post("/v1/cluster/transfer", BodyKind::Json, Operation::Transfer),
+    post("/v1/cluster/leave", BodyKind::Json, Operation::Leave),
+    post("/v1/cluster/raise", BodyKind::Json, Operation::Raise),
+    post("/v1/cluster/drain", BodyKind::Json, Operation::Drain),
+    post("/v1/admin/check", BodyKind::Json, Operation::Check),
     get("/v1/workers", Operation::Workers),
-    post("/v1/workers/register", Takes::WorkerJson, Operation::Register),
-    post("/v1/workers/heartbeat", Takes::WorkerJson, Operation::Heartbeat),
-    post("/v1/workers/poll", Takes::WorkerJson, Operation::Poll),
-    post("/v1/workers/unregister", Takes::WorkerJson, Operation::Unregister),
-    post("/v1/tasks/complete", Takes::WorkerJson, Operation::Complete),
-    post("/v1/tasks/fail", Takes::WorkerJson, Operation::Fail),
-    post("/v1/tasks/heartbeat", Takes::WorkerJson, Operation::TaskHeartbeat),
+    post("/v1/workers/register", BodyKind::WorkerJson, Operation::Register),
+    post("/v1/workers/heartbeat", BodyKind::WorkerJson, Operation::Heartbeat),
+    post("/v1/workers/poll", BodyKind::WorkerJson, Operation::Poll),
+    post("/v1/workers/unregister", BodyKind::WorkerJson, Operation::Unregister),
+    post("/v1/tasks/complete", BodyKind::WorkerJson, Operation::Complete),
+    post("/v1/tasks/fail", BodyKind::WorkerJson, Operation::Fail),
+    post("/v1/tasks/heartbeat", BodyKind::WorkerJson, Operation::TaskHeartbeat),
 ];

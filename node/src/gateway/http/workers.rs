@@ -9,10 +9,10 @@ use serde::Deserialize;
 use serde_json::json;
 use workflow::value::Payload;
 
-use super::answer::{empty, json};
 use super::call::Call;
 use super::number::Number;
 use super::query::Nothing;
+use super::response::{empty, json};
 use crate::gateway::Service;
 use crate::gateway::caller::CALLER;
 

@@ -6,9 +6,9 @@ use orbit_actors::error::Result;
 use orbit_raft::Environment;
 use serde_json::json;
 
-use super::answer::{json, raw};
 use super::call::Call;
 use super::query::{Form, Nothing};
+use super::response::{json, raw};
 use crate::gateway::Service;
 use crate::gateway::caller::CALLER;
 

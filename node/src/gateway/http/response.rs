@@ -1,4 +1,4 @@
-//! Answers and errors.
+//! Response and error encoding.
 
 use axum::body::Body;
 use axum::http::{HeaderValue, StatusCode, header};
@@ -11,20 +11,20 @@ use crate::gateway::status::{self, RETRY_AFTER_SECONDS};
 
 #[derive(Serialize)]
 struct Envelope<'a> {
-    error: Inside<'a>,
+    error: ErrorBody<'a>,
 }
 
 #[derive(Serialize)]
-struct Inside<'a> {
+struct ErrorBody<'a> {
     code: &'static str,
     message: &'a str,
     #[serde(skip_serializing_if = "Option::is_none")]
     details: Option<&'a Value>,
 }
 
-/// An error as an answer.
-pub(crate) fn refusal(error: &Error) -> Response {
-    let inside = Inside { code: error.code.as_str(), message: &error.message, details: error.details.as_deref() };
+/// Encodes an error with its status and headers.
+pub(crate) fn error_response(error: &Error) -> Response {
+    let inside = ErrorBody { code: error.code.as_str(), message: &error.message, details: error.details.as_deref() };
     // Texts and JSON values can always be written.
     let text = serde_json::to_vec(&Envelope { error: inside }).unwrap_or_default();
     let mut response = raw(status::http(error.code), "application/json", text);
