@@ -1,5 +1,7 @@
 //! Former names of released public items. Their original modules re-export them.
 
+use std::collections::BTreeMap;
+
 use orbit_actors::engine::raise::{Intent, Raised};
 use orbit_actors::error::Result;
 use orbit_raft::Environment;
@@ -47,4 +49,10 @@ impl Server {
     pub async fn outgrown(&self) -> server::Error {
         self.fatal_error().await
     }
+}
+
+#[deprecated(since = "0.5.0", note = "renamed to `misspelled_variables`")]
+#[doc(hidden)]
+pub fn doubtful(environment: &BTreeMap<String, String>) -> Vec<(String, String)> {
+    crate::config::misspelled_variables(environment)
 }

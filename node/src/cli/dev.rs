@@ -81,7 +81,7 @@ pub(super) fn prepare(
     if let Some(bytes) = options.cache_bytes {
         orbit_raft::disk::set_state_cache_bytes(bytes);
     }
-    for (name, meant) in config::doubtful(environment) {
+    for (name, meant) in config::misspelled_variables(environment) {
         tracing::warn!(name, meant, "unknown environment variable, possibly misspelled");
     }
     (telemetry, exporters)

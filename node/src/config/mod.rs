@@ -24,6 +24,10 @@ use orbit_actors::disk::DiskLimits;
 
 use crate::builtin::allow::Rules;
 
+#[allow(deprecated)]
+#[doc(hidden)]
+pub use crate::deprecated::doubtful;
+
 /// How the log is written.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum LogFormat {
@@ -219,10 +223,10 @@ fn names() -> impl Iterator<Item = &'static str> {
     KEYS.iter().map(|key| key.name).chain(option_keys().map(|key| key.name))
 }
 
-/// Variables of the environment that look like a slip of a key, with the right name. Others that begin with `ORBIT_`
-/// belong to somebody else: clients, workers, or the platform the node runs on.
+/// Environment variables that look like misspelled keys, each with the correct name. Other `ORBIT_` variables may
+/// belong to clients, workers or the platform.
 #[must_use]
-pub fn doubtful(environment: &BTreeMap<String, String>) -> Vec<(String, String)> {
+pub fn misspelled_variables(environment: &BTreeMap<String, String>) -> Vec<(String, String)> {
     let known: Vec<String> = KEYS.iter().map(Key::variable).chain(option_keys().map(Key::variable)).collect();
     let ours = environment.keys().filter(|name| name.starts_with("ORBIT_") && !known.contains(name));
     ours.filter_map(|name| {

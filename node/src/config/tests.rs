@@ -103,6 +103,6 @@ fn a_value_of_another_type_or_range_is_refused_with_its_place() {
 #[test]
 fn only_slips_are_doubtful_in_the_environment() {
     let variables = environment(&[("ORBIT_HTTP_LISTN", "x"), ("ORBIT_TOKEN", "x"), ("ORBIT_PORT_7400_TCP", "x")]);
-    let found = doubtful(&variables);
+    let found = misspelled_variables(&variables);
     assert_eq!(found, [("ORBIT_HTTP_LISTN".to_owned(), "ORBIT_HTTP_LISTEN".to_owned())]);
 }
