@@ -3,6 +3,7 @@
 import base64
 import json
 import os
+import re
 import shlex
 import subprocess
 import sys
@@ -37,6 +38,19 @@ def refused(command: str, message: str) -> None:
         assert message in str(error).removeprefix(command), error
     else:
         raise AssertionError(f"expected {message!r} from: {command}")
+
+
+def documented(page: str, heading: str) -> str:
+    """Returns the shell blocks of one section of a page in docs/."""
+    text = (HERE.parents[1] / "docs" / page).read_text()
+    section = text.split(f"## {heading}\n")[1].split("\n##")[0]
+    return "".join(re.findall(r"```sh\n(.*?)```", section, re.DOTALL))
+
+
+def shell(script: str) -> str:
+    """Runs a script in the cluster's state directory with `orbit` on the PATH, then stops its background jobs."""
+    prelude = 'cd "$ORBIT_TEST_CLUSTER"; PATH="$PWD/image/root/usr/bin:$PATH"; trap "jobs -p | xargs -r kill" EXIT\n'
+    return run(shlex.join(["bash", "-ec", prelude + script]))
 
 
 def cluster(arguments: str) -> str:

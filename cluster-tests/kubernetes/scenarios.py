@@ -3,7 +3,21 @@
 import json
 from typing import Any
 
-from kube import HERE, ORBIT, Release, cluster, get, machine_of, refused, run, wait_for, wait_for_output, wait_unready
+from kube import (
+    HERE,
+    ORBIT,
+    Release,
+    cluster,
+    documented,
+    get,
+    machine_of,
+    refused,
+    run,
+    shell,
+    wait_for,
+    wait_for_output,
+    wait_unready,
+)
 from workload import Workload
 
 SERVERS = "pods -l app.kubernetes.io/instance=orbit,app.kubernetes.io/component=server"
@@ -36,6 +50,11 @@ def install_with_late_dns() -> None:
     run("kubectl exec -i orbit-0 -- sh -c 'cat >/tmp/ledger.yaml && orbit deploy /tmp/ledger.yaml'", workflow)
     run("kubectl apply -f cluster-tests/kubernetes/workers.yaml")
     run("kubectl rollout status daemonset/worker")
+
+
+def first_workflow(_: Workload) -> None:
+    assert "hello" in shell(documented("kubernetes.md", "Run a workflow"))
+    run("kubectl delete deployment echo-worker")
 
 
 def refused_changes(_: Workload) -> None:
@@ -152,6 +171,9 @@ def full_disk(_: Workload) -> None:
     wait_for_output("kubectl describe pod orbit-small-0", "didn't find available persistent volumes")
     cluster("inside node-1 mount --mkdir -t tmpfs -o size=512m small /var/small")
     run("kubectl apply -f cluster-tests/kubernetes/small-volume.yaml")
+    # The scheduler can miss a new volume, and then takes minutes to try the same pod again.
+    wait_for("the volume", lambda: get("pv/small")["status"]["phase"] != "Pending")
+    run("kubectl delete pod orbit-small-0")
     small.wait_healthy(1)
     small.test()
     assert small.token() != ORBIT.token()
@@ -168,3 +190,5 @@ def full_disk(_: Workload) -> None:
     small.upgrade("--set persistence.size=1Gi")
     small.test()
     small.uninstall()
+    shell(documented("kubernetes-runbooks.md", "Uninstall").replace("instance=orbit", "instance=orbit-small"))
+    assert "orbit-small" not in run("kubectl get pod,pvc,secret -o name")

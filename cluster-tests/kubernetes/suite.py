@@ -16,7 +16,9 @@ from workload import Workload
 
 Scenario = Callable[[Workload], None]
 ALL: list[Scenario] = [
+    scenarios.first_workflow,
     scenarios.refused_changes,
+    scenarios.full_disk,
     scenarios.scale,
     scenarios.rolling_upgrade,
     scenarios.rollback,
@@ -28,7 +30,6 @@ ALL: list[Scenario] = [
     scenarios.cut_link,
     scenarios.lost_volume,
     scenarios.reinstall,
-    scenarios.full_disk,
     tls_scenarios.enable_tls,
     tls_scenarios.rotate_certificates,
     tls_scenarios.gitops_install,
@@ -79,6 +80,7 @@ def main() -> None:
         run_suite([by_name[name] for name in sys.argv[1:]] or ALL, figures)
     except Exception:
         subprocess.run(["kubectl", "get", "pods", "-o", "wide"], check=False)
+        subprocess.run(["kubectl", "events", "--types=Warning"], check=False)
         subprocess.run(["kubectl", "logs", "--prefix", "-l", "app.kubernetes.io/name=orbit"], check=False)
         raise
     finally:

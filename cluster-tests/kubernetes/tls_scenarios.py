@@ -3,12 +3,10 @@
 import shlex
 import ssl
 
-from kube import ORBIT, STATE, Release, get, refused, run, wait_for, wait_for_output
+from kube import ORBIT, STATE, Release, get, refused, run, shell, wait_for, wait_for_output
 from workload import Workload
 
 NAMES = [
-    "node.orbit.internal",
-    "localhost",
     "orbit",
     "orbit.orbit.svc",
     "*.orbit-peers.orbit.svc.cluster.local",
@@ -20,27 +18,20 @@ PODS = ["orbit-0", "orbit-1", "orbit-2"]
 
 def issue(name: str) -> str:
     """Creates a CA and a node certificate, and returns the CA's certificate."""
-    request = "openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -days 90"
-    path = f"{DIRECTORY}/{name}"
-    run(f"{request} -subj /CN={name}-ca -keyout {path}-ca.key -out {path}-ca.crt")
-    run(
-        f"{request} -subj /CN=orbit -keyout {path}.key -out {path}.crt -CA {path}-ca.crt -CAkey {path}-ca.key"
-        " -addext basicConstraints=CA:FALSE -addext extendedKeyUsage=serverAuth,clientAuth"
-        f" -addext subjectAltName=DNS:{',DNS:'.join(NAMES)}"
-    )
-    return (STATE / f"{name}-ca.crt").read_text()
+    shell(shlex.join(["orbit", "tls", "dev", name, *(f"--host={host}" for host in NAMES)]))
+    return (STATE / name / "ca.pem").read_text()
 
 
 def store(name: str, trusted: str) -> None:
     (STATE / "ca.crt").write_text(trusted)
-    files = f"tls.crt={DIRECTORY}/{name}.crt,tls.key={DIRECTORY}/{name}.key,{DIRECTORY}/ca.crt"
+    files = f"tls.crt={DIRECTORY}/{name}/node.pem,tls.key={DIRECTORY}/{name}/node-key.pem,{DIRECTORY}/ca.crt"
     secret = run(f"kubectl create secret generic orbit-tls --from-file {files} --dry-run=client -o yaml")
     run("kubectl apply -f -", secret)
 
 
 def serves(pod: str, name: str) -> bool:
     served = ssl.get_server_certificate((get(f"pod/{pod}")["status"]["podIP"], 7400), timeout=10)
-    return served == (STATE / f"{name}.crt").read_text()
+    return served == (STATE / name / "node.pem").read_text()
 
 
 def enable_tls(load: Workload) -> None:
@@ -57,7 +48,7 @@ def enable_tls(load: Workload) -> None:
 
 def rotate_certificates(load: Workload) -> None:
     new = issue("new")
-    both = (STATE / "old-ca.crt").read_text() + new
+    both = (STATE / "old/ca.pem").read_text() + new
     store("old", both)
     for pod in PODS:
         wait_for_output(f"kubectl exec {pod} -- cat /etc/orbit/tls/ca.crt", new)
@@ -74,7 +65,9 @@ def rotate_certificates(load: Workload) -> None:
 def gitops_install(_: Workload) -> None:
     """Applies `helm template` output, with existing Secrets and TLS. A second render must change nothing."""
     release = Release("orbit-gitops")
-    values = "shards=2,auth.existingSecret=orbit-auth,tls.enabled=true,tls.existingSecret=orbit-tls"
+    tokens = (f"--from-file={key}=<(orbit token new)" for key in ("admin-token", "worker-token", "cluster-secret"))
+    shell(f"kubectl create secret generic orbit-tokens {' '.join(tokens)}")
+    values = "shards=2,auth.existingSecret=orbit-tokens,tls.enabled=true,tls.existingSecret=orbit-tls"
     render = f"helm template {release.name} ./helm/orbit --skip-tests --set {values}"
     run("kubectl apply -f -", run(render))
     release.wait_healthy()
