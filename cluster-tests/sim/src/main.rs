@@ -284,7 +284,7 @@ fn planted(seeds: u64) -> Result<bool, Failure> {
         return Err("there is no bug in this build; make one with --features planted".into());
     }
     let (mut needed, mut all) = (0, true);
-    println!("| bug | found by | which says |\n|---|---|---|");
+    println!("| Failpoint | Detected by | First violation |\n|---|---|---|");
     for bug in bugs() {
         let Some((by, Verdict { seed, faults, .. })) = find(bug, seeds)? else {
             println!("| `{bug}` | not in {seeds} seeds | |");
@@ -299,7 +299,8 @@ fn planted(seeds: u64) -> Result<bool, Failure> {
     let plans = ALL.map(|(_, plan)| plan()).into_iter().chain((1..=needed).map(Plan::of)).collect();
     let clean = Batch { plans, ..Batch::of(0, 0) }.run()?.iter().all(|verdict| verdict.outcome == Outcome::Valid);
     let is = if clean { "valid" } else { "NOT VALID" };
-    println!("\nWithout a bug the scenarios and the first {needed} seeds are {is}.");
+    let and_seeds = if needed == 0 { String::new() } else { format!(" and seeds up to {needed}") };
+    println!("\nWithout failpoints, the scenarios{and_seeds} are {is}.");
     Ok(all && clean)
 }
 
