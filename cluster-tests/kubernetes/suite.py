@@ -82,6 +82,8 @@ def main() -> None:
         subprocess.run(["kubectl", "get", "pods", "-o", "wide"], check=False)
         subprocess.run(["kubectl", "events", "--types=Warning"], check=False)
         subprocess.run(["kubectl", "logs", "--prefix", "-l", "app.kubernetes.io/name=orbit"], check=False)
+        subprocess.run(["kubectl", "logs", "--prefix", "-l", "app=worker"], check=False)
+        subprocess.run(["kubectl", "exec", "orbit-0", "--", "orbit", "workers"], check=False)
         raise
     finally:
         Path(os.environ.get("ORBIT_FIGURES", os.devnull)).write_text(json.dumps({"figures": figures}))

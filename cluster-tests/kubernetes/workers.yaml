@@ -30,6 +30,8 @@ spec:
           env:
             - {name: ORBIT_ADDRESS, value: "http://orbit:7400"}
             - {name: ORBIT_TOKEN, valueFrom: {secretKeyRef: {name: orbit-auth, key: worker-token}}}
+          # Without a request, the workers starve on a busy machine and fall behind the client.
+          resources: {requests: {cpu: 250m}}
           securityContext: {allowPrivilegeEscalation: false, capabilities: {drop: [ALL]}}
           volumeMounts: [{name: ledger, mountPath: /ledger}, {name: ca, mountPath: /ca}]
       volumes:
