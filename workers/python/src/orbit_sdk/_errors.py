@@ -1,0 +1,40 @@
+"""Exceptions of tasks, requests and executions."""
+
+from typing import Any
+
+TRANSIENT_CODES = frozenset({"NO_LEADER", "OVERLOADED", "OUTCOME_UNKNOWN"})
+
+
+class _CodedError(Exception):
+    def __init__(self, code: str, message: str = "") -> None:
+        super().__init__(code, message)
+        self.code, self.message = code, message
+
+    def __str__(self) -> str:
+        return f"{self.code}: {self.message}" if self.message else str(self.code)
+
+
+class Failure(_CodedError):
+    """Raised by a handler to fail its task.
+
+    `code` has the form `[A-Z][A-Z0-9_]*`. Set `unknown` if the side effect may have happened, so that Orbit
+    compensates the step. `details` is any JSON value.
+    """
+
+    def __init__(
+        self, code: str, message: str = "", *, retryable: bool = True, unknown: bool = False, details: Any = None
+    ) -> None:
+        super().__init__(code, message)
+        self.retryable, self.unknown, self.details = retryable, unknown, details
+
+
+class OrbitError(_CodedError):
+    """A failed request. `code` is Orbit's error code, or the name of the gRPC status if no node supplied one."""
+
+
+class ExecutionFailed(_CodedError):
+    """An execution that ended with the `status` FAILED, CANCELLED or TIMED_OUT."""
+
+    def __init__(self, code: str, message: str = "", *, status: str = "FAILED", details: Any = None) -> None:
+        super().__init__(code, message)
+        self.status, self.details = status, details

@@ -1,0 +1,141 @@
+"""Runs handlers: coroutines on an event loop, and plain functions in threads."""
+
+import asyncio
+import contextvars
+import logging
+import queue
+import threading
+import time
+from collections.abc import Callable, Mapping
+from contextlib import suppress
+from datetime import UTC, datetime
+from functools import partial
+
+from . import _json, _messages
+from ._context import Context
+from ._errors import Failure
+from ._handler import Handler, Outcome
+from ._session import Job, Session
+from .events import Event, TaskFinished, TaskStarted
+
+log = logging.getLogger("orbit_sdk")
+
+BLOCKED_LOOP_SECONDS = 2
+
+
+class DaemonPool:
+    """Threads that start on demand. Unlike with ThreadPoolExecutor, a stuck one cannot keep the process alive."""
+
+    def __init__(self, size: int) -> None:
+        self._size, self._threads = size, 0
+        self._calls: queue.SimpleQueue[Callable[[], None] | None] = queue.SimpleQueue()
+        self._idle = threading.Semaphore(0)
+
+    def submit(self, call: Callable[[], None]) -> None:
+        self._calls.put(call)
+        if self._threads < self._size and not self._idle.acquire(blocking=False):
+            self._threads += 1
+            threading.Thread(target=self._work, name="orbit-handler", daemon=True).start()
+
+    def close(self) -> None:
+        for _ in range(self._threads):
+            self._calls.put(None)
+
+    def _work(self) -> None:
+        while call := self._calls.get():
+            contextvars.Context().run(call)
+            self._idle.release()
+
+
+class Executor:
+    def __init__(
+        self,
+        handlers: Mapping[tuple[str, str], Handler],
+        session: Session,
+        loop: asyncio.AbstractEventLoop,
+        emit: Callable[[Event], None],
+    ) -> None:
+        self._handlers, self._session, self._loop, self._emit = handlers, session, loop, emit
+        self._pool = DaemonPool(session.free_slots)
+        # The loop holds only weak references to its tasks.
+        self._tasks: set[asyncio.Task[None]] = set()
+        self._probed_at: float | None = None
+        self._reported: set[str] = set()
+
+    def start(self, jobs: list[Job]) -> None:
+        coroutines = []
+        for job in jobs:
+            name, version = job.task.task_name, job.task.contract_version
+            self._emit(TaskStarted(name, self._session.free_slots))
+            handler = self._handlers.get((name, version))
+            if handler is None:
+                self._finish(job, Failure("NO_HANDLER", f"this worker has no handler for {name}@{version}"))
+            elif handler.is_async:
+                coroutines.append((job, handler))
+            else:
+                self._pool.submit(partial(self._run, job, handler))
+        if coroutines:
+            self._loop.call_soon_threadsafe(self._spawn, coroutines)
+
+    def close(self) -> None:
+        self._pool.close()
+
+    def check_loop(self) -> None:
+        """Warns once for each handler that blocks the event loop."""
+        if (probed_at := self._probed_at) is None:
+            self._probed_at = time.monotonic()
+            self._loop.call_soon_threadsafe(self._answer_probe)
+        elif time.monotonic() - probed_at > BLOCKED_LOOP_SECONDS:
+            task = asyncio.current_task(self._loop)
+            if task and task in self._tasks and (name := task.get_name()) not in self._reported:
+                self._reported.add(name)
+                log.warning("the handler of %s blocks the event loop; make it a plain def to run it in a thread", name)
+
+    def _answer_probe(self) -> None:
+        self._probed_at = None
+
+    def _spawn(self, coroutines: list[tuple[Job, Handler]]) -> None:
+        for job, handler in coroutines:
+            task = self._loop.create_task(self._run_async(job, handler), name=job.task.task_name)
+            self._tasks.add(task)
+            task.add_done_callback(self._tasks.discard)
+
+    def _run(self, job: Job, handler: Handler) -> None:
+        self._finish(job, handler.call(job.task.input, self._context(job)))
+
+    async def _run_async(self, job: Job, handler: Handler) -> None:
+        # Set here, because a task that is cancelled before its first step would report nothing.
+        if task := asyncio.current_task():
+            job.interrupt = partial(self._loop.call_soon_threadsafe, task.cancel)
+        self._finish(job, await handler.call_async(job.task.input, self._context(job)))
+
+    def _finish(self, job: Job, outcome: Outcome) -> None:
+        code = self._session.finish(job, _messages.result(job.task.token, outcome))
+        self._emit(TaskFinished(job.task.task_name, self._session.free_slots, time.monotonic() - job.arrived, code))
+
+    def _context(self, job: Job) -> Context:
+        task, deadline, details = job.task, None, None
+        if task.HasField("deadline_ms"):
+            with suppress(ValueError, OverflowError):  # Beyond the year 9999.
+                deadline = datetime.fromtimestamp(task.deadline_ms / 1000, UTC)
+        try:
+            details = _json.parse(task.last_heartbeat_details)
+        except (ValueError, RecursionError) as error:
+            log.warning("cannot read the last heartbeat details of %s: %s", task.task_name, error)
+        return Context(
+            task=task.task_name,
+            version=task.contract_version,
+            workflow=task.workflow,
+            workflow_version=task.workflow_version,
+            execution_id=task.execution_id,
+            run=task.run,
+            step_id=task.step_id,
+            idempotency_key=task.idempotency_key,
+            attempt=task.attempt,
+            redelivery=task.redelivery,
+            deadline=deadline,
+            last_details=details,
+            traceparent=task.traceparent or None,
+            _cancel=job.cancelled,
+            _heartbeat=partial(self._session.heartbeat, job),
+        )

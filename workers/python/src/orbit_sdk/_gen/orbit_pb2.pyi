@@ -1,0 +1,675 @@
+from google.protobuf.internal import containers as _containers
+from google.protobuf import descriptor as _descriptor
+from google.protobuf import message as _message
+from typing import ClassVar as _ClassVar, Iterable as _Iterable, Mapping as _Mapping, Optional as _Optional, Union as _Union
+
+DESCRIPTOR: _descriptor.FileDescriptor
+
+class GetPayloadRequest(_message.Message):
+    __slots__ = ("execution_id", "run")
+    EXECUTION_ID_FIELD_NUMBER: _ClassVar[int]
+    RUN_FIELD_NUMBER: _ClassVar[int]
+    execution_id: str
+    run: int
+    def __init__(self, execution_id: _Optional[str] = ..., run: _Optional[int] = ...) -> None: ...
+
+class GetPayloadResponse(_message.Message):
+    __slots__ = ("payload",)
+    PAYLOAD_FIELD_NUMBER: _ClassVar[int]
+    payload: bytes
+    def __init__(self, payload: _Optional[bytes] = ...) -> None: ...
+
+class RegisterWorkflowsRequest(_message.Message):
+    __slots__ = ("source", "format")
+    SOURCE_FIELD_NUMBER: _ClassVar[int]
+    FORMAT_FIELD_NUMBER: _ClassVar[int]
+    source: str
+    format: str
+    def __init__(self, source: _Optional[str] = ..., format: _Optional[str] = ...) -> None: ...
+
+class RegisterWorkflowsResponse(_message.Message):
+    __slots__ = ("workflows",)
+    WORKFLOWS_FIELD_NUMBER: _ClassVar[int]
+    workflows: _containers.RepeatedCompositeFieldContainer[RegisteredWorkflow]
+    def __init__(self, workflows: _Optional[_Iterable[_Union[RegisteredWorkflow, _Mapping]]] = ...) -> None: ...
+
+class RegisteredWorkflow(_message.Message):
+    __slots__ = ("name", "version", "definition_hash", "created", "warnings")
+    NAME_FIELD_NUMBER: _ClassVar[int]
+    VERSION_FIELD_NUMBER: _ClassVar[int]
+    DEFINITION_HASH_FIELD_NUMBER: _ClassVar[int]
+    CREATED_FIELD_NUMBER: _ClassVar[int]
+    WARNINGS_FIELD_NUMBER: _ClassVar[int]
+    name: str
+    version: str
+    definition_hash: str
+    created: bool
+    warnings: _containers.RepeatedScalarFieldContainer[str]
+    def __init__(self, name: _Optional[str] = ..., version: _Optional[str] = ..., definition_hash: _Optional[str] = ..., created: bool = ..., warnings: _Optional[_Iterable[str]] = ...) -> None: ...
+
+class ListWorkflowsRequest(_message.Message):
+    __slots__ = ()
+    def __init__(self) -> None: ...
+
+class ListWorkflowsResponse(_message.Message):
+    __slots__ = ("workflows",)
+    WORKFLOWS_FIELD_NUMBER: _ClassVar[int]
+    workflows: _containers.RepeatedCompositeFieldContainer[WorkflowSummary]
+    def __init__(self, workflows: _Optional[_Iterable[_Union[WorkflowSummary, _Mapping]]] = ...) -> None: ...
+
+class WorkflowSummary(_message.Message):
+    __slots__ = ("name", "version", "description", "definition_hash", "steps", "tasks")
+    NAME_FIELD_NUMBER: _ClassVar[int]
+    VERSION_FIELD_NUMBER: _ClassVar[int]
+    DESCRIPTION_FIELD_NUMBER: _ClassVar[int]
+    DEFINITION_HASH_FIELD_NUMBER: _ClassVar[int]
+    STEPS_FIELD_NUMBER: _ClassVar[int]
+    TASKS_FIELD_NUMBER: _ClassVar[int]
+    name: str
+    version: str
+    description: str
+    definition_hash: str
+    steps: _containers.RepeatedScalarFieldContainer[str]
+    tasks: _containers.RepeatedScalarFieldContainer[str]
+    def __init__(self, name: _Optional[str] = ..., version: _Optional[str] = ..., description: _Optional[str] = ..., definition_hash: _Optional[str] = ..., steps: _Optional[_Iterable[str]] = ..., tasks: _Optional[_Iterable[str]] = ...) -> None: ...
+
+class GetWorkflowRequest(_message.Message):
+    __slots__ = ("name", "version", "source")
+    NAME_FIELD_NUMBER: _ClassVar[int]
+    VERSION_FIELD_NUMBER: _ClassVar[int]
+    SOURCE_FIELD_NUMBER: _ClassVar[int]
+    name: str
+    version: str
+    source: bool
+    def __init__(self, name: _Optional[str] = ..., version: _Optional[str] = ..., source: bool = ...) -> None: ...
+
+class GetWorkflowResponse(_message.Message):
+    __slots__ = ("name", "version", "definition_hash", "document")
+    NAME_FIELD_NUMBER: _ClassVar[int]
+    VERSION_FIELD_NUMBER: _ClassVar[int]
+    DEFINITION_HASH_FIELD_NUMBER: _ClassVar[int]
+    DOCUMENT_FIELD_NUMBER: _ClassVar[int]
+    name: str
+    version: str
+    definition_hash: str
+    document: str
+    def __init__(self, name: _Optional[str] = ..., version: _Optional[str] = ..., definition_hash: _Optional[str] = ..., document: _Optional[str] = ...) -> None: ...
+
+class StartExecutionRequest(_message.Message):
+    __slots__ = ("workflow", "version", "input", "execution_id", "fairness_key", "priority")
+    WORKFLOW_FIELD_NUMBER: _ClassVar[int]
+    VERSION_FIELD_NUMBER: _ClassVar[int]
+    INPUT_FIELD_NUMBER: _ClassVar[int]
+    EXECUTION_ID_FIELD_NUMBER: _ClassVar[int]
+    FAIRNESS_KEY_FIELD_NUMBER: _ClassVar[int]
+    PRIORITY_FIELD_NUMBER: _ClassVar[int]
+    workflow: str
+    version: str
+    input: bytes
+    execution_id: str
+    fairness_key: str
+    priority: int
+    def __init__(self, workflow: _Optional[str] = ..., version: _Optional[str] = ..., input: _Optional[bytes] = ..., execution_id: _Optional[str] = ..., fairness_key: _Optional[str] = ..., priority: _Optional[int] = ...) -> None: ...
+
+class StartExecutionResponse(_message.Message):
+    __slots__ = ("execution_id", "run", "created")
+    EXECUTION_ID_FIELD_NUMBER: _ClassVar[int]
+    RUN_FIELD_NUMBER: _ClassVar[int]
+    CREATED_FIELD_NUMBER: _ClassVar[int]
+    execution_id: str
+    run: int
+    created: bool
+    def __init__(self, execution_id: _Optional[str] = ..., run: _Optional[int] = ..., created: bool = ...) -> None: ...
+
+class ListExecutionsRequest(_message.Message):
+    __slots__ = ("status", "workflow", "limit", "cursor", "version", "since_ms", "until_ms", "attention", "attributes")
+    class AttributesEntry(_message.Message):
+        __slots__ = ("key", "value")
+        KEY_FIELD_NUMBER: _ClassVar[int]
+        VALUE_FIELD_NUMBER: _ClassVar[int]
+        key: str
+        value: str
+        def __init__(self, key: _Optional[str] = ..., value: _Optional[str] = ...) -> None: ...
+    STATUS_FIELD_NUMBER: _ClassVar[int]
+    WORKFLOW_FIELD_NUMBER: _ClassVar[int]
+    LIMIT_FIELD_NUMBER: _ClassVar[int]
+    CURSOR_FIELD_NUMBER: _ClassVar[int]
+    VERSION_FIELD_NUMBER: _ClassVar[int]
+    SINCE_MS_FIELD_NUMBER: _ClassVar[int]
+    UNTIL_MS_FIELD_NUMBER: _ClassVar[int]
+    ATTENTION_FIELD_NUMBER: _ClassVar[int]
+    ATTRIBUTES_FIELD_NUMBER: _ClassVar[int]
+    status: str
+    workflow: str
+    limit: int
+    cursor: str
+    version: str
+    since_ms: int
+    until_ms: int
+    attention: bool
+    attributes: _containers.ScalarMap[str, str]
+    def __init__(self, status: _Optional[str] = ..., workflow: _Optional[str] = ..., limit: _Optional[int] = ..., cursor: _Optional[str] = ..., version: _Optional[str] = ..., since_ms: _Optional[int] = ..., until_ms: _Optional[int] = ..., attention: bool = ..., attributes: _Optional[_Mapping[str, str]] = ...) -> None: ...
+
+class ListExecutionsResponse(_message.Message):
+    __slots__ = ("executions", "next_cursor", "as_of_ms")
+    EXECUTIONS_FIELD_NUMBER: _ClassVar[int]
+    NEXT_CURSOR_FIELD_NUMBER: _ClassVar[int]
+    AS_OF_MS_FIELD_NUMBER: _ClassVar[int]
+    executions: _containers.RepeatedCompositeFieldContainer[ExecutionSummary]
+    next_cursor: str
+    as_of_ms: int
+    def __init__(self, executions: _Optional[_Iterable[_Union[ExecutionSummary, _Mapping]]] = ..., next_cursor: _Optional[str] = ..., as_of_ms: _Optional[int] = ...) -> None: ...
+
+class ExecutionSummary(_message.Message):
+    __slots__ = ("execution_id", "run", "workflow", "version", "definition_hash", "status", "attention", "created_at_ms", "updated_at_ms", "finished_at_ms", "attributes", "error")
+    EXECUTION_ID_FIELD_NUMBER: _ClassVar[int]
+    RUN_FIELD_NUMBER: _ClassVar[int]
+    WORKFLOW_FIELD_NUMBER: _ClassVar[int]
+    VERSION_FIELD_NUMBER: _ClassVar[int]
+    DEFINITION_HASH_FIELD_NUMBER: _ClassVar[int]
+    STATUS_FIELD_NUMBER: _ClassVar[int]
+    ATTENTION_FIELD_NUMBER: _ClassVar[int]
+    CREATED_AT_MS_FIELD_NUMBER: _ClassVar[int]
+    UPDATED_AT_MS_FIELD_NUMBER: _ClassVar[int]
+    FINISHED_AT_MS_FIELD_NUMBER: _ClassVar[int]
+    ATTRIBUTES_FIELD_NUMBER: _ClassVar[int]
+    ERROR_FIELD_NUMBER: _ClassVar[int]
+    execution_id: str
+    run: int
+    workflow: str
+    version: str
+    definition_hash: str
+    status: str
+    attention: int
+    created_at_ms: int
+    updated_at_ms: int
+    finished_at_ms: int
+    attributes: bytes
+    error: Error
+    def __init__(self, execution_id: _Optional[str] = ..., run: _Optional[int] = ..., workflow: _Optional[str] = ..., version: _Optional[str] = ..., definition_hash: _Optional[str] = ..., status: _Optional[str] = ..., attention: _Optional[int] = ..., created_at_ms: _Optional[int] = ..., updated_at_ms: _Optional[int] = ..., finished_at_ms: _Optional[int] = ..., attributes: _Optional[bytes] = ..., error: _Optional[_Union[Error, _Mapping]] = ...) -> None: ...
+
+class Error(_message.Message):
+    __slots__ = ("code", "message")
+    CODE_FIELD_NUMBER: _ClassVar[int]
+    MESSAGE_FIELD_NUMBER: _ClassVar[int]
+    code: str
+    message: str
+    def __init__(self, code: _Optional[str] = ..., message: _Optional[str] = ...) -> None: ...
+
+class GetExecutionRequest(_message.Message):
+    __slots__ = ("execution_id", "run")
+    EXECUTION_ID_FIELD_NUMBER: _ClassVar[int]
+    RUN_FIELD_NUMBER: _ClassVar[int]
+    execution_id: str
+    run: int
+    def __init__(self, execution_id: _Optional[str] = ..., run: _Optional[int] = ...) -> None: ...
+
+class ExecutionState(_message.Message):
+    __slots__ = ("summary", "state")
+    SUMMARY_FIELD_NUMBER: _ClassVar[int]
+    STATE_FIELD_NUMBER: _ClassVar[int]
+    summary: ExecutionSummary
+    state: bytes
+    def __init__(self, summary: _Optional[_Union[ExecutionSummary, _Mapping]] = ..., state: _Optional[bytes] = ...) -> None: ...
+
+class GetHistoryRequest(_message.Message):
+    __slots__ = ("execution_id", "run", "limit")
+    EXECUTION_ID_FIELD_NUMBER: _ClassVar[int]
+    RUN_FIELD_NUMBER: _ClassVar[int]
+    FROM_FIELD_NUMBER: _ClassVar[int]
+    LIMIT_FIELD_NUMBER: _ClassVar[int]
+    execution_id: str
+    run: int
+    limit: int
+    def __init__(self, execution_id: _Optional[str] = ..., run: _Optional[int] = ..., limit: _Optional[int] = ..., **kwargs) -> None: ...
+
+class GetHistoryResponse(_message.Message):
+    __slots__ = ("execution_id", "run", "events", "next")
+    EXECUTION_ID_FIELD_NUMBER: _ClassVar[int]
+    RUN_FIELD_NUMBER: _ClassVar[int]
+    EVENTS_FIELD_NUMBER: _ClassVar[int]
+    NEXT_FIELD_NUMBER: _ClassVar[int]
+    execution_id: str
+    run: int
+    events: _containers.RepeatedScalarFieldContainer[bytes]
+    next: int
+    def __init__(self, execution_id: _Optional[str] = ..., run: _Optional[int] = ..., events: _Optional[_Iterable[bytes]] = ..., next: _Optional[int] = ...) -> None: ...
+
+class WaitExecutionRequest(_message.Message):
+    __slots__ = ("execution_id", "timeout_ms")
+    EXECUTION_ID_FIELD_NUMBER: _ClassVar[int]
+    TIMEOUT_MS_FIELD_NUMBER: _ClassVar[int]
+    execution_id: str
+    timeout_ms: int
+    def __init__(self, execution_id: _Optional[str] = ..., timeout_ms: _Optional[int] = ...) -> None: ...
+
+class CancelExecutionRequest(_message.Message):
+    __slots__ = ("execution_id", "reason", "force")
+    EXECUTION_ID_FIELD_NUMBER: _ClassVar[int]
+    REASON_FIELD_NUMBER: _ClassVar[int]
+    FORCE_FIELD_NUMBER: _ClassVar[int]
+    execution_id: str
+    reason: str
+    force: bool
+    def __init__(self, execution_id: _Optional[str] = ..., reason: _Optional[str] = ..., force: bool = ...) -> None: ...
+
+class SignalExecutionRequest(_message.Message):
+    __slots__ = ("execution_id", "signal", "payload", "dedup_id", "start")
+    EXECUTION_ID_FIELD_NUMBER: _ClassVar[int]
+    SIGNAL_FIELD_NUMBER: _ClassVar[int]
+    PAYLOAD_FIELD_NUMBER: _ClassVar[int]
+    DEDUP_ID_FIELD_NUMBER: _ClassVar[int]
+    START_FIELD_NUMBER: _ClassVar[int]
+    execution_id: str
+    signal: str
+    payload: bytes
+    dedup_id: str
+    start: SignalStart
+    def __init__(self, execution_id: _Optional[str] = ..., signal: _Optional[str] = ..., payload: _Optional[bytes] = ..., dedup_id: _Optional[str] = ..., start: _Optional[_Union[SignalStart, _Mapping]] = ...) -> None: ...
+
+class SignalStart(_message.Message):
+    __slots__ = ("workflow", "version", "input")
+    WORKFLOW_FIELD_NUMBER: _ClassVar[int]
+    VERSION_FIELD_NUMBER: _ClassVar[int]
+    INPUT_FIELD_NUMBER: _ClassVar[int]
+    workflow: str
+    version: str
+    input: bytes
+    def __init__(self, workflow: _Optional[str] = ..., version: _Optional[str] = ..., input: _Optional[bytes] = ...) -> None: ...
+
+class SignalExecutionResponse(_message.Message):
+    __slots__ = ("execution_id", "run", "signal", "accepted", "seq", "created")
+    EXECUTION_ID_FIELD_NUMBER: _ClassVar[int]
+    RUN_FIELD_NUMBER: _ClassVar[int]
+    SIGNAL_FIELD_NUMBER: _ClassVar[int]
+    ACCEPTED_FIELD_NUMBER: _ClassVar[int]
+    SEQ_FIELD_NUMBER: _ClassVar[int]
+    CREATED_FIELD_NUMBER: _ClassVar[int]
+    execution_id: str
+    run: int
+    signal: str
+    accepted: bool
+    seq: int
+    created: bool
+    def __init__(self, execution_id: _Optional[str] = ..., run: _Optional[int] = ..., signal: _Optional[str] = ..., accepted: bool = ..., seq: _Optional[int] = ..., created: bool = ...) -> None: ...
+
+class QueryExecutionRequest(_message.Message):
+    __slots__ = ("execution_id", "query", "wait_ms")
+    EXECUTION_ID_FIELD_NUMBER: _ClassVar[int]
+    QUERY_FIELD_NUMBER: _ClassVar[int]
+    WAIT_MS_FIELD_NUMBER: _ClassVar[int]
+    execution_id: str
+    query: str
+    wait_ms: int
+    def __init__(self, execution_id: _Optional[str] = ..., query: _Optional[str] = ..., wait_ms: _Optional[int] = ...) -> None: ...
+
+class QueryExecutionResponse(_message.Message):
+    __slots__ = ("execution_id", "query", "value", "omitted")
+    EXECUTION_ID_FIELD_NUMBER: _ClassVar[int]
+    QUERY_FIELD_NUMBER: _ClassVar[int]
+    VALUE_FIELD_NUMBER: _ClassVar[int]
+    OMITTED_FIELD_NUMBER: _ClassVar[int]
+    execution_id: str
+    query: str
+    value: bytes
+    omitted: _containers.RepeatedScalarFieldContainer[str]
+    def __init__(self, execution_id: _Optional[str] = ..., query: _Optional[str] = ..., value: _Optional[bytes] = ..., omitted: _Optional[_Iterable[str]] = ...) -> None: ...
+
+class PauseExecutionRequest(_message.Message):
+    __slots__ = ("execution_id",)
+    EXECUTION_ID_FIELD_NUMBER: _ClassVar[int]
+    execution_id: str
+    def __init__(self, execution_id: _Optional[str] = ...) -> None: ...
+
+class ResumeExecutionRequest(_message.Message):
+    __slots__ = ("execution_id",)
+    EXECUTION_ID_FIELD_NUMBER: _ClassVar[int]
+    execution_id: str
+    def __init__(self, execution_id: _Optional[str] = ...) -> None: ...
+
+class RedriveExecutionRequest(_message.Message):
+    __slots__ = ("execution_id", "steps", "action", "output")
+    EXECUTION_ID_FIELD_NUMBER: _ClassVar[int]
+    STEPS_FIELD_NUMBER: _ClassVar[int]
+    ACTION_FIELD_NUMBER: _ClassVar[int]
+    OUTPUT_FIELD_NUMBER: _ClassVar[int]
+    execution_id: str
+    steps: _containers.RepeatedScalarFieldContainer[str]
+    action: str
+    output: bytes
+    def __init__(self, execution_id: _Optional[str] = ..., steps: _Optional[_Iterable[str]] = ..., action: _Optional[str] = ..., output: _Optional[bytes] = ...) -> None: ...
+
+class DeleteExecutionRequest(_message.Message):
+    __slots__ = ("execution_id",)
+    EXECUTION_ID_FIELD_NUMBER: _ClassVar[int]
+    execution_id: str
+    def __init__(self, execution_id: _Optional[str] = ...) -> None: ...
+
+class DeleteExecutionResponse(_message.Message):
+    __slots__ = ()
+    def __init__(self) -> None: ...
+
+class ExecutionFilter(_message.Message):
+    __slots__ = ("status", "workflow", "version", "since_ms", "until_ms", "attention", "attributes")
+    class AttributesEntry(_message.Message):
+        __slots__ = ("key", "value")
+        KEY_FIELD_NUMBER: _ClassVar[int]
+        VALUE_FIELD_NUMBER: _ClassVar[int]
+        key: str
+        value: str
+        def __init__(self, key: _Optional[str] = ..., value: _Optional[str] = ...) -> None: ...
+    STATUS_FIELD_NUMBER: _ClassVar[int]
+    WORKFLOW_FIELD_NUMBER: _ClassVar[int]
+    VERSION_FIELD_NUMBER: _ClassVar[int]
+    SINCE_MS_FIELD_NUMBER: _ClassVar[int]
+    UNTIL_MS_FIELD_NUMBER: _ClassVar[int]
+    ATTENTION_FIELD_NUMBER: _ClassVar[int]
+    ATTRIBUTES_FIELD_NUMBER: _ClassVar[int]
+    status: str
+    workflow: str
+    version: str
+    since_ms: int
+    until_ms: int
+    attention: bool
+    attributes: _containers.ScalarMap[str, str]
+    def __init__(self, status: _Optional[str] = ..., workflow: _Optional[str] = ..., version: _Optional[str] = ..., since_ms: _Optional[int] = ..., until_ms: _Optional[int] = ..., attention: bool = ..., attributes: _Optional[_Mapping[str, str]] = ...) -> None: ...
+
+class StartBatchRequest(_message.Message):
+    __slots__ = ("filter", "action", "dry_run", "reason", "force", "steps", "redrive_action", "output", "signal", "payload")
+    FILTER_FIELD_NUMBER: _ClassVar[int]
+    ACTION_FIELD_NUMBER: _ClassVar[int]
+    DRY_RUN_FIELD_NUMBER: _ClassVar[int]
+    REASON_FIELD_NUMBER: _ClassVar[int]
+    FORCE_FIELD_NUMBER: _ClassVar[int]
+    STEPS_FIELD_NUMBER: _ClassVar[int]
+    REDRIVE_ACTION_FIELD_NUMBER: _ClassVar[int]
+    OUTPUT_FIELD_NUMBER: _ClassVar[int]
+    SIGNAL_FIELD_NUMBER: _ClassVar[int]
+    PAYLOAD_FIELD_NUMBER: _ClassVar[int]
+    filter: ExecutionFilter
+    action: str
+    dry_run: bool
+    reason: str
+    force: bool
+    steps: _containers.RepeatedScalarFieldContainer[str]
+    redrive_action: str
+    output: bytes
+    signal: str
+    payload: bytes
+    def __init__(self, filter: _Optional[_Union[ExecutionFilter, _Mapping]] = ..., action: _Optional[str] = ..., dry_run: bool = ..., reason: _Optional[str] = ..., force: bool = ..., steps: _Optional[_Iterable[str]] = ..., redrive_action: _Optional[str] = ..., output: _Optional[bytes] = ..., signal: _Optional[str] = ..., payload: _Optional[bytes] = ...) -> None: ...
+
+class StartBatchResponse(_message.Message):
+    __slots__ = ("batch_id", "total", "at_least")
+    BATCH_ID_FIELD_NUMBER: _ClassVar[int]
+    TOTAL_FIELD_NUMBER: _ClassVar[int]
+    AT_LEAST_FIELD_NUMBER: _ClassVar[int]
+    batch_id: str
+    total: int
+    at_least: bool
+    def __init__(self, batch_id: _Optional[str] = ..., total: _Optional[int] = ..., at_least: bool = ...) -> None: ...
+
+class GetBatchRequest(_message.Message):
+    __slots__ = ("batch_id",)
+    BATCH_ID_FIELD_NUMBER: _ClassVar[int]
+    batch_id: str
+    def __init__(self, batch_id: _Optional[str] = ...) -> None: ...
+
+class StopBatchRequest(_message.Message):
+    __slots__ = ("batch_id",)
+    BATCH_ID_FIELD_NUMBER: _ClassVar[int]
+    batch_id: str
+    def __init__(self, batch_id: _Optional[str] = ...) -> None: ...
+
+class Batch(_message.Message):
+    __slots__ = ("batch_id", "action", "status", "stopped", "total", "at_least", "done", "failed", "errors", "created_at_ms", "finished_at_ms")
+    BATCH_ID_FIELD_NUMBER: _ClassVar[int]
+    ACTION_FIELD_NUMBER: _ClassVar[int]
+    STATUS_FIELD_NUMBER: _ClassVar[int]
+    STOPPED_FIELD_NUMBER: _ClassVar[int]
+    TOTAL_FIELD_NUMBER: _ClassVar[int]
+    AT_LEAST_FIELD_NUMBER: _ClassVar[int]
+    DONE_FIELD_NUMBER: _ClassVar[int]
+    FAILED_FIELD_NUMBER: _ClassVar[int]
+    ERRORS_FIELD_NUMBER: _ClassVar[int]
+    CREATED_AT_MS_FIELD_NUMBER: _ClassVar[int]
+    FINISHED_AT_MS_FIELD_NUMBER: _ClassVar[int]
+    batch_id: str
+    action: str
+    status: str
+    stopped: bool
+    total: int
+    at_least: bool
+    done: int
+    failed: int
+    errors: _containers.RepeatedCompositeFieldContainer[BatchFault]
+    created_at_ms: int
+    finished_at_ms: int
+    def __init__(self, batch_id: _Optional[str] = ..., action: _Optional[str] = ..., status: _Optional[str] = ..., stopped: bool = ..., total: _Optional[int] = ..., at_least: bool = ..., done: _Optional[int] = ..., failed: _Optional[int] = ..., errors: _Optional[_Iterable[_Union[BatchFault, _Mapping]]] = ..., created_at_ms: _Optional[int] = ..., finished_at_ms: _Optional[int] = ...) -> None: ...
+
+class BatchFault(_message.Message):
+    __slots__ = ("execution_id", "code", "message")
+    EXECUTION_ID_FIELD_NUMBER: _ClassVar[int]
+    CODE_FIELD_NUMBER: _ClassVar[int]
+    MESSAGE_FIELD_NUMBER: _ClassVar[int]
+    execution_id: str
+    code: str
+    message: str
+    def __init__(self, execution_id: _Optional[str] = ..., code: _Optional[str] = ..., message: _Optional[str] = ...) -> None: ...
+
+class GetClusterRequest(_message.Message):
+    __slots__ = ()
+    def __init__(self) -> None: ...
+
+class Cluster(_message.Message):
+    __slots__ = ("cluster", "nodes", "format")
+    CLUSTER_FIELD_NUMBER: _ClassVar[int]
+    NODES_FIELD_NUMBER: _ClassVar[int]
+    FORMAT_FIELD_NUMBER: _ClassVar[int]
+    cluster: str
+    nodes: _containers.RepeatedCompositeFieldContainer[ClusterNode]
+    format: int
+    def __init__(self, cluster: _Optional[str] = ..., nodes: _Optional[_Iterable[_Union[ClusterNode, _Mapping]]] = ..., format: _Optional[int] = ...) -> None: ...
+
+class ClusterNode(_message.Message):
+    __slots__ = ("id", "name", "address", "is_this", "leads", "joined_at_ms", "leaving", "condition", "version", "format", "answers")
+    ID_FIELD_NUMBER: _ClassVar[int]
+    NAME_FIELD_NUMBER: _ClassVar[int]
+    ADDRESS_FIELD_NUMBER: _ClassVar[int]
+    IS_THIS_FIELD_NUMBER: _ClassVar[int]
+    LEADS_FIELD_NUMBER: _ClassVar[int]
+    JOINED_AT_MS_FIELD_NUMBER: _ClassVar[int]
+    LEAVING_FIELD_NUMBER: _ClassVar[int]
+    CONDITION_FIELD_NUMBER: _ClassVar[int]
+    VERSION_FIELD_NUMBER: _ClassVar[int]
+    FORMAT_FIELD_NUMBER: _ClassVar[int]
+    ANSWERS_FIELD_NUMBER: _ClassVar[int]
+    id: int
+    name: str
+    address: str
+    is_this: bool
+    leads: int
+    joined_at_ms: int
+    leaving: bool
+    condition: NodeCondition
+    version: str
+    format: int
+    answers: bool
+    def __init__(self, id: _Optional[int] = ..., name: _Optional[str] = ..., address: _Optional[str] = ..., is_this: bool = ..., leads: _Optional[int] = ..., joined_at_ms: _Optional[int] = ..., leaving: bool = ..., condition: _Optional[_Union[NodeCondition, _Mapping]] = ..., version: _Optional[str] = ..., format: _Optional[int] = ..., answers: bool = ...) -> None: ...
+
+class NodeCondition(_message.Message):
+    __slots__ = ("disk", "disk_used_ratio", "clock_ahead_ms", "clock_off")
+    DISK_FIELD_NUMBER: _ClassVar[int]
+    DISK_USED_RATIO_FIELD_NUMBER: _ClassVar[int]
+    CLOCK_AHEAD_MS_FIELD_NUMBER: _ClassVar[int]
+    CLOCK_OFF_FIELD_NUMBER: _ClassVar[int]
+    disk: str
+    disk_used_ratio: float
+    clock_ahead_ms: int
+    clock_off: bool
+    def __init__(self, disk: _Optional[str] = ..., disk_used_ratio: _Optional[float] = ..., clock_ahead_ms: _Optional[int] = ..., clock_off: bool = ...) -> None: ...
+
+class GetClusterPlanRequest(_message.Message):
+    __slots__ = ("without", "lost")
+    WITHOUT_FIELD_NUMBER: _ClassVar[int]
+    LOST_FIELD_NUMBER: _ClassVar[int]
+    without: int
+    lost: bool
+    def __init__(self, without: _Optional[int] = ..., lost: bool = ...) -> None: ...
+
+class ClusterPlan(_message.Message):
+    __slots__ = ("without", "refused", "moves", "held")
+    WITHOUT_FIELD_NUMBER: _ClassVar[int]
+    REFUSED_FIELD_NUMBER: _ClassVar[int]
+    MOVES_FIELD_NUMBER: _ClassVar[int]
+    HELD_FIELD_NUMBER: _ClassVar[int]
+    without: int
+    refused: str
+    moves: _containers.RepeatedCompositeFieldContainer[PlannedMove]
+    held: _containers.RepeatedCompositeFieldContainer[HeldLeadership]
+    def __init__(self, without: _Optional[int] = ..., refused: _Optional[str] = ..., moves: _Optional[_Iterable[_Union[PlannedMove, _Mapping]]] = ..., held: _Optional[_Iterable[_Union[HeldLeadership, _Mapping]]] = ...) -> None: ...
+
+class PlannedMove(_message.Message):
+    __slots__ = ("shard", "kind", "nodes", "entries_missing", "percent", "waits_for")
+    SHARD_FIELD_NUMBER: _ClassVar[int]
+    KIND_FIELD_NUMBER: _ClassVar[int]
+    NODES_FIELD_NUMBER: _ClassVar[int]
+    ENTRIES_MISSING_FIELD_NUMBER: _ClassVar[int]
+    PERCENT_FIELD_NUMBER: _ClassVar[int]
+    WAITS_FOR_FIELD_NUMBER: _ClassVar[int]
+    shard: int
+    kind: str
+    nodes: _containers.RepeatedScalarFieldContainer[int]
+    entries_missing: int
+    percent: int
+    waits_for: str
+    def __init__(self, shard: _Optional[int] = ..., kind: _Optional[str] = ..., nodes: _Optional[_Iterable[int]] = ..., entries_missing: _Optional[int] = ..., percent: _Optional[int] = ..., waits_for: _Optional[str] = ...) -> None: ...
+
+class HeldLeadership(_message.Message):
+    __slots__ = ("shard", "node", "remaining_ms")
+    SHARD_FIELD_NUMBER: _ClassVar[int]
+    NODE_FIELD_NUMBER: _ClassVar[int]
+    REMAINING_MS_FIELD_NUMBER: _ClassVar[int]
+    shard: int
+    node: int
+    remaining_ms: int
+    def __init__(self, shard: _Optional[int] = ..., node: _Optional[int] = ..., remaining_ms: _Optional[int] = ...) -> None: ...
+
+class TransferLeadershipRequest(_message.Message):
+    __slots__ = ("shard", "to", "hold_ms")
+    SHARD_FIELD_NUMBER: _ClassVar[int]
+    TO_FIELD_NUMBER: _ClassVar[int]
+    HOLD_MS_FIELD_NUMBER: _ClassVar[int]
+    shard: int
+    to: int
+    hold_ms: int
+    def __init__(self, shard: _Optional[int] = ..., to: _Optional[int] = ..., hold_ms: _Optional[int] = ...) -> None: ...
+
+class TransferLeadershipResponse(_message.Message):
+    __slots__ = ("shard", "to", "hold_ms")
+    SHARD_FIELD_NUMBER: _ClassVar[int]
+    FROM_FIELD_NUMBER: _ClassVar[int]
+    TO_FIELD_NUMBER: _ClassVar[int]
+    HOLD_MS_FIELD_NUMBER: _ClassVar[int]
+    shard: int
+    to: int
+    hold_ms: int
+    def __init__(self, shard: _Optional[int] = ..., to: _Optional[int] = ..., hold_ms: _Optional[int] = ..., **kwargs) -> None: ...
+
+class RaiseClusterRequest(_message.Message):
+    __slots__ = ("dry_run",)
+    DRY_RUN_FIELD_NUMBER: _ClassVar[int]
+    dry_run: bool
+    def __init__(self, dry_run: bool = ...) -> None: ...
+
+class RaiseClusterResponse(_message.Message):
+    __slots__ = ("to", "raised")
+    FROM_FIELD_NUMBER: _ClassVar[int]
+    TO_FIELD_NUMBER: _ClassVar[int]
+    RAISED_FIELD_NUMBER: _ClassVar[int]
+    to: int
+    raised: bool
+    def __init__(self, to: _Optional[int] = ..., raised: bool = ..., **kwargs) -> None: ...
+
+class LeaveClusterRequest(_message.Message):
+    __slots__ = ("node_id", "lost")
+    NODE_ID_FIELD_NUMBER: _ClassVar[int]
+    LOST_FIELD_NUMBER: _ClassVar[int]
+    node_id: int
+    lost: bool
+    def __init__(self, node_id: _Optional[int] = ..., lost: bool = ...) -> None: ...
+
+class DrainNodeRequest(_message.Message):
+    __slots__ = ()
+    def __init__(self) -> None: ...
+
+class DrainNodeResponse(_message.Message):
+    __slots__ = ()
+    def __init__(self) -> None: ...
+
+class CheckClusterRequest(_message.Message):
+    __slots__ = ("shard",)
+    SHARD_FIELD_NUMBER: _ClassVar[int]
+    shard: int
+    def __init__(self, shard: _Optional[int] = ...) -> None: ...
+
+class CheckReport(_message.Message):
+    __slots__ = ("findings_total", "shards")
+    FINDINGS_TOTAL_FIELD_NUMBER: _ClassVar[int]
+    SHARDS_FIELD_NUMBER: _ClassVar[int]
+    findings_total: int
+    shards: _containers.RepeatedCompositeFieldContainer[ShardCheck]
+    def __init__(self, findings_total: _Optional[int] = ..., shards: _Optional[_Iterable[_Union[ShardCheck, _Mapping]]] = ...) -> None: ...
+
+class ShardCheck(_message.Message):
+    __slots__ = ("shard", "node", "index", "executions", "runs", "events", "rows", "findings", "findings_total", "replicas")
+    SHARD_FIELD_NUMBER: _ClassVar[int]
+    NODE_FIELD_NUMBER: _ClassVar[int]
+    INDEX_FIELD_NUMBER: _ClassVar[int]
+    EXECUTIONS_FIELD_NUMBER: _ClassVar[int]
+    RUNS_FIELD_NUMBER: _ClassVar[int]
+    EVENTS_FIELD_NUMBER: _ClassVar[int]
+    ROWS_FIELD_NUMBER: _ClassVar[int]
+    FINDINGS_FIELD_NUMBER: _ClassVar[int]
+    FINDINGS_TOTAL_FIELD_NUMBER: _ClassVar[int]
+    REPLICAS_FIELD_NUMBER: _ClassVar[int]
+    shard: int
+    node: int
+    index: int
+    executions: int
+    runs: int
+    events: int
+    rows: int
+    findings: _containers.RepeatedCompositeFieldContainer[Finding]
+    findings_total: int
+    replicas: _containers.RepeatedCompositeFieldContainer[ReplicaCheck]
+    def __init__(self, shard: _Optional[int] = ..., node: _Optional[int] = ..., index: _Optional[int] = ..., executions: _Optional[int] = ..., runs: _Optional[int] = ..., events: _Optional[int] = ..., rows: _Optional[int] = ..., findings: _Optional[_Iterable[_Union[Finding, _Mapping]]] = ..., findings_total: _Optional[int] = ..., replicas: _Optional[_Iterable[_Union[ReplicaCheck, _Mapping]]] = ...) -> None: ...
+
+class Finding(_message.Message):
+    __slots__ = ("rule", "execution_id", "run", "place", "found", "expected", "advice")
+    RULE_FIELD_NUMBER: _ClassVar[int]
+    EXECUTION_ID_FIELD_NUMBER: _ClassVar[int]
+    RUN_FIELD_NUMBER: _ClassVar[int]
+    PLACE_FIELD_NUMBER: _ClassVar[int]
+    FOUND_FIELD_NUMBER: _ClassVar[int]
+    EXPECTED_FIELD_NUMBER: _ClassVar[int]
+    ADVICE_FIELD_NUMBER: _ClassVar[int]
+    rule: str
+    execution_id: str
+    run: int
+    place: str
+    found: str
+    expected: str
+    advice: str
+    def __init__(self, rule: _Optional[str] = ..., execution_id: _Optional[str] = ..., run: _Optional[int] = ..., place: _Optional[str] = ..., found: _Optional[str] = ..., expected: _Optional[str] = ..., advice: _Optional[str] = ...) -> None: ...
+
+class ReplicaCheck(_message.Message):
+    __slots__ = ("node", "name", "hash", "not_compared")
+    NODE_FIELD_NUMBER: _ClassVar[int]
+    NAME_FIELD_NUMBER: _ClassVar[int]
+    HASH_FIELD_NUMBER: _ClassVar[int]
+    NOT_COMPARED_FIELD_NUMBER: _ClassVar[int]
+    node: int
+    name: str
+    hash: str
+    not_compared: str
+    def __init__(self, node: _Optional[int] = ..., name: _Optional[str] = ..., hash: _Optional[str] = ..., not_compared: _Optional[str] = ...) -> None: ...

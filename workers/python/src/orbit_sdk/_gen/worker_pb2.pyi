@@ -1,0 +1,242 @@
+from google.protobuf.internal import containers as _containers
+from google.protobuf import descriptor as _descriptor
+from google.protobuf import message as _message
+from typing import ClassVar as _ClassVar, Iterable as _Iterable, Mapping as _Mapping, Optional as _Optional, Union as _Union
+
+DESCRIPTOR: _descriptor.FileDescriptor
+
+class TaskContract(_message.Message):
+    __slots__ = ("task_name", "contract_version")
+    TASK_NAME_FIELD_NUMBER: _ClassVar[int]
+    CONTRACT_VERSION_FIELD_NUMBER: _ClassVar[int]
+    task_name: str
+    contract_version: str
+    def __init__(self, task_name: _Optional[str] = ..., contract_version: _Optional[str] = ...) -> None: ...
+
+class RegisterRequest(_message.Message):
+    __slots__ = ("worker_id", "runtime", "sdk", "contracts", "slots", "tokens", "worker_session_id")
+    WORKER_ID_FIELD_NUMBER: _ClassVar[int]
+    RUNTIME_FIELD_NUMBER: _ClassVar[int]
+    SDK_FIELD_NUMBER: _ClassVar[int]
+    CONTRACTS_FIELD_NUMBER: _ClassVar[int]
+    SLOTS_FIELD_NUMBER: _ClassVar[int]
+    TOKENS_FIELD_NUMBER: _ClassVar[int]
+    WORKER_SESSION_ID_FIELD_NUMBER: _ClassVar[int]
+    worker_id: str
+    runtime: str
+    sdk: str
+    contracts: _containers.RepeatedCompositeFieldContainer[TaskContract]
+    slots: int
+    tokens: _containers.RepeatedScalarFieldContainer[str]
+    worker_session_id: str
+    def __init__(self, worker_id: _Optional[str] = ..., runtime: _Optional[str] = ..., sdk: _Optional[str] = ..., contracts: _Optional[_Iterable[_Union[TaskContract, _Mapping]]] = ..., slots: _Optional[int] = ..., tokens: _Optional[_Iterable[str]] = ..., worker_session_id: _Optional[str] = ...) -> None: ...
+
+class RegisterResponse(_message.Message):
+    __slots__ = ("accepted", "worker_session_id", "heartbeat_interval_ms", "session_timeout_ms", "warnings")
+    ACCEPTED_FIELD_NUMBER: _ClassVar[int]
+    WORKER_SESSION_ID_FIELD_NUMBER: _ClassVar[int]
+    HEARTBEAT_INTERVAL_MS_FIELD_NUMBER: _ClassVar[int]
+    SESSION_TIMEOUT_MS_FIELD_NUMBER: _ClassVar[int]
+    WARNINGS_FIELD_NUMBER: _ClassVar[int]
+    accepted: bool
+    worker_session_id: str
+    heartbeat_interval_ms: int
+    session_timeout_ms: int
+    warnings: _containers.RepeatedScalarFieldContainer[str]
+    def __init__(self, accepted: bool = ..., worker_session_id: _Optional[str] = ..., heartbeat_interval_ms: _Optional[int] = ..., session_timeout_ms: _Optional[int] = ..., warnings: _Optional[_Iterable[str]] = ...) -> None: ...
+
+class Tokens(_message.Message):
+    __slots__ = ("tokens",)
+    TOKENS_FIELD_NUMBER: _ClassVar[int]
+    tokens: _containers.RepeatedScalarFieldContainer[str]
+    def __init__(self, tokens: _Optional[_Iterable[str]] = ...) -> None: ...
+
+class HeartbeatRequest(_message.Message):
+    __slots__ = ("worker_session_id", "tokens")
+    WORKER_SESSION_ID_FIELD_NUMBER: _ClassVar[int]
+    TOKENS_FIELD_NUMBER: _ClassVar[int]
+    worker_session_id: str
+    tokens: Tokens
+    def __init__(self, worker_session_id: _Optional[str] = ..., tokens: _Optional[_Union[Tokens, _Mapping]] = ...) -> None: ...
+
+class HeartbeatResponse(_message.Message):
+    __slots__ = ("accepted", "cancel")
+    ACCEPTED_FIELD_NUMBER: _ClassVar[int]
+    CANCEL_FIELD_NUMBER: _ClassVar[int]
+    accepted: bool
+    cancel: _containers.RepeatedScalarFieldContainer[str]
+    def __init__(self, accepted: bool = ..., cancel: _Optional[_Iterable[str]] = ...) -> None: ...
+
+class PollRequest(_message.Message):
+    __slots__ = ("worker_session_id", "wait_ms", "max_tasks")
+    WORKER_SESSION_ID_FIELD_NUMBER: _ClassVar[int]
+    WAIT_MS_FIELD_NUMBER: _ClassVar[int]
+    MAX_TASKS_FIELD_NUMBER: _ClassVar[int]
+    worker_session_id: str
+    wait_ms: int
+    max_tasks: int
+    def __init__(self, worker_session_id: _Optional[str] = ..., wait_ms: _Optional[int] = ..., max_tasks: _Optional[int] = ...) -> None: ...
+
+class PollResponse(_message.Message):
+    __slots__ = ("tasks",)
+    TASKS_FIELD_NUMBER: _ClassVar[int]
+    tasks: _containers.RepeatedCompositeFieldContainer[Task]
+    def __init__(self, tasks: _Optional[_Iterable[_Union[Task, _Mapping]]] = ...) -> None: ...
+
+class Task(_message.Message):
+    __slots__ = ("token", "execution_id", "run", "workflow", "workflow_version", "step_id", "task_name", "contract_version", "input", "idempotency_key", "attempt", "redelivery", "deadline_ms", "timeout_ms", "heartbeat_timeout_ms", "last_heartbeat_details", "traceparent")
+    TOKEN_FIELD_NUMBER: _ClassVar[int]
+    EXECUTION_ID_FIELD_NUMBER: _ClassVar[int]
+    RUN_FIELD_NUMBER: _ClassVar[int]
+    WORKFLOW_FIELD_NUMBER: _ClassVar[int]
+    WORKFLOW_VERSION_FIELD_NUMBER: _ClassVar[int]
+    STEP_ID_FIELD_NUMBER: _ClassVar[int]
+    TASK_NAME_FIELD_NUMBER: _ClassVar[int]
+    CONTRACT_VERSION_FIELD_NUMBER: _ClassVar[int]
+    INPUT_FIELD_NUMBER: _ClassVar[int]
+    IDEMPOTENCY_KEY_FIELD_NUMBER: _ClassVar[int]
+    ATTEMPT_FIELD_NUMBER: _ClassVar[int]
+    REDELIVERY_FIELD_NUMBER: _ClassVar[int]
+    DEADLINE_MS_FIELD_NUMBER: _ClassVar[int]
+    TIMEOUT_MS_FIELD_NUMBER: _ClassVar[int]
+    HEARTBEAT_TIMEOUT_MS_FIELD_NUMBER: _ClassVar[int]
+    LAST_HEARTBEAT_DETAILS_FIELD_NUMBER: _ClassVar[int]
+    TRACEPARENT_FIELD_NUMBER: _ClassVar[int]
+    token: str
+    execution_id: str
+    run: int
+    workflow: str
+    workflow_version: str
+    step_id: str
+    task_name: str
+    contract_version: str
+    input: bytes
+    idempotency_key: str
+    attempt: int
+    redelivery: bool
+    deadline_ms: int
+    timeout_ms: int
+    heartbeat_timeout_ms: int
+    last_heartbeat_details: bytes
+    traceparent: str
+    def __init__(self, token: _Optional[str] = ..., execution_id: _Optional[str] = ..., run: _Optional[int] = ..., workflow: _Optional[str] = ..., workflow_version: _Optional[str] = ..., step_id: _Optional[str] = ..., task_name: _Optional[str] = ..., contract_version: _Optional[str] = ..., input: _Optional[bytes] = ..., idempotency_key: _Optional[str] = ..., attempt: _Optional[int] = ..., redelivery: bool = ..., deadline_ms: _Optional[int] = ..., timeout_ms: _Optional[int] = ..., heartbeat_timeout_ms: _Optional[int] = ..., last_heartbeat_details: _Optional[bytes] = ..., traceparent: _Optional[str] = ...) -> None: ...
+
+class CompleteRequest(_message.Message):
+    __slots__ = ("token", "output", "worker_session_id", "free_slots")
+    TOKEN_FIELD_NUMBER: _ClassVar[int]
+    OUTPUT_FIELD_NUMBER: _ClassVar[int]
+    WORKER_SESSION_ID_FIELD_NUMBER: _ClassVar[int]
+    FREE_SLOTS_FIELD_NUMBER: _ClassVar[int]
+    token: str
+    output: bytes
+    worker_session_id: str
+    free_slots: int
+    def __init__(self, token: _Optional[str] = ..., output: _Optional[bytes] = ..., worker_session_id: _Optional[str] = ..., free_slots: _Optional[int] = ...) -> None: ...
+
+class FailRequest(_message.Message):
+    __slots__ = ("token", "error_code", "error_message", "retryable", "unknown", "details", "worker_session_id", "free_slots")
+    TOKEN_FIELD_NUMBER: _ClassVar[int]
+    ERROR_CODE_FIELD_NUMBER: _ClassVar[int]
+    ERROR_MESSAGE_FIELD_NUMBER: _ClassVar[int]
+    RETRYABLE_FIELD_NUMBER: _ClassVar[int]
+    UNKNOWN_FIELD_NUMBER: _ClassVar[int]
+    DETAILS_FIELD_NUMBER: _ClassVar[int]
+    WORKER_SESSION_ID_FIELD_NUMBER: _ClassVar[int]
+    FREE_SLOTS_FIELD_NUMBER: _ClassVar[int]
+    token: str
+    error_code: str
+    error_message: str
+    retryable: bool
+    unknown: bool
+    details: bytes
+    worker_session_id: str
+    free_slots: int
+    def __init__(self, token: _Optional[str] = ..., error_code: _Optional[str] = ..., error_message: _Optional[str] = ..., retryable: bool = ..., unknown: bool = ..., details: _Optional[bytes] = ..., worker_session_id: _Optional[str] = ..., free_slots: _Optional[int] = ...) -> None: ...
+
+class ResultResponse(_message.Message):
+    __slots__ = ("accepted", "reason", "tasks")
+    ACCEPTED_FIELD_NUMBER: _ClassVar[int]
+    REASON_FIELD_NUMBER: _ClassVar[int]
+    TASKS_FIELD_NUMBER: _ClassVar[int]
+    accepted: bool
+    reason: str
+    tasks: _containers.RepeatedCompositeFieldContainer[Task]
+    def __init__(self, accepted: bool = ..., reason: _Optional[str] = ..., tasks: _Optional[_Iterable[_Union[Task, _Mapping]]] = ...) -> None: ...
+
+class TaskHeartbeatRequest(_message.Message):
+    __slots__ = ("token", "details")
+    TOKEN_FIELD_NUMBER: _ClassVar[int]
+    DETAILS_FIELD_NUMBER: _ClassVar[int]
+    token: str
+    details: bytes
+    def __init__(self, token: _Optional[str] = ..., details: _Optional[bytes] = ...) -> None: ...
+
+class TaskHeartbeatResponse(_message.Message):
+    __slots__ = ("accepted", "cancel")
+    ACCEPTED_FIELD_NUMBER: _ClassVar[int]
+    CANCEL_FIELD_NUMBER: _ClassVar[int]
+    accepted: bool
+    cancel: bool
+    def __init__(self, accepted: bool = ..., cancel: bool = ...) -> None: ...
+
+class UnregisterRequest(_message.Message):
+    __slots__ = ("worker_session_id",)
+    WORKER_SESSION_ID_FIELD_NUMBER: _ClassVar[int]
+    worker_session_id: str
+    def __init__(self, worker_session_id: _Optional[str] = ...) -> None: ...
+
+class UnregisterResponse(_message.Message):
+    __slots__ = ("accepted",)
+    ACCEPTED_FIELD_NUMBER: _ClassVar[int]
+    accepted: bool
+    def __init__(self, accepted: bool = ...) -> None: ...
+
+class WorkerMessage(_message.Message):
+    __slots__ = ("hello", "slots", "receipts", "results", "heartbeat", "task_heartbeats")
+    HELLO_FIELD_NUMBER: _ClassVar[int]
+    SLOTS_FIELD_NUMBER: _ClassVar[int]
+    RECEIPTS_FIELD_NUMBER: _ClassVar[int]
+    RESULTS_FIELD_NUMBER: _ClassVar[int]
+    HEARTBEAT_FIELD_NUMBER: _ClassVar[int]
+    TASK_HEARTBEATS_FIELD_NUMBER: _ClassVar[int]
+    hello: RegisterRequest
+    slots: int
+    receipts: _containers.RepeatedScalarFieldContainer[str]
+    results: _containers.RepeatedCompositeFieldContainer[Result]
+    heartbeat: Tokens
+    task_heartbeats: _containers.RepeatedCompositeFieldContainer[TaskHeartbeatRequest]
+    def __init__(self, hello: _Optional[_Union[RegisterRequest, _Mapping]] = ..., slots: _Optional[int] = ..., receipts: _Optional[_Iterable[str]] = ..., results: _Optional[_Iterable[_Union[Result, _Mapping]]] = ..., heartbeat: _Optional[_Union[Tokens, _Mapping]] = ..., task_heartbeats: _Optional[_Iterable[_Union[TaskHeartbeatRequest, _Mapping]]] = ...) -> None: ...
+
+class Result(_message.Message):
+    __slots__ = ("complete", "fail")
+    COMPLETE_FIELD_NUMBER: _ClassVar[int]
+    FAIL_FIELD_NUMBER: _ClassVar[int]
+    complete: CompleteRequest
+    fail: FailRequest
+    def __init__(self, complete: _Optional[_Union[CompleteRequest, _Mapping]] = ..., fail: _Optional[_Union[FailRequest, _Mapping]] = ...) -> None: ...
+
+class NodeMessage(_message.Message):
+    __slots__ = ("welcome", "tasks", "cancel", "acks", "drain")
+    WELCOME_FIELD_NUMBER: _ClassVar[int]
+    TASKS_FIELD_NUMBER: _ClassVar[int]
+    CANCEL_FIELD_NUMBER: _ClassVar[int]
+    ACKS_FIELD_NUMBER: _ClassVar[int]
+    DRAIN_FIELD_NUMBER: _ClassVar[int]
+    welcome: RegisterResponse
+    tasks: _containers.RepeatedCompositeFieldContainer[Task]
+    cancel: _containers.RepeatedScalarFieldContainer[str]
+    acks: _containers.RepeatedCompositeFieldContainer[Ack]
+    drain: bool
+    def __init__(self, welcome: _Optional[_Union[RegisterResponse, _Mapping]] = ..., tasks: _Optional[_Iterable[_Union[Task, _Mapping]]] = ..., cancel: _Optional[_Iterable[str]] = ..., acks: _Optional[_Iterable[_Union[Ack, _Mapping]]] = ..., drain: bool = ...) -> None: ...
+
+class Ack(_message.Message):
+    __slots__ = ("token", "accepted", "reason", "error_code")
+    TOKEN_FIELD_NUMBER: _ClassVar[int]
+    ACCEPTED_FIELD_NUMBER: _ClassVar[int]
+    REASON_FIELD_NUMBER: _ClassVar[int]
+    ERROR_CODE_FIELD_NUMBER: _ClassVar[int]
+    token: str
+    accepted: bool
+    reason: str
+    error_code: str
+    def __init__(self, token: _Optional[str] = ..., accepted: bool = ..., reason: _Optional[str] = ..., error_code: _Optional[str] = ...) -> None: ...

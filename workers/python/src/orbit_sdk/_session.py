@@ -1,0 +1,208 @@
+"""The tasks that a worker holds and the messages that it owes. No I/O."""
+
+import logging
+import math
+import threading
+import time
+from collections.abc import Callable
+from dataclasses import dataclass, field
+
+from . import _messages
+from ._errors import TRANSIENT_CODES
+from ._gen import worker_pb2 as pb
+from ._messages import Limits
+from ._transport import Backoff
+
+log = logging.getLogger("orbit_sdk")
+
+TASK_HEARTBEAT_GAP = 0.1
+
+
+@dataclass(eq=False)
+class Job:
+    """A task, from its arrival until the ack of its result. Times are monotonic."""
+
+    task: pb.Task
+    arrived: float
+    cancelled: threading.Event = field(default_factory=threading.Event)
+    interrupt: Callable[[], object] | None = None
+    details: bytes | None = None
+    result: pb.Result | None = None
+    replaced: bool = False
+    backoff: Backoff = field(default_factory=lambda: Backoff(0.4))
+
+    def cancel(self) -> None:
+        # The node repeats cancels. A second interrupt would abort the handler's clean-up.
+        if not self.cancelled.is_set() and self.result is None:
+            self.cancelled.set()
+            if self.interrupt:
+                self.interrupt()
+
+
+@dataclass(eq=False)
+class Stream:
+    """State that lasts for one connection."""
+
+    limits: Limits = field(default_factory=Limits)
+    heartbeat_interval: float = math.inf
+    heartbeat_due: float = math.inf
+    task_heartbeats_due: float = 0
+    offered_slots: int = 0
+    receipts: list[str] = field(default_factory=list)
+    task_heartbeats: set[Job] = field(default_factory=set)
+    results_due: dict[Job, float] = field(default_factory=dict)
+    closed: bool = False
+
+
+class Session:
+    """Thread-safe state that outlives connections."""
+
+    def __init__(self, slots: int, clock: Callable[[], float] = time.monotonic) -> None:
+        self._slots, self._clock = slots, clock
+        self._changed = threading.Condition()
+        self._jobs: dict[str, Job] = {}
+        self._stream = Stream(closed=True)
+        self.running = 0
+        self.stopping = False
+
+    @property
+    def free_slots(self) -> int:
+        return self._slots - self.running
+
+    def tokens(self) -> list[str]:
+        with self._changed:
+            return list(self._jobs)
+
+    def attach(self, stream: Stream) -> None:
+        """Switches to a new stream, and queues everything that the old one may have lost."""
+        with self._changed:
+            self._stream = stream
+            stream.heartbeat_due = self._clock() + stream.heartbeat_interval
+            for job in self._jobs.values():
+                if job.result is not None:
+                    stream.results_due[job] = 0
+                elif job.details is not None:
+                    stream.task_heartbeats.add(job)
+            self._changed.notify_all()
+
+    def detach(self, stream: Stream) -> None:
+        with self._changed:
+            stream.closed = True
+            self._changed.notify_all()
+
+    def receive(self, message: pb.NodeMessage) -> list[Job]:
+        """Applies a message, and returns the jobs to start."""
+        with self._changed:
+            jobs = [job for task in message.tasks if (job := self._accept(task))]
+            for token in message.cancel:
+                if job := self._jobs.get(token):
+                    job.cancel()
+            for ack in message.acks:
+                self._acknowledge(ack)
+            if message.tasks or self._stream.results_due:
+                self._changed.notify_all()
+            return jobs
+
+    def _accept(self, task: pb.Task) -> Job | None:
+        self._stream.offered_slots = max(0, self._stream.offered_slots - 1)
+        if task.token in self._jobs:
+            self._stream.receipts.append(task.token)
+            return None
+        if self.stopping or self._stream.closed or not self.free_slots:
+            return None  # The node requeues a task that gets no receipt.
+        self._stream.receipts.append(task.token)
+        self.running += 1
+        job = self._jobs[task.token] = Job(task, self._clock())
+        return job
+
+    def _acknowledge(self, ack: pb.Ack) -> None:
+        job = self._jobs.get(ack.token)
+        if job is None or job.result is None:
+            return
+        if ack.error_code in TRANSIENT_CODES:
+            self._stream.results_due[job] = self._clock() + job.backoff.next_delay()
+            return
+        if not ack.accepted:
+            level = logging.WARNING if ack.error_code else logging.INFO
+            log.log(level, "the result of %s was not accepted: %s", job.task.task_name, ack.reason or ack.error_code)
+        # Other codes, even PAYLOAD_TOO_LARGE, can concern the whole commit and must not fail the task.
+        if ack.error_code == "INVALID_REQUEST" and not job.replaced:
+            job.result, job.replaced = _messages.replacement(job.result, ack), True
+            self._stream.results_due[job] = 0
+        else:
+            del self._jobs[ack.token]
+            self._stream.results_due.pop(job, None)
+
+    def heartbeat(self, job: Job, details: bytes | None) -> None:
+        with self._changed:
+            if job.result is None:
+                job.details = details or job.details
+                if not self._stream.task_heartbeats:
+                    self._changed.notify_all()
+                self._stream.task_heartbeats.add(job)
+
+    def finish(self, job: Job, result: pb.Result) -> str | None:
+        """Frees the job's slot and queues its result. Returns the error code, if any."""
+        with self._changed:
+            job.result = _messages.fit(result, self._stream.limits)
+            self.running -= 1
+            self._stream.results_due[job] = 0
+            self._changed.notify_all()
+            return job.result.fail.error_code or None
+
+    def cancel_overdue(self) -> None:
+        with self._changed:
+            now = self._clock()
+            for job in self._jobs.values():
+                if job.task.HasField("timeout_ms") and now >= job.arrived + job.task.timeout_ms / 1000:
+                    job.cancel()
+
+    def cancel_all(self) -> None:
+        with self._changed:
+            for job in self._jobs.values():
+                job.cancel()
+
+    def wait_for_messages(self, stream: Stream) -> list[pb.WorkerMessage]:
+        """Blocks until messages are due. Returns none once the stream is closed."""
+        with self._changed:
+            while not stream.closed:
+                if stream is self._stream and (messages := self.take_messages()):
+                    return messages
+                due = min([stream.heartbeat_due, *stream.results_due.values()])
+                if stream.task_heartbeats:
+                    due = min(due, stream.task_heartbeats_due)
+                self._changed.wait(None if due == math.inf else due - self._clock())
+            return []
+
+    def take_messages(self) -> list[pb.WorkerMessage]:
+        with self._changed:
+            stream, now = self._stream, self._clock()
+            slots = 0 if self.stopping else max(0, self.free_slots - stream.offered_slots)
+            first = pb.WorkerMessage(slots=slots, receipts=stream.receipts)
+            stream.offered_slots += slots
+            stream.receipts.clear()
+            if now >= stream.heartbeat_due:
+                first.heartbeat.CopyFrom(pb.Tokens(tokens=list(self._jobs)))
+                stream.heartbeat_due = now + stream.heartbeat_interval
+            parts: list[pb.Result | pb.TaskHeartbeatRequest] = []
+            for job in [job for job, due in stream.results_due.items() if due <= now]:
+                assert job.result is not None
+                del stream.results_due[job]
+                stream.task_heartbeats.discard(job)
+                job.result = _messages.fit(job.result, stream.limits)
+                if job.details is not None and job.result.HasField("fail"):
+                    parts.append(self._task_heartbeat(job))
+                parts.append(job.result)
+            if stream.task_heartbeats and now >= stream.task_heartbeats_due:
+                parts += map(self._task_heartbeat, stream.task_heartbeats)
+                stream.task_heartbeats.clear()
+                stream.task_heartbeats_due = now + TASK_HEARTBEAT_GAP
+            return _messages.split(first, parts, stream.limits)
+
+    def _task_heartbeat(self, job: Job) -> pb.TaskHeartbeatRequest:
+        heartbeat = pb.TaskHeartbeatRequest(token=job.task.token, details=job.details)
+        if not self._stream.limits.allow(heartbeat, job.details or b""):
+            log.warning("the heartbeat details of %s are too large and were dropped", job.task.task_name)
+            heartbeat.ClearField("details")
+            job.details = None
+        return heartbeat

@@ -1,0 +1,174 @@
+"""The worker's configuration and life cycle."""
+
+import asyncio
+import logging
+import math
+import signal
+import socket
+import threading
+import time
+from collections.abc import Callable
+from concurrent.futures import ThreadPoolExecutor
+from pathlib import Path
+from typing import Any, TypeVar
+
+from ._connection import Connection
+from ._executor import Executor
+from ._gen import worker_pb2 as pb
+from ._handler import Handler
+from ._session import Session
+from ._transport import Addresses, Tls, Token, Transport
+from .events import Event
+
+log = logging.getLogger("orbit_sdk")
+
+F = TypeVar("F", bound=Callable[..., Any])
+
+MAX_SLOTS = 10_000
+TICK_SECONDS = 0.05
+CLEAN_UP_SECONDS = 1
+
+
+class Worker:
+    """Runs up to `slots` tasks at a time, and reconnects without interrupting them. A worker runs only once.
+
+    `address` is `host:port`, several of them, or a function that returns the next one to try. `id` defaults to the host
+    name. With a `session_file`, the tasks of a crashed process are redelivered as soon as it restarts. `on_event` is
+    called from several threads and must not block.
+    """
+
+    def __init__(
+        self,
+        address: Addresses = "127.0.0.1:7401",
+        *,
+        id: str | None = None,
+        slots: int = 8,
+        tls: Tls | None = None,
+        token: Token = None,
+        session_file: str | Path | None = None,
+        on_event: Callable[[Event], object] | None = None,
+    ) -> None:
+        if not isinstance(slots, int) or not 1 <= slots <= MAX_SLOTS:
+            raise ValueError(f"slots must be an integer from 1 to {MAX_SLOTS}; got {slots!r}")
+        self._transport = Transport(address, tls, token)
+        self._id = socket.gethostname() if id is None else id
+        self._slots, self._on_event = slots, on_event
+        self._session_file = Path(session_file) if session_file else None
+        self._session = Session(slots)
+        self._handlers: dict[tuple[str, str], Handler] = {}
+        self._started = False
+        self._stopped_at = math.inf
+
+    def task(self, name: str, version: str = "1.0.0") -> Callable[[F], F]:
+        """Registers the decorated function, which takes `(input)` or `(input, ctx)`, and returns it unchanged."""
+        if not isinstance(name, str) or not name:
+            raise TypeError('a task needs a name, as in @worker.task("payments.charge")')
+
+        def register(function: F) -> F:
+            if self._started:
+                raise RuntimeError("register all tasks before the worker starts")
+            if (name, version) in self._handlers:
+                raise ValueError(f"{name}@{version} already has a handler")
+            self._handlers[name, version] = Handler(function)
+            return function
+
+        return register
+
+    def run(self, grace: float = 30) -> None:
+        """Works until SIGTERM, SIGINT or `stop`, then gives running tasks `grace` seconds. A second signal ends that.
+
+        Raises `OrbitError` if a node refuses the worker permanently.
+        """
+        self._begin(grace)
+        in_main_thread = threading.current_thread() is threading.main_thread()
+        signals = (signal.SIGTERM, signal.SIGINT) if in_main_thread else ()
+        previous = {number: signal.signal(number, self._on_signal) for number in signals}
+        loop, finished = asyncio.new_event_loop(), asyncio.Event()
+
+        def run_loop() -> None:
+            with asyncio.Runner(loop_factory=lambda: loop) as runner:
+                runner.run(finished.wait())
+
+        # In a daemon thread, a stuck coroutine cannot outlast the grace period.
+        thread = threading.Thread(target=run_loop, name="orbit-event-loop", daemon=True)
+        thread.start()
+        try:
+            self._supervise(loop, grace)
+        finally:
+            for number, handler in previous.items():
+                signal.signal(number, handler)
+            loop.call_soon_threadsafe(finished.set)
+            thread.join(0 if self._session.running else CLEAN_UP_SECONDS)
+
+    async def serve(self, grace: float = 30) -> None:
+        """Like `run`, but on the current event loop and without signal handlers. Cancelling it calls `stop`."""
+        self._begin(grace)
+        loop, thread = asyncio.get_running_loop(), ThreadPoolExecutor(1, "orbit-supervisor")
+        supervisor = loop.run_in_executor(thread, self._supervise, loop, grace)
+        thread.shutdown(wait=False)
+        try:
+            await asyncio.shield(supervisor)
+        except asyncio.CancelledError:
+            self.stop()
+            await supervisor
+            raise
+
+    def stop(self) -> None:
+        """Begins a graceful shutdown. Safe to call from any thread or signal handler."""
+        self._session.stopping = True
+        self._stopped_at = min(self._stopped_at, time.monotonic())
+
+    def _on_signal(self, *_: object) -> None:
+        if self._session.stopping:
+            self._stopped_at = -math.inf
+        self.stop()
+
+    def _begin(self, grace: float) -> None:
+        if not self._handlers:
+            raise ValueError("the worker has no tasks; register one with @worker.task")
+        if not grace >= 0:
+            raise ValueError(f"grace must be zero or more seconds; got {grace!r}")
+        if self._started:
+            raise RuntimeError("a worker runs only once; create another")
+        self._started = True
+
+    def _hello(self) -> pb.RegisterRequest:
+        from . import __version__
+
+        contracts = [pb.TaskContract(task_name=name, contract_version=version) for name, version in self._handlers]
+        sdk = f"orbit-sdk-python/{__version__}"
+        return pb.RegisterRequest(worker_id=self._id, runtime="python", sdk=sdk, contracts=contracts, slots=self._slots)
+
+    def _supervise(self, loop: asyncio.AbstractEventLoop, grace: float) -> None:
+        session = self._session
+        executor = Executor(self._handlers, session, loop, self._emit)
+        connection = Connection(self._transport, self._hello(), session, self._session_file, executor.start, self._emit)
+        connection.start()
+        try:
+            while connection.is_alive() and time.monotonic() - self._stopped_at < grace:
+                if session.stopping and not session.tokens():
+                    break
+                session.cancel_overdue()
+                connection.check_silence()
+                executor.check_loop()
+                time.sleep(TICK_SECONDS)
+        finally:
+            # The stream closes first. Unfinished tasks then report nothing, and return with the same attempt number.
+            connection.close()
+            if abandoned := len(session.tokens()):
+                log.warning("stopping with %d unfinished or unacknowledged tasks; Orbit will redeliver them", abandoned)
+            session.cancel_all()
+            deadline = time.monotonic() + CLEAN_UP_SECONDS
+            while session.running and time.monotonic() < deadline:
+                time.sleep(TICK_SECONDS)
+            executor.close()
+        if connection.error:
+            raise connection.error
+        connection.unregister()
+
+    def _emit(self, event: Event) -> None:
+        if self._on_event:
+            try:
+                self._on_event(event)
+            except Exception:
+                log.exception("the on_event hook raised an exception")

@@ -1,0 +1,40 @@
+"""Events for a worker's `on_event` hook."""
+
+from dataclasses import dataclass
+
+
+@dataclass(frozen=True)
+class Connected:
+    """A node accepted the worker. `reconnects` counts the earlier connections."""
+
+    address: str
+    reconnects: int
+
+
+@dataclass(frozen=True)
+class Disconnected:
+    """A connection was lost, or an attempt to connect failed."""
+
+    address: str
+    reason: str
+
+
+@dataclass(frozen=True)
+class TaskStarted:
+    """A task took a slot."""
+
+    task: str
+    free_slots: int
+
+
+@dataclass(frozen=True)
+class TaskFinished:
+    """A handler ended. `error_code` is None for a success."""
+
+    task: str
+    free_slots: int
+    seconds: float
+    error_code: str | None
+
+
+Event = Connected | Disconnected | TaskStarted | TaskFinished

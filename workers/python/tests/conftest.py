@@ -1,0 +1,37 @@
+import asyncio
+import inspect
+import os
+import shutil
+
+import pytest
+from nodes import Sandbox
+
+os.environ["no_grpc_proxy"] = "127.0.0.1,localhost"
+
+
+def pytest_pyfunc_call(pyfuncitem):
+    """Runs coroutine tests, with a limit that turns a hang into a failure."""
+    if not inspect.iscoroutinefunction(pyfuncitem.obj):
+        return None
+    arguments = {name: pyfuncitem.funcargs[name] for name in inspect.signature(pyfuncitem.obj).parameters}
+    asyncio.run(asyncio.wait_for(pyfuncitem.obj(**arguments), 120))
+    return True
+
+
+@pytest.fixture
+def sandbox(tmp_path):
+    with Sandbox(tmp_path) as sandbox:
+        yield sandbox
+    for log in sorted(tmp_path.glob("*.log")):
+        print(f"--- {log.name}\n{sandbox.log(log.stem)[-3000:]}")
+    shutil.rmtree(tmp_path)
+
+
+@pytest.fixture
+def node(sandbox):
+    return sandbox.dev(cluster_shards=1)
+
+
+@pytest.fixture
+def address(node):
+    return node.address("grpc")
