@@ -164,7 +164,7 @@ class Stage:
         options = ["--addresses-file", *files, "--ledger", self.ledger, "--id", "shop-1"]
         options += ["--session-file", self.record / "session", "--stall-file", self._stall_file]
         options += ["--pace", str(self._pace_s)]
-        self._start("worker", [sys.executable, EXAMPLE / "worker.py", *options])
+        self._start("worker", [sys.executable, EXAMPLE / "demo_worker.py", *options])
 
     def _start(self, who: str, command: list[Any]) -> "subprocess.Popen[bytes]":
         with open(self.record / f"{who}.log", "ab") as log:
@@ -532,7 +532,7 @@ def play(stage: Stage, drawn: Plan) -> None:
     for name in stage.nodes if len(stage.nodes) > 1 else []:
         say(f"$ orbit server --node-name {name} --data-dir …/{name} --cluster-seeds … &")
     stage.start_nodes()
-    say("$ python3 examples/order-fulfilment/worker.py … &")
+    say("$ python3 examples/order-fulfilment/demo_worker.py … &")
     stage.start_worker()
     stage.run("deploy", EXAMPLE / "order-fulfilment.yaml")
     orders_succeed_and_one_is_refused(stage, drawn)
