@@ -1,0 +1,1 @@
+"""Worker scale tests. Run them with ci/long/workers."""
