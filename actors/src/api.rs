@@ -4,7 +4,7 @@
 
 use std::collections::BTreeMap;
 
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 use workflow::event::{Compensation, Parent, TaskError};
 use workflow::value::{Payload, Value};
 
@@ -12,8 +12,8 @@ mod batch;
 mod check;
 mod node;
 
-pub use crate::check::RULES as CHECK_RULES;
 pub use batch::{BatchAction, BatchFault, BatchStarted, BatchState, StartBatch};
+pub use check::CHECK_RULES;
 pub use check::{CheckReport, Finding, ReplicaCheck, ShardCheck};
 pub use node::{ClusterPlan, HeldLeadership, NodeCondition, NodeSummary, PlannedMove, ShardHealth, Transferred};
 
@@ -37,7 +37,7 @@ pub struct StartExecution {
 }
 
 /// A started execution.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Started {
     /// Its id.
     pub execution_id: String,
@@ -66,7 +66,7 @@ pub struct SendSignal {
 }
 
 /// A signal that is in the history.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Signalled {
     /// The execution.
     pub execution_id: String,
@@ -75,6 +75,7 @@ pub struct Signalled {
     /// Its name.
     pub signal: String,
     /// Always true.
+    #[serde(default)]
     pub accepted: bool,
     /// The place of its event.
     pub seq: u64,
@@ -140,11 +141,12 @@ pub struct Summary {
 }
 
 /// Why an execution failed, in short.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ErrorSummary {
     /// For programs.
     pub code: String,
     /// For people.
+    #[serde(default)]
     pub message: String,
 }
 
@@ -274,7 +276,7 @@ pub struct HistoryPage {
 }
 
 /// What became of a document.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct RegisteredWorkflow {
     /// Its name.
     pub name: String,
@@ -285,11 +287,12 @@ pub struct RegisteredWorkflow {
     /// Whether it is new.
     pub created: bool,
     /// What is allowed and probably not meant.
+    #[serde(default)]
     pub warnings: Vec<String>,
 }
 
 /// A workflow in a list.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[allow(missing_docs)] // as in docs/api.md
 pub struct WorkflowSummary {
     pub name: String,
@@ -297,7 +300,9 @@ pub struct WorkflowSummary {
     #[serde(skip_serializing_if = "Option::is_none")]
     pub description: Option<String>,
     pub definition_hash: String,
+    #[serde(default)]
     pub steps: Vec<String>,
+    #[serde(default)]
     pub tasks: Vec<String>,
 }
 
@@ -317,7 +322,7 @@ pub struct StoredWorkflow {
 }
 
 /// A version of a task.
-#[derive(Clone, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, Serialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct TaskVersion {
     /// The task.
     pub task_name: String,
@@ -345,22 +350,26 @@ pub struct Register {
 }
 
 /// A session.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[allow(missing_docs)] // as in docs/api.md
 pub struct Registered {
+    #[serde(default)]
     pub accepted: bool,
     pub worker_session_id: String,
     pub heartbeat_interval_ms: u64,
+    #[serde(default)]
     pub session_timeout_ms: u64,
+    #[serde(default)]
     pub warnings: Vec<String>,
 }
 
 /// What a worker hears back from a heartbeat.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Alive {
     /// Whether the session is known.
     pub accepted: bool,
     /// Listed tokens that are no longer live.
+    #[serde(default)]
     pub cancel: Vec<String>,
 }
 
@@ -440,26 +449,31 @@ pub struct ResultAnswer {
 }
 
 /// What a worker hears about one task.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct TaskAlive {
     /// Whether the hand-over is live.
+    #[serde(default)]
     pub accepted: bool,
     /// Stop that work.
     pub cancel: bool,
 }
 
 /// A worker as operators see it.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[allow(missing_docs)] // as in docs/api.md
 pub struct WorkerSummary {
     pub worker_id: String,
     pub runtime: String,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub sdk: Option<String>,
+    #[serde(default)]
     pub contracts: Vec<TaskVersion>,
     pub online: bool,
+    #[serde(default)]
     pub sessions: u32,
+    #[serde(default)]
     pub in_flight: u64,
+    #[serde(default)]
     pub last_seen_ms: u64,
 }
 

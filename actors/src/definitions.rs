@@ -10,7 +10,8 @@ use std::ops::ControlFlow;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use orbit_proto::engine::{DefinitionName, DefinitionRecord};
-use orbit_proto::store::{Precondition, precondition::Check};
+use orbit_proto::store::Precondition;
+use orbit_proto::store::precondition::Check;
 use orbit_raft::{Environment, Group, Part};
 use semver::Version;
 use serde_json::json;
@@ -21,8 +22,8 @@ use workflow::expression::Template;
 use crate::api::{RegisteredWorkflow, StoredWorkflow, TaskVersion, WorkflowSummary};
 use crate::error::{Code, Error, Result};
 use crate::failure::of_storage;
-use crate::remote::Cluster;
-use crate::table;
+use crate::peer::PeerClient;
+use crate::storage::table;
 
 /// Compiled definitions that are kept though nothing uses them.
 const KEPT_MAX: usize = 1_000;
@@ -34,7 +35,7 @@ const PART_DEFINITIONS: u32 = 2;
 /// The definitions of the cluster as this node sees them.
 pub(crate) struct Definitions<E: Environment> {
     meta: Group<E>,
-    cluster: Cluster<E>,
+    peers: PeerClient<E>,
     compiled: Arc<Mutex<Compilations>>,
 }
 
@@ -59,7 +60,7 @@ impl Compilations {
 
 impl<E: Environment> Clone for Definitions<E> {
     fn clone(&self) -> Self {
-        Self { meta: self.meta.clone(), cluster: self.cluster.clone(), compiled: Arc::clone(&self.compiled) }
+        Self { meta: self.meta.clone(), peers: self.peers.clone(), compiled: Arc::clone(&self.compiled) }
     }
 }
 
@@ -70,8 +71,8 @@ impl<E: Environment> fmt::Debug for Definitions<E> {
 }
 
 impl<E: Environment> Definitions<E> {
-    pub(crate) fn new(meta: Group<E>, cluster: Cluster<E>) -> Self {
-        Self { meta, cluster, compiled: Arc::default() }
+    pub(crate) fn new(meta: Group<E>, peers: PeerClient<E>) -> Self {
+        Self { meta, peers, compiled: Arc::default() }
     }
 
     /// The group they are in.
@@ -81,7 +82,7 @@ impl<E: Environment> Definitions<E> {
 
     /// Waits until this node's replica has every definition that was registered before.
     pub(crate) async fn be_current(&self) -> Result<()> {
-        self.cluster.read_index(&self.meta, None).await.map(drop)
+        self.peers.read_index(&self.meta, None).await.map(drop)
     }
 
     /// The definition with a hash, if this node has it.
@@ -280,7 +281,7 @@ impl<E: Environment> Definitions<E> {
         if part.writes.is_empty() {
             return Ok(Some(registered));
         }
-        let applied = self.cluster.propose(&self.meta, "", vec![part]).await?;
+        let applied = self.peers.propose(&self.meta, "", vec![part]).await?;
         if applied.iter().all(|applied| *applied) {
             // Whoever asks this node next finds it.
             self.be_current().await?;

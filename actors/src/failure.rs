@@ -41,7 +41,7 @@ pub(crate) fn outcome_unknown(id: &str) -> Error {
 }
 
 /// Another node leads, or none; nothing was done.
-pub(crate) fn not_led() -> Error {
+pub(crate) fn not_leader() -> Error {
     Error::new(Code::NoLeader, "this node does not lead the shard; retry the request")
 }
 
@@ -60,7 +60,7 @@ pub(crate) fn read_only() -> Error {
 }
 
 /// The engine is being shut down; nothing was done.
-pub(crate) fn going_away() -> Error {
+pub(crate) fn shutting_down() -> Error {
     Error::new(Code::NoLeader, "this node is shutting down; try another node")
 }
 
@@ -99,4 +99,9 @@ pub(crate) fn of_refusal(refusal: &Refusal) -> Error {
 pub(crate) fn listed(faults: &[ValueFault]) -> serde_json::Value {
     let fault = |fault: &ValueFault| json!({ "path": fault.path, "message": fault.message });
     json!({ "faults": faults.iter().map(fault).collect::<Vec<_>>() })
+}
+
+/// Another node answered what was not asked.
+pub(crate) fn unexpected_response() -> Error {
+    Error::new(Code::Internal, "unexpected response from another node")
 }

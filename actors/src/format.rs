@@ -229,7 +229,7 @@ pub(crate) fn stored(row: Option<Bytes>, knows: &Knows) -> Result<Option<Cluster
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::table;
+    use crate::storage::table;
 
     fn of_format(format: u32) -> ClusterRecord {
         ClusterRecord { shards: 4, format, format_since: "9.1.0".to_owned() }

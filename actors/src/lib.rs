@@ -1,54 +1,53 @@
-//! Executions as actors over replicated shards: deciding, committing, handing over.
+//! Runs executions as actors on replicated shards.
 //!
-//! Read in this order:
+//! The modules are layers. Each imports only from those listed after it:
 //!
-//! - [`api`] and [`error`]: the words of every surface
-//! - [`history`]: events as they are kept
-//! - `table`: the tables of a shard and their keys
-//! - [`format`]: what may be written while not all nodes know everything
-//! - `facet`: by what executions are found; `expiry`: when they are removed
-//! - `rows` and `index`: a run from its rows, and what of it lies in the index tables
-//! - `execution`: one execution: an actor that decides and commits
-//! - `shard`: the executions of a shard, its timers, what a new leader derives
-//! - `desk`: where ready tasks meet idle slots; worker sessions
-//! - `definitions`: registered documents
-//! - `read`: answers about executions
-//! - `remote`: what the nodes of a cluster ask each other
-//! - [`disk`] and [`condition`]: how full disks are, how the nodes are, and what follows from it
-//! - `check`: whether what is stored is what must be stored
-//! - `supervisor` and `found`: the shards of a node, and how a cluster begins
+//! - [`engine`]: the public handle, with one file per API resource
+//! - `background`: loops of a shard leader
+//! - `consistency`: `orbit admin check`
+//! - `cluster`: bootstrap, membership, rebalancing, health monitoring and format upgrades
+//! - `routing`: sends reads and writes to shards
+//! - `shard`: the shard actor, and recovery after an election
+//! - `execution`: the execution actor, which decides and commits
+//! - `context`: state that these two actors share
 //! - `telemetry`: metrics and traces
-//! - [`engine`]: all of it as one handle
+//! - `dispatch`: task queues and worker sessions
+//! - `definitions`: deployed workflows
+//! - `peer`: calls to other nodes
+//! - `storage`: keys, rows, indexes and queries; [`history`]: the encoding of events
+//! - `settings`, [`mod@format`], `failure`, [`api`], [`health`], [`disk`], `id`, `random`, [`error`]: shared types
 
 #![warn(missing_docs)]
 
 pub mod api;
-mod check;
-pub mod condition;
+mod background;
+mod cluster;
+mod consistency;
+mod context;
 mod definitions;
-mod desk;
+mod deprecated;
 pub mod disk;
+mod dispatch;
 pub mod engine;
 pub mod error;
 mod execution;
-mod expiry;
-mod facet;
 mod failure;
 pub mod format;
-mod found;
+pub mod health;
 pub mod history;
-mod index;
-mod post;
-mod read;
-mod remote;
-mod rows;
+mod id;
+mod peer;
+mod random;
+mod routing;
+mod settings;
 mod shard;
-mod supervisor;
-mod table;
+mod storage;
 #[doc(hidden)]
 pub mod telemetry;
-mod warnings;
 
-pub use desk::Connection;
-pub use remote::wire;
-pub use shard::Dice;
+#[doc(hidden)]
+#[allow(deprecated)]
+pub use deprecated::{Dice, condition};
+pub use dispatch::Connection;
+pub use random::RandomSource;
+pub use routing::wire;

@@ -100,7 +100,7 @@ async fn where_all_disks_are_full_starts_are_refused_and_all_else_goes_on() {
     assert!(begin(cluster.node(1), start("work", "before", "{}")).await);
     cluster.disk(1, 92);
     let node = cluster.node(1);
-    let full = async || (node.condition().disk == DiskLevel::Full).then_some(());
+    let full = async || (node.health().disk == DiskLevel::Full).then_some(());
     eventually("a look at the disk", full).await;
     let refused = node.start(start("work", "other", "{}")).await.unwrap_err();
     assert!(is_disk(&refused), "{refused}");
@@ -207,10 +207,10 @@ async fn a_node_whose_clock_is_off_leads_nothing_until_it_is_right() {
     for hour in [3_600_000, -3_600_000] {
         cluster.clock(2, hour);
         led(&cluster, [3, 0, 3]).await;
-        let off = cluster.node(2).condition();
+        let off = cluster.node(2).health();
         assert!(off.clock_off && off.clock_ahead_us.unwrap().abs_diff(hour * 1000) < 500_000, "{off:?}");
-        let others = [1, 3].map(|number| cluster.node(number).condition());
-        assert!(others.iter().all(|other| !other.clock_off && other.is_well()), "{others:?}");
+        let others = [1, 3].map(|number| cluster.node(number).health());
+        assert!(others.iter().all(|other| !other.clock_off && other.is_healthy()), "{others:?}");
         // Time goes on as ever.
         for id in ids(6).iter().map(|id| format!("{id}{hour}")) {
             let begun = tokio::time::Instant::now();

@@ -3,7 +3,7 @@
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
-use orbit_actors::Dice;
+use orbit_actors::RandomSource;
 use orbit_actors::api::{Complete, Delivery, Fail, Register};
 use orbit_actors::engine::Settings;
 use orbit_actors::error::Code;
@@ -314,7 +314,7 @@ async fn work(node: &Node, session: &str, mut upto: usize) {
 #[tokio::test(flavor = "multi_thread")]
 async fn an_execution_that_fails_inside_is_stopped_alone_and_says_so() {
     let dir = tempfile::tempdir().unwrap();
-    let node = open(dir.path(), Settings { dice: Dice(failing_dice), ..settings(1) }).await;
+    let node = open(dir.path(), Settings { dice: RandomSource(failing_dice), ..settings(1) }).await;
     deploy(&node, SAGA).await;
     let session = register(&node, "w", &ALL).await;
     node.start(start("saga", "unlucky", r#"{"items": []}"#)).await.unwrap();

@@ -1,7 +1,7 @@
 //! Versions that know different formats in one cluster: who may be in it, when it is raised, how one goes back.
 
 use orbit_actors::engine::membership;
-use orbit_actors::engine::raise::{Intent, Raised};
+use orbit_actors::engine::{FormatUpgrade, UpgradeMode};
 use orbit_actors::error::Code;
 use orbit_actors::format::{NEWEST, knows};
 use orbit_raft::network::GrpcTransport;
@@ -23,7 +23,7 @@ fn next() -> Knows {
 }
 
 async fn refused(cluster: &Cluster, at: u64) -> String {
-    let error = cluster.node(at).raise(Intent::Do).await.unwrap_err();
+    let error = cluster.node(at).upgrade_format(UpgradeMode::Do).await.unwrap_err();
     assert_eq!(error.code, Code::ClusterFormat);
     error.message
 }
@@ -49,8 +49,12 @@ async fn restart(cluster: &mut Cluster, number: u64, knows: Knows) {
 async fn the_format_is_raised_once_every_node_knows_it_and_until_then_one_goes_back() {
     let mut cluster = Cluster::start(3, settings(3)).await;
     deploy(cluster.node(1), DOCUMENT).await;
-    let same = Raised { from: NEWEST, to: NEWEST, raised: false };
-    assert_eq!(cluster.node(2).raise(Intent::Do).await.unwrap(), same, "a new cluster begins with the newest");
+    let same = FormatUpgrade { from: NEWEST, to: NEWEST, raised: false };
+    assert_eq!(
+        cluster.node(2).upgrade_format(UpgradeMode::Do).await.unwrap(),
+        same,
+        "a new cluster begins with the newest"
+    );
 
     // One node after the other gets the next version; it tells so, and writes nothing of its own yet.
     restart(&mut cluster, 1, next()).await;
@@ -72,12 +76,15 @@ async fn the_format_is_raised_once_every_node_knows_it_and_until_then_one_goes_b
     assert!(why.contains("node 3 \"n3\" is unreachable"), "{why}");
     cluster.restart(3, &address).await;
     cluster.settled(3).await;
-    let raised = Raised { from: NEWEST, to: NEWEST + 1, raised: false };
-    assert_eq!(cluster.node(3).raise(Intent::Try).await.unwrap(), raised);
+    let raised = FormatUpgrade { from: NEWEST, to: NEWEST + 1, raised: false };
+    assert_eq!(cluster.node(3).upgrade_format(UpgradeMode::Try).await.unwrap(), raised);
     assert_eq!(cluster.node(2).format().unwrap(), NEWEST);
-    assert_eq!(cluster.node(3).raise(Intent::Do).await.unwrap(), Raised { raised: true, ..raised });
-    let again = Raised { from: NEWEST + 1, to: NEWEST + 1, raised: false };
-    assert_eq!(cluster.node(1).raise(Intent::Do).await.unwrap(), again);
+    assert_eq!(
+        cluster.node(3).upgrade_format(UpgradeMode::Do).await.unwrap(),
+        FormatUpgrade { raised: true, ..raised }
+    );
+    let again = FormatUpgrade { from: NEWEST + 1, to: NEWEST + 1, raised: false };
+    assert_eq!(cluster.node(1).upgrade_format(UpgradeMode::Do).await.unwrap(), again);
 
     the_version_before_is_refused(&mut cluster).await;
     cluster.settings.knows = next();

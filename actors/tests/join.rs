@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use orbit_actors::engine::Settings;
-use orbit_actors::engine::membership::{self, Invitation};
+use orbit_actors::engine::membership::{self, JoinResponse};
 use orbit_actors::error::{Code, Result};
 use orbit_raft::network::GrpcTransport;
 use orbit_raft::{Identity, NodeId, PeerAddress, Storage};
@@ -26,14 +26,14 @@ impl Newcomer {
         Self { name, incarnation: Uuid::new_v4(), knows: settings.knows.clone() }
     }
 
-    async fn asks(&self, at: &str) -> Result<Invitation> {
+    async fn asks(&self, at: &str) -> Result<JoinResponse> {
         let (at, address) = (PeerAddress(at.to_owned()), PeerAddress("127.0.0.1:1".to_owned()));
         let knows = self.knows.clone();
         membership::join(&GrpcTransport, &at, self.name, &address, self.incarnation, knows).await
     }
 
     /// Asks until it is answered, as a node does that starts.
-    fn insists(&self, at: String) -> JoinHandle<Invitation> {
+    fn insists(&self, at: String) -> JoinHandle<JoinResponse> {
         let newcomer = self.clone();
         tokio::spawn(async move {
             loop {

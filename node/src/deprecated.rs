@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use orbit_actors::engine::raise::{Intent, Raised};
+use orbit_actors::engine::{FormatUpgrade, UpgradeMode};
 use orbit_actors::error::Result;
 use orbit_raft::Environment;
 
@@ -32,7 +32,7 @@ pub type Serving = grpc::HealthPublisher;
 impl<E: Environment> Service<E> {
     #[deprecated(since = "0.5.0", note = "renamed to `upgrade_format`")]
     #[doc(hidden)]
-    pub async fn raise(&self, caller: Caller, mode: Intent) -> Result<Raised> {
+    pub async fn raise(&self, caller: Caller, mode: UpgradeMode) -> Result<FormatUpgrade> {
         self.upgrade_format(caller, mode).await
     }
 }

@@ -2,6 +2,7 @@
 
 pub mod decisions;
 pub mod error_pages;
+mod layers;
 pub mod length;
 pub mod links;
 pub mod shown;
@@ -21,6 +22,7 @@ pub const ALL: &[Rule] = &[
     length::functions,
     length::files,
     words::check,
+    layers::check,
     links::check,
     decisions::check,
     error_pages::check,

@@ -34,7 +34,8 @@ impl Tree {
     /// When git cannot be asked or a file cannot be read.
     pub fn read(root: &Path) -> Result<Self, Error> {
         let mut tree = Self::default();
-        for path in listed(root)? {
+        // Generated code is in folders named `gen` or `_gen`.
+        for path in listed(root)?.into_iter().filter(|path| !path.contains("/gen/") && !path.contains("/_gen/")) {
             match std::fs::read(root.join(&path)) {
                 Ok(bytes) => {
                     let text = String::from_utf8(bytes).unwrap_or_default();

@@ -71,3 +71,7 @@ pub struct ReplicaCheck {
     #[serde(skip_serializing_if = "Option::is_none")]
     pub not_compared: Option<String>,
 }
+
+/// The rules, as findings name them, in the order in which they are documented.
+pub const CHECK_RULES: [&str; 12] =
+    ["history", "fold", "state", "cause", "ready", "timers", "held", "list", "outbox", "inbox", "awaited", "replicas"];

@@ -1,8 +1,8 @@
 //! Nodes and shards as operators see them.
 
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 
-use crate::condition::Condition;
+use crate::health::NodeHealth;
 
 /// How a node is.
 #[derive(Clone, Debug, PartialEq, Serialize)]
@@ -18,8 +18,8 @@ pub struct NodeCondition {
     pub clock_off: bool,
 }
 
-impl From<Condition> for NodeCondition {
-    fn from(condition: Condition) -> Self {
+impl From<NodeHealth> for NodeCondition {
+    fn from(condition: NodeHealth) -> Self {
         Self {
             disk: condition.disk.as_str(),
             disk_used_ratio: condition.disk_used_ratio,
@@ -113,7 +113,7 @@ pub struct PlannedMove {
 }
 
 /// A leadership that stays where an operator put it.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct HeldLeadership {
     /// The shard; absent: it is the group above the shards.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -125,7 +125,7 @@ pub struct HeldLeadership {
 }
 
 /// A leadership that was given to a node.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Transferred {
     /// The shard; absent: it is the group above the shards.
     #[serde(skip_serializing_if = "Option::is_none")]

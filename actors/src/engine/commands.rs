@@ -5,20 +5,17 @@ use std::time::Duration;
 
 use orbit_raft::Environment;
 use tokio::time::Instant;
-use workflow::command::declared;
-use workflow::decide::BlockScope;
-use workflow::event::RedriveAction;
-use workflow::key::Key;
 use workflow::value::Value;
 
-use super::wait::{Position, Wanted};
-use super::{Engine, Shard, odd, valid_id, valid_new_id};
+use super::Engine;
 use crate::api::{ExecutionState, QueryAnswer, Redrive, SIGNAL_NAME_BYTES_MAX, SendSignal, Signalled};
 use crate::error::{Code, Error, Result};
-use crate::execution::ask::{Signal, Start};
-use crate::failure::of_storage;
-use crate::read;
-use crate::remote::{Request, Response};
+use crate::execution::request::{Signal, Start};
+use crate::execution::{Request, Response};
+use crate::failure::unexpected_response;
+use crate::id::{valid_id, valid_new_id};
+use crate::routing::wait::Wanted;
+use crate::storage::read;
 
 impl<E: Environment> Engine<E> {
     /// Gives an execution a signal, which starts it first if that is wanted and it is not there: both in one commit.
@@ -27,7 +24,7 @@ impl<E: Environment> Engine<E> {
     /// `NOT_FOUND`, `UNKNOWN_SIGNAL`, `INVALID_SIGNAL`, `EXECUTION_FINISHED`, `DEDUP_CONFLICT`, `OVERLOADED` when too
     /// many wait to be taken; with a start also its errors, and `EXECUTION_EXISTS` when another workflow runs there.
     pub async fn signal(&self, request: SendSignal) -> Result<Signalled> {
-        let running = self.running()?;
+        let router = self.router()?;
         let id = match request.start.is_some() {
             true => valid_new_id(request.execution_id)?,
             false => valid_id(request.execution_id)?,
@@ -39,14 +36,14 @@ impl<E: Environment> Engine<E> {
         let start = match request.start {
             None => None,
             Some(start) => {
-                let definition = running.definitions.resolve(&start.workflow, start.version.as_deref()).await?;
+                let definition = router.definitions.resolve(&start.workflow, start.version.as_deref()).await?;
                 Some(Start { request: start, definition })
             }
         };
         let signal = Signal { name: request.signal, payload: request.payload, dedup_id: request.dedup_id, start };
-        match self.request(&running, &id, Request::Signal(Box::new(signal))).await? {
+        match router.shard(&id).request(&id, Request::Signal(Box::new(signal))).await? {
             Response::Signalled(signalled) => Ok(signalled),
-            _ => Err(odd()),
+            _ => Err(unexpected_response()),
         }
     }
 
@@ -55,7 +52,7 @@ impl<E: Environment> Engine<E> {
     /// # Errors
     /// `NOT_FOUND`, `EXECUTION_FINISHED`.
     pub async fn pause(&self, id: &str) -> Result<ExecutionState> {
-        self.request(&*self.running()?, &valid_id(id.to_owned())?, Request::Pause).await?;
+        self.shard(id)?.request(id, Request::Pause).await?;
         self.show(id, None).await
     }
 
@@ -64,7 +61,7 @@ impl<E: Environment> Engine<E> {
     /// # Errors
     /// `NOT_FOUND`.
     pub async fn resume(&self, id: &str) -> Result<ExecutionState> {
-        self.request(&*self.running()?, &valid_id(id.to_owned())?, Request::Resume).await?;
+        self.shard(id)?.request(id, Request::Resume).await?;
         self.show(id, None).await
     }
 
@@ -73,17 +70,9 @@ impl<E: Environment> Engine<E> {
     /// # Errors
     /// `NOT_FOUND`, `NOT_REDRIVABLE`, `INVALID_REQUEST`.
     pub async fn redrive(&self, request: Redrive) -> Result<ExecutionState> {
-        let id = self.asked_to_redrive(request).await?;
-        self.show(&id, None).await
-    }
-
-    pub(super) async fn asked_to_redrive(&self, request: Redrive) -> Result<String> {
-        let action = redrive_action(&request)?;
-        let id = valid_id(request.execution_id)?;
-        let steps = request.steps.map(|steps| steps.iter().map(|step| Key::from(step.as_str())).collect());
-        let output = request.output;
-        self.request(&*self.running()?, &id, Request::Redrive { steps, action, output }).await?;
-        Ok(id)
+        let (id, redrive) = (&request.execution_id, Request::redrive(&request)?);
+        self.shard(id)?.request(id, redrive).await?;
+        self.show(id, None).await
     }
 
     /// What a query of the document gives on the newest committed state, also after the end. With a time-out it waits
@@ -95,13 +84,13 @@ impl<E: Environment> Engine<E> {
         let until = Instant::now() + timeout;
         let key: Arc<str> = Arc::from(id);
         loop {
-            let (shard, _) = self.read(id).await?;
-            let (value, seen) = evaluated(&shard, &key, query).await?;
+            let shard = self.shard(id)?;
+            let (value, seen) = shard.query(&key, query).await?;
             if value != Value::Null || Instant::now() >= until {
                 return Ok(answer(id, query, value));
             }
             // At the time-out it is evaluated once more.
-            self.happened(&shard, &key, Wanted::Change(seen), until).await?;
+            shard.wait_for(&key, Wanted::Change(seen), until).await?;
         }
     }
 }
@@ -115,57 +104,6 @@ fn answer(id: &str, query: &str, value: Value) -> QueryAnswer {
         value: fits.then_some(value),
         omitted: if fits { Vec::new() } else { vec!["value"] },
     }
-}
-
-/// How often a query is evaluated again because a commit came in between.
-const EVALUATED_MAX: usize = 100;
-
-/// What a query gives as of one commit. Rows are read as the expression asks for them, so what was seen counts only if
-/// the history stands afterwards where it stood before.
-async fn evaluated<E: Environment>(shard: &Shard<E>, id: &Arc<str>, query: &str) -> Result<(Value, Position)> {
-    let group = &shard.context.group;
-    let position = || group.read(|reader| reader.position(id.as_bytes())).map_err(of_storage);
-    for _ in 0..EVALUATED_MAX {
-        let before = position()?;
-        let value = evaluated_once(shard, id, query);
-        if position()? == before {
-            return value.map(|value| (value, before));
-        }
-        tokio::task::yield_now().await;
-    }
-    Err(Error::new(Code::Overloaded, "the execution changes too fast to be read; retry the request"))
-}
-
-fn evaluated_once<E: Environment>(shard: &Shard<E>, id: &Arc<str>, query: &str) -> Result<Value> {
-    let (run, rows) = read::run(&shard.context.group, &shard.context.definitions, id)?;
-    let definition = run.definition();
-    let Some(expression) = definition.queries.get(query) else {
-        let declared = declared(definition.queries.keys());
-        let message = format!("the workflow declares no query {query:?}; it has: {declared}");
-        return Err(Error::new(Code::UnknownQuery, message));
-    };
-    let value = expression.evaluate(&BlockScope::root(run.facts(shard.context.group.now_ms())));
-    // A row that cannot be read looks like one that is not there.
-    if let Some(failure) = rows.failure() {
-        return Err(of_storage(failure));
-    }
-    value.map_err(|error| Error::new(Code::ExpressionError, error.message))
-}
-
-pub(super) fn redrive_action(request: &Redrive) -> Result<RedriveAction> {
-    let action = match &request.action {
-        None => RedriveAction::Retry,
-        Some(word) => {
-            let known = RedriveAction::ALL.iter().find(|action| action.as_str() == word).copied();
-            let message = || format!("action must be retry, resolve or fail, not {word:?}");
-            known.ok_or_else(|| Error::new(Code::InvalidRequest, message()))?
-        }
-    };
-    if request.output.is_some() && action != RedriveAction::Resolve {
-        let message = "output is only allowed with action resolve";
-        return Err(Error::new(Code::InvalidRequest, message));
-    }
-    Ok(action)
 }
 
 pub(super) fn valid_name(what: &str, name: &str) -> Result<()> {

@@ -1,30 +1,37 @@
 //! Start-up of the engine: its groups, actors and background tasks.
 
-use std::sync::{Arc, RwLock, Weak};
+use std::sync::{Arc, RwLock};
 use std::time::Duration;
 
-use orbit_raft::{Environment, Group, Leadership, NodeId, PeerAddress, RaftNode};
+use orbit_raft::{Environment, Leadership, NodeId, PeerAddress, RaftNode};
 use ractor::Actor;
 use tokio::sync::{Mutex, watch};
-use tokio::task::JoinHandle;
 use tokio::time::Instant;
 
-use super::answer::Answering;
-use super::{Crew, Engine, Inner, Running, Settings, announce, batch, keeper, lookout, shipper, steward};
-use crate::condition::Conditions;
+use super::peer_server::Answering;
+use super::{Engine, Inner, Running};
+use crate::background;
+use crate::cluster::{Cluster, bootstrap, health_monitor};
+use crate::consistency::{Checker, Replicas};
+use crate::context::{Context, Services};
 use crate::definitions::Definitions;
-use crate::desk::Desk;
+use crate::dispatch::{Dispatcher, DispatcherSettings};
 use crate::error::{Code, Error, Result};
 use crate::format::Formats;
-use crate::found;
-use crate::remote::Cluster;
-use crate::shard::Context;
-use crate::supervisor::{Shard, Supervisor};
-use crate::telemetry::trace::exporter;
+use crate::health::ClusterHealth;
+use crate::peer::PeerClient;
+use crate::routing::Router;
+use crate::routing::worker_directory::WorkerDirectory;
+use crate::settings::Settings;
+use crate::shard::Shard;
+use crate::shard::supervisor::Supervisor;
 use crate::telemetry::{Telemetry, Tracing, backlog};
 
-/// How often the desk looks at its time-outs at least.
+/// How often the dispatcher looks at its time-outs at least.
 const TICK: Duration = Duration::from_millis(200);
+
+/// Tasks that wait, per queue and shard, are kept in memory up to this many.
+const WINDOW_MAX: usize = 1_000;
 
 impl<E: Environment> Engine<E> {
     /// Opens the groups of a node: the one above the shards, and the shards. With `create` a cluster of this one node,
@@ -46,92 +53,69 @@ impl<E: Environment> Engine<E> {
     ) -> Result<Self> {
         let telemetry = Arc::new(Telemetry::new(node.instruments().clone(), tracing));
         let (identity, stale) = (*node.identity(), node.stale());
-        let conditions = Conditions::new(identity.node, settings.disk_limits);
+        let conditions = ClusterHealth::new(identity.node, settings.disk_limits);
         // Before anything is taken or led.
-        lookout::measure::<E>(&settings.disk, &conditions).await;
-        let cluster = Cluster::new(node.caller(), settings.leader_timeout, conditions);
+        health_monitor::measure::<E>(&settings.disk, &conditions).await;
+        let peers = PeerClient::new(node.caller(), settings.leader_timeout, conditions);
         let (clocks, formats) = (node.peer_clocks(), Formats::new());
-        let founded = found::open(&node, &settings, &formats, create).await?;
-        let desk = Desk::new(settings.of_desk());
-        let crew = Crew::new(cluster.clone(), desk.clone(), founded.meta.clone());
-        let definitions = Definitions::new(founded.meta, cluster.clone());
-        // The number of shards is a u16.
-        let count = founded.shards.len() as u16;
-        let shard = |(number, group): (usize, Group<E>)| {
-            let (number, desk, definitions) = ((number as u16, count), desk.clone(), definitions.clone());
-            let (crew, limits) = (Arc::clone(&crew), settings.of_context());
-            let context = Context::new(number, group, desk, definitions, crew, Arc::clone(&telemetry), limits);
-            Arc::new(Shard {
-                context: Arc::new(context),
-                actor: watch::Sender::new(None),
-                leads: watch::Sender::new(false),
-                alive_max: settings.alive_max,
-                alive_bytes_max: settings.alive_bytes_max,
-            })
-        };
-        let shards: Vec<_> = founded.shards.into_iter().enumerate().map(shard).collect();
-        let spawned = Actor::spawn(None, Supervisor::<E>::default(), shards.clone()).await;
+        let groups = bootstrap::open(&node, &settings, &formats, create).await?;
+        let router = build_router(peers, groups, Arc::clone(&telemetry), &settings);
+        let spawned = Actor::spawn(None, Supervisor::<E>::default(), router.local_shards().to_vec()).await;
         let (supervisor, _) = spawned.map_err(|error| Error::new(Code::Internal, error.to_string()))?;
-        let ticker = tokio::spawn(tick(desk.clone()));
+        let cluster = Cluster::new(Arc::clone(&router), settings.clone(), identity, formats);
+
         let ready = watch::Sender::new(false);
-        let readying = tokio::spawn(become_ready(shards.clone(), cluster.me, ready.clone()));
+        let mut tasks = vec![
+            tokio::spawn(tick(router.dispatcher.clone())),
+            tokio::spawn(become_ready(router.local_shards().to_vec(), identity.node, ready.clone())),
+            tokio::spawn(Arc::clone(&router.workers).tell()),
+            tokio::spawn(Arc::clone(&router.workers).tell_demand()),
+        ];
+        tasks.extend(cluster.spawn(clocks));
+        tasks.extend(background::spawn(&router, &settings));
+        let weak = Arc::downgrade(&router);
+        backlog::register(telemetry.instruments.meter(), move || super::telemetry::backlog(&weak));
+
+        let (checker, incompatible) = (Checker::new(&router, settings.dice), cluster.incompatible.clone());
+        let running = Running { router, cluster, replicas: Replicas::default(), supervisor, tasks };
         Ok(Self(Arc::new_cyclic(|engine| {
             node.answer_with(Arc::new(Answering(engine.clone())));
-            crew.begin(engine.clone());
-            let mut helpers = spawn_tasks(engine, definitions.meta(), &shards);
-            helpers.push(tokio::spawn(Arc::clone(&crew).tell()));
-            helpers.push(tokio::spawn(Arc::clone(&crew).tell_demand()));
-            helpers.push(tokio::spawn(lookout::run(engine.clone(), settings.disk.clone(), clocks)));
-            let engine = engine.clone();
-            backlog::register(telemetry.instruments.meter(), move || super::telemetry::backlog(&engine));
-            let (checking, replicas, holds) = Default::default();
-            let running = Running {
-                cluster,
-                formats,
-                crew,
-                desk,
-                definitions,
-                shards,
-                checking,
-                replicas,
-                holds,
-                cut_off: watch::Sender::new(None),
-                supervisor,
-                ticker,
-                readying,
-                helpers,
-            };
             let (node, running) = (Mutex::new(Some(node)), RwLock::new(Some(Arc::new(running))));
-            let outgrown = watch::Sender::new(None);
-            Inner { node, running, settings, identity, ready, outgrown, stale }
+            Inner { node, running, random: settings.dice, checker, identity, ready, incompatible, stale }
         })))
     }
 }
 
-/// Starts the background tasks of all groups.
-fn spawn_tasks<E: Environment>(
-    engine: &Weak<Inner<E>>,
-    meta: &Group<E>,
-    shards: &[Arc<Shard<E>>],
-) -> Vec<JoinHandle<()>> {
-    let mut tasks = vec![
-        tokio::spawn(announce::run(engine.clone(), meta.clone())),
-        tokio::spawn(steward::run(engine.clone(), meta.clone())),
-    ];
-    for shard in shards {
-        tasks.push(tokio::spawn(keeper::run(Arc::clone(shard))));
-        tasks.push(tokio::spawn(steward::run(engine.clone(), shard.context.group.clone())));
-        tasks.push(tokio::spawn(shipper::run(engine.clone(), Arc::clone(shard))));
-        tasks.push(tokio::spawn(batch::run(engine.clone(), Arc::clone(shard))));
-        let tracing = shard.context.telemetry.tracing.clone();
-        tasks.extend(tracing.map(|tracing| tokio::spawn(exporter::run(Arc::clone(shard), tracing))));
-    }
-    tasks
+fn build_router<E: Environment>(
+    peers: PeerClient<E>,
+    groups: bootstrap::Groups<E>,
+    telemetry: Arc<Telemetry>,
+    settings: &Settings,
+) -> Arc<Router<E>> {
+    let dispatcher = Dispatcher::new(DispatcherSettings {
+        heartbeat_interval: settings.heartbeat_interval,
+        session_timeout: settings.session_timeout,
+        receipt_timeout: settings.receipt_timeout,
+        window_max: WINDOW_MAX,
+    });
+    let workers = WorkerDirectory::new(peers.clone(), dispatcher.clone(), groups.meta.clone());
+    let services = Services {
+        dispatcher,
+        definitions: Definitions::new(groups.meta, peers.clone()),
+        remote_sessions: Arc::clone(&workers) as _,
+        telemetry,
+        health: peers.conditions.clone(),
+    };
+    // Shard ids are `u16`.
+    let count = groups.shards.len() as u16;
+    let contexts = (0..).zip(groups.shards).map(|(id, group)| Context::new((id, count), group, &services, settings));
+    let shards = contexts.map(|context| Arc::new(Shard::new(context, settings))).collect();
+    Router::new(peers, services, workers, shards)
 }
 
-async fn tick(desk: Desk) {
+async fn tick(dispatcher: Dispatcher) {
     loop {
-        let next = desk.tick(Instant::now());
+        let next = dispatcher.tick(Instant::now());
         tokio::time::sleep_until(next.min(Instant::now() + TICK)).await;
     }
 }

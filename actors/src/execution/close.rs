@@ -13,17 +13,16 @@ use workflow::plant::{Plant, planted};
 use workflow::state::{Execution, RowChange, RunStatus, Work};
 use workflow::value::{Payload, Value};
 
-use super::Life;
+use super::commit_batch::{CommitBatch, HandedOver};
 use super::loaded::{Expected, Loaded, StoredBefore, list_row};
-use super::turn::{HandedOver, Turn};
+use super::{ExecutionActorState, outbox};
 use crate::api::Task;
 use crate::error::Result;
-use crate::expiry::{self, Subject};
-use crate::facet::{self, Place};
 use crate::history;
-use crate::index::{Change, turns_everything};
-use crate::post;
-use crate::table::{self, delete, put};
+use crate::storage::expiry::{self, Subject};
+use crate::storage::index::{Change, turns_everything};
+use crate::storage::search_index::{self, Place};
+use crate::storage::table::{self, delete, put};
 use crate::telemetry::Tracing;
 use crate::telemetry::metrics::Measurements;
 use crate::telemetry::trace::ids::RunIds;
@@ -37,26 +36,26 @@ pub(super) fn row(id: &str, run: u32, change: RowChange) -> Write {
     }
 }
 
-impl<E: Environment> Life<E> {
+impl<E: Environment> ExecutionActorState<E> {
     /// Makes the parts of a turn; none if nothing is to be written.
     ///
     /// # Errors
     /// What was decided must not be committed; whoever asked is told why.
-    pub(super) fn close(&mut self, turn: &mut Turn) -> Result<()> {
-        if let Some(error) = turn.broken.take() {
+    pub(super) fn close(&mut self, commit: &mut CommitBatch) -> Result<()> {
+        if let Some(error) = commit.broken.take() {
             return Err(error);
         }
-        self.close_run(turn)
+        self.close_run(commit)
     }
 
     /// Makes a part of what the current run has decided so far.
-    pub(super) fn close_run(&mut self, turn: &mut Turn) -> Result<()> {
-        let mut writes = std::mem::take(&mut turn.extra_writes);
-        writes.extend(turn.marks.drain().map(|(key, number)| put(key, [&[1], &number[..]].concat())));
+    pub(super) fn close_run(&mut self, commit: &mut CommitBatch) -> Result<()> {
+        let mut writes = std::mem::take(&mut commit.extra_writes);
+        writes.extend(commit.marks.drain().map(|(key, number)| put(key, [&[1], &number[..]].concat())));
         let Some(loaded) = self.loaded.as_mut() else {
             // Messages for an execution that is not there: it may not come into being meanwhile.
             if !writes.is_empty() {
-                turn.parts.push(self.part(1, Expected::Absent, Vec::new(), writes));
+                commit.parts.push(self.part(1, Expected::Absent, Vec::new(), writes));
             }
             return Ok(());
         };
@@ -64,20 +63,20 @@ impl<E: Environment> Life<E> {
             return Err(error);
         }
         let (expected, number) = (loaded.expected, loaded.number);
-        let details = turn.flush && loaded.run.has_unwritten_details();
+        let details = commit.flush && loaded.run.has_unwritten_details();
         let nothing_beside = !loaded.run.has_new_results() && loaded.unfinished == loaded.stored_unfinished;
-        if turn.events.is_empty() && !details && nothing_beside {
+        if commit.events.is_empty() && !details && nothing_beside {
             if !writes.is_empty() {
-                turn.parts.push(self.part(number, expected, Vec::new(), writes));
+                commit.parts.push(self.part(number, expected, Vec::new(), writes));
             }
             return Ok(());
         }
-        let events = std::mem::take(&mut turn.events);
-        turn.effects.measurements.push(Measurements::of(&loaded.run, &events));
-        self.rows(turn, &events, &mut writes)?;
+        let events = std::mem::take(&mut commit.events);
+        commit.effects.measurements.push(Measurements::of(&loaded.run, &events));
+        self.rows(commit, &events, &mut writes)?;
         self.warn_of_long_history();
         let encoded = events.iter().map(history::encode).collect();
-        turn.parts.push(self.part(number, expected, encoded, writes));
+        commit.parts.push(self.part(number, expected, encoded, writes));
         Ok(())
     }
 
@@ -104,7 +103,7 @@ impl<E: Environment> Life<E> {
     }
 
     /// Everything that lies beside the events.
-    fn rows(&mut self, turn: &mut Turn, events: &[Recorded], writes: &mut Vec<Write>) -> Result<()> {
+    fn rows(&mut self, commit: &mut CommitBatch, events: &[Recorded], writes: &mut Vec<Write>) -> Result<()> {
         let id = Arc::clone(&self.id);
         let Some(loaded) = self.loaded.as_mut() else { return Ok(()) };
         let changes = loaded.run.take_changes();
@@ -119,13 +118,13 @@ impl<E: Environment> Life<E> {
             }
             writes.push(index_write(&id, loaded.number, change, |seq| held_row(events, state, seq)));
         }
-        for message in post::outgoing(&loaded.run, events, loaded.was.1) {
+        for message in outbox::outgoing(&loaded.run, events, loaded.was.1) {
             writes.push(table::post(&message.to, table::encode(&message)));
-            turn.effects.posted.push(table::slot(&message.to));
+            commit.effects.posted.push(table::slot(&message.to));
         }
-        note_settled(turn, &loaded.run, &differences);
-        note_stopped(turn, &loaded.run, events);
-        watch_for_silence(turn, &loaded.run);
+        note_settled(commit, &loaded.run, &differences);
+        note_stopped(commit, &loaded.run, events);
+        watch_for_silence(commit, &loaded.run);
         loaded.bytes += changes.iter().map(|change| change.value.as_ref().map_or(0, Vec::len)).sum::<usize>();
         writes.extend(changes.into_iter().map(|change| row(&id, loaded.number, change)));
         if loaded.unfinished != loaded.stored_unfinished {
@@ -142,18 +141,18 @@ impl<E: Environment> Life<E> {
             writes.push(expires(&id, state, retention_ms));
         }
         if state.is_over() && !loaded.was.1 {
-            turn.effects.alive -= 1;
-            turn.effects.over = state.head.status != RunStatus::Continued;
+            commit.effects.alive -= 1;
+            commit.effects.over = state.head.status != RunStatus::Continued;
         }
         if !state.is_over() && loaded.was.1 {
-            turn.effects.alive += 1;
+            commit.effects.alive += 1;
         }
-        turn.effects.changes.extend(differences);
+        commit.effects.changes.extend(differences);
         loaded.was = (state.head.paused, state.is_over());
         loaded.expected = Expected::At { run: loaded.number, seq: state.head.seq };
-        for HandedOver { slot, unit, token } in std::mem::take(&mut turn.handed_over) {
+        for HandedOver { slot, unit, token } in std::mem::take(&mut commit.handed_over) {
             let task = task(&loaded.run, &unit, &token, self.context.telemetry.tracing.as_ref());
-            turn.effects.tasks.extend(task.map(|task| (slot, Box::new(task))));
+            commit.effects.tasks.extend(task.map(|task| (slot, Box::new(task))));
         }
         loaded.row_failure().map_or(Ok(()), Err)
     }
@@ -206,8 +205,8 @@ fn list_writes(id: &str, loaded: &mut Loaded, events: &[Recorded], writes: &mut 
     let place = Place::new(loaded.run.state().head.first_created_at_ms, id);
     let listed = list_row(&loaded.run);
     if loaded.listed.as_ref() != Some(&listed) {
-        let before = loaded.listed.as_ref().map_or_else(BTreeSet::new, |listed| facet::rows(listed, &place));
-        facet::move_rows(&before, &facet::rows(&listed, &place), writes);
+        let before = loaded.listed.as_ref().map_or_else(BTreeSet::new, |listed| search_index::rows(listed, &place));
+        search_index::move_rows(&before, &search_index::rows(&listed, &place), writes);
         writes.push(put(table::list(place.created_at_ms(), id), table::encode(&listed)));
         loaded.listed = Some(listed);
     }
@@ -218,8 +217,8 @@ fn list_writes(id: &str, loaded: &mut Loaded, events: &[Recorded], writes: &mut 
     if let Some(created) = created {
         writes.push(record_write(&loaded.run, created));
         // A new run may have other attributes than the one before.
-        let attributes = facet::attribute_rows(&created.attributes, &place);
-        facet::move_rows(&loaded.attributes.take().unwrap_or_default(), &attributes, writes);
+        let attributes = search_index::attribute_rows(&created.attributes, &place);
+        search_index::move_rows(&loaded.attributes.take().unwrap_or_default(), &attributes, writes);
         loaded.attributes = Some(attributes);
     }
 }
@@ -256,32 +255,32 @@ fn record_write(run: &Run, created: &WorkflowCreated) -> Write {
 }
 
 /// Hand-overs that are no longer in flight.
-fn note_settled(turn: &mut Turn, run: &Run, differences: &[Change]) {
+fn note_settled(commit: &mut CommitBatch, run: &Run, differences: &[Change]) {
     for change in differences {
         let Change::NotHeld(_, seq) = change else { continue };
         let token = run.state().hand_overs.get(seq).and_then(|hand_over| hand_over.token.parse::<Token>().ok());
         if let Some(token) = token {
-            let tell = !turn.reported.contains(&token);
-            turn.effects.settled.push((token, tell));
+            let tell = !commit.reported.contains(&token);
+            commit.effects.settled.push((token, tell));
         }
     }
 }
 
 /// Hand-overs whose worker should stop, because something around them closes.
-fn note_stopped(turn: &mut Turn, run: &Run, events: &[Recorded]) {
+fn note_stopped(commit: &mut CommitBatch, run: &Run, events: &[Recorded]) {
     for recorded in events {
         let Event::StepClosing(closing) = &recorded.event else { continue };
         for (_, unit) in run.state().units.under(&closing.step) {
             let hand_over = unit.token.and_then(|seq| run.state().hand_overs.get(&seq));
-            turn.effects.stop.extend(hand_over.and_then(|hand_over| hand_over.token.parse().ok()));
+            commit.effects.stop.extend(hand_over.and_then(|hand_over| hand_over.token.parse().ok()));
         }
     }
 }
 
-fn watch_for_silence(turn: &mut Turn, run: &Run) {
-    for HandedOver { unit, token, .. } in &turn.handed_over {
+fn watch_for_silence(commit: &mut CommitBatch, run: &Run) {
+    for HandedOver { unit, token, .. } in &commit.handed_over {
         let limit = run.state().unit(unit).and_then(|unit| unit.heartbeat_timeout_ms);
-        turn.effects.watched.extend(limit.map(|ms| (token.clone(), ms)));
+        commit.effects.watched.extend(limit.map(|ms| (token.clone(), ms)));
     }
 }
 

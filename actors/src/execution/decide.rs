@@ -12,117 +12,112 @@ use workflow::event::{Event, Recorded, UncertainReason};
 use workflow::key::Key;
 use workflow::state::{RowKind, RunStatus, Status};
 
-use super::ask::What;
+use super::commit_batch::{CommitBatch, HandedOver};
 use super::loaded::{Expected, Loaded};
-use super::turn::{HandedOver, Turn};
-use super::{Life, close};
-use crate::desk::{Ready, Slot};
+use super::mailbox::{Input, Reply};
+use super::remove::Removal;
+use super::{ExecutionActorState, Request, Response, close};
+use crate::dispatch::Slot;
 use crate::error::{Code, Error, Result};
 use crate::failure::{of_refusal, of_storage};
-use crate::index;
-use crate::table::{Timer, TimerKind};
+use crate::storage::table::{Timer, TimerKind};
+use crate::storage::{Ready, index};
 
-impl<E: Environment> Life<E> {
-    /// Takes one ask.
-    pub(super) fn take(&mut self, what: What, turn: &mut Turn) {
-        turn.again.extend(what.asked_by_the_node());
+impl<E: Environment> ExecutionActorState<E> {
+    /// Handles one input. Its response is sent after the commit.
+    pub(super) fn handle_input(&mut self, input: Input, reply: Option<Reply>, commit: &mut CommitBatch) {
+        commit.again.extend(input.for_retry());
         if let Err(error) = self.load() {
-            return self.cannot_load(what, error, turn);
+            tracing::error!(execution = %self.id, %error, "an execution cannot be read");
+            commit.broken = Some(error.clone());
+            // An offer is dropped with its slot, and the dispatcher rereads the queue later.
+            return commit.answer(reply, Err(error));
         }
-        match what {
-            What::Start(start, reply) => self.start(*start, reply, turn),
-            What::Complete { token, output, reply } => {
-                turn.reported.push(token.clone());
-                let answer = self.result(turn, &token, Complete { token: &token, output });
-                turn.answer(reply, answer);
+        match input {
+            Input::Request(request) => {
+                let response = self.handle_request(request, commit);
+                commit.answer(reply, response);
             }
-            What::Fail { token, error, unknown, reply } => {
-                turn.reported.push(token.clone());
-                let answer = self.result(turn, &token, Fail { token: &token, error, unknown });
-                turn.answer(reply, answer);
+            Input::Expire { run, ended_at_ms } => {
+                let removed = self.remove(commit, &Removal::Run { run, ended_at_ms });
+                commit.answer(reply, removed.map(Response::Removed));
             }
-            What::TaskHeartbeat { token, details, reply } => {
-                let answer = self.heartbeat(turn, &token, details);
-                turn.answer(reply, answer);
-            }
-            What::Cancel { reason, force, reply } => {
-                let answer = self.newest(turn, Cancel { reason, force });
-                turn.answer(reply, answer);
-            }
-            What::Signal(signal, reply) => self.signal(*signal, reply, turn),
-            What::Pause(reply) => {
-                let answer = self.newest(turn, Pause);
-                turn.answer(reply, answer);
-            }
-            What::Resume(reply) => {
-                let answer = self.newest(turn, Resume);
-                turn.answer(reply, answer);
-            }
-            What::Redrive { steps, action, output, reply } => {
-                let answer = self.newest(turn, Redrive { steps, action, output });
-                turn.answer(reply, answer);
-            }
-            What::Remove(what, reply) => {
-                let answer = self.remove(turn, &what);
-                turn.answer(reply, answer);
-            }
-            What::Messages(batch, reply) => self.messages(*batch, reply, turn),
-            What::Offer(ready, slot) => self.offered(turn, *ready, slot),
-            What::TakeBack { token, reason } => self.take_back(turn, &token, reason),
-            What::Due(timer) => self.due(turn, &timer),
-            What::Silent(token) => self.silent(turn, &token),
-            What::Proceed => {}
+            Input::Offer(ready, slot) => self.offered(commit, *ready, slot),
+            Input::Timer(timer) => self.due(commit, &timer),
+            Input::HeartbeatTimeout(token) => self.silent(commit, &token),
+            Input::Proceed => {}
         }
     }
 
-    /// The run cannot be read: callers are told, and what the node itself asks is asked again later.
-    fn cannot_load(&mut self, what: What, error: Error, turn: &mut Turn) {
-        tracing::error!(execution = %self.id, %error, "an execution cannot be read");
-        // An offer is dropped with its slot: the desk has the rows of the queue read again after a while.
-        what.refuse(error.clone());
-        turn.broken = Some(error);
+    fn handle_request(&mut self, request: Request, commit: &mut CommitBatch) -> Result<Response> {
+        let done = |()| Response::Done;
+        match request {
+            Request::Start(start) => self.start(&start, commit).map(Response::Started),
+            Request::Complete { token, output, .. } => {
+                commit.reported.push(token.clone());
+                self.result(commit, &token, Complete { token: &token, output }).map(Response::from)
+            }
+            Request::Fail { token, error, unknown, .. } => {
+                commit.reported.push(token.clone());
+                self.result(commit, &token, Fail { token: &token, error, unknown }).map(Response::from)
+            }
+            Request::TaskHeartbeat { token, details } => self.heartbeat(commit, &token, details).map(Response::Alive),
+            Request::Cancel { reason, force } => self.newest(commit, Cancel { reason, force }).map(done),
+            Request::Signal(signal) => self.signal(*signal, commit).map(Response::Signalled),
+            Request::Pause => self.newest(commit, Pause).map(done),
+            Request::Resume => self.newest(commit, Resume).map(done),
+            Request::Redrive { steps, action, output } => {
+                self.newest(commit, Redrive { steps, action, output }).map(done)
+            }
+            Request::Remove => self.remove(commit, &Removal::Execution).map(Response::Removed),
+            Request::Messages(batch) => self.messages(*batch, commit).map(done),
+            Request::TakeBack { token, reason } => {
+                self.take_back(commit, &token, reason);
+                Ok(Response::Done)
+            }
+        }
     }
 
     /// The next batch of a command whose batch was cut, or the first one of a run that has begun, which is cancelled at
     /// once if that is asked.
-    pub(super) fn proceed(&mut self, turn: &mut Turn, cancel: Option<Cancel>) {
+    pub(super) fn proceed(&mut self, commit: &mut CommitBatch, cancel: Option<Cancel>) {
         let now_ms = self.context.group.now_ms();
         let Some(loaded) = self.loaded.as_mut() else { return };
         (loaded.unfinished, loaded.begun) = (false, false);
         if loaded.run.state().head.status == RunStatus::Continued {
             // Up to 0.3.0 the end of a run could be stored before the next one had begun.
-            return self.next_run(turn);
+            return self.next_run(commit);
         }
         let cancelled = cancel.and_then(|cancel| loaded.run.cancel_begun(now_ms, cancel).ok());
         let batch = cancelled.unwrap_or_else(|| loaded.run.proceed(now_ms));
         loaded.unfinished = batch.unfinished;
-        self.follow(turn, batch.events);
+        self.follow(commit, batch.events);
     }
 
     /// Gives a command to the newest run and takes in all that follows.
-    pub(super) fn command<C: Command>(&mut self, turn: &mut Turn, command: C) -> Result<C::Answer> {
+    pub(super) fn command<C: Command>(&mut self, commit: &mut CommitBatch, command: C) -> Result<C::Answer> {
         let now_ms = self.context.group.now_ms();
         let loaded = self.loaded.as_mut().ok_or_else(|| not_found(&self.id))?;
         let (answer, batch) = loaded.run.handle(now_ms, command).map_err(|refusal| of_refusal(&refusal))?;
         loaded.unfinished = batch.unfinished;
-        self.follow(turn, batch.events);
+        self.follow(commit, batch.events);
         Ok(answer)
     }
 
-    fn newest<C: Command>(&mut self, turn: &mut Turn, command: C) -> Result<C::Answer> {
+    fn newest<C: Command>(&mut self, commit: &mut CommitBatch, command: C) -> Result<C::Answer> {
         self.load()?;
-        self.command(turn, command)
+        self.command(commit, command)
     }
 
-    fn follow(&mut self, turn: &mut Turn, events: Vec<Recorded>) {
+    fn follow(&mut self, commit: &mut CommitBatch, events: Vec<Recorded>) {
         let scheduled = scheduled(&events);
-        turn.extend(events);
+        commit.extend(events);
         let Some(loaded) = self.loaded.as_mut().filter(|loaded| !loaded.unfinished) else { return };
         if loaded.run.state().head.status == RunStatus::Continued {
-            return self.next_run(turn);
+            return self.next_run(commit);
         }
         for unit in scheduled {
-            self.hand_over_at_once(turn, &unit);
+            self.hand_over_at_once(commit, &unit);
         }
     }
 
@@ -131,13 +126,13 @@ impl<E: Environment> Life<E> {
     /// A result, for whichever run it is of.
     fn result<C: Command<Answer = ResultAnswer>>(
         &mut self,
-        turn: &mut Turn,
+        commit: &mut CommitBatch,
         token: &Token,
         command: C,
     ) -> Result<ResultAnswer> {
         match self.load()?.map(|loaded| loaded.number) {
-            Some(newest) if newest == token.run => self.command(turn, command),
-            Some(newest) if newest > token.run => self.late_result(turn, token, command),
+            Some(newest) if newest == token.run => self.command(commit, command),
+            Some(newest) if newest > token.run => self.late_result(commit, token, command),
             _ => Ok(ResultAnswer { accepted: false, reason: Some("unknown token".to_owned()) }),
         }
     }
@@ -145,7 +140,7 @@ impl<E: Environment> Life<E> {
     /// A result for a run that is over: nothing happens but that the first answer is kept.
     fn late_result<C: Command<Answer = ResultAnswer>>(
         &mut self,
-        turn: &mut Turn,
+        commit: &mut CommitBatch,
         token: &Token,
         command: C,
     ) -> Result<ResultAnswer> {
@@ -155,13 +150,13 @@ impl<E: Environment> Life<E> {
         let now_ms = self.context.group.now_ms();
         let (answer, _) = run.handle(now_ms, command).map_err(|refusal| of_refusal(&refusal))?;
         let kept = run.take_changes().into_iter().filter(|change| change.kind == RowKind::FirstResult);
-        turn.extra_writes.extend(kept.map(|change| close::row(&self.id, token.run, change)));
+        commit.extra_writes.extend(kept.map(|change| close::row(&self.id, token.run, change)));
         Ok(answer)
     }
 
     fn heartbeat(
         &mut self,
-        turn: &mut Turn,
+        commit: &mut CommitBatch,
         token: &Token,
         details: Option<workflow::value::Payload>,
     ) -> Result<HeartbeatAnswer> {
@@ -169,15 +164,15 @@ impl<E: Environment> Life<E> {
         if self.load()?.is_none_or(|loaded| loaded.number != token.run) {
             return Ok(gone);
         }
-        let answer = self.command(turn, Heartbeat { token, details })?;
+        let answer = self.command(commit, Heartbeat { token, details })?;
         if answer.accepted {
             self.context.silence.heard(token, self.context.group.now_ms());
         }
         Ok(answer)
     }
 
-    /// A slot that the desk has reserved for a task of this execution.
-    fn offered(&mut self, turn: &mut Turn, ready: Ready, slot: Slot) {
+    /// A slot that the dispatcher has reserved for a task of this execution.
+    fn offered(&mut self, commit: &mut CommitBatch, ready: Ready, slot: Slot) {
         let waits = |loaded: &mut Loaded| {
             let state = loaded.run.state();
             let place = index::indexed(state, &ready.unit.unit).ready;
@@ -186,23 +181,23 @@ impl<E: Environment> Life<E> {
         };
         // What no longer waits leaves the slot to others: it is free again when it is dropped here.
         if self.load().is_ok_and(|loaded| loaded.is_some_and(waits)) {
-            // Should the commit fail, the desk has the rows of the queue read again.
-            self.hand_over(turn, &ready.unit.unit, slot);
+            // Should the commit fail, the dispatcher has the rows of the queue read again.
+            self.hand_over(commit, &ready.unit.unit, slot);
         } else {
-            self.context.desk.withdraw(self.context.shard, &ready.queue, &ready.order, &ready.unit);
+            self.context.dispatcher.withdraw(self.context.shard, &ready.queue, &ready.order, &ready.unit);
         }
     }
 
     /// A task that has just become ready meets a slot that is free already: both in one commit.
-    fn hand_over_at_once(&mut self, turn: &mut Turn, unit: &Key) {
+    fn hand_over_at_once(&mut self, commit: &mut CommitBatch, unit: &Key) {
         let Some(loaded) = self.loaded.as_ref() else { return };
         let Some((queue, order, _)) = index::indexed(loaded.run.state(), unit).ready else { return };
-        if let Some(slot) = self.context.desk.try_take(&queue, &order) {
-            self.hand_over(turn, unit, slot);
+        if let Some(slot) = self.context.dispatcher.try_take(&queue, &order) {
+            self.hand_over(commit, unit, slot);
         }
     }
 
-    fn hand_over(&mut self, turn: &mut Turn, unit: &Key, slot: Slot) {
+    fn hand_over(&mut self, commit: &mut CommitBatch, unit: &Key, slot: Slot) {
         let now_ms = self.context.group.now_ms();
         let Some(loaded) = self.loaded.as_mut() else { return };
         let taken = OfferTaken {
@@ -214,19 +209,19 @@ impl<E: Environment> Life<E> {
         // Refused when it is paused or closing: the slot is free again.
         let Ok((token, batch)) = loaded.run.handle(now_ms, taken) else { return };
         loaded.unfinished = batch.unfinished;
-        turn.extend(batch.events);
-        turn.handed_over.push(HandedOver { slot, unit: unit.clone(), token });
+        commit.extend(batch.events);
+        commit.handed_over.push(HandedOver { slot, unit: unit.clone(), token });
     }
 
-    fn take_back(&mut self, turn: &mut Turn, token: &Token, reason: UncertainReason) {
+    fn take_back(&mut self, commit: &mut CommitBatch, token: &Token, reason: UncertainReason) {
         if self.load().is_ok_and(|loaded| loaded.is_some_and(|loaded| loaded.number == token.run)) {
             // Refused when it has ended meanwhile: then nothing is to be done.
-            let _ = self.command(turn, Uncertain { token, reason });
+            let _ = self.command(commit, Uncertain { token, reason });
         }
     }
 
     /// A worker has said nothing about a task for longer than it may.
-    fn silent(&mut self, turn: &mut Turn, token: &Token) {
+    fn silent(&mut self, commit: &mut CommitBatch, token: &Token) {
         let in_flight = |loaded: &mut Loaded| {
             let unit = loaded.run.hand_over(token).map(|hand_over| hand_over.unit.clone())?;
             let is_held = loaded.run.state().unit(&unit).is_some_and(|unit| unit.token == Some(token.seq));
@@ -234,13 +229,13 @@ impl<E: Environment> Life<E> {
         };
         let unit = self.load().ok().flatten().and_then(in_flight);
         if let Some(unit) = unit {
-            let _ = self.command(turn, Expire { unit: &unit, expiry: Expiry::Heartbeat });
+            let _ = self.command(commit, Expire { unit: &unit, expiry: Expiry::Heartbeat });
         }
     }
 
     // ---- time
 
-    fn due(&mut self, turn: &mut Turn, timer: &Timer) {
+    fn due(&mut self, commit: &mut CommitBatch, timer: &Timer) {
         if self.load().is_ok_and(|loaded| loaded.is_none_or(|loaded| loaded.number != timer.unit.run)) {
             return;
         }
@@ -248,13 +243,13 @@ impl<E: Environment> Life<E> {
         let unit = &timer.unit.unit;
         // What has become pointless meanwhile is refused, and nothing follows.
         let refused = match timer.kind {
-            TimerKind::Timer => self.command(turn, TimerDue { timer: unit }).err(),
-            TimerKind::Run => self.command(turn, TimeoutDue).err(),
+            TimerKind::Timer => self.command(commit, TimerDue { timer: unit }).err(),
+            TimerKind::Run => self.command(commit, TimeoutDue).err(),
             TimerKind::Attempt if self.expires(timer, Status::Dispatched) => {
-                self.command(turn, Expire { unit, expiry: Expiry::Timeout }).err()
+                self.command(commit, Expire { unit, expiry: Expiry::Timeout }).err()
             }
             TimerKind::Queue if self.expires(timer, Status::Scheduled) => {
-                self.command(turn, Expire { unit, expiry: Expiry::Queue }).err()
+                self.command(commit, Expire { unit, expiry: Expiry::Queue }).err()
             }
             TimerKind::Attempt | TimerKind::Queue => None,
         };
@@ -276,36 +271,37 @@ impl<E: Environment> Life<E> {
     // ---- runs
 
     /// Goes on in a new run, in the same commit: created, signals that nobody took, started (L10).
-    fn next_run(&mut self, turn: &mut Turn) {
-        turn.runs_begun += 1;
+    fn next_run(&mut self, commit: &mut CommitBatch) {
+        commit.runs_begun += 1;
         let Some(loaded) = self.loaded.as_ref() else { return };
         let state = loaded.run.state();
         let command = Start::next_run(state);
         let definition = Arc::clone(loaded.run.definition());
         let expected = Expected::At { run: state.head.run, seq: state.head.seq };
         let number = state.head.run + 1;
-        if let Err(error) = self.close_run(turn).and_then(|()| self.know_attributes()) {
-            turn.broken = Some(error);
+        if let Err(error) = self.close_run(commit).and_then(|()| self.know_attributes()) {
+            commit.broken = Some(error);
             return;
         }
         let former = self.loaded.take();
         let (listed, attributes) = former.map_or((None, None), |former| (former.listed, former.attributes));
         let next = Loaded::new(self.limited(Run::new(definition, &*self.id)), number, expected);
         self.loaded = Some(Loaded { listed, attributes, ..next });
-        turn.effects.alive += 1;
+        commit.effects.alive += 1;
         // A document may go on and on without ever waiting: what a further run does gets a commit of its own.
-        let begun = if turn.runs_begun > 1 { self.begin_only(turn, command) } else { self.command(turn, command) };
+        let begun =
+            if commit.runs_begun > 1 { self.begin_only(commit, command) } else { self.command(commit, command) };
         if let Err(error) = begun {
-            turn.broken = Some(error);
+            commit.broken = Some(error);
         }
     }
 
-    fn begin_only(&mut self, turn: &mut Turn, command: Start) -> Result<()> {
+    fn begin_only(&mut self, commit: &mut CommitBatch, command: Start) -> Result<()> {
         let now_ms = self.context.group.now_ms();
         let loaded = self.loaded.as_mut().ok_or_else(|| not_found(&self.id))?;
         let batch = loaded.run.begin(now_ms, command).map_err(|refusal| of_refusal(&refusal))?;
         (loaded.unfinished, loaded.begun) = (batch.unfinished, true);
-        turn.extend(batch.events);
+        commit.extend(batch.events);
         Ok(())
     }
 

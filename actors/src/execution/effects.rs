@@ -2,34 +2,34 @@
 
 use orbit_raft::Environment;
 
-use super::Life;
-use super::turn::Effects;
-use crate::index::Change;
+use super::ExecutionActorState;
+use super::commit_batch::Effects;
+use crate::storage::index::Change;
 
-impl<E: Environment> Life<E> {
+impl<E: Environment> ExecutionActorState<E> {
     pub(super) fn do_effects(&mut self, effects: Effects) {
-        let (desk, shard) = (&self.context.desk, self.context.shard);
+        let (dispatcher, shard) = (&self.context.dispatcher, self.context.shard);
         for (token, tell) in &effects.settled {
             if *tell {
-                desk.cancel(shard, token);
+                dispatcher.cancel(shard, token);
             }
-            desk.settled(shard, token);
+            dispatcher.settled(shard, token);
             self.context.silence.forget(token);
         }
         for token in &effects.stop {
-            desk.cancel(shard, token);
+            dispatcher.cancel(shard, token);
         }
         for (token, limit_ms) in effects.watched {
             self.context.silence.watch(&token, limit_ms, self.context.group.now_ms());
             self.context.timers.look_again();
         }
         for (slot, task) in effects.tasks {
-            desk.dispatched(shard, slot, *task);
+            dispatcher.dispatched(shard, slot, *task);
         }
         for change in effects.changes {
             match change {
-                Change::Ready(ready) => desk.enqueue(shard, ready),
-                Change::NotReady(queue, order, unit) => desk.withdraw(shard, &queue, &order, &unit),
+                Change::Ready(ready) => dispatcher.enqueue(shard, ready),
+                Change::NotReady(queue, order, unit) => dispatcher.withdraw(shard, &queue, &order, &unit),
                 Change::Timer(timer) => self.context.timers.arm(timer),
                 Change::Held(..) | Change::NotHeld(..) | Change::NoTimer(_) => {}
             }

@@ -7,15 +7,15 @@ use orbit_raft::Environment;
 use workflow::command::Run;
 use workflow::definition::Definition;
 
-use super::Life;
+use super::ExecutionActorState;
 use super::loaded::Loaded;
 use crate::error::{Code, Error, Result};
 use crate::failure::of_storage;
 use crate::format;
-use crate::rows::RunRows;
-use crate::table;
+use crate::storage::rows::RunRows;
+use crate::storage::table;
 
-impl<E: Environment> Life<E> {
+impl<E: Environment> ExecutionActorState<E> {
     /// The newest run, read if it slept; `None`: there is no such execution.
     pub(super) fn load(&mut self) -> Result<Option<&mut Loaded>> {
         if self.loaded.is_none() {

@@ -4,12 +4,14 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use orbit_proto::engine;
-use orbit_proto::store::{Blank, Position, Precondition, precondition::Check};
+use orbit_proto::store::precondition::Check;
+use orbit_proto::store::{Blank, Position, Precondition};
 use workflow::command::Run;
 use workflow::decide::Limits;
-use workflow::state::{Execution, ReadRows, RunStatus};
+use workflow::state::{Execution, ReadRows};
 
-use crate::index::{self, Index};
+use crate::storage::index::{self, Index};
+use crate::storage::read::status;
 
 /// What must hold of the history before the next commit.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -109,19 +111,6 @@ pub(crate) fn list_row(run: &Run) -> engine::ListRow {
         workflow: definition.name.clone(),
         version: definition.version.to_string(),
         attention: state.head.attention,
-    }
-}
-
-/// The status of a run as it is stored.
-pub(crate) fn status(state: &Execution) -> engine::Status {
-    match state.head.status {
-        RunStatus::Running if state.head.paused => engine::Status::Paused,
-        RunStatus::Running => engine::Status::Running,
-        RunStatus::Completed => engine::Status::Completed,
-        RunStatus::Failed => engine::Status::Failed,
-        RunStatus::Cancelled => engine::Status::Cancelled,
-        RunStatus::TimedOut => engine::Status::TimedOut,
-        RunStatus::Continued => engine::Status::Continued,
     }
 }
 

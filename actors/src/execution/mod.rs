@@ -19,28 +19,30 @@ use orbit_raft::{Applied, Environment, Part, ProposeError, Term};
 use ractor::{Actor, ActorProcessingErr, ActorRef};
 use workflow::command::Cancel;
 
+use crate::context::Context;
 use crate::error::{Code, Error};
-use crate::failure::{not_led, outcome_unknown};
-use crate::shard::{Context, ShardMsg};
+use crate::failure::{not_leader, outcome_unknown};
+use commit_batch::CommitBatch;
+use inbox::stop_of;
+use loaded::Loaded;
 
-pub(crate) mod ask;
 mod close;
+mod commit_batch;
 mod decide;
 mod effects;
+mod inbox;
 mod load;
-pub(crate) mod loaded;
-mod message;
+mod loaded;
+mod mailbox;
 mod observe;
-pub(crate) mod remove;
+pub(crate) mod outbox;
+mod remove;
+pub(crate) mod request;
 mod signal;
 mod start;
-mod turn;
 
-pub(crate) use ask::{Ask, Removal, Reply, What};
-use loaded::Loaded;
-use message::stop_of;
-pub(crate) use observe::request_span;
-use turn::Turn;
+pub(crate) use mailbox::{Envelope, Input, ShardMsg};
+pub(crate) use request::{FreeSlots, Request, Response};
 
 /// Details of a heartbeat are written with the next commit, at the latest after this.
 const FLUSH: Duration = Duration::from_secs(5);
@@ -53,7 +55,7 @@ const AGAIN: Duration = Duration::from_secs(1);
 #[derive(Debug)]
 pub(crate) enum Msg {
     /// By somebody else.
-    Ask(Ask),
+    Deliver(Envelope),
     /// By its own commit.
     Committed(Result<Applied, ProposeError>),
     /// By its own commit, too: nobody knows when it comes through.
@@ -76,7 +78,7 @@ impl<E> Default for ExecutionActor<E> {
 
 /// What it begins with.
 #[derive(Debug)]
-pub(crate) struct Birth<E: Environment> {
+pub(crate) struct ExecutionArgs<E: Environment> {
     pub(crate) context: Arc<Context<E>>,
     pub(crate) shard: ActorRef<ShardMsg>,
     pub(crate) term: Term,
@@ -85,14 +87,14 @@ pub(crate) struct Birth<E: Environment> {
 
 /// What it knows.
 #[derive(Debug)]
-pub(crate) struct Life<E: Environment> {
+pub(crate) struct ExecutionActorState<E: Environment> {
     pub(super) context: Arc<Context<E>>,
     pub(super) shard: ActorRef<ShardMsg>,
     pub(super) term: Term,
     pub(super) id: Arc<str>,
     pub(super) loaded: Option<Loaded>,
-    waiting: VecDeque<Ask>,
-    under_way: Option<Turn>,
+    waiting: VecDeque<Envelope>,
+    under_way: Option<CommitBatch>,
     /// What is under way takes longer than anybody waits for.
     late: bool,
     /// What the execution was first started with, once it was looked at.
@@ -119,12 +121,16 @@ enum Flush {
 
 impl<E: Environment> Actor for ExecutionActor<E> {
     type Msg = Msg;
-    type State = Life<E>;
-    type Arguments = Birth<E>;
+    type State = ExecutionActorState<E>;
+    type Arguments = ExecutionArgs<E>;
 
-    async fn pre_start(&self, _: ActorRef<Msg>, birth: Birth<E>) -> Result<Life<E>, ActorProcessingErr> {
-        let Birth { context, shard, term, id } = birth;
-        Ok(Life {
+    async fn pre_start(
+        &self,
+        _: ActorRef<Msg>,
+        birth: ExecutionArgs<E>,
+    ) -> Result<ExecutionActorState<E>, ActorProcessingErr> {
+        let ExecutionArgs { context, shard, term, id } = birth;
+        Ok(ExecutionActorState {
             context,
             shard,
             term,
@@ -142,7 +148,12 @@ impl<E: Environment> Actor for ExecutionActor<E> {
         })
     }
 
-    async fn handle(&self, myself: ActorRef<Msg>, msg: Msg, life: &mut Life<E>) -> Result<(), ActorProcessingErr> {
+    async fn handle(
+        &self,
+        myself: ActorRef<Msg>,
+        msg: Msg,
+        life: &mut ExecutionActorState<E>,
+    ) -> Result<(), ActorProcessingErr> {
         if life.resigned || matches!(msg, Msg::Resign) {
             if life.resign(msg) {
                 myself.stop(None);
@@ -151,7 +162,7 @@ impl<E: Environment> Actor for ExecutionActor<E> {
         }
         match msg {
             Msg::Resign => {}
-            Msg::Ask(ask) => life.waiting.push_back(ask),
+            Msg::Deliver(envelope) => life.waiting.push_back(envelope),
             Msg::Committed(outcome) => life.committed(outcome),
             Msg::Late => life.tell_late(),
             Msg::Flush if life.context.is_read_only() => drop(myself.send_after(FLUSH, || Msg::Flush)),
@@ -165,28 +176,28 @@ impl<E: Environment> Actor for ExecutionActor<E> {
     }
 }
 
-impl<E: Environment> Life<E> {
+impl<E: Environment> ExecutionActorState<E> {
     /// Takes turns until a commit is under way or nothing waits.
     fn go_on(&mut self, myself: &ActorRef<Msg>) {
         while self.under_way.is_none() {
             if self.is_held_back() {
                 return;
             }
-            let mut turn = Turn { flush: self.flush == Flush::Due, ..Turn::default() };
-            if !self.gather(&mut turn) {
+            let mut commit = CommitBatch { flush: self.flush == Flush::Due, ..CommitBatch::default() };
+            if !self.gather(&mut commit) {
                 return self.rest(myself);
             }
-            if turn.flush {
+            if commit.flush {
                 self.flush = Flush::No;
             }
-            match self.close(&mut turn) {
-                Ok(()) if turn.parts.is_empty() => self.finish(turn, None),
+            match self.close(&mut commit) {
+                Ok(()) if commit.parts.is_empty() => self.finish(commit, None),
                 Ok(()) => {
-                    let parts = std::mem::take(&mut turn.parts);
-                    self.propose(myself, parts, turn.commit_span());
-                    self.under_way = Some(turn);
+                    let parts = std::mem::take(&mut commit.parts);
+                    self.propose(myself, parts, commit.commit_span());
+                    self.under_way = Some(commit);
                 }
-                Err(error) => self.throw_away(turn, &error),
+                Err(error) => self.throw_away(commit, &error),
             }
         }
     }
@@ -197,30 +208,31 @@ impl<E: Environment> Life<E> {
         let was = self.held_back;
         self.held_back = self.loaded.as_ref().is_some_and(|loaded| loaded.unfinished) && self.context.is_read_only();
         if self.held_back && !was {
-            self.ask_again(vec![What::Proceed]);
+            self.ask_again(vec![Input::Proceed]);
         }
         self.held_back
     }
 
     /// Decides on what waits; `false` if nothing does.
-    fn gather(&mut self, turn: &mut Turn) -> bool {
+    fn gather(&mut self, commit: &mut CommitBatch) -> bool {
         if self.loaded.as_ref().is_some_and(|loaded| loaded.unfinished) {
-            let cancel = self.take_cancel(turn);
+            let cancel = self.take_cancel(commit);
             self.turn_others_away();
-            self.proceed(turn, cancel);
+            self.proceed(commit, cancel);
             return true;
         }
         self.without_a_pause = 0;
-        while !turn.is_full() {
-            let Some(ask) = self.waiting.pop_front() else { break };
-            let alone = ask.what.is_alone();
-            if alone && (turn.asks > 0 || turn.flush) {
-                self.waiting.push_front(ask);
+        while !commit.is_full() {
+            let Some(envelope) = self.waiting.pop_front() else { break };
+            let alone = envelope.input.is_removal();
+            if alone && (commit.asks > 0 || commit.flush) {
+                self.waiting.push_front(envelope);
                 break;
             }
-            turn.asks += 1;
-            turn.permits.extend(ask.permit);
-            self.decide_span(ask.span, turn).in_scope(|| self.take(ask.what, turn));
+            commit.asks += 1;
+            commit.permits.extend(envelope.permit);
+            self.decide_span(envelope.span, commit)
+                .in_scope(|| self.handle_input(envelope.input, envelope.reply, commit));
             if alone {
                 break;
             }
@@ -229,7 +241,7 @@ impl<E: Environment> Life<E> {
                 break;
             }
         }
-        turn.asks > 0 || turn.flush
+        commit.asks > 0 || commit.flush
     }
 
     /// … and what else waits for it is told so, instead of being kept until nobody remembers why it was asked.
@@ -240,12 +252,12 @@ impl<E: Environment> Life<E> {
         }
         let (kept, away): (VecDeque<_>, _) = std::mem::take(&mut self.waiting)
             .into_iter()
-            .partition(|ask| matches!(ask.what, What::Cancel { .. }) || ask.what.asked_by_the_node().is_some());
+            .partition(|envelope| envelope.input.is_cancel() || envelope.input.for_retry().is_some());
         self.waiting = kept;
-        for ask in away {
-            let deletes = matches!(ask.what, What::Remove(..));
+        for envelope in away {
+            let deletes = envelope.input.is_removal();
             self.handled += 1;
-            ask.what.refuse(match deletes {
+            envelope.reject(match deletes {
                 true => Error::new(Code::ExecutionRunning, "the execution has not finished; cancel it first"),
                 false => {
                     let message = "the execution is continuously starting new runs; retry the request, or cancel it";
@@ -257,22 +269,22 @@ impl<E: Environment> Life<E> {
 
     /// A document that goes on and on without ever waiting never takes an ask; but a run that has just begun takes a
     /// cancel, that of its parent too.
-    fn take_cancel(&mut self, turn: &mut Turn) -> Option<Cancel> {
+    fn take_cancel(&mut self, commit: &mut CommitBatch) -> Option<Cancel> {
         let loaded = self.loaded.as_ref().filter(|loaded| loaded.begun)?;
-        let Some(at) = self.waiting.iter().position(|ask| matches!(ask.what, What::Cancel { .. })) else {
+        let Some(at) = self.waiting.iter().position(|envelope| envelope.input.is_cancel()) else {
             // The message stays where it is, and comes to nothing when it is its turn.
-            return self.waiting.iter().find_map(|ask| match &ask.what {
-                What::Messages(batch, _) => {
+            return self.waiting.iter().find_map(|envelope| match &envelope.input {
+                Input::Request(Request::Messages(batch)) => {
                     batch.messages.iter().find_map(|(_, message)| stop_of(&loaded.run, message))
                 }
                 _ => None,
             });
         };
-        let ask = self.waiting.remove(at)?;
-        turn.asks += 1;
-        turn.permits.extend(ask.permit);
-        let What::Cancel { reason, force, reply } = ask.what else { return None };
-        turn.answer(reply, Ok(()));
+        let envelope = self.waiting.remove(at)?;
+        commit.asks += 1;
+        commit.permits.extend(envelope.permit);
+        let Input::Request(Request::Cancel { reason, force }) = envelope.input else { return None };
+        commit.answer(envelope.reply, Ok(Response::Done));
         Some(Cancel { reason, force })
     }
 
@@ -289,23 +301,22 @@ impl<E: Environment> Life<E> {
 
     fn committed(&mut self, outcome: Result<Applied, ProposeError>) {
         self.late = false;
-        let Some(turn) = self.under_way.take() else { return };
+        let Some(commit) = self.under_way.take() else { return };
         match crate::failure::of_commit(&self.id, outcome) {
             None => {
                 self.log_commit();
-                self.finish(turn, None);
+                self.finish(commit, None);
             }
-            Some(error) => self.throw_away(turn, &error),
+            Some(error) => self.throw_away(commit, &error),
         }
     }
 
     /// Who asked hears that nobody knows. What follows from the commit is done once it comes through: as long as this
     /// node leads, nobody else does it.
     fn tell_late(&mut self) {
-        let Some(turn) = &mut self.under_way else { return };
-        let unknown = outcome_unknown(&self.id);
-        std::mem::take(&mut turn.answers).into_iter().for_each(|answer| answer(Some(&unknown)));
-        turn.permits.clear();
+        let Some(commit) = &mut self.under_way else { return };
+        commit.send_responses(Some(&outcome_unknown(&self.id)));
+        commit.permits.clear();
         self.late = true;
         if planted(Plant::LateCommitForgotten) {
             (self.late, self.under_way, self.loaded) = (false, None, None);
@@ -315,10 +326,11 @@ impl<E: Environment> Life<E> {
     /// Nobody waits for a commit of which nobody knows when it comes through; what the node itself asks does.
     fn turn_callers_away(&mut self) {
         let waiting = std::mem::take(&mut self.waiting).into_iter();
-        let (kept, away): (VecDeque<_>, VecDeque<_>) = waiting.partition(|ask| ask.what.asked_by_the_node().is_some());
+        let (kept, away): (VecDeque<_>, VecDeque<_>) =
+            waiting.partition(|envelope| envelope.input.for_retry().is_some());
         self.waiting = kept;
         self.handled += away.len() as u64;
-        away.into_iter().for_each(|ask| ask.what.refuse(not_led()));
+        away.into_iter().for_each(|envelope| envelope.reject(not_leader()));
     }
 
     /// Of what was asked and not decided nothing was done, and who asked hears so, not that nobody knows. A commit
@@ -327,11 +339,12 @@ impl<E: Environment> Life<E> {
     fn resign(&mut self, msg: Msg) -> bool {
         self.resigned = true;
         match msg {
-            Msg::Ask(ask) => ask.what.refuse(not_led()),
+            Msg::Deliver(envelope) => envelope.reject(not_leader()),
             Msg::Committed(outcome) => {
                 let failed = crate::failure::of_commit(&self.id, outcome);
-                let answers = self.under_way.take().map(|turn| turn.answers).unwrap_or_default();
-                answers.into_iter().for_each(|answer| answer(failed.as_ref()));
+                if let Some(mut commit) = self.under_way.take() {
+                    commit.send_responses(failed.as_ref());
+                }
             }
             Msg::Late => self.tell_late(),
             Msg::Flush | Msg::Resign => {}
@@ -339,40 +352,38 @@ impl<E: Environment> Life<E> {
         if self.late {
             self.under_way = None;
         }
-        self.waiting.drain(..).for_each(|ask| ask.what.refuse(not_led()));
+        self.waiting.drain(..).for_each(|envelope| envelope.reject(not_leader()));
         self.under_way.is_none()
     }
 
     /// Forgets what was decided and not committed, and everything that it led to.
-    fn throw_away(&mut self, turn: Turn, error: &Error) {
+    fn throw_away(&mut self, commit: CommitBatch, error: &Error) {
         self.started = None;
         self.loaded = None;
-        self.finish(turn, Some(error));
+        self.finish(commit, Some(error));
     }
 
-    fn finish(&mut self, turn: Turn, failed: Option<&Error>) {
-        let _span = failed.is_none().then(|| turn.dispatch_span());
-        let Turn { answers, effects, again, asks, permits, .. } = turn;
+    fn finish(&mut self, mut commit: CommitBatch, failed: Option<&Error>) {
+        let _span = failed.is_none().then(|| commit.dispatch_span());
         match failed {
-            None => self.do_effects(effects),
-            Some(_) => self.ask_again(again),
+            None => self.do_effects(std::mem::take(&mut commit.effects)),
+            Some(_) => self.ask_again(std::mem::take(&mut commit.again)),
         }
-        answers.into_iter().for_each(|answer| answer(failed));
-        self.handled += asks as u64;
-        drop(permits);
+        commit.send_responses(failed);
+        self.handled += commit.asks as u64;
     }
 
     /// What nobody else would ask again: time that is up, hand-overs that are lost.
-    fn ask_again(&self, again: Vec<What>) {
+    fn ask_again(&self, again: Vec<Input>) {
         if again.is_empty() {
             return;
         }
         let (shard, id) = (self.shard.clone(), Arc::clone(&self.id));
         tokio::spawn(async move {
             tokio::time::sleep(AGAIN).await;
-            for what in again {
+            for input in again {
                 // A shard that no longer leads leaves it to the next leader, who finds it in what is stored.
-                let _ = shard.cast(ShardMsg::ask(Arc::clone(&id), what, None));
+                let _ = shard.cast(ShardMsg::notify(Arc::clone(&id), input, None));
             }
         });
     }

@@ -6,8 +6,8 @@ use orbit_raft::telemetry::SPAN_TARGET;
 use tracing::field::{DisplayValue, display};
 use tracing::{Span, debug_span};
 
-use super::Life;
-use super::turn::Turn;
+use super::ExecutionActorState;
+use super::commit_batch::CommitBatch;
 use crate::telemetry::trace::ids::RunIds;
 
 /// The span of the current request, if it is sampled.
@@ -15,16 +15,16 @@ pub(crate) fn request_span() -> Option<Span> {
     Some(Span::current()).filter(|span| span.metadata().is_some_and(|metadata| metadata.target() == SPAN_TARGET))
 }
 
-impl<E: Environment> Life<E> {
+impl<E: Environment> ExecutionActorState<E> {
     /// The span of one decision. The first sampled decision of a turn also provides the parent of its later spans.
-    pub(super) fn decide_span(&self, request: Option<Span>, turn: &mut Turn) -> Span {
+    pub(super) fn decide_span(&self, request: Option<Span>, commit: &mut CommitBatch) -> Span {
         let (id, shard) = (&*self.id, i64::from(self.context.shard));
         let sampled = || self.context.telemetry.instruments.sample();
         let root = || debug_span!(target: SPAN_TARGET, parent: None, "command");
         let Some(parent) = request.or_else(|| sampled().then(root)) else { return Span::none() };
         let span =
             debug_span!(target: SPAN_TARGET, parent: &parent, "decide", orbit.execution.id = id, orbit.shard = shard);
-        turn.span.get_or_insert(parent);
+        commit.span.get_or_insert(parent);
         span
     }
 
@@ -48,7 +48,7 @@ impl<E: Environment> Life<E> {
     }
 }
 
-impl Turn {
+impl CommitBatch {
     pub(super) fn commit_span(&self) -> Option<Span> {
         self.span.as_ref().map(|parent| debug_span!(target: SPAN_TARGET, parent: parent, "commit"))
     }

@@ -3,10 +3,8 @@
 //! One part, with the position of the history as its precondition: what goes is what was looked at, all of it or
 //! nothing. It is decided by the execution itself, so nothing else happens to it meanwhile.
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::ops::ControlFlow;
 
-use bytes::Bytes;
 use orbit_proto::engine::RunRecord;
 use orbit_proto::store::{KeyRange as RangeOf, write};
 use orbit_raft::disk::KeyRange;
@@ -14,23 +12,31 @@ use orbit_raft::state_store::key;
 use orbit_raft::state_store::read::Reader;
 use orbit_raft::{Environment, Write};
 
-use super::Life;
-use super::ask::Removal;
+use super::ExecutionActorState;
+use super::commit_batch::CommitBatch;
 use super::decide::not_found;
 use super::loaded::list_row;
-use super::turn::Turn;
 use crate::error::{Code, Error, Result};
-use crate::facet::{self, Place};
 use crate::failure::of_storage;
-use crate::read::attributes;
-use crate::table;
+use crate::storage::read::attribute_rows;
+use crate::storage::search_index::{self, Place};
+use crate::storage::table;
 
 /// More rows than this in one range are removed as a range: an entry stays small, and ranges that are removed stay few.
 const ONE_BY_ONE_MAX: usize = 256;
 
-impl<E: Environment> Life<E> {
+/// What is removed of an execution.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(super) enum Removal {
+    /// All of it, if it is over.
+    Execution,
+    /// A run that ended at this moment, and all of the execution if it is the last.
+    Run { run: u32, ended_at_ms: u64 },
+}
+
+impl<E: Environment> ExecutionActorState<E> {
     /// Removes the execution or a run of it; tells whether anything went.
-    pub(super) fn remove(&mut self, turn: &mut Turn, what: &Removal) -> Result<bool> {
+    pub(super) fn remove(&mut self, commit: &mut CommitBatch, what: &Removal) -> Result<bool> {
         let Some(loaded) = self.load()? else {
             return if *what == Removal::Execution { Err(not_found(&self.id)) } else { Ok(false) };
         };
@@ -63,11 +69,11 @@ impl<E: Environment> Life<E> {
             _ => self.all_rows()?,
         };
         let expected = self.loaded.as_ref().map(|loaded| loaded.expected);
-        turn.parts.extend(expected.map(|expected| self.part(newest, expected, Vec::new(), writes)));
+        commit.parts.extend(expected.map(|expected| self.part(newest, expected, Vec::new(), writes)));
         if is_all {
             self.loaded = None;
             self.started = None;
-            turn.effects.over = true;
+            commit.effects.over = true;
         }
         Ok(true)
     }
@@ -86,7 +92,7 @@ impl<E: Environment> Life<E> {
         let mut writes = self.context.group.read(|reader| emptied(reader, &ranges))?;
         let Some(loaded) = &self.loaded else { return Ok(writes) };
         let place = Place::new(loaded.run.state().head.first_created_at_ms, id);
-        let facets = facet::rows(&list_row(&loaded.run), &place);
+        let facets = search_index::rows(&list_row(&loaded.run), &place);
         writes.extend(facets.into_iter().chain(loaded.attributes.clone().unwrap_or_default()).map(table::delete));
         writes.push(table::delete(table::list(place.created_at_ms(), id)));
         writes.push(table::delete(table::start(id)));
@@ -107,12 +113,6 @@ impl<E: Environment> Life<E> {
         loaded.attributes = Some(attribute_rows(&record.attributes, &place)?);
         Ok(())
     }
-}
-
-/// The rows of the attributes that a run was created with.
-pub(crate) fn attribute_rows(record: &Bytes, place: &Place) -> Result<BTreeSet<Vec<u8>>> {
-    let attributes = if record.is_empty() { BTreeMap::new() } else { attributes(record)? };
-    Ok(facet::attribute_rows(&attributes, place))
 }
 
 fn emptied(reader: &Reader<'_>, ranges: &[KeyRange]) -> Result<Vec<Write>> {

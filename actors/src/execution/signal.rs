@@ -6,28 +6,23 @@ use orbit_raft::Environment;
 use workflow::command::{Accepted, CarriedSignal, Refusal, SendSignal};
 use workflow::definition::Definition;
 
-use super::ask::{Signal, Start};
+use super::ExecutionActorState;
+use super::commit_batch::CommitBatch;
 use super::decide::not_found;
+use super::request::{Signal, Start};
 use super::start::{Origin, digest};
-use super::turn::Turn;
-use super::{Life, Reply};
 use crate::api::Signalled;
 use crate::error::{Code, Error, Result};
-use crate::expiry::{self, Subject};
 use crate::failure::{of_refusal, of_storage};
-use crate::table;
+use crate::storage::expiry::{self, Subject};
+use crate::storage::table;
 
-impl<E: Environment> Life<E> {
-    pub(super) fn signal(&mut self, signal: Signal, reply: Reply<Signalled>, turn: &mut Turn) {
-        let answer = self.signalled(signal, turn);
-        turn.answer(reply, answer);
-    }
-
-    fn signalled(&mut self, mut signal: Signal, turn: &mut Turn) -> Result<Signalled> {
+impl<E: Environment> ExecutionActorState<E> {
+    pub(super) fn signal(&mut self, mut signal: Signal, commit: &mut CommitBatch) -> Result<Signalled> {
         let start = signal.start.take();
         let Some(loaded) = self.load()? else {
             let start = start.ok_or_else(|| not_found(&self.id))?;
-            return self.start_with(&start, signal, turn);
+            return self.start_with(&start, signal, commit);
         };
         let definition = loaded.run.definition().clone();
         let runs = start.as_ref().map(|start| &start.request.workflow);
@@ -39,25 +34,25 @@ impl<E: Environment> Life<E> {
             return Err(of_refusal(&Refusal::unknown_signal(&definition, &signal.name)));
         }
         let created = start.map(|_| false);
-        if let Some(first) = self.first_time(&signal, turn)? {
+        if let Some(first) = self.first_time(&signal, commit)? {
             return Ok(Signalled { created, ..first });
         }
         let Signal { name, payload, dedup_id, .. } = signal.clone();
-        let Accepted { run, seq } = self.command(turn, SendSignal { name, payload, dedup_id })?;
-        self.remember(&signal, run, seq, turn);
+        let Accepted { run, seq } = self.command(commit, SendSignal { name, payload, dedup_id })?;
+        self.remember(&signal, run, seq, commit);
         Ok(self.taken(&signal, run, seq, created))
     }
 
     /// Start and signal in one commit: the signal is there before anything is decided.
-    fn start_with(&mut self, start: &Start, signal: Signal, turn: &mut Turn) -> Result<Signalled> {
+    fn start_with(&mut self, start: &Start, signal: Signal, commit: &mut CommitBatch) -> Result<Signalled> {
         fits(&start.definition, &signal)?;
         self.context.may_begin()?;
         let Signal { name, payload, dedup_id, .. } = signal.clone();
         let carried = vec![CarriedSignal { signal: name, payload, dedup_id }];
-        self.begin(start, Origin { carried, parent: None }, turn)?;
+        self.begin(start, Origin { carried, parent: None }, commit)?;
         // The event after WorkflowCreated.
         let (run, seq) = (1, 2);
-        self.remember(&signal, run, seq, turn);
+        self.remember(&signal, run, seq, commit);
         Ok(self.taken(&signal, run, seq, Some(true)))
     }
 
@@ -67,10 +62,10 @@ impl<E: Environment> Life<E> {
     }
 
     /// What was answered the first time, if this is a repetition.
-    fn first_time(&self, signal: &Signal, turn: &Turn) -> Result<Option<Signalled>> {
+    fn first_time(&self, signal: &Signal, commit: &CommitBatch) -> Result<Option<Signalled>> {
         let Some(dedup_id) = &signal.dedup_id else { return Ok(None) };
         let key = table::signal(&self.id, &signal.name, dedup_id);
-        let record = match turn.signals.get(&key) {
+        let record = match commit.signals.get(&key) {
             Some(record) => record.clone(),
             None => match self.context.group.read(|reader| reader.get(&key)).map_err(of_storage)? {
                 Some(row) => table::decode("signals", &row).map_err(of_storage)?,
@@ -87,7 +82,7 @@ impl<E: Environment> Life<E> {
         Ok(Some(self.taken(signal, record.run, record.seq, None)))
     }
 
-    fn remember(&self, signal: &Signal, run: u32, seq: u64, turn: &mut Turn) {
+    fn remember(&self, signal: &Signal, run: u32, seq: u64, commit: &mut CommitBatch) {
         let Some(dedup_id) = &signal.dedup_id else { return };
         let record = SignalRecord {
             run,
@@ -101,9 +96,9 @@ impl<E: Environment> Life<E> {
         let (id, name) = (self.id.to_string(), signal.name.clone());
         let subject = Subject::Signal { id, name, dedup_id: dedup_id.to_owned() };
         let due_ms = record.received_at_ms.saturating_add(retention_ms);
-        turn.extra_writes.push(expiry::hint(due_ms, &subject, record.received_at_ms));
-        turn.extra_writes.push(table::put(key.clone(), table::encode(&record)));
-        turn.signals.insert(key, record);
+        commit.extra_writes.push(expiry::hint(due_ms, &subject, record.received_at_ms));
+        commit.extra_writes.push(table::put(key.clone(), table::encode(&record)));
+        commit.signals.insert(key, record);
     }
 }
 

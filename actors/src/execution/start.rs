@@ -8,14 +8,14 @@ use workflow::definition::Definition;
 use workflow::event::Parent;
 use workflow::value::Payload;
 
-use super::ask::Start;
+use super::ExecutionActorState;
+use super::commit_batch::CommitBatch;
 use super::loaded::{Expected, Loaded};
-use super::turn::Turn;
-use super::{Life, Reply};
+use super::request::Start;
 use crate::api::Started;
 use crate::error::{Code, Error, Result};
 use crate::failure::of_storage;
-use crate::table;
+use crate::storage::table;
 
 /// What an execution begins with beside what was asked for.
 #[derive(Default)]
@@ -26,19 +26,16 @@ pub(super) struct Origin {
     pub(super) parent: Option<Parent>,
 }
 
-impl<E: Environment> Life<E> {
-    pub(super) fn start(&mut self, start: Start, reply: Reply<Started>, turn: &mut Turn) {
-        let known = self.load().map(|loaded| loaded.map(|loaded| loaded.number));
-        let answer = match known {
-            Ok(Some(run)) => self.again(&start, run, turn),
+impl<E: Environment> ExecutionActorState<E> {
+    pub(super) fn start(&mut self, start: &Start, commit: &mut CommitBatch) -> Result<Started> {
+        match self.load()?.map(|loaded| loaded.number) {
+            Some(run) => self.again(start, run, commit),
             // A child that a parent on another node waits for begins all the same.
-            Ok(None) => self.context.may_begin().and_then(|()| self.begin(&start, Origin::default(), turn)),
-            Err(error) => Err(error),
-        };
-        turn.answer(reply, answer);
+            None => self.context.may_begin().and_then(|()| self.begin(start, Origin::default(), commit)),
+        }
     }
 
-    pub(super) fn begin(&mut self, start: &Start, origin: Origin, turn: &mut Turn) -> Result<Started> {
+    pub(super) fn begin(&mut self, start: &Start, origin: Origin, commit: &mut CommitBatch) -> Result<Started> {
         let request = &start.request;
         let run = self.limited(Run::new(start.definition.clone(), &*self.id));
         self.loaded = Some(Loaded::new(run, 1, Expected::Absent));
@@ -50,11 +47,11 @@ impl<E: Environment> Life<E> {
             parent: origin.parent,
             ..command::Start::with_input(request.input.clone())
         };
-        if let Err(refused) = self.command(turn, command) {
+        if let Err(refused) = self.command(commit, command) {
             self.loaded = None;
             return Err(refused);
         }
-        turn.effects.alive += 1;
+        commit.effects.alive += 1;
         let first = self.loaded.as_ref().filter(|loaded| loaded.number == 1);
         let input = first.and_then(|loaded| loaded.run.state().head.input.clone());
         // A first run that waits for nothing has gone on as new by now.
@@ -65,13 +62,13 @@ impl<E: Environment> Life<E> {
             definition_hash: start.definition.hash.clone(),
             input_sha256: digest(&input).to_vec().into(),
         };
-        turn.extra_writes.push(table::put(table::start(&self.id), table::encode(&record)));
+        commit.extra_writes.push(table::put(table::start(&self.id), table::encode(&record)));
         self.started = Some(record);
         Ok(Started { execution_id: self.id.to_string(), run: 1, created: true })
     }
 
     /// The same start again is answered as the first time; another one is a conflict.
-    fn again(&mut self, start: &Start, run: u32, _: &Turn) -> Result<Started> {
+    fn again(&mut self, start: &Start, run: u32, _: &CommitBatch) -> Result<Started> {
         let record = match &self.started {
             Some(record) => record.clone(),
             None => {

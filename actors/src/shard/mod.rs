@@ -9,28 +9,25 @@ use std::time::Duration;
 
 use orbit_raft::{Environment, Leadership, Term};
 use ractor::{Actor, ActorProcessingErr, ActorRef, SupervisionEvent};
-use tokio::sync::{OwnedSemaphorePermit, watch};
+use tokio::sync::watch;
 use tokio::task::JoinHandle;
 use workflow::event::Queue;
 
-mod alive;
-mod broken;
-mod context;
-mod derive;
-pub(crate) mod read_only;
-mod silence;
-mod sink;
-mod timers;
-mod waiters;
-
-pub use context::Dice;
-pub(crate) use context::{Context, ContextLimits};
-
-use crate::desk::ShardId;
+use crate::context::Context;
 use crate::error::{Code, Error};
-use crate::execution::{Ask, Birth, ExecutionActor, Msg, What, request_span};
-use crate::failure::not_led;
-use alive::Alive;
+use crate::execution::{Envelope, ExecutionActor, ExecutionArgs, Input, Msg, ShardMsg};
+use crate::failure::not_leader;
+use residents::Alive;
+
+mod handle;
+mod read_only;
+mod recovery;
+mod replica;
+mod residents;
+pub(crate) mod supervisor;
+mod timer_loop;
+
+pub(crate) use replica::Shard;
 
 /// How often executions that rest are looked at.
 const SWEEP: Duration = Duration::from_secs(1);
@@ -38,27 +35,6 @@ const SWEEP: Duration = Duration::from_secs(1);
 const CURRENT_WAIT: Duration = Duration::from_millis(300);
 /// How many asks may wait for one execution; beyond, what may be refused is.
 const WAITING_MAX: u64 = 1_000;
-
-/// What a shard is told.
-#[derive(Debug)]
-pub(crate) enum ShardMsg {
-    /// Something for an execution.
-    Ask { id: Arc<str>, ask: Ask },
-    /// Whether this node leads.
-    Leadership(Leadership),
-    /// An execution has nothing to do.
-    Rest { id: Arc<str>, handled: u64, bytes: usize, sleepy: bool },
-    /// The desk has used up what it knows of a queue.
-    Refill(Queue),
-    /// Time to look at what rests.
-    Sweep,
-}
-
-impl ShardMsg {
-    pub(crate) fn ask(id: Arc<str>, what: What, permit: Option<OwnedSemaphorePermit>) -> Self {
-        Self::Ask { id, ask: Ask { what, permit, span: request_span() } }
-    }
-}
 
 /// The actor.
 #[derive(Debug)]
@@ -72,7 +48,7 @@ impl<E> Default for ShardActor<E> {
 
 /// What it begins with.
 #[derive(Debug)]
-pub(crate) struct ShardBirth<E: Environment> {
+pub(crate) struct ShardArgs<E: Environment> {
     pub(crate) context: Arc<Context<E>>,
     /// Told when it has begun to lead, and when it no longer does.
     pub(crate) leads: watch::Sender<bool>,
@@ -114,14 +90,14 @@ impl<E: Environment> Drop for ShardState<E> {
 impl<E: Environment> Actor for ShardActor<E> {
     type Msg = ShardMsg;
     type State = ShardState<E>;
-    type Arguments = ShardBirth<E>;
+    type Arguments = ShardArgs<E>;
 
     async fn pre_start(
         &self,
         myself: ActorRef<ShardMsg>,
-        birth: ShardBirth<E>,
+        birth: ShardArgs<E>,
     ) -> Result<ShardState<E>, ActorProcessingErr> {
-        let ShardBirth { context, leads, alive_max, alive_bytes_max } = birth;
+        let ShardArgs { context, leads, alive_max, alive_bytes_max } = birth;
         let (mut leadership, prepared) = (context.group.leadership(), Arc::clone(&context));
         let shard = myself.clone();
         let watcher = tokio::spawn(async move {
@@ -146,7 +122,7 @@ impl<E: Environment> Actor for ShardActor<E> {
         state: &mut ShardState<E>,
     ) -> Result<(), ActorProcessingErr> {
         match msg {
-            ShardMsg::Ask { id, ask } => state.ask(&myself, id, ask).await?,
+            ShardMsg::Deliver { id, envelope } => state.deliver(&myself, id, envelope).await?,
             ShardMsg::Leadership(Leadership::Leader { term }) => state.lead(&myself, term),
             ShardMsg::Leadership(_) => state.resign(),
             ShardMsg::Rest { id, handled, bytes, sleepy } => state.rests(&id, handled, bytes, sleepy),
@@ -178,43 +154,48 @@ impl<E: Environment> Actor for ShardActor<E> {
 /// What a new leader hears of other nodes before it decides: definitions that were registered there, and what the
 /// sessions that are connected there hold. A node that does not answer holds nobody up.
 async fn prepare<E: Environment>(context: &Context<E>) {
-    // A reign before this one may not be over for the desk: it would take for dead what others have handed over since.
-    context.desk.resign(context.shard);
+    // A reign before this one may not be over for the dispatcher: it would take for dead what others have handed over since.
+    context.dispatcher.resign(context.shard);
     let current = tokio::time::timeout(CURRENT_WAIT, context.definitions.be_current());
-    let (current, ()) = tokio::join!(current, context.crew.gather());
+    let (current, ()) = tokio::join!(current, context.remote_sessions.refresh());
     if !matches!(current, Ok(Ok(()))) {
         tracing::debug!(shard = context.shard, "this node may not have all definitions yet");
     }
 }
 
 impl<E: Environment> ShardState<E> {
-    async fn ask(&mut self, myself: &ActorRef<ShardMsg>, id: Arc<str>, ask: Ask) -> Result<(), ActorProcessingErr> {
+    async fn deliver(
+        &mut self,
+        myself: &ActorRef<ShardMsg>,
+        id: Arc<str>,
+        envelope: Envelope,
+    ) -> Result<(), ActorProcessingErr> {
         let Some(leading) = self.leading.as_mut() else {
-            ask.what.refuse(not_led());
+            envelope.reject(not_leader());
             return Ok(());
         };
-        let (id, ask) = match self.context.is_read_only() {
-            true => match read_only::deal(&self.context, myself, id, ask) {
+        let (id, envelope) = match self.context.is_read_only() {
+            true => match read_only::deal(&self.context, myself, id, envelope) {
                 Some(taken) => taken,
                 None => return Ok(()),
             },
-            false => (id, ask),
+            false => (id, envelope),
         };
         if let Some(message) = self.context.broken.message(&id) {
-            if let What::Offer(ready, _) = &ask.what {
+            if let Input::Offer(ready, _) = &envelope.input {
                 // Others get the slot; this task is not offered again while it waits in memory.
-                self.context.desk.withdraw(self.context.shard, &ready.queue, &ready.order, &ready.unit);
+                self.context.dispatcher.withdraw(self.context.shard, &ready.queue, &ready.order, &ready.unit);
             }
-            ask.what.refuse(Error::new(Code::Internal, message));
+            envelope.reject(Error::new(Code::Internal, message));
             return Ok(());
         }
-        if ask.what.may_be_refused() && leading.alive.waiting(&id) >= WAITING_MAX {
-            ask.what
-                .refuse(Error::new(Code::Overloaded, "too many requests are queued for this execution; retry later"));
+        if envelope.input.may_be_shed() && leading.alive.waiting(&id) >= WAITING_MAX {
+            envelope
+                .reject(Error::new(Code::Overloaded, "too many requests are queued for this execution; retry later"));
             return Ok(());
         }
         if !leading.alive.contains(&id) {
-            let birth = Birth {
+            let birth = ExecutionArgs {
                 context: Arc::clone(&self.context),
                 shard: myself.clone(),
                 term: leading.term,
@@ -224,7 +205,7 @@ impl<E: Environment> ShardState<E> {
                 Actor::spawn_linked(None, ExecutionActor::<E>::default(), birth, myself.get_cell()).await?;
             leading.alive.insert(Arc::clone(&id), actor);
         }
-        leading.alive.send(&id, Msg::Ask(ask));
+        leading.alive.send(&id, Msg::Deliver(envelope));
         Ok(())
     }
 
@@ -233,7 +214,7 @@ impl<E: Environment> ShardState<E> {
             return;
         }
         self.resign();
-        let timers = tokio::spawn(timers::run(Arc::clone(&self.context), myself.clone()));
+        let timers = tokio::spawn(timer_loop::run(Arc::clone(&self.context), myself.clone()));
         self.leading = Some(Leading { term, alive: Alive::default(), timers });
         tracing::info!(shard = self.context.shard, %term, "this node leads the shard");
         self.context.telemetry.metrics.count_leader_changes(self.context.shard, 1);
@@ -243,7 +224,7 @@ impl<E: Environment> ShardState<E> {
 
     /// Everything that a leader before would have done.
     fn derive(&self, myself: &ActorRef<ShardMsg>) {
-        if let Err(error) = derive::derive(&self.context, myself) {
+        if let Err(error) = recovery::derive(&self.context, myself) {
             tracing::error!(shard = self.context.shard, %error, "the new leader failed to recover pending work");
         }
     }
@@ -252,7 +233,7 @@ impl<E: Environment> ShardState<E> {
         self.leads.send_replace(false);
         let Some(mut leading) = self.leading.take() else { return };
         leading.alive.resign();
-        self.context.desk.resign(self.context.shard);
+        self.context.dispatcher.resign(self.context.shard);
         self.context.silence.clear();
         self.context.broken.clear();
         // They are the next leader's: who adds up what the nodes say counts none twice.
@@ -266,7 +247,7 @@ impl<E: Environment> ShardState<E> {
         if self.leading.is_none() {
             return;
         }
-        if let Err(error) = derive::refill(&self.context, queue) {
+        if let Err(error) = recovery::refill(&self.context, queue) {
             tracing::error!(shard = self.context.shard, %error, "a queue cannot be read");
         }
     }
@@ -289,30 +270,5 @@ impl<E: Environment> ShardState<E> {
         let Some(id) = leading.alive.remove_failed(actor) else { return };
         tracing::error!(execution = %id, error, "INTERNAL: an execution crashed and was stopped");
         self.context.broken.insert(id, error.to_owned());
-    }
-}
-
-/// The shard of an id among so many.
-pub(crate) fn shard_of(id: &str, shards: u16) -> ShardId {
-    let slot = u32::from(orbit_raft::state_store::key::slot_of(id.as_bytes()));
-    let slots = u32::from(orbit_raft::state_store::key::SLOTS);
-    // Below the number of shards, so it fits.
-    (slot * u32::from(shards) / slots) as u16
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn every_shard_gets_its_part() {
-        for shards in [1_u16, 4, 16, 64] {
-            let mut counts = vec![0_u32; usize::from(shards)];
-            for n in 0..20_000 {
-                counts[usize::from(shard_of(&format!("order-{n}"), shards))] += 1;
-            }
-            let even = 20_000 / u32::from(shards);
-            assert!(counts.iter().all(|count| *count > even / 2 && *count < even * 2), "{counts:?}");
-        }
     }
 }

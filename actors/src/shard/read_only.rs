@@ -4,7 +4,7 @@
 //!   removals, signs of life          taken: they free room, or write nothing
 //!   starts, signals, cancels, …      refused: whoever asked can ask again, or make room
 //!   results, messages, time, losses  wait: nobody would ask again, or for nothing else
-//!   offers of slots                  dropped: the desk offers again
+//!   offers of slots                  dropped: the dispatcher offers again
 //! ```
 //!
 //! What waits here was on its way already when the shard became read-only; the rest waits where it comes from.
@@ -14,8 +14,8 @@ use std::sync::Arc;
 use orbit_raft::{Environment, Leadership};
 use ractor::ActorRef;
 
-use super::{Context, ShardMsg};
-use crate::execution::{Ask, What};
+use crate::context::Context;
+use crate::execution::{Envelope, Input, Request, ShardMsg};
 use crate::failure;
 
 /// What becomes of an ask.
@@ -27,14 +27,18 @@ pub(crate) enum Fate {
     Dropped,
 }
 
-pub(crate) fn fate(what: &What) -> Fate {
-    match what {
-        What::Remove(..) | What::TaskHeartbeat { .. } => Fate::Taken,
-        What::Start(..) | What::Signal(..) | What::Cancel { .. } => Fate::Refused,
-        What::Pause(_) | What::Resume(_) | What::Redrive { .. } => Fate::Refused,
-        What::Complete { .. } | What::Fail { .. } | What::Messages(..) => Fate::Waits,
-        What::TakeBack { .. } | What::Due(_) | What::Silent(_) | What::Proceed => Fate::Waits,
-        What::Offer(..) => Fate::Dropped,
+pub(crate) fn fate(input: &Input) -> Fate {
+    match input {
+        Input::Request(request) => match request {
+            Request::Remove | Request::TaskHeartbeat { .. } => Fate::Taken,
+            Request::Start(_) | Request::Signal(_) | Request::Cancel { .. } => Fate::Refused,
+            Request::Pause | Request::Resume | Request::Redrive { .. } => Fate::Refused,
+            Request::Complete { .. } | Request::Fail { .. } => Fate::Waits,
+            Request::Messages(_) | Request::TakeBack { .. } => Fate::Waits,
+        },
+        Input::Expire { .. } => Fate::Taken,
+        Input::Timer(_) | Input::HeartbeatTimeout(_) | Input::Proceed => Fate::Waits,
+        Input::Offer(..) => Fate::Dropped,
     }
 }
 
@@ -43,11 +47,11 @@ pub(super) fn deal<E: Environment>(
     context: &Arc<Context<E>>,
     shard: &ActorRef<ShardMsg>,
     id: Arc<str>,
-    ask: Ask,
-) -> Option<(Arc<str>, Ask)> {
-    match fate(&ask.what) {
-        Fate::Taken => return Some((id, ask)),
-        Fate::Refused => ask.what.refuse(failure::read_only()),
+    envelope: Envelope,
+) -> Option<(Arc<str>, Envelope)> {
+    match fate(&envelope.input) {
+        Fate::Taken => return Some((id, envelope)),
+        Fate::Refused => envelope.reject(failure::read_only()),
         // Its slot is free again, and after a moment the rows of the queue are read anew.
         Fate::Dropped => {}
         Fate::Waits => {
@@ -59,7 +63,7 @@ pub(super) fn deal<E: Environment>(
                     // The shard says so to whoever asked.
                     _ = leadership.wait_for(|now| !matches!(now, Leadership::Leader { .. })) => {}
                 }
-                let _ = shard.cast(ShardMsg::Ask { id, ask });
+                let _ = shard.cast(ShardMsg::Deliver { id, envelope });
             });
         }
     }

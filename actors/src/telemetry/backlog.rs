@@ -12,10 +12,11 @@ use orbit_raft::{Environment, Group, NodeId};
 use tokio::time::Instant;
 
 use super::metrics::to_seconds;
-use crate::desk::{Desk, ShardId};
+use crate::dispatch::Dispatcher;
 use crate::error::Result;
 use crate::failure::of_storage;
-use crate::{facet, table};
+use crate::id::ShardId;
+use crate::storage::{search_index, table};
 
 /// A reading is reused for at least this long, so that all gauges of one collection share it.
 const REUSE_MIN: Duration = Duration::from_millis(100);
@@ -43,8 +44,8 @@ struct TaskBacklog {
 }
 
 impl Backlog {
-    pub(crate) fn add_workers(&mut self, desk: &Desk) {
-        for (task, (workers, free_slots)) in desk.capacity(Instant::now()) {
+    pub(crate) fn add_workers(&mut self, dispatcher: &Dispatcher) {
+        for (task, (workers, free_slots)) in dispatcher.capacity(Instant::now()) {
             let task = self.tasks.entry(task).or_default();
             (task.workers, task.free_slots) = (workers, free_slots);
         }
@@ -56,14 +57,14 @@ impl Backlog {
         for node in status.voters.union(&status.learners).filter(|node| Some(**node) != status.leader) {
             self.follower_lag.push((shard, *node, last.saturating_sub(status.matched.get(node).copied().unwrap_or(0))));
         }
-        self.suspended += count(group, &KeyRange::prefix(&facet::attention()), |_| {})?;
+        self.suspended += count(group, &KeyRange::prefix(&search_index::attention()), |_| {})?;
         self.add_queues(group)?;
         self.add_outbox(group, last)
     }
 
     fn add_queues<E: Environment>(&mut self, group: &Group<E>) -> Result<()> {
         let now_ms = group.now_ms();
-        for queue in crate::read::queues(group)? {
+        for queue in crate::storage::read::queues(group)? {
             let (range, task) = (table::ready_in(&queue), self.tasks.entry(queue.task).or_default());
             task.queued += count(group, &range, |key| {
                 let age_ms = table::ready_parts(key).map(|(_, order, _)| now_ms.saturating_sub(order.ready_at_ms));

@@ -12,7 +12,7 @@ use workflow::key::COMPENSATE;
 use workflow::state::{Execution, Work};
 
 use super::step_name;
-use crate::desk::ShardId;
+use crate::id::ShardId;
 
 /// Histogram buckets for steps and runs, in seconds: 5 ms to a week.
 const DURATION_BUCKETS: &[f64] =

@@ -7,7 +7,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use orbit_actors::disk::{DiskProbe, DiskSpace};
-use orbit_actors::engine::membership::{self, Invitation};
+use orbit_actors::engine::membership::{self, JoinResponse};
 use orbit_actors::engine::{Engine, Settings};
 use orbit_actors::error::Result;
 use orbit_raft::disk::FatalHook;
@@ -124,7 +124,7 @@ impl Cluster {
         let name = format!("n{number}");
         self.wires.listens(number, &address.0);
         let invitation = match self.nodes.values().next() {
-            None => Invitation { cluster: Uuid::new_v4(), node: NodeId(1) },
+            None => JoinResponse { cluster: Uuid::new_v4(), node: NodeId(1) },
             Some(other) => {
                 let seed = PeerAddress(other.address.clone());
                 let joined =

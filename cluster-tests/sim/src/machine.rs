@@ -9,7 +9,7 @@ use hyper_util::rt::{TokioExecutor, TokioIo, TokioTimer};
 use hyper_util::server::conn::auto::Builder;
 use hyper_util::server::graceful::GracefulShutdown;
 use hyper_util::service::TowerToHyperService;
-use orbit_actors::engine::membership::{self, Invitation};
+use orbit_actors::engine::membership::{self, JoinResponse};
 use orbit_actors::engine::{Engine, Settings};
 use orbit_actors::format;
 use orbit_cluster_tests::replica::Replica;
@@ -242,7 +242,7 @@ impl Machine {
             .map(|(port, router)| tokio::spawn(serve(port, router, closing.clone())));
         tokio::select! {
             () = self.stop.notified() => {}
-            error = engine.outgrown() => {
+            error = engine.must_stop() => {
                 tracing::error!(%error, "this node ends");
                 self.failed.store(true, Ordering::Relaxed);
                 // Whoever looks after processes ends this one.
@@ -271,14 +271,14 @@ impl Machine {
         let identity = if founds {
             Identity { cluster: Uuid::from_u128(1), node: NodeId(1), incarnation }
         } else {
-            let Invitation { cluster, node } = self.invitation(incarnation).await;
+            let JoinResponse { cluster, node } = self.invitation(incarnation).await;
             Identity { cluster, node, incarnation }
         };
         self.disks().identity = Some(identity);
         (identity, founds)
     }
 
-    async fn invitation(&self, incarnation: Uuid) -> Invitation {
+    async fn invitation(&self, incarnation: Uuid) -> JoinResponse {
         let (transport, address) = (transport(), PeerAddress(self.addresses().peer));
         loop {
             for other in &self.others {

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use orbit_actors::api::{CheckReport, ClusterPlan, NodeSummary, Transferred};
-use orbit_actors::engine::raise::{Intent, Raised};
+use orbit_actors::engine::{FormatUpgrade, UpgradeMode};
 use orbit_actors::error::Result;
 use orbit_raft::{Environment, Identity};
 use serde::Serialize;
@@ -50,9 +50,9 @@ impl<E: Environment> Service<E> {
         self.access().audit(&Change { group: Some(what), ..Change::of_node("transfer", to) }, given)
     }
 
-    pub async fn upgrade_format(&self, _: Caller, intent: Intent) -> Result<Raised> {
-        let raised = self.engine().raise(intent).await;
-        if intent == Intent::Try {
+    pub async fn upgrade_format(&self, _: Caller, intent: UpgradeMode) -> Result<FormatUpgrade> {
+        let raised = self.engine().upgrade_format(intent).await;
+        if intent == UpgradeMode::Try {
             self.access().skip_audit();
             return raised;
         }
@@ -82,6 +82,6 @@ impl<E: Environment> Service<E> {
 }
 
 /// What a raise is asked for, by what every surface calls `dry_run`.
-pub(super) fn intent(dry_run: bool) -> Intent {
-    if dry_run { Intent::Try } else { Intent::Do }
+pub(super) fn intent(dry_run: bool) -> UpgradeMode {
+    if dry_run { UpgradeMode::Try } else { UpgradeMode::Do }
 }

@@ -185,7 +185,7 @@ impl<E: Environment> Service<E> {
             Lifecycle::Started if *self.engine().ready().borrow() => "ok",
             _ => "starting",
         };
-        let condition = self.engine().condition();
+        let condition = self.engine().health();
         Health {
             status,
             reason,

@@ -17,7 +17,7 @@ use axum::extract::State;
 use axum::response::{IntoResponse, Response};
 use axum::routing::post;
 use axum::{Json, Router};
-use orbit_actors::engine::membership::{self, Invitation, Neighbour};
+use orbit_actors::engine::membership::{self, JoinResponse, SeedStatus};
 use orbit_actors::error::{Code, Error};
 use orbit_actors::format;
 use orbit_raft::network::{GrpcNewcomer, GrpcTransport};
@@ -98,7 +98,7 @@ impl Bootstrap {
     /// Routes of the peer port.
     pub(super) fn peer_router(&self) -> Router {
         let (name, makes) = (self.name.clone(), Arc::clone(&self.makes_a_cluster));
-        let answer = move |question| membership::answer_alone(question, &name, makes.load(Ordering::SeqCst));
+        let answer = move |question| membership::respond_before_joining(question, &name, makes.load(Ordering::SeqCst));
         Routes::new(GrpcNewcomer::service(answer)).prepare().into_axum_router()
     }
 
@@ -119,7 +119,7 @@ impl Bootstrap {
         );
         loop {
             if let Some(invitation) = self.try_join().await {
-                let Invitation { cluster, node } = invitation;
+                let JoinResponse { cluster, node } = invitation;
                 tracing::info!(%cluster, %node, "this node joined a cluster");
                 return Some(BootstrapOutcome::Joined(Identity { cluster, node, incarnation: self.incarnation }));
             }
@@ -155,18 +155,18 @@ impl Bootstrap {
         }
     }
 
-    async fn seed_status(&self, seed: &str) -> Result<Neighbour, Error> {
+    async fn seed_status(&self, seed: &str) -> Result<SeedStatus, Error> {
         let makes = self.makes_a_cluster.load(Ordering::SeqCst);
         let (transport, seed) = (GrpcTransport, PeerAddress(seed.to_owned()));
-        let asked = membership::neighbour(&transport, &seed, makes);
+        let asked = membership::seed_status(&transport, &seed, makes);
         let late = |_| Error::new(Code::NoLeader, format!("{seed} did not respond: timed out"));
         tokio::time::timeout(SEED_TIMEOUT, asked).await.map_err(late)?
     }
 
-    async fn try_join(&mut self) -> Option<Invitation> {
+    async fn try_join(&mut self) -> Option<JoinResponse> {
         for seed in self.seeds.clone() {
             match self.seed_status(&seed).await {
-                Ok(Neighbour { cluster: Some(_), .. }) => {}
+                Ok(SeedStatus { cluster: Some(_), .. }) => {}
                 Ok(_) => {
                     self.last_errors.remove(&seed);
                     continue;
@@ -202,12 +202,12 @@ impl Bootstrap {
         for (seed, neighbour) in futures::future::join_all(asked).await {
             let refused = |what: String| Err(Error::new(Code::ClusterExists, what));
             match neighbour {
-                Ok(Neighbour { cluster: Some(cluster), .. }) => {
+                Ok(SeedStatus { cluster: Some(cluster), .. }) => {
                     return refused(format!(
                         "{seed} belongs to cluster {cluster}; this node will join it automatically"
                     ));
                 }
-                Ok(Neighbour { makes_a_cluster: true, .. }) => {
+                Ok(SeedStatus { makes_a_cluster: true, .. }) => {
                     return refused(format!("{seed} is also creating a cluster; run `orbit init` on one node only"));
                 }
                 Ok(_) => {}

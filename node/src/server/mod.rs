@@ -256,7 +256,7 @@ impl Server {
     /// Waits until the node can no longer take part in the cluster, or its data is gone. The caller must then stop it.
     pub async fn fatal_error(&self) -> Error {
         let error = tokio::select! {
-            error = self.engine.outgrown() => error,
+            error = self.engine.must_stop() => error,
             error = self.data_dir_removed() => return error,
         };
         if error.code == Code::StaleData

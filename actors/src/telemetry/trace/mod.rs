@@ -8,7 +8,8 @@
 //! - `span`: names, attributes and parents
 //! - `builder`: folds the events of one run into spans
 //! - `runs`: keeps the builders of active runs, and rebuilds others from their histories
-//! - `exporter`: follows the log of a shard while this node leads it
+//!
+//! `background::trace_exporter` follows the log of a shard while this node leads it
 
 use std::fmt;
 use std::sync::Arc;
@@ -17,11 +18,11 @@ use std::time::Duration;
 use futures::future::BoxFuture;
 use opentelemetry::TraceId;
 use opentelemetry_sdk::trace::SpanData;
+use tokio::sync::{Notify, watch};
 
 mod builder;
-pub(crate) mod exporter;
 pub(crate) mod ids;
-mod runs;
+pub(crate) mod runs;
 mod span;
 #[cfg(test)]
 mod tests;
@@ -57,4 +58,12 @@ impl Tracing {
     pub(crate) fn samples(&self, trace: TraceId) -> bool {
         orbit_raft::telemetry::is_sampled(u128::from_be_bytes(trace.to_bytes()) as u64, self.sample_ratio)
     }
+}
+
+/// Lets shutdown wait for a shard's exporter.
+#[derive(Default)]
+pub(crate) struct ExportProgress {
+    /// The first unexported log index.
+    pub(crate) exported: watch::Sender<u64>,
+    pub(crate) flush: Notify,
 }

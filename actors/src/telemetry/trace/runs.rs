@@ -20,8 +20,9 @@ use super::span::SpanFactory;
 use crate::definitions::Definitions;
 use crate::error::Result;
 use crate::failure::of_storage;
-use crate::rows::RunRows;
-use crate::{history, read};
+use crate::history;
+use crate::storage::read;
+use crate::storage::rows::RunRows;
 
 /// A run is evicted after this long without events.
 const IDLE_MAX: Duration = Duration::from_secs(30);
@@ -32,7 +33,7 @@ const SHORT_HISTORY: Seq = 64;
 /// Events read at a time while rebuilding.
 const PAGE: u64 = 1_000;
 
-pub(super) struct ActiveRuns<E: Environment> {
+pub(crate) struct ActiveRuns<E: Environment> {
     group: Group<E>,
     definitions: Definitions<E>,
     tracing: Tracing,
@@ -50,11 +51,11 @@ struct ActiveRun {
 }
 
 impl<E: Environment> ActiveRuns<E> {
-    pub(super) fn new(group: Group<E>, definitions: Definitions<E>, tracing: Tracing) -> Self {
+    pub(crate) fn new(group: Group<E>, definitions: Definitions<E>, tracing: Tracing) -> Self {
         Self { group, definitions, tracing, runs: HashMap::new() }
     }
 
-    pub(super) fn evict_idle(&mut self) {
+    pub(crate) fn evict_idle(&mut self) {
         let now = Instant::now();
         self.runs.retain(|_, run| now - run.last_used < IDLE_MAX);
     }
@@ -68,7 +69,7 @@ impl<E: Environment> ActiveRuns<E> {
     }
 
     /// Adds the spans that end in this part of an applied entry.
-    pub(super) fn apply(&mut self, part: &Part, spans: &mut Vec<SpanData>) -> Result<()> {
+    pub(crate) fn apply(&mut self, part: &Part, spans: &mut Vec<SpanData>) -> Result<()> {
         let Some(first) = first_seq(part) else { return Ok(()) };
         let id = std::str::from_utf8(&part.execution_id).map_err(of_storage)?;
         let known = self.runs.remove_entry(id).filter(|(_, run)| (run.number, run.next) == (part.run, first));

@@ -1,7 +1,7 @@
 //! The calls of clients.
 
 use orbit_actors::api::StartExecution;
-use orbit_actors::engine::raise::Raised;
+use orbit_actors::engine::FormatUpgrade;
 use orbit_actors::error::{Code, Error};
 use orbit_proto::api::orbit_service_server::OrbitService;
 use orbit_proto::api::{
@@ -243,7 +243,7 @@ impl<E: Environment> OrbitService for Clients<E> {
     async fn raise_cluster(&self, request: Request<RaiseClusterRequest>) -> RpcResult<RaiseClusterResponse> {
         let service = for_caller(&self.0, &request)?;
         let asked = service.upgrade_format(CALLER, intent(request.into_inner().dry_run)).await;
-        respond(asked.map(|Raised { from, to, raised }| RaiseClusterResponse { from, to, raised }))
+        respond(asked.map(|FormatUpgrade { from, to, raised }| RaiseClusterResponse { from, to, raised }))
     }
 
     async fn drain_node(&self, request: Request<DrainNodeRequest>) -> RpcResult<DrainNodeResponse> {

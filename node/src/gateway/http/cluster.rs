@@ -2,7 +2,7 @@
 
 use axum::http::StatusCode;
 use axum::response::Response;
-use orbit_actors::engine::raise::Raised;
+use orbit_actors::engine::FormatUpgrade;
 use orbit_actors::error::Result;
 use orbit_raft::Environment;
 use serde::Deserialize;
@@ -72,7 +72,7 @@ pub(super) async fn transfer<E: Environment>(service: &Service<E>, call: &Call) 
 pub(super) async fn upgrade_format<E: Environment>(service: &Service<E>, call: &Call) -> Result<Response> {
     let Nothing {} = call.query()?;
     let body: RaiseBody = call.json()?;
-    let Raised { from, to, raised } = service.upgrade_format(CALLER, intent(body.dry_run)).await?;
+    let FormatUpgrade { from, to, raised } = service.upgrade_format(CALLER, intent(body.dry_run)).await?;
     json(StatusCode::OK, &serde_json::json!({ "from": from, "to": to, "raised": raised }))
 }
 

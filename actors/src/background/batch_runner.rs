@@ -1,0 +1,234 @@
+//! Carries out batches, on the node that leads the shard of the batch.
+//!
+//! ```text
+//!   find some ──▶ write down whom ──▶ act on each ──▶ write down how it went, and whom next ──▶ …
+//! ```
+//!
+//! What is written down before it is acted on is acted on again after a restart: each action is one that may be
+//! repeated, so every execution that was found is counted once.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use futures::StreamExt;
+use futures::stream::FuturesUnordered;
+use orbit_proto::engine::batch_record::Action;
+use orbit_proto::engine::{BatchError, BatchRecord};
+use orbit_raft::Environment;
+use tokio::time::Instant;
+use workflow::value::Payload;
+
+use crate::api::Redrive;
+use crate::error::{Code, Error, Result};
+use crate::execution::Request;
+use crate::execution::request::Signal;
+use crate::failure::of_storage;
+use crate::routing::Router;
+use crate::shard::Shard;
+use crate::storage::{batch, table};
+
+/// So many executions are written down at a time.
+const AT_ONCE: usize = 50;
+/// So many of them are acted on side by side.
+const SIDE_BY_SIDE: usize = 8;
+/// So many batches of one shard are carried out side by side.
+const BATCHES_AT_ONCE: usize = 8;
+/// Errors that are kept; the rest is only counted.
+const ERRORS_MAX: usize = 100;
+/// What could not be asked is asked again after this, then after twice as long, …
+const AGAIN: Duration = Duration::from_millis(200);
+/// … so often.
+const TRIES: u32 = 6;
+
+/// Carries out the batches of a shard while this node leads it, for ever; dropped with the node.
+pub(super) async fn run<E: Environment>(router: Arc<Router<E>>, shard: Arc<Shard<E>>, rate: u32) {
+    shard.while_leader(|| carry_out(&router, &shard, rate)).await;
+}
+
+async fn carry_out<E: Environment>(router: &Arc<Router<E>>, shard: &Shard<E>, rate: u32) {
+    let (mut under_way, mut ids) = (FuturesUnordered::new(), Vec::<String>::new());
+    loop {
+        match open(shard) {
+            Ok(open) => {
+                for id in open {
+                    if under_way.len() < BATCHES_AT_ONCE && !ids.contains(&id) {
+                        ids.push(id.clone());
+                        under_way.push(async move {
+                            let outcome = to_its_end(router, shard, rate, &id).await;
+                            (id, outcome)
+                        });
+                    }
+                }
+            }
+            Err(error) => tracing::error!(shard = shard.context.shard, %error, "batches cannot be read"),
+        }
+        tokio::select! {
+            () = shard.context.batches.notified() => {}
+            Some((id, outcome)) = under_way.next() => {
+                ids.retain(|other| *other != id);
+                if let Err(error) = outcome {
+                    tracing::warn!(batch = %id, %error, "failed to advance a batch; retrying");
+                    tokio::time::sleep(AGAIN).await;
+                }
+            }
+        }
+    }
+}
+
+/// Batches that are not done, oldest first.
+fn open<E: Environment>(shard: &Shard<E>) -> Result<Vec<String>> {
+    let rows = shard.context.group.read(|reader| reader.range(&table::batches(), usize::MAX)).map_err(of_storage)?;
+    let mut open = Vec::new();
+    for (key, value) in rows {
+        let record: BatchRecord = table::decode("batches", &value).map_err(of_storage)?;
+        let id = table::batch_id(&key).ok_or_else(|| of_storage("a batch key is corrupt"))?;
+        if record.finished_at_ms.is_none() {
+            open.push((record.created_at_ms, id.to_owned()));
+        }
+    }
+    open.sort();
+    Ok(open.into_iter().map(|(_, id)| id).collect())
+}
+
+/// Carries out a batch until it is done or stopped.
+async fn to_its_end<E: Environment>(router: &Arc<Router<E>>, shard: &Shard<E>, rate: u32, id: &str) -> Result<()> {
+    // Whom a node before was at work on.
+    let mut again = true;
+    loop {
+        let (stored, mut record) = batch::read(&shard.context.group, id)?;
+        if record.finished_at_ms.is_some() {
+            return Ok(());
+        }
+        if !matches!(record.action, Some(Action::Delete(_))) && shard.context.is_read_only() {
+            shard.context.until_writable().await;
+            continue;
+        }
+        let begun = Instant::now();
+        let (done, errors) = act(router, id, &record, again).await;
+        record.done += done;
+        record.failed += errors.len() as u64;
+        record.errors.extend(errors);
+        record.errors.truncate(ERRORS_MAX);
+        // Nobody else is slowed down by it: so many a second.
+        let pause = Duration::from_secs(1) * record.under_way.len() as u32 / rate.max(1);
+        let worked = !record.under_way.is_empty();
+        record.under_way.clear();
+        if record.found_all {
+            record.finished_at_ms = Some(shard.context.group.now_ms());
+        } else {
+            find(router, &mut record).await?;
+        }
+        // Unless it was stopped meanwhile: then what was done is counted all the same.
+        if !router.shard(id).write_batch(id, Some(stored), &record).await? {
+            return stopped(router, shard, id, record).await;
+        }
+        again = false;
+        if worked {
+            tokio::time::sleep_until(begun + pause).await;
+        }
+    }
+}
+
+/// It was stopped while it was at work.
+async fn stopped<E: Environment>(
+    router: &Arc<Router<E>>,
+    shard: &Shard<E>,
+    id: &str,
+    counted: BatchRecord,
+) -> Result<()> {
+    let (stored, record) = batch::read(&shard.context.group, id)?;
+    let BatchRecord { done, failed, errors, .. } = counted;
+    let record = BatchRecord { done, failed, errors, under_way: Vec::new(), ..record };
+    router.shard(id).write_batch(id, Some(stored), &record).await.map(drop)
+}
+
+/// Finds the next executions, and where to go on.
+async fn find<E: Environment>(router: &Arc<Router<E>>, record: &mut BatchRecord) -> Result<()> {
+    while record.under_way.is_empty() && !record.found_all {
+        let page = router.list(&batch::filter(record, AT_ONCE), None).await?;
+        record.under_way = page.executions.into_iter().map(|summary| summary.execution_id).collect();
+        record.found_all = page.next_cursor.is_none();
+        record.cursor = page.next_cursor;
+    }
+    Ok(())
+}
+
+/// Acts on those that are written down; returns how often it was done, and what could not be done.
+async fn act<E: Environment>(
+    router: &Arc<Router<E>>,
+    batch: &str,
+    record: &BatchRecord,
+    again: bool,
+) -> (u64, Vec<BatchError>) {
+    let Some(action) = &record.action else {
+        let unknown = |id: &String| BatchError {
+            execution_id: id.clone(),
+            code: Code::Internal.to_string(),
+            message: "the batch was written by a newer release".to_owned(),
+        };
+        return (0, record.under_way.iter().map(unknown).collect());
+    };
+    let acts = record.under_way.iter().cloned().map(|id: String| async move {
+        let outcome = persistently(router, batch, action, &id).await;
+        (id, outcome)
+    });
+    let outcomes: Vec<_> = futures::stream::iter(acts).buffered(SIDE_BY_SIDE).collect().await;
+    let (mut done, mut errors) = (0, Vec::new());
+    for (id, outcome) in outcomes {
+        match outcome {
+            Ok(()) => done += 1,
+            Err(error) if again && is_done_before(action, error.code) => done += 1,
+            Err(error) => {
+                errors.push(BatchError { execution_id: id, code: error.code.to_string(), message: error.message })
+            }
+        }
+    }
+    (done, errors)
+}
+
+/// Whether an error says that the action was done before a restart.
+fn is_done_before(action: &Action, code: Code) -> bool {
+    matches!((action, code), (Action::Redrive(_), Code::NotRedrivable) | (Action::Delete(_), Code::NotFound))
+}
+
+/// Asks until there is an answer that stands.
+async fn persistently<E: Environment>(router: &Arc<Router<E>>, batch: &str, action: &Action, id: &str) -> Result<()> {
+    let (shard, request) = (router.shard(id), request(batch, action)?);
+    let mut pause = AGAIN;
+    for _ in 1..TRIES {
+        match shard.request(id, request.clone()).await.map(drop) {
+            Err(Error { code: Code::NoLeader | Code::Overloaded | Code::OutcomeUnknown, .. }) => {
+                tokio::time::sleep(pause).await;
+                pause *= 2;
+            }
+            answer => return answer,
+        }
+    }
+    shard.request(id, request.clone()).await.map(drop)
+}
+
+fn request(batch: &str, action: &Action) -> Result<Request> {
+    Ok(match action {
+        Action::Cancel(cancel) => Request::Cancel { reason: cancel.reason.clone(), force: cancel.force },
+        Action::Pause(_) => Request::Pause,
+        Action::Resume(_) => Request::Resume,
+        Action::Redrive(redrive) => Request::redrive(&Redrive {
+            execution_id: String::new(),
+            steps: redrive.has_steps.then(|| redrive.steps.clone()),
+            action: redrive.action.clone(),
+            output: redrive.output.as_deref().map(payload).transpose()?,
+        })?,
+        Action::Signal(signal) => Request::Signal(Box::new(Signal {
+            name: signal.name.clone(),
+            payload: payload(&signal.payload)?,
+            dedup_id: Some(format!("batch:{batch}")),
+            start: None,
+        })),
+        Action::Delete(_) => Request::Remove,
+    })
+}
+
+fn payload(json: &[u8]) -> Result<Payload> {
+    let text = std::str::from_utf8(json).map_err(of_storage)?;
+    Payload::parse(text).map_err(of_storage)
+}

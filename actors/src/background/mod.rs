@@ -1,0 +1,32 @@
+//! Loops that run on the leader of a shard.
+//!
+//! - `outbox_sender`: delivers messages between executions
+//! - `retention`: deletes expired runs, signals and batches
+//! - `batch_runner`: applies batch operations
+//! - `trace_exporter`: derives spans from the log
+
+use std::sync::Arc;
+
+use orbit_raft::Environment;
+use tokio::task::JoinHandle;
+
+use crate::routing::Router;
+use crate::settings::Settings;
+
+mod batch_runner;
+mod outbox_sender;
+mod retention;
+pub(crate) mod trace_exporter;
+
+/// Starts the loops of all local shards. They run until they are aborted.
+pub(crate) fn spawn<E: Environment>(router: &Arc<Router<E>>, settings: &Settings) -> Vec<JoinHandle<()>> {
+    let mut tasks = Vec::new();
+    for shard in router.local_shards() {
+        tasks.push(tokio::spawn(retention::run(Arc::clone(shard))));
+        tasks.push(tokio::spawn(outbox_sender::run(Arc::clone(router), Arc::clone(shard))));
+        tasks.push(tokio::spawn(batch_runner::run(Arc::clone(router), Arc::clone(shard), settings.batch_rate)));
+        let tracing = shard.context.telemetry.tracing.clone();
+        tasks.extend(tracing.map(|tracing| tokio::spawn(trace_exporter::run(Arc::clone(shard), tracing))));
+    }
+    tasks
+}

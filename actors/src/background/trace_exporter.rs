@@ -1,0 +1,152 @@
+//! Follows the applied log of a shard while this node leads it, and exports the spans that end there.
+//!
+//! The engine never waits for this task: the log is its queue. After an export it appends a checkpoint, a part that
+//! writes no rows. The next leader resumes from the last checkpoint, so spans may be repeated but are not skipped.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use opentelemetry_sdk::trace::SpanData;
+use orbit_raft::{Environment, Group, LogId, Part};
+use tokio::time::Instant;
+
+use crate::context::Context;
+use crate::error::{Code, Error, Result};
+use crate::failure::of_storage;
+use crate::shard::Shard;
+use crate::telemetry::trace::Tracing;
+use crate::telemetry::trace::runs::ActiveRuns;
+
+/// Kind of a checkpoint part. Its `execution_id` holds the first unexported log index, in decimal.
+const PART_TRACE_CHECKPOINT: u32 = 9;
+/// Bytes of log read at a time.
+const CHUNK_BYTES: usize = 256 << 10;
+/// Spans collected before they are exported.
+const SPANS_MAX: usize = 512;
+/// Entries searched at a time for a checkpoint, going backwards.
+const SEARCH_ENTRIES: u64 = 256;
+const FLUSH_TIME_MAX: Duration = Duration::from_secs(2);
+
+/// Exports the remaining spans of a shard at shutdown, unless another leader has taken over.
+pub(crate) async fn flush<E: Environment>(shard: &Shard<E>) {
+    let Context { group, telemetry, trace_progress: progress, .. } = &*shard.context;
+    let exports = telemetry.tracing.is_some() && shard.is_leader();
+    if exports && let Ok(last) = applied(group) {
+        progress.flush.notify_one();
+        let mut exported = progress.exported.subscribe();
+        let _ = tokio::time::timeout(FLUSH_TIME_MAX, exported.wait_for(|next| *next > last.index)).await;
+    }
+}
+
+/// Runs until it is dropped with the engine.
+pub(crate) async fn run<E: Environment>(shard: Arc<Shard<E>>, tracing: Tracing) {
+    let mut leads = shard.leads.subscribe();
+    while leads.wait_for(|leads| *leads).await.is_ok() {
+        tokio::select! {
+            Err(error) = follow(&shard.context, &tracing) => {
+                tracing::warn!(shard = shard.context.shard, %error, "cannot read the log for traces; retrying");
+                tokio::time::sleep(tracing.interval * 10).await;
+            }
+            _ = leads.changed() => {}
+        }
+    }
+}
+
+async fn blocking<E: Environment, T: Send + 'static>(job: impl FnOnce() -> Result<T> + Send + 'static) -> Result<T> {
+    E::apart(job).await.unwrap_or_else(|| Err(Error::new(Code::Internal, "the trace exporter panicked")))
+}
+
+async fn follow<E: Environment>(context: &Context<E>, tracing: &Tracing) -> Result<()> {
+    let group = context.group.clone();
+    let runs = ActiveRuns::new(group.clone(), context.definitions.clone(), tracing.clone());
+    let mut cursor =
+        blocking::<E, _>(move || Ok(Cursor { next: resume_index(&group)?, group, runs, has_news: true })).await?;
+    let mut end = 0;
+    loop {
+        // A checkpoint does not cause another one, so an idle shard writes nothing.
+        if cursor.has_news && !context.is_read_only() {
+            let execution_id = cursor.next.to_string().into();
+            let checkpoint = Part { kind: PART_TRACE_CHECKPOINT, execution_id, ..Part::default() };
+            cursor.has_news = context.group.propose(vec![checkpoint]).await.is_err();
+        }
+        context.trace_progress.exported.send_replace(cursor.next);
+        if cursor.next >= end {
+            let _ = tokio::time::timeout(tracing.interval, context.trace_progress.flush.notified()).await;
+        }
+        end = applied(&context.group)?.index + 1;
+        let next_checkpoint = Instant::now() + tracing.interval;
+        while cursor.next < end && Instant::now() < next_checkpoint {
+            let spans;
+            (spans, cursor) = blocking::<E, _>(move || Ok((cursor.read(end)?, cursor))).await?;
+            if !spans.is_empty() {
+                tracing.sink.export(spans).await;
+            }
+        }
+        cursor.runs.evict_idle();
+    }
+}
+
+fn applied<E: Environment>(group: &Group<E>) -> Result<LogId> {
+    let applied = group.read(|reader| reader.applied()).map_err(of_storage)?;
+    Ok(applied.ok_or_else(|| of_storage("the leader has applied no entry"))?.log_id)
+}
+
+struct Cursor<E: Environment> {
+    group: Group<E>,
+    runs: ActiveRuns<E>,
+    /// The first unread log index.
+    next: u64,
+    /// Entries other than checkpoints were read since the last checkpoint.
+    has_news: bool,
+}
+
+impl<E: Environment> Cursor<E> {
+    /// Reads until `end`, or until there are enough spans for an export.
+    fn read(&mut self, end: u64) -> Result<Vec<SpanData>> {
+        let mut spans = Vec::new();
+        while self.next < end && spans.len() < SPANS_MAX {
+            let entries = self.group.read_log(self.next..end, CHUNK_BYTES).map_err(of_storage)?;
+            let skipped = entries.first().map_or(end, |first| first.id.index) - self.next;
+            if skipped > 0 {
+                let group = self.group.id().get();
+                tracing::warn!(group, skipped, "log entries were purged before their spans were exported");
+            }
+            self.next = entries.last().map_or(end, |last| last.id.index + 1);
+            for part in entries.iter().flat_map(|entry| &entry.parts) {
+                self.has_news |= part.kind != PART_TRACE_CHECKPOINT;
+                if let Err(error) = self.runs.apply(part, &mut spans) {
+                    let execution = String::from_utf8_lossy(&part.execution_id);
+                    tracing::warn!(%execution, %error, "cannot derive spans from a history");
+                }
+            }
+        }
+        Ok(spans)
+    }
+}
+
+/// The index in the last checkpoint. If there is none, tracing was off until now, and starts with the current term.
+fn resume_index<E: Environment>(group: &Group<E>) -> Result<u64> {
+    let last = applied(group)?;
+    let retained = group.status().purged.map_or(0, |purged| purged.index + 1);
+    let (mut end, mut term_start, mut checkpoint) = (last.index + 1, last.index + 1, None);
+    while end > retained && checkpoint.is_none() {
+        let start = end.saturating_sub(SEARCH_ENTRIES).max(retained);
+        let mut next = start;
+        while next < end {
+            let entries = group.read_log(next..end, CHUNK_BYTES).map_err(of_storage)?;
+            next = entries.last().map_or(end, |last| last.id.index + 1);
+            for entry in entries {
+                if entry.id.term == last.term {
+                    term_start = term_start.min(entry.id.index);
+                }
+                checkpoint = entry.parts.iter().filter_map(checkpoint_index).chain(checkpoint).max();
+            }
+        }
+        end = start;
+    }
+    Ok(checkpoint.unwrap_or(term_start))
+}
+
+fn checkpoint_index(part: &Part) -> Option<u64> {
+    (part.kind == PART_TRACE_CHECKPOINT).then(|| std::str::from_utf8(&part.execution_id).ok()?.parse().ok())?
+}

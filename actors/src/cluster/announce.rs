@@ -1,0 +1,156 @@
+//! What a node keeps in step with the rows of the cluster: how the cluster is written, where the others are reached,
+//! and what they know of this node.
+//!
+//! ```text
+//!   a row of the group above the shards changes ─┬─▶ the format: what may be written
+//!                                                ├─▶ the addresses: links to nodes that have moved are made anew
+//!                                                └─▶ the row of this node says something else than it does?
+//!                                                      ─▶ it tells the leader, or any node that it reaches
+//! ```
+//!
+//! A node that has moved is not reached by the leader any more, so what it knows is old: the others speak for it. What
+//! they know of it may be newer than its own rows, too. So it tells them once after each start, whatever its row says.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use bytes::Bytes;
+use orbit_proto::engine::NodeRecord;
+use orbit_proto::node::{Join, Membership, answer, membership, question};
+use orbit_raft::{Environment, Group, Knows, NodeId, PeerAddress};
+use tokio::time::Instant;
+
+use super::members::{self, Nodes};
+use super::{Cluster, bootstrap};
+use crate::error::{Code, Error, Result};
+use crate::format;
+
+/// What was not heard is said again after this.
+const AGAIN: Duration = Duration::from_secs(1);
+/// It is worth a word when the others do not hear this node for so long.
+const PATIENCE: Duration = Duration::from_secs(5);
+/// How long another node may take to pass it on.
+const ANSWER_WAIT: Duration = Duration::from_secs(7);
+
+/// Looks whenever something was applied, for ever; dropped with the node.
+pub(super) async fn run<E: Environment>(cluster: Arc<Cluster<E>>, meta: Group<E>) {
+    let (mut said, mut confirmed, mut silent_since) = (None, false, None);
+    loop {
+        let applied = meta.status().applied;
+        let looked = cluster.look(confirmed).await;
+        confirmed |= looked.is_ok();
+        let changed = meta.wait_for(|now| now.applied != applied);
+        match looked {
+            Ok(()) => {
+                (said, silent_since) = (None, None);
+                if changed.await.is_none() {
+                    return;
+                }
+            }
+            Err(error) => {
+                let since = *silent_since.get_or_insert_with(Instant::now);
+                if since.elapsed() >= PATIENCE && said.as_ref() != Some(&error.message) {
+                    tracing::warn!(%error, "failed to announce this node to its peers; retrying");
+                    said = Some(error.message);
+                }
+                // Whether something changed meanwhile or not, it is looked again.
+                let _ = tokio::time::timeout(AGAIN, changed).await;
+            }
+        }
+    }
+}
+
+impl<E: Environment> Cluster<E> {
+    /// `confirmed`: the others have heard of this node since it started.
+    async fn look(&self, confirmed: bool) -> Result<()> {
+        let meta = self.meta();
+        match bootstrap::read(meta, &self.settings.knows) {
+            Ok(Some(record)) => self.formats.learn(&record),
+            Ok(None) => {}
+            Err(error) if error.code == Code::ClusterFormat => {
+                // It was raised while this node was away.
+                tracing::error!(%error, "this node can no longer be a cluster member; shutting down");
+                self.incompatible.send_replace(Some(error));
+                return Ok(());
+            }
+            Err(error) => return Err(error),
+        }
+        if self.formats.allows(format::CLUSTERS).is_err() {
+            return Ok(());
+        }
+        let nodes = members::nodes(meta)?;
+        let addresses = nodes.iter().filter(|(node, _)| **node != self.peers.me);
+        self.peers.reached_at(addresses.map(|(node, record)| (*node, PeerAddress(record.address.clone()))).collect());
+        match self.to_say(&nodes, confirmed) {
+            Some(join) => self.say(&nodes, join).await,
+            None => Ok(()),
+        }
+    }
+
+    /// What this node has to say of itself, if its row says something else or may be old.
+    fn to_say(&self, nodes: &Nodes, confirmed: bool) -> Option<Join> {
+        let (me, settings) = (self.peers.me, &self.settings);
+        let row = nodes.get(&me);
+        if row.is_some_and(|row| row.left_at_ms.is_some()) {
+            return None;
+        }
+        let own = settings.address.as_ref().map(|own| own.0.clone());
+        let address = own.or_else(|| row.map(|row| row.address.clone()));
+        let address = address.or_else(|| Some(self.meta().members().get(&me)?.0.clone()))?;
+        let Knows { version, format, rules } = settings.knows.clone();
+        let said = NodeRecord {
+            name: settings.node_name.clone(),
+            address,
+            incarnation: Bytes::copy_from_slice(self.identity.incarnation.as_bytes()),
+            joined_at_ms: row.map_or(0, |row| row.joined_at_ms),
+            left_at_ms: None,
+            version,
+            format,
+            rules,
+        };
+        let may_be_old = !confirmed && members::present(nodes).len() > 1;
+        (may_be_old || row != Some(&said)).then(|| join(said, me))
+    }
+
+    async fn say(&self, nodes: &Nodes, join: Join) -> Result<()> {
+        tracing::debug!(
+            address = join.address,
+            version = join.version,
+            format = join.format,
+            "announcing this node to its peers"
+        );
+        let (meta, me) = (self.meta(), self.peers.me);
+        let leader = meta.status().leader;
+        if leader == Some(me) {
+            return self.take_in(join).await.map(drop);
+        }
+        // What this node knows of the group may be old for good: where nobody reaches it, it hears of nothing new, and
+        // waits for that in vain if it asks the leader by itself. The others are up to date.
+        let others = nodes.iter().filter(|(node, record)| **node != me && record.left_at_ms.is_none());
+        let mut others: Vec<_> = others.map(|(node, _)| *node).collect();
+        others.sort_by_key(|node| leader != Some(*node));
+        let mut last = Error::new(Code::NoLeader, "no other node is reachable");
+        for node in others {
+            let what = Membership { what: Some(membership::What::Join(join.clone())) };
+            let asked = self.peers.ask(node, question::What::Membership(what));
+            match tokio::time::timeout(ANSWER_WAIT, asked).await {
+                Ok(Ok(answer::What::Membership(_))) => return Ok(()),
+                Ok(Err(crate::peer::RpcError::Fault(error))) => last = error,
+                _ => {}
+            }
+        }
+        Err(last)
+    }
+}
+
+fn join(said: NodeRecord, me: NodeId) -> Join {
+    Join {
+        name: said.name,
+        address: said.address,
+        incarnation: said.incarnation,
+        version: said.version,
+        format: said.format,
+        rules: said.rules,
+        node_id: Some(me.0),
+    }
+}

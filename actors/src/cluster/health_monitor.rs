@@ -1,0 +1,257 @@
+//! Looks at the disk and the clock of this node, tells the others, hears how they are, and says what changed.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+use std::time::Duration;
+
+use futures::future::join_all;
+use orbit_proto::node::{self, LedGroup, StandingAnswer, answer, question};
+use orbit_raft::clock::JUMP_MAX;
+use orbit_raft::{Environment, Leadership, NodeId, PeerClocks, Term};
+use tokio::time::Instant;
+
+use super::{Cluster, members};
+use crate::disk::{DiskLevel, DiskProbe};
+use crate::health::{ClusterHealth, NodeHealth};
+
+/// How often all of it is looked at.
+const LOOK: Duration = Duration::from_secs(1);
+/// A node that does not answer within this is asked again at the next look.
+const ANSWER_WAIT: Duration = Duration::from_millis(500);
+
+/// Looks for ever; dropped with the node.
+pub(super) async fn run<E: Environment>(cluster: Arc<Cluster<E>>, disk: DiskProbe, clocks: PeerClocks) {
+    loop {
+        tokio::time::sleep(LOOK).await;
+        let conditions = &cluster.peers.conditions;
+        let ((), heard) = tokio::join!(measure::<E>(&disk, conditions), hear(&cluster));
+        is_reached(&cluster, &heard);
+        hear_of_leaders(&cluster, &heard).await;
+        reach(&cluster, heard.iter().any(|standing| standing.you_are_removed));
+        compare(&clocks, &cluster);
+        judge(&cluster);
+    }
+}
+
+/// Looks at the own disk.
+pub(crate) async fn measure<E: Environment>(disk: &DiskProbe, conditions: &ClusterHealth) {
+    let probe = disk.0.clone();
+    // A file system that hangs must not hold up a thread that others need.
+    let space = match E::apart(move || probe()).await {
+        Some(Ok(space)) => space,
+        Some(Err(error)) => return tracing::warn!(%error, "failed to read disk usage"),
+        None => return,
+    };
+    let (before, now) = conditions.disk(space, Instant::now());
+    let used_percent = (space.used_ratio() * 1000.0).round() / 10.0;
+    let available_mib = space.available_bytes >> 20;
+    match now {
+        _ if now == before => {}
+        DiskLevel::Ok => tracing::info!(used_percent, available_mib, "the disk has room again"),
+        DiskLevel::Warning if before > now => {
+            tracing::info!(used_percent, available_mib, "disk space recovered; starts and leadership are enabled");
+        }
+        DiskLevel::Warning => tracing::warn!(used_percent, available_mib, "disk space is low; free some space"),
+        DiskLevel::Full if before > now => {
+            tracing::warn!(used_percent, available_mib, "disk space partly recovered; starts are still rejected");
+        }
+        DiskLevel::Full => tracing::warn!(
+            used_percent,
+            available_mib,
+            "the disk is full: this node rejects starts and gives up leadership; free some space"
+        ),
+        DiskLevel::Critical => tracing::error!(
+            used_percent,
+            available_mib,
+            "the disk is nearly used up: shards become read-only when a quorum is in this state; free some space"
+        ),
+    }
+}
+
+/// Hears how the others are: what those say that answer.
+async fn hear<E: Environment>(cluster: &Cluster<E>) -> Vec<StandingAnswer> {
+    let (me, meta) = (cluster.peers.me, cluster.meta());
+    // One that was given a number is no member yet.
+    let present = members::nodes(meta).map(|nodes| members::present(&nodes)).unwrap_or_default();
+    let others: BTreeSet<_> =
+        meta.members().into_keys().chain(present.into_keys()).filter(|node| *node != me).collect();
+    let asked = others.into_iter().map(|node| async move {
+        let asked = cluster.peers.ask(node, question::What::Standing(node::Standing::default()));
+        let Ok(Ok(answer::What::Standing(standing))) = tokio::time::timeout(ANSWER_WAIT, asked).await else {
+            return None;
+        };
+        cluster.peers.conditions.heard(node, told(&standing), Instant::now());
+        Some(standing)
+    });
+    join_all(asked).await.into_iter().flatten().collect()
+}
+
+/// Compares whom this node reaches with who reaches it. Behind a rule that lets calls out and none in, a leader keeps
+/// its followers, and whoever is called at another node waits in vain for it.
+fn is_reached<E: Environment>(cluster: &Cluster<E>, heard: &[StandingAnswer]) {
+    let me = cluster.peers.me.0;
+    let by = heard.iter().filter(|standing| standing.reaches.contains(&me)).count();
+    // Where the others are too few to go on without this node, it is the one that can.
+    let nodes = cluster.meta().members().len();
+    let enough = 2 * heard.len() > nodes;
+    cluster.peers.conditions.reached(if enough { heard.len() } else { 0 }, by);
+}
+
+/// Whoever leads says so itself; a node that it does not reach hears it here, and would take itself for the leader that
+/// it was for ever.
+async fn hear_of_leaders<E: Environment>(cluster: &Cluster<E>, heard: &[StandingAnswer]) {
+    let leads = heard.iter().flat_map(|standing| standing.leads.iter().map(|led| (NodeId(standing.node_id), led)));
+    let told = leads.filter_map(|(node, led)| {
+        let group = cluster.groups().find(|group| u32::from(group.id().get()) == led.group)?;
+        Some(group.is_led_by(node, Term(led.term)))
+    });
+    // What is not taken in by then is heard again at the next look.
+    let _ = tokio::time::timeout(ANSWER_WAIT, join_all(told)).await;
+}
+
+/// Whether more than half of these live.
+fn goes_on(voters: &BTreeSet<NodeId>, lives: impl Fn(&NodeId) -> bool) -> bool {
+    2 * voters.iter().filter(|node| lives(node)).count() > voters.len()
+}
+
+/// Whether there is a shard for which workers can do something. `shards`: of each, the sets of which a majority lives.
+fn serves(mut shards: impl Iterator<Item = Vec<BTreeSet<NodeId>>>, lives: impl Fn(&NodeId) -> bool) -> bool {
+    shards.any(|majorities| majorities.iter().all(|voters| goes_on(voters, &lives)))
+}
+
+/// Finds whether this node can do anything for anybody, and says what changed.
+fn reach<E: Environment>(cluster: &Cluster<E>, removed: bool) {
+    let lives = |node: &NodeId| cluster.condition(*node).is_some();
+    let majorities = cluster.groups().flat_map(|group| group.status().majorities);
+    let without = majorities.filter(|voters| !goes_on(voters, lives));
+    let silent: BTreeSet<_> = without.flatten().filter(|node| !lives(node)).map(|node| node.0).collect();
+    let unreached = cluster.peers.conditions.own().unreached;
+    let cut_off = match (removed, silent.is_empty()) {
+        (true, _) => Some(
+            "this node was removed from the cluster; stop it, and delete its data before it is started again"
+                .to_owned(),
+        ),
+        (false, false) => Some(format!("no quorum: bring back nodes {silent:?}")),
+        (false, true) if unreached => Some(
+            "the other nodes do not reach this one, which reaches them: see that its peer port is open, and that \
+             peer.advertise is right"
+                .to_owned(),
+        ),
+        (false, true) => None,
+    };
+    cluster.cut_off.send_if_modified(|known| {
+        let changed = *known != cut_off;
+        match &cut_off {
+            Some(reason) if changed => tracing::error!(reason, "this node is unavailable"),
+            None if changed => tracing::info!("enough nodes answer again"),
+            _ => {}
+        }
+        *known = cut_off;
+        changed
+    });
+    // Workers stay as long as there is a shard for which they can do something here.
+    let shards = cluster.router.local_shards().iter().map(|shard| shard.context.group.status().majorities);
+    cluster.router.dispatcher.set_cut_off(removed || unreached || !serves(shards, lives), Instant::now());
+}
+
+/// Compares the own clock with those of the others.
+fn compare<E: Environment>(clocks: &PeerClocks, cluster: &Cluster<E>) {
+    let peers = cluster.meta().members().len().saturating_sub(1);
+    let ahead_us = clocks.judge(peers).ahead_us();
+    let (before, now) = cluster.peers.conditions.clock(ahead_us);
+    let (ahead_ms, limit_ms) = (ahead_us.unwrap_or(0) / 1000, JUMP_MAX.as_millis() as u64);
+    match (before, now) {
+        (false, true) => tracing::warn!(
+            ahead_ms,
+            limit_ms,
+            "the clock of this node is off the median of the nodes: it gives up leadership; correct the clock"
+        ),
+        (true, false) => tracing::info!(ahead_ms, "the clock of this node agrees with those of the others again"),
+        _ => {}
+    }
+}
+
+/// What follows for the shards.
+fn judge<E: Environment>(cluster: &Cluster<E>) {
+    for shard in cluster.router.local_shards() {
+        let voters = shard.context.group.status().voters;
+        let read_only = cluster.peers.conditions.is_read_only(&voters, Instant::now());
+        let shard = &shard.context;
+        if shard.set_read_only(read_only) {
+            match read_only {
+                true => tracing::error!(
+                    shard = shard.shard,
+                    "the shard is read-only: the disks of a quorum of its nodes are nearly used up; make room there"
+                ),
+                false => tracing::info!(shard = shard.shard, "the shard takes writes again"),
+            }
+        }
+    }
+}
+
+/// How this node is, as others hear it.
+pub(super) fn tell(own: &NodeHealth, standing: StandingAnswer) -> StandingAnswer {
+    StandingAnswer {
+        draining: own.draining,
+        disk_level: own.disk as u32,
+        disk_used_ratio: own.disk_used_ratio,
+        disk_available_bytes: own.disk_available_bytes,
+        clock_ahead_us: own.clock_ahead_us,
+        clock_off: own.clock_off,
+        unreached: own.unreached,
+        ..standing
+    }
+}
+
+/// How another node is, as it tells.
+pub(super) fn told(standing: &StandingAnswer) -> NodeHealth {
+    NodeHealth {
+        disk: DiskLevel::of_number(standing.disk_level),
+        disk_used_ratio: standing.disk_used_ratio,
+        disk_available_bytes: standing.disk_available_bytes,
+        clock_ahead_us: standing.clock_ahead_us,
+        clock_off: standing.clock_off,
+        draining: standing.draining,
+        unreached: standing.unreached,
+    }
+}
+
+impl<E: Environment> Cluster<E> {
+    /// The nodes that have answered this one lately.
+    pub(super) fn reaches(&self) -> Vec<u64> {
+        self.peers.conditions.heard_lately(Instant::now()).into_iter().map(|node| node.0).collect()
+    }
+
+    /// The groups that this node leads, and in which term.
+    pub(super) fn leads(&self) -> Vec<LedGroup> {
+        let led = self.groups().filter_map(|group| match *group.leadership().borrow() {
+            Leadership::Leader { term } => Some(LedGroup { group: u32::from(group.id().get()), term: term.0 }),
+            _ => None,
+        });
+        led.collect()
+    }
+}
+
+impl<E: Environment> Cluster<E> {
+    /// How a node is, as far as this one knows.
+    pub(super) fn condition(&self, node: NodeId) -> Option<NodeHealth> {
+        self.peers.conditions.of(node, Instant::now())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Of five nodes two were lost, and with them the majority of a few shards: all workers were sent away from every
+    /// node, so that nothing was done for the others either.
+    #[test]
+    fn workers_stay_as_long_as_one_shard_goes_on() {
+        let set = |nodes: [u64; 3]| vec![nodes.into_iter().map(NodeId).collect::<BTreeSet<_>>()];
+        let lives = |node: &NodeId| node.0 <= 3;
+        assert!(serves([set([3, 4, 5]), set([1, 2, 4])].into_iter(), lives));
+        assert!(!serves([set([3, 4, 5]), set([1, 4, 5])].into_iter(), lives));
+        let half_changed = [set([1, 2, 3]), set([3, 4, 5])].concat();
+        assert!(!serves([half_changed].into_iter(), lives), "both sets must agree");
+    }
+}

@@ -1,0 +1,108 @@
+//! Calls of a node that is not a member yet: probing seeds and joining their cluster.
+
+use bytes::Bytes;
+use orbit_proto::node::{self, Answer, Question, answer, membership, question};
+use orbit_raft::network::Transport;
+use orbit_raft::{Knows, NodeId, PeerAddress};
+use prost::Message;
+use uuid::Uuid;
+
+use crate::error::{Code, Error, Result};
+use crate::failure::unexpected_response;
+use crate::{format, peer};
+
+/// What a node that joins is told.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct JoinResponse {
+    /// The cluster.
+    pub cluster: Uuid,
+    /// The number of the new node.
+    pub node: NodeId,
+}
+
+/// Who listens at an address.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct SeedStatus {
+    /// Its cluster, if it belongs to one.
+    pub cluster: Option<Uuid>,
+    /// Its number there.
+    pub node: NodeId,
+    /// What it is called.
+    pub name: String,
+    /// Whether it is about to make a cluster.
+    pub makes_a_cluster: bool,
+}
+
+/// Asks whoever listens at an address who it is. `makes_a_cluster`: this node is about to make one.
+///
+/// # Errors
+/// `NO_LEADER`: nobody answers there.
+pub async fn seed_status(transport: &impl Transport, at: &PeerAddress, makes_a_cluster: bool) -> Result<SeedStatus> {
+    let asked = question::What::Standing(node::Standing { makes_a_cluster });
+    match introduce(transport, at, asked).await? {
+        answer::What::Standing(standing) => Ok(SeedStatus {
+            cluster: Uuid::from_slice(&standing.cluster).ok(),
+            node: NodeId(standing.node_id),
+            name: standing.name,
+            makes_a_cluster: standing.makes_a_cluster,
+        }),
+        _ => Err(unexpected_response()),
+    }
+}
+
+/// Asks a node of a cluster to take this one in. Asked again with the same incarnation it gives the same answer.
+///
+/// # Errors
+/// `NO_LEADER`: nobody answers there, or the cluster cannot decide; `INVALID_REQUEST`: it is refused.
+pub async fn join(
+    transport: &impl Transport,
+    at: &PeerAddress,
+    name: &str,
+    address: &PeerAddress,
+    incarnation: Uuid,
+    knows: Knows,
+) -> Result<JoinResponse> {
+    let incarnation = Bytes::copy_from_slice(incarnation.as_bytes());
+    let Knows { version, format, rules } = knows;
+    let (name, address) = (name.to_owned(), address.to_string());
+    let join = node::Join { name, address, incarnation, version, format, rules, ..node::Join::default() };
+    let asked = question::What::Membership(node::Membership { what: Some(membership::What::Join(join)) });
+    match introduce(transport, at, asked).await? {
+        answer::What::Membership(answer) => {
+            let cluster = Uuid::from_slice(&answer.cluster).map_err(|_| unexpected_response())?;
+            Ok(JoinResponse { cluster, node: NodeId(answer.node_id) })
+        }
+        _ => Err(unexpected_response()),
+    }
+}
+
+async fn introduce(transport: &impl Transport, at: &PeerAddress, what: question::What) -> Result<answer::What> {
+    let question = Question { what: Some(what) }.encode_to_vec();
+    let not_there = |reason: &str| Error::new(Code::NoLeader, format!("{at} did not respond: {reason}"));
+    let answer = transport.introduce(at, question.into()).await.map_err(|error| not_there(&error.to_string()))?;
+    match Answer::decode(answer).ok().and_then(|answer| answer.what) {
+        Some(answer::What::Fault(fault)) => Err(peer::fault_in(fault)),
+        Some(answer) => Ok(answer),
+        None => Err(not_there("incompatible protocol")),
+    }
+}
+
+/// The answer of a node that belongs to no cluster yet, to whoever asks who it is.
+#[must_use]
+pub fn respond_before_joining(question: Bytes, name: &str, makes_a_cluster: bool) -> Bytes {
+    let what = match Question::decode(question).ok().and_then(|question| question.what) {
+        Some(question::What::Standing(_)) => answer::What::Standing(node::StandingAnswer {
+            name: name.to_owned(),
+            makes_a_cluster,
+            ..knowing(format::knows())
+        }),
+        _ => answer::What::Fault(peer::fault(&Error::new(Code::NoLeader, "this node belongs to no cluster yet"))),
+    };
+    Answer { what: Some(what) }.encode_to_vec().into()
+}
+
+/// What this binary says of itself.
+pub(super) fn knowing(knows: Knows) -> node::StandingAnswer {
+    let Knows { version, format, rules } = knows;
+    node::StandingAnswer { version, format, rules, ..node::StandingAnswer::default() }
+}

@@ -1,0 +1,204 @@
+//! The nodes of the cluster: how one joins, leaves, and gives its leaderships away before it stops.
+
+use std::time::Duration;
+
+use bytes::Bytes;
+use orbit_proto::engine::NodeRecord;
+use orbit_proto::node::{self, answer, membership, question};
+use orbit_raft::plant::{Plant, planted};
+use orbit_raft::{Environment, Group, Knows, Leadership, NodeId};
+use tokio::time::Instant;
+
+use super::join::knowing;
+use super::members::{self, JoinRequest};
+use super::{Cluster, health_monitor};
+use crate::api::{NodeCondition, NodeSummary};
+use crate::error::{Code, Error, Result};
+use crate::format;
+use crate::health::ClusterHealth;
+
+/// How long a leadership that was offered may take to move.
+pub(super) const MOVE_WAIT: Duration = Duration::from_millis(500);
+
+impl<E: Environment> Cluster<E> {
+    /// Whoever has not greeted asks this node.
+    pub(crate) async fn answer_stranger(&self, question: question::What) -> Result<answer::What> {
+        match question {
+            question::What::Standing(_) => Ok(answer::What::Standing(self.standing())),
+            question::What::Membership(node::Membership { what: Some(membership::What::Join(join)) }) => {
+                self.take_in(join).await.map(answer::What::Membership)
+            }
+            _ => Err(Error::new(Code::InvalidRequest, "a node outside the cluster may only request to join")),
+        }
+    }
+
+    pub(crate) fn standing(&self) -> node::StandingAnswer {
+        let identity = self.identity;
+        let standing = node::StandingAnswer {
+            cluster: Bytes::copy_from_slice(identity.cluster.as_bytes()),
+            node_id: identity.node.0,
+            name: self.settings.node_name.clone(),
+            makes_a_cluster: false,
+            reaches: self.reaches(),
+            leads: self.leads(),
+            ..knowing(self.settings.knows.clone())
+        };
+        health_monitor::tell(&self.peers.conditions.own(), standing)
+    }
+
+    /// Takes a new node in, or hears what a member says of itself.
+    pub(super) async fn take_in(&self, join: node::Join) -> Result<node::MembershipAnswer> {
+        if join.name.is_empty() || join.address.is_empty() || join.incarnation.len() != 16 {
+            return Err(Error::new(Code::InvalidRequest, "a join request needs the node's name, address and identity"));
+        }
+        self.formats.allows(format::CLUSTERS)?;
+        let newcomer = JoinRequest {
+            name: join.name,
+            address: join.address,
+            incarnation: join.incarnation,
+            knows: Knows { version: join.version, format: join.format, rules: join.rules },
+            number: join.node_id.map(NodeId),
+        };
+        self.is_free(&newcomer).await?;
+        let meta = self.meta();
+        if planted(Plant::OldNumber)
+            && let Some((node, _)) =
+                members::present(&members::nodes(meta)?).iter().find(|(_, record)| record.name == newcomer.name)
+        {
+            let cluster = Bytes::copy_from_slice(self.identity.cluster.as_bytes());
+            return Ok(node::MembershipAnswer { cluster, node_id: node.0 });
+        }
+        let node = members::take_in(&self.peers, meta, &newcomer, &self.settings.knows).await?;
+        if newcomer.number.is_none() {
+            tracing::info!(%node, name = newcomer.name, address = newcomer.address, "a node is joining the cluster");
+        }
+        let cluster = Bytes::copy_from_slice(self.identity.cluster.as_bytes());
+        Ok(node::MembershipAnswer { cluster, node_id: node.0 })
+    }
+
+    /// Two nodes that live cannot have one name: their operators would not know which is which.
+    async fn is_free(&self, newcomer: &JoinRequest) -> Result<()> {
+        self.peers.read_index(self.meta(), None).await?;
+        for (node, record) in members::present(&members::nodes(self.meta())?) {
+            if record.name != newcomer.name || record.incarnation == newcomer.incarnation {
+                continue;
+            }
+            let lives = node == self.peers.me || {
+                let asked = self.peers.ask(node, question::What::Standing(node::Standing::default()));
+                matches!(tokio::time::timeout(MOVE_WAIT, asked).await, Ok(Ok(_)))
+            };
+            if lives {
+                let message =
+                    format!("node {node} is called {:?} already and is running; rename one of them", record.name);
+                return Err(Error::new(Code::InvalidRequest, message));
+            }
+            tracing::warn!(
+                %node, name = record.name,
+                "an unreachable node has the same name, so the new node gets a new id; if the old one is lost, remove \
+                 it with `orbit leave --node {node} --lost`"
+            );
+        }
+        Ok(())
+    }
+
+    /// Implements `Engine::nodes`.
+    pub(crate) async fn nodes(&self) -> Result<Vec<NodeSummary>> {
+        let meta = self.meta();
+        self.peers.read_index_if_led(meta).await?;
+        let led = |node: NodeId| {
+            let leader = |group: &Group<E>| group.status().leader == Some(node);
+            self.router.local_shards().iter().filter(|shard| leader(&shard.context.group)).count() as u64
+        };
+        let nodes = members::nodes(meta)?;
+        let leaving = self.leaving(&nodes);
+        let listed = nodes.into_iter().filter(|(node, record)| record.left_at_ms.is_none() || leaving.contains(node));
+        let listed: Vec<_> = listed.collect();
+        // Who was removed is not asked: it would not answer, and take its time.
+        let answering = self.answering(listed.iter().map(|(node, _)| *node)).await;
+        let node = |(node, record): (NodeId, NodeRecord)| NodeSummary {
+            id: node.0,
+            leaving: record.left_at_ms.is_some(),
+            name: record.name,
+            address: record.address,
+            is_this: node == self.peers.me,
+            leads: led(node),
+            answers: answering.contains(&node),
+            condition: self.condition(node).filter(|_| answering.contains(&node)).map(NodeCondition::from),
+            joined_at_ms: record.joined_at_ms,
+            version: record.version,
+            format: record.format,
+        };
+        let mut listed: Vec<_> = listed.into_iter().map(node).collect();
+        if listed.is_empty() {
+            // Of the first format: there are no rows of nodes yet, and no node but this one.
+            listed.push(self.itself(led(self.peers.me)));
+        }
+        Ok(listed)
+    }
+
+    /// This node, where no row tells of it.
+    fn itself(&self, leads: u64) -> NodeSummary {
+        let (me, Knows { version, format, .. }) = (self.peers.me, self.settings.knows.clone());
+        let address = self.meta().members().get(&me).cloned();
+        NodeSummary {
+            id: me.0,
+            leaving: false,
+            name: self.settings.node_name.clone(),
+            address: address.map_or_else(String::new, |address| address.0),
+            is_this: true,
+            leads,
+            answers: true,
+            condition: self.condition(me).map(NodeCondition::from),
+            joined_at_ms: 0,
+            version,
+            format,
+        }
+    }
+
+    /// Implements `Engine::give_leaderships_away`.
+    pub(crate) async fn give_leaderships_away(&self, within: Duration) {
+        let until = Instant::now() + within;
+        self.peers.conditions.drain();
+        let moved = self.groups().map(|group| give_away(group, &self.peers.conditions, until));
+        futures::future::join_all(moved).await;
+    }
+}
+
+impl<E: Environment> Cluster<E> {
+    /// Whether a node has left, and no group counts on it any more.
+    pub(crate) fn is_removed(&self, node: NodeId) -> Result<bool> {
+        let has_left = members::nodes(self.meta())?.get(&node).is_some_and(|one| one.left_at_ms.is_some());
+        Ok(has_left && !self.groups().any(|group| group.members().contains_key(&node)))
+    }
+
+    /// Nodes that have left, and that some group still counts on.
+    fn leaving(&self, nodes: &members::Nodes) -> Vec<NodeId> {
+        let counts_on = |node: &NodeId| self.groups().any(|group| group.members().contains_key(node));
+        let left = nodes.iter().filter(|(_, record)| record.left_at_ms.is_some()).map(|(node, _)| *node);
+        left.filter(counts_on).collect()
+    }
+}
+
+async fn give_away<E: Environment>(group: &Group<E>, conditions: &ClusterHealth, until: Instant) {
+    let me = conditions.me();
+    let mut leadership = group.leadership();
+    loop {
+        let mut others: Vec<_> = group.status().voters.into_iter().filter(|voter| *voter != me).collect();
+        // Whoever is well and has most of the log takes over soonest.
+        let (matched, unwell) = (group.status().matched, conditions.unwell(&group.status().voters, Instant::now()));
+        others.sort_by_key(|node| (unwell.contains(node), std::cmp::Reverse(matched.get(node).copied())));
+        if others.is_empty() {
+            return;
+        }
+        for to in others {
+            if !matches!(*leadership.borrow_and_update(), Leadership::Leader { .. }) || Instant::now() >= until {
+                return;
+            }
+            let _ = group.transfer_leadership(to).await;
+            let moved = leadership.wait_for(|now| !matches!(now, Leadership::Leader { .. }));
+            if tokio::time::timeout_at(until.min(Instant::now() + MOVE_WAIT), moved).await.is_ok() {
+                return;
+            }
+        }
+    }
+}

@@ -1,0 +1,239 @@
+//! The moves of the groups, as operators see them: what each leader knows is gathered, and the plan made of it.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use futures::future::join_all;
+use orbit_proto::node::{self, GroupMembers, GroupsAnswer, answer, question};
+use orbit_raft::{Environment, Leadership, NodeId};
+use tokio::time::Instant;
+
+use super::Cluster;
+use super::members::{self, Nodes};
+use super::membership::MOVE_WAIT;
+use super::planner::{self, Move, Roll, Step, View};
+use crate::api::{ClusterPlan, HeldLeadership, PlannedMove};
+use crate::error::{Code, Error, Result};
+use crate::settings::millis;
+
+/// What the leaders of the groups say.
+pub(super) struct Gathered {
+    /// Each group, the one above the shards first. Of one whose leader does not answer it is what this node knows, and
+    /// nobody leads it.
+    pub(super) views: Vec<View>,
+    /// For how much longer a leadership is held, ms.
+    held: BTreeMap<u16, u64>,
+    /// Nodes that answered, this one among them.
+    answered: BTreeSet<NodeId>,
+}
+
+impl Gathered {
+    /// How many groups count on a node.
+    pub(super) fn counting_on(&self, node: NodeId) -> usize {
+        self.views.iter().filter(|view| view.is_member(node)).count()
+    }
+
+    /// The nodes, those that answered now being those that live.
+    pub(super) fn roll(&self, present: BTreeSet<NodeId>, unwell: BTreeSet<NodeId>) -> Roll {
+        Roll { present, live: self.answered.clone(), unwell }
+    }
+}
+
+impl<E: Environment> Cluster<E> {
+    /// Implements `Engine::plan`.
+    pub(crate) async fn plan(&self, without: Option<u64>, lost: bool) -> Result<ClusterPlan> {
+        let meta = self.meta();
+        self.peers.read_index_if_led(meta).await?;
+        let nodes = members::nodes(meta)?;
+        let gathered = self.gather(&nodes).await;
+        let mut present: BTreeSet<_> = members::present(&nodes).into_keys().collect();
+        let mut refused = None;
+        if let Some(node) = without.map(NodeId) {
+            refused = match self.may_leave(&nodes, &gathered, node, lost) {
+                Err(error) if error.code != Code::InvalidRequest => return Err(error),
+                answer => answer.err().map(|error| error.message),
+            };
+            present.remove(&node);
+        }
+        let held = gathered.views.iter().filter_map(|view| {
+            let (node, remaining_ms) = (view.leader?.0, *gathered.held.get(&view.group)?);
+            Some(HeldLeadership { shard: shard(view.group), node, remaining_ms })
+        });
+        let (held, mut planned) = (held.collect(), Vec::new());
+        let roll = gathered.roll(present, self.unwell(&nodes));
+        // Of the first format: there are no rows of nodes yet, and no node but this one.
+        let views = gathered.views.into_iter().filter(|_| !roll.present.is_empty());
+        for view in views {
+            let (group, last) = (view.group, view.last_index);
+            planned.extend(planner::plan(view, &roll).into_iter().map(|step| shown(group, last, step)));
+        }
+        Ok(ClusterPlan { without, refused, moves: planned, held })
+    }
+}
+
+impl<E: Environment> Cluster<E> {
+    /// What is known of the groups that are led here.
+    pub(crate) fn groups_led(&self) -> GroupsAnswer {
+        let (mut groups, me) = (Vec::new(), self.peers.me);
+        for group in self.groups() {
+            if !matches!(*group.leadership().borrow(), Leadership::Leader { .. }) {
+                continue;
+            }
+            let (status, number) = (group.status(), group.id().get());
+            let voters = |voters: &BTreeSet<NodeId>| node::Voters { nodes: voters.iter().map(|node| node.0).collect() };
+            let mut matched: Vec<_> =
+                status.matched.iter().map(|(node, index)| node::Matched { node: node.0, index: *index }).collect();
+            matched.retain(|one| one.node != me.0);
+            groups.push(GroupMembers {
+                group: u32::from(number),
+                term: status.term.0,
+                majorities: status.majorities.iter().map(voters).collect(),
+                learners: status.learners.iter().map(|node| node.0).collect(),
+                last_index: status.last_index.unwrap_or(0),
+                matched,
+                held_ms: self.holds.remaining(number, Instant::now()).map(millis),
+            });
+        }
+        GroupsAnswer { groups }
+    }
+
+    /// Asks all nodes that are present or that some group counts on what they lead.
+    pub(super) async fn gather(&self, nodes: &Nodes) -> Gathered {
+        let me = self.peers.me;
+        let counted_on = self.groups().flat_map(|group| group.members().into_keys());
+        let all: BTreeSet<_> = members::present(nodes).into_keys().chain(counted_on).collect();
+        let asked = all.into_iter().filter(|node| *node != me).map(|node| async move {
+            let asked = self.peers.ask(node, question::What::Groups(node::Groups {}));
+            (node, tokio::time::timeout(MOVE_WAIT, asked).await)
+        });
+        let mut answers = vec![(me, self.groups_led())];
+        let mut answered = BTreeSet::from([me]);
+        for (node, answer) in join_all(asked).await {
+            match answer {
+                Ok(Ok(answer::What::Groups(groups))) => answers.push((node, groups)),
+                // It lives, and is of a version that does not know the question.
+                Ok(Ok(_) | Err(crate::peer::RpcError::Fault(_))) => {}
+                Ok(Err(_)) | Err(_) => continue,
+            }
+            answered.insert(node);
+        }
+        let (mut newest, mut held) = (BTreeMap::<u16, (u64, View)>::new(), BTreeMap::new());
+        for (leader, groups) in answers {
+            for group in groups.groups {
+                // There are no more groups than a u16 holds.
+                let number = group.group as u16;
+                if newest.get(&number).is_some_and(|(term, _)| *term >= group.term) {
+                    continue;
+                }
+                held.remove(&number);
+                held.extend(group.held_ms.map(|ms| (number, ms)));
+                newest.insert(number, (group.term, view(leader, group)));
+            }
+        }
+        let views = self.groups().map(|group| match newest.remove(&group.id().get()) {
+            Some((_, view)) => view,
+            None => View { leader: None, ..View::of(group.id(), &group.status()) },
+        });
+        Gathered { views: views.collect(), held, answered }
+    }
+
+    /// Nodes that were heard and should not lead.
+    pub(super) fn unwell(&self, nodes: &Nodes) -> BTreeSet<NodeId> {
+        self.peers.conditions.unwell(&nodes.keys().copied().collect(), Instant::now())
+    }
+
+    /// The nodes as this one knows them by what it heard lately.
+    pub(super) fn roll(&self, nodes: &Nodes) -> Roll {
+        let lives = |node: &NodeId| self.condition(*node).is_some();
+        Roll {
+            present: members::present(nodes).into_keys().collect(),
+            live: nodes.keys().filter(|node| lives(node)).copied().collect(),
+            unwell: self.unwell(nodes),
+        }
+    }
+
+    /// Those of some nodes that answer now. What was heard a moment ago may be true no more.
+    pub(super) async fn answering(&self, nodes: impl Iterator<Item = NodeId>) -> BTreeSet<NodeId> {
+        let asked = nodes.map(|node| async move {
+            let asked = self.peers.ask(node, question::What::Standing(node::Standing::default()));
+            let lives = node == self.peers.me || matches!(tokio::time::timeout(MOVE_WAIT, asked).await, Ok(Ok(_)));
+            lives.then_some(node)
+        });
+        join_all(asked).await.into_iter().flatten().collect()
+    }
+
+    /// Whether a node may leave now: the rest goes on without it, and no other one is leaving.
+    pub(super) fn may_leave(&self, nodes: &Nodes, gathered: &Gathered, node: NodeId, lost: bool) -> Result<()> {
+        let refused = |message: String| Err(Error::new(Code::InvalidRequest, message));
+        let lives = gathered.answered.contains(&node);
+        let Some(record) = nodes.get(&node) else {
+            let message = format!("there is no node {node}; `orbit cluster` lists them");
+            return Err(Error::new(Code::NotFound, message));
+        };
+        let present = members::present(nodes);
+        if present.len() == 1 && present.contains_key(&node) {
+            return refused(
+                "it is the last node of the cluster; stop it, and remove its data if that is meant".to_owned(),
+            );
+        }
+        if node == self.peers.me {
+            return refused("a node cannot remove itself; ask another one".to_owned());
+        }
+        if record.left_at_ms.is_some() {
+            return Ok(());
+        }
+        let left = nodes.iter().filter(|(_, record)| record.left_at_ms.is_some()).map(|(node, _)| *node);
+        let leaving: Vec<_> = left.filter(|node| gathered.counting_on(*node) > 0).collect();
+        // One that is lost may be what the other one waits for.
+        if let Some(other) = leaving.first().filter(|_| lives || !lost) {
+            return refused(format!("node {other} is leaving; wait until `orbit cluster` does not show it any more"));
+        }
+        if !lives && !lost {
+            return refused(format!("node {node} does not answer; if it is lost for good, say so (--lost)"));
+        }
+        let present = present.into_keys().collect();
+        match planner::keeps_from_leaving(&gathered.views, &gathered.roll(present, BTreeSet::new()), node) {
+            Some(reason) => refused(reason),
+            None => Ok(()),
+        }
+    }
+}
+
+/// The group as its leader tells of it.
+fn view(leader: NodeId, group: GroupMembers) -> View {
+    let nodes = |nodes: Vec<u64>| nodes.into_iter().map(NodeId).collect();
+    View {
+        group: group.group as u16,
+        leader: Some(leader),
+        majorities: group.majorities.into_iter().map(|voters| nodes(voters.nodes)).collect(),
+        learners: nodes(group.learners),
+        last_index: group.last_index,
+        matched: group.matched.into_iter().map(|one| (NodeId(one.node), one.index)).collect(),
+        held: group.held_ms.is_some(),
+    }
+}
+
+/// The shard of a group; none of the one above the shards.
+pub(super) fn shard(group: u16) -> Option<u16> {
+    group.checked_sub(1)
+}
+
+fn shown(group: u16, last_index: u64, step: Step) -> PlannedMove {
+    let (kind, nodes, missing) = match step.what {
+        Move::Learn(node) => ("learn", vec![node], None),
+        Move::CatchUp(node, missing) => ("catch_up", vec![node], Some(missing)),
+        Move::Vote(node) => ("vote", vec![node], None),
+        Move::StopVoting(node) => ("stop_voting", vec![node], None),
+        Move::Remove(node) => ("remove", vec![node], None),
+        Move::Lead(node) => ("lead", vec![node], None),
+        Move::Finish(voters) => ("finish_change", voters.into_iter().collect(), None),
+    };
+    let percent = |missing: u64| (last_index.saturating_sub(missing) * 100 / last_index.max(1)) as u32;
+    PlannedMove {
+        shard: shard(group),
+        kind,
+        nodes: nodes.into_iter().map(|node| node.0).collect(),
+        entries_missing: missing,
+        percent: missing.map(percent),
+        waits_for: step.waits_for,
+    }
+}

@@ -1,0 +1,347 @@
+//! How the members of a group come to what the rows of the cluster say, and its leadership to where it belongs: from
+//! what is, to the next move, and by it to all of them. Whoever leads the group carries out [`next`]; [`plan`] shows to
+//! an operator what [`next`] gives, one after the other. So what is shown is what is done.
+//!
+//! ```text
+//!   a node has a number ─▶ learns ─▶ catches up ─▶ votes, if it should               one change at a time
+//!   a node has left     ─▶ (somebody else leads) ─▶ votes no more ─▶ is removed
+//! ```
+//!
+//! No move is made after which fewer than a majority of the voters would answer; it waits, and says for what.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use orbit_raft::group::GroupStatus;
+use orbit_raft::{GroupId, NodeId};
+
+use super::members::{self, preferred};
+
+/// A member that lags by fewer entries has caught up.
+pub(crate) const CAUGHT_UP: u64 = 100;
+/// More moves than any group ever has to make.
+const MOVES_MAX: usize = 64;
+
+/// A group, as whoever leads it sees it.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub(crate) struct View {
+    /// Its number.
+    pub(crate) group: u16,
+    /// Who leads it; nobody is known to.
+    pub(crate) leader: Option<NodeId>,
+    /// Sets of voters, of each of which more than half must agree; two while they change.
+    pub(crate) majorities: Vec<BTreeSet<NodeId>>,
+    /// Members that only learn.
+    pub(crate) learners: BTreeSet<NodeId>,
+    /// The last entry of its log.
+    pub(crate) last_index: u64,
+    /// How far the log of each member is known to agree.
+    pub(crate) matched: BTreeMap<NodeId, u64>,
+    /// An operator gave the leadership to who has it.
+    pub(crate) held: bool,
+}
+
+/// The nodes, as whoever plans knows them.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub(crate) struct Roll {
+    /// Those that have a number and have not left.
+    pub(crate) present: BTreeSet<NodeId>,
+    /// Those that were heard lately.
+    pub(crate) live: BTreeSet<NodeId>,
+    /// Those that were heard and should not lead.
+    pub(crate) unwell: BTreeSet<NodeId>,
+}
+
+/// A move of one group.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) enum Move {
+    /// A node becomes a member that learns.
+    Learn(NodeId),
+    /// A member gets the entries that it lacks, so many.
+    CatchUp(NodeId, u64),
+    /// A member becomes a voter.
+    Vote(NodeId),
+    /// A voter only learns.
+    StopVoting(NodeId),
+    /// A member is one no more.
+    Remove(NodeId),
+    /// A voter leads.
+    Lead(NodeId),
+    /// A change that was begun comes to its end: these vote.
+    Finish(BTreeSet<NodeId>),
+}
+
+/// A move, and what stands in its way.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct Step {
+    pub(crate) what: Move,
+    pub(crate) waits_for: Option<String>,
+}
+
+impl View {
+    pub(crate) fn of(group: GroupId, status: &GroupStatus) -> Self {
+        Self {
+            group: group.get(),
+            leader: status.leader,
+            majorities: status.majorities.clone(),
+            learners: status.learners.clone(),
+            last_index: status.last_index.unwrap_or(0),
+            matched: status.matched.clone(),
+            held: false,
+        }
+    }
+
+    /// All voters; while they change, those before and those after.
+    pub(crate) fn voters(&self) -> BTreeSet<NodeId> {
+        self.majorities.iter().flatten().copied().collect()
+    }
+
+    pub(crate) fn is_member(&self, node: NodeId) -> bool {
+        self.learners.contains(&node) || self.majorities.iter().any(|voters| voters.contains(&node))
+    }
+
+    /// Entries that a node is not known to have.
+    pub(crate) fn missing(&self, node: NodeId) -> u64 {
+        if self.leader == Some(node) {
+            return 0;
+        }
+        self.last_index.saturating_sub(self.matched.get(&node).copied().unwrap_or(0))
+    }
+
+    pub(crate) fn has_caught_up(&self, node: NodeId) -> bool {
+        (self.matched.contains_key(&node) || self.leader == Some(node)) && self.missing(node) <= CAUGHT_UP
+    }
+
+    /// The voters of a group after a move that changes them.
+    pub(crate) fn after(&self, what: &Move) -> Option<BTreeSet<NodeId>> {
+        let mut voters = self.voters();
+        match what {
+            Move::Vote(node) => voters.insert(*node),
+            Move::StopVoting(node) => voters.remove(node),
+            Move::Finish(voters) => return Some(voters.clone()),
+            Move::Learn(_) | Move::CatchUp(..) | Move::Remove(_) | Move::Lead(_) => return None,
+        };
+        Some(voters)
+    }
+
+    /// The group once a move is made.
+    fn make(&mut self, what: &Move) {
+        if let Some(after) = self.after(what) {
+            self.learners = self.voters().union(&self.learners).filter(|node| !after.contains(node)).copied().collect();
+            self.leader = self.leader.filter(|leader| after.contains(leader));
+            self.majorities = vec![after];
+        }
+        match what {
+            Move::Learn(node) => {
+                self.learners.insert(*node);
+            }
+            Move::CatchUp(node, _) => {
+                self.matched.insert(*node, self.last_index);
+            }
+            Move::Remove(node) => {
+                self.learners.remove(node);
+            }
+            Move::Lead(node) => {
+                // Whoever led has all of it.
+                self.matched.extend(self.leader.map(|leader| (leader, self.last_index)));
+                (self.leader, self.held) = (Some(*node), false);
+            }
+            Move::Vote(_) | Move::StopVoting(_) | Move::Finish(_) => {}
+        }
+    }
+}
+
+/// What a group is called where operators read it.
+pub(crate) fn named(group: u16) -> String {
+    if group == 0 { "the group above the shards".to_owned() } else { format!("shard {}", group - 1) }
+}
+
+/// The next move of a group: the first that can be made, else the first that waits for something.
+pub(crate) fn next(view: &View, roll: &Roll) -> Option<Step> {
+    let mut first = None;
+    for mut step in candidates(view, roll) {
+        if view.leader.is_none() && step.waits_for.is_none() {
+            step.waits_for = Some("no node leads it, or none that answers".to_owned());
+        }
+        if step.waits_for.is_none() {
+            return Some(step);
+        }
+        first.get_or_insert(step);
+    }
+    first
+}
+
+/// Who votes after the next move, if that changes the voters: `answering` are those who answer this moment. The move
+/// may be another one than by what was heard before, and then that one is made: who leaves is heard no more, and
+/// answers.
+pub(crate) fn next_voters(view: &View, roll: &Roll, answering: BTreeSet<NodeId>) -> Option<BTreeSet<NodeId>> {
+    let now = Roll { live: answering, ..roll.clone() };
+    next(view, &now).filter(|step| step.waits_for.is_none()).and_then(|step| view.after(&step.what))
+}
+
+/// All moves of a group, in their order, as if each came through and everything else stayed as it is.
+pub(crate) fn plan(mut view: View, roll: &Roll) -> Vec<Step> {
+    let mut steps = Vec::new();
+    while let Some(step) = next(&view, roll).filter(|_| steps.len() < MOVES_MAX) {
+        view.make(&step.what);
+        steps.push(step);
+    }
+    steps
+}
+
+/// What there is to do, the most urgent first.
+fn candidates(view: &View, roll: &Roll) -> Vec<Step> {
+    if let [.., wanted] = view.majorities.as_slice()
+        && view.majorities.len() > 1
+    {
+        // Nothing else is changed before that is done. It goes back where it could not go on afterwards.
+        let can = |voters: &&BTreeSet<NodeId>| spare(roll, voters) >= 0;
+        let end = view.majorities.iter().rev().find(can).unwrap_or(wanted);
+        return vec![unless_it_leads(view, roll, change(view, roll, Move::Finish(end.clone())))];
+    }
+    let wanted = members::voters(view.group, &roll.present);
+    let mut steps: Vec<_> =
+        roll.present.iter().filter(|node| !view.is_member(**node)).map(|node| now(Move::Learn(*node))).collect();
+    steps.extend(change_of_voters(view, roll, &wanted));
+    steps.extend(view.learners.difference(&roll.present).map(|node| now(Move::Remove(*node))));
+    steps.extend(leadership(view, roll));
+    let mut late: Vec<_> =
+        view.learners.intersection(&roll.present).filter(|node| !view.has_caught_up(**node)).collect();
+    late.sort_by_key(|node| !wanted.contains(node));
+    steps.extend(
+        late.into_iter()
+            .map(|node| Step { what: Move::CatchUp(*node, view.missing(*node)), waits_for: silent(roll, *node) }),
+    );
+    steps
+}
+
+fn now(what: Move) -> Step {
+    Step { what, waits_for: None }
+}
+
+fn silent(roll: &Roll, node: NodeId) -> Option<String> {
+    (!roll.live.contains(&node)).then(|| format!("node {node} does not answer"))
+}
+
+/// A change of the voters; it waits where too few would answer afterwards.
+fn change(view: &View, roll: &Roll, what: Move) -> Step {
+    let after = view.after(&what).unwrap_or_default();
+    let waits_for = (spare(roll, &after) < 0).then(|| {
+        let live = after.intersection(&roll.live).count();
+        format!("of the {} that would vote then, {live} answer: too few", after.len())
+    });
+    Step { what, waits_for }
+}
+
+/// How many of these voters may be lost until they can decide nothing; below 0 they cannot now.
+fn spare(roll: &Roll, voters: &BTreeSet<NodeId>) -> isize {
+    let majority = voters.len() / 2 + 1;
+    voters.intersection(&roll.live).count() as isize - majority as isize
+}
+
+/// One more voter, or one fewer, on the way to the wanted ones.
+fn change_of_voters(view: &View, roll: &Roll, wanted: &BTreeSet<NodeId>) -> Option<Step> {
+    let voters = view.voters();
+    let missing: BTreeSet<_> = wanted.difference(&voters).copied().collect();
+    let ready = |node: &&NodeId| view.learners.contains(node) && view.has_caught_up(**node);
+    let mut more: Vec<_> = missing.iter().filter(ready).copied().collect();
+    more.sort_by_key(|node| !roll.live.contains(node));
+    let more = more.first().map(|node| {
+        let step = change(view, roll, Move::Vote(*node));
+        Step { waits_for: silent(roll, *node).or(step.waits_for), ..step }
+    });
+    let fewer = fewer(view, roll, wanted, &missing);
+    match (more, fewer) {
+        (Some(more), Some(fewer)) => Some(if first_fewer(view, roll, &more, &fewer) { fewer } else { more }),
+        (more, fewer) => more.or(fewer),
+    }
+}
+
+/// Which goes first. What leaves most voters to be lost; of equals the new one, unless the old one is lost already:
+/// then a majority is had sooner without it.
+fn first_fewer(view: &View, roll: &Roll, more: &Step, fewer: &Step) -> bool {
+    if more.waits_for.is_some() != fewer.waits_for.is_some() {
+        return more.waits_for.is_some();
+    }
+    let spare = |step: &Step| view.after(&step.what).map_or(0, |after| spare(roll, &after));
+    let is_lost = matches!(&fewer.what, Move::StopVoting(node) if !roll.live.contains(node));
+    spare(fewer) > spare(more) || spare(fewer) == spare(more) && is_lost
+}
+
+/// A voter that should vote no more: one that is lost first, one that leads last.
+fn fewer(view: &View, roll: &Roll, wanted: &BTreeSet<NodeId>, missing: &BTreeSet<NodeId>) -> Option<Step> {
+    let voters = view.voters();
+    let mut surplus: Vec<_> = voters.difference(wanted).copied().collect();
+    surplus.sort_by_key(|node| (view.leader == Some(*node), roll.live.contains(node)));
+    let node = *surplus.first()?;
+    // It votes on until the other is ready. One that has left and is lost only makes a majority harder to come by.
+    let in_vain = !roll.present.contains(&node) && !roll.live.contains(&node);
+    if !missing.is_empty() && voters.len() <= wanted.len() && !in_vain {
+        return None;
+    }
+    Some(unless_it_leads(view, roll, change(view, roll, Move::StopVoting(node))))
+}
+
+/// A change of the voters, or what comes before it where the leader would vote no more: somebody leads who stays.
+fn unless_it_leads(view: &View, roll: &Roll, step: Step) -> Step {
+    let stay = view.after(&step.what).unwrap_or_default();
+    if step.waits_for.is_some() || view.leader.is_none_or(|leader| stay.contains(&leader)) {
+        return step;
+    }
+    let nobody = || Step { waits_for: Some("no other voter answers, is well and has caught up".to_owned()), ..step };
+    successor(view, roll, &stay).map_or_else(nobody, |node| now(Move::Lead(node)))
+}
+
+/// Who of some voters takes over now.
+fn successor(view: &View, roll: &Roll, of: &BTreeSet<NodeId>) -> Option<NodeId> {
+    let able = of.iter().filter(|node| roll.live.contains(node) && view.has_caught_up(**node)).copied().collect();
+    belongs_to(view.group, &able, &roll.unwell)
+}
+
+/// The leadership, if it belongs to another voter, or to somebody.
+fn leadership(view: &View, roll: &Roll) -> Option<Step> {
+    let to = belongs_to(view.group, &view.voters(), &roll.unwell)?;
+    if view.leader.is_some_and(|leader| leader == to || view.held) {
+        return None;
+    }
+    let lags = || (!view.has_caught_up(to)).then(|| format!("node {to} lacks {} entries", view.missing(to)));
+    let waits_for = view.leader.and_then(|_| silent(roll, to).or_else(lags));
+    Some(Step { what: Move::Lead(to), waits_for })
+}
+
+/// To whom a leadership belongs: whoever should lead, and while that node is not well one of those that are. The
+/// others keep what they lead.
+pub(crate) fn belongs_to(group: u16, voters: &BTreeSet<NodeId>, unwell: &BTreeSet<NodeId>) -> Option<NodeId> {
+    let first = preferred(group, voters).filter(|node| !unwell.contains(node));
+    first.or_else(|| preferred(group, &voters.difference(unwell).copied().collect()))
+}
+
+/// A node that lives and should vote on a group, and does not yet: until it does, one more loss may be one too many.
+pub(crate) fn lacks(view: &View, roll: &Roll) -> Option<NodeId> {
+    let (voters, wanted) = (view.voters(), members::voters(view.group, &roll.present));
+    wanted.into_iter().find(|node| roll.live.contains(node) && !voters.contains(node))
+}
+
+/// Why a node may not leave now, if it may not: of those that vote on a group more than half must answer, now, to agree
+/// on the change, and afterwards, to go on.
+pub(crate) fn keeps_from_leaving(views: &[View], roll: &Roll, node: NodeId) -> Option<String> {
+    for view in views {
+        let after = |voters: &BTreeSet<NodeId>| voters.iter().filter(|other| **other != node).copied().collect();
+        let too_few = |voters: &BTreeSet<NodeId>| !voters.is_empty() && spare(roll, voters) < 0;
+        if view.majorities.iter().any(|voters| too_few(voters) || too_few(&after(voters))) {
+            let all: BTreeSet<_> = view.voters().union(&roll.present).copied().collect();
+            let silent: Vec<_> =
+                all.difference(&roll.live).filter(|other| **other != node).map(|other| other.0).collect();
+            let first = match silent.is_empty() {
+                true => "bring it back, for the others are too few to agree on that".to_owned(),
+                false => format!("bring back {silent:?} first"),
+            };
+            let group = named(view.group);
+            return Some(format!("too few nodes respond to continue without node {node}: {first} ({group})"));
+        }
+    }
+    None
+}
+
+#[cfg(test)]
+#[path = "planner_test.rs"]
+mod tests;

@@ -1,0 +1,193 @@
+//! Brings the members of each group to what the rows of the cluster say, and its leadership to where it belongs. Done
+//! by whoever leads the group, a [move](crate::cluster::planner) at a time; what was begun and not finished is seen and
+//! goes on.
+//!
+//! A node that is not well ([`NodeHealth`](crate::health::NodeHealth)) offers what it leads to voters that are, and
+//! does not stand for election as long as one of them can.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+use std::time::Duration;
+
+use orbit_proto::node::{self, answer, question};
+use orbit_raft::{Environment, Group, Leadership, MembershipError, NodeId, PeerAddress};
+use tokio::time::Instant;
+
+use super::members::{self, Nodes};
+use super::planner::{self, Move, View, belongs_to};
+use super::{Cluster, health_monitor};
+use crate::error::Result;
+
+/// How often a group is looked at.
+const LOOK: Duration = Duration::from_millis(500);
+/// How long a node leads before it gives a leadership back to where it belongs.
+const SETTLED: Duration = Duration::from_secs(3);
+/// After an offer that was not taken up the next one waits.
+const OFFER_AGAIN: Duration = Duration::from_secs(5);
+/// … and after one of a node that is not well.
+const OFFER_AWAY_AGAIN: Duration = Duration::from_secs(1);
+/// After so long without a leader a node stands for election though it is not well: it may be the only one that can,
+/// because the others lack entries that it has.
+const MISSED_FOR: Duration = Duration::from_secs(3);
+/// A change of the members is waited for so long.
+const CHANGE_WAIT: Duration = Duration::from_secs(5);
+/// A node that does not answer within this is not offered anything.
+const ANSWER_WAIT: Duration = Duration::from_millis(500);
+
+/// Looks after a group for ever; dropped with the node.
+pub(super) async fn run<E: Environment>(cluster: Arc<Cluster<E>>, group: Group<E>) {
+    let mut rebalancer =
+        Rebalancer { group, leads_since: None, offer_at: Instant::now(), missed_since: None, offers: 0 };
+    loop {
+        tokio::time::sleep(LOOK).await;
+        if let Err(error) = rebalancer.look(&cluster).await {
+            let group = rebalancer.group.id();
+            tracing::warn!(%group, %error, "membership change failed; retrying");
+        }
+    }
+}
+
+struct Rebalancer<E: Environment> {
+    group: Group<E>,
+    leads_since: Option<Instant>,
+    offer_at: Instant,
+    /// Since when no leader is known that lives.
+    missed_since: Option<Instant>,
+    /// How often it was offered away.
+    offers: usize,
+}
+
+impl<E: Environment> Rebalancer<E> {
+    async fn look(&mut self, cluster: &Cluster<E>) -> Result<()> {
+        let stands = self.stands_for_election(cluster);
+        self.group.stand_for_election(stands);
+        // Also one that was chosen and does not lead yet, because it waits until others agree with its clock.
+        let chosen = self.group.status().leader == Some(cluster.peers.me);
+        let (conditions, now) = (&cluster.peers.conditions, Instant::now());
+        let leads_on = || conditions.own().is_healthy() || conditions.is_needed(&self.group.status().voters, now);
+        if chosen && now >= self.offer_at && !leads_on() {
+            self.offer_away(cluster).await;
+        }
+        if !matches!(*self.group.leadership().borrow(), Leadership::Leader { .. }) {
+            let led = self.leads_since.take().is_some();
+            cluster.holds.not_leader(self.group.id().get(), led, Instant::now());
+            return Ok(());
+        }
+        let since = *self.leads_since.get_or_insert_with(Instant::now);
+        let nodes = members::nodes(cluster.meta())?;
+        let roll = cluster.roll(&nodes);
+        if roll.present.is_empty() {
+            return Ok(());
+        }
+        if self.is_reached_elsewhere(&nodes).await {
+            return Ok(());
+        }
+        let me = cluster.peers.me;
+        let held = cluster.holds.remaining(self.group.id().get(), Instant::now()).is_some();
+        let view = View { leader: Some(me), held, ..View::of(self.group.id(), &self.group.status()) };
+        let Some(step) = planner::next(&view, &roll) else { return Ok(()) };
+        if let Some(reason) = &step.waits_for {
+            tracing::debug!(group = %self.group.id(), what = ?step.what, reason, "a move waits");
+            return Ok(());
+        }
+        match step.what {
+            Move::Learn(node) => {
+                let Some(record) = nodes.get(&node) else { return Ok(()) };
+                tracing::info!(group = %self.group.id(), %node, name = record.name, "adding a learner");
+                self.done(self.group.add_learner(node, PeerAddress(record.address.clone()))).await;
+            }
+            Move::Remove(node) => self.done(self.group.remove_learners(BTreeSet::from([node]))).await,
+            // One that goes does not wait.
+            Move::Lead(to) if !roll.present.contains(&me) || since.elapsed() >= SETTLED => {
+                if Instant::now() >= self.offer_at {
+                    self.give_back(cluster, to).await;
+                }
+            }
+            // Replication sees to it.
+            Move::Lead(_) | Move::CatchUp(..) => {}
+            Move::Vote(_) | Move::StopVoting(_) | Move::Finish(_) => {
+                // A majority that is not there any more could not take the change back.
+                let answering = cluster.answering(nodes.keys().copied()).await;
+                if let Some(voters) = planner::next_voters(&view, &roll, answering) {
+                    tracing::info!(group = %self.group.id(), ?voters, "changing voters");
+                    self.done(self.group.change_voters(voters)).await;
+                }
+            }
+        }
+        Ok(())
+    }
+
+    /// Tells the group where its members are reached now; false if it knows.
+    async fn is_reached_elsewhere(&self, nodes: &Nodes) -> bool {
+        let (known, present) = (self.group.members(), members::present(nodes));
+        let moved = present.iter().map(|(node, record)| (*node, PeerAddress(record.address.clone())));
+        let is_news = |(node, address): &(NodeId, PeerAddress)| known.get(node).is_some_and(|known| known != address);
+        let moved: BTreeMap<_, _> = moved.filter(is_news).collect();
+        if moved.is_empty() {
+            return false;
+        }
+        tracing::info!(group = %self.group.id(), ?moved, "updating member addresses");
+        self.done(self.group.set_addresses(moved)).await;
+        true
+    }
+
+    fn stands_for_election(&mut self, cluster: &Cluster<E>) -> bool {
+        let (conditions, status, now) = (&cluster.peers.conditions, self.group.status(), Instant::now());
+        let lives = |leader| leader == cluster.peers.me || conditions.of(leader, now).is_some();
+        self.missed_since = match status.leader.is_some_and(lives) {
+            true => None,
+            false => Some(self.missed_since.unwrap_or(now)),
+        };
+        let missed = self.missed_since.is_some_and(|since| now.saturating_duration_since(since) >= MISSED_FOR);
+        conditions.own().is_healthy()
+            || missed
+            || conditions.is_needed(&status.voters, now)
+            || conditions.well_others(&status.voters, now).is_empty()
+    }
+
+    /// Offers the leadership to voters that are well, one after the other, first to the one to which it belongs.
+    async fn offer_away(&mut self, cluster: &Cluster<E>) {
+        let (view, now) = (View::of(self.group.id(), &self.group.status()), Instant::now());
+        let voters = view.voters();
+        let mut well = cluster.peers.conditions.well_others(&voters, now);
+        well.retain(|node| view.has_caught_up(*node));
+        let first = belongs_to(view.group, &voters, &cluster.peers.conditions.unwell(&voters, now));
+        let turn = well.iter().position(|node| Some(*node) == first).unwrap_or(0) + self.offers;
+        let Some(to) = well.iter().nth(turn % well.len().max(1)).copied() else { return };
+        self.offers = self.offers.wrapping_add(1);
+        self.offer(to).await;
+        self.offer_at = Instant::now() + OFFER_AWAY_AGAIN;
+    }
+
+    /// Makes a change. A node that does not answer holds nobody up: whoever leads by then looks again, and finishes
+    /// what is half done.
+    async fn done(&self, change: impl Future<Output = Result<(), MembershipError>>) {
+        match tokio::time::timeout(CHANGE_WAIT, change).await {
+            Ok(Ok(())) => {}
+            Ok(Err(error)) => {
+                tracing::info!(group = %self.group.id(), %error, "membership change failed");
+            }
+            Err(_) => tracing::info!(group = %self.group.id(), "membership change timed out"),
+        }
+    }
+
+    /// Gives the leadership to another node, if that is well.
+    async fn give_back(&mut self, cluster: &Cluster<E>, to: NodeId) {
+        let question = question::What::Standing(node::Standing::default());
+        let answer = tokio::time::timeout(ANSWER_WAIT, cluster.peers.ask(to, question)).await;
+        if let Ok(Ok(answer::What::Standing(standing))) = answer
+            && health_monitor::told(&standing).is_healthy()
+        {
+            self.offer(to).await;
+        } else {
+            self.offer_at = Instant::now() + OFFER_AGAIN;
+        }
+    }
+
+    async fn offer(&mut self, to: NodeId) {
+        self.offer_at = Instant::now() + OFFER_AGAIN;
+        tracing::info!(group = %self.group.id(), %to, "transferring leadership");
+        // Whether it is taken up shows in the leadership.
+        let _ = self.group.transfer_leadership(to).await;
+    }
+}

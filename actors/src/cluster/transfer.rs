@@ -1,0 +1,217 @@
+//! An operator gives a leadership to a voter, and that voter keeps it for a while.
+//!
+//! ```text
+//!   any node ─▶ the leader: does it vote, has it caught up? ─▶ the voter: is it well? it notes that it keeps it
+//!                      └─▶ proposals wait for a moment, the voter is asked to lead ─▶ who leads now?
+//! ```
+//!
+//! What is kept is a note of the node that leads: it goes with the leadership. Whoever leads next gives it to whom it
+//! belongs.
+
+use std::collections::BTreeMap;
+use std::sync::{Mutex, PoisonError};
+use std::time::Duration;
+
+use orbit_proto::node::{self, answer, question};
+use orbit_raft::{Environment, Group, Leadership, NodeId};
+use tokio::time::Instant;
+
+use super::membership::MOVE_WAIT;
+use super::plan::shard as shard_of_group;
+use super::planner::{View, named};
+use super::{Cluster, members};
+use crate::api::Transferred;
+use crate::error::{Code, Error, Result};
+use crate::failure::unexpected_response;
+use crate::peer::RpcError;
+use crate::settings::millis;
+
+/// The longest time for which a leadership is kept.
+const HOLD_MAX: Duration = Duration::from_secs(7 * 24 * 3600);
+/// A node that noted to keep a leadership, and does not get it within this, forgets it.
+const COMES_WITHIN: Duration = Duration::from_secs(10);
+/// Where it was led until a moment ago, and what was noted since then is about the next time.
+const NOTED_BEFORE: Duration = Duration::from_secs(1);
+/// How long is waited for whoever leads next.
+const LEADS_WITHIN: Duration = Duration::from_secs(2);
+
+#[derive(Clone, Copy, Debug)]
+struct Hold {
+    noted: Instant,
+    until: Instant,
+}
+
+/// Leaderships that this node keeps, by group.
+#[derive(Debug, Default)]
+pub(super) struct Holds(Mutex<BTreeMap<u16, Hold>>);
+
+impl Holds {
+    fn with<R>(&self, use_it: impl FnOnce(&mut BTreeMap<u16, Hold>) -> R) -> R {
+        use_it(&mut self.0.lock().unwrap_or_else(PoisonError::into_inner))
+    }
+
+    fn note(&self, group: u16, hold: Duration, now: Instant) {
+        self.with(|holds| holds.insert(group, Hold { noted: now, until: now + hold }));
+    }
+
+    /// For how much longer this node keeps the leadership of a group.
+    pub(super) fn remaining(&self, group: u16, now: Instant) -> Option<Duration> {
+        let until = self.with(|holds| holds.get(&group).map(|hold| hold.until))?;
+        Some(until.saturating_duration_since(now)).filter(|remaining| !remaining.is_zero())
+    }
+
+    /// This node does not lead a group, and may have led it until now.
+    pub(super) fn not_leader(&self, group: u16, led: bool, now: Instant) {
+        self.with(|holds| {
+            let limit = if led { NOTED_BEFORE } else { COMES_WITHIN };
+            let over = |hold: &Hold| now.saturating_duration_since(hold.noted) > limit;
+            if holds.get(&group).is_some_and(over) {
+                holds.remove(&group);
+            }
+        });
+    }
+}
+
+fn refused<T>(message: String) -> Result<T> {
+    Err(Error::new(Code::InvalidRequest, message))
+}
+
+impl<E: Environment> Cluster<E> {
+    /// Implements `Engine::transfer`.
+    pub(crate) async fn transfer(&self, shard: Option<u32>, to: u64, hold: Duration) -> Result<Transferred> {
+        if hold > HOLD_MAX {
+            return refused(format!("a leadership is kept for at most {} ms", millis(HOLD_MAX)));
+        }
+        let group = match shard {
+            None => self.meta().clone(),
+            Some(number) => {
+                let found = self.router.local_shards().get(number as usize).map(|shard| shard.context.group.clone());
+                let count = self.router.local_shards().len();
+                let none = || format!("there is no shard {number}; the shards are 0 to {}", count.saturating_sub(1));
+                found.ok_or_else(|| Error::new(Code::NotFound, none()))?
+            }
+        };
+        let question = node::Transfer { group: u32::from(group.id().get()), to, hold_ms: millis(hold) };
+        let until = Instant::now() + self.peers.patience();
+        loop {
+            if matches!(*group.leadership().borrow(), Leadership::Leader { .. }) {
+                match self.hand_over(&group, question).await {
+                    Err(error) if error.code == Code::NoLeader => {}
+                    from => return from.map(|from| transferred(&question, from)),
+                }
+            } else if let Some(leader) = self.peers.leader(&group) {
+                match self.peers.ask(leader, question::What::Transfer(question)).await {
+                    Ok(answer::What::Done(_)) => return Ok(transferred(&question, leader)),
+                    Ok(_) => return Err(unexpected_response()),
+                    Err(RpcError::Fault(error)) if error.code != Code::NoLeader => return Err(error),
+                    Err(RpcError::Unknown) => {
+                        let message = "the leader did not respond; check `orbit cluster plan` and retry";
+                        return Err(Error::new(Code::OutcomeUnknown, message));
+                    }
+                    Err(_) => {}
+                }
+            }
+            self.peers.another_leader(&group, until).await?;
+        }
+    }
+}
+
+fn transferred(question: &node::Transfer, from: NodeId) -> Transferred {
+    // There are no more groups than a u16 holds.
+    let shard = shard_of_group(question.group as u16);
+    Transferred { shard, from: from.0, to: question.to, hold_ms: question.hold_ms }
+}
+
+impl<E: Environment> Cluster<E> {
+    /// Of the leader of a group: to let another voter lead. Of that voter: to keep it.
+    pub(crate) async fn answer_transfer(&self, group: &Group<E>, question: node::Transfer) -> Result<node::Done> {
+        let to_this = NodeId(question.to) == self.peers.me;
+        if !to_this || matches!(*group.leadership().borrow(), Leadership::Leader { .. }) {
+            return self.hand_over(group, question).await.map(|_| node::Done {});
+        }
+        self.keep(group, question).map(|()| node::Done {})
+    }
+
+    /// Notes that this node keeps a leadership that it has or is about to get.
+    fn keep(&self, group: &Group<E>, question: node::Transfer) -> Result<()> {
+        if !self.peers.conditions.own().is_healthy() {
+            let me = self.peers.me;
+            return refused(format!(
+                "node {me} is unhealthy or leaving and cannot become leader; `orbit cluster` shows its disk and clock"
+            ));
+        }
+        let hold = Duration::from_millis(question.hold_ms).min(HOLD_MAX);
+        self.holds.note(group.id().get(), hold, Instant::now());
+        Ok(())
+    }
+
+    /// Hands a group that is led here over to a voter. Answers who led it before.
+    async fn hand_over(&self, group: &Group<E>, question: node::Transfer) -> Result<NodeId> {
+        let (me, to) = (self.peers.me, NodeId(question.to));
+        if !members::present(&members::nodes(self.meta())?).contains_key(&to) {
+            let voters: Vec<_> = group.status().voters.into_iter().map(|node| node.0).collect();
+            return refused(format!("there is no node {to}; on {} vote nodes {voters:?}", named(group.id().get())));
+        }
+        if !matches!(*group.leadership().borrow(), Leadership::Leader { .. }) {
+            return Err(Error::new(Code::NoLeader, "this node no longer leads the shard; retry the request"));
+        }
+        let view = View { leader: Some(me), ..View::of(group.id(), &group.status()) };
+        may_lead(&view, to)?;
+        if to == me {
+            return self.keep(group, question).map(|()| me);
+        }
+        let asked = self.peers.ask(to, question::What::Transfer(question));
+        match tokio::time::timeout(MOVE_WAIT, asked).await {
+            Ok(Ok(answer::What::Done(_))) => {}
+            Ok(Err(RpcError::Fault(error))) => return Err(error),
+            Ok(_) | Err(_) => return refused(format!("node {to} does not answer; nothing was done")),
+        }
+        tracing::info!(group = %group.id(), %to, hold_ms = question.hold_ms, "an operator transfers a leadership");
+        // Whether it is taken up shows in the leadership.
+        let _ = group.transfer_leadership(to).await;
+        let known = group.wait_for(|now| now.leader.is_some_and(|leader| leader != me));
+        match tokio::time::timeout(LEADS_WITHIN, known).await {
+            Ok(Some(status)) if status.leader == Some(to) => Ok(me),
+            _ => {
+                let message = format!("node {to} did not take the leadership of {}", named(group.id().get()));
+                Err(Error::new(Code::Overloaded, message))
+            }
+        }
+    }
+}
+
+/// Whether a node may be given a group.
+fn may_lead(view: &View, to: NodeId) -> Result<()> {
+    let named = named(view.group);
+    if !view.majorities.iter().all(|voters| voters.contains(&to)) {
+        let voters: Vec<_> = view.voters().into_iter().map(|node| node.0).collect();
+        return refused(format!("node {to} does not vote on {named}; nodes {voters:?} do"));
+    }
+    if !view.has_caught_up(to) {
+        let missing = view.missing(to);
+        return refused(format!("node {to} lacks {missing} entries of {named}; wait until it has caught up"));
+    }
+    Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn what_is_held_ends_with_the_leadership_or_its_time_or_if_it_never_comes() {
+        let (holds, now) = (Holds::default(), Instant::now());
+        let later = |seconds| now + Duration::from_secs(seconds);
+        holds.note(3, Duration::from_secs(60), now);
+        assert_eq!(holds.remaining(3, later(20)), Some(Duration::from_secs(40)));
+        assert_eq!(holds.remaining(3, later(60)), None);
+        assert_eq!(holds.remaining(4, now), None);
+        holds.not_leader(3, false, later(5));
+        assert!(holds.remaining(3, later(5)).is_some(), "it may still come");
+        holds.not_leader(3, true, later(6));
+        assert_eq!(holds.remaining(3, later(6)), None, "it was led, and is no more");
+        holds.note(3, Duration::from_secs(60), now);
+        holds.not_leader(3, false, later(11));
+        assert_eq!(holds.remaining(3, later(11)), None, "it never came");
+    }
+}

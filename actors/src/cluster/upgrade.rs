@@ -1,0 +1,113 @@
+//! Raising the format of the cluster: from then on older versions cannot read what is written.
+
+use orbit_proto::engine::ClusterRecord;
+use orbit_proto::node::{Standing, StandingAnswer, answer, question};
+use orbit_proto::store::precondition::Check;
+use orbit_proto::store::{Precondition, RowEquals};
+use orbit_raft::plant::{Plant, planted};
+use orbit_raft::{Environment, Knows, NodeId, Part};
+
+use super::members::{self, Nodes};
+use super::membership::MOVE_WAIT;
+use super::{Cluster, bootstrap};
+use crate::error::{Code, Error, Result};
+use crate::failure::of_storage;
+use crate::format;
+use crate::storage::table;
+
+/// What applying does not look at: it tells a reader of a log what a part is.
+const PART_FORMAT: u32 = 8;
+
+/// What became of a raise.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct FormatUpgrade {
+    /// The format before.
+    pub from: u32,
+    /// The format after, or what it would be.
+    pub to: u32,
+    /// Whether this call raised it.
+    pub raised: bool,
+}
+
+/// What a raise is asked for.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum UpgradeMode {
+    /// To be done.
+    Do,
+    /// To say whether it would be done.
+    Try,
+}
+
+impl<E: Environment> Cluster<E> {
+    /// Implements `Engine::upgrade_format`.
+    pub(crate) async fn upgrade_format(&self, mode: UpgradeMode) -> Result<FormatUpgrade> {
+        let knows = &self.settings.knows;
+        let meta = self.meta();
+        self.peers.read_index(meta, None).await?;
+        let record = bootstrap::read(meta, knows)?.ok_or_else(|| of_storage("the cluster record is missing"))?;
+        let (from, to) = (format::format_of(&record), knows.format);
+        if from >= to {
+            return Ok(FormatUpgrade { from, to: from, raised: false });
+        }
+        let (nodes, next) = (members::nodes(meta)?, format::newest(record.shards, knows));
+        if !planted(Plant::RaisedUnasked) {
+            self.all_know(&nodes, &next).await?;
+        }
+        if mode == UpgradeMode::Try {
+            return Ok(FormatUpgrade { from, to, raised: false });
+        }
+        let applied = self.peers.propose(meta, "", vec![part(&record, &nodes, &next)]).await?;
+        if applied != [true] {
+            let message = "conflict with a concurrent membership change; retry the request";
+            return Err(Error::new(Code::NoLeader, message));
+        }
+        tracing::info!(from, to, since = next.format_since, "cluster format upgraded");
+        self.peers.read_index(meta, None).await?;
+        self.formats.learn(&next);
+        Ok(FormatUpgrade { from, to, raised: true })
+    }
+
+    /// Refuses unless each member answers and knows what the cluster is to be.
+    async fn all_know(&self, nodes: &Nodes, next: &ClusterRecord) -> Result<()> {
+        let names = nodes.iter().map(|(node, record)| (*node, record.name.as_str()));
+        let names: std::collections::BTreeMap<_, _> = names.collect();
+        let members = self.groups().flat_map(|group| group.members().into_keys());
+        let present = nodes.iter().filter(|(_, record)| record.left_at_ms.is_none()).map(|(node, _)| *node);
+        let all: std::collections::BTreeSet<NodeId> = members.chain(present).collect();
+        let asked = all.iter().filter(|node| **node != self.peers.me).map(|node| async {
+            let asked = self.peers.ask(*node, question::What::Standing(Standing::default()));
+            (*node, tokio::time::timeout(MOVE_WAIT, asked).await)
+        });
+        for (node, answer) in futures::future::join_all(asked).await {
+            let who = format!("node {node} {:?}", names.get(&node).copied().unwrap_or("unknown"));
+            let Ok(Ok(answer::What::Standing(standing))) = answer else {
+                let message = format!(
+                    "{who} is unreachable, so its support for format {} cannot be verified: start it, or remove it \
+                     with `orbit leave --node {node} --lost`",
+                    next.format
+                );
+                return Err(Error::new(Code::ClusterFormat, message));
+            };
+            if let Some(error) = format::lacks(&who, &known(standing), next) {
+                return Err(error);
+            }
+        }
+        Ok(())
+    }
+}
+
+fn known(standing: StandingAnswer) -> Knows {
+    Knows { version: standing.version, format: standing.format, rules: standing.rules }
+}
+
+/// Stands only if the members are still those that were asked, and no other has been given a number meanwhile.
+fn part(record: &ClusterRecord, nodes: &Nodes, next: &ClusterRecord) -> Part {
+    let cluster = Check::RowEquals(RowEquals { key: table::cluster().into(), value: format::encode(record) });
+    let checks = std::iter::once(cluster).chain(members::unchanged(nodes));
+    Part {
+        kind: PART_FORMAT,
+        preconditions: checks.map(|check| Precondition { check: Some(check) }).collect(),
+        writes: vec![table::put(table::cluster(), format::encode(next))],
+        ..Part::default()
+    }
+}

@@ -1,0 +1,344 @@
+//! Checking the cluster while it works: each shard as of one entry of its log.
+//!
+//! ```text
+//!   marks of the receivers ─▶ all replicas watch ─▶ a mark is proposed ─▶ own replica: walk ─▶ what only later
+//!                                                                         all replicas: hash    looks can say
+//! ```
+//!
+//! This node reads its own replica, which is as good as the leader's: the moment is behind an entry that was proposed
+//! after the check began. Whether the replicas are alike, their hashes say. Nothing is read under a lock or on a thread
+//! of the runtime, and there is a pause after each piece.
+
+use std::collections::BTreeMap;
+use std::sync::{Arc, Weak};
+use std::time::Duration;
+
+use futures::future::join_all;
+use orbit_proto::engine::NodeRecord;
+use orbit_proto::node::{HashReplica, ReplicaAnswer, WatchReplica, answer, question};
+use orbit_raft::state_store::{Mark, Moment};
+use orbit_raft::{Environment, Group, NodeId};
+use tokio::time::Instant;
+use uuid::Uuid;
+
+use super::replica_hash::{self, MARK_WAIT, PAUSE};
+use super::{At, Findings, Rule, Walk, messages};
+use crate::api::{CheckReport, ReplicaCheck, ShardCheck};
+use crate::cluster::members;
+use crate::error::{Code, Error, Result};
+use crate::failure::{of_storage, shutting_down, unexpected_response};
+use crate::id::shard_of;
+use crate::peer::RpcError;
+use crate::random::RandomSource;
+use crate::routing::{Router, ShardClient};
+use crate::storage::awaited::Awaited;
+use crate::storage::table::Number;
+
+/// How long another node may take to say that it watches.
+const WATCH_WAIT: Duration = Duration::from_secs(2);
+/// How long a replica that does not come nearer to the entry is waited for.
+const BEHIND_WAIT: Duration = Duration::from_secs(5);
+/// Between two looks at what comes about at last.
+const LOOK_AGAIN: Duration = Duration::from_millis(50);
+/// How long a message that has arrived may still lie in the outbox: the receiver has answered, and the sender has to
+/// commit that it goes.
+const LINGER_WAIT: Duration = Duration::from_secs(10);
+/// Units that wait for other executions which are followed at a time.
+const FOLLOWED: usize = 256;
+
+/// Another node, and why its replica is not compared, if that is known.
+struct Other {
+    node: NodeId,
+    name: String,
+    not_compared: Option<String>,
+}
+
+/// A replica as far as it is known.
+struct Seen {
+    node: NodeId,
+    name: String,
+    hash: std::result::Result<u128, String>,
+}
+
+/// Runs the consistency checks that this node is asked for, one at a time.
+pub(crate) struct Checker<E: Environment> {
+    /// Weak, so that a long check does not delay shutdown.
+    router: Weak<Router<E>>,
+    random: RandomSource,
+    in_progress: tokio::sync::Mutex<()>,
+}
+
+impl<E: Environment> Checker<E> {
+    pub(crate) fn new(router: &Arc<Router<E>>, random: RandomSource) -> Self {
+        Self { router: Arc::downgrade(router), random, in_progress: tokio::sync::Mutex::default() }
+    }
+
+    fn router(&self) -> Result<Arc<Router<E>>> {
+        self.router.upgrade().ok_or_else(shutting_down)
+    }
+
+    /// Checks one shard, or all of them.
+    pub(crate) async fn check(&self, shard: Option<u16>) -> Result<CheckReport> {
+        let router = self.router()?;
+        let busy =
+            |_| Error::new(Code::Overloaded, "a check is already running on this node; wait, or use another node");
+        let _alone = self.in_progress.try_lock().map_err(busy)?;
+        let count = router.shard_count();
+        if let Some(shard) = shard.filter(|shard| *shard >= count) {
+            let message = format!("there is no shard {shard}; the shards are 0 to {}", count - 1);
+            return Err(Error::new(Code::NotFound, message));
+        }
+        let meta = router.definitions.meta().clone();
+        router.peers.read_index(&meta, None).await?;
+        let nodes = members::present(&members::nodes(&meta)?);
+        // What is going away must not wait for this.
+        drop((router, meta));
+        let mut report = CheckReport::default();
+        for number in shard.map_or(0..count, |shard| shard..shard + 1) {
+            let checked = self.check_shard((number, count), &nodes).await?;
+            report.findings_total += checked.findings_total;
+            report.shards.push(checked);
+        }
+        Ok(report)
+    }
+
+    async fn check_shard(&self, shard: (u16, u16), nodes: &BTreeMap<NodeId, NodeRecord>) -> Result<ShardCheck> {
+        let (number, _) = shard;
+        let marks = self.marks_of(number).await?;
+        let mark = Mark::new(Uuid::from_bytes((self.random.0)()));
+        let (moment, others) = self.moment(number, &mark, nodes).await?;
+        let mut walk = Walk::new(shard).with_marks(marks);
+        while self.piece(&moment, &mut walk).await? {
+            tokio::time::sleep(PAUSE).await;
+        }
+        let index = moment.at().index;
+        let (rows, hash) = replica_hash::hash(&moment).await?;
+        let group = self.shard_at(number)?.replica_to_scan();
+        for lost in group.lost_writes(&moment).await.map_err(of_storage)? {
+            let (id, place) = (String::from_utf8_lossy(&lost.execution_id), format!("log entry {}", lost.index));
+            walk.findings.add(Rule::LostWrite, At::id(&id), place, "its events are missing", "all applied events");
+        }
+        drop((group, moment));
+        self.look_at_post(number, &mut walk).await?;
+        let me = self.router()?.peers.me;
+        let name = nodes.get(&me).map_or_else(String::new, |record| record.name.clone());
+        let mut seen = vec![Seen { node: me, name, hash: Ok(hash) }];
+        for other in others {
+            let group = self.shard_at(number)?.replica_to_scan().id().get();
+            seen.push(self.seen(other, (group, &mark), index).await?);
+        }
+        seen.sort_by_key(|one| one.node);
+        compare(&seen, &mut walk.findings);
+        let replica = |one: Seen| ReplicaCheck {
+            node: one.node.0,
+            name: one.name,
+            hash: one.hash.as_ref().ok().map(|hash| format!("{hash:032x}")),
+            not_compared: one.hash.err(),
+        };
+        let Walk { findings, executions, runs, events, .. } = walk;
+        Ok(ShardCheck {
+            shard: number,
+            node: me.0,
+            index,
+            executions,
+            runs,
+            events,
+            rows,
+            findings: findings.listed,
+            findings_total: findings.total,
+            replicas: seen.into_iter().map(replica).collect(),
+        })
+    }
+
+    fn shard_at(&self, number: u16) -> Result<ShardClient<E>> {
+        Ok(self.router()?.shard_at(number))
+    }
+
+    /// What the slots of all shards have received from one.
+    async fn marks_of(&self, source: u16) -> Result<BTreeMap<u16, Number>> {
+        let (count, mut marks) = (self.router()?.shard_count(), BTreeMap::new());
+        for number in 0..count {
+            marks.extend(self.shard_at(number)?.inbox_numbers(source).await?);
+        }
+        Ok(marks)
+    }
+
+    /// Has the replicas watch for a mark and proposes it; the own replica behind it.
+    async fn moment(
+        &self,
+        number: u16,
+        mark: &Mark,
+        nodes: &BTreeMap<NodeId, NodeRecord>,
+    ) -> Result<(Moment<E::StateDisk>, Vec<Other>)> {
+        let router = self.router()?;
+        let group = &router.shard_at(number).replica_to_scan();
+        let watched = group.watch(mark).map_err(|error| Error::new(Code::Overloaded, error.to_string()))?;
+        let others = nodes.iter().filter(|(node, _)| **node != router.peers.me);
+        let others = join_all(others.map(|(node, record)| watch(&router, *node, record, group, mark))).await;
+        match router.peers.propose(group, "", vec![mark.part()]).await {
+            // It may come all the same, and then it is as good.
+            Err(error) if error.code != Code::OutcomeUnknown => return Err(error),
+            _ => {}
+        }
+        drop(router);
+        let moment = tokio::time::timeout(MARK_WAIT, watched.taken()).await;
+        let behind = |_| Error::new(Code::NoLeader, "this node lags too far behind to check; use another node");
+        Ok((moment.map_err(behind)?.ok_or_else(|| of_storage("the replica cannot be held"))?, others))
+    }
+
+    /// A piece of the walk, and what it led to at other shards. Returns whether there is more.
+    async fn piece(&self, moment: &Moment<E::StateDisk>, walk: &mut Walk) -> Result<bool> {
+        let definitions = self.router()?.definitions.clone();
+        let mut so_far = std::mem::replace(walk, Walk::new((0, 1)));
+        let (so_far, more) = moment
+            .read(move |reader| {
+                let more = so_far.piece(reader, &definitions);
+                (so_far, more)
+            })
+            .await
+            .map_err(of_storage)?;
+        *walk = so_far;
+        let more = more?;
+        let awaited = std::mem::take(&mut walk.awaited);
+        for some in awaited.chunks(FOLLOWED) {
+            self.follow(some, &mut walk.findings).await?;
+        }
+        Ok(more)
+    }
+
+    /// Follows units that wait to those that they wait for: see [`crate::storage::awaited`].
+    async fn follow(&self, awaited: &[Awaited], findings: &mut Findings) -> Result<()> {
+        let count = self.router()?.shard_count();
+        let mut by_shard: BTreeMap<u16, Vec<Awaited>> = BTreeMap::new();
+        for one in awaited {
+            by_shard.entry(shard_of(&one.other, count)).or_default().push(one.clone());
+        }
+        for (number, suspects) in by_shard {
+            for one in self.shard_at(number)?.unanswered(suspects).await? {
+                if self.router()?.shard(&one.id).still_waits(&one).await? {
+                    let found = format!("attempt {} waits for {}, which knows nothing of it", one.attempt, one.other);
+                    let expected = "a child that runs, or an answer on its way";
+                    findings.add(Rule::Awaited, At::run(&one.id, one.run), &one.unit, found, expected);
+                }
+            }
+        }
+        Ok(())
+    }
+
+    /// What of outbox and inbox only later looks can say: see [`crate::consistency::messages`].
+    async fn look_at_post(&self, number: u16, walk: &mut Walk) -> Result<()> {
+        for (source, (mark, slot)) in std::mem::take(&mut walk.post.received) {
+            let applied = self.shard_at(source)?.applied_index().await?;
+            let received = messages::index_of(&mark);
+            if received > applied {
+                let found = format!("a message that entry {received} of shard {source} numbered has come");
+                let expected = format!("at most entry {applied}, the last one there");
+                walk.findings.add(Rule::Inbox, At::SHARD, format!("mark of slot {slot}"), found, expected);
+            }
+        }
+        let mut lingering = std::mem::take(&mut walk.post.lingering);
+        let until = Instant::now() + LINGER_WAIT;
+        loop {
+            lingering = self.shard_at(number)?.existing_keys(lingering).await?;
+            if lingering.is_empty() || Instant::now() >= until {
+                break;
+            }
+            tokio::time::sleep(LOOK_AGAIN).await;
+        }
+        for key in lingering {
+            let place = format!("outbox {}", key.escape_ascii());
+            let expected = "no row: its receiver has noted this message, or a later one, as received";
+            walk.findings.add(Rule::Outbox, At::SHARD, place, "a message that does not go", expected);
+        }
+        Ok(())
+    }
+
+    /// Asks another node for the hash of its replica until it has it, or does not come to it.
+    async fn seen(&self, other: Other, (group, mark): (u16, &Mark), index: u64) -> Result<Seen> {
+        let Other { node, name, not_compared } = other;
+        if let Some(why) = not_compared {
+            return Ok(Seen { node, name, hash: Err(why) });
+        }
+        let (mut last, mut patience) = (0, Instant::now() + BEHIND_WAIT);
+        let hash = loop {
+            let peers = self.router()?.peers.clone();
+            let question = HashReplica { group: u32::from(group), mark: mark.to_bytes() };
+            let ask = peers.ask(node, question::What::HashReplica(question));
+            let answered = match tokio::time::timeout(WATCH_WAIT, ask).await {
+                Ok(answered) => answered.map_err(|error| why(&error)).and_then(replica),
+                Err(_) => Err("it does not answer".to_owned()),
+            };
+            match answered {
+                Ok(ReplicaAnswer { hash: Some(hash), index: Some(at), .. }) if at == index => {
+                    break hash.as_ref().try_into().map(u128::from_be_bytes).map_err(|_| "it gave no hash".to_owned());
+                }
+                Ok(ReplicaAnswer { hash: Some(_), index, .. }) => {
+                    break Err(format!("it was held at index {}", index.unwrap_or_default()));
+                }
+                // It is hashed, and comes to its end.
+                Ok(ReplicaAnswer { index: Some(_), .. }) => patience = Instant::now() + BEHIND_WAIT,
+                Ok(ReplicaAnswer { applied, .. }) if applied > last => {
+                    (last, patience) = (applied, Instant::now() + BEHIND_WAIT);
+                }
+                Ok(_) if Instant::now() >= patience => break Err(format!("it is at index {last}")),
+                Err(why) if Instant::now() >= patience => break Err(why),
+                _ => {}
+            }
+            tokio::time::sleep(LOOK_AGAIN).await;
+        };
+        Ok(Seen { node, name, hash })
+    }
+}
+
+/// Asks another node to watch for a mark.
+async fn watch<E: Environment>(
+    router: &Router<E>,
+    node: NodeId,
+    record: &NodeRecord,
+    group: &Group<E>,
+    mark: &Mark,
+) -> Other {
+    let question = WatchReplica { group: u32::from(group.id().get()), mark: mark.to_bytes() };
+    let ask = router.peers.ask(node, question::What::WatchReplica(question));
+    let not_compared = match tokio::time::timeout(WATCH_WAIT, ask).await {
+        Ok(Ok(_)) => None,
+        Ok(Err(error)) => Some(why(&error)),
+        Err(_) => Some("it does not answer".to_owned()),
+    };
+    Other { node, name: record.name.clone(), not_compared }
+}
+
+fn why(error: &RpcError) -> String {
+    match error {
+        RpcError::Fault(error) if error.code == Code::InvalidRequest => "it is of an older release".to_owned(),
+        RpcError::Fault(error) => error.message.clone(),
+        RpcError::NotAsked | RpcError::Unknown => "it does not answer".to_owned(),
+    }
+}
+
+fn replica(answer: answer::What) -> std::result::Result<ReplicaAnswer, String> {
+    match answer {
+        answer::What::Replica(replica) => Ok(replica),
+        _ => Err(unexpected_response().message),
+    }
+}
+
+/// Whoever has another hash than most is told; where as many have each, all of them are.
+fn compare(seen: &[Seen], findings: &mut Findings) {
+    let mut holders: BTreeMap<u128, usize> = BTreeMap::new();
+    for hash in seen.iter().filter_map(|one| one.hash.as_ref().ok()) {
+        *holders.entry(*hash).or_default() += 1;
+    }
+    let most = holders.values().copied().max().unwrap_or_default();
+    let mut common = holders.iter().filter(|(_, count)| **count == most);
+    let right = common.next().map(|(hash, _)| *hash).filter(|_| common.next().is_none());
+    for one in seen {
+        let Ok(hash) = one.hash else { continue };
+        if holders.len() > 1 && right != Some(hash) {
+            let place = format!("node {} ({})", one.node, one.name);
+            let expected = right.map(|hash| format!("hash {hash:032x}, as most replicas have at this entry"));
+            let expected = expected.unwrap_or_else(|| "the same hash on all replicas at this entry".to_owned());
+            findings.add(Rule::Replicas, At::SHARD, place, format!("hash {hash:032x}"), expected);
+        }
+    }
+}

@@ -1,0 +1,60 @@
+//! Former names of public items. Enums and tuple structs are re-exported, because a type alias lacks their constructors.
+#![allow(missing_docs)]
+
+use orbit_raft::Environment;
+
+use crate::engine::{Engine, FormatUpgrade, UpgradeMode};
+use crate::error::{Error, Result};
+use crate::health::NodeHealth;
+
+#[deprecated(since = "0.5.0", note = "use `RandomSource`")]
+pub use crate::random::RandomSource as Dice;
+
+#[deprecated(since = "0.5.0", note = "use `health::NodeHealth`")]
+pub mod condition {
+    pub type Condition = crate::health::NodeHealth;
+}
+
+#[deprecated(since = "0.5.0", note = "use `engine::FormatUpgrade` and `engine::UpgradeMode`")]
+pub mod raise {
+    pub use crate::engine::UpgradeMode as Intent;
+    pub type Raised = crate::engine::FormatUpgrade;
+}
+
+pub(crate) mod membership {
+    use crate::cluster::join;
+    #[deprecated(since = "0.5.0", note = "use `respond_before_joining` and `seed_status`")]
+    pub use crate::cluster::join::{respond_before_joining as answer_alone, seed_status as neighbour};
+
+    #[deprecated(since = "0.5.0", note = "use `JoinResponse`")]
+    pub type Invitation = join::JoinResponse;
+    #[deprecated(since = "0.5.0", note = "use `SeedStatus`")]
+    pub type Neighbour = join::SeedStatus;
+}
+
+#[doc(hidden)]
+impl NodeHealth {
+    #[deprecated(since = "0.5.0", note = "use `is_healthy`")]
+    #[must_use]
+    pub fn is_well(&self) -> bool {
+        self.is_healthy()
+    }
+}
+
+#[doc(hidden)]
+impl<E: Environment> Engine<E> {
+    #[deprecated(since = "0.5.0", note = "use `health`")]
+    pub fn condition(&self) -> NodeHealth {
+        self.health()
+    }
+
+    #[deprecated(since = "0.5.0", note = "use `must_stop`")]
+    pub async fn outgrown(&self) -> Error {
+        self.must_stop().await
+    }
+
+    #[deprecated(since = "0.5.0", note = "use `upgrade_format`")]
+    pub async fn raise(&self, mode: UpgradeMode) -> Result<FormatUpgrade> {
+        self.upgrade_format(mode).await
+    }
+}

@@ -1,0 +1,270 @@
+//! Stories of several desks, each of a hand-over or a slot that got lost between them once.
+
+use orbit_raft::NodeId;
+
+use super::*;
+use crate::dispatch::{Demand, Elsewhere};
+
+const HOME: NodeId = NodeId(2);
+
+/// The others only write down what they are told.
+#[derive(Debug, Default)]
+struct Others {
+    fetched: Mutex<Vec<(NodeId, String, Vec<Slot>)>>,
+    lost: Mutex<Vec<(Token, UncertainReason)>>,
+}
+
+impl Elsewhere for Others {
+    fn fetch(&self, node: NodeId, session: Arc<str>, slots: Vec<Slot>) {
+        self.fetched.lock().unwrap().push((node, session.to_string(), slots));
+    }
+
+    fn take_back(&self, token: Token, reason: UncertainReason) {
+        self.lost.lock().unwrap().push((token, reason));
+    }
+
+    fn stop(&self, _: NodeId, _: Arc<str>, _: Token) {}
+
+    fn demand(&self) {}
+}
+
+impl Others {
+    fn lost(&self) -> Vec<(Token, UncertainReason)> {
+        std::mem::take(&mut self.lost.lock().unwrap())
+    }
+
+    /// The slots that were fetched, to which node.
+    fn fetched(&self) -> Vec<(NodeId, Slot)> {
+        let fetched = std::mem::take(&mut *self.fetched.lock().unwrap());
+        fetched.into_iter().flat_map(|(node, _, slots)| slots.into_iter().map(move |slot| (node, slot))).collect()
+    }
+}
+
+/// A dispatcher that is one of several, and leads nothing.
+fn one_of_several() -> (Dispatcher, Arc<Others>) {
+    let (dispatcher, others) = (Dispatcher::new(settings()), Arc::new(Others::default()));
+    dispatcher.join(others.clone());
+    (dispatcher, others)
+}
+
+fn demand(age: u64) -> Vec<Demand> {
+    vec![Demand { queue: queue("pay"), count: 1, oldest: order(age) }]
+}
+
+fn held(token: &Token, worker: &str) -> Held {
+    Held { token: token.clone(), worker_id: worker.into(), session: worker.into(), stop: false }
+}
+
+/// A session of another node, as that node introduces it.
+fn session(worker_id: &str, tokens: &[&Token]) -> Register {
+    Register { worker_session_id: Some(worker_id.into()), tokens: texts(tokens), ..worker(worker_id, &["pay"]) }
+}
+
+fn introduce(dispatcher: &Dispatcher, session: Register) {
+    dispatcher.introduce(HOME, session, false, Instant::now()).unwrap();
+}
+
+/// Slots were fetched for a task at another node. Before its answer came, the shard came to be led here, and the task
+/// was judged lost, as its session did not hold it. Then the answer came: the dead task went to the worker, and nobody
+/// ever told it to stop, for the dispatcher believed that its own shard spoke for it.
+#[tokio::test(start_paused = true)]
+async fn a_task_that_comes_after_its_shard_has_judged_it_lost_does_not_go_out() {
+    let (dispatcher, others) = one_of_several();
+    let mut worker = stream(&dispatcher, "w", &["pay"], 1);
+    dispatcher.demanded(HOME, demand(1));
+    let (_, slot) = others.fetched().pop().unwrap();
+    let late = token("1/late", 1);
+    let shard = lead(&dispatcher, 1);
+    dispatcher.adopt(1, vec![held(&late, "w")], Instant::now());
+    assert_eq!(shard.lost(), [(late.clone(), UncertainReason::NotReceived)]);
+    dispatcher.came(slot, task(&late));
+    assert_eq!(delivered(&mut worker), []);
+    assert!(!dispatcher.is_held(&late));
+    // Its slot is idle again.
+    dispatcher.enqueue(1, ready("pay", "1/next", 2));
+    assert_eq!(shard.names(), ["1/next"]);
+}
+
+/// As long as the shard has not judged, it goes out, and the rows find it with its session.
+#[tokio::test(start_paused = true)]
+async fn a_task_that_comes_before_its_shard_has_judged_it_is_kept() {
+    let (dispatcher, others) = one_of_several();
+    let mut worker = stream(&dispatcher, "w", &["pay"], 1);
+    dispatcher.demanded(HOME, demand(1));
+    let (_, slot) = others.fetched().pop().unwrap();
+    let token = token("1/a", 1);
+    let shard = lead(&dispatcher, 1);
+    dispatcher.came(slot, task(&token));
+    assert_eq!(delivered(&mut worker), [delivery(&token)]);
+    dispatcher.adopt(1, vec![held(&token, "w")], Instant::now());
+    assert_eq!((shard.lost(), others.lost()), (vec![], vec![]));
+    tokio::time::advance(RECEIPT).await;
+    dispatcher.tick(Instant::now());
+    assert_eq!(shard.lost(), [(token, UncertainReason::NotReceived)], "without a receipt its own shard hears of it");
+}
+
+/// Rows of a session in doubt wait for word of it for a whole time-out. The task itself came meanwhile and was
+/// received; the time-out went on and took it away from a worker that lived and worked.
+#[tokio::test(start_paused = true)]
+async fn a_task_that_comes_ends_the_wait_for_word_of_it() {
+    let (dispatcher, others) = one_of_several();
+    let worker = stream(&dispatcher, "w", &["pay"], 1);
+    dispatcher.demanded(HOME, demand(1));
+    let (_, slot) = others.fetched().pop().unwrap();
+    introduce(&dispatcher, session("w", &[]));
+    dispatcher.doubt(HOME);
+    let (shard, token) = (lead(&dispatcher, 1), token("1/a", 1));
+    dispatcher.adopt(1, vec![held(&token, "w")], Instant::now());
+    assert_eq!(shard.lost(), []);
+    dispatcher.came(slot, task(&token));
+    worker.received(&texts(&[&token]));
+    for _ in 0..4 {
+        tokio::time::advance(SESSION / 3).await;
+        worker.heartbeat(&texts(&[&token])).unwrap();
+        dispatcher.tick(Instant::now());
+    }
+    assert_eq!(shard.lost(), []);
+    assert!(dispatcher.is_held(&token));
+}
+
+/// A worker went on to a node that this one does not reach, while the leader does. This one heard nothing more and told
+/// the leader that the worker was lost; the leader, who heard of it all the time, handed its task to another.
+#[tokio::test(start_paused = true)]
+async fn that_a_worker_is_silent_here_says_nothing_to_the_leader() {
+    let (dispatcher, others) = one_of_several();
+    let mut gone = stream(&dispatcher, "w", &["pay"], 2);
+    let (kept, lost) = (token("1/kept", 1), token("1/lost", 2));
+    for token in [&kept, &lost] {
+        dispatcher.demanded(HOME, demand(1));
+        let (_, slot) = others.fetched().pop().unwrap();
+        dispatcher.came(slot, task(token));
+    }
+    assert_eq!(delivered(&mut gone).len(), 2);
+    gone.received(&texts(&[&kept]));
+    drop(gone);
+    assert_eq!(others.lost(), [(lost, UncertainReason::NotReceived)], "what did not arrive is known here alone");
+    tokio::time::advance(SESSION).await;
+    dispatcher.tick(Instant::now());
+    assert!(!dispatcher.is_held(&kept));
+    assert_eq!(others.lost(), []);
+}
+
+/// This node led, was deposed and leads again. Between the two another one handed over a task. If the first reign is
+/// not over for the dispatcher when the others say what their sessions hold, it takes the task for dead, and then for lost.
+#[tokio::test(start_paused = true)]
+async fn what_was_handed_over_between_two_reigns_is_known_if_the_first_has_ended() {
+    let (dispatcher, _) = one_of_several();
+    let first = lead(&dispatcher, 1);
+    dispatcher.adopt(1, vec![], Instant::now());
+    let token = token("1/between", 1);
+    introduce(&dispatcher, session("w", &[&token]));
+    assert!(!dispatcher.is_held(&token), "as far as the first reign knows, it is dead");
+    dispatcher.resign(1);
+    introduce(&dispatcher, session("w", &[&token]));
+    assert!(dispatcher.is_held(&token));
+    let second = lead(&dispatcher, 1);
+    dispatcher.adopt(1, vec![held(&token, "w")], Instant::now());
+    assert_eq!((first.lost(), second.lost()), (vec![], vec![]));
+}
+
+/// A worker said what it holds to a leader that was deposed and did not know it, which took its newest task for dead
+/// and forgot it. When that node led again, it took the task for lost, of which it had been told.
+#[tokio::test(start_paused = true)]
+async fn what_a_deposed_leader_took_for_dead_is_in_doubt() {
+    let (dispatcher, _) = one_of_several();
+    lead(&dispatcher, 1);
+    dispatcher.adopt(1, vec![], Instant::now());
+    let token = token("1/newer", 1);
+    let dead = dispatcher.introduce(HOME, session("w", &[&token]), true, Instant::now()).unwrap();
+    assert_eq!(dead, texts(&[&token]));
+    dispatcher.resign(1);
+    let shard = lead(&dispatcher, 1);
+    dispatcher.adopt(1, vec![held(&token, "w")], Instant::now());
+    assert_eq!(shard.lost(), []);
+    // The next word of it tells.
+    dispatcher.introduce(HOME, session("w", &[]), true, Instant::now()).unwrap();
+    assert_eq!(shard.lost(), [(token, UncertainReason::NotReceived)]);
+}
+
+/// A leader that came back did not know a session, whose node did not answer in time. When that node introduced the
+/// session a few seconds later, with its tokens, the registration came first and took back all that it did not list.
+#[tokio::test(start_paused = true)]
+async fn an_introduction_that_comes_late_takes_nothing_back() {
+    let (dispatcher, _) = one_of_several();
+    let (shard, token, other) = (lead(&dispatcher, 1), token("1/a", 1), token("1/b", 2));
+    dispatcher.adopt(1, vec![held(&token, "w"), held(&other, "w")], Instant::now());
+    tokio::time::advance(RECEIPT * 2).await;
+    assert_eq!(dispatcher.alive(HOME, &["w".into()], Instant::now()), ["w"], "it is to be introduced");
+    introduce(&dispatcher, session("w", &[&token]));
+    assert_eq!(shard.lost(), []);
+    // What its node does not know of has the rest of its time; what it knows of is held.
+    for _ in 0..3 {
+        tokio::time::advance(SESSION / 3).await;
+        assert_eq!(dispatcher.alive(HOME, &["w".into()], Instant::now()), Vec::<String>::new());
+        dispatcher.tick(Instant::now());
+    }
+    assert_eq!(shard.lost(), [(other, UncertainReason::WorkerLost)]);
+    assert!(dispatcher.is_held(&token));
+}
+
+/// A worker named its tokens here by a heartbeat, after a restart, and went to another node. That one introduced it,
+/// and nothing was learned of what it can do: its slots were fetched for what waits here, and refused, for ever.
+#[tokio::test(start_paused = true)]
+async fn a_session_that_only_named_its_tokens_is_served_once_it_is_introduced() {
+    let (dispatcher, _) = one_of_several();
+    let shard = lead(&dispatcher, 1);
+    dispatcher.adopt(1, vec![], Instant::now());
+    let (token, now) = (token("1/a", 1), Instant::now());
+    dispatcher.adopt(1, vec![held(&token, "w")], now);
+    dispatcher.heartbeat("w", Some(&texts(&[&token])), now).unwrap();
+    assert_eq!(dispatcher.open_poll_elsewhere("w", 1, now).unwrap_err().code, crate::error::Code::UnknownSession);
+    introduce(&dispatcher, session("w", &[&token]));
+    dispatcher.enqueue(1, ready("pay", "1/b", 1));
+    let _poll = dispatcher.open_poll_elsewhere("w", 1, now).unwrap();
+    assert_eq!((shard.names(), shard.lost()), (vec!["1/b".to_owned()], vec![]));
+}
+
+/// A node did not answer when a new leader asked what its sessions hold, and said soon after that they live. That was
+/// taken for an answer; as its worker lists no tokens, what it held was taken from it after one session time-out.
+#[tokio::test(start_paused = true)]
+async fn a_session_in_doubt_is_introduced_again() {
+    let (dispatcher, _) = one_of_several();
+    introduce(&dispatcher, session("w", &[]));
+    dispatcher.doubt(HOME);
+    let (shard, token) = (lead(&dispatcher, 1), token("1/a", 1));
+    dispatcher.adopt(1, vec![held(&token, "w")], Instant::now());
+    assert_eq!(dispatcher.alive(HOME, &["w".into()], Instant::now()), ["w"], "what does it hold?");
+    introduce(&dispatcher, session("w", &[&token]));
+    for _ in 0..4 {
+        tokio::time::advance(SESSION / 3).await;
+        assert_eq!(dispatcher.alive(HOME, &["w".into()], Instant::now()), Vec::<String>::new());
+        dispatcher.tick(Instant::now());
+    }
+    assert_eq!(shard.lost(), []);
+}
+
+/// A freed slot goes to the node where the oldest waits; to this one if that is here.
+#[tokio::test(start_paused = true)]
+async fn a_freed_slot_goes_to_the_node_with_the_oldest() {
+    let (dispatcher, others) = one_of_several();
+    let shard = lead(&dispatcher, 1);
+    dispatcher.adopt(1, vec![], Instant::now());
+    dispatcher.enqueue(1, ready("pay", "1/second", 2));
+    dispatcher.demanded(NodeId(2), demand(3));
+    dispatcher.demanded(NodeId(3), demand(1));
+    let worker = stream(&dispatcher, "w", &["pay"], 0);
+    let mut order = Vec::new();
+    let mut kept = Vec::new();
+    for _ in 0..3 {
+        worker.offer_slots(1);
+        for (node, slot) in others.fetched() {
+            order.push(node.0);
+            kept.push(slot);
+        }
+        while let Some((_, slot)) = shard.offered() {
+            order.push(1);
+            kept.push(slot);
+        }
+    }
+    assert_eq!(order, [3, 1, 2]);
+}

@@ -1,0 +1,436 @@
+//! Three desks and the letters between them, in random interleavings, against a model that knows what the shards have
+//! committed and what the workers have in hand.
+//!
+//! Letters between two nodes keep their order and no other; a connection that breaks loses them, a node that dies loses
+//! its dispatcher. Leaders change, and one that is deposed may not know it yet.
+//!
+//! At each step: a hand-over in flight is watched by its leader, and nothing that is over is; nothing is handed out
+//! twice; a slot is used once; nothing goes before an older one of its queue at a node; no slot is idle while its dispatcher
+//! knows of something that fits it; nobody loses a task of which the leader was told that it has it, and nobody who is
+//! heard of is lost. Once all letters have come: nothing waits while a slot is idle anywhere, nothing is on its way.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use orbit_raft::NodeId;
+use proptest::prelude::*;
+
+use super::*;
+use crate::dispatch::{Demand, Elsewhere};
+
+mod check;
+mod leaders;
+mod post;
+mod workers;
+
+const NODES: usize = 3;
+const SHARDS: [ShardId; 2] = [1, 2];
+const TASKS: [&str; 2] = ["pay", "ship"];
+const WORKERS: usize = 3;
+/// How many rows a shard reads at a time.
+const READ: usize = 3;
+/// How often a node tells what waits there.
+const DEMAND_EVERY: Duration = Duration::from_millis(50);
+
+/// Numbers choose among what there is.
+#[derive(Clone, Debug)]
+enum Op {
+    Connect { worker: usize, at: usize, ghost: bool },
+    Disconnect { worker: usize },
+    Slots { worker: usize, slots: u32 },
+    Read { worker: usize, receipts: bool },
+    Heartbeat { worker: usize, tokens: bool },
+    Forget { worker: usize },
+    Unregister { worker: usize },
+    Poll { worker: usize, at: usize, slots: u32 },
+    Answer { poll: usize },
+    HangUp { poll: usize },
+    Result { worker: usize, token: usize, at: usize, follow: bool },
+    Ready { shard: usize, task: usize, priority: u8 },
+    Commit { offer: usize },
+    GiveUp { offer: usize, silent: bool },
+    Refill { refill: usize },
+    Stop { token: usize },
+    Move { shard: usize, to: usize, known: bool },
+    Resign { node: usize },
+    Deliver { from: usize, to: usize, count: usize },
+    DeliverAll,
+    Cut { from: usize, to: usize, stays: bool },
+    Heal,
+    Crash { node: usize },
+    Drain { node: usize },
+    Alive { node: usize },
+    Advance { ms: u64 },
+    Settle,
+}
+
+fn op_of_workers() -> impl Strategy<Value = Op> {
+    let (worker, node, nth) = (0..WORKERS, 0..NODES, 0..64_usize);
+    let slots = 1..4_u32;
+    prop_oneof![
+        3 => (worker.clone(), node.clone(), any::<bool>())
+            .prop_map(|(worker, at, ghost)| Op::Connect { worker, at, ghost }),
+        1 => worker.clone().prop_map(|worker| Op::Disconnect { worker }),
+        4 => (worker.clone(), slots.clone()).prop_map(|(worker, slots)| Op::Slots { worker, slots }),
+        4 => (worker.clone(), any::<bool>()).prop_map(|(worker, receipts)| Op::Read { worker, receipts }),
+        3 => (worker.clone(), any::<bool>()).prop_map(|(worker, tokens)| Op::Heartbeat { worker, tokens }),
+        1 => worker.clone().prop_map(|worker| Op::Forget { worker }),
+        1 => worker.clone().prop_map(|worker| Op::Unregister { worker }),
+        3 => (worker.clone(), node.clone(), slots).prop_map(|(worker, at, slots)| Op::Poll { worker, at, slots }),
+        3 => nth.clone().prop_map(|poll| Op::Answer { poll }),
+        1 => nth.clone().prop_map(|poll| Op::HangUp { poll }),
+        5 => (worker, nth, node, any::<bool>())
+            .prop_map(|(worker, token, at, follow)| Op::Result { worker, token, at, follow }),
+    ]
+}
+
+fn op_of_shards() -> impl Strategy<Value = Op> {
+    let (shard, node, nth) = (0..SHARDS.len(), 0..NODES, 0..64_usize);
+    prop_oneof![
+        12 => (shard.clone(), 0..TASKS.len(), 1..3_u8)
+            .prop_map(|(shard, task, priority)| Op::Ready { shard, task, priority }),
+        8 => nth.clone().prop_map(|offer| Op::Commit { offer }),
+        1 => (nth.clone(), any::<bool>()).prop_map(|(offer, silent)| Op::GiveUp { offer, silent }),
+        3 => nth.clone().prop_map(|refill| Op::Refill { refill }),
+        1 => nth.prop_map(|token| Op::Stop { token }),
+        2 => (shard, node.clone(), any::<bool>()).prop_map(|(shard, to, known)| Op::Move { shard, to, known }),
+        1 => node.prop_map(|node| Op::Resign { node }),
+    ]
+}
+
+fn op_of_nodes() -> impl Strategy<Value = Op> {
+    let node = 0..NODES;
+    prop_oneof![
+        8 => (node.clone(), node.clone(), 1..4_usize).prop_map(|(from, to, count)| Op::Deliver { from, to, count }),
+        4 => Just(Op::DeliverAll),
+        1 => (node.clone(), node.clone(), any::<bool>()).prop_map(|(from, to, stays)| Op::Cut { from, to, stays }),
+        2 => Just(Op::Heal),
+        1 => node.clone().prop_map(|node| Op::Crash { node }),
+        1 => node.clone().prop_map(|node| Op::Drain { node }),
+        2 => node.prop_map(|node| Op::Alive { node }),
+        4 => (10..3_000_u64).prop_map(|ms| Op::Advance { ms }),
+        1 => (20_000..40_000_u64).prop_map(|ms| Op::Advance { ms }),
+        1 => Just(Op::Settle),
+    ]
+}
+
+fn op() -> impl Strategy<Value = Op> {
+    prop_oneof![25 => op_of_workers(), 27 => op_of_shards(), 24 => op_of_nodes()]
+}
+
+/// What a dispatcher says to the others.
+#[derive(Debug)]
+enum Said {
+    Fetch(NodeId, String, Vec<Slot>),
+    TakeBack(Token, UncertainReason),
+    Stop(NodeId, String, Token),
+}
+
+/// The others, as a dispatcher sees them: they only write down what they are told.
+#[derive(Debug, Default)]
+struct Others {
+    said: Mutex<VecDeque<Said>>,
+    demand: Mutex<bool>,
+}
+
+impl Others {
+    fn note(&self, said: Said) {
+        self.said.lock().unwrap().push_back(said);
+    }
+}
+
+impl Elsewhere for Others {
+    fn fetch(&self, node: NodeId, session: Arc<str>, slots: Vec<Slot>) {
+        self.note(Said::Fetch(node, session.to_string(), slots));
+    }
+
+    fn take_back(&self, token: Token, reason: UncertainReason) {
+        self.note(Said::TakeBack(token, reason));
+    }
+
+    fn stop(&self, home: NodeId, session: Arc<str>, token: Token) {
+        self.note(Said::Stop(home, session.to_string(), token));
+    }
+
+    fn demand(&self) {
+        *self.demand.lock().unwrap() = true;
+    }
+}
+
+/// One node: its dispatcher, and the shards that it believes it leads.
+struct Node {
+    dispatcher: Dispatcher,
+    others: Arc<Others>,
+    sinks: BTreeMap<ShardId, Arc<Shard>>,
+    draining: bool,
+    /// It has told that something waits, and not yet that nothing does.
+    told: bool,
+    /// How new what it was told of each worker's hands is.
+    known: [u64; WORKERS],
+    /// When it last heard of each worker.
+    heard: [Option<Instant>; WORKERS],
+    /// … and what it holds.
+    listed: [Option<Instant>; WORKERS],
+}
+
+impl Node {
+    fn new() -> Self {
+        let (dispatcher, others) = (Dispatcher::new(settings()), Arc::new(Others::default()));
+        dispatcher.join(others.clone());
+        let (sinks, known, heard) = (BTreeMap::new(), [0; WORKERS], [None; WORKERS]);
+        Self { dispatcher, others, sinks, draining: false, told: false, known, heard, listed: heard }
+    }
+}
+
+/// A reserved slot and the unit it is for. `row`: the unit waits in a row; else its commit is under way.
+struct Offer {
+    node: usize,
+    /// The reign in which it was made.
+    reign: u64,
+    ready: Ready,
+    slot: Slot,
+    row: bool,
+    /// It came with the last operation.
+    fresh: bool,
+}
+
+/// A hand-over by the rows.
+struct Flight {
+    token: Token,
+    ready: Ready,
+    worker: usize,
+    stop: bool,
+}
+
+#[derive(Default)]
+struct Worker {
+    /// Where it is connected.
+    home: usize,
+    stream: Option<Connection>,
+    /// Slots offered on the stream and not used by what was read from it.
+    credit: u32,
+    /// What it has in hand, and when it said so first.
+    hand: BTreeMap<String, Option<u64>>,
+    /// When it last said anywhere what it has.
+    said: Option<Instant>,
+}
+
+/// A poll of a worker.
+struct Polling {
+    node: usize,
+    worker: usize,
+    slots: usize,
+    poll: Poll,
+}
+
+struct World {
+    nodes: Vec<Node>,
+    /// Who leads each shard, and the how manieth reign that is.
+    leads: BTreeMap<ShardId, (Option<usize>, u64)>,
+    rows: BTreeMap<String, Ready>,
+    flight: BTreeMap<String, Flight>,
+    offers: Vec<Offer>,
+    refills: Vec<(usize, ShardId, Queue)>,
+    /// Dropped without a word: only rows know them for a while.
+    doubted: BTreeSet<String>,
+    workers: Vec<Worker>,
+    /// Streams that are dead, and whose node does not know it.
+    ghosts: Vec<(usize, Connection)>,
+    polls: Vec<Polling>,
+    post: post::Post,
+    delivered: BTreeSet<String>,
+    count: u64,
+}
+
+fn pick(from: usize, of: usize) -> Option<usize> {
+    from.checked_rem(of)
+}
+
+fn name(ready: &Ready) -> String {
+    ready.unit.execution_id.to_string()
+}
+
+fn shard_of(execution: &str) -> ShardId {
+    execution.split('/').next().unwrap().parse().unwrap()
+}
+
+fn shard_of_ready(ready: &Ready) -> ShardId {
+    shard_of(&ready.unit.execution_id)
+}
+
+fn worker_of(session: &str) -> usize {
+    session[1..].parse().unwrap()
+}
+
+fn id(node: usize) -> NodeId {
+    NodeId(node as u64 + 1)
+}
+
+fn index(node: NodeId) -> usize {
+    usize::try_from(node.0).unwrap() - 1
+}
+
+impl World {
+    fn new() -> Self {
+        let mut world = Self {
+            nodes: (0..NODES).map(|_| Node::new()).collect(),
+            leads: SHARDS.into_iter().map(|shard| (shard, (None, 0))).collect(),
+            rows: BTreeMap::new(),
+            flight: BTreeMap::new(),
+            offers: Vec::new(),
+            refills: Vec::new(),
+            doubted: BTreeSet::new(),
+            workers: (0..WORKERS).map(|_| Worker::default()).collect(),
+            ghosts: Vec::new(),
+            polls: Vec::new(),
+            post: post::Post::default(),
+            delivered: BTreeSet::new(),
+            count: 0,
+        };
+        for (node, shard) in SHARDS.into_iter().enumerate() {
+            world.lead(shard, node);
+        }
+        world
+    }
+
+    /// Counts on; times and numbers of the model.
+    fn tick(&mut self) -> u64 {
+        self.count += 1;
+        self.count
+    }
+
+    async fn play(&mut self, op: Op) {
+        let before: Vec<_> = (0..NODES).map(|node| self.waiting_at(node)).collect();
+        self.offers.iter_mut().for_each(|offer| offer.fresh = false);
+        // While a leader changes, its rows are not known.
+        let changes = matches!(op, Op::Move { .. } | Op::Crash { .. } | Op::Drain { .. } | Op::Settle);
+        self.tick();
+        self.step(op).await;
+        self.hear();
+        if !changes {
+            self.check_order(&before);
+        }
+        self.check();
+    }
+
+    async fn step(&mut self, op: Op) {
+        match op {
+            Op::Connect { worker, at, ghost } => self.connect(worker, at, ghost),
+            Op::Disconnect { worker } => self.disconnect(worker),
+            Op::Slots { worker, slots } => self.offer(worker, slots),
+            Op::Read { worker, receipts } => self.read(worker, receipts),
+            Op::Heartbeat { worker, tokens } => self.heartbeat(worker, tokens),
+            Op::Forget { worker } => self.forget(worker),
+            Op::Unregister { worker } => self.unregister(worker),
+            Op::Poll { worker, at, slots } => self.poll(worker, at, slots),
+            Op::Answer { poll } => self.answer(poll),
+            Op::HangUp { poll } => drop(pick(poll, self.polls.len()).map(|nth| self.polls.remove(nth))),
+            Op::Result { worker, token, at, follow } => self.result(worker, token, at, follow),
+            Op::Ready { shard, task, priority } => self.ready(SHARDS[shard], TASKS[task], priority),
+            Op::Commit { offer } => self.commit(offer),
+            Op::GiveUp { offer, silent } => self.give_up(offer, silent),
+            Op::Refill { refill } => self.refill(refill),
+            Op::Stop { token } => self.stop(token),
+            Op::Move { shard, to, known } => self.move_to(SHARDS[shard], to, known),
+            Op::Resign { node } => self.resign_deposed(node),
+            Op::Deliver { from, to, count } => (0..count).for_each(|_| self.deliver(from, to)),
+            Op::DeliverAll => self.deliver_all(),
+            Op::Cut { from, to, stays } => self.cut(from, to, stays),
+            Op::Heal => self.post.heal(),
+            Op::Crash { node } => self.crash(node),
+            Op::Drain { node } => self.drain(node),
+            Op::Alive { node } => self.tell_alive(node),
+            Op::Advance { ms } => self.advance(Duration::from_millis(ms)).await,
+            Op::Settle => self.settle().await,
+        }
+    }
+
+    async fn advance(&mut self, time: Duration) {
+        if time > RECEIPT + RECEIPT {
+            // No letter is under way for so long.
+            self.deliver_all();
+        }
+        tokio::time::advance(time).await;
+        for node in 0..NODES {
+            self.nodes[node].dispatcher.tick(Instant::now());
+            if time >= DEMAND_EVERY {
+                self.tell_demand(node);
+            }
+        }
+        self.pump();
+    }
+}
+
+/// The model took what a deposed leader offered for a word of the one that leads: that the rows of a unit which nobody
+/// spoke of had been read again. So it found an older one passed over.
+#[test]
+fn what_a_deposed_leader_offers_says_nothing_of_the_one_that_leads() {
+    play(vec![
+        Op::Ready { shard: 0, task: 0, priority: 1 },
+        Op::Ready { shard: 0, task: 0, priority: 1 },
+        Op::Poll { worker: 2, at: 1, slots: 1 },
+        Op::Crash { node: 0 },
+        Op::Move { shard: 0, to: 0, known: false },
+        Op::Connect { worker: 0, at: 0, ghost: false },
+        Op::Slots { worker: 1, slots: 2 },
+        Op::Connect { worker: 0, at: 0, ghost: false },
+        Op::GiveUp { offer: 0, silent: true },
+        Op::Connect { worker: 0, at: 0, ghost: false },
+        Op::Disconnect { worker: 0 },
+        Op::Alive { node: 0 },
+        Op::Poll { worker: 2, at: 1, slots: 1 },
+        Op::Connect { worker: 0, at: 0, ghost: false },
+    ]);
+}
+
+/// A node that led the shard before, and did not know that it was replaced, had told the worker to stop what it named.
+/// The next leader asked it what the worker holds, heard nothing of the task, and handed it over again.
+#[test]
+fn a_leader_that_was_deposed_hides_nothing_from_the_next() {
+    play(vec![
+        Op::Connect { worker: 0, at: 2, ghost: false },
+        Op::Move { shard: 1, to: 2, known: false },
+        Op::Slots { worker: 0, slots: 1 },
+        Op::Ready { shard: 1, task: 0, priority: 1 },
+        Op::Commit { offer: 0 },
+        Op::Read { worker: 0, receipts: false },
+        Op::Connect { worker: 0, at: 1, ghost: true },
+        // What the worker said does not come to the next leader by itself.
+        Op::Cut { from: 1, to: 0, stays: false },
+        Op::Crash { node: 2 },
+    ]);
+}
+
+/// A worker named its task to another node. What it had said to the first one before it got the task came there later,
+/// and was taken for the newer word.
+#[test]
+fn an_older_word_of_another_node_takes_nothing_back() {
+    play(vec![
+        Op::Ready { shard: 0, task: 0, priority: 1 },
+        Op::Slots { worker: 0, slots: 1 },
+        Op::Commit { offer: 0 },
+        Op::Read { worker: 0, receipts: false },
+        Op::Poll { worker: 0, at: 1, slots: 1 },
+        Op::Deliver { from: 0, to: 1, count: 1 },
+        Op::Crash { node: 0 },
+        Op::Connect { worker: 0, at: 0, ghost: false },
+    ]);
+}
+
+fn play(ops: Vec<Op>) {
+    on_paused_time(async {
+        let mut world = World::new();
+        for op in ops {
+            world.play(op).await;
+        }
+        world.finish().await;
+    });
+}
+
+proptest! {
+    #![proptest_config(ProptestConfig { failure_persistence: None, ..ProptestConfig::default() })]
+
+    #[test]
+    fn whatever_happens_between_desks(ops in proptest::collection::vec(op(), 1..160)) {
+        play(ops);
+    }
+}

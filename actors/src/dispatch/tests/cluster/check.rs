@@ -1,0 +1,219 @@
+//! What must hold, and how everything comes to rest.
+
+use super::*;
+
+fn serves(session: &super::super::super::session::Session, queue: &Queue) -> bool {
+    session.contracts.iter().any(|contract| contract.task_name == queue.task)
+}
+
+impl World {
+    /// Nothing that waited before and waits still is older than what was offered meanwhile.
+    pub(super) fn check_order(&self, before: &[Vec<Ready>]) {
+        for offer in
+            self.offers.iter().filter(|offer| offer.fresh && self.is_led_by(shard_of_ready(&offer.ready), offer.node))
+        {
+            let after = self.waiting_at(offer.node);
+            let (queue, place) = (&offer.ready.queue, offer.ready.place());
+            let older = |old: &&Ready| old.queue == *queue && old.place() < place && before[offer.node].contains(old);
+            assert_eq!(after.iter().find(older), None, "jumped by {:?}", offer.ready);
+        }
+    }
+
+    pub(super) fn check(&self) {
+        for node in 0..NODES {
+            self.check_hand_overs(node);
+            self.check_idle(node);
+        }
+    }
+
+    fn check_hand_overs(&self, node: usize) {
+        let state = self.nodes[node].dispatcher.lock();
+        for flight in self.flight.values().filter(|flight| self.is_led_by(shard_of(&flight.token.execution_id), node)) {
+            assert!(state.held.contains_key(&flight.token), "a hand-over that nobody watches: {:?}", flight.token);
+        }
+        for (token, hand_over) in &state.held {
+            let speaks = hand_over.shard.is_some_and(|shard| self.is_led_by(shard, node));
+            let live = self.flight.contains_key(&token.to_string());
+            assert!(!speaks || live, "a token that is over was left behind: {token:?}");
+        }
+        let offers = self.offers.iter().filter(|offer| offer.node == node).count();
+        assert_eq!(state.reserved.len(), offers + self.post.slots_of(node), "reserved slots of node {node}");
+    }
+
+    /// No slot is idle while its dispatcher knows of something that fits it, here or elsewhere.
+    fn check_idle(&self, node: usize) {
+        let waiting = self.waiting_at(node);
+        let mut state = self.nodes[node].dispatcher.lock();
+        for ready in waiting {
+            let reading = self.refills.iter().any(|(at, _, queue)| *at == node && *queue == ready.queue);
+            let stalled = SHARDS.iter().any(|shard| {
+                let line = state.lines.find(&ready.queue);
+                let line = line.and_then(|line| state.lines.get_mut(line));
+                line.is_some_and(|line| line.window(*shard, |window| window.is_stalled()))
+            });
+            let idle = state.sessions.all().find(|session| session.idle > 0 && serves(session, &ready.queue));
+            // What a deposed leader still believes in may hold others back until it knows.
+            let deposed = self.nodes[node].sinks.keys().any(|shard| !self.is_led_by(*shard, node));
+            assert!(reading || stalled || deposed || idle.is_none(), "{ready:?} waits, {idle:?} is idle");
+        }
+        for session in state.sessions.all().filter(|session| session.idle > 0) {
+            let elsewhere = session.lines.iter().filter_map(|line| state.lines.queue(*line));
+            let elsewhere = elsewhere.filter_map(|queue| state.demands.oldest(queue)).next();
+            assert!(elsewhere.is_none(), "{session:?} is idle and {elsewhere:?} is known to wait");
+        }
+    }
+
+    /// Of a stream that has been read to its end, every slot that was not used is idle or reserved.
+    pub(super) fn check_slots(&self, worker: usize) {
+        let home = self.workers[worker].home;
+        if self.nodes[home].draining {
+            return;
+        }
+        let state = self.nodes[home].dispatcher.lock();
+        let session = state.sessions.find(&format!("s{worker}")).and_then(|no| state.sessions.get(no));
+        if let Some(outlet) = session.and_then(|session| session.stream).map(|id| &state.outlets[&id]) {
+            assert_eq!(outlet.idle + outlet.reserved, self.workers[worker].credit as usize, "slots got lost");
+        }
+    }
+
+    /// What a node says of its own shards: nobody is told to stop what lives.
+    pub(super) fn check_cancels(&self, node: usize, cancel: &[String]) {
+        for text in cancel {
+            let token: Token = text.parse().unwrap();
+            let live = self.flight.get(text).is_some_and(|flight| !flight.stop);
+            assert!(!live || !self.is_led_by(shard_of(&token.execution_id), node), "it lives: {token:?}");
+        }
+    }
+
+    /// Who says that it has a task keeps it as long as it is heard of. `evidence`: how new what `judge` was told is.
+    pub(super) fn check_loss(
+        &self,
+        judge: usize,
+        leader: usize,
+        token: &Token,
+        reason: UncertainReason,
+        evidence: u64,
+    ) {
+        let text = token.to_string();
+        let worker = self.flight[&text].worker;
+        let Some(said) = self.workers[worker].hand.get(&text).copied().flatten() else { return };
+        let told = evidence.min(self.nodes[judge].known[worker]);
+        let long_ago = |at: Option<Instant>| at.is_none_or(|at| at + SESSION <= Instant::now());
+        match reason {
+            // Workers say it several times in a session time-out; one that does not is believed no longer.
+            UncertainReason::NotReceived => {
+                assert!(said > told || long_ago(self.workers[worker].said), "it said that it has it: {token:?}");
+            }
+            UncertainReason::WorkerLost => {
+                // A leader that has told it to stop, and was wrong, waits for so long that it names the task again.
+                let Node { heard, listed, .. } = &self.nodes[leader];
+                assert!(long_ago(heard[worker]) || long_ago(listed[worker]), "it lives: {token:?}");
+            }
+            _ => {}
+        }
+    }
+
+    // ---- rest
+
+    /// All letters come, all commits go through, and what is told again is told.
+    pub(super) async fn settle(&mut self) {
+        self.post.heal();
+        for node in 0..NODES {
+            if self.nodes[node].draining {
+                self.crash(node);
+            }
+            self.resign_deposed(node);
+        }
+        self.ghosts.clear();
+        // Streams that are gone have given back what did not arrive; workers whose node died come again.
+        self.hear();
+        for round in 0..24 {
+            self.clear();
+            for node in 0..NODES {
+                self.tell_demand(node);
+                if round % 8 == 0 {
+                    self.tell_alive(node);
+                }
+            }
+            self.clear();
+            for worker in 0..WORKERS {
+                self.read(worker, true);
+            }
+            self.advance(DEMAND_EVERY).await;
+        }
+        self.clear();
+        // Their rows were read again by now.
+        self.doubted.clear();
+        self.check_rest();
+    }
+
+    fn clear(&mut self) {
+        self.hear();
+        for _ in 0..200 {
+            if self.post.is_idle() && self.offers.is_empty() && self.refills.is_empty() {
+                return;
+            }
+            self.deliver_all();
+            while !self.refills.is_empty() {
+                self.refill(0);
+                self.hear();
+            }
+            while !self.offers.is_empty() {
+                self.commit(0);
+            }
+            self.pump();
+        }
+        panic!("it goes on for ever");
+    }
+
+    /// Nothing waits while a slot is idle anywhere.
+    fn check_rest(&self) {
+        assert!(self.post.is_idle());
+        for ready in self.rows.values() {
+            for (number, node) in self.nodes.iter().enumerate() {
+                let state = node.dispatcher.lock();
+                let idle = state.sessions.all().find(|session| session.idle > 0 && serves(session, &ready.queue));
+                assert!(idle.is_none(), "{ready:?} waits for ever, {idle:?} is idle at node {number}");
+            }
+        }
+        for node in &self.nodes {
+            assert!(node.dispatcher.lock().reserved.is_empty());
+        }
+    }
+
+    /// Everybody goes; one worker comes that takes whatever there is, at one node, and goes too.
+    pub(super) async fn finish(&mut self) {
+        self.polls.clear();
+        self.settle().await;
+        for worker in 0..WORKERS {
+            self.unregister(worker);
+        }
+        self.settle().await;
+        for _ in 0..100 {
+            self.offer(0, 8);
+            self.settle().await;
+            self.heartbeat(0, true);
+            self.clear();
+            while !self.workers[0].hand.is_empty() {
+                let (before, home) = (self.workers[0].hand.len(), self.workers[0].home);
+                self.result(0, 0, home, false);
+                self.clear();
+                assert!(self.workers[0].hand.len() < before, "a result that nobody answers");
+            }
+            if self.rows.is_empty() && self.flight.is_empty() {
+                break;
+            }
+            self.advance(Duration::from_secs(5)).await;
+        }
+        assert!(self.rows.is_empty() && self.flight.is_empty(), "lost: {:?}", self.rows);
+        self.unregister(0);
+        self.settle().await;
+        self.advance(SESSION + SESSION).await;
+        self.settle().await;
+        for node in &self.nodes {
+            assert_no_hand_over(&node.dispatcher);
+            let state = node.dispatcher.lock();
+            assert!(state.outlets.is_empty() && state.lines.len() == 0 && state.sessions.len() == 0, "{state:?}");
+        }
+    }
+}

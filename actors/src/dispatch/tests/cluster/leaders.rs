@@ -1,0 +1,347 @@
+//! What shards and nodes do: units become ready and are handed over, leaders change, nodes come and go.
+
+use super::post::What;
+use super::*;
+
+impl World {
+    // ---- who leads
+
+    pub(super) fn is_led_by(&self, shard: ShardId, node: usize) -> bool {
+        self.leads[&shard].0 == Some(node)
+    }
+
+    fn is_valid(&self, offer: &Offer) -> bool {
+        self.leads[&shard_of_ready(&offer.ready)] == (Some(offer.node), offer.reign)
+    }
+
+    /// A node leads a shard from now on: it asks the others what their sessions hold, and reads the rows.
+    pub(super) fn lead(&mut self, shard: ShardId, node: usize) {
+        let reign = self.leads[&shard].1 + 1;
+        self.leads.insert(shard, (Some(node), reign));
+        self.doubted.retain(|unit| shard_of(unit) != shard);
+        // What became ready without its hand-over: the new leader finds the row.
+        for offer in self.offers.iter_mut().filter(|offer| shard_of_ready(&offer.ready) == shard && !offer.row) {
+            offer.row = true;
+            self.rows.insert(name(&offer.ready), offer.ready.clone());
+        }
+        self.resign(node, shard);
+        for other in (0..NODES).filter(|other| *other != node) {
+            self.gather(node, other);
+        }
+        let dispatcher = self.nodes[node].dispatcher.clone();
+        let sink = super::super::lead(&dispatcher, shard);
+        self.nodes[node].sinks.insert(shard, sink);
+        self.refills.retain(|(at, of, _)| (*at, *of) != (node, shard));
+        let rows = self.flight.values().filter(|flight| shard_of(&flight.token.execution_id) == shard);
+        let rows = rows.map(|flight| Held {
+            token: flight.token.clone(),
+            worker_id: format!("w{}", flight.worker),
+            session: format!("s{}", flight.worker),
+            stop: flight.stop,
+        });
+        dispatcher.adopt(shard, rows.collect(), Instant::now());
+        for task in TASKS {
+            let (rows, more) = self.read_rows(node, shard, &queue(task));
+            dispatcher.refilled(shard, &queue(task), rows, more);
+        }
+        self.hear();
+    }
+
+    fn gather(&mut self, node: usize, other: usize) {
+        let (now, dispatcher) = (Instant::now(), self.nodes[node].dispatcher.clone());
+        if !self.post.reaches(node, other) {
+            return dispatcher.doubt(id(other));
+        }
+        // What was on its way comes first. Were it to come last, a task that is not in it would be handed over again.
+        (0..WORKERS * 64).for_each(|_| self.deliver(other, node));
+        let since = now.checked_sub(SESSION).unwrap_or(now);
+        let sessions = self.nodes[other].dispatcher.connected(since);
+        self.introduced(other, node, sessions, false, self.nodes[other].known);
+    }
+
+    pub(super) fn move_to(&mut self, shard: ShardId, to: usize, known: bool) {
+        if self.nodes[to].draining {
+            return;
+        }
+        if let Some(before) = self.leads[&shard].0.filter(|_| known) {
+            self.resign(before, shard);
+        }
+        self.lead(shard, to);
+    }
+
+    /// A node learns what it does not lead any more.
+    pub(super) fn resign_deposed(&mut self, node: usize) {
+        for shard in SHARDS {
+            if !self.is_led_by(shard, node) {
+                self.resign(node, shard);
+            }
+        }
+    }
+
+    fn resign(&mut self, node: usize, shard: ShardId) {
+        if self.nodes[node].sinks.remove(&shard).is_none() {
+            return;
+        }
+        self.nodes[node].dispatcher.resign(shard);
+        self.refills.retain(|(at, of, _)| (*at, *of) != (node, shard));
+        self.give_back_offers(node, shard);
+    }
+
+    /// The commits of a reign that is over came to nothing.
+    fn give_back_offers(&mut self, node: usize, shard: ShardId) {
+        let (over, kept): (Vec<_>, Vec<_>) = std::mem::take(&mut self.offers)
+            .into_iter()
+            .partition(|offer| offer.node == node && shard_of_ready(&offer.ready) == shard);
+        self.offers = kept;
+        for offer in over {
+            self.give_back(offer);
+        }
+    }
+
+    fn give_back(&mut self, Offer { ready, slot, row, .. }: Offer) {
+        if !row {
+            self.wait(ready);
+        }
+        drop(slot);
+    }
+
+    // ---- units
+
+    pub(super) fn ready(&mut self, shard: ShardId, task: &str, priority: u8) {
+        let count = self.tick();
+        let mut ready = super::super::ready(task, &format!("{shard}/{count}"), count);
+        ready.order.priority = priority;
+        let (Some(node), reign) = self.leads[&shard] else { return self.wait(ready) };
+        match self.nodes[node].dispatcher.try_take(&ready.queue, &ready.order) {
+            Some(slot) => self.offers.push(Offer { node, reign, ready, slot, row: false, fresh: true }),
+            None => self.wait(ready),
+        }
+    }
+
+    /// A unit waits: its row is there, and its leader says so to its dispatcher.
+    fn wait(&mut self, ready: Ready) {
+        let shard = shard_of_ready(&ready);
+        self.rows.insert(name(&ready), ready.clone());
+        if let Some(node) = self.leads[&shard].0
+            && self.nodes[node].sinks.contains_key(&shard)
+        {
+            self.nodes[node].dispatcher.enqueue(shard, ready);
+        }
+    }
+
+    pub(super) fn commit(&mut self, offer: usize) {
+        let Some(nth) = pick(offer, self.offers.len()) else { return };
+        let offer = self.offers.remove(nth);
+        if !self.is_valid(&offer) {
+            return self.give_back(offer);
+        }
+        let Offer { node, ready, slot, row, .. } = offer;
+        if row && self.rows.remove(&name(&ready)).is_none() {
+            return drop(slot);
+        }
+        let seq = self.tick();
+        let token = Token { seq, ..token(&name(&ready), 1) };
+        let worker = worker_of(slot.session_id());
+        let live = self.flight.values().find(|flight| flight.ready.unit == ready.unit);
+        assert!(live.is_none(), "a second live token");
+        let shard = shard_of_ready(&ready);
+        self.flight.insert(token.to_string(), Flight { token: token.clone(), ready, worker, stop: false });
+        self.nodes[node].dispatcher.dispatched(shard, slot, task(&token));
+        self.hear();
+        self.pump();
+    }
+
+    pub(super) fn give_up(&mut self, offer: usize, silent: bool) {
+        let Some(nth) = pick(offer, self.offers.len()) else { return };
+        let offer = self.offers.remove(nth);
+        if offer.row && self.is_valid(&offer) && self.rows.contains_key(&name(&offer.ready)) {
+            if silent {
+                self.doubted.insert(name(&offer.ready));
+            } else {
+                self.wait(offer.ready.clone());
+            }
+        }
+        self.give_back(offer);
+        self.pump();
+    }
+
+    fn is_offered(&self, node: usize, ready: &Ready) -> bool {
+        self.offers.iter().any(|offer| offer.node == node && offer.row && offer.ready.unit == ready.unit)
+    }
+
+    fn read_rows(&self, node: usize, shard: ShardId, queue: &Queue) -> (Vec<Ready>, bool) {
+        let wanted =
+            |ready: &&Ready| shard_of_ready(ready) == shard && ready.queue == *queue && !self.is_offered(node, ready);
+        let mut rows: Vec<_> = self.rows.values().filter(wanted).cloned().collect();
+        rows.sort_by_key(Ready::place);
+        let more = rows.len() > READ;
+        rows.truncate(READ);
+        (rows, more)
+    }
+
+    pub(super) fn refill(&mut self, refill: usize) {
+        let Some(nth) = pick(refill, self.refills.len()) else { return };
+        let (node, shard, queue) = self.refills.remove(nth);
+        let (rows, more) = self.read_rows(node, shard, &queue);
+        self.nodes[node].dispatcher.refilled(shard, &queue, rows, more);
+    }
+
+    /// Units that wait for a slot, as far as the dispatcher of their leader must know.
+    pub(super) fn waiting_at(&self, node: usize) -> Vec<Ready> {
+        let waits = |ready: &&Ready| {
+            let shard = shard_of_ready(ready);
+            let known = self.is_led_by(shard, node) && self.nodes[node].sinks.contains_key(&shard);
+            known && !self.is_offered(node, ready) && !self.doubted.contains(&name(ready))
+        };
+        self.rows.values().filter(waits).cloned().collect()
+    }
+
+    // ---- hand-overs
+
+    /// Something around a unit closes.
+    pub(super) fn stop(&mut self, token: usize) {
+        let Some(nth) = pick(token, self.flight.len()) else { return };
+        let flight = self.flight.values_mut().nth(nth).unwrap();
+        let shard = shard_of(&flight.token.execution_id);
+        let Some(node) = self.leads[&shard].0 else { return };
+        flight.stop = true;
+        self.nodes[node].dispatcher.cancel(shard, &flight.token);
+    }
+
+    /// A result is decided on by the leader. Something may follow from it.
+    pub(super) fn decide(&mut self, node: usize, token: &Token, follow: bool) {
+        let shard = shard_of(&token.execution_id);
+        if let Some(flight) = self.flight.remove(&token.to_string()) {
+            self.nodes[node].dispatcher.settled(shard, token);
+            if follow {
+                self.ready(shard, &flight.ready.queue.task, 1);
+            }
+        }
+    }
+
+    /// A hand-over is lost, says a dispatcher to the shard that it leads.
+    fn taken_back(&mut self, node: usize, token: &Token, reason: UncertainReason) {
+        assert!(self.flight.contains_key(&token.to_string()), "taken back twice, or after it was settled: {token:?}");
+        let evidence = self.post.reading.map_or(u64::MAX, |known| known[self.flight[&token.to_string()].worker]);
+        self.check_loss(node, node, token, reason, evidence);
+        self.redeliver(node, token);
+    }
+
+    /// … and to the shard of another node.
+    pub(super) fn take_back_for(&mut self, from: usize, to: usize, token: Token, reason: UncertainReason) {
+        let Some(flight) = self.flight.get(&token.to_string()) else { return };
+        if self.is_led_by(shard_of(&token.execution_id), to) {
+            let evidence = self.post.reading.map_or(u64::MAX, |known| known[flight.worker]);
+            self.check_loss(from, to, &token, reason, evidence);
+            self.redeliver(to, &token);
+        }
+    }
+
+    fn redeliver(&mut self, node: usize, token: &Token) {
+        let flight = self.flight.remove(&token.to_string()).unwrap();
+        self.nodes[node].dispatcher.settled(shard_of(&token.execution_id), token);
+        if !flight.stop {
+            self.wait(flight.ready);
+        }
+    }
+
+    // ---- nodes
+
+    /// Does what the desks say.
+    pub(super) fn hear(&mut self) {
+        while (0..NODES).any(|node| self.hear_one(node)) {}
+    }
+
+    fn hear_one(&mut self, node: usize) -> bool {
+        let mut any = false;
+        for (shard, sink) in self.nodes[node].sinks.clone() {
+            let reign = match self.is_led_by(shard, node) {
+                true => self.leads[&shard].1,
+                false => 0,
+            };
+            while let Some((ready, slot)) = sink.offered() {
+                if reign > 0 {
+                    self.doubted.remove(&name(&ready));
+                }
+                self.offers.push(Offer { node, reign, ready, slot, row: true, fresh: true });
+                any = true;
+            }
+            for queue in std::mem::take(&mut *sink.refills.lock().unwrap()) {
+                self.refills.push((node, shard, queue));
+            }
+            for (token, reason) in sink.lost() {
+                any = true;
+                // Whoever has been deposed commits nothing.
+                if reign > 0 {
+                    self.taken_back(node, &token, reason);
+                }
+            }
+        }
+        loop {
+            let said = self.nodes[node].others.said.lock().unwrap().pop_front();
+            let Some(said) = said else { return any };
+            any = true;
+            self.carry(node, said);
+        }
+    }
+
+    fn carry(&mut self, node: usize, said: Said) {
+        match said {
+            Said::Fetch(to, session, slots) => self.ask(node, index(to), session, slots, None),
+            Said::TakeBack(token, reason) => match self.leads[&shard_of(&token.execution_id)].0 {
+                // It has learned meanwhile that it leads.
+                Some(leader) if leader == node => self.take_back_for(node, node, token, reason),
+                Some(leader) => self.send(node, leader, What::TakeBack(token, reason)),
+                None => {}
+            },
+            Said::Stop(to, session, token) => self.send(node, index(to), What::Stop(session, token)),
+        }
+    }
+
+    /// A node dies and comes again, with an empty dispatcher and none of its shards.
+    pub(super) fn crash(&mut self, node: usize) {
+        for shard in SHARDS {
+            if self.is_led_by(shard, node) {
+                let reign = self.leads[&shard].1;
+                self.leads.insert(shard, (None, reign));
+            }
+        }
+        let before = std::mem::replace(&mut self.nodes[node], Node::new());
+        let (gone, kept): (Vec<_>, Vec<_>) =
+            std::mem::take(&mut self.offers).into_iter().partition(|offer| offer.node == node);
+        self.offers = kept;
+        for offer in gone {
+            if !offer.row {
+                self.rows.insert(name(&offer.ready), offer.ready.clone());
+            }
+        }
+        self.refills.retain(|(at, ..)| *at != node);
+        self.polls.retain(|poll| poll.node != node);
+        self.ghosts.retain(|(at, _)| *at != node);
+        for worker in self.workers.iter_mut().filter(|worker| worker.home == node) {
+            worker.stream = None;
+        }
+        self.forget_node(node);
+        // What its slots do when they go is of no matter any more.
+        before.others.said.lock().unwrap().clear();
+        drop(before);
+        for shard in SHARDS {
+            if self.leads[&shard].0.is_none() {
+                self.lead(shard, (node + 1) % NODES);
+            }
+        }
+    }
+
+    /// A node goes away in good order.
+    pub(super) fn drain(&mut self, node: usize) {
+        self.nodes[node].dispatcher.drain();
+        self.nodes[node].draining = true;
+        let others: Vec<_> = (0..NODES).filter(|other| !self.nodes[*other].draining).collect();
+        let Some(to) = others.first() else { return };
+        for shard in SHARDS {
+            if self.is_led_by(shard, node) {
+                self.move_to(shard, *to, true);
+            }
+        }
+    }
+}

@@ -1,0 +1,247 @@
+//! What workers do, and what they check when they are answered.
+
+use futures::FutureExt;
+
+use super::post::What;
+use super::*;
+
+fn session(worker: usize) -> String {
+    format!("s{worker}")
+}
+
+impl World {
+    fn hello(&self, worker: usize) -> Register {
+        Register {
+            worker_session_id: Some(session(worker)),
+            tokens: self.workers[worker].hand.keys().cloned().collect(),
+            // The last one does half of what the others do.
+            ..super::super::worker(&format!("w{worker}"), if worker == WORKERS - 1 { &TASKS[..1] } else { &TASKS[..] })
+        }
+    }
+
+    /// A worker has said to a node all that it has in hand.
+    fn listed(&mut self, worker: usize, at: usize) {
+        let now = self.tick();
+        for said in self.workers[worker].hand.values_mut() {
+            said.get_or_insert(now);
+        }
+        self.nodes[at].known[worker] = now;
+        self.nodes[at].listed[worker] = Some(Instant::now());
+        self.workers[worker].said = Some(Instant::now());
+        self.seen(worker, at);
+    }
+
+    fn seen(&mut self, worker: usize, at: usize) {
+        self.nodes[at].heard[worker] = Some(Instant::now());
+    }
+
+    fn knows(&self, at: usize, worker: usize) -> bool {
+        let state = self.nodes[at].dispatcher.lock();
+        state.sessions.find(&session(worker)).and_then(|no| state.sessions.get(no)).is_some_and(|it| it.is_heard())
+    }
+
+    /// Its stream breaks; the node may not notice.
+    fn let_go(&mut self, worker: usize, ghost: bool) {
+        let home = self.workers[worker].home;
+        if let Some(stream) = self.workers[worker].stream.take().filter(|_| ghost) {
+            self.ghosts.push((home, stream));
+        }
+        self.workers[worker].credit = 0;
+    }
+
+    pub(super) fn disconnect(&mut self, worker: usize) {
+        self.let_go(worker, false);
+        self.ghosts.clear();
+    }
+
+    pub(super) fn connect(&mut self, worker: usize, at: usize, ghost: bool) {
+        self.let_go(worker, ghost);
+        self.hear();
+        let hello = self.hello(worker);
+        let dispatcher = self.nodes[at].dispatcher.clone();
+        // It has said what it holds, whatever follows from it.
+        self.listed(worker, at);
+        let stream = dispatcher.open_stream(hello.clone(), Instant::now(), || unreachable!()).unwrap();
+        self.check_cancels(at, &stream.dead);
+        for token in stream.dead.iter().filter(|token| self.is_led_by(shard_of(&execution(token)), at)) {
+            stream.stop(token);
+        }
+        self.workers[worker].home = at;
+        self.workers[worker].stream = Some(stream);
+        self.hear();
+        self.send_all(at, || What::Sessions(vec![hello.clone()], true));
+    }
+
+    fn register(&mut self, worker: usize, at: usize) {
+        let hello = self.hello(worker);
+        self.listed(worker, at);
+        self.nodes[at].dispatcher.register(hello.clone(), Instant::now(), || unreachable!()).unwrap();
+        self.hear();
+        self.send_all(at, || What::Sessions(vec![hello.clone()], true));
+    }
+
+    pub(super) fn offer(&mut self, worker: usize, slots: u32) {
+        let home = self.workers[worker].home;
+        if self.workers[worker].stream.is_none() || !self.knows(home, worker) {
+            self.connect(worker, home, false);
+        }
+        let draining = self.nodes[home].draining;
+        let Worker { stream: Some(stream), credit, .. } = &mut self.workers[worker] else { return };
+        stream.offer_slots(slots);
+        *credit += if draining { 0 } else { slots };
+        self.seen(worker, home);
+    }
+
+    pub(super) fn read(&mut self, worker: usize, receipts: bool) {
+        let Some(stream) = &mut self.workers[worker].stream else { return };
+        let mut tokens = Vec::new();
+        for delivery in delivered(stream) {
+            match delivery {
+                Delivery::Task(task) => tokens.push(task.token),
+                Delivery::Cancel(token) => self.cancelled(worker, &token),
+                Delivery::Drain => self.workers[worker].credit = 0,
+            }
+        }
+        for token in &tokens {
+            assert!(self.delivered.insert(token.clone()), "delivered twice");
+            if !self.nodes[self.workers[worker].home].draining {
+                let credit = &mut self.workers[worker].credit;
+                *credit = credit.checked_sub(1).expect("a slot was used twice");
+            }
+            self.workers[worker].hand.insert(token.clone(), None);
+        }
+        self.check_slots(worker);
+        if receipts {
+            self.receipts(worker, &tokens);
+        }
+    }
+
+    fn receipts(&mut self, worker: usize, tokens: &[String]) {
+        let home = self.workers[worker].home;
+        let Some(stream) = &self.workers[worker].stream else { return };
+        stream.received(tokens);
+        if !self.knows(home, worker) {
+            return;
+        }
+        self.seen(worker, home);
+        let now = self.tick();
+        // A receipt says nothing of what the worker has told another node since.
+        let knew = self.nodes[home].known[worker];
+        let knew_all = self.workers[worker].hand.values().flatten().all(|said| *said <= knew);
+        for token in tokens {
+            // A receipt that comes too late is none.
+            let held = self.nodes[home].dispatcher.is_held(&token.parse().unwrap());
+            self.workers[worker].hand.insert(token.clone(), held.then_some(now));
+        }
+        if knew_all {
+            self.nodes[home].known[worker] = now;
+        }
+        self.workers[worker].said = Some(Instant::now());
+    }
+
+    /// The worker stops a task.
+    fn cancelled(&mut self, worker: usize, token: &str) {
+        let live = self.flight.get(token).is_some_and(|flight| !flight.stop);
+        assert!(!live, "it lives: {token}");
+        self.workers[worker].hand.remove(token);
+    }
+
+    pub(super) fn heartbeat(&mut self, worker: usize, tokens: bool) {
+        let at = self.workers[worker].home;
+        let hand: Vec<_> = self.workers[worker].hand.keys().cloned().collect();
+        let list = tokens.then_some(hand.as_slice());
+        if !self.knows(at, worker) {
+            return self.register(worker, at);
+        }
+        if tokens {
+            self.listed(worker, at)
+        } else {
+            self.seen(worker, at)
+        }
+        let alive = self.nodes[at].dispatcher.heartbeat(&session(worker), list, Instant::now()).unwrap();
+        self.check_cancels(at, &alive.cancel);
+        for token in alive.cancel {
+            if self.is_led_by(shard_of(&execution(&token)), at) {
+                self.workers[worker].hand.remove(&token);
+            }
+        }
+        self.hear();
+        if tokens {
+            self.send_all(at, || What::Heartbeat(session(worker), hand.clone()));
+        }
+    }
+
+    /// Its process starts again: it has nothing in hand and says so.
+    pub(super) fn forget(&mut self, worker: usize) {
+        self.let_go(worker, false);
+        self.polls.retain(|poll| poll.worker != worker);
+        self.ghosts.clear();
+        self.hear();
+        self.workers[worker].hand.clear();
+        let home = self.workers[worker].home;
+        self.register(worker, home);
+    }
+
+    pub(super) fn unregister(&mut self, worker: usize) {
+        let at = self.workers[worker].home;
+        self.nodes[at].dispatcher.unregister(&session(worker));
+        self.workers[worker].stream = None;
+        self.workers[worker].credit = 0;
+        // It gives up what it has, whatever it said before.
+        self.workers[worker].hand.values_mut().for_each(|said| *said = None);
+        self.send_all(at, || What::Unregister(session(worker)));
+    }
+
+    pub(super) fn poll(&mut self, worker: usize, at: usize, slots: u32) {
+        match self.nodes[at].dispatcher.open_poll(&session(worker), slots, Instant::now()) {
+            Ok(poll) => {
+                self.polls.push(Polling { node: at, worker, slots: slots as usize, poll });
+                self.seen(worker, at);
+            }
+            Err(_) if self.nodes[at].draining => {}
+            Err(_) => {
+                self.workers[worker].home = match self.workers[worker].stream {
+                    Some(_) => self.workers[worker].home,
+                    None => at,
+                };
+                self.register(worker, at);
+            }
+        }
+    }
+
+    pub(super) fn answer(&mut self, poll: usize) {
+        let Some(nth) = pick(poll, self.polls.len()) else { return };
+        let Polling { worker, slots, poll, .. } = &mut self.polls[nth];
+        let Some(tasks) = poll.next(Instant::now()).now_or_never() else { return };
+        assert!(tasks.len() <= *slots, "a slot was used twice");
+        for task in tasks {
+            assert!(self.delivered.insert(task.token.clone()), "delivered twice");
+            self.workers[*worker].hand.insert(task.token, None);
+        }
+        self.polls.remove(nth);
+    }
+
+    /// A result comes to some node, which carries it to the leader with an idle slot of the session.
+    pub(super) fn result(&mut self, worker: usize, token: usize, at: usize, follow: bool) {
+        let Some(nth) = pick(token, self.workers[worker].hand.len()) else { return };
+        let text = self.workers[worker].hand.keys().nth(nth).unwrap().clone();
+        let token: Token = text.parse().unwrap();
+        let dispatcher = self.nodes[at].dispatcher.clone();
+        dispatcher.heard_about(&token, Instant::now());
+        let Some(leader) = self.leads[&shard_of(&token.execution_id)].0 else { return };
+        if leader == at {
+            self.decide(at, &token, follow);
+            self.workers[worker].hand.remove(&text);
+            return;
+        }
+        let (session, slots) = match dispatcher.borrow(&token, id(leader)) {
+            Some((session, slot)) => (session.to_string(), vec![slot]),
+            None => (session(worker), Vec::new()),
+        };
+        self.ask(at, leader, session, slots, Some((token, follow)));
+    }
+}
+
+fn execution(token: &str) -> String {
+    token.parse::<Token>().unwrap().execution_id
+}

@@ -1,0 +1,115 @@
+//! What this node answers the other nodes of the cluster.
+
+use std::sync::{Arc, Weak};
+
+use bytes::Bytes;
+use futures::future::BoxFuture;
+use futures::{FutureExt, TryFutureExt};
+use orbit_proto::node::{
+    Answer, Done, HashReplica, Propose, ProposeAnswer, Question, ReadIndex, ReadIndexAnswer, StandingAnswer,
+    WatchReplica, answer, question,
+};
+use orbit_raft::network::Answers;
+use orbit_raft::state_store::PartOutcome;
+use orbit_raft::{Environment, Group, NodeId};
+use prost::Message;
+
+use super::{Engine, Inner, Running};
+use crate::error::{Code, Error, Result};
+use crate::failure::{of_proposal, of_read, of_storage, shutting_down};
+use crate::peer;
+use crate::shard::Shard;
+
+/// Answers as long as the engine is there.
+pub(super) struct Answering<E: Environment>(pub(super) Weak<Inner<E>>);
+
+impl<E: Environment> Answers for Answering<E> {
+    fn call(&self, from: NodeId, question: Bytes) -> BoxFuture<'static, Bytes> {
+        let engine = self.0.upgrade().map(Engine);
+        async move {
+            let answered = async { engine.ok_or_else(shutting_down)?.answer(from, asked(question)?).await };
+            told(answered.await)
+        }
+        .boxed()
+    }
+
+    fn introduce(&self, question: Bytes) -> BoxFuture<'static, Bytes> {
+        let engine = self.0.upgrade().map(Engine);
+        async move {
+            let answered =
+                async { engine.ok_or_else(shutting_down)?.running()?.cluster.answer_stranger(asked(question)?).await };
+            told(answered.await)
+        }
+        .boxed()
+    }
+}
+
+fn asked(question: Bytes) -> Result<question::What> {
+    let question = Question::decode(question).ok().and_then(|question| question.what);
+    question.ok_or_else(|| Error::new(Code::InvalidRequest, "this node does not support the peer request"))
+}
+
+fn told(answer: Result<answer::What>) -> Bytes {
+    let what = answer.unwrap_or_else(|error| answer::What::Fault(peer::fault(&error)));
+    Answer { what: Some(what) }.encode_to_vec().into()
+}
+
+impl<E: Environment> Engine<E> {
+    async fn answer(&self, from: NodeId, question: question::What) -> Result<answer::What> {
+        let running = self.running()?;
+        match question {
+            question::What::ReadIndex(question) => read_index(&running, question).await.map(answer::What::ReadIndex),
+            question::What::Propose(question) => propose(&running, question).await.map(answer::What::Propose),
+            question::What::Ask(ask) => {
+                running.router.shard(&ask.execution_id).handle_forwarded(ask).await.map(answer::What::Ask)
+            }
+            question::What::Await(question) => {
+                let shard = running.router.shard(&question.execution_id);
+                shard.handle_forwarded_wait(question).await.map(|()| answer::What::Done(Done {}))
+            }
+            question::What::Workers(question) => running.router.answer_about_workers(from, question).await,
+            question::What::WatchReplica(WatchReplica { group: number, mark }) => {
+                running.replicas.watch(&group(&running, number)?, &mark).map(answer::What::Replica)
+            }
+            question::What::HashReplica(HashReplica { group: number, mark }) => {
+                running.replicas.answer(&group(&running, number)?, &mark).map(answer::What::Replica)
+            }
+            question::What::Groups(_) => Ok(answer::What::Groups(running.cluster.groups_led())),
+            question::What::Transfer(question) => {
+                let done = running.cluster.answer_transfer(&group(&running, question.group)?, question).await;
+                done.map(answer::What::Done)
+            }
+            question::What::Standing(_) => {
+                let you_are_removed = running.cluster.is_removed(from)?;
+                Ok(answer::What::Standing(StandingAnswer { you_are_removed, ..running.cluster.standing() }))
+            }
+            question @ question::What::Membership(_) => running.cluster.answer_stranger(question).await,
+        }
+    }
+}
+
+async fn read_index<E: Environment>(running: &Running<E>, question: ReadIndex) -> Result<ReadIndexAnswer> {
+    let group = group(running, question.group)?;
+    let log_id = group.read_index().map_err(|error| of_read(&error)).await?;
+    let broken = question.execution_id.and_then(|id| running.router.shard(&id).crash_message(&id));
+    Ok(ReadIndexAnswer { index: log_id.index, broken })
+}
+
+async fn propose<E: Environment>(running: &Running<E>, question: Propose) -> Result<ProposeAnswer> {
+    let group = group(running, question.group)?;
+    let applied = group.propose(question.parts).await.map_err(|error| of_proposal("", &error))?;
+    if let Some(shard) = shard_of_group(running, &group) {
+        // It may be a batch.
+        shard.context.batches.notify_one();
+    }
+    Ok(ProposeAnswer { applied: applied.outcomes.iter().map(|one| *one == PartOutcome::Applied).collect() })
+}
+
+fn group<E: Environment>(running: &Running<E>, number: u32) -> Result<Group<E>> {
+    let group = running.cluster.groups().find(|group| u32::from(group.id().get()) == number);
+    group.cloned().ok_or_else(|| of_storage("there is no such group"))
+}
+
+fn shard_of_group<'r, E: Environment>(running: &'r Running<E>, group: &Group<E>) -> Option<&'r Arc<Shard<E>>> {
+    running.router.local_shards().iter().find(|shard| shard.context.group.id() == group.id())
+}

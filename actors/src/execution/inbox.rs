@@ -1,0 +1,174 @@
+//! Messages of other executions: each takes effect in the commit that notes that it came.
+
+use opentelemetry::TraceId;
+use orbit_proto::engine::message::Body;
+use orbit_proto::engine::{Answer, Message, ParentOf, SendSignal, StartChild, StopChild, answer};
+use orbit_raft::Environment;
+use orbit_raft::plant::{Plant, planted};
+use workflow::command::{Answered, Cancel, Run, SendSignal as Signal, undeliverable, unstartable};
+use workflow::event::{Parent, TaskError};
+use workflow::key::Key;
+use workflow::value::Payload;
+
+use super::ExecutionActorState;
+use super::commit_batch::CommitBatch;
+use super::outbox::{self, Batch};
+use super::request::Start;
+use super::start::Origin;
+use crate::api::StartExecution;
+use crate::error::{Code, Error, Result};
+use crate::failure::of_storage;
+use crate::storage::table::{self, Number};
+
+impl<E: Environment> ExecutionActorState<E> {
+    pub(super) fn messages(&mut self, batch: Batch, commit: &mut CommitBatch) -> Result<()> {
+        batch.messages.into_iter().try_for_each(|(number, message)| {
+            // What comes after a batch that was cut waits for it: it is sent again.
+            match self.loaded.as_ref().is_some_and(|loaded| loaded.unfinished) {
+                true => Err(Error::new(Code::NoLeader, "a batch is not finished yet")),
+                false => self.message(batch.source, number, message, batch.parent_trace, commit),
+            }
+        })
+    }
+
+    fn message(
+        &mut self,
+        source: u16,
+        number: Number,
+        message: Message,
+        trace: Option<TraceId>,
+        commit: &mut CommitBatch,
+    ) -> Result<()> {
+        let key = table::inbox(&self.id, source);
+        let last = match commit.marks.get(&key) {
+            Some(last) => Some(*last),
+            None => {
+                let row = self.context.group.read(|reader| reader.get(&key)).map_err(of_storage)?;
+                row.as_deref().and_then(|row| row.get(1..)).and_then(|row| Number::try_from(row).ok())
+            }
+        };
+        if last.is_some_and(|last| number <= last) {
+            return Ok(());
+        }
+        let Message { from, body, .. } = message;
+        match body {
+            Some(Body::Start(start)) => self.start_child(&from, start, trace, commit)?,
+            Some(Body::Signal(signal)) => self.signal_from(&from, signal, commit)?,
+            Some(Body::Stop(stop)) => self.stop_child(&from, &stop, commit)?,
+            Some(Body::Answer(answer)) => self.answered(answer, commit)?,
+            None => return Err(of_storage("unsupported message type")),
+        }
+        if !planted(Plant::InboxMarkForgotten) {
+            commit.marks.insert(key, number);
+        }
+        Ok(())
+    }
+
+    /// No child twice, and none in the place of another (L8).
+    fn start_child(
+        &mut self,
+        from: &str,
+        start: StartChild,
+        trace: Option<TraceId>,
+        commit: &mut CommitBatch,
+    ) -> Result<()> {
+        let StartChild { workflow, version, input, parent } = start;
+        let parent = parent_in(parent.unwrap_or_default());
+        let (run, step, attempt) = (parent.run, parent.step.to_string(), parent.attempt);
+        let refused = match self.load()? {
+            Some(loaded) if loaded.run.state().head.parent.as_ref() == Some(&parent) => return Ok(()),
+            Some(_) => Some(Error::new(Code::ExecutionExists, "it is there already, and no child of this unit")),
+            None => {
+                let Some(definition) = self.context.definitions.local(&workflow, &version)? else {
+                    let message = format!("the definition {workflow} {version} has not reached this node yet");
+                    return Err(Error::new(Code::NoLeader, message));
+                };
+                let input = payload(&input)?;
+                let traced = self.context.telemetry.tracing.as_ref().zip(trace);
+                let traceparent = traced.map(|(tracing, trace)| tracing.child_traceparent(trace, &parent));
+                let version = Some(version);
+                let request = StartExecution { workflow, version, input, traceparent, ..StartExecution::default() };
+                let origin = Origin { parent: Some(parent), ..Origin::default() };
+                match self.begin(&Start { request, definition }, origin, commit) {
+                    Ok(_) => None,
+                    Err(error) if error.code == Code::InvalidInput => Some(error),
+                    Err(error) => return Err(error),
+                }
+            }
+        };
+        if let Some(Error { code, message, .. }) = refused {
+            let error = unstartable(code.as_str(), &self.id, &message);
+            self.post(outbox::answer(&self.id, from, (run, step, attempt), Err(error)), commit);
+        }
+        Ok(())
+    }
+
+    fn signal_from(&mut self, from: &str, signal: SendSignal, commit: &mut CommitBatch) -> Result<()> {
+        let SendSignal { name, payload: text, run, step, attempt } = signal;
+        let command = Signal { name, payload: payload(&text)?, dedup_id: None };
+        let refused = match self.load()?.is_some() {
+            false => Some(Error::new(Code::NotFound, outbox::NOT_THERE)),
+            true => self.command(commit, command).err(),
+        };
+        let told = |error: Error| Err(undeliverable(error.code.as_str(), &self.id, &error.message));
+        let result = refused.map_or(Ok(Payload::null()), told);
+        self.post(outbox::answer(&self.id, from, (run, step, attempt), result), commit);
+        Ok(())
+    }
+
+    fn stop_child(&mut self, from: &str, stop: &StopChild, commit: &mut CommitBatch) -> Result<()> {
+        if let Some(cancel) = self.load()?.and_then(|loaded| cancel(&loaded.run, from, stop)) {
+            // Refused when it is over: its answer is under way.
+            let _ = self.command(commit, cancel);
+        }
+        Ok(())
+    }
+
+    fn answered(&mut self, answer: Answer, commit: &mut CommitBatch) -> Result<()> {
+        let Answer { run, step, attempt, result } = answer;
+        let result = match result {
+            Some(answer::Result::Output(output)) => Ok(payload(&output)?),
+            Some(answer::Result::Error(error)) => Err(TaskError {
+                details: error.details.as_deref().map(payload).transpose()?,
+                retryable: error.retryable,
+                ..TaskError::permanent(&error.code, &*error.message)
+            }),
+            None => return Err(of_storage("unsupported response type")),
+        };
+        if self.load()?.is_some_and(|loaded| loaded.number == run) {
+            // Refused when nobody waits for it any more: then nothing follows.
+            let _ = self.command(commit, Answered { unit: &step, attempt, result });
+        }
+        Ok(())
+    }
+
+    fn post(&self, message: Message, commit: &mut CommitBatch) {
+        commit.extra_writes.push(table::post(&message.to, table::encode(&message)));
+        commit.effects.posted.push(table::slot(&message.to));
+    }
+}
+
+/// What a message of the parent asks of a run, if it is to stop.
+pub(super) fn stop_of(run: &Run, message: &Message) -> Option<Cancel> {
+    match &message.body {
+        Some(Body::Stop(stop)) => cancel(run, &message.from, stop),
+        _ => None,
+    }
+}
+
+/// Only the parent cancels, for the unit that it called it for.
+fn cancel(run: &Run, from: &str, stop: &StopChild) -> Option<Cancel> {
+    let ours = |parent: &Parent| parent.execution_id == from && *parent.step == *stop.step;
+    let ours = run.state().head.parent.as_ref().is_some_and(ours);
+    ours.then(|| Cancel { reason: "parent".to_owned(), force: stop.force })
+}
+
+fn parent_in(parent: ParentOf) -> Parent {
+    let ParentOf { execution_id, created_at_ms, run, step, attempt } = parent;
+    Parent { execution_id, created_at_ms, run, step: Key::from(step.as_str()), attempt }
+}
+
+fn payload(text: &[u8]) -> Result<Payload> {
+    let text = std::str::from_utf8(text).map_err(of_storage)?;
+    Payload::parse(text).map_err(of_storage)
+}

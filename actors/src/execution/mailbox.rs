@@ -1,0 +1,110 @@
+//! Messages to an execution actor, which all pass through its shard actor.
+
+use std::sync::Arc;
+
+use orbit_raft::Leadership;
+use tokio::sync::{OwnedSemaphorePermit, oneshot};
+use workflow::command::Token;
+use workflow::event::Queue;
+
+use super::observe::request_span;
+use super::{Request, Response};
+use crate::dispatch::Slot;
+use crate::error::{Error, Result};
+use crate::storage::Ready;
+use crate::storage::table::Timer;
+
+/// The channel for a response. The caller may have stopped waiting.
+pub(crate) type Reply = oneshot::Sender<Result<Response>>;
+
+/// An input to an execution: a request, or an event that arises on the leader.
+#[derive(Debug)]
+pub(crate) enum Input {
+    Request(Request),
+    /// The dispatcher has reserved a slot for a task of this execution.
+    Offer(Box<Ready>, Slot),
+    /// A timer is due.
+    Timer(Timer),
+    /// A task has missed its heartbeat timeout.
+    HeartbeatTimeout(Token),
+    /// The retention of the run that ended at this time has passed.
+    Expire {
+        run: u32,
+        ended_at_ms: u64,
+    },
+    /// The last decision was split over several commits and must continue.
+    Proceed,
+}
+
+impl Input {
+    /// A removal reads all stored rows, so it cannot share a commit.
+    pub(crate) fn is_removal(&self) -> bool {
+        matches!(self, Self::Request(Request::Remove) | Self::Expire { .. })
+    }
+
+    pub(crate) fn is_cancel(&self) -> bool {
+        matches!(self, Self::Request(Request::Cancel { .. }))
+    }
+
+    /// True for new work, which is rejected under overload.
+    pub(crate) fn may_be_shed(&self) -> bool {
+        matches!(self, Self::Request(Request::Start(_) | Request::Signal(_)))
+    }
+
+    /// A copy to retry after a failed commit, for inputs that no caller would send again.
+    pub(crate) fn for_retry(&self) -> Option<Self> {
+        match self {
+            Self::Request(request @ Request::TakeBack { .. }) => Some(Self::Request(request.clone())),
+            Self::Timer(timer) => Some(Self::Timer(timer.clone())),
+            Self::HeartbeatTimeout(token) => Some(Self::HeartbeatTimeout(token.clone())),
+            Self::Proceed => Some(Self::Proceed),
+            Self::Request(_) | Self::Offer(..) | Self::Expire { .. } => None,
+        }
+    }
+}
+
+/// An input in an execution's queue.
+#[derive(Debug)]
+pub(crate) struct Envelope {
+    pub(crate) input: Input,
+    pub(crate) reply: Option<Reply>,
+    /// Counts towards the shard's limit until the input is handled.
+    pub(crate) permit: Option<OwnedSemaphorePermit>,
+    /// The span of the request, if it is sampled.
+    pub(crate) span: Option<tracing::Span>,
+}
+
+impl Envelope {
+    pub(crate) fn new(input: Input, reply: Option<Reply>, permit: Option<OwnedSemaphorePermit>) -> Self {
+        Self { input, reply, permit, span: request_span() }
+    }
+
+    /// Responds with an error without handling the input.
+    pub(crate) fn reject(self, error: Error) {
+        if let Some(reply) = self.reply {
+            let _ = reply.send(Err(error));
+        }
+    }
+}
+
+/// A message to a shard actor.
+#[derive(Debug)]
+pub(crate) enum ShardMsg {
+    /// An input for an execution.
+    Deliver { id: Arc<str>, envelope: Envelope },
+    /// This node has gained or lost leadership.
+    Leadership(Leadership),
+    /// An execution has nothing to do.
+    Rest { id: Arc<str>, handled: u64, bytes: usize, sleepy: bool },
+    /// The dispatcher needs more rows of a queue.
+    Refill(Queue),
+    /// Time to evict idle executions.
+    Sweep,
+}
+
+impl ShardMsg {
+    /// An input that needs no response.
+    pub(crate) fn notify(id: Arc<str>, input: Input, permit: Option<OwnedSemaphorePermit>) -> Self {
+        Self::Deliver { id, envelope: Envelope::new(input, None, permit) }
+    }
+}

@@ -1,0 +1,19 @@
+//! The source of random ids and tokens.
+
+/// Where the random parts of tokens and ids come from. A simulation brings its own.
+#[derive(Clone, Copy, Debug)]
+pub struct RandomSource(pub fn() -> [u8; 16]);
+
+impl Default for RandomSource {
+    fn default() -> Self {
+        Self(|| *uuid::Uuid::new_v4().as_bytes())
+    }
+}
+
+impl RandomSource {
+    /// The random part of a token.
+    pub(crate) fn eight_bytes(&self) -> [u8; 8] {
+        // A version 4 UUID has six fixed bits; hashing spreads the other 122 over the eight bytes.
+        xxhash_rust::xxh3::xxh3_64(&(self.0)()).to_be_bytes()
+    }
+}

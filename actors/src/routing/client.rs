@@ -1,0 +1,105 @@
+//! The interface to one shard, and its writes.
+
+use std::sync::Arc;
+
+use bytes::Bytes;
+use orbit_proto::engine::BatchRecord;
+use orbit_proto::node::{answer, question};
+use orbit_raft::{Environment, Group, Leadership, NodeId};
+use tokio::sync::watch;
+use tokio::time::Instant;
+
+use super::forward::{Route, forward_to_leader};
+use super::{Router, wire};
+use crate::error::Result;
+use crate::execution::outbox::Batch;
+use crate::execution::{Request, Response};
+use crate::peer::RpcError;
+use crate::shard::Shard;
+use crate::storage::batch;
+
+/// Sends requests to one shard. Arguments and results are plain data, so callers do not depend on where its replicas
+/// are.
+pub(crate) struct ShardClient<E: Environment> {
+    pub(super) router: Arc<Router<E>>,
+    pub(super) local: Arc<Shard<E>>,
+}
+
+impl<E: Environment> ShardClient<E> {
+    /// Sends a request to an execution on the shard's leader.
+    pub(crate) async fn request(&self, id: &str, request: Request) -> Result<Response> {
+        forward_to_leader(
+            &ExecutionRoute { shard: self, id },
+            id,
+            request,
+            Instant::now() + self.router.peers.patience(),
+        )
+        .await
+    }
+
+    /// Delivers messages from an outbox.
+    pub(crate) async fn send_messages(&self, id: &str, batch: Batch) -> Result<()> {
+        // A remote leader does this on receipt.
+        if self.local.is_leader() {
+            self.await_child_definitions(&batch).await?;
+        }
+        self.request(id, Request::Messages(Box::new(batch))).await.map(drop)
+    }
+
+    /// Writes a batch record if its row still equals `stored`. Returns false otherwise.
+    pub(crate) async fn write_batch(&self, id: &str, stored: Option<Bytes>, record: &BatchRecord) -> Result<bool> {
+        let is_new = stored.is_none();
+        let part = batch::part(id, stored, record, self.local.context.retention_ms);
+        let applied = self.router.peers.propose(self.group(), id, vec![part]).await?;
+        if is_new {
+            self.local.context.batches.notify_one();
+        }
+        Ok(applied == [true])
+    }
+
+    /// The current time, which never precedes that of the shard's log.
+    pub(crate) fn now_ms(&self) -> u64 {
+        self.group().now_ms()
+    }
+
+    /// True if the shard accepts only deletions, because disks are nearly full.
+    pub(crate) fn is_read_only(&self) -> bool {
+        self.local.context.is_read_only()
+    }
+
+    /// The replica that a consistency check scans. A full scan cannot be a request, so it runs where the data is.
+    pub(crate) fn replica_to_scan(&self) -> Group<E> {
+        self.group().clone()
+    }
+
+    pub(super) fn group(&self) -> &Group<E> {
+        &self.local.context.group
+    }
+}
+
+struct ExecutionRoute<'r, E: Environment> {
+    shard: &'r ShardClient<E>,
+    id: &'r str,
+}
+
+impl<E: Environment> Route for ExecutionRoute<'_, E> {
+    fn leads_here(&self) -> bool {
+        self.shard.local.is_leader()
+    }
+
+    fn me(&self) -> NodeId {
+        self.shard.router.peers.me
+    }
+
+    fn leadership(&self) -> watch::Receiver<Leadership> {
+        self.shard.group().leadership()
+    }
+
+    async fn here(&self, request: Request) -> Result<Response> {
+        self.shard.handle_as_leader(self.id, request).await
+    }
+
+    async fn ask(&self, node: NodeId, request: &Request) -> Result<answer::What, RpcError> {
+        self.shard.router.peers.ask(node, question::What::Ask(wire::ask(self.id, request))).await
+    }
+}

@@ -1,0 +1,357 @@
+//! How a request finds the node that leads.
+//!
+//! A request goes to the leader as this node knows it. Whoever does not lead refuses, with nothing done, and the next
+//! one that is said to lead is asked, until the time is over. A node that is asked never asks a third one: so no
+//! request goes in circles. Where an answer is lost, what may be repeated is asked again; the outcome of the rest is
+//! unknown.
+
+use orbit_proto::node::answer;
+use orbit_raft::{Leadership, NodeId};
+use tokio::sync::watch;
+use tokio::time::Instant;
+
+use super::wire;
+use crate::error::{Code, Error, Result};
+use crate::execution::{Request, Response};
+use crate::failure::outcome_unknown;
+use crate::peer::{RpcError, another, another_leader, while_it_leads};
+
+/// What there is between a request and the leader of its shard.
+pub(super) trait Route: Sync {
+    /// Whether this node leads, and has begun to.
+    fn leads_here(&self) -> bool;
+
+    /// This node.
+    fn me(&self) -> NodeId;
+
+    /// Who leads, as this node knows.
+    fn leadership(&self) -> watch::Receiver<Leadership>;
+
+    /// Asks the execution here; `NO_LEADER` if this node does not lead.
+    fn here(&self, request: Request) -> impl Future<Output = Result<Response>> + Send;
+
+    /// Asks another node, which answers for itself.
+    fn ask(&self, node: NodeId, request: &Request) -> impl Future<Output = Result<answer::What, RpcError>> + Send;
+}
+
+/// What one try came to.
+enum Tried {
+    Answered(Result<Response>),
+    /// Nothing was done; another may lead.
+    NotLed,
+    /// It was asked, and may have been done.
+    Unknown,
+}
+
+/// Carries a request to whoever leads. Once it may have been done, nobody is told that nothing was.
+pub(super) async fn forward_to_leader(
+    route: &impl Route,
+    id: &str,
+    request: Request,
+    until: Instant,
+) -> Result<Response> {
+    let mut unknown = false;
+    loop {
+        match try_once(route, &request).await {
+            Tried::Answered(Err(Error { code: Code::Overloaded, .. })) if unknown => return Err(outcome_unknown(id)),
+            Tried::Answered(answer) => return answer,
+            Tried::Unknown if !request.may_be_repeated() => return Err(outcome_unknown(id)),
+            Tried::Unknown => unknown = true,
+            Tried::NotLed => {}
+        }
+        let waited = another_leader(route.leadership(), until).await;
+        waited.map_err(|no_leader| if unknown { outcome_unknown(id) } else { no_leader })?;
+    }
+}
+
+async fn try_once(route: &impl Route, request: &Request) -> Tried {
+    let answer = if route.leads_here() {
+        route.here(request.clone()).await
+    } else {
+        let known = *route.leadership().borrow();
+        let Some(leader) = another(known, route.me()) else { return Tried::NotLed };
+        let asked = match request.may_be_repeated() {
+            true => while_it_leads(route.leadership(), leader, route.ask(leader, request)).await,
+            false => route.ask(leader, request).await,
+        };
+        match asked {
+            Ok(answer::What::Ask(answer)) => wire::response_in(answer),
+            Ok(_) | Err(RpcError::Unknown) => return Tried::Unknown,
+            Err(RpcError::NotAsked) => return Tried::NotLed,
+            Err(RpcError::Fault(error)) => Err(error),
+        }
+    };
+    match answer {
+        Err(Error { code: Code::NoLeader, .. }) => Tried::NotLed,
+        Err(Error { code: Code::OutcomeUnknown, .. }) => Tried::Unknown,
+        answer => Tried::Answered(answer),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::collections::{BTreeMap, VecDeque};
+    use std::sync::Mutex;
+    use std::time::Duration;
+
+    use super::*;
+    use crate::failure::not_leader;
+
+    const ME: NodeId = NodeId(1);
+    const PATIENCE: Duration = Duration::from_secs(5);
+
+    /// What becomes of a question at a node.
+    #[derive(Clone, Copy, Debug)]
+    enum Fate {
+        /// It leads: the request is done.
+        Done,
+        /// It is done, and the answer is lost.
+        Lost,
+        /// It does not lead, or its commit was refused: nothing is done.
+        Refused,
+        /// It leads and takes nothing more.
+        Full,
+        /// It cannot be reached.
+        Away,
+        /// It says nothing.
+        Silent,
+    }
+
+    /// Some nodes, and what each does with one question after the other; the last fate stays.
+    struct FakeCluster {
+        leads_here: bool,
+        leadership: watch::Sender<Leadership>,
+        fates: Mutex<BTreeMap<NodeId, VecDeque<Fate>>>,
+        asked: Mutex<Vec<u64>>,
+        done: Mutex<u32>,
+        /// With each question another one is said to lead.
+        moves: Mutex<VecDeque<u64>>,
+    }
+
+    fn led_by(node: u64) -> Leadership {
+        Leadership::Follower { leader: Some(NodeId(node)) }
+    }
+
+    impl FakeCluster {
+        fn new<const N: usize>(leader: u64, fates: [(u64, &[Fate]); N]) -> Self {
+            let fates = fates.into_iter().map(|(node, fates)| (NodeId(node), fates.iter().copied().collect()));
+            Self {
+                leads_here: false,
+                leadership: watch::Sender::new(led_by(leader)),
+                fates: Mutex::new(fates.collect()),
+                asked: Mutex::default(),
+                done: Mutex::default(),
+                moves: Mutex::default(),
+            }
+        }
+
+        fn moves(self, to: impl IntoIterator<Item = u64>) -> Self {
+            *self.moves.lock().unwrap() = to.into_iter().collect();
+            self
+        }
+
+        fn asked(&self) -> Vec<u64> {
+            self.asked.lock().unwrap().clone()
+        }
+
+        fn done(&self) -> u32 {
+            *self.done.lock().unwrap()
+        }
+
+        fn fate(&self, node: NodeId) -> Fate {
+            self.asked.lock().unwrap().push(node.0);
+            if let Some(next) = self.moves.lock().unwrap().pop_front() {
+                self.leadership.send_replace(led_by(next));
+            }
+            let mut fates = self.fates.lock().unwrap();
+            let fates = fates.get_mut(&node).expect("a node that nobody knows is asked");
+            let fate = if fates.len() > 1 { fates.pop_front() } else { fates.front().copied() };
+            let fate = fate.unwrap_or(Fate::Refused);
+            *self.done.lock().unwrap() += u32::from(matches!(fate, Fate::Done | Fate::Lost));
+            fate
+        }
+
+        async fn send(&self, request: Request) -> Result<(), Code> {
+            let began = Instant::now();
+            let carried = forward_to_leader(self, "x", request, began + PATIENCE).await;
+            assert!(began.elapsed() <= PATIENCE + Duration::from_millis(25), "it outlasts its deadline");
+            carried.map(drop).map_err(|error| error.code)
+        }
+    }
+
+    impl Route for FakeCluster {
+        fn leads_here(&self) -> bool {
+            self.leads_here
+        }
+
+        fn me(&self) -> NodeId {
+            ME
+        }
+
+        fn leadership(&self) -> watch::Receiver<Leadership> {
+            self.leadership.subscribe()
+        }
+
+        async fn here(&self, _: Request) -> Result<Response> {
+            match self.fate(ME) {
+                Fate::Done => Ok(Response::Done),
+                Fate::Lost => Err(outcome_unknown("x")),
+                _ => Err(not_leader()),
+            }
+        }
+
+        async fn ask(&self, node: NodeId, _: &Request) -> Result<answer::What, RpcError> {
+            match self.fate(node) {
+                Fate::Done => Ok(answer::What::Ask(wire::response(Response::Done))),
+                Fate::Lost => Err(RpcError::Unknown),
+                Fate::Refused => Err(RpcError::Fault(not_leader())),
+                Fate::Full => Err(RpcError::Fault(Error::new(Code::Overloaded, "later"))),
+                Fate::Away => Err(RpcError::NotAsked),
+                Fate::Silent => std::future::pending().await,
+            }
+        }
+    }
+
+    /// Asked twice it would happen twice.
+    fn once() -> Request {
+        Request::Remove
+    }
+
+    /// It may be repeated.
+    fn often() -> Request {
+        Request::Pause
+    }
+
+    use Fate::{Away, Done, Full, Lost, Refused, Silent};
+
+    #[tokio::test(start_paused = true)]
+    async fn a_leader_that_moves_once_is_followed() {
+        for request in [once(), often()] {
+            let cluster = FakeCluster::new(2, [(2, &[Refused]), (3, &[Done])]).moves([3]);
+            assert_eq!(cluster.send(request).await, Ok(()));
+            assert_eq!((cluster.asked(), cluster.done()), (vec![2, 3], 1));
+        }
+    }
+
+    /// Each says that it does not lead, for ever, and another one is said to: the caller hears it within its time.
+    #[tokio::test(start_paused = true)]
+    async fn a_leader_that_moves_for_ever_ends_with_the_time() {
+        for fate in [Refused, Away] {
+            let cluster = FakeCluster::new(2, [(2, &[fate]), (3, &[fate])]);
+            let cluster = cluster.moves((0..1_000).map(|n| 2 + (n + 1) % 2));
+            let began = Instant::now();
+            // Each move is seen only when it has lasted a little: else nobody would get anywhere.
+            let moving = async {
+                loop {
+                    tokio::time::sleep(Duration::from_millis(10)).await;
+                    cluster.leadership.send_modify(|_| ());
+                }
+            };
+            let carried = tokio::select! { carried = cluster.send(once()) => carried, () = moving => unreachable!() };
+            assert_eq!(carried, Err(Code::NoLeader));
+            assert!(began.elapsed() >= PATIENCE, "it is tried as long as there is time");
+            assert!(cluster.asked().len() <= 1_000 && cluster.done() == 0, "{:?}", cluster.asked().len());
+        }
+    }
+
+    /// No leader is known: nobody is asked, and nobody is asked more often than every 25 ms if nothing changes.
+    #[tokio::test(start_paused = true)]
+    async fn nobody_is_asked_while_no_leader_is_known_and_nobody_in_a_rush() {
+        let cluster = FakeCluster::new(2, [(2, &[Refused])]);
+        assert_eq!(cluster.send(often()).await, Err(Code::NoLeader));
+        assert_eq!(cluster.asked().len(), 201);
+        cluster.leadership.send_replace(Leadership::Follower { leader: None });
+        assert_eq!(cluster.send(once()).await, Err(Code::NoLeader));
+        assert_eq!(cluster.asked().len(), 201);
+        cluster.leadership.send_replace(Leadership::Stopped);
+        let began = Instant::now();
+        assert_eq!(cluster.send(once()).await, Err(Code::NoLeader));
+        assert_eq!(began.elapsed(), Duration::ZERO, "a group that has stopped here is not waited for");
+    }
+
+    /// The request went out and its answer did not come back: what would happen twice is not asked again, and the
+    /// caller is told so; what may be repeated is repeated.
+    #[tokio::test(start_paused = true)]
+    async fn a_lost_answer_is_an_unknown_outcome_unless_it_may_be_asked_again() {
+        let cluster = FakeCluster::new(2, [(2, &[Lost, Done])]);
+        assert_eq!(cluster.send(once()).await, Err(Code::OutcomeUnknown));
+        assert_eq!((cluster.asked(), cluster.done()), (vec![2], 1));
+        let cluster = FakeCluster::new(2, [(2, &[Lost]), (3, &[Done])]).moves([3]);
+        assert_eq!(cluster.send(often()).await, Ok(()));
+        assert_eq!((cluster.asked(), cluster.done()), (vec![2, 3], 2));
+    }
+
+    /// Only what was asked may have been done: a node that was not reached, or refused, makes nothing unknown, whatever
+    /// came before or comes after.
+    #[tokio::test(start_paused = true)]
+    async fn what_was_not_asked_has_a_known_outcome() {
+        let cluster = FakeCluster::new(2, [(2, &[Away, Refused, Away, Done])]);
+        assert_eq!(cluster.send(once()).await, Ok(()));
+        assert_eq!((cluster.asked(), cluster.done()), (vec![2, 2, 2, 2], 1));
+        let cluster = FakeCluster::new(2, [(2, &[Away, Refused, Lost, Done])]);
+        assert_eq!(cluster.send(once()).await, Err(Code::OutcomeUnknown));
+        assert_eq!(cluster.done(), 1);
+    }
+
+    /// The answer to a cancel was lost and nobody led afterwards: the caller heard `NO_LEADER`, which says that nothing
+    /// was done, and the execution was cancelled all the same.
+    #[tokio::test(start_paused = true)]
+    async fn what_may_have_been_done_once_is_not_said_to_be_undone() {
+        let cluster = FakeCluster::new(2, [(2, &[Lost])]);
+        assert_eq!(cluster.send(often()).await, Err(Code::OutcomeUnknown));
+        let cluster = FakeCluster::new(2, [(2, &[Lost, Refused])]);
+        assert_eq!(cluster.send(often()).await, Err(Code::OutcomeUnknown));
+        let cluster = FakeCluster::new(2, [(2, &[Lost, Full])]);
+        assert_eq!(cluster.send(often()).await, Err(Code::OutcomeUnknown));
+        let cluster = FakeCluster::new(2, [(2, &[Refused, Full])]);
+        assert_eq!(cluster.send(often()).await, Err(Code::Overloaded));
+    }
+
+    /// Node 1 believes that 2 leads, 2 that 1 does. Node 2 answers for itself and does not pass the request on, so it
+    /// does not come back; nobody does it.
+    #[tokio::test(start_paused = true)]
+    async fn two_nodes_that_believe_in_each_other_do_not_pass_a_request_around() {
+        let cluster = FakeCluster::new(2, [(1, &[Done]), (2, &[Refused])]);
+        assert_eq!(cluster.send(once()).await, Err(Code::NoLeader));
+        assert!(cluster.asked().iter().all(|node| *node == 2), "{:?}", cluster.asked());
+        assert_eq!(cluster.done(), 0);
+        // A node that is told that it leads itself, and has not begun to, asks nobody: not itself over the network.
+        let cluster = FakeCluster::new(1, [(1, &[Done])]);
+        assert_eq!(cluster.send(once()).await, Err(Code::NoLeader));
+        assert_eq!(cluster.asked(), Vec::<u64>::new());
+    }
+
+    /// Node 2 was deposed and does not know it: it decides, its commit is refused, nothing is done. The same request
+    /// goes to node 3 and is done once. So it is if the deposed one is this node.
+    #[tokio::test(start_paused = true)]
+    async fn a_request_under_an_old_map_is_refused_and_done_once_elsewhere() {
+        let cluster = FakeCluster::new(2, [(2, &[Refused]), (3, &[Done])]).moves([2, 3]);
+        assert_eq!(cluster.send(once()).await, Ok(()));
+        assert_eq!((cluster.asked(), cluster.done()), (vec![2, 2, 3], 1));
+        let cluster = FakeCluster { leads_here: true, ..FakeCluster::new(2, [(1, &[Refused, Refused, Done])]) };
+        assert_eq!(cluster.send(once()).await, Ok(()));
+        assert_eq!((cluster.asked(), cluster.done()), (vec![1, 1, 1], 1));
+    }
+
+    /// A commit whose outcome this node itself does not know is not tried again unless it may be.
+    #[tokio::test(start_paused = true)]
+    async fn a_commit_of_this_node_with_an_unknown_outcome_is_as_unknown() {
+        let cluster = FakeCluster { leads_here: true, ..FakeCluster::new(2, [(1, &[Lost, Done])]) };
+        assert_eq!(cluster.send(once()).await, Err(Code::OutcomeUnknown));
+        assert_eq!(cluster.done(), 1);
+        assert_eq!(cluster.send(often()).await, Ok(()));
+    }
+
+    /// A leader that says nothing is waited for as long as it leads, by what may be repeated; then the next is asked.
+    #[tokio::test(start_paused = true)]
+    async fn nobody_waits_for_a_leader_that_is_deposed() {
+        let cluster = FakeCluster::new(2, [(2, &[Silent]), (3, &[Done])]).moves([2]);
+        let deposed = async {
+            tokio::time::sleep(Duration::from_secs(1)).await;
+            cluster.leadership.send_replace(led_by(3));
+            std::future::pending::<()>().await;
+        };
+        let carried = tokio::select! { carried = cluster.send(often()) => carried, () = deposed => unreachable!() };
+        assert_eq!((carried, cluster.asked()), (Ok(()), vec![2, 3]));
+    }
+}

@@ -1,0 +1,124 @@
+//! Handles a request on the node that leads its shard.
+
+use std::sync::Arc;
+
+use opentelemetry::TraceId;
+use orbit_proto::engine::StartChild;
+use orbit_proto::engine::message::Body;
+use orbit_proto::node;
+use orbit_raft::Environment;
+use tokio::time::Instant;
+use workflow::definition::Definition;
+
+use super::results::with_tasks;
+use super::{ShardClient, wire};
+use crate::definitions::Definitions;
+use crate::error::{Code, Error, Result};
+use crate::execution::outbox::Batch;
+use crate::execution::{Envelope, Input, Request, Response};
+use crate::failure::not_leader;
+
+impl<E: Environment> ShardClient<E> {
+    /// Handles a request that another node has forwarded. It is never forwarded again.
+    pub(crate) async fn handle_forwarded(&self, forwarded: node::Ask) -> Result<node::AskAnswer> {
+        let node::Ask { execution_id: id, what } = forwarded;
+        let what = what.ok_or_else(|| Error::new(Code::InvalidRequest, "the request is empty"))?;
+        let definitions = &self.router.definitions;
+        let request = match wire::ask_in(what.clone(), &id, definitions) {
+            // It was deployed a moment ago, through another node.
+            Err(error) if error.code == Code::WorkflowNotFound => {
+                definitions.be_current().await?;
+                wire::ask_in(what, &id, definitions)?
+            }
+            request => request?,
+        };
+        if let Request::Messages(batch) = &request {
+            self.await_child_definitions(batch).await?;
+        }
+        self.handle_as_leader(&id, request).await.map(wire::response)
+    }
+
+    /// Handles a request, or returns `NO_LEADER` on a follower.
+    ///
+    /// A response without a commit comes from memory, which is stale on a deposed leader. It is therefore sent only
+    /// after a quorum has confirmed the leadership.
+    pub(super) async fn handle_as_leader(&self, id: &str, request: Request) -> Result<Response> {
+        let may_be_no_op = matches!(
+            request,
+            Request::TaskHeartbeat { .. } | Request::Cancel { .. } | Request::Pause | Request::Resume
+        );
+        let response = self.submit(id, request).await;
+        if (may_be_no_op || may_be_from_memory(&response)) && self.group().read_index().await.is_err() {
+            return Err(not_leader());
+        }
+        response
+    }
+
+    async fn submit(&self, id: &str, mut request: Request) -> Result<Response> {
+        let mut poll = None;
+        match &mut request {
+            Request::TakeBack { .. } => {
+                return self
+                    .local
+                    .send(id, Envelope::new(Input::Request(request), None, None))
+                    .map(|()| Response::Done);
+            }
+            Request::Messages(batch) => batch.parent_trace = Box::pin(self.parent_trace(batch)).await,
+            // Open the slots first, so that the next dispatch shares the commit. An unknown session gets no tasks.
+            Request::Complete { free: Some(free), .. } | Request::Fail { free: Some(free), .. } => {
+                poll = self.router.dispatcher.open_poll_elsewhere(&free.session, free.slots, Instant::now()).ok();
+            }
+            _ => {}
+        }
+        Ok(match self.local.submit(id, request).await? {
+            Response::Result(answer) => Response::Result(with_tasks(answer, poll.as_mut()).await),
+            response => response,
+        })
+    }
+
+    /// Waits until this node has the definitions of the children that the messages start, if they are deployed.
+    pub(super) async fn await_child_definitions(&self, batch: &Batch) -> Result<()> {
+        for start in child_starts(batch) {
+            if self.router.definitions.local(&start.workflow, &start.version)?.is_none() {
+                return self.router.definitions.be_current().await;
+            }
+        }
+        Ok(())
+    }
+
+    /// The trace of the parent, if the batch starts a child. A failed lookup only detaches the child's trace.
+    async fn parent_trace(&self, batch: &Batch) -> Option<TraceId> {
+        self.local.context.telemetry.tracing.as_ref()?;
+        let parent = child_starts(batch).find_map(|start| start.parent.as_ref())?;
+        self.router.shard(&parent.execution_id).trace_of_parent(parent).await
+    }
+}
+
+fn child_starts(batch: &Batch) -> impl Iterator<Item = &StartChild> {
+    batch.messages.iter().filter_map(|(_, message)| match &message.body {
+        Some(Body::Start(start)) => Some(start),
+        _ => None,
+    })
+}
+
+/// Whether an answer may have been given without a commit.
+fn may_be_from_memory(answer: &Result<Response>) -> bool {
+    match answer {
+        // Of these nobody says that they are the truth of the moment.
+        Err(Error { code: Code::NoLeader | Code::OutcomeUnknown | Code::Overloaded | Code::Internal, .. }) => false,
+        Err(_) => true,
+        Ok(Response::Started(started)) => !started.created,
+        Ok(Response::Result(answer)) => !answer.accepted,
+        Ok(Response::Removed(removed)) => !removed,
+        // What is known by its name is in the history of every leader to come.
+        Ok(Response::Signalled(_) | Response::Alive(_) | Response::Done) => false,
+    }
+}
+
+impl<E: Environment> wire::Find for Definitions<E> {
+    fn find(&self, hash: &str) -> Result<Arc<Definition>> {
+        let missing =
+            || Error::new(Code::WorkflowNotFound, "the definition has not reached this node yet; retry the request");
+        self.by_hash(hash)?.ok_or_else(missing)
+    }
+}

@@ -1,0 +1,82 @@
+//! Sends reads and writes to shards. Apart from `cluster`, only this layer knows where replicas and leaders are.
+//!
+//! - `client`: [`ShardClient`], the interface to one shard; `reads`, `query` and `wait` add its reads
+//! - `forward`: finds the leader and retries; `leader`: handles a request there; `wire`: its protobuf form
+//! - `list`: lists and counts over all shards
+//! - `results`: task results, which carry free slots to the leader
+//! - `worker_directory`: shares worker sessions and demand between nodes
+
+use std::sync::Arc;
+
+use orbit_raft::Environment;
+
+use crate::context::Services;
+use crate::definitions::Definitions;
+use crate::dispatch::Dispatcher;
+use crate::id::{ShardId, shard_of};
+use crate::peer::PeerClient;
+use crate::shard::Shard;
+use worker_directory::WorkerDirectory;
+
+mod client;
+mod forward;
+mod leader;
+mod list;
+mod query;
+mod reads;
+mod results;
+pub(crate) mod wait;
+pub mod wire;
+pub(crate) mod worker_directory;
+
+pub(crate) use client::ShardClient;
+
+/// Maps executions to shards.
+pub(crate) struct Router<E: Environment> {
+    pub(crate) peers: PeerClient<E>,
+    pub(crate) definitions: Definitions<E>,
+    pub(crate) dispatcher: Dispatcher,
+    pub(crate) workers: Arc<WorkerDirectory<E>>,
+    /// Indexed by shard id, because every node has a replica of every shard.
+    replicas: Vec<Arc<Shard<E>>>,
+}
+
+impl<E: Environment> Router<E> {
+    pub(crate) fn new(
+        peers: PeerClient<E>,
+        services: Services<E>,
+        workers: Arc<WorkerDirectory<E>>,
+        replicas: Vec<Arc<Shard<E>>>,
+    ) -> Arc<Self> {
+        let Services { definitions, dispatcher, .. } = services;
+        let router = Arc::new(Self { peers, definitions, dispatcher, workers, replicas });
+        router.workers.attach(Arc::downgrade(&router));
+        router
+    }
+
+    /// The number of shards in the cluster.
+    pub(crate) fn shard_count(&self) -> u16 {
+        // Shard ids are `u16`.
+        self.replicas.len() as u16
+    }
+
+    /// The shard of an execution or batch.
+    pub(crate) fn shard(self: &Arc<Self>, id: &str) -> ShardClient<E> {
+        self.shard_at(shard_of(id, self.shard_count()))
+    }
+
+    /// The shard with an id below [`Self::shard_count`].
+    pub(crate) fn shard_at(self: &Arc<Self>, shard: ShardId) -> ShardClient<E> {
+        ShardClient { router: Arc::clone(self), local: Arc::clone(&self.replicas[usize::from(shard)]) }
+    }
+
+    /// The replicas on this node, for its own health, metrics and leader duties. Requests use [`Self::shard`].
+    pub(crate) fn local_shards(&self) -> &[Arc<Shard<E>>] {
+        &self.replicas
+    }
+
+    /// The current time, which never precedes that of the log.
+    pub(crate) fn now_ms(&self) -> u64 {
+        self.replicas.first().map_or(0, |shard| shard.context.group.now_ms())
+    }
+}

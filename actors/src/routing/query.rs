@@ -1,0 +1,79 @@
+//! Evaluates a query of a workflow document on committed state.
+
+use std::sync::Arc;
+
+use orbit_proto::engine::RunRecord;
+use orbit_raft::{Environment, Group};
+use workflow::command::{Run, declared};
+use workflow::decide::BlockScope;
+use workflow::state::ReadRows;
+use workflow::value::Value;
+
+use super::ShardClient;
+use super::wait::Position;
+use crate::definitions::Definitions;
+use crate::error::{Code, Error, Result};
+use crate::failure::of_storage;
+use crate::shard::Shard;
+use crate::storage::rows::RunRows;
+use crate::storage::{read, table};
+
+/// How often a query is evaluated again because a commit came in between.
+const EVALUATED_MAX: usize = 100;
+
+impl<E: Environment> ShardClient<E> {
+    /// What a query gives as of one commit. Rows are read as the expression asks for them, so what was seen counts only if
+    /// the history stands afterwards where it stood before.
+    pub(crate) async fn query(&self, id: &Arc<str>, query: &str) -> Result<(Value, Position)> {
+        let group = self.up_to_date().await?;
+        let position = || group.read(|reader| reader.position(id.as_bytes())).map_err(of_storage);
+        for _ in 0..EVALUATED_MAX {
+            let before = position()?;
+            let value = evaluate(&self.local, id, query);
+            if position()? == before {
+                return value.map(|value| (value, before));
+            }
+            tokio::task::yield_now().await;
+        }
+        Err(Error::new(Code::Overloaded, "the execution changes too fast to be read; retry the request"))
+    }
+}
+
+fn evaluate<E: Environment>(shard: &Shard<E>, id: &Arc<str>, query: &str) -> Result<Value> {
+    let (run, rows) = load_run(&shard.context.group, &shard.context.definitions, id)?;
+    let definition = run.definition();
+    let Some(expression) = definition.queries.get(query) else {
+        let declared = declared(definition.queries.keys());
+        let message = format!("the workflow declares no query {query:?}; it has: {declared}");
+        return Err(Error::new(Code::UnknownQuery, message));
+    };
+    let value = expression.evaluate(&BlockScope::root(run.facts(shard.context.group.now_ms())));
+    // A row that cannot be read looks like one that is not there.
+    if let Some(failure) = rows.failure() {
+        return Err(of_storage(failure));
+    }
+    value.map_err(|error| Error::new(Code::ExpressionError, error.message))
+}
+
+/// The newest run, and where its rows come from: a row that could not be read is told there.
+fn load_run<E: Environment>(
+    group: &Group<E>,
+    definitions: &Definitions<E>,
+    id: &Arc<str>,
+) -> Result<(Run, Arc<dyn ReadRows>)> {
+    let position = group.read(|reader| reader.position(id.as_bytes())).map_err(of_storage)?;
+    let position = position.ok_or_else(|| read::not_found(id, None))?;
+    let record = group.read(|reader| reader.get(&table::run(id, position.run))).map_err(of_storage)?;
+    let record = record.ok_or_else(|| of_storage("the record of the run is missing"))?;
+    let record: RunRecord = table::decode("runs", &record).map_err(of_storage)?;
+    let definition = definitions.by_hash(&record.definition_hash)?.ok_or_else(|| {
+        let what = format!(
+            "the definition {} {} has not reached this node yet; retry the request",
+            record.workflow, record.version
+        );
+        Error::new(Code::NoLeader, what)
+    })?;
+    let rows = RunRows::shared(group.clone(), Arc::clone(id), position.run);
+    let run = Run::asleep(definition, &**id, &rows, false).map_err(of_storage)?;
+    Ok((run.ok_or_else(|| of_storage("the head of the run is missing"))?, rows))
+}

@@ -1,0 +1,182 @@
+//! Reads of one shard. They are linearizable: the local replica first catches up to the leader's read index.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use bytes::Bytes;
+use opentelemetry::TraceId;
+use orbit_proto::engine::{BatchRecord, ParentOf, StartRecord};
+use orbit_raft::state_store::key;
+use orbit_raft::{Environment, Group};
+use tokio::time::Instant;
+use workflow::command::Token;
+use workflow::event::Event;
+use workflow::state::Execution;
+use workflow::value::Payload;
+
+use super::ShardClient;
+use super::wait::is_over;
+use crate::api::{ErrorSummary, ExecutionState, HistoryPage, RunSummary, UnitPage};
+use crate::error::{Code, Result};
+use crate::failure::of_storage;
+use crate::history;
+use crate::id::ShardId;
+use crate::peer::LeaderInfo;
+use crate::storage::awaited::Awaited;
+use crate::storage::batch;
+use crate::storage::read::{self, Page};
+use crate::storage::rows::RunRows;
+use crate::storage::table::{self, Number};
+use crate::telemetry::trace::ids::RunIds;
+
+impl<E: Environment> ShardClient<E> {
+    /// The local replica, once it has applied every acknowledged write.
+    pub(super) async fn up_to_date(&self) -> Result<&Group<E>> {
+        self.router.peers.read_index(self.group(), None).await?;
+        Ok(self.group())
+    }
+
+    /// The state of a run, by default the newest.
+    pub(crate) async fn state(&self, id: &str, run: Option<u32>) -> Result<ExecutionState> {
+        let leader = self.router.peers.read_index(self.group(), Some(id)).await?;
+        self.local_state(id, run, leader)
+    }
+
+    /// The state of an execution if it has ended, or else if `deadline` has passed.
+    pub(crate) async fn final_state(&self, id: &str, deadline: Instant) -> Result<Option<ExecutionState>> {
+        let leader = self.router.peers.read_index(self.group(), Some(id)).await?;
+        let is_final = is_over(self.group(), id)? || Instant::now() >= deadline;
+        is_final.then(|| self.local_state(id, None, leader)).transpose()
+    }
+
+    fn local_state(&self, id: &str, run: Option<u32>, leader: LeaderInfo) -> Result<ExecutionState> {
+        let mut stored = read::load_for_show(self.group(), id, run)?;
+        stored.definition = self.router.definitions.by_hash(&stored.record.definition_hash)?;
+        let mut state = read::show(id, &stored, || read::units_total(self.group(), id, stored.run))?;
+        let crash = leader.broken.or_else(|| self.crash_message(id));
+        if let Some(message) = crash.filter(|_| !stored.state.is_over()) {
+            state.internal_error = Some(ErrorSummary { code: Code::Internal.as_str().to_owned(), message });
+        }
+        Ok(state)
+    }
+
+    /// The error with which an execution's actor crashed on this node.
+    pub(crate) fn crash_message(&self, id: &str) -> Option<String> {
+        self.local.context.broken.message(id)
+    }
+
+    pub(crate) async fn units(&self, id: &str, run: Option<u32>, page: Page<'_>) -> Result<UnitPage> {
+        let mut stored = read::load(self.up_to_date().await?, id, run, Some(page))?;
+        stored.definition = self.router.definitions.by_hash(&stored.record.definition_hash)?;
+        Ok(read::units(&stored))
+    }
+
+    pub(crate) async fn input(&self, id: &str, run: Option<u32>) -> Result<Payload> {
+        read::payload_of(self.up_to_date().await?, id, run, |state| state.head.input.clone())
+    }
+
+    pub(crate) async fn output(&self, id: &str, run: Option<u32>) -> Result<Payload> {
+        read::payload_of(self.up_to_date().await?, id, run, |state| state.head.output.clone())
+    }
+
+    pub(crate) async fn history(&self, id: &str, run: Option<u32>, from: u64, limit: usize) -> Result<HistoryPage> {
+        let group = self.up_to_date().await?;
+        read::history(group, id, read::run_number(group, id, run)?, from, limit)
+    }
+
+    pub(crate) async fn runs(&self, id: &str) -> Result<Vec<RunSummary>> {
+        read::runs(self.up_to_date().await?, id)
+    }
+
+    pub(crate) async fn workflow_of(&self, id: &str) -> Result<String> {
+        let row = self.up_to_date().await?.read(|reader| reader.get(&table::start(id))).map_err(of_storage)?;
+        let row = row.ok_or_else(|| read::not_found(id, None))?;
+        Ok(table::decode::<StartRecord>("starts", &row).map_err(of_storage)?.workflow)
+    }
+
+    /// The worker that a token was issued to.
+    pub(crate) async fn worker_of(&self, token: &Token) -> Result<Option<String>> {
+        let key = key::event(token.execution_id.as_bytes(), token.run, token.seq);
+        let lookup = || {
+            let Some(row) = self.group().read(|reader| reader.get(&key)).map_err(of_storage)? else { return Ok(None) };
+            Ok(match history::decode(token.seq, &row).map_err(of_storage)?.event {
+                Event::StepDispatched(event) if event.token == token.to_string() => Some(event.worker_id),
+                _ => None,
+            })
+        };
+        self.read_immutable(lookup).await
+    }
+
+    /// Reads data that never changes, so only a miss needs an up-to-date replica.
+    async fn read_immutable<T>(&self, lookup: impl Fn() -> Result<Option<T>>) -> Result<Option<T>> {
+        if let Some(found) = lookup()? {
+            return Ok(Some(found));
+        }
+        self.up_to_date().await.and_then(|_| lookup())
+    }
+
+    // ---- traces
+
+    /// The trace of a run, if it is exported. This does not wait for the replica to catch up.
+    pub(crate) fn sampled_trace(&self, id: &str, run: u32) -> Option<TraceId> {
+        let tracing = self.local.context.telemetry.tracing.as_ref()?;
+        let (trace, _) = stored_trace(self.group(), id, run)?;
+        tracing.samples(trace).then_some(trace)
+    }
+
+    pub(super) async fn trace_of_parent(&self, parent: &ParentOf) -> Option<TraceId> {
+        let lookup = || {
+            let stored = stored_trace(self.group(), &parent.execution_id, parent.run);
+            Ok(stored.filter(|(_, created_at_ms)| *created_at_ms == parent.created_at_ms))
+        };
+        self.read_immutable(lookup).await.ok()?.map(|(trace, _)| trace)
+    }
+
+    // ---- batches
+
+    /// A batch as stored, for [`Self::write_batch`], and decoded.
+    pub(crate) async fn batch(&self, id: &str) -> Result<(Bytes, BatchRecord)> {
+        batch::read(self.up_to_date().await?, id)
+    }
+
+    pub(crate) async fn open_batches(&self) -> Result<usize> {
+        batch::count_open(self.up_to_date().await?)
+    }
+
+    // ---- consistency checks
+
+    pub(crate) async fn applied_index(&self) -> Result<u64> {
+        let applied = self.up_to_date().await?.read(|reader| reader.applied()).map_err(of_storage)?;
+        Ok(applied.map_or(0, |applied| applied.log_id.index))
+    }
+
+    /// The last message received from the shard `source`, by slot.
+    pub(crate) async fn inbox_numbers(&self, source: ShardId) -> Result<BTreeMap<u16, Number>> {
+        self.up_to_date().await?.read(|reader| read::inbox_numbers(reader, source))
+    }
+
+    /// The waiting units that no execution of this shard will answer.
+    pub(crate) async fn unanswered(&self, units: Vec<Awaited>) -> Result<Vec<Awaited>> {
+        self.up_to_date().await?.read(|reader| try_filter(units, |unit| Ok(!unit.is_known_there(reader)?)))
+    }
+
+    pub(crate) async fn still_waits(&self, unit: &Awaited) -> Result<bool> {
+        self.up_to_date().await?.read(|reader| unit.still_waits(reader))
+    }
+
+    /// The keys that have a row.
+    pub(crate) async fn existing_keys<K: AsRef<[u8]>>(&self, keys: Vec<K>) -> Result<Vec<K>> {
+        let group = self.up_to_date().await?;
+        group.read(|reader| try_filter(keys, |key| Ok(reader.get(key.as_ref()).map_err(of_storage)?.is_some())))
+    }
+}
+
+fn try_filter<T>(items: Vec<T>, keep: impl Fn(&T) -> Result<bool>) -> Result<Vec<T>> {
+    items.into_iter().filter_map(|item| keep(&item).map(|keep| keep.then_some(item)).transpose()).collect()
+}
+
+/// The trace of a run, and the creation time of its execution.
+fn stored_trace<E: Environment>(group: &Group<E>, id: &str, run: u32) -> Option<(TraceId, u64)> {
+    let head = Execution::asleep(&RunRows::shared(group.clone(), Arc::from(id), run)).ok()??.head;
+    Some((RunIds::of(id, &head).trace, head.first_created_at_ms))
+}

@@ -1,0 +1,107 @@
+//! Task results. A result carries its worker's free slots to the leader, so that the next dispatch shares its commit.
+
+use std::sync::Arc;
+
+use orbit_raft::{Environment, NodeId};
+use tokio::time::Instant;
+use workflow::command::Token;
+
+use super::Router;
+use crate::api::ResultAnswer;
+use crate::dispatch::{Dispatcher, Poll};
+use crate::error::{Code, Result};
+use crate::execution::{FreeSlots, Request, Response};
+use crate::failure::unexpected_response;
+
+impl<E: Environment> Router<E> {
+    /// Sends a result to the leader of its shard. `token` is `None` if the worker's token is malformed.
+    pub(crate) async fn send_result(
+        self: &Arc<Self>,
+        token: Option<Token>,
+        session: Option<String>,
+        slots: u32,
+        request: impl FnOnce(Token, Option<FreeSlots>) -> Request,
+    ) -> Result<ResultAnswer> {
+        let Some(token) = token else {
+            let unknown = ResultAnswer { accepted: false, reason: Some("unknown token".to_owned()), tasks: None };
+            return Ok(with_tasks(unknown, open_poll(&self.dispatcher, session.as_deref(), slots)?.as_mut()).await);
+        };
+        self.dispatcher.heard_about(&token, Instant::now());
+        let id = token.execution_id.clone();
+        let shard = self.shard(&id);
+        match self.peers.leader(shard.group()) {
+            Some(node) if !shard.local.is_leader() => self.forward_result(node, token, (session, slots), request).await,
+            _ => {
+                let mut poll = open_poll(&self.dispatcher, session.as_deref(), slots)?;
+                let answer = of_result(shard.request(&id, request(token, None)).await?)?;
+                Ok(with_tasks(answer, poll.as_mut()).await)
+            }
+        }
+    }
+
+    async fn forward_result(
+        self: &Arc<Self>,
+        node: NodeId,
+        token: Token,
+        (session, slots): (Option<String>, u32),
+        request: impl FnOnce(Token, Option<FreeSlots>) -> Request,
+    ) -> Result<ResultAnswer> {
+        let id = token.execution_id.clone();
+        if let Some(session) = &session {
+            self.dispatcher.seen(session, Instant::now());
+        }
+        let wanted = session.filter(|_| slots > 0);
+        // A stream has its slots here: one of them goes along.
+        let lent = if wanted.is_none() { self.dispatcher.borrow(&token, node) } else { None };
+        let free = match (&wanted, &lent) {
+            (Some(session), _) => Some(FreeSlots { session: session.clone(), slots }),
+            (None, Some((session, _))) => Some(FreeSlots { session: session.to_string(), slots: 1 }),
+            (None, None) => None,
+        };
+        let answer = of_result(self.shard(&id).request(&id, request(token.clone(), free)).await?)?;
+        self.dispatcher.settled_elsewhere(&token);
+        if let Some((_, slot)) = lent {
+            let tasks = answer.tasks.unwrap_or_default();
+            self.workers.hand_out(tasks, vec![slot]);
+            return Ok(ResultAnswer { tasks: None, ..answer });
+        }
+        let Some(session) = wanted else { return Ok(ResultAnswer { tasks: None, ..answer }) };
+        let mut tasks = answer.tasks.unwrap_or_default();
+        let rest = slots.saturating_sub(u32::try_from(tasks.len()).unwrap_or(u32::MAX));
+        if let Some(mut poll) = open_poll(&self.dispatcher, Some(&session), rest)? {
+            tasks.extend(poll.next(Instant::now()).await);
+        }
+        Ok(ResultAnswer { tasks: Some(tasks), ..answer })
+    }
+}
+
+fn of_result(response: Response) -> Result<ResultAnswer> {
+    match response {
+        Response::Result(answer) => Ok(answer),
+        _ => Err(unexpected_response()),
+    }
+}
+
+/// The free slots that a result offers are known before the result is decided on, so that the next task rides on the
+/// same commit. A node that takes no polls, because it goes away or is cut off, takes results all the same.
+fn open_poll(dispatcher: &Dispatcher, session: Option<&str>, slots: u32) -> Result<Option<Poll>> {
+    let Some(session) = session else { return Ok(None) };
+    let now = Instant::now();
+    dispatcher.seen(session, now);
+    match slots {
+        0 => Ok(None),
+        slots => match dispatcher.open_poll(session, slots, now) {
+            Err(error) if [Code::NoLeader, Code::Overloaded].contains(&error.code) => Ok(None),
+            opened => opened.map(Some),
+        },
+    }
+}
+
+/// Adds the tasks that the poll has received.
+pub(super) async fn with_tasks(answer: ResultAnswer, poll: Option<&mut Poll>) -> ResultAnswer {
+    let tasks = match poll {
+        Some(poll) => Some(poll.next(Instant::now()).await),
+        None => None,
+    };
+    ResultAnswer { tasks, ..answer }
+}

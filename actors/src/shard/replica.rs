@@ -1,0 +1,99 @@
+//! This node's replica of a shard, and admission of requests to its actor.
+
+use std::sync::Arc;
+
+use orbit_raft::Environment;
+use ractor::ActorRef;
+use tokio::sync::{OwnedSemaphorePermit, oneshot, watch};
+
+use super::read_only::{Fate, fate};
+use crate::context::Context;
+use crate::error::{Code, Error, Result};
+use crate::execution::{Envelope, Input, Request, Response, ShardMsg};
+use crate::failure::{self, not_leader, outcome_unknown, shutting_down};
+use crate::settings::Settings;
+
+/// A shard as the node sees it.
+#[derive(Debug)]
+pub(crate) struct Shard<E: Environment> {
+    pub(crate) context: Arc<Context<E>>,
+    /// Where its asks go; another one after it failed and was started again.
+    pub(crate) actor: watch::Sender<Option<ActorRef<ShardMsg>>>,
+    /// Whether this node leads it.
+    pub(crate) leads: watch::Sender<bool>,
+    pub(crate) alive_max: usize,
+    pub(crate) alive_bytes_max: usize,
+}
+
+impl<E: Environment> Shard<E> {
+    pub(crate) fn new(context: Context<E>, settings: &Settings) -> Self {
+        Self {
+            context: Arc::new(context),
+            actor: watch::Sender::new(None),
+            leads: watch::Sender::new(false),
+            alive_max: settings.alive_max,
+            alive_bytes_max: settings.alive_bytes_max,
+        }
+    }
+
+    /// True once this node leads the shard and has recovered its pending work.
+    pub(crate) fn is_leader(&self) -> bool {
+        *self.leads.borrow()
+    }
+
+    /// Starts `work` whenever this node becomes leader, and drops it when leadership ends.
+    pub(crate) async fn while_leader<F: Future<Output = ()>>(&self, work: impl Fn() -> F) {
+        let mut leads = self.leads.subscribe();
+        while leads.wait_for(|leads| *leads).await.is_ok() {
+            tokio::select! {
+                () = work() => {}
+                _ = leads.wait_for(|leads| !*leads) => {}
+            }
+        }
+    }
+
+    /// Admits a request, queues it for its execution and waits for the response. `NO_LEADER` on a follower.
+    pub(crate) async fn submit(&self, id: &str, request: Request) -> Result<Response> {
+        if !self.is_leader() {
+            return Err(not_leader());
+        }
+        let input = Input::Request(request);
+        if self.context.is_read_only() {
+            match fate(&input) {
+                Fate::Refused => return Err(failure::read_only()),
+                // Wait before taking a permit, because deletions need one.
+                Fate::Waits => self.until_writable().await?,
+                Fate::Taken | Fate::Dropped => {}
+            }
+        }
+        let permits = Arc::clone(&self.context.places);
+        let permit = if input.may_be_shed() {
+            let full = |_| Error::new(Code::Overloaded, "too many requests are queued on this shard; retry later");
+            permits.try_acquire_owned().map_err(full)?
+        } else {
+            permits.acquire_owned().await.map_err(|_| outcome_unknown(id))?
+        };
+        self.call(id, input, Some(permit)).await
+    }
+
+    /// Queues an input without admission checks and waits for the response.
+    pub(crate) async fn call(&self, id: &str, input: Input, permit: Option<OwnedSemaphorePermit>) -> Result<Response> {
+        let (reply, response) = oneshot::channel();
+        self.send(id, Envelope::new(input, Some(reply), permit))?;
+        response.await.unwrap_or_else(|_| Err(outcome_unknown(id)))
+    }
+
+    /// Queues an input without admission checks.
+    pub(crate) fn send(&self, id: &str, envelope: Envelope) -> Result<()> {
+        let actor = self.actor.borrow().clone().ok_or_else(shutting_down)?;
+        actor.cast(ShardMsg::Deliver { id: Arc::from(id), envelope }).map_err(|_| shutting_down())
+    }
+
+    async fn until_writable(&self) -> Result<()> {
+        let mut leads = self.leads.subscribe();
+        tokio::select! {
+            () = self.context.until_writable() => Ok(()),
+            _ = leads.wait_for(|leads| !leads) => Err(not_leader()),
+        }
+    }
+}

@@ -1,0 +1,48 @@
+//! Fires the timers and heartbeat timeouts of a shard while this node leads it.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use orbit_raft::Environment;
+use ractor::ActorRef;
+
+use crate::context::Context;
+use crate::execution::{Input, ShardMsg};
+
+/// The longest sleep, after which the time of the log is looked at again whatever happens.
+const LONGEST: Duration = Duration::from_secs(60);
+
+/// Tells the shard of everything that is due, until it is stopped.
+pub(crate) async fn run<E: Environment>(context: Arc<Context<E>>, shard: ActorRef<ShardMsg>) {
+    let timers = &context.timers;
+    loop {
+        // What is due stays due.
+        context.until_writable().await;
+        let now_ms = context.group.now_ms();
+        let places = timers.places.available_permits();
+        for timer in timers.take_due(&context.group, now_ms, places) {
+            let Ok(permit) = Arc::clone(&timers.places).acquire_owned().await else { return };
+            let id = Arc::clone(&timer.unit.execution_id);
+            if shard.cast(ShardMsg::notify(id, Input::Timer(timer), Some(permit))).is_err() {
+                return;
+            }
+        }
+        for token in context.silence.take_due(now_ms) {
+            let id = Arc::from(token.execution_id.as_str());
+            if shard.cast(ShardMsg::notify(id, Input::HeartbeatTimeout(token), None)).is_err() {
+                return;
+            }
+        }
+        let next_ms = timers.next_ms().into_iter().chain(context.silence.next_ms()).min();
+        let sleep = next_ms.map_or(LONGEST, |next| Duration::from_millis(next.saturating_sub(context.group.now_ms())));
+        if sleep.is_zero() {
+            // Due and no place for it: waits until something that is under way has come through.
+            if timers.places.available_permits() == 0 && timers.places.acquire().await.is_err() {
+                return;
+            }
+            continue;
+        }
+        // Whichever comes first; a change that came in meanwhile is remembered.
+        let _ = tokio::time::timeout(sleep.min(LONGEST), timers.changed.notified()).await;
+    }
+}

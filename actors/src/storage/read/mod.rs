@@ -1,0 +1,20 @@
+//! Reading executions: from applied state, as of one moment, never more than an answer may hold.
+
+mod history;
+mod inbox;
+mod list;
+mod queues;
+mod search;
+mod state;
+
+pub(crate) use history::history;
+pub(crate) use inbox::{decode_inbox_number, inbox_numbers};
+pub(crate) use list::{count, page};
+pub(crate) use queues::queues;
+pub(crate) use state::{
+    Page, attribute_rows, ended_runs, load, load_for_show, not_found, payload_of, run_number, runs, show, status,
+    status_word, summary, units, units_total,
+};
+
+/// Most bytes of an answer: clients refuse more than 4 MiB.
+pub(crate) const ANSWER_BYTES_MAX: usize = 3 << 20;
