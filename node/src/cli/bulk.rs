@@ -191,8 +191,8 @@ impl BulkOptions {
 
 /// `Cancel 120 executions?`
 fn question(action: &BulkAction<'_>, found: &BatchStarted) -> String {
-    let action = action.action;
-    let verb = action[..1].to_uppercase() + &action[1..];
+    let name = action.action;
+    let verb = name[..1].to_uppercase() + &name[1..];
     let with = match (action.force, action.signal) {
         (true, _) => ", without undoing anything".to_owned(),
         (false, Some(signal)) => format!(" with {signal}"),
