@@ -1,0 +1,110 @@
+//! Messages as text, for reports.
+
+use std::collections::VecDeque;
+
+use orbit_proto::worker::result::Result as Outcome;
+use orbit_proto::worker::{NodeMessage, WorkerMessage};
+use tokio::time::Instant;
+
+const LINES_MAX: usize = 60;
+const EXCERPT_BYTES: usize = 200;
+
+/// The latest events of a situation. Repetitions, such as heartbeats, share a line.
+pub(crate) struct Transcript {
+    started: Instant,
+    lines: VecDeque<Line>,
+}
+
+struct Line {
+    seconds: f64,
+    text: String,
+    count: usize,
+}
+
+impl Default for Transcript {
+    fn default() -> Self {
+        Self { started: Instant::now(), lines: VecDeque::new() }
+    }
+}
+
+impl Transcript {
+    pub fn record(&mut self, text: impl Into<String>) {
+        let text = text.into();
+        match self.lines.back_mut() {
+            Some(last) if last.text == text => last.count += 1,
+            _ => self.lines.push_back(Line { seconds: self.started.elapsed().as_secs_f64(), text, count: 1 }),
+        }
+        if self.lines.len() > LINES_MAX {
+            self.lines.pop_front();
+        }
+    }
+
+    pub fn lines(&self) -> impl Iterator<Item = String> {
+        self.lines.iter().map(|Line { seconds, text, count }| match count {
+            1 => format!("{seconds:7.3} {text}"),
+            _ => format!("{seconds:7.3} {text} ({count} times)"),
+        })
+    }
+}
+
+pub(crate) fn excerpt(bytes: &[u8]) -> String {
+    if bytes.len() <= EXCERPT_BYTES {
+        return String::from_utf8_lossy(bytes).into_owned();
+    }
+    format!("{}… ({} bytes)", String::from_utf8_lossy(&bytes[..EXCERPT_BYTES / 2]), bytes.len())
+}
+
+pub(crate) fn token_of(outcome: &Outcome) -> &str {
+    match outcome {
+        Outcome::Complete(complete) => &complete.token,
+        Outcome::Fail(fail) => &fail.token,
+    }
+}
+
+pub(crate) fn describe_outcome(outcome: &Outcome) -> String {
+    match outcome {
+        Outcome::Complete(complete) => format!("output {}", excerpt(&complete.output)),
+        Outcome::Fail(fail) => format!(
+            "failure {} (retryable: {}, unknown: {}) {:?}",
+            fail.error_code,
+            fail.retryable.unwrap_or(true),
+            fail.unknown(),
+            excerpt(fail.error_message.as_bytes())
+        ),
+    }
+}
+
+pub(crate) fn describe_worker_message(message: &WorkerMessage) -> String {
+    let mut parts = Vec::new();
+    parts.extend((message.slots > 0).then(|| format!("slots {}", message.slots)));
+    parts.extend(message.receipts.iter().map(|token| format!("receipt {token}")));
+    for beat in &message.task_heartbeats {
+        parts.push(format!("task heartbeat {} {}", beat.token, excerpt(beat.details())));
+    }
+    for outcome in message.results.iter().filter_map(|result| result.result.as_ref()) {
+        parts.push(format!("result {}: {}", token_of(outcome), describe_outcome(outcome)));
+    }
+    parts.extend(message.heartbeat.iter().map(|held| format!("heartbeat {:?}", held.tokens)));
+    parts.join(", ")
+}
+
+pub(crate) fn describe_node_message(message: &NodeMessage) -> String {
+    let mut parts = Vec::new();
+    parts.extend(message.welcome.iter().map(|welcome| format!("welcome {}", welcome.worker_session_id)));
+    for task in &message.tasks {
+        parts.push(format!(
+            "task {}: {}@{} {}",
+            task.token,
+            task.task_name,
+            task.contract_version,
+            excerpt(&task.input)
+        ));
+    }
+    parts.extend(message.cancel.iter().map(|token| format!("cancel {token}")));
+    for ack in &message.acks {
+        let status = ack.error_code.as_deref().unwrap_or(if ack.accepted { "accepted" } else { "not accepted" });
+        parts.push(format!("ack {}: {status}", ack.token));
+    }
+    parts.extend(message.drain.then(|| "drain".to_owned()));
+    parts.join(", ")
+}
