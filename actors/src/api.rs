@@ -11,11 +11,13 @@ use workflow::value::{Payload, Value};
 mod batch;
 mod check;
 mod node;
+mod queue;
 
 pub use batch::{BatchAction, BatchFault, BatchStarted, BatchState, StartBatch};
 pub use check::CHECK_RULES;
 pub use check::{CheckReport, Finding, ReplicaCheck, ShardCheck};
 pub use node::{ClusterPlan, HeldLeadership, NodeCondition, NodeSummary, PlannedMove, ShardHealth, Transferred};
+pub use queue::{QueueSummary, Queues};
 
 /// Starts an execution.
 #[derive(Clone, Debug, Default)]

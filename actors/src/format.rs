@@ -41,7 +41,7 @@ pub(crate) const CLUSTERS: u32 = 2;
 const RULES_KNOWN: [u32; 1] = [RULES];
 
 /// The tables and the format that brings each.
-const TABLES: [(u8, u32); 20] = [
+const TABLES: [(u8, u32); 21] = [
     (1, 1),
     (2, 1),
     (3, 1),
@@ -62,6 +62,8 @@ const TABLES: [(u8, u32); 20] = [
     (33, 1),
     (34, 1),
     (35, CLUSTERS),
+    // A cache that may be missing. Earlier releases of this format replicate it and never read it.
+    (36, CLUSTERS),
 ];
 
 /// The format byte of a record of format 1. Others have [`FENCED`], which versions refuse that know no formats.

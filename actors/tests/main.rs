@@ -9,6 +9,7 @@ mod children;
 mod commands;
 mod condition;
 mod cut_off;
+mod delivery;
 mod faults;
 mod format;
 mod history;

@@ -3,6 +3,7 @@
 //! - `outbox_sender`: delivers messages between executions
 //! - `retention`: deletes expired runs, signals and batches
 //! - `batch_runner`: applies batch operations
+//! - `registration_pruner`: deletes the registrations of ended worker sessions
 //! - `trace_exporter`: derives spans from the log
 
 use std::sync::Arc;
@@ -15,12 +16,13 @@ use crate::settings::Settings;
 
 mod batch_runner;
 mod outbox_sender;
+mod registration_pruner;
 mod retention;
 pub(crate) mod trace_exporter;
 
 /// Starts the loops of all local shards. They run until they are aborted.
 pub(crate) fn spawn<E: Environment>(router: &Arc<Router<E>>, settings: &Settings) -> Vec<JoinHandle<()>> {
-    let mut tasks = Vec::new();
+    let mut tasks = vec![tokio::spawn(registration_pruner::run(Arc::clone(router)))];
     for shard in router.local_shards() {
         tasks.push(tokio::spawn(retention::run(Arc::clone(shard))));
         tasks.push(tokio::spawn(outbox_sender::run(Arc::clone(router), Arc::clone(shard))));

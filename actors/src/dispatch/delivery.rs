@@ -8,6 +8,7 @@ use tokio::time::Instant;
 use workflow::command::Token;
 use workflow::event::UncertainReason;
 
+use super::flow_control::{NEVER_SENT, POLL_BYTES_MAX};
 use super::in_flight::{HandOver, Phase};
 use super::session::{Outlet, OutletId, Session, SessionNo, Way};
 use super::state::{Offered, Reserved, State, Ticket};
@@ -43,7 +44,7 @@ pub(super) enum Patience {
 impl State {
     pub(super) fn open_outlet(&mut self, session: SessionNo, way: Way) -> OutletId {
         let id = self.number();
-        let outlet = Outlet { session, idle: 0, reserved: 0, closing: self.draining, way };
+        let outlet = Outlet { session, idle: 0, reserved: 0, closing: self.draining, way, bytes: 0, suspended: None };
         self.outlets.insert(id, outlet);
         if let Some(session) = self.sessions.get_mut(session) {
             session.outlets.insert(id);
@@ -57,7 +58,7 @@ impl State {
         let Some(session) = self.sessions.get(outlet.session) else { return 0 };
         let offered = session.idle + session.reserved;
         let in_channel = match &outlet.way {
-            Way::Poll { .. } => SLOTS_MAX,
+            Way::Poll { .. } => (POLL_BYTES_MAX / session.last_task_bytes.max(1)).max(1),
             Way::Stream(out) => out.capacity().saturating_sub(outlet.idle + outlet.reserved),
         };
         let in_hand = HELD_MAX.saturating_sub(offered + session.held.len());
@@ -79,12 +80,18 @@ impl State {
 
     /// A task that another node has handed over goes out, unless the shard is led here by now and has judged it lost.
     pub(super) fn deliver_for_another(&mut self, ticket: Ticket, task: Task, now: Instant) {
+        let fits = self.charge(ticket, task.bytes());
         let Some(reserved) = self.unreserve(ticket) else { return };
         let Some(token) = token_of(&task).filter(|token| self.held.contains_key(token) || !self.is_dead(token)) else {
+            self.refund(reserved.outlet, reserved.bytes);
             return self.offer_slots(reserved.outlet, 1);
         };
         // The rows may have told of it already.
         let known = self.forget(&token);
+        if !fits {
+            self.tell_lost(known.and_then(|known| known.shard), (*token).clone(), NEVER_SENT);
+            return self.offer_slots(reserved.outlet, 1);
+        }
         let stop = known.as_ref().is_some_and(|known| known.stop);
         self.send_out(&reserved, known.and_then(|known| known.shard), token.clone(), task, now);
         if stop {
@@ -94,7 +101,7 @@ impl State {
 
     fn send_out(&mut self, to: &Reserved, shard: Option<ShardId>, token: Arc<Token>, task: Task, now: Instant) {
         let Some(outlet) = self.outlets.get_mut(&to.outlet) else {
-            return self.tell_lost(shard, (*token).clone(), UncertainReason::NotReceived);
+            return self.tell_lost(shard, (*token).clone(), NEVER_SENT);
         };
         let (phase, wait) = match &mut outlet.way {
             Way::Poll { arrived, wake } => {
@@ -104,7 +111,7 @@ impl State {
             }
             Way::Stream(out) => {
                 if out.try_send(Delivery::Task(Box::new(task))).is_err() {
-                    return self.tell_lost(shard, (*token).clone(), UncertainReason::NotReceived);
+                    return self.tell_lost(shard, (*token).clone(), NEVER_SENT);
                 }
                 (Phase::Sent(to.outlet), Some(self.settings.receipt_timeout))
             }

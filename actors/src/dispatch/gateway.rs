@@ -8,6 +8,7 @@ use workflow::event::{Queue, UncertainReason};
 
 use super::delivery::{poll_way, stream_way};
 use super::request::{Valid, listed};
+use super::session::Standing;
 use super::{Connection, Dispatcher, Poll};
 use crate::api::{Alive, Delivery, Register, Registered, WorkerSummary};
 use crate::error::{Code, Error, Result};
@@ -152,6 +153,27 @@ impl Dispatcher {
     /// All workers that are known, by id. `now_ms`: the same moment, ms since 1970.
     pub(crate) fn workers(&self, now: Instant, now_ms: u64) -> Vec<WorkerSummary> {
         self.lock().workers(now, now_ms)
+    }
+
+    /// True for a session that has listed its tokens since a restart, but has not registered again.
+    pub(crate) fn lacks_contracts(&self, name: &str) -> bool {
+        let state = self.lock();
+        let session = state.sessions.find(name).and_then(|no| state.sessions.get(no));
+        session.is_some_and(|session| session.standing == Standing::Resumed)
+    }
+
+    /// Gives such a session its stored registration, and leaves its tasks as they are.
+    pub(crate) fn restore_contracts(&self, name: &str, stored: Register, now: Instant) -> Result<()> {
+        let request = Valid::try_from(stored)?;
+        self.with(|state| {
+            let session = state.sessions.find(name).and_then(|no| state.sessions.get(no));
+            if session
+                .is_some_and(|known| known.standing == Standing::Resumed && *known.worker_id == *request.worker_id)
+            {
+                state.register_only(request, now, || name.to_owned())?;
+            }
+            Ok(())
+        })
     }
 
     /// The worker id, runtime and contracts of a session.

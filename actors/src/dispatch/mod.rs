@@ -39,6 +39,7 @@ use crate::storage::{Order, Ready, UnitRef};
 use state::{Message, State};
 
 mod delivery;
+pub(crate) mod flow_control;
 mod gateway;
 mod in_flight;
 mod peers;

@@ -278,7 +278,7 @@ fn registration(session: &Session) -> Register {
         runtime: session.runtime.clone(),
         sdk: session.sdk.clone(),
         contracts: session.contracts.iter().map(TaskVersion::clone).collect(),
-        slots: None,
+        slots: u32::try_from(session.idle).ok(),
         tokens: tokens.map(|token| token.to_string()).collect(),
         worker_session_id: Some(session.name.to_string()),
     }
@@ -397,7 +397,7 @@ impl State {
     }
 
     /// Makes a session known without a word of what it holds or does not.
-    fn register_only(
+    pub(super) fn register_only(
         &mut self,
         request: Valid,
         now: Instant,

@@ -17,16 +17,13 @@ use super::window::Window;
 use super::{Listed, SESSIONS_MAX};
 use crate::api::{Alive, Registered, TaskVersion, WorkerSummary};
 use crate::error::{Code, Error, Result};
+use crate::settings::millis;
 
 /// A missed receipt or a silence is noticed at most this late after a tick that knew nothing of it.
 const TICK_MAX: Duration = Duration::from_secs(1);
 
 fn unknown_session() -> Error {
     Error::new(Code::UnknownSession, "unknown session; register again with the tokens that the worker holds")
-}
-
-fn millis(duration: Duration) -> u64 {
-    u64::try_from(duration.as_millis()).unwrap_or(u64::MAX)
 }
 
 impl State {
@@ -241,6 +238,10 @@ impl State {
         let Some(hand_over) = self.held.get(token) else { return };
         let reason = match hand_over.phase {
             Phase::Expected => UncertainReason::WorkerLost,
+            Phase::Sent(stream) => {
+                self.suspend(stream);
+                UncertainReason::NotReceived
+            }
             _ => UncertainReason::NotReceived,
         };
         self.take_back(token, reason);

@@ -37,6 +37,8 @@ pub(super) struct Session {
     pub(super) worker_id: Arc<str>,
     pub(super) runtime: String,
     pub(super) sdk: Option<String>,
+    /// Predicts how many tasks fit into the next poll.
+    pub(super) last_task_bytes: usize,
     pub(super) contracts: Vec<TaskVersion>,
     pub(super) standing: Standing,
     /// When something was last heard of it.
@@ -76,6 +78,7 @@ impl Session {
             worker_id,
             runtime: String::new(),
             sdk: None,
+            last_task_bytes: 0,
             contracts: Vec::new(),
             standing,
             seen,
@@ -166,6 +169,10 @@ pub(super) struct Outlet {
     /// Takes no further slots: settles what is reserved and ends.
     pub(super) closing: bool,
     pub(super) way: Way,
+    /// Bytes of tasks in the response of a poll, or sent on a stream since its last receipt.
+    pub(super) bytes: usize,
+    /// The slots that a suspended stream gets back when it resumes.
+    pub(super) suspended: Option<usize>,
 }
 
 /// How tasks go out.

@@ -31,6 +31,11 @@ impl Slot {
         &self.session
     }
 
+    /// Claims room for a task of this size. On `false`, the task must stay queued.
+    pub(crate) fn charge(&self, bytes: usize) -> bool {
+        self.ticket.is_some_and(|ticket| self.dispatcher.with(|state| state.charge(ticket, bytes)))
+    }
+
     pub(super) fn spend(mut self) -> Ticket {
         // Tickets begin at 1; a slot is spent once, by value.
         self.ticket.take().unwrap_or_default()

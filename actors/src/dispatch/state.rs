@@ -67,6 +67,8 @@ pub(super) struct Lead {
 #[derive(Debug)]
 pub(super) struct Reserved {
     pub(super) outlet: OutletId,
+    /// Bytes charged to that channel.
+    pub(super) bytes: usize,
     pub(super) session: SessionNo,
     /// The waiting unit that it is kept for; none if the unit had not begun to wait.
     pub(super) offered: Option<Offered>,
@@ -286,7 +288,7 @@ impl State {
             session.open.remove(&id);
         }
         let grant = Grant { ticket, worker_id: session.worker_id.clone(), session: session.name.clone() };
-        self.reserved.insert(ticket, Reserved { outlet: id, session: no, offered });
+        self.reserved.insert(ticket, Reserved { outlet: id, bytes: 0, session: no, offered });
         Some(grant)
     }
 
@@ -305,19 +307,24 @@ impl State {
 
     /// A reserved slot that came to nothing is idle again.
     pub(super) fn give_up(&mut self, ticket: Ticket, now: Instant) {
-        let Some(Reserved { outlet, offered, .. }) = self.unreserve(ticket) else { return };
+        let Some(Reserved { outlet, bytes, offered, .. }) = self.unreserve(ticket) else { return };
         if let Some(Offered { shard, queue, place, number }) = offered
             && self.window_of(&queue, shard, |window| window.given_up(&place, number)) == Some(true)
             && self.doubted.insert((shard, queue.clone()))
         {
             self.plan(now + REREAD_AFTER, Due::Reread(shard, queue));
         }
+        self.refund(outlet, bytes);
         self.offer_slots(outlet, 1);
     }
 
     /// That many more slots at an outlet, unless it is closing.
     pub(super) fn offer_slots(&mut self, id: OutletId, slots: usize) {
         let Some(outlet) = self.outlets.get_mut(&id).filter(|outlet| !outlet.closing && slots > 0) else { return };
+        if let Some(suspended) = &mut outlet.suspended {
+            *suspended += slots;
+            return;
+        }
         let no = outlet.session;
         let Some(session) = self.sessions.get_mut(no) else { return };
         outlet.idle += slots;
@@ -335,10 +342,16 @@ impl State {
     pub(super) fn close_slots(&mut self, id: OutletId) {
         let Some(outlet) = self.outlets.get_mut(&id) else { return };
         outlet.closing = true;
+        self.take_idle_slots(id);
+    }
+
+    pub(super) fn take_idle_slots(&mut self, id: OutletId) -> usize {
+        let Some(outlet) = self.outlets.get_mut(&id) else { return 0 };
         let idle = std::mem::take(&mut outlet.idle);
         if let Some(session) = self.sessions.get_mut(outlet.session) {
             session.idle -= idle;
             session.open.remove(&id);
         }
+        idle
     }
 }

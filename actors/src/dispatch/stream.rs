@@ -39,6 +39,7 @@ impl Connection {
         let now = Instant::now();
         self.dispatcher.with(|state| {
             state.seen(&self.session.worker_session_id, now);
+            state.resume(self.outlet);
             let slots = state.slots_allowed(self.outlet, usize::try_from(slots).unwrap_or(usize::MAX));
             state.offer_slots(self.outlet, slots);
         });
@@ -79,6 +80,7 @@ impl Connection {
         let tokens: Vec<_> = tokens.iter().filter_map(|token| token.parse().ok()).collect();
         self.dispatcher.with(|state| {
             state.seen(&self.session.worker_session_id, now);
+            state.resume(self.outlet);
             for token in &tokens {
                 state.received(self.outlet, token);
             }

@@ -10,7 +10,7 @@ use workflow::event::TaskError;
 use workflow::value::Payload;
 
 use super::{Connection, Engine, warnings};
-use crate::api::{Alive, Complete, Fail, Register, Registered, ResultAnswer, Task, TaskAlive, WorkerSummary};
+use crate::api::{Alive, Complete, Fail, Queues, Register, Registered, ResultAnswer, Task, TaskAlive, WorkerSummary};
 use crate::error::{Code, Error, Result};
 use crate::execution::{Request, Response};
 use crate::failure::unexpected_response;
@@ -25,7 +25,9 @@ impl<E: Environment> Engine<E> {
         let router = self.router()?;
         let contracts = request.contracts.clone();
         let mut registered = router.dispatcher.register(request.clone(), Instant::now(), || self.new_id(&router))?;
-        router.workers.registered(in_session(request, &registered)).await;
+        let request = in_session(request, &registered);
+        let stored = router.store_registration(&registered.worker_session_id, request.clone());
+        futures::future::join(stored, router.workers.registered(request)).await;
         registered.warnings.extend(warnings::unused_contracts(&contracts, &router.definitions)?);
         Ok(registered)
     }
@@ -43,6 +45,7 @@ impl<E: Environment> Engine<E> {
             alive.cancel.extend(router.workers.heartbeat(session, tokens).await);
             alive.cancel.sort();
             alive.cancel.dedup();
+            router.restore_registration(session).await?;
         }
         Ok(alive)
     }
@@ -161,6 +164,14 @@ impl<E: Environment> Engine<E> {
         let router = self.router()?;
         let now_ms = router.now_ms();
         Ok(router.dispatcher.workers(Instant::now(), now_ms))
+    }
+
+    /// The backlog and workers of every task queue in the cluster.
+    ///
+    /// # Errors
+    /// `NO_LEADER`, `STORAGE_ERROR`.
+    pub async fn queues(&self) -> Result<Queues> {
+        self.router()?.queues().await
     }
 }
 

@@ -17,6 +17,7 @@ use super::commit_batch::{CommitBatch, HandedOver};
 use super::loaded::{Expected, Loaded, StoredBefore, list_row};
 use super::{ExecutionActorState, outbox};
 use crate::api::Task;
+use crate::dispatch::flow_control::{TASK_BYTES_MAX, task_bytes};
 use crate::error::Result;
 use crate::history;
 use crate::storage::expiry::{self, Subject};
@@ -290,6 +291,12 @@ fn task(run: &Run, key: &Key, token: &Token, tracing: Option<&Tracing>) -> Optio
     let unit = state.unit(key)?;
     let Some(Work::Task(queue)) = &unit.work else { return None };
     let deadline_ms = unit.timeout_ms.map(|ms| unit.at_ms.saturating_add(ms));
+    let mut details = run.last_heartbeat(key);
+    if details.is_some() && task_bytes(run.execution_id(), key, [unit.input.as_ref(), details]) > TASK_BYTES_MAX {
+        let execution = run.execution_id();
+        tracing::warn!(execution, unit = %key, "omitting heartbeat details: with the input they exceed a message");
+        details = None;
+    }
     Some(Task {
         token: token.to_string(),
         execution_id: run.execution_id().to_owned(),
@@ -306,7 +313,7 @@ fn task(run: &Run, key: &Key, token: &Token, tracing: Option<&Tracing>) -> Optio
         deadline_ms,
         timeout_ms: unit.timeout_ms,
         heartbeat_timeout_ms: unit.heartbeat_timeout_ms,
-        last_heartbeat_details: run.last_heartbeat(key).cloned(),
+        last_heartbeat_details: details.cloned(),
         traceparent: match tracing {
             Some(tracing) => {
                 Some(tracing.task_traceparent(RunIds::of(run.execution_id(), &state.head), key, token.seq))

@@ -11,13 +11,15 @@ use workflow::decide::Limits;
 use workflow::event::{Event, Recorded, UncertainReason};
 use workflow::key::Key;
 use workflow::state::{RowKind, RunStatus, Status};
+use workflow::value::Payload;
 
-use super::commit_batch::{CommitBatch, HandedOver};
+use super::commit_batch::{BYTES_MAX, CommitBatch, HandedOver};
 use super::loaded::{Expected, Loaded};
 use super::mailbox::{Input, Reply};
 use super::remove::Removal;
 use super::{ExecutionActorState, Request, Response, close};
 use crate::dispatch::Slot;
+use crate::dispatch::flow_control::task_bytes;
 use crate::error::{Code, Error, Result};
 use crate::failure::{of_refusal, of_storage};
 use crate::storage::table::{Timer, TimerKind};
@@ -130,6 +132,9 @@ impl<E: Environment> ExecutionActorState<E> {
         token: &Token,
         command: C,
     ) -> Result<ResultAnswer> {
+        if let Some(dispatch) = self.loaded.as_ref().and_then(|loaded| loaded.run.hand_over(token)) {
+            self.count_rewrite(commit, &dispatch.unit);
+        }
         match self.load()?.map(|loaded| loaded.number) {
             Some(newest) if newest == token.run => self.command(commit, command),
             Some(newest) if newest > token.run => self.late_result(commit, token, command),
@@ -158,11 +163,18 @@ impl<E: Environment> ExecutionActorState<E> {
         &mut self,
         commit: &mut CommitBatch,
         token: &Token,
-        details: Option<workflow::value::Payload>,
+        details: Option<Payload>,
     ) -> Result<HeartbeatAnswer> {
         let gone = HeartbeatAnswer { accepted: false, cancel: true };
         if self.load()?.is_none_or(|loaded| loaded.number != token.run) {
             return Ok(gone);
+        }
+        // Unwritten details share one commit, so they are flushed before they outgrow a log entry.
+        let pending = if self.has_unwritten_details() { self.details_bytes } else { 0 };
+        self.details_bytes = pending + details.as_ref().map_or(0, Payload::len);
+        if self.details_bytes >= BYTES_MAX && !self.context.is_read_only() {
+            commit.flush = true;
+            commit.bytes += self.details_bytes;
         }
         let answer = self.command(commit, Heartbeat { token, details })?;
         if answer.accepted {
@@ -182,7 +194,12 @@ impl<E: Environment> ExecutionActorState<E> {
         // What no longer waits leaves the slot to others: it is free again when it is dropped here.
         if self.load().is_ok_and(|loaded| loaded.is_some_and(waits)) {
             // Should the commit fail, the dispatcher has the rows of the queue read again.
-            self.hand_over(commit, &ready.unit.unit, slot);
+            if self.fits(&slot, &ready.unit.unit) {
+                self.count_rewrite(commit, &ready.unit.unit);
+                self.hand_over(commit, &ready.unit.unit, slot);
+            } else {
+                self.context.dispatcher.enqueue(self.context.shard, ready);
+            }
         } else {
             self.context.dispatcher.withdraw(self.context.shard, &ready.queue, &ready.order, &ready.unit);
         }
@@ -192,9 +209,24 @@ impl<E: Environment> ExecutionActorState<E> {
     fn hand_over_at_once(&mut self, commit: &mut CommitBatch, unit: &Key) {
         let Some(loaded) = self.loaded.as_ref() else { return };
         let Some((queue, order, _)) = index::indexed(loaded.run.state(), unit).ready else { return };
-        if let Some(slot) = self.context.dispatcher.try_take(&queue, &order) {
+        if let Some(slot) = self.context.dispatcher.try_take(&queue, &order).filter(|slot| self.fits(slot, unit)) {
             self.hand_over(commit, unit, slot);
         }
+    }
+
+    /// Charges the task's size to the slot's poll or stream.
+    fn fits(&self, slot: &Slot, unit: &Key) -> bool {
+        let details = self.loaded.as_ref().and_then(|loaded| loaded.run.last_heartbeat(unit));
+        slot.charge(task_bytes(&self.id, unit, [self.input_of(unit), details]))
+    }
+
+    /// Any change to a task rewrites its row, which holds its input. That counts towards the size of the commit.
+    fn count_rewrite(&self, commit: &mut CommitBatch, unit: &Key) {
+        commit.bytes += self.input_of(unit).map_or(0, Payload::len);
+    }
+
+    fn input_of(&self, unit: &Key) -> Option<&Payload> {
+        self.loaded.as_ref()?.run.state().unit(unit)?.input.as_ref()
     }
 
     fn hand_over(&mut self, commit: &mut CommitBatch, unit: &Key, slot: Slot) {
@@ -229,6 +261,7 @@ impl<E: Environment> ExecutionActorState<E> {
         };
         let unit = self.load().ok().flatten().and_then(in_flight);
         if let Some(unit) = unit {
+            self.count_rewrite(commit, &unit);
             let _ = self.command(commit, Expire { unit: &unit, expiry: Expiry::Heartbeat });
         }
     }
@@ -241,6 +274,7 @@ impl<E: Environment> ExecutionActorState<E> {
         }
         self.context.telemetry.metrics.timer_fired(self.context.group.now_ms().saturating_sub(timer.due_ms));
         let unit = &timer.unit.unit;
+        self.count_rewrite(commit, unit);
         // What has become pointless meanwhile is refused, and nothing follows.
         let refused = match timer.kind {
             TimerKind::Timer => self.command(commit, TimerDue { timer: unit }).err(),

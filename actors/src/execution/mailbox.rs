@@ -95,7 +95,7 @@ pub(crate) enum ShardMsg {
     /// This node has gained or lost leadership.
     Leadership(Leadership),
     /// An execution has nothing to do.
-    Rest { id: Arc<str>, handled: u64, bytes: usize, sleepy: bool },
+    Rest { id: Arc<str>, handled: u64, bytes: usize, eviction: Eviction },
     /// The dispatcher needs more rows of a queue.
     Refill(Queue),
     /// Time to evict idle executions.
@@ -107,4 +107,14 @@ impl ShardMsg {
     pub(crate) fn notify(id: Arc<str>, input: Input, permit: Option<OwnedSemaphorePermit>) -> Self {
         Self::Deliver { id, envelope: Envelope::new(input, None, permit) }
     }
+}
+
+/// The earliest time at which an idle execution may leave memory.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Eviction {
+    Now,
+    /// A worker holds one of its tasks, so a result is expected soon.
+    Later,
+    /// It has heartbeat details to write, and reports again afterwards.
+    Never,
 }

@@ -41,7 +41,7 @@ pub(crate) mod request;
 mod signal;
 mod start;
 
-pub(crate) use mailbox::{Envelope, Input, ShardMsg};
+pub(crate) use mailbox::{Envelope, Eviction, Input, ShardMsg};
 pub(crate) use request::{FreeSlots, Request, Response};
 
 /// Details of a heartbeat are written with the next commit, at the latest after this.
@@ -53,6 +53,7 @@ const AGAIN: Duration = Duration::from_secs(1);
 
 /// What an execution is told.
 #[derive(Debug)]
+#[allow(clippy::large_enum_variant)] // the large variant is the common one
 pub(crate) enum Msg {
     /// By somebody else.
     Deliver(Envelope),
@@ -93,6 +94,8 @@ pub(crate) struct ExecutionActorState<E: Environment> {
     pub(super) term: Term,
     pub(super) id: Arc<str>,
     pub(super) loaded: Option<Loaded>,
+    /// Size of the heartbeat details received since they were last written.
+    details_bytes: usize,
     waiting: VecDeque<Envelope>,
     under_way: Option<CommitBatch>,
     /// What is under way takes longer than anybody waits for.
@@ -136,6 +139,7 @@ impl<E: Environment> Actor for ExecutionActor<E> {
             term,
             id,
             loaded: None,
+            details_bytes: 0,
             waiting: VecDeque::new(),
             under_way: None,
             late: false,
@@ -395,8 +399,12 @@ impl<E: Environment> ExecutionActorState<E> {
             myself.send_after(FLUSH, || Msg::Flush);
         }
         let (bytes, sleepy) = self.loaded.as_ref().map_or((0, true), |loaded| (loaded.bytes, loaded.may_sleep()));
-        let sleepy = sleepy && self.flush == Flush::No;
-        let rest = ShardMsg::Rest { id: Arc::clone(&self.id), handled: self.handled, bytes, sleepy };
+        let eviction = match self.flush {
+            Flush::Armed | Flush::Due => Eviction::Never,
+            Flush::No if sleepy => Eviction::Now,
+            Flush::No => Eviction::Later,
+        };
+        let rest = ShardMsg::Rest { id: Arc::clone(&self.id), handled: self.handled, bytes, eviction };
         // A shard that is gone takes its executions with it.
         let _ = self.shard.cast(rest);
     }

@@ -5,6 +5,7 @@
 //! - `list`: lists and counts over all shards
 //! - `results`: task results, which carry free slots to the leader
 //! - `worker_directory`: shares worker sessions and demand between nodes
+//! - `registrations`: lets sessions outlive a restart; `queues`: backlog and workers per task
 
 use std::sync::Arc;
 
@@ -23,7 +24,9 @@ mod forward;
 mod leader;
 mod list;
 mod query;
+mod queues;
 mod reads;
+mod registrations;
 mod results;
 pub(crate) mod wait;
 pub mod wire;

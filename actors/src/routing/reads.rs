@@ -115,6 +115,11 @@ impl<E: Environment> ShardClient<E> {
         self.up_to_date().await.and_then(|_| lookup())
     }
 
+    pub(super) async fn backlogs(&self) -> Result<Vec<read::QueueBacklog>> {
+        let group = self.up_to_date().await?.clone();
+        E::apart(move || read::backlogs(&group)).await.ok_or_else(|| of_storage("counting the queues failed"))?
+    }
+
     // ---- traces
 
     /// The trace of a run, if it is exported. This does not wait for the replica to catch up.

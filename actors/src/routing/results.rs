@@ -7,7 +7,8 @@ use tokio::time::Instant;
 use workflow::command::Token;
 
 use super::Router;
-use crate::api::ResultAnswer;
+use crate::api::{ResultAnswer, Task};
+use crate::dispatch::flow_control::SPARE_BYTES;
 use crate::dispatch::{Dispatcher, Poll};
 use crate::error::{Code, Result};
 use crate::execution::{FreeSlots, Request, Response};
@@ -68,7 +69,9 @@ impl<E: Environment> Router<E> {
         let Some(session) = wanted else { return Ok(ResultAnswer { tasks: None, ..answer }) };
         let mut tasks = answer.tasks.unwrap_or_default();
         let rest = slots.saturating_sub(u32::try_from(tasks.len()).unwrap_or(u32::MAX));
-        if let Some(mut poll) = open_poll(&self.dispatcher, Some(&session), rest)? {
+        // A local poll may fill a whole response by itself.
+        let has_room = tasks.iter().map(Task::bytes).sum::<usize>() <= SPARE_BYTES;
+        if has_room && let Some(mut poll) = open_poll(&self.dispatcher, Some(&session), rest)? {
             tasks.extend(poll.next(Instant::now()).await);
         }
         Ok(ResultAnswer { tasks: Some(tasks), ..answer })

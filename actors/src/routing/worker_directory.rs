@@ -151,6 +151,23 @@ impl<E: Environment> WorkerDirectory<E> {
         }
     }
 
+    /// The sessions of all nodes with their idle slots, and the nodes that did not respond.
+    pub(super) async fn all_sessions(&self) -> (Vec<Register>, Vec<u64>) {
+        let (mut sessions, mut unreachable) = (self.local_sessions(), Vec::new());
+        for (node, answer) in self.ask_all(&workers::What::Holdings(node::Holdings {}), self.peers.patience()).await {
+            match answer {
+                Some(answer) => sessions.extend(answer.sessions.into_iter().map(wire::register_in)),
+                None => unreachable.push(node.0),
+            }
+        }
+        (sessions, unreachable)
+    }
+
+    fn local_sessions(&self) -> Vec<Register> {
+        let now = Instant::now();
+        self.dispatcher.connected(now.checked_sub(self.dispatcher.session_timeout()).unwrap_or(now))
+    }
+
     fn take_in(&self, from: NodeId, sessions: Vec<worker::RegisterRequest>, said: bool) -> Result<Vec<String>> {
         let mut cancel = Vec::new();
         for session in sessions {
@@ -380,8 +397,7 @@ impl<E: Environment> Router<E> {
                 nothing
             }
             Some(workers::What::Holdings(_)) => {
-                let since = now.checked_sub(dispatcher.session_timeout()).unwrap_or(now);
-                let sessions = dispatcher.connected(since).into_iter().map(wire::register).collect();
+                let sessions = self.workers.local_sessions().into_iter().map(wire::register).collect();
                 node::WorkersAnswer { sessions, ..nothing }
             }
             Some(workers::What::StopTask(stop)) => {

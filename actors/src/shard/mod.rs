@@ -15,7 +15,7 @@ use workflow::event::Queue;
 
 use crate::context::Context;
 use crate::error::{Code, Error};
-use crate::execution::{Envelope, ExecutionActor, ExecutionArgs, Input, Msg, ShardMsg};
+use crate::execution::{Envelope, Eviction, ExecutionActor, ExecutionArgs, Input, Msg, ShardMsg};
 use crate::failure::not_leader;
 use residents::Alive;
 
@@ -125,7 +125,7 @@ impl<E: Environment> Actor for ShardActor<E> {
             ShardMsg::Deliver { id, envelope } => state.deliver(&myself, id, envelope).await?,
             ShardMsg::Leadership(Leadership::Leader { term }) => state.lead(&myself, term),
             ShardMsg::Leadership(_) => state.resign(),
-            ShardMsg::Rest { id, handled, bytes, sleepy } => state.rests(&id, handled, bytes, sleepy),
+            ShardMsg::Rest { id, handled, bytes, eviction } => state.rests(&id, handled, bytes, eviction),
             ShardMsg::Refill(queue) => state.refill(&queue),
             ShardMsg::Sweep => state.sweep(),
         }
@@ -252,9 +252,9 @@ impl<E: Environment> ShardState<E> {
         }
     }
 
-    fn rests(&mut self, id: &Arc<str>, handled: u64, bytes: usize, sleepy: bool) {
+    fn rests(&mut self, id: &Arc<str>, handled: u64, bytes: usize, eviction: Eviction) {
         if let Some(leading) = self.leading.as_mut() {
-            leading.alive.rests(id, handled, bytes, sleepy);
+            leading.alive.rests(id, handled, bytes, eviction);
             leading.alive.shrink(self.alive_max, self.alive_bytes_max);
         }
     }

@@ -11,7 +11,7 @@ use std::sync::Arc;
 
 use ractor::{ActorId, ActorRef};
 
-use crate::execution::Msg;
+use crate::execution::{Eviction, Msg};
 
 /// Sweeps that an execution rests through before it goes to sleep.
 const SWEEPS: u64 = 5;
@@ -69,15 +69,15 @@ impl Alive {
     }
 
     /// An execution says that nothing waits. It may be wrong by now.
-    pub(crate) fn rests(&mut self, id: &Arc<str>, handled: u64, bytes: usize, sleepy: bool) {
+    pub(crate) fn rests(&mut self, id: &Arc<str>, handled: u64, bytes: usize, eviction: Eviction) {
         let Some(awake) = self.awake.get_mut(id) else { return };
         awake.handled = awake.handled.max(handled);
         self.bytes = self.bytes + bytes - awake.bytes;
         awake.bytes = bytes;
-        if awake.sent != awake.handled {
+        if awake.sent != awake.handled || eviction == Eviction::Never {
             return;
         }
-        if sleepy {
+        if eviction == Eviction::Now {
             return self.sleep(id);
         }
         if awake.resting.is_none() {

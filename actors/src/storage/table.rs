@@ -47,7 +47,10 @@ use workflow::state::RowKind;
 use super::{Order, UnitRef};
 use crate::id::ShardId;
 
-pub(crate) use meta::{by_hash, cluster, definition, definition_parts, definitions, node, node_number, nodes};
+pub(crate) use meta::{
+    by_hash, cluster, definition, definition_parts, definitions, node, node_number, nodes, registration,
+    registration_session,
+};
 
 /// A table of this layer.
 pub(crate) const fn table(number: u8) -> Table {

@@ -22,7 +22,7 @@ use crate::storage::{search_index, table};
 const REUSE_MIN: Duration = Duration::from_millis(100);
 /// A reading is also reused for this multiple of its own duration, which bounds the cost of frequent scrapes.
 const REUSE_FACTOR: u32 = 20;
-/// Rows counted per shard in each queue, the outbox and the index of suspended executions.
+/// Rows counted per shard in the outbox and the index of suspended executions.
 const ROWS_MAX: u64 = 100_000;
 
 /// One reading of all gauges.
@@ -63,13 +63,10 @@ impl Backlog {
     }
 
     fn add_queues<E: Environment>(&mut self, group: &Group<E>) -> Result<()> {
-        let now_ms = group.now_ms();
-        for queue in crate::storage::read::queues(group)? {
-            let (range, task) = (table::ready_in(&queue), self.tasks.entry(queue.task).or_default());
-            task.queued += count(group, &range, |key| {
-                let age_ms = table::ready_parts(key).map(|(_, order, _)| now_ms.saturating_sub(order.ready_at_ms));
-                task.oldest_ms = task.oldest_ms.max(age_ms.unwrap_or(0));
-            })?;
+        for backlog in crate::storage::read::backlogs(group)? {
+            let task = self.tasks.entry(backlog.queue.task).or_default();
+            task.queued += backlog.tasks;
+            task.oldest_ms = task.oldest_ms.max(backlog.oldest_age_ms);
         }
         Ok(())
     }

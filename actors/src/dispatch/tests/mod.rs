@@ -2,6 +2,7 @@
 
 mod across;
 mod cluster;
+mod flow_control;
 mod lines;
 mod model;
 mod polls;

@@ -62,7 +62,7 @@ async fn tasks_of_one_commit_go_out_together_but_do_not_wait_long() {
     // What comes after the answer cannot reach the worker.
     let token = token("1/late", 9);
     dispatcher.dispatched(1, late, task(&token));
-    assert_eq!(shard.lost(), [(token, UncertainReason::NotReceived)]);
+    assert_eq!(shard.lost(), [(token, UncertainReason::Unregistered)]);
 }
 
 #[tokio::test(start_paused = true)]
@@ -78,7 +78,7 @@ async fn a_dropped_poll_takes_back_what_it_had_and_its_slots() {
     assert_eq!(shard.names(), Vec::<String>::new());
     let token = token("1/c", 2);
     dispatcher.dispatched(1, late, task(&token));
-    assert_eq!(shard.lost(), [(token, UncertainReason::NotReceived)]);
+    assert_eq!(shard.lost(), [(token, UncertainReason::Unregistered)]);
     assert_no_hand_over(&dispatcher);
 }
 

@@ -34,7 +34,7 @@ async fn a_broken_stream_gives_back_what_was_not_received_and_keeps_the_rest() {
     assert_eq!(shard.lost(), [(lost, UncertainReason::NotReceived)]);
     let token = token("1/c", 3);
     dispatcher.dispatched(1, late, task(&token));
-    assert_eq!(shard.lost(), [(token, UncertainReason::NotReceived)]);
+    assert_eq!(shard.lost(), [(token, UncertainReason::Unregistered)]);
     assert!(dispatcher.is_held(&kept));
     tokio::time::advance(SESSION).await;
     dispatcher.tick(Instant::now());

@@ -10,7 +10,7 @@ mod state;
 pub(crate) use history::history;
 pub(crate) use inbox::{decode_inbox_number, inbox_numbers};
 pub(crate) use list::{count, page};
-pub(crate) use queues::queues;
+pub(crate) use queues::{QueueBacklog, backlogs, queues};
 pub(crate) use state::{
     Page, attribute_rows, ended_runs, load, load_for_show, not_found, payload_of, run_number, runs, show, status,
     status_word, summary, units, units_total,

@@ -1,5 +1,7 @@
 //! The task queues of a shard.
 
+use std::ops::ControlFlow;
+
 use orbit_raft::{Environment, Group};
 use workflow::event::Queue;
 
@@ -21,4 +23,39 @@ pub(crate) fn queues<E: Environment>(group: &Group<E>) -> Result<Vec<Queue>> {
             return Ok(queues);
         }
     }
+}
+
+/// Rows counted per queue and shard.
+const COUNT_MAX: u64 = 100_000;
+
+/// The waiting tasks of one queue on one shard.
+pub(crate) struct QueueBacklog {
+    pub(crate) queue: Queue,
+    pub(crate) tasks: u64,
+    pub(crate) oldest_age_ms: u64,
+}
+
+impl QueueBacklog {
+    pub(crate) fn is_truncated(&self) -> bool {
+        self.tasks >= COUNT_MAX
+    }
+}
+
+/// Counts the tasks of each queue.
+pub(crate) fn backlogs<E: Environment>(group: &Group<E>) -> Result<Vec<QueueBacklog>> {
+    let now_ms = group.now_ms();
+    let count = |queue: Queue| {
+        let range = table::ready_in(&queue);
+        let mut backlog = QueueBacklog { queue, tasks: 0, oldest_age_ms: 0 };
+        let scanned = group.read(|reader| {
+            reader.scan(&range, |key, _| {
+                let age_ms = table::ready_parts(key).map(|(_, order, _)| now_ms.saturating_sub(order.ready_at_ms));
+                backlog.oldest_age_ms = backlog.oldest_age_ms.max(age_ms.unwrap_or(0));
+                backlog.tasks += 1;
+                if backlog.is_truncated() { ControlFlow::Break(()) } else { ControlFlow::Continue(()) }
+            })
+        });
+        scanned.map(|()| backlog).map_err(of_storage)
+    };
+    queues(group)?.into_iter().map(count).collect()
 }

@@ -9,6 +9,7 @@ const DEFINITION: Table = table(32);
 const BY_HASH: Table = table(33);
 const CLUSTER: Table = table(34);
 const NODE: Table = table(35);
+const REGISTRATION: Table = table(36);
 
 /// A definition.
 pub(crate) fn definition(name: &str, version: &str) -> Vec<u8> {
@@ -50,4 +51,14 @@ pub(crate) fn nodes() -> KeyRange {
 /// The number in a key of [`node`].
 pub(crate) fn node_number(key: &[u8]) -> Option<u64> {
     key.last_chunk::<8>().map(|number| u64::from_be_bytes(*number))
+}
+
+/// The registration of a polling worker's session.
+pub(crate) fn registration(session: &str) -> Vec<u8> {
+    ordered(REGISTRATION, session.as_bytes())
+}
+
+/// The session in a key of [`registration`].
+pub(crate) fn registration_session(key: &[u8]) -> Option<&str> {
+    std::str::from_utf8(key.get(3..)?).ok()
 }

@@ -82,7 +82,8 @@ impl World {
         let state = self.dispatcher.lock();
         let session = state.sessions.find(&format!("s{worker}")).and_then(|no| state.sessions.get(no));
         if let Some(outlet) = session.and_then(|session| session.stream).map(|id| &state.outlets[&id]) {
-            assert_eq!(outlet.idle + outlet.reserved, self.workers[worker].credit as usize, "slots got lost");
+            let unused = outlet.idle + outlet.reserved + outlet.suspended.unwrap_or(0);
+            assert_eq!(unused, self.workers[worker].credit as usize, "slots got lost");
         }
     }
 

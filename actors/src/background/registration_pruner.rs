@@ -1,0 +1,22 @@
+//! Deletes the cached registrations of ended sessions, on the leader of the metadata group.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use orbit_raft::Environment;
+
+use crate::routing::Router;
+
+pub(super) async fn run<E: Environment>(router: Arc<Router<E>>) {
+    let mut unknown = BTreeSet::new();
+    loop {
+        tokio::time::sleep(router.dispatcher.session_timeout()).await;
+        let before = std::mem::take(&mut unknown);
+        if router.definitions.meta().status().leader == Some(router.peers.me) {
+            match router.prune_registrations(&before).await {
+                Ok(now) => unknown = now,
+                Err(error) => tracing::debug!(%error, "failed to prune worker registrations; retrying"),
+            }
+        }
+    }
+}

@@ -1,0 +1,86 @@
+//! Bounds the bytes that are on their way to a worker, and suspends streams that do not confirm their tasks.
+//!
+//! A task is charged to its poll or stream before its dispatch is committed. If it does not fit, it stays queued.
+
+use workflow::event::UncertainReason;
+use workflow::value::Payload;
+
+use super::session::{OutletId, Way};
+use super::state::{State, Ticket};
+use crate::api::Task;
+
+/// Size limit of one task. gRPC clients refuse messages over 4 MiB by default.
+pub(crate) const TASK_BYTES_MAX: usize = (4 << 20) - 2 * SPARE_BYTES;
+/// Bytes that fit into a message beside the largest task.
+pub(crate) const SPARE_BYTES: usize = 32 << 10;
+/// Size limit of the tasks in one response, unless there is only one.
+pub(super) const POLL_BYTES_MAX: usize = 3 << 20;
+/// Size limit of the tasks sent on a stream since its last receipt.
+const STREAM_BYTES_MAX: usize = 16 << 20;
+
+/// The reason recorded for a task that was never sent. It is the only one that does not count towards `WORKER_LOST`.
+pub(super) const NEVER_SENT: UncertainReason = UncertainReason::Unregistered;
+
+/// An upper estimate of a task's encoded size. The ids also appear in its token and idempotency key.
+pub(crate) fn task_bytes(execution_id: &str, unit: &str, payloads: [Option<&Payload>; 2]) -> usize {
+    1_024 + 4 * (execution_id.len() + unit.len()) + payloads.into_iter().flatten().map(Payload::len).sum::<usize>()
+}
+
+impl Task {
+    pub(crate) fn bytes(&self) -> usize {
+        task_bytes(&self.execution_id, &self.step_id, [Some(&self.input), self.last_heartbeat_details.as_ref()])
+    }
+}
+
+impl State {
+    /// Charges a task to the channel of a reserved slot. If it does not fit, the channel stops offering slots.
+    pub(super) fn charge(&mut self, ticket: Ticket, bytes: usize) -> bool {
+        let Some(reserved) = self.reserved.get_mut(&ticket) else { return false };
+        let id = reserved.outlet;
+        let Some(channel) = self.outlets.get_mut(&id).filter(|channel| channel.suspended.is_none()) else {
+            return false;
+        };
+        if let Some(session) = self.sessions.get_mut(channel.session) {
+            session.last_task_bytes = bytes;
+        }
+        let is_poll = matches!(channel.way, Way::Poll { .. });
+        let limit = if is_poll { POLL_BYTES_MAX } else { STREAM_BYTES_MAX };
+        if channel.bytes == 0 || channel.bytes + bytes <= limit {
+            channel.bytes += bytes;
+            reserved.bytes = bytes;
+            return true;
+        }
+        if is_poll {
+            self.close_slots(id)
+        } else {
+            self.suspend(id)
+        }
+        false
+    }
+
+    /// Undoes the charge for a dispatch that was not committed, since no receipt will follow.
+    pub(super) fn refund(&mut self, id: OutletId, bytes: usize) {
+        let Some(channel) = self.outlets.get_mut(&id).filter(|_| bytes > 0) else { return };
+        channel.bytes = channel.bytes.saturating_sub(bytes);
+        if channel.bytes == 0 {
+            self.resume(id);
+        }
+    }
+
+    /// Withholds the idle slots of a stream until [`Self::resume`].
+    pub(super) fn suspend(&mut self, id: OutletId) {
+        let idle = self.take_idle_slots(id);
+        if let Some(channel) = self.outlets.get_mut(&id) {
+            *channel.suspended.get_or_insert(0) += idle;
+        }
+    }
+
+    /// Called when a worker sends a receipt or offers slots. A heartbeat is not enough: a stopping worker sends those too.
+    pub(super) fn resume(&mut self, id: OutletId) {
+        let Some(channel) = self.outlets.get_mut(&id) else { return };
+        channel.bytes = 0;
+        if let Some(slots) = channel.suspended.take() {
+            self.offer_slots(id, self.slots_allowed(id, slots));
+        }
+    }
+}

@@ -1,0 +1,54 @@
+//! Combines the backlogs of all shards with the workers of all nodes.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use orbit_raft::Environment;
+use workflow::event::Queue;
+
+use super::Router;
+use crate::api::{QueueSummary, Queues, Register, TaskVersion};
+use crate::error::Result;
+
+impl<E: Environment> Router<E> {
+    pub(crate) async fn queues(self: &Arc<Self>) -> Result<Queues> {
+        let mut queues = BTreeMap::<Queue, QueueSummary>::new();
+        for shard in 0..self.shard_count() {
+            for backlog in self.shard_at(shard).backlogs().await? {
+                let summary = queues.entry(backlog.queue.clone()).or_default();
+                summary.backlog += backlog.tasks;
+                summary.at_least |= backlog.is_truncated();
+                summary.oldest_age_ms = summary.oldest_age_ms.max(backlog.oldest_age_ms);
+            }
+        }
+        let (sessions, unreachable_nodes) = self.workers.all_sessions().await;
+        // A session appears once for each node that it has contacted.
+        let mut merged = BTreeMap::new();
+        for session in &sessions {
+            merged.entry(&session.worker_session_id).or_insert((session, 0)).1 += u64::from(session.slots.unwrap_or(0));
+        }
+        for (session, free_slots) in merged.into_values() {
+            add_session(&mut queues, session, free_slots);
+        }
+        let named = |(Queue { task, version, language }, summary)| QueueSummary {
+            task_name: task,
+            contract_version: version,
+            language,
+            ..summary
+        };
+        Ok(Queues { queues: queues.into_iter().map(named).collect(), unreachable_nodes })
+    }
+}
+
+/// A queue for one language is listed only while it has a backlog.
+fn add_session(queues: &mut BTreeMap<Queue, QueueSummary>, session: &Register, free_slots: u64) {
+    let add = |summary: &mut QueueSummary| {
+        summary.workers += 1;
+        summary.free_slots += free_slots;
+    };
+    for TaskVersion { task_name, contract_version } in &session.contracts {
+        let queue = Queue { task: task_name.clone(), version: Some(contract_version.clone()), language: None };
+        queues.entry(Queue { language: Some(session.runtime.clone()), ..queue.clone() }).and_modify(add);
+        add(queues.entry(queue).or_default());
+    }
+}
