@@ -1,10 +1,12 @@
 //! Workers that report what they should not: over HTTP, by single calls of gRPC, and on the stream. What is wrong is
 //! answered; the execution comes to its end all the same.
 
+use orbit_proto::api::GetPayloadRequest;
+use orbit_proto::api::payload_service_client::PayloadServiceClient;
 use orbit_proto::worker::worker_service_client::WorkerServiceClient;
 use orbit_proto::worker::{
     Ack, CompleteRequest, FailRequest, NodeMessage, RegisterRequest, Result as WorkerResult, TaskContract,
-    WorkerMessage, result,
+    TaskHeartbeatRequest, Tokens, WorkerMessage, result,
 };
 use serde_json::{Value, json};
 use tokio::sync::mpsc;
@@ -66,7 +68,9 @@ impl Way {
         let hello = RegisterRequest { worker_id, runtime, contracts, ..RegisterRequest::default() };
         let (sender, messages) = mpsc::channel(4);
         sender.send(WorkerMessage { hello: Some(hello), ..WorkerMessage::default() }).await.unwrap();
-        let mut stream = calls.clone().work(ReceiverStream::new(messages)).await.unwrap().into_inner();
+        let (headers, mut stream, _) = calls.clone().work(ReceiverStream::new(messages)).await.unwrap().into_parts();
+        assert_eq!(headers.get("orbit-max-message-bytes").unwrap(), "4194304");
+        assert_eq!(headers.get("orbit-max-payload-bytes").unwrap(), "2097152");
         assert!(stream.message().await.unwrap().unwrap().welcome.is_some());
         [("HTTP", Self::Http), ("gRPC", Self::Calls(calls)), ("the stream", Self::Stream(sender, stream))]
     }
@@ -244,7 +248,7 @@ async fn a_code_that_is_none() {
         let id = format!("code-{}", what.replace(' ', "-"));
         let token = task(&node, &session, "once", &id).await["token"].as_str().unwrap().to_owned();
         let before = node.server.state_hashes().unwrap();
-        for code in ["", "card_refused", "Card refused.", "404", "TIMEOUT"] {
+        for code in ["", " "] {
             let became = way.fail(&node, &token, code, "no").await;
             assert_eq!(became, refused("INVALID_REQUEST"), "{code:?} over {what}");
         }
@@ -272,5 +276,59 @@ async fn an_expression_that_costs_too_much_ends_its_execution_alone() {
     let token = task(&node, &session, "slow", "other").await["token"].as_str().unwrap().to_owned();
     assert_eq!(Way::Http.complete(&node, &token, "1").await, accepted());
     assert_eq!(over(&node, "other").await["status"], "COMPLETED");
+    node.server.stop().await.unwrap();
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_failure_with_an_unusable_code_and_a_long_message_counts() {
+    let (node, session) = ready().await;
+    for (index, (what, mut way)) in Way::all(&node).await.into_iter().enumerate() {
+        for code in ["ValueError", "404", "TIMEOUT"] {
+            let id = format!("{code}-{index}");
+            let task = task(&node, &session, "once", &id).await;
+            let outcome = way.fail(&node, task["token"].as_str().unwrap(), code, &"é".repeat(10_000)).await;
+            assert_eq!(outcome, accepted(), "{code} over {what}");
+            let error = &over(&node, &id).await["error"];
+            assert_eq!((&error["code"], &error["details"]["error_code"]), (&json!("TASK_FAILED"), &json!(code)));
+            assert!((100..=16 << 10).contains(&error["message"].as_str().unwrap().len()));
+        }
+    }
+    node.server.stop().await.unwrap();
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn heartbeats_are_answered_and_details_survive_a_failure() {
+    let (node, session) = ready().await;
+    let [.., (_, Way::Stream(sender, mut stream))] = Way::all(&node).await else { panic!("no stream") };
+    sender.send(WorkerMessage { heartbeat: Some(Tokens::default()), ..WorkerMessage::default() }).await.unwrap();
+    assert_eq!(tokio::time::timeout(PATIENCE, stream.message()).await.unwrap().unwrap(), Some(NodeMessage::default()));
+
+    let token = task(&node, &session, "slow", "x").await["token"].as_str().unwrap().to_owned();
+    let fail = FailRequest { token: token.clone(), error_code: "AGAIN".into(), ..FailRequest::default() };
+    let results = vec![WorkerResult { result: Some(result::Result::Fail(fail)) }];
+    let task_heartbeats = vec![TaskHeartbeatRequest { token, details: Some("1".into()) }];
+    sender.send(WorkerMessage { results, task_heartbeats, ..WorkerMessage::default() }).await.unwrap();
+    let post = async |path, body: Value| node.ask(Ask::new("POST", path).json(&body.to_string())).await.json();
+    let second = post("/v1/workers/poll", json!({"worker_session_id": session})).await;
+    assert_eq!(second["last_heartbeat_details"], 1);
+    post("/v1/tasks/fail", json!({"token": second["token"], "error_code": "AGAIN", "last_heartbeat_details": 2})).await;
+    assert_eq!(post("/v1/workers/poll", json!({"worker_session_id": session})).await["last_heartbeat_details"], 2);
+    node.server.stop().await.unwrap();
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_task_that_no_worker_takes_is_visible() {
+    let (node, _) = ready().await;
+    let start = r#"{"workflow": "slow", "execution_id": "x", "input": {"n":9007199254740993}}"#;
+    assert_eq!(node.ask(Ask::new("POST", "/v1/executions").json(start)).await.status, 201);
+    let queue = &node.ask(Ask::new("GET", "/v1/queues")).await.json()["queues"][0];
+    assert_eq!(
+        json!([queue["task_name"], queue["backlog"], queue["workers"], queue["free_slots"]]),
+        json!(["pay.charge", 1, 1, 0])
+    );
+    let mut payloads = PayloadServiceClient::new(node.grpc().await);
+    let request = || GetPayloadRequest { execution_id: "x".into(), run: None };
+    assert_eq!(payloads.get_input(request()).await.unwrap().get_ref().payload, r#"{"n":9007199254740993}"#);
+    assert_eq!(payloads.get_output(request()).await.unwrap().get_ref().payload, "null");
     node.server.stop().await.unwrap();
 }

@@ -129,3 +129,15 @@ fn shells_complete_commands() {
     }
     assert_eq!(run(&mut orbit(&["completion", "csh"])).2, 2);
 }
+
+#[test]
+fn queues_are_listed_with_the_nodes_that_are_missing() {
+    let server = Fake::new(|_| {
+        ok(r#"{"queues": [{"task_name": "pay", "contract_version": "1.0.0", "backlog": 7, "at_least": true,
+            "oldest_age_ms": 4200, "workers": 2, "free_slots": 0}], "unreachable_nodes": [3]}"#)
+    });
+    let (out, err, code) = server.orbit(&["queues"]);
+    let row: Vec<_> = out.lines().nth(1).unwrap().split_whitespace().collect();
+    assert_eq!((row, code), (vec!["pay", "1.0.0", "any", "7+", "4s", "2", "0"], 0));
+    assert!(err.contains("node 3 did not respond"), "{err}");
+}

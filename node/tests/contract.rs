@@ -267,6 +267,7 @@ async fn reflection_answers_in_both_of_its_forms() {
             "grpc.reflection.v1.ServerReflection",
             "grpc.reflection.v1alpha.ServerReflection",
             "orbit.api.v1.OrbitService",
+            "orbit.api.v1.PayloadService",
             "orbit.worker.v1.WorkerService",
         ];
         assert_eq!(*services, served.map(str::to_owned).into(), "and not what only nodes ask of each other");

@@ -5,12 +5,13 @@
 //! - [`check`]: compiles documents and shows faults with their place
 //! - [`test`]: runs test cases with mocked tasks and skipped time
 //! - [`proto`]: writes the `.proto` files of the gRPC services
+//! - [`conformance`]: tests a worker
 //! - [`completion`]: for shells
 //!
 //! [`dev`] is a node with nothing to configure. Commands that speak to one; what they have in common stands in
 //! [`remote`]:
 //!
-//! - [`deploy`], [`workflows`], [`start`], [`list`], [`show`], [`history`], [`watch`], [`workers`]
+//! - [`deploy`], [`workflows`], [`start`], [`list`], [`show`], [`history`], [`watch`], [`workers`], [`queues`]
 //! - [`signal`], [`query`], [`pause`] (also resume), [`redrive`], [`cancel`], [`delete`]: act on one execution; all but
 //!   query, by [`bulk`], also on those that fit a filter
 //! - [`batch`]: progress of a bulk action
@@ -41,6 +42,7 @@ mod cancel;
 mod check;
 mod cluster;
 mod completion;
+mod conformance;
 mod credentials;
 mod delete;
 mod deploy;
@@ -64,6 +66,7 @@ mod print;
 mod probe;
 mod proto;
 mod query;
+mod queues;
 mod redrive;
 mod remote;
 mod replay;
@@ -128,6 +131,9 @@ enum Command {
     Replay(replay::Replay),
     Workers(workers::Workers),
     Worker(worker::Worker),
+    Queues(queues::Queues),
+    /// Test a worker against a scripted node.
+    Conformance(orbit_conformance::Args),
     Bench(bench::Bench),
     Proto(proto::Proto),
     Man(man::Man),
@@ -171,6 +177,8 @@ impl Command {
             Self::Replay(replay) => replay.run(output),
             Self::Workers(workers) => workers.run(output),
             Self::Worker(worker) => worker.run(output),
+            Self::Queues(queues) => queues.run(output),
+            Self::Conformance(args) => conformance::run(args).err().into_iter().collect(),
             Self::Bench(bench) => bench.run(output),
             Self::Proto(proto) => proto.run(output),
             Self::Completion(completion) => completion.run(output),
@@ -242,6 +250,8 @@ enum Error {
     System(String),
     #[error("NO_CASES: {0}")]
     NoCases(String),
+    #[error("CASES_FAILED: the worker failed a situation; `--only` repeats it")]
+    NotConformant,
     #[error("CASES_FAILED: {failed} of {cases} failed; `-v` shows what happened in them")]
     CasesFailed { failed: usize, cases: String },
     #[error("OUTPUT_FAILED: {file} could not be written: {error}; choose a writable location")]

@@ -31,6 +31,7 @@ mod request_span;
 mod scope;
 pub mod service;
 pub mod status;
+mod task_failure;
 mod validate;
 mod workers;
 

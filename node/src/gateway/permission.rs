@@ -55,10 +55,11 @@ impl Permission {
     }
 }
 
-/// POST routes that have no [`Operation`], because that public enum cannot grow.
-pub(super) const NODE_ROUTES: [(&str, Permission); 2] = [
-    ("/v1/cluster/join", Permission::Audited(Action::Administer, "join")),
-    ("/v1/admin/log-level", Permission::Audited(Action::Administer, "log-level")),
+/// Routes that have no [`Operation`], because that public enum cannot grow.
+pub(super) const NODE_ROUTES: [(&str, &str, Permission); 3] = [
+    ("POST", "/v1/cluster/join", Permission::Audited(Action::Administer, "join")),
+    ("POST", "/v1/admin/log-level", Permission::Audited(Action::Administer, "log-level")),
+    ("GET", "/v1/queues", Permission::Needs(Action::Inspect)),
 ];
 
 #[cfg(test)]
@@ -93,7 +94,7 @@ mod tests {
             table +=
                 &row(&format!("{} {}", route.method, route.path), &methods.join(", "), Permission::of(route.operation));
         }
-        table.extend(NODE_ROUTES.map(|(path, permission)| row(&format!("POST {path}"), "", permission)));
+        table.extend(NODE_ROUTES.map(|(method, path, permission)| row(&format!("{method} {path}"), "", permission)));
         let path = concat!(env!("CARGO_MANIFEST_DIR"), "/../docs/permissions.md");
         let page = std::fs::read_to_string(path).unwrap();
         let (head, shown) = page.rsplit_once("---|\n").unwrap();

@@ -11,11 +11,11 @@ pub(super) const ID_CHARS_MAX: usize = 200;
 /// Longest id of an execution that Orbit made for a child.
 const DERIVED_ID_CHARS_MAX: usize = 1_000;
 /// Longest name, code, key or version.
-const NAME_BYTES_MAX: usize = 256;
+pub(super) const NAME_BYTES_MAX: usize = 256;
 /// Longest token, cursor or session.
 const OPAQUE_BYTES_MAX: usize = 2_048;
 /// Longest text for people.
-const TEXT_BYTES_MAX: usize = 16 << 10;
+pub(super) const TEXT_BYTES_MAX: usize = 16 << 10;
 /// How many task versions a worker may name.
 const CONTRACTS_MAX: usize = 1_000;
 /// Most units that one request may name.

@@ -8,7 +8,7 @@ use workflow::value::Payload;
 
 use super::caller::Caller;
 use super::service::{Service, wait, within};
-use super::validate;
+use super::{task_failure, validate};
 
 /// Default and maximum wait of a poll, in ms.
 const POLL_MS: (u64, u64) = (20_000, 60_000);
@@ -58,14 +58,12 @@ impl<E: Environment> Service<E> {
 
     pub async fn fail(&self, _: Caller, request: Fail) -> Result<ResultAnswer> {
         self.check_task(&request.token).await?;
-        validate::error_code(&request.error_code)?;
-        validate::text("error_message", &request.error_message)?;
         let worker_session_id = self.session_for_result(request.worker_session_id)?;
         if let Some(details) = &request.details {
             self.payload("details", details)?;
         }
         let free_slots = request.free_slots.min(TASKS_MAX as u32);
-        self.engine().fail(Fail { free_slots, worker_session_id, ..request }).await
+        self.engine().fail(task_failure::normalize(Fail { free_slots, worker_session_id, ..request })?).await
     }
 
     pub async fn task_heartbeat(&self, _: Caller, token: &str, details: Option<Payload>) -> Result<TaskAlive> {

@@ -39,7 +39,7 @@ async fn every_route_and_method_follows_the_table() {
         .filter(|line| line.contains(" /v1/"))
         .map(|line| line.split('|').map(str::trim).collect())
         .collect();
-    assert_eq!(rows.len(), ROUTES.len() + 2);
+    assert_eq!(rows.len(), ROUTES.len() + 3);
     for caller in ["", "unknown", "admin", "named-admin", "worker", "identity"].into_iter().chain(ACTIONS) {
         for row in &rows {
             // The requests are invalid, so the permitted ones change nothing.
@@ -52,6 +52,7 @@ async fn every_route_and_method_follows_the_table() {
                 "anyone" => "grpc.health.v1.Health",
                 "any caller" => "grpc.reflection.v1.ServerReflection",
                 "workers" => "orbit.worker.v1.WorkerService",
+                _ if ["GetInput", "GetOutput"].contains(&row[2]) => "orbit.api.v1.PayloadService",
                 _ => "orbit.api.v1.OrbitService",
             };
             for method in row[2].split(", ").filter(|method| !method.is_empty()) {

@@ -28,6 +28,8 @@ pub(crate) const METHODS: &[(&str, Operation)] = &[
     ("/orbit.api.v1.OrbitService/RaiseCluster", Operation::Raise),
     ("/orbit.api.v1.OrbitService/DrainNode", Operation::Drain),
     ("/orbit.api.v1.OrbitService/CheckCluster", Operation::Check),
+    ("/orbit.api.v1.PayloadService/GetInput", Operation::Input),
+    ("/orbit.api.v1.PayloadService/GetOutput", Operation::Output),
     ("/orbit.worker.v1.WorkerService/Register", Operation::Register),
     ("/orbit.worker.v1.WorkerService/Heartbeat", Operation::Heartbeat),
     ("/orbit.worker.v1.WorkerService/Poll", Operation::Poll),

@@ -3,7 +3,7 @@
 //! - `error`: errors with their code in `google.rpc.ErrorInfo` and in metadata;
 //! - `convert`: messages to requests, answers to messages;
 //! - `worker` and `stream`: the calls of workers, and all of them over one connection;
-//! - `orbit`: the calls of clients.
+//! - `orbit` and `payload`: the calls of clients.
 
 use std::sync::Arc;
 
@@ -12,6 +12,7 @@ use axum::extract::{Request, State};
 use axum::middleware::{Next, from_fn_with_state, map_response};
 use axum::response::Response;
 use orbit_proto::api::orbit_service_server::OrbitServiceServer;
+use orbit_proto::api::payload_service_server::PayloadServiceServer;
 use orbit_proto::worker::worker_service_server::WorkerServiceServer;
 use orbit_raft::Environment;
 use tonic::Status;
@@ -23,6 +24,7 @@ mod convert;
 mod error;
 pub(crate) mod methods;
 mod orbit;
+mod payload;
 mod stream;
 mod worker;
 
@@ -39,7 +41,8 @@ use super::{Service, request_span};
 pub use crate::deprecated::Serving;
 
 /// Names of the services whose health is told, beside the node as a whole (the empty name).
-const SERVICES: [&str; 3] = ["", "orbit.api.v1.OrbitService", "orbit.worker.v1.WorkerService"];
+const SERVICES: [&str; 4] =
+    ["", "orbit.api.v1.OrbitService", "orbit.api.v1.PayloadService", "orbit.worker.v1.WorkerService"];
 
 /// Services that any server of gRPC may have.
 const STANDARD: [&str; 3] =
@@ -105,11 +108,12 @@ pub(crate) fn secured_router<E: Environment>(
     let bytes_max = service.limits().request_bytes_max;
     let (reporter, health) = health_reporter();
     let worker = WorkerServiceServer::new(worker::Workers(service.clone())).max_decoding_message_size(bytes_max);
+    let payloads = PayloadServiceServer::new(orbit::Clients(service.clone())).max_decoding_message_size(bytes_max);
     let orbit = OrbitServiceServer::new(orbit::Clients(service.clone())).max_decoding_message_size(bytes_max);
     // Both, for many clients still know the older one only.
     let (newer, older) = (reflection().build_v1()?, reflection().build_v1alpha()?);
     let routes = Routes::new(worker).add_service(orbit).add_service(health.max_decoding_message_size(HEALTH_BYTES_MAX));
-    let routes = routes.add_service(newer).add_service(older).prepare();
+    let routes = routes.add_service(payloads).add_service(newer).add_service(older).prepare();
     let state = Arc::new(MiddlewareState { service, names, access });
     let router = routes
         .into_axum_router()

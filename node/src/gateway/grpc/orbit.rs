@@ -29,9 +29,9 @@ use crate::gateway::cluster::intent;
 /// Answers clients.
 pub(super) struct Clients<E: Environment>(pub(super) Service<E>);
 
-type RpcResult<T> = Result<Response<T>, Status>;
+pub(super) type RpcResult<T> = Result<Response<T>, Status>;
 
-fn respond<T>(result: orbit_actors::error::Result<T>) -> RpcResult<T> {
+pub(super) fn respond<T>(result: orbit_actors::error::Result<T>) -> RpcResult<T> {
     result.map(Response::new).map_err(|error| status(&error))
 }
 

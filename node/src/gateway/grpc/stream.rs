@@ -1,7 +1,7 @@
 //! A worker's stream: everything over one connection.
 //!
 //! ```text
-//!   worker ──▶ slots ─ receipts ─ results ─ heartbeats ──▶ engine        in this order within a message
+//!   worker ──▶ slots ─ receipts ─ details ─ results ─────▶ engine        in this order within a message
 //!   worker ◀── tasks ─ cancels ─ acks ─ drain ◀──────────── engine        what is ready together goes together
 //! ```
 //!
@@ -12,7 +12,8 @@
 //! When the connection breaks, what the worker had not received goes back at once; results that had arrived are still
 //! carried through, though nobody hears the answer: the worker repeats them elsewhere.
 
-use std::collections::VecDeque;
+use std::collections::{HashMap, VecDeque};
+use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use futures::future::BoxFuture;
@@ -55,6 +56,8 @@ type ReplySender = mpsc::Sender<Result<NodeMessage, Status>>;
 enum Reply {
     Ack(Ack),
     Cancel(Vec<String>),
+    /// Sent even without tokens to cancel, so that proxies and the worker see a live stream.
+    Heartbeat(Vec<String>),
     /// The session is over.
     Lost(Error),
 }
@@ -77,17 +80,24 @@ pub(super) async fn open<E: Environment>(
         NodeMessage { welcome: Some(convert::registered(connection.session.clone())), ..NodeMessage::default() };
     // There is room: it is the first.
     let _ = answers.try_send(Ok(welcome));
-    let stream =
-        WorkerStream { service, connection, answers, queued: VecDeque::new(), in_flight: FuturesUnordered::new() };
+    let stream = WorkerStream {
+        service,
+        connection,
+        answers,
+        queued: VecDeque::new(),
+        details: HashMap::new(),
+        in_flight: FuturesUnordered::new(),
+    };
     tokio::spawn(stream.serve(first, incoming));
     Ok(ReceiverStream::new(waiting))
 }
 
 /// Something of a message that takes time.
 enum Work {
-    Result(WorkerResult),
+    /// A failure comes with any task heartbeat that is still in flight, whose details it must not overtake.
+    Result(WorkerResult, Option<Arc<TaskHeartbeatRequest>>),
     Heartbeat(Vec<String>),
-    TaskHeartbeat(TaskHeartbeatRequest),
+    TaskHeartbeat(Arc<TaskHeartbeatRequest>),
 }
 
 struct WorkerStream<E: Environment> {
@@ -96,6 +106,8 @@ struct WorkerStream<E: Environment> {
     answers: ReplySender,
     /// What came with the last message and is not under way yet.
     queued: VecDeque<Work>,
+    /// The newest unfinished task heartbeat with details, by token.
+    details: HashMap<String, Weak<TaskHeartbeatRequest>>,
     in_flight: FuturesUnordered<BoxFuture<'static, Reply>>,
 }
 
@@ -122,7 +134,7 @@ impl<E: Environment> WorkerStream<E> {
                 }
             }
         };
-        let Self { connection, answers, mut queued, mut in_flight, service } = self;
+        let Self { connection, answers, mut queued, mut in_flight, service, .. } = self;
         // Only now goes back what was not received: results of the last message may name it.
         drop(connection);
         drop(incoming);
@@ -134,13 +146,12 @@ impl<E: Environment> WorkerStream<E> {
             while in_flight.len() < IN_FLIGHT_MAX
                 && let Some(work) = queued.pop_front()
             {
-                if matches!(work, Work::Result(_)) {
+                if matches!(work, Work::Result(..)) {
                     in_flight.push(process(service.clone(), String::new(), work));
                 }
             }
             let Some(answer) = in_flight.next().await else { return };
-            let message = collect(&mut in_flight, answer, NodeMessage::default());
-            if let Ok(message) = message {
+            if let Ok(Some(message)) = collect(&mut in_flight, answer) {
                 let _ = tokio::time::timeout(UNREAD_MAX, answers.send(Ok(message))).await;
             }
         }
@@ -154,8 +165,9 @@ impl<E: Environment> WorkerStream<E> {
             tokio::select! {
                 () = self.answers.closed() => return CloseReason::Gone,
                 Some(answer) = self.in_flight.next() => {
-                    let message = match collect(&mut self.in_flight, answer, NodeMessage::default()) {
-                        Ok(message) => message,
+                    let message = match collect(&mut self.in_flight, answer) {
+                        Ok(Some(message)) => message,
+                        Ok(None) => continue,
                         Err(error) => return CloseReason::Refused(status(&error)),
                     };
                     if let Err(end) = self.send(message).await { return end }
@@ -190,9 +202,21 @@ impl<E: Environment> WorkerStream<E> {
         if !message.receipts.is_empty() {
             self.connection.received(&message.receipts);
         }
-        self.queued.extend(message.results.into_iter().map(Work::Result));
+        self.details.retain(|_, heartbeat| heartbeat.strong_count() > 0);
+        for heartbeat in message.task_heartbeats.into_iter().map(Arc::new) {
+            if heartbeat.details.is_some() {
+                self.details.insert(heartbeat.token.clone(), Arc::downgrade(&heartbeat));
+            }
+            self.queued.push_back(Work::TaskHeartbeat(heartbeat));
+        }
+        for result in message.results {
+            let details = match &result.result {
+                Some(Outcome::Fail(fail)) => self.details.get(&fail.token).and_then(Weak::upgrade),
+                _ => None,
+            };
+            self.queued.push_back(Work::Result(result, details));
+        }
         self.queued.extend(message.heartbeat.map(|heartbeat| Work::Heartbeat(heartbeat.tokens)));
-        self.queued.extend(message.task_heartbeats.into_iter().map(Work::TaskHeartbeat));
         Ok(())
     }
 
@@ -207,9 +231,6 @@ impl<E: Environment> WorkerStream<E> {
     }
 
     async fn send(&mut self, message: NodeMessage) -> Result<(), CloseReason> {
-        if message == NodeMessage::default() {
-            return Ok(());
-        }
         match tokio::time::timeout(UNREAD_MAX, self.answers.send(Ok(message))).await {
             Ok(Ok(())) => Ok(()),
             Ok(Err(_)) | Err(_) => Err(CloseReason::Gone),
@@ -221,42 +242,54 @@ impl<E: Environment> WorkerStream<E> {
 fn collect(
     in_flight: &mut FuturesUnordered<BoxFuture<'static, Reply>>,
     first: Reply,
-    mut message: NodeMessage,
-) -> Result<NodeMessage, Error> {
+) -> Result<Option<NodeMessage>, Error> {
+    let (mut message, mut answers_heartbeat) = (NodeMessage::default(), false);
     let mut next = Some(first);
     while let Some(answer) = next {
         match answer {
             Reply::Ack(ack) => message.acks.push(ack),
             Reply::Cancel(tokens) => message.cancel.extend(tokens),
+            Reply::Heartbeat(tokens) => {
+                message.cancel.extend(tokens);
+                answers_heartbeat = true;
+            }
             Reply::Lost(error) => return Err(error),
         }
         let full = message.acks.len() + message.cancel.len() >= BATCH_MAX;
         next = if full { None } else { in_flight.next().now_or_never().flatten() };
     }
-    Ok(message)
+    Ok((answers_heartbeat || message != NodeMessage::default()).then_some(message))
 }
 
 fn process<E: Environment>(service: Service<E>, session: String, work: Work) -> BoxFuture<'static, Reply> {
     match work {
-        Work::Result(result) => async move { Reply::Ack(result_of(&service, result).await) }.boxed(),
+        Work::Result(result, details) => async move {
+            if let Some(heartbeat) = details {
+                task_heartbeat(&service, &heartbeat).await;
+            }
+            Reply::Ack(result_of(&service, result).await)
+        }
+        .boxed(),
         Work::Heartbeat(tokens) => async move {
             match service.heartbeat(CALLER, &session, Some(&tokens)).await {
-                Ok(alive) => Reply::Cancel(alive.cancel),
+                Ok(alive) => Reply::Heartbeat(alive.cancel),
                 Err(error) if error.code == Code::UnknownSession => Reply::Lost(error),
                 // The next one comes soon.
-                Err(_) => Reply::Cancel(Vec::new()),
+                Err(_) => Reply::Heartbeat(Vec::new()),
             }
         }
         .boxed(),
-        Work::TaskHeartbeat(TaskHeartbeatRequest { token, details }) => async move {
-            // What is no JSON is left out; that the worker lives counts all the same.
-            let details = details.and_then(|details| payload("details", &details, "null").ok());
-            match service.task_heartbeat(CALLER, &token, details).await {
-                Ok(alive) if alive.cancel || !alive.accepted => Reply::Cancel(vec![token]),
-                _ => Reply::Cancel(Vec::new()),
-            }
-        }
-        .boxed(),
+        Work::TaskHeartbeat(heartbeat) => async move { task_heartbeat(&service, &heartbeat).await }.boxed(),
+    }
+}
+
+async fn task_heartbeat<E: Environment>(service: &Service<E>, heartbeat: &TaskHeartbeatRequest) -> Reply {
+    // Invalid details are dropped, but the heartbeat still counts.
+    let details = heartbeat.details.as_ref().and_then(|details| payload("details", details, "null").ok());
+    let details = details.filter(|details| details.len() <= service.limits().payload_bytes_max);
+    match service.task_heartbeat(CALLER, &heartbeat.token, details).await {
+        Ok(alive) if alive.cancel || !alive.accepted => Reply::Cancel(vec![heartbeat.token.clone()]),
+        _ => Reply::Cancel(Vec::new()),
     }
 }
 

@@ -83,7 +83,11 @@ impl<E: Environment> WorkerService for Workers<E> {
 
     async fn work(&self, request: Request<Streaming<WorkerMessage>>) -> Result<Response<Self::WorkStream>, Status> {
         let service = for_caller(&self.0, &request)?;
-        let answers = stream::open(service, request.into_inner()).await?;
-        Ok(Response::new(Box::pin(answers)))
+        let limits = service.limits();
+        let mut response =
+            Response::<Self::WorkStream>::new(Box::pin(stream::open(service, request.into_inner()).await?));
+        response.metadata_mut().insert("orbit-max-message-bytes", limits.request_bytes_max.into());
+        response.metadata_mut().insert("orbit-max-payload-bytes", limits.payload_bytes_max.into());
+        Ok(response)
     }
 }

@@ -18,7 +18,7 @@ use axum::extract::{MatchedPath, RawPathParams, Request, State};
 use axum::http::{HeaderName, HeaderValue, Method, header};
 use axum::middleware::{Next, from_fn_with_state};
 use axum::response::Response;
-use axum::routing::{MethodFilter, on, post};
+use axum::routing::{MethodFilter, get, on, post};
 use futures::FutureExt;
 use orbit_actors::error::{Code, Error};
 use orbit_raft::Environment;
@@ -90,6 +90,7 @@ pub(crate) fn secured_router<E: Environment>(service: Service<E>, names: Names, 
             }),
         )
         .route("/v1/admin/log-level", post(admin::log_level::<E>))
+        .route("/v1/queues", get(workers::queues::<E>))
         .fallback(|| async {
             error_response(&Error::new(Code::NotFound, "there is no such route; docs/api.md lists them"))
         })
@@ -122,7 +123,7 @@ fn permission(request: &Request) -> Permission {
     let mut routes = ROUTES.iter().filter(|route| route.path == path).peekable();
     let is_not_served = matched.is_none() || routes.peek().is_some();
     let of_operation = routes.find(|route| route.method == method).map(|route| Permission::of(route.operation));
-    let listed = of_operation.or_else(|| NODE_ROUTES.iter().find(|(known, _)| *known == path).map(|row| row.1));
+    let listed = of_operation.or_else(|| NODE_ROUTES.iter().find(|(_, known, _)| *known == path).map(|row| row.2));
     listed.unwrap_or(if is_not_served { Permission::Authenticated } else { Permission::Needs(Action::Administer) })
 }
 

@@ -1,6 +1,7 @@
 //! Handlers of the worker protocol. Unknown fields are ignored, because workers may be newer than the node.
 
-use axum::http::StatusCode;
+use axum::extract::State;
+use axum::http::{StatusCode, Uri};
 use axum::response::Response;
 use orbit_actors::api::{Complete, Fail, Register, TaskVersion};
 use orbit_actors::error::Result;
@@ -12,13 +13,21 @@ use workflow::value::Payload;
 use super::call::Call;
 use super::number::Number;
 use super::query::Nothing;
-use super::response::{empty, json};
+use super::response::{empty, error_response, json};
 use crate::gateway::Service;
 use crate::gateway::caller::CALLER;
 
 pub(super) async fn list<E: Environment>(service: &Service<E>, call: &Call) -> Result<Response> {
     let Nothing {} = call.query()?;
     json(StatusCode::OK, &json!({"workers": service.workers(CALLER).await?}))
+}
+
+pub(super) async fn queues<E: Environment>(State(service): State<Service<E>>, uri: Uri) -> Response {
+    let response = async {
+        let Nothing {} = super::query::read(&uri)?;
+        json(StatusCode::OK, &service.engine().queues().await?)
+    };
+    response.await.unwrap_or_else(|error| error_response(&error))
 }
 
 #[derive(Deserialize)]
@@ -133,6 +142,7 @@ struct FailBody {
     retryable: Option<bool>,
     unknown: Option<bool>,
     details: Option<Payload>,
+    last_heartbeat_details: Option<Payload>,
     worker_session_id: Option<String>,
     free_slots: Option<Number>,
 }
@@ -140,6 +150,10 @@ struct FailBody {
 pub(super) async fn fail<E: Environment>(service: &Service<E>, call: &Call) -> Result<Response> {
     let Nothing {} = call.query()?;
     let body: FailBody = call.json()?;
+    if body.last_heartbeat_details.is_some() {
+        // Details that cannot be stored must not cost the failure.
+        let _ = service.task_heartbeat(CALLER, &body.token, body.last_heartbeat_details).await;
+    }
     let request = Fail {
         token: body.token,
         error_code: body.error_code,
