@@ -92,7 +92,7 @@ impl LocalCluster {
                 sleep(LOOK).await;
             }
         }
-        while !is_balanced(&join_all(clients.iter().map(led)).await) {
+        while !is_balanced(&join_all(clients.iter().map(led_shards)).await) {
             sleep(LOOK).await;
         }
     }

@@ -146,7 +146,7 @@ pub(super) async fn stopped(server: Server, signals: &mut Signals, ended: Result
             Ok(()) => ended,
             // An ordinary end could become an abort. All that was acknowledged is on disk.
             Err(StillOpen) => {
-                let code = if ended.is_ok() { 0 } else { i32::from(super::End::Failed as u8) };
+                let code = if ended.is_ok() { 0 } else { i32::from(super::ExitStatus::Failed as u8) };
                 let why = ended.err().map(|error| error.to_string());
                 end_process(code, move || {
                     tracing::warn!("the store was not closed in time; no data is lost");
@@ -154,7 +154,7 @@ pub(super) async fn stopped(server: Server, signals: &mut Signals, ended: Result
                 })
             }
         },
-        () = signals.stop() => end_process(i32::from(super::End::Failed as u8), || {
+        () = signals.stop() => end_process(i32::from(super::ExitStatus::Failed as u8), || {
             tracing::warn!("stopped immediately; all acknowledged writes are on disk");
         }),
     }

@@ -126,6 +126,6 @@ fn describe(node: u64, planned: &moves::PlanResponse) -> Option<String> {
     };
     let waits = planned.moves.iter().filter(|one| groups.contains(&one.shard));
     let waits =
-        waits.filter_map(|one| Some(format!("; {} waits: {}", moves::named(one.shard), one.waits_for.as_ref()?)));
+        waits.filter_map(|one| Some(format!("; {} waits: {}", moves::shard_label(one.shard), one.waits_for.as_ref()?)));
     Some(format!("node {node} is leaving: {what} on it{}", waits.take(1).collect::<String>()))
 }

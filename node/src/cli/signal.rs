@@ -75,7 +75,7 @@ impl RemoteCommand for Signal {
             }
         };
         self.remote.show(&answer, output, |output, signalled: Signalled| {
-            let Signalled { execution_id, run, signal, seq, created } = signalled;
+            let Signalled { execution_id, run, signal, seq, created, .. } = signalled;
             let started = if created == Some(true) { " started," } else { "" };
             let run = if run > 1 { format!(" of run {run}") } else { String::new() };
             output.line(format_args!("{execution_id}{started} has {signal} as event {seq}{run}"));

@@ -219,7 +219,7 @@ impl TaskRunner {
         loop {
             sleep(pause).await;
             if let Ok(answer) = self.0.client.once(&call).await
-                && let Ok(TaskAlive { cancel: true }) = answer.read::<TaskAlive>()
+                && let Ok(TaskAlive { cancel: true, .. }) = answer.read::<TaskAlive>()
             {
                 stop.cancel();
             }

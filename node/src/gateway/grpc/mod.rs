@@ -61,10 +61,10 @@ impl std::fmt::Debug for HealthPublisher {
     }
 }
 
-impl HealthPublisher {
+impl Serving {
     /// Sets the serving status.
     pub async fn set(&self, serving: bool) {
-        use tonic_health::ServingStatus::{HealthPublisher, NotServing};
+        use tonic_health::ServingStatus::{NotServing, Serving};
         for service in SERVICES {
             self.0.set_service_status(service, if serving { HealthPublisher } else { NotServing }).await;
         }

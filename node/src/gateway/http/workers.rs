@@ -113,7 +113,9 @@ struct UnregisterBody {
 
 pub(super) async fn unregister<E: Environment>(service: &Service<E>, call: &Call) -> Result<Response> {
     let Nothing {} = call.query()?;
-    worker(service, operation, call).await
+    let UnregisterBody { worker_session_id } = call.json()?;
+    service.unregister(CALLER, &worker_session_id).await?;
+    json(StatusCode::OK, &json!({"accepted": true}))
 }
 
 #[derive(Deserialize)]
