@@ -61,12 +61,12 @@ impl std::fmt::Debug for HealthPublisher {
     }
 }
 
-impl Serving {
+impl HealthPublisher {
     /// Sets the serving status.
     pub async fn set(&self, serving: bool) {
         use tonic_health::ServingStatus::{NotServing, Serving};
         for service in SERVICES {
-            self.0.set_service_status(service, if serving { HealthPublisher } else { NotServing }).await;
+            self.0.set_service_status(service, if serving { Serving } else { NotServing }).await;
         }
     }
 }
