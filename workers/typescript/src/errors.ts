@@ -1,0 +1,66 @@
+import { inspect } from "node:util";
+
+export interface FailureOptions extends ErrorOptions {
+  /** Defaults to the code. */
+  message?: string;
+  /** Another attempt might succeed. Defaults to true. */
+  retryable?: boolean;
+  /** The side effect may have happened, so the step is compensated. Defaults to false. */
+  unknown?: boolean;
+  /** Any JSON value. */
+  details?: unknown;
+}
+
+/** Thrown by a handler to fail the attempt with a code that the workflow can branch on. */
+export class Failure extends Error {
+  override readonly name = "Failure";
+  readonly retryable: boolean;
+  readonly unknown: boolean;
+  readonly details: unknown;
+
+  constructor(
+    readonly code: string,
+    options: FailureOptions = {},
+  ) {
+    super(options.message ?? code, options);
+    if (typeof code !== "string") throw new TypeError("a failure's code must be a string");
+    this.retryable = Boolean(options.retryable ?? true);
+    this.unknown = Boolean(options.unknown);
+    this.details = options.details;
+  }
+}
+
+/** A failed request. The code is Orbit's error code, or else the name of the gRPC status. */
+export class OrbitError extends Error {
+  override readonly name = "OrbitError";
+
+  constructor(
+    readonly code: string,
+    message: string,
+  ) {
+    super(`${code}: ${message}`);
+  }
+}
+
+/** An execution that failed, timed out or was cancelled. */
+export class ExecutionError extends Error {
+  override readonly name = "ExecutionError";
+  /** The execution's error code, or its status if it has no error. */
+  readonly code: string;
+  readonly details: unknown;
+
+  constructor(
+    readonly executionId: string,
+    readonly status: string,
+    error?: { code: string; message: string; details?: unknown },
+  ) {
+    super(`execution ${executionId} ended as ${status}${error ? `: ${error.code}: ${error.message}` : ""}`);
+    this.code = error?.code ?? status;
+    this.details = error?.details;
+  }
+}
+
+/** The message of any thrown value. */
+export function messageOf(error: unknown): string {
+  return error instanceof Error ? error.message : inspect(error);
+}

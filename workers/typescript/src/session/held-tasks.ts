@@ -1,0 +1,144 @@
+import { backoffMs } from "../backoff.js";
+import type { Ack, Task } from "../gen/orbit/worker/v1/worker_pb.js";
+import { encode } from "../json.js";
+import { MAX_TIMER_MS } from "../options.js";
+import { type Outcome, sdkFailure } from "../outcome.js";
+import type { Batch } from "./batch.js";
+import type { Emit } from "./messages.js";
+
+const RETRYABLE_ACKS = new Set(["NO_LEADER", "OVERLOADED", "OUTCOME_UNKNOWN"]);
+const MAX_THROTTLE_MS = 1_000;
+
+interface HeldTask {
+  readonly token: string;
+  readonly name: string;
+  readonly throttleMs: number;
+  outcome?: Outcome;
+  /** The outcome is a substitute for one that the node could not parse. */
+  replaced?: boolean;
+  retries: number;
+  /** The timeout while the task runs, and then the pause before a resend. */
+  timer?: NodeJS.Timeout;
+  heartbeat?: { details?: Uint8Array; sentAt: number; timer?: NodeJS.Timeout };
+}
+
+/** Tasks from their arrival until their result is acknowledged. They outlive any stream. */
+export class HeldTasks {
+  readonly #tasks = new Map<string, HeldTask>();
+  /** Tasks with a heartbeat or result to send. */
+  readonly #due = new Set<HeldTask>();
+  running = 0;
+
+  constructor(
+    private readonly emit: Emit,
+    private readonly requestFlush: () => void,
+  ) {}
+
+  get size(): number {
+    return this.#tasks.size;
+  }
+
+  tokens(): string[] {
+    return [...this.#tasks.keys()];
+  }
+
+  has(token: string): boolean {
+    return this.#tasks.has(token);
+  }
+
+  start(task: Task): void {
+    const { token, timeoutMs } = task;
+    const throttleMs = Math.min(MAX_THROTTLE_MS, Number(task.heartbeatTimeoutMs ?? Infinity) / 4);
+    const held: HeldTask = { token, name: task.taskName, throttleMs, retries: 0 };
+    this.#tasks.set(token, held);
+    this.running++;
+    if (timeoutMs !== undefined) this.#timeOutAfter(held, Number(timeoutMs));
+    // Posting a view would copy the whole message that it points into.
+    const lastHeartbeatDetails = task.lastHeartbeatDetails && new Uint8Array(task.lastHeartbeatDetails);
+    this.emit({ type: "task", task: { ...task, input: new Uint8Array(task.input), lastHeartbeatDetails } });
+  }
+
+  heartbeat(token: string, details?: Uint8Array): void {
+    const held = this.#tasks.get(token);
+    if (!held || held.outcome) return;
+    const heartbeat = (held.heartbeat ??= { sentAt: -Infinity });
+    heartbeat.details = details ?? heartbeat.details;
+    const delayMs = Math.max(0, heartbeat.sentAt + held.throttleMs - performance.now());
+    heartbeat.timer ??= setTimeout(() => {
+      heartbeat.timer = undefined;
+      heartbeat.sentAt = performance.now();
+      this.#markDue(held);
+    }, delayMs);
+  }
+
+  finish(token: string, outcome: Outcome): void {
+    const held = this.#tasks.get(token);
+    if (!held) return;
+    clearTimeout(held.timer);
+    clearTimeout(held.heartbeat?.timer);
+    // Only a retry needs the checkpoint.
+    if ("output" in outcome) held.heartbeat = undefined;
+    held.outcome = outcome;
+    this.running--;
+    this.#markDue(held);
+  }
+
+  acknowledge({ token, accepted, errorCode, reason = "" }: Ack): void {
+    const held = this.#tasks.get(token);
+    if (!held?.outcome) return;
+    clearTimeout(held.timer);
+    if (errorCode && RETRYABLE_ACKS.has(errorCode)) {
+      held.timer = setTimeout(() => this.#markDue(held), backoffMs(++held.retries));
+      return;
+    }
+    if (!accepted) {
+      const message = `the node did not accept a result of ${held.name}: ${reason || errorCode}`;
+      this.emit({ type: "log", level: errorCode ? "warn" : "info", message });
+    }
+    if (errorCode === "INVALID_REQUEST" && !held.replaced) {
+      held.replaced = true;
+      held.outcome = substitute(held.outcome, reason);
+      return this.#markDue(held);
+    }
+    this.#tasks.delete(token);
+    this.#due.delete(held);
+  }
+
+  /** Queues everything that the previous stream may have lost. */
+  resendAll(): void {
+    for (const held of this.#tasks.values()) {
+      if (held.outcome) clearTimeout(held.timer);
+      this.#markDue(held);
+    }
+  }
+
+  drainInto(batch: Batch): void {
+    for (const { token, name, heartbeat, outcome } of this.#due) {
+      if (heartbeat && !batch.taskHeartbeat(token, heartbeat.details)) {
+        heartbeat.details = undefined;
+        this.emit({ type: "log", level: "warn", message: `dropped heartbeat details of ${name}: too large` });
+      }
+      if (outcome) batch.result(token, outcome);
+    }
+    this.#due.clear();
+  }
+
+  #markDue(held: HeldTask): void {
+    this.#due.add(held);
+    this.requestFlush();
+  }
+
+  #timeOutAfter(held: HeldTask, ms: number): void {
+    const expire = (): void => {
+      if (ms > MAX_TIMER_MS) this.#timeOutAfter(held, ms - MAX_TIMER_MS);
+      else this.emit({ type: "cancel", token: held.token, reason: "the task timed out" });
+    };
+    held.timer = setTimeout(expire, Math.min(ms, MAX_TIMER_MS));
+  }
+}
+
+/** A failure that every node accepts. Without a result, the task would run again even after a final failure. */
+function substitute(outcome: Outcome, reason: string): Outcome {
+  if ("output" in outcome) return sdkFailure("INVALID_OUTPUT", reason);
+  return { ...outcome, errorCode: "TASK_FAILED", details: encode({ error_code: outcome.errorCode }) };
+}

@@ -1,0 +1,206 @@
+import { randomInt } from "node:crypto";
+import { createRequire } from "node:module";
+import { backoffMs } from "../backoff.js";
+import { Channel } from "../channel.js";
+import { messageOf } from "../errors.js";
+import { type NodeMessage, type RegisterResponse, type Task, WorkerService } from "../gen/orbit/worker/v1/worker_pb.js";
+import { Batch } from "./batch.js";
+import { HeldTasks } from "./held-tasks.js";
+import type { Command, Emit, SessionConfig } from "./messages.js";
+import { loadSessionId, saveSessionId } from "./session-file.js";
+import { Stream, type StreamListener } from "./stream.js";
+
+const { version } = createRequire(import.meta.url)("../../../package.json") as { version: string };
+/** A stream that lasts this long resets the backoff. */
+const STABLE_MS = 30_000;
+const UNREGISTER_TIMEOUT_MS = 5_000;
+const REFUSALS = new Set(["INVALID_REQUEST", "RESERVED_TASK", "UNAUTHENTICATED", "FORBIDDEN"]);
+
+/** A worker session across streams: registration, reconnects, slots and shutdown. */
+export class Session implements StreamListener {
+  readonly #held: HeldTasks;
+  #state: "running" | "stopping" | "stopped" = "running";
+  #id?: string;
+  /** The stream in use. After a drain, it stays in use until another stream is welcomed. */
+  #active?: Stream;
+  /** The stream that awaits its welcome. */
+  #pending?: Stream;
+  #lastAddress?: string;
+  #nextAddress: number;
+  #retries = 0;
+  #reconnectTimer?: NodeJS.Timeout;
+  #flushRequested = false;
+
+  constructor(
+    private readonly config: SessionConfig,
+    private readonly emit: Emit,
+  ) {
+    this.#held = new HeldTasks(emit, () => this.#requestFlush());
+    this.#id = config.sessionFile ? loadSessionId(config.sessionFile) : undefined;
+    this.#nextAddress = randomInt(config.addresses.length);
+    this.#connect();
+  }
+
+  handle(command: Command): void {
+    if (command.type === "result") this.#held.finish(command.token, command.outcome);
+    else if (command.type === "heartbeat") this.#held.heartbeat(command.token, command.details);
+    else if (this.#state === "running") {
+      this.#state = "stopping";
+      this.#log("info", `stopping; unfinished tasks: ${this.#held.size}`);
+      setTimeout(() => void this.#shutDown(), command.graceMs);
+      this.#requestFlush();
+    }
+  }
+
+  tokens(): string[] {
+    return this.#held.tokens();
+  }
+
+  onMessage(stream: Stream, message: NodeMessage): void {
+    if (message.welcome && stream === this.#pending) this.#onWelcome(stream, message.welcome);
+    if (stream !== this.#active) return;
+    for (const task of message.tasks) this.#onTask(stream, task);
+    for (const token of message.cancel) this.emit({ type: "cancel", token, reason: "the task was cancelled" });
+    for (const ack of message.acks) this.#held.acknowledge(ack);
+    if (message.drain && !stream.draining) {
+      stream.draining = true;
+      this.#log("info", `${stream.address} is draining`);
+      this.#reconnect(stream);
+    }
+    this.#requestFlush();
+  }
+
+  onEnd(stream: Stream, code: string, message: string): void {
+    const refused = stream === this.#pending && REFUSALS.has(code);
+    // The session file may come from another worker or cluster.
+    const storedId = this.#id !== undefined && !this.#lastAddress;
+    if (refused && !storedId) return this.#refuse(code, message);
+    if (refused || (code === "UNKNOWN_SESSION" && !stream.draining)) this.#id = undefined;
+    if (stream === this.#pending) this.#pending = undefined;
+    else this.#active = undefined;
+    this.#log("info", `no connection to ${stream.address}: ${code}: ${message}`);
+    this.#reconnect(stream);
+    this.#requestFlush();
+  }
+
+  #connect(): void {
+    const { addresses, connection, id, contracts, slots } = this.config;
+    const next = (): string => addresses[this.#nextAddress++ % addresses.length]!;
+    let address = next();
+    // Skips a draining node, unless it is the only address, which may be a load balancer.
+    if (address === this.#active?.address) address = next();
+    const worker = { workerId: id, runtime: "typescript", sdk: `orbit-sdk-typescript/${version}`, contracts, slots };
+    this.#pending = new Stream(address, connection, this);
+    this.#pending.send({ hello: { ...worker, tokens: this.tokens(), workerSessionId: this.#id } });
+  }
+
+  #reconnect(previous?: Stream): void {
+    if (this.#pending || this.#reconnectTimer) return;
+    if (previous && performance.now() - previous.openedAt >= STABLE_MS) this.#retries = 0;
+    this.#reconnectTimer = setTimeout(() => {
+      this.#reconnectTimer = undefined;
+      try {
+        this.#connect();
+      } catch (error) {
+        // The token file can be missing while it is rotated.
+        this.#log("warn", `cannot connect: ${messageOf(error)}`);
+        this.#reconnect();
+      }
+    }, backoffMs(this.#retries++));
+  }
+
+  #onWelcome(stream: Stream, welcome: RegisterResponse): void {
+    if (!welcome.accepted) return this.#refuse("FORBIDDEN", ["the worker was refused", ...welcome.warnings].join("; "));
+    const reconnect = this.#lastAddress !== undefined;
+    this.#active?.close();
+    this.#active = stream;
+    this.#pending = undefined;
+    this.#lastAddress = stream.address;
+    if (this.#id !== welcome.workerSessionId) this.#saveId(welcome.workerSessionId);
+    this.#held.resendAll();
+    if (!reconnect) for (const warning of welcome.warnings) this.#log("warn", warning);
+    this.emit({ type: "connected", address: stream.address, reconnect });
+  }
+
+  #onTask(stream: Stream, task: Task): void {
+    stream.offered = Math.max(0, stream.offered - 1);
+    if (!this.#held.has(task.token)) {
+      // Without a receipt, the node requeues the task.
+      if (this.#freeSlots() === 0) return;
+      this.#held.start(task);
+    }
+    stream.receipts.push(task.token);
+  }
+
+  #freeSlots(): number {
+    // A task accepted now would be missing from the tokens of a pending hello.
+    return this.#state === "running" && !this.#pending ? this.config.slots - this.#held.running : 0;
+  }
+
+  #requestFlush(): void {
+    if (!this.#flushRequested) setImmediate(() => this.#flush());
+    this.#flushRequested = true;
+  }
+
+  #flush(): void {
+    this.#flushRequested = false;
+    if (this.#state === "stopping" && this.#held.size === 0) void this.#shutDown();
+    const stream = this.#active;
+    if (!stream) return;
+    const batch = new Batch(stream.limits);
+    const slots = Math.max(0, this.#freeSlots() - stream.offered);
+    stream.offered += slots;
+    batch.slots(slots);
+    for (const token of stream.receipts.splice(0)) batch.receipt(token);
+    this.#held.drainInto(batch);
+    for (const message of batch.messages) stream.send(message);
+  }
+
+  async #shutDown(): Promise<void> {
+    if (this.#state === "stopped") return;
+    // Disconnecting first keeps the cancelled tasks unreported, so they return with the same attempt number.
+    this.#disconnect();
+    if (this.#held.size > 0) this.#log("warn", `the grace period ended; abandoned tasks: ${this.#held.size}`);
+    for (const token of this.tokens()) this.emit({ type: "cancel", token, reason: "the worker has stopped" });
+    if (this.#id && this.#lastAddress) await this.#unregister(this.#id, this.#lastAddress);
+    this.emit({ type: "stopped" });
+  }
+
+  async #unregister(workerSessionId: string, lastAddress: string): Promise<void> {
+    const deadline = performance.now() + UNREGISTER_TIMEOUT_MS;
+    for (const address of new Set([lastAddress, ...this.config.addresses])) {
+      const channel = new Channel(address, this.config.connection);
+      try {
+        const timeoutMs = deadline - performance.now();
+        await channel.unary(WorkerService.method.unregister, { workerSessionId }, { timeoutMs });
+        return this.#saveId("");
+      } catch (error) {
+        this.#log("info", `cannot unregister at ${address}: ${messageOf(error)}`);
+      } finally {
+        channel.close();
+      }
+    }
+  }
+
+  #refuse(code: string, message: string): void {
+    this.#disconnect();
+    this.emit({ type: "refused", code, message });
+  }
+
+  #disconnect(): void {
+    this.#state = "stopped";
+    clearTimeout(this.#reconnectTimer);
+    this.#active?.close();
+    this.#pending?.close();
+    this.#active = this.#pending = undefined;
+  }
+
+  #saveId(id: string): void {
+    this.#id = id;
+    if (this.config.sessionFile) saveSessionId(this.config.sessionFile, id, (message) => this.#log("warn", message));
+  }
+
+  #log(level: "info" | "warn", message: string): void {
+    this.emit({ type: "log", level, message });
+  }
+}
