@@ -1,0 +1,120 @@
+package orbit.sdk;
+
+import com.google.protobuf.ByteString;
+import java.time.Duration;
+import java.util.List;
+import java.util.Map;
+import java.util.Set;
+import java.util.UUID;
+import orbit.api.v1.Orbit;
+import orbit.api.v1.OrbitServiceGrpc;
+import orbit.api.v1.PayloadServiceGrpc;
+
+/** A handle for one execution. Interrupting a call does not cancel the execution. */
+public final class Execution {
+    private static final long LONG_POLL_MS = 20_000;
+    private static final long POLL_PAUSE_MS = 100;
+    private static final Set<String> UNFINISHED = Set.of("RUNNING", "PAUSED", "CONTINUED");
+
+    private final Client client;
+    private final String id;
+
+    Execution(Client client, String id) {
+        this.client = client;
+        this.id = id;
+    }
+
+    /** The execution id. */
+    public String id() {
+        return id;
+    }
+
+    /** Sends a signal with a random deduplication id, so the client's retries deliver it once. */
+    public void signal(String name, Object payload) throws InterruptedException {
+        signal(name, payload, UUID.randomUUID().toString());
+    }
+
+    /** Sends a signal, which is delivered once per deduplication id. */
+    public void signal(String name, Object payload, String dedupId) throws InterruptedException {
+        var request = Orbit.SignalExecutionRequest.newBuilder()
+                .setExecutionId(id)
+                .setSignal(name)
+                .setPayload(Payloads.encode(client.codec(), payload))
+                .setDedupId(dedupId);
+        client.call(OrbitServiceGrpc.getSignalExecutionMethod(), request.build(), 0);
+    }
+
+    /** Evaluates a query. */
+    public <T> T query(String name, Class<T> type) throws InterruptedException {
+        return query(name, type, Duration.ZERO);
+    }
+
+    /** Evaluates a query, waiting up to the given time (at most five minutes) for a non-null value. */
+    public <T> T query(String name, Class<T> type, Duration wait) throws InterruptedException {
+        var request = Orbit.QueryExecutionRequest.newBuilder()
+                .setExecutionId(id)
+                .setQuery(name)
+                .setWaitMs(Math.max(0, wait.toMillis()));
+        var response = client.call(OrbitServiceGrpc.getQueryExecutionMethod(), request.build(), request.getWaitMs());
+        if (response.getOmittedCount() > 0) {
+            throw new OrbitException("PAYLOAD_TOO_LARGE", "query " + name + " must return less data", null);
+        }
+        return Payloads.decode(client.codec(), response.getValue(), type);
+    }
+
+    /** Requests cancellation, which runs the compensations. */
+    public void cancel(String reason) throws InterruptedException {
+        var request =
+                Orbit.CancelExecutionRequest.newBuilder().setExecutionId(id).setReason(reason);
+        client.call(OrbitServiceGrpc.getCancelExecutionMethod(), request.build(), 0);
+    }
+
+    /** The state of the latest run, with the fields of the HTTP API. */
+    public Map<?, ?> state() throws InterruptedException {
+        var request = Orbit.GetExecutionRequest.newBuilder().setExecutionId(id);
+        return parse(client.call(OrbitServiceGrpc.getGetExecutionMethod(), request.build(), 0));
+    }
+
+    /** Waits for the output of the last run. Throws {@link ExecutionFailedException} if it does not complete. */
+    public <T> T result(Class<T> type) throws InterruptedException {
+        Orbit.ExecutionState end = awaitEnd();
+        Map<?, ?> state = parse(end);
+        if (!end.getSummary().getStatus().equals("COMPLETED")) {
+
+            throw new ExecutionFailedException(id, end.getSummary().getStatus(), (Map<?, ?>) state.get("error"));
+        }
+        ByteString output = state.get("omitted") instanceof List<?> omitted && omitted.contains("output")
+                ? fetchOutput(end.getSummary().getRun())
+                : Payloads.encode(JacksonCodec.DEFAULT, state.get("output"));
+        return Payloads.decode(client.codec(), output, type);
+    }
+
+    private Orbit.ExecutionState awaitEnd() throws InterruptedException {
+        var request = Orbit.WaitExecutionRequest.newBuilder().setExecutionId(id).setTimeoutMs(LONG_POLL_MS);
+        while (true) {
+            var state = client.call(OrbitServiceGrpc.getWaitExecutionMethod(), request.build(), LONG_POLL_MS);
+            if (!UNFINISHED.contains(state.getSummary().getStatus())) {
+                return state;
+            }
+            // A node that is shutting down responds immediately.
+            Thread.sleep(POLL_PAUSE_MS);
+        }
+    }
+
+    private ByteString fetchOutput(int run) throws InterruptedException {
+        var request = Orbit.GetPayloadRequest.newBuilder().setExecutionId(id).setRun(run);
+        try {
+            return client.call(PayloadServiceGrpc.getGetOutputMethod(), request.build(), 0)
+                    .getPayload();
+        } catch (OrbitException e) {
+            String advice = "this node is too old to send the output over gRPC; use GET /v1/executions/%s/output";
+            throw e.code().equals("METHOD_NOT_ALLOWED")
+                    ? new OrbitException("PAYLOAD_TOO_LARGE", advice.formatted(id), null)
+                    : e;
+        }
+    }
+
+    private static Map<?, ?> parse(Orbit.ExecutionState state) {
+        return Payloads.decode(JacksonCodec.DEFAULT, state.getState(), Map.class);
+    }
+}

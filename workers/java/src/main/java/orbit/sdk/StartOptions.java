@@ -1,0 +1,46 @@
+package orbit.sdk;
+
+import java.util.UUID;
+import orbit.api.v1.Orbit;
+
+/** Optional settings of {@link Client#start}. */
+public final class StartOptions {
+    private final Orbit.StartExecutionRequest.Builder request = Orbit.StartExecutionRequest.newBuilder();
+
+    /** A random id, the latest version and priority 3. */
+    public StartOptions() {}
+
+    /** Sets the execution id. Starting again with the same id and input returns the same execution. */
+    public StartOptions id(String value) {
+        request.setExecutionId(value);
+        return this;
+    }
+
+    /** Sets the workflow version. */
+    public StartOptions version(String value) {
+        request.setVersion(value);
+        return this;
+    }
+
+    /** Sets the priority, from 1 (highest) to 5. */
+    public StartOptions priority(int value) {
+        if (value < 1 || value > 5) {
+            throw new IllegalArgumentException("priority must be from 1 to 5, but is " + value);
+        }
+        request.setPriority(value);
+        return this;
+    }
+
+    /** Sets the key across which tasks of one priority are dispatched round-robin. */
+    public StartOptions fairnessKey(String value) {
+        request.setFairnessKey(value);
+        return this;
+    }
+
+    Orbit.StartExecutionRequest.Builder newRequest() {
+        var copy = request.clone();
+        return copy.hasExecutionId()
+                ? copy
+                : copy.setExecutionId(UUID.randomUUID().toString());
+    }
+}

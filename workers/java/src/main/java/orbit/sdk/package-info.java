@@ -1,0 +1,2 @@
+/** Worker and client for the Orbit workflow runtime. */
+package orbit.sdk;

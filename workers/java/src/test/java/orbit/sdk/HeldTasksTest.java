@@ -1,0 +1,48 @@
+package orbit.sdk;
+
+import java.util.Map;
+import java.util.concurrent.CompletableFuture;
+import orbit.worker.v1.Worker.Task;
+import orbit.worker.v1.Worker.TaskContract;
+import orbit.worker.v1.Worker.TaskHeartbeatRequest;
+import org.junit.jupiter.api.Test;
+
+class HeldTasksTest {
+    private final CompletableFuture<Void> firstSent = new CompletableFuture<>();
+    private final CompletableFuture<Void> lastSent = new CompletableFuture<>();
+    private HeldTasks held;
+
+    private Object beat(Void input, Context ctx) throws Exception {
+        ctx.heartbeat(1);
+        firstSent.get();
+        ctx.heartbeat(2);
+        ctx.heartbeat(3);
+        ctx.heartbeat();
+        return lastSent.get();
+    }
+
+    private void flush() {
+        var batch = new Batch(1_000, 1_000);
+        held.drainInto(batch);
+        for (TaskHeartbeatRequest heartbeat : batch.messages().get(0).getTaskHeartbeatsList()) {
+            (heartbeat.getDetails().toStringUtf8().equals("3") ? lastSent : firstSent).complete(null);
+        }
+    }
+
+    @Test
+    void throttledDetailsAreSentWhileTheHandlerRuns() throws Exception {
+        Map<TaskContract, TaskDefinition<?>> tasks =
+                Map.of(WorkerConfig.contract("beat", "1"), new TaskDefinition<>(Void.class, this::beat));
+        var config = new WorkerConfig(null, "test", 1, null, null, JacksonCodec.DEFAULT, new Metrics() {}, tasks);
+        var task = Task.newBuilder().setTaskName("beat").setContractVersion("1");
+        var loop = new EventLoop(lastSent::completeExceptionally);
+        held = new HeldTasks(config, loop, this::flush);
+        loop.execute(() -> held.start(task.build()));
+        try {
+            lastSent.get();
+        } finally {
+            loop.close();
+            held.close();
+        }
+    }
+}
