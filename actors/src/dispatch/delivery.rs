@@ -1,4 +1,4 @@
-//! How a committed hand-over reaches its worker, and how the ways there end.
+//! Delivers committed dispatches to workers, and opens and closes worker channels.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -16,28 +16,26 @@ use super::{HELD_MAX, SLOTS_MAX};
 use crate::api::{Delivery, Task};
 use crate::id::ShardId;
 
-/// Workers that stay with a node that can do nothing for them are told so again after this.
+/// Interval between drain notices while this node is cut off.
 const SENT_AWAY_AGAIN: Duration = Duration::from_secs(10);
 
-/// What a poll finds.
 #[derive(Debug)]
 pub(super) enum Look {
-    /// The answer.
+    /// The tasks to return.
     Done(Vec<Task>),
     /// Nothing yet.
     Nothing,
-    /// The poll takes no more slots, and some are still reserved; `tasks`: others have arrived.
+    /// The poll is closing, but slots are still reserved. `tasks` is true if it has buffered tasks.
     Settling { tasks: bool },
 }
 
-/// How a poll looks.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Patience {
-    /// It has time.
+    /// Wait for tasks.
     Waits,
-    /// Its time is over.
+    /// The deadline has passed: wait only for reserved slots.
     Ends,
-    /// What has arrived goes out, whatever is still reserved.
+    /// Return buffered tasks even if slots are still reserved.
     Goes,
 }
 
@@ -52,7 +50,7 @@ impl State {
         id
     }
 
-    /// How many of so many more slots there is room for.
+    /// Caps `wanted` additional slots at the session and channel limits.
     pub(super) fn slots_allowed(&self, id: OutletId, wanted: usize) -> usize {
         let Some(outlet) = self.outlets.get(&id) else { return 0 };
         let Some(session) = self.sessions.get(outlet.session) else { return 0 };
@@ -65,7 +63,7 @@ impl State {
         wanted.min(SLOTS_MAX.saturating_sub(offered)).min(in_channel).min(in_hand)
     }
 
-    /// A hand-over is committed: it goes out.
+    /// Delivers a committed dispatch.
     pub(super) fn deliver(&mut self, shard: ShardId, ticket: Ticket, task: Task, now: Instant) {
         let Some(reserved) = self.unreserve(ticket) else { return };
         if let Some(Offered { shard, queue, place, .. }) = &reserved.offered {
@@ -73,12 +71,12 @@ impl State {
             self.window_of(queue, *shard, |window| window.committed(place, window_max));
         }
         let Some(token) = token_of(&task) else { return };
-        // A shard that is led elsewhere by now speaks for it no more.
+        // Leadership may have moved since the commit.
         let shard = self.shards.contains_key(&shard).then_some(shard);
         self.send_out(&reserved, shard, token, task, now);
     }
 
-    /// A task that another node has handed over goes out, unless the shard is led here by now and has judged it lost.
+    /// Delivers a peer's dispatch, unless this node now leads the shard and has declared it lost.
     pub(super) fn deliver_for_another(&mut self, ticket: Ticket, task: Task, now: Instant) {
         let fits = self.charge(ticket, task.bytes());
         let Some(reserved) = self.unreserve(ticket) else { return };
@@ -86,7 +84,7 @@ impl State {
             self.refund(reserved.outlet, reserved.bytes);
             return self.offer_slots(reserved.outlet, 1);
         };
-        // The rows may have told of it already.
+        // It may already have been restored from rows.
         let known = self.forget(&token);
         if !fits {
             self.tell_lost(known.and_then(|known| known.shard), (*token).clone(), NEVER_SENT);
@@ -120,7 +118,7 @@ impl State {
         self.hold(token, HandOver { shard, holder, phase, written: now, stop: false, due: None }, wait);
     }
 
-    /// A poll looks whether there is something for it.
+    /// Checks a poll for tasks, and closes it when it is done.
     pub(super) fn look(&mut self, id: OutletId, patience: Patience, now: Instant) -> Look {
         let Some(outlet) = self.outlets.get(&id) else { return Look::Done(Vec::new()) };
         let Way::Poll { arrived, .. } = &outlet.way else { return Look::Done(Vec::new()) };
@@ -128,7 +126,7 @@ impl State {
         if !tasks && !outlet.closing && patience == Patience::Waits {
             return Look::Nothing;
         }
-        // No slot of it is promised to anybody before an empty answer goes out.
+        // An empty response must not leave any slot reserved.
         self.close_slots(id);
         let reserved = self.outlets.get(&id).map_or(0, |outlet| outlet.reserved);
         if reserved > 0 && !(tasks && patience == Patience::Goes) {
@@ -158,7 +156,7 @@ impl State {
         Some(outlet)
     }
 
-    /// A poll or stream is gone: so are its slots, and what went into it and did not come out.
+    /// Closes a poll or stream: withdraws its slots and requeues its undelivered tasks.
     pub(super) fn close_outlet(&mut self, id: OutletId) {
         let Some(outlet) = self.remove_outlet(id) else { return };
         outlet.wake();
@@ -173,8 +171,8 @@ impl State {
         }
     }
 
-    /// While this node can do nothing for anybody, polls end, and workers with streams are told now and then that they
-    /// had better go: where all nodes are like this, they would go in circles. One that stays is served again later.
+    /// While this node is cut off, ends polls and sends drain notices to streams. Notices are rate-limited, or workers
+    /// would keep reconnecting when all nodes are cut off. A worker that stays is served again later.
     pub(super) fn set_cut_off(&mut self, cut_off: bool, now: Instant) {
         if !cut_off {
             self.cut_off = None;
@@ -195,7 +193,7 @@ impl State {
         }
     }
 
-    /// Takes no more slots anywhere, and says so.
+    /// Closes the slots of all channels and notifies their workers.
     pub(super) fn drain(&mut self) {
         self.draining = true;
         let ids: Vec<_> = self.outlets.keys().copied().collect();
@@ -217,13 +215,13 @@ fn token_of(task: &Task) -> Option<Arc<Token>> {
     token
 }
 
-/// The way of a poll, and what wakes it.
+/// A poll transport and its wake-up signal.
 pub(super) fn poll_way() -> (Way, Arc<Notify>) {
     let wake = Arc::new(Notify::new());
     (Way::Poll { arrived: Vec::new(), wake: wake.clone() }, wake)
 }
 
-/// The way of a stream, and its other end. Twice the slots: there is room for notices beside the tasks.
+/// A stream transport and its receiver. The capacity is twice the slot limit, to leave room for notices.
 pub(super) fn stream_way() -> (Way, mpsc::Receiver<Delivery>) {
     let (out, deliveries) = mpsc::channel(2 * SLOTS_MAX);
     (Way::Stream(out), deliveries)

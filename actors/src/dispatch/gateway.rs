@@ -1,4 +1,4 @@
-//! What the gateway says for workers.
+//! Calls that the gateway makes on behalf of workers.
 
 use std::collections::BTreeMap;
 
@@ -14,8 +14,7 @@ use crate::api::{Alive, Delivery, Register, Registered, WorkerSummary};
 use crate::error::{Code, Error, Result};
 
 impl Dispatcher {
-    /// Makes a worker known, or resumes its session. It lists all that it holds: what else went to the session is
-    /// taken back.
+    /// Registers a worker or resumes its session. Tasks of the session that the request does not list are requeued.
     pub(crate) fn register(
         &self,
         request: Register,
@@ -30,8 +29,8 @@ impl Dispatcher {
         })
     }
 
-    /// A sign of life, and perhaps all that the session holds. After a restart the tokens make a session known that
-    /// rows name; before it polls it must register all the same.
+    /// Records a heartbeat, optionally with all of the session's tokens. After a restart, the token list resumes a
+    /// session known only from rows. It must still register before polling.
     pub(crate) fn heartbeat(&self, session: &str, tokens: Option<&[String]>, now: Instant) -> Result<Alive> {
         let tokens = tokens.map(listed).transpose()?;
         self.with(|state| {
@@ -44,12 +43,12 @@ impl Dispatcher {
         })
     }
 
-    /// Anything else that was heard of a session.
+    /// Records any other activity of a session.
     pub(crate) fn seen(&self, session: &str, now: Instant) {
         self.with(|state| state.seen(session, now));
     }
 
-    /// A call about a task came from its worker: it has it, and it lives.
+    /// Records a worker's call about a task, which proves receipt and liveness.
     pub(crate) fn heard_about(&self, token: &Token, now: Instant) {
         self.with(|state| {
             let Some(holder) = state.held.get(token).map(|hand_over| hand_over.holder) else { return };
@@ -60,7 +59,7 @@ impl Dispatcher {
         });
     }
 
-    /// Ends a session; one that nobody knows is over as well.
+    /// Ends a session. Unknown sessions are ignored.
     pub(crate) fn unregister(&self, session: &str) {
         self.with(|state| {
             if let Some(no) = state.sessions.find(session).filter(|_| state.is_of_workers(session).is_ok()) {
@@ -69,15 +68,15 @@ impl Dispatcher {
         });
     }
 
-    /// Opens a poll for up to `max_tasks`. For a result with free slots: open it before the result is decided, so that
-    /// the next task can ride on the same commit.
+    /// Opens a poll for up to `max_tasks`. For a result with free slots, open it before the result is decided, so that
+    /// the next dispatch shares the commit.
     pub(crate) fn open_poll(&self, session: &str, max_tasks: u32, now: Instant) -> Result<Poll> {
         let poll = self.open_poll_elsewhere(session, max_tasks, now)?;
         self.seen(session, now);
         Ok(poll)
     }
 
-    /// The same for slots that are idle at another node.
+    /// Opens a poll for slots that are idle on another node.
     pub(crate) fn open_poll_elsewhere(&self, session: &str, max_tasks: u32, now: Instant) -> Result<Poll> {
         let wanted = usize::try_from(max_tasks).unwrap_or(usize::MAX);
         let (outlet, wake) = self.with(|state| {
@@ -102,8 +101,8 @@ impl Dispatcher {
         Ok(Poll::new(self.clone(), outlet, wake))
     }
 
-    /// Registers or resumes a session and binds a stream to it, in the place of one that it may have had. What it lists
-    /// and is not live is not said here but left in [`Connection::dead`].
+    /// Registers or resumes a session and binds a stream to it, replacing any earlier one. Dead tokens in the request
+    /// are not cancelled here but returned in [`Connection::dead`].
     pub(crate) fn open_stream(
         &self,
         request: Register,
@@ -113,12 +112,11 @@ impl Dispatcher {
         self.stream(Valid::try_from(request)?, now, new_session_id)
     }
 
-    /// The node itself as a worker: takes the tasks that are built in. Whatever its session held before and is not
-    /// among `tokens` is taken back.
+    /// Opens the node's own stream for built-in tasks. Tasks of the session that are not in `tokens` are requeued.
     pub(crate) fn open_built_in(&self, session: String, tokens: &[String], now: Instant) -> Result<Connection> {
-        // The name is not made up: it is the node's, whichever process carries it.
+        // No session id is generated: the node keeps its id across restarts.
         let mut connection = self.stream(Valid::built_in(session, tokens)?, now, String::new)?;
-        // Nobody but this dispatcher hands anything to the node itself: what it does not know is over.
+        // Only this dispatcher serves the built-in worker, so unknown tokens are certainly dead.
         for token in std::mem::take(&mut connection.dead) {
             connection.stop(&token);
         }
@@ -145,12 +143,12 @@ impl Dispatcher {
         Ok(Connection::new(self.clone(), outlet, (registered, dead), deliveries))
     }
 
-    /// Does what is due; to be called again at the time that is answered.
+    /// Fires due timers and returns the time of the next tick.
     pub(crate) fn tick(&self, now: Instant) -> Instant {
         self.with(|state| state.tick(now))
     }
 
-    /// All workers that are known, by id. `now_ms`: the same moment, ms since 1970.
+    /// All known workers, by id. `now_ms` is `now` in Unix milliseconds.
     pub(crate) fn workers(&self, now: Instant, now_ms: u64) -> Vec<WorkerSummary> {
         self.lock().workers(now, now_ms)
     }
@@ -204,23 +202,23 @@ impl Dispatcher {
         })
     }
 
-    /// How many sessions are known to live.
+    /// The number of live worker sessions.
     pub(crate) fn sessions(&self) -> u64 {
         self.lock().sessions.all().filter(|session| session.is_heard() && !session.is_built_in()).count() as u64
     }
 
-    /// The node goes away: streams are told, polls end, no slot is taken any more. What is held stays held.
+    /// Begins shutdown: notifies streams, ends polls and refuses new slots. Tasks in flight are unaffected.
     pub(crate) fn drain(&self) {
         self.with(super::state::State::drain);
     }
 
-    /// Whether this node can do nothing for anybody now. Its workers are told to go to another one, again and again,
-    /// for some come while it is like this. To be called every second or so.
+    /// Sets whether this node is cut off and cannot serve workers. They are told to move repeatedly, because new ones
+    /// may connect meanwhile. Call it about once a second.
     pub(crate) fn set_cut_off(&self, cut_off: bool, now: Instant) {
         self.with(|state| state.set_cut_off(cut_off, now));
     }
 
-    /// Whether any session carries out this task.
+    /// True if any session serves this task version.
     pub(crate) fn is_served(&self, task: &str, version: &str) -> bool {
         let queue = Queue { task: task.to_owned(), version: Some(version.to_owned()), language: None };
         let state = self.lock();

@@ -1,13 +1,13 @@
-//! Who holds which hand-over.
+//! Tracks which session holds each dispatch.
 //!
-//! Two sides speak about a hand-over: the shard whose rows say that it is in flight, and the session that holds it.
-//! Either may come first after a restart or a leader change. `shard` is set once the shard has spoken; until then the
-//! session's word is only kept.
+//! A dispatch is reported by its shard, from rows, and by the session that holds it. Either may come first after a
+//! restart or a leader change. `shard` is set once the shard has reported it; until then it is only the session's
+//! claim.
 //!
 //! ```text
-//!   Expected ──────────────┐ listed                    Arrived ─ answer goes out ─▶ Answered ─┐ listed
-//!     (session not heard)  ├──▶ Received                 (poll)                               ├──▶ Received
-//!   Sent (stream) ─────────┘ receipt or listed                                                ┘
+//!   Expected (restored) ─────────────────────────── listed ────────────┐
+//!   Sent (stream) ───────────────────────────────── receipt or listed ─┼──▶ Received
+//!   Buffered (poll) ── poll returns ──▶ Polled ──── listed ────────────┘
 //! ```
 
 use std::collections::HashSet;
@@ -25,20 +25,20 @@ use crate::id::ShardId;
 
 #[derive(Debug)]
 pub(super) struct HandOver {
-    /// The shard that says it is in flight.
+    /// The locally led shard that reported the dispatch.
     pub(super) shard: Option<ShardId>,
     pub(super) holder: SessionNo,
     pub(super) phase: Phase,
-    /// When it went out; for one that went out before this node knew, when it came to know.
+    /// The time it was sent or, if this node learned of it later, that time.
     pub(super) written: Instant,
     /// The worker should stop.
     pub(super) stop: bool,
-    /// When it is taken back if nothing is heard.
+    /// The timer that requeues it unless it is confirmed.
     pub(super) due: Option<DueKey>,
 }
 
 impl HandOver {
-    /// Whether only its session says so: the shard is led elsewhere.
+    /// True if only its session reported it, because another node leads the shard.
     pub(super) fn is_claim(&self) -> bool {
         self.shard.is_none() && self.phase == Phase::Received
     }
@@ -46,31 +46,31 @@ impl HandOver {
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Phase {
-    /// Nothing was heard of its session yet.
+    /// Restored from rows; its session has not reported yet.
     Expected,
-    /// In the answer to a poll that has not gone out.
+    /// In a poll response that is not sent yet.
     Arrived(OutletId),
     /// On a stream, without a receipt.
     Sent(OutletId),
-    /// Went out with the answer to a poll.
+    /// Sent in a poll response.
     Answered,
-    /// The worker has said that it is there.
+    /// Confirmed by the worker.
     Received,
 }
 
-/// What a list of tokens says about those that are not in it.
+/// The meaning of a token's absence from a session's list.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Unlisted {
-    /// Not held: the worker begins.
+    /// The worker is registering and does not hold it.
     Lost,
-    /// Perhaps on the way, if it was written a moment ago.
+    /// It may be in transit, if it was sent recently.
     Underway,
-    /// Nothing: whoever speaks does not say all.
+    /// No meaning: the list is incomplete.
     Unsaid,
 }
 
 impl State {
-    /// Enters a hand-over. `wait`: how long it may stay unconfirmed.
+    /// Tracks a dispatch, which may stay unconfirmed for `wait`.
     pub(super) fn hold(&mut self, token: Arc<Token>, mut hand_over: HandOver, wait: Option<std::time::Duration>) {
         let Some(session) = self.sessions.get_mut(hand_over.holder) else { return };
         session.held.insert(token.clone());
@@ -78,7 +78,7 @@ impl State {
         self.held.insert(token, hand_over);
     }
 
-    /// Forgets a hand-over, wherever it is.
+    /// Removes a dispatch in any phase.
     pub(super) fn forget(&mut self, token: &Token) -> Option<HandOver> {
         let hand_over = self.held.remove(token)?;
         if let Some(due) = hand_over.due {
@@ -100,14 +100,14 @@ impl State {
         Some(hand_over)
     }
 
-    /// A session that only rows knew is gone with the last of them.
+    /// Removes a session known only from rows once it has no dispatches.
     fn dismiss(&mut self, no: SessionNo) {
         if self.sessions.get(no).is_some_and(|session| !session.is_heard() && session.held.is_empty()) {
             self.sessions.remove(no);
         }
     }
 
-    /// The worker does not have it, or is gone.
+    /// Requeues a task whose worker is gone or does not hold it.
     pub(super) fn take_back(&mut self, token: &Token, reason: UncertainReason) {
         let shard = self.forget(token).and_then(|hand_over| hand_over.shard);
         self.tell_lost(shard, token.clone(), reason);
@@ -122,7 +122,7 @@ impl State {
 
     pub(super) fn confirm(&mut self, token: &Token) {
         let Some(hand_over) = self.held.get_mut(token) else { return };
-        // What has not gone out cannot have come.
+        // An unsent task cannot have been received.
         if !matches!(hand_over.phase, Phase::Arrived(_)) {
             hand_over.phase = Phase::Received;
             if let Some(due) = hand_over.due.take() {
@@ -131,7 +131,7 @@ impl State {
         }
     }
 
-    /// A receipt came over a stream: for what went out over it.
+    /// Handles a receipt. It counts only on the stream that sent the task.
     pub(super) fn received(&mut self, outlet: OutletId, token: &Token) {
         if self.held.get(token).is_some_and(|hand_over| hand_over.phase == Phase::Sent(outlet)) {
             self.confirm(token);
@@ -154,7 +154,7 @@ impl State {
         }
     }
 
-    /// A session says what it holds. Answers what of that it should stop.
+    /// Reconciles a session's token list with its dispatches. Returns the tokens to cancel.
     pub(super) fn list(&mut self, no: SessionNo, tokens: Vec<Listed>, rest: Unlisted, now: Instant) -> Vec<String> {
         if let Some(session) = self.sessions.get_mut(no) {
             session.contradicted.clear();
@@ -179,7 +179,7 @@ impl State {
         cancel
     }
 
-    /// A session says that it holds this. Whether it should stop.
+    /// Records a session's claim to a token. Returns true if the worker should stop.
     pub(super) fn claim(&mut self, no: SessionNo, token: &Arc<Token>, now: Instant) -> bool {
         let Some(hand_over) = self.held.get(token) else {
             if self.contradict(no, token) {
@@ -214,7 +214,7 @@ impl State {
         self.dismiss(from);
     }
 
-    /// Whether the shard of a token has said what is in flight, and this is not.
+    /// True if the token's shard has restored its dispatches, which makes an untracked token dead.
     pub(super) fn is_dead(&self, token: &Token) -> bool {
         self.judge(token).is_some()
     }
@@ -224,7 +224,7 @@ impl State {
         judges.next().map(|(shard, _)| *shard)
     }
 
-    /// Whether what a session says that it holds is dead. Should the shard turn out to be led elsewhere, it may not be.
+    /// Returns true if a claimed token is dead. Remembers it, because it may be live if this leader was deposed.
     fn contradict(&mut self, no: SessionNo, token: &Arc<Token>) -> bool {
         let judge = self.judge(token);
         if let (Some(shard), Some(session)) = (judge, self.sessions.get_mut(no)) {
@@ -237,16 +237,16 @@ impl State {
         let Some(hand_over) = self.held.get_mut(token) else { return };
         let age = now.saturating_duration_since(hand_over.written);
         match hand_over.phase {
-            // The list cannot know of it.
+            // Not sent yet, so it cannot be listed.
             Phase::Arrived(_) => {}
-            // It was the session's word alone.
+            // Only the session had claimed it.
             Phase::Received if hand_over.shard.is_none() => drop(self.forget(token)),
-            // It had it and was told to stop, so it has stopped: nobody need wait for longer.
+            // The worker has stopped as requested, so there is no need to wait.
             Phase::Received if hand_over.stop => self.take_back(token, UncertainReason::Stopped),
             _ if rest == Unlisted::Lost || age > self.settings.receipt_timeout => {
                 self.take_back(token, UncertainReason::NotReceived);
             }
-            // Its session is heard now: the next list tells.
+            // The session is online now; its next list decides.
             Phase::Expected => {
                 hand_over.phase = Phase::Answered;
                 if let Some(due) = hand_over.due.take() {
@@ -257,9 +257,9 @@ impl State {
         }
     }
 
-    // ---- leaders come and go
+    // ---- leader changes
 
-    /// What is in flight by the rows of a shard, all of it.
+    /// Restores all dispatches recorded in a shard's rows.
     pub(super) fn adopt(&mut self, shard: ShardId, rows: Vec<Held>, now: Instant) {
         let Some(lead) = self.shards.get_mut(&shard) else { return };
         lead.adopted = true;
@@ -267,7 +267,7 @@ impl State {
         for row in rows {
             self.adopt_one(shard, row, now);
         }
-        // What sessions hold beyond that is dead.
+        // All other claims on this shard are dead.
         let claims =
             self.held.iter().filter(|(token, hand_over)| hand_over.shard.is_none() && sink.owns(&token.execution_id));
         let dead: Vec<_> = claims.map(|(token, hand_over)| (token.clone(), hand_over.holder)).collect();
@@ -288,7 +288,7 @@ impl State {
                 }
                 return;
             }
-            // Somebody else's.
+            // Claimed by the wrong worker.
             let wrong = hand_over.holder;
             self.forget(&token);
             self.notice_stop(wrong, &token);
@@ -306,7 +306,7 @@ impl State {
             {
                 no
             }
-            // It has said what it holds, and this was not among it.
+            // The session has already listed its tokens, without this one.
             Some(_) => return self.tell_lost(Some(shard), (*token).clone(), UncertainReason::NotReceived),
         };
         let shard = Some(shard);
@@ -314,7 +314,7 @@ impl State {
         self.hold(token, expected, Some(self.settings.session_timeout));
     }
 
-    /// The shard is led elsewhere. What sessions hold stays their word; what nobody was heard about is forgotten.
+    /// Handles lost leadership: the shard's dispatches become claims, and those still `Expected` are dropped.
     pub(super) fn forget_hand_overs_of(&mut self, shard: ShardId) {
         let mut expected = Vec::new();
         for (token, hand_over) in &mut self.held {
@@ -328,7 +328,7 @@ impl State {
         for token in expected {
             self.forget(&token);
         }
-        // What they were contradicted about was forgotten, and may live.
+        // Rejected tokens are not tracked, but may be live.
         for session in self.sessions.all_mut() {
             session.doubtful |= session.contradicted.remove(&shard).is_some();
         }

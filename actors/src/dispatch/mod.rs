@@ -1,27 +1,26 @@
-//! Where idle slots of workers meet tasks that are ready, once per node; and who holds which task.
+//! The node's task dispatcher: matches ready tasks with idle worker slots and tracks tasks in flight.
 //!
 //! ```text
-//!   shard leaders                        the dispatcher                            gateway
-//!   try_take, enqueue, withdraw ──▶ lines: one per queue, oldest ◀── open_poll, open_stream: slots
-//!   dispatched ────────────────────▶  over all shards     ──────────▶ tasks, cancels
-//!   adopt, settled, cancel ────────▶ held: token → session ◀───────── register, heartbeat, receipts
-//!   offer, take_back, refill ◀─────
+//!   shard leaders                          dispatcher                     gateway
+//!   try_take, enqueue, withdraw ─────────▶ queues: oldest first,      ◀── open_poll, open_stream: slots
+//!   dispatched ──────────────────────────▶   across all shards        ──▶ tasks, cancels
+//!   restore_in_flight, settled, cancel ──▶ in_flight: token → session ◀── register, heartbeat, receipts
+//!   offer, requeue, refill ◀──────────────
 //! ```
 //!
-//! What it owns is soft: rows tell the shards again what waits and what is in flight, and sessions tell what they hold.
-//! So it is bookkeeping behind one lock, without a wait inside: demand and supply meet under that lock, and no wake-up
-//! is lost between them. What the shards are to be told is said in order, when the lock is free.
+//! All state is soft: it is rebuilt from the shards' rows and the tokens that sessions report. Tasks and slots are
+//! matched under one lock, so no wake-up is lost. Nothing waits under that lock: messages to shards are sent in order
+//! after it is released.
 //!
-//! What must hold:
-//! - No slot is idle while something that fits it waits, except while older rows are being read.
-//! - Within a queue nothing goes before an older one, in memory or in rows, of whatever shard led here.
-//! - A slot is used once. A task whose hand-over is committed goes out once or is taken back.
-//! - A shard is told once that a token is lost; settled tokens leave nothing behind.
+//! Invariants:
+//! - No slot is idle while a matching task waits, except while older rows are being read.
+//! - Each queue is served oldest first, across the memory and rows of all locally led shards.
+//! - A slot is used once. A committed dispatch is delivered once or requeued.
+//! - A lost token is reported to its shard once. Settled tokens leave no state behind.
 //!
-//! Reading order: [`order`], [`window`] and [`queue`] are what waits; [`session`] and [`request`] are who works;
-//! [`state`] brings them together; [`in_flight`] is who holds what; [`delivery`] how it gets there; [`registry`] how
-//! sessions come and go; [`peers`] what other nodes of the cluster have to do with it; [`slot`], [`poll`] and
-//! [`stream`] are the handles that others hold.
+//! Reading order: [`window`] and [`queue`] (waiting tasks); [`session`] and [`request`] (workers); [`state`]
+//! (matching); [`in_flight`] (task ownership); [`delivery`] (sending tasks); [`registry`] (session lifecycle);
+//! [`peers`] (other nodes); [`gateway`] (worker calls); [`slot`], [`poll`] and [`stream`] (handles for callers).
 
 use std::collections::VecDeque;
 use std::fmt;
@@ -61,71 +60,67 @@ pub(crate) use poll::Poll;
 pub(crate) use slot::Slot;
 pub use stream::Connection;
 
-/// Most slots that a session may have idle or reserved.
+/// Maximum idle and reserved slots per session.
 pub(crate) const SLOTS_MAX: usize = 10_000;
 
-/// Most contracts of a session.
+/// Maximum contracts per session.
 pub(crate) const CONTRACTS_MAX: usize = 1_000;
 
-/// Most tokens that a session may name.
+/// Maximum tokens that a session may list.
 pub(crate) const TOKENS_MAX: usize = 20_000;
 
-/// Most hand-overs of a session, held or to come: as many as it may name.
+/// Maximum dispatches plus slots per session, so that it can always list all its tokens.
 pub(crate) const HELD_MAX: usize = TOKENS_MAX;
 
-/// Most sessions of a node.
+/// Maximum sessions per node.
 pub(crate) const SESSIONS_MAX: usize = 100_000;
 
-/// How the dispatcher is tuned.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct DispatcherSettings {
-    /// How often workers send heartbeats.
+    /// Interval between worker heartbeats.
     pub heartbeat_interval: Duration,
-    /// After how long a silence a session is lost.
+    /// Time without contact after which a session is lost.
     pub session_timeout: Duration,
-    /// Without a receipt for this long a task is taken back.
+    /// Time without a receipt after which a task is requeued.
     pub receipt_timeout: Duration,
-    /// How many ready units are kept in memory per shard and queue, at least 1.
+    /// Ready units kept in memory per shard and queue, at least 1.
     pub window_max: usize,
 }
 
-/// What the dispatcher tells a shard leader. Implementations only put it into a channel: they are called in order, one at a
-/// time, and whoever called the dispatcher may wait for them.
+/// The dispatcher's handle to a shard leader. Implementations must only send to a channel: calls are made in order, one
+/// at a time, and may block the dispatcher's caller.
 pub(crate) trait ShardSink: Send + Sync + fmt::Debug {
-    /// The oldest of a queue meets a slot. It waits no longer as far as the dispatcher is concerned. Before the slot is
-    /// dropped, say what became of the unit: [`Dispatcher::dispatched`], [`Dispatcher::enqueue`] (it waits as before) or
-    /// [`Dispatcher::withdraw`] (it waits no more); otherwise the rows of the queue are read again after a second.
+    /// Offers a slot for the oldest unit, which leaves its queue. Before dropping the slot, report the outcome with
+    /// [`Dispatcher::dispatched`], [`Dispatcher::enqueue`] (still waiting) or [`Dispatcher::withdraw`] (no longer
+    /// waiting). Otherwise the queue's rows are read again after a second.
     fn offer(&self, ready: Ready, slot: Slot);
 
-    /// The hand-over is lost. Said once; the dispatcher has forgotten it.
+    /// Reports a lost dispatch, once. The dispatcher no longer tracks it.
     fn take_back(&self, token: Token, reason: UncertainReason);
 
-    /// What is known of this queue is used up and older rows lie on disk: answer with [`Dispatcher::refilled`], from the
-    /// oldest row on. Until then nothing younger goes out.
+    /// Requests the oldest rows of a queue whose window is empty. Reply with [`Dispatcher::refilled`]; until then no
+    /// newer task is dispatched.
     fn refill(&self, queue: Queue);
 
-    /// Whether the execution lives on this shard. Asked under the dispatcher's lock: a calculation, no call back.
+    /// True if the execution belongs to this shard. Runs under the dispatcher's lock, so it must not call back.
     fn owns(&self, execution_id: &str) -> bool;
 }
 
-/// A hand-over in flight, by the rows of a shard.
+/// A dispatch in flight, as recorded in a shard's rows.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Held {
-    /// Which one.
     pub token: Token,
-    /// The worker it went to.
     pub worker_id: String,
-    /// The session it went to.
     pub session: String,
-    /// Something around its unit closes: the worker should stop.
+    /// The worker should stop, because a scope enclosing the unit is closing.
     pub stop: bool,
 }
 
-/// A token as a worker named it.
+/// A token as listed by a worker.
 #[derive(Debug)]
 struct Listed {
     text: String,
-    /// None: it is no token of ours.
+    /// `None` if the text is malformed.
     token: Option<Token>,
 }
 
@@ -139,16 +134,15 @@ impl fmt::Debug for Dispatcher {
     }
 }
 
-/// What shard leaders say. Each shard speaks in the order of its commits.
+/// Calls from shard leaders. Each shard makes them in commit order.
 impl Dispatcher {
-    /// An empty dispatcher.
     pub(crate) fn new(settings: DispatcherSettings) -> Self {
         let settings = DispatcherSettings { window_max: settings.window_max.max(1), ..settings };
         Self(Arc::new(Mutex::new(State::new(settings))))
     }
 
-    /// The shard is led here from now on. What waits follows by [`refilled`](Self::refilled) or
-    /// [`enqueue`](Self::enqueue), what is in flight by one [`adopt`](Self::adopt).
+    /// Adds a shard that this node now leads. Report its waiting units with [`refilled`](Self::refilled) or
+    /// [`enqueue`](Self::enqueue), and its dispatches with one [`restore_in_flight`](Self::restore_in_flight).
     pub(crate) fn lead(&self, shard: ShardId, sink: Arc<dyn ShardSink>) {
         self.with(|state| {
             state.resign(shard);
@@ -156,19 +150,19 @@ impl Dispatcher {
         });
     }
 
-    /// The shard is not led here any more: nothing is said to it again, save what was on its way.
+    /// Removes a shard that this node no longer leads. It still receives messages that are already queued.
     pub(crate) fn resign(&self, shard: ShardId) {
         self.with(|state| state.resign(shard));
     }
 
-    /// Before the commit of what makes a unit ready: a slot to hand it over with the same commit. None if there is no
-    /// idle one, or something in the queue is not younger.
+    /// Reserves a slot before the commit that makes a unit ready, so that the dispatch shares that commit. Returns
+    /// `None` if no slot is idle or a unit at least as old is waiting.
     pub(crate) fn try_take(&self, queue: &Queue, order: &Order) -> Option<Slot> {
         let grant = self.with(|state| state.try_take(queue, order))?;
         Some(Slot::new(self.clone(), grant))
     }
 
-    /// After the commit: a unit waits.
+    /// Queues a ready unit after its commit.
     pub(crate) fn enqueue(&self, shard: ShardId, ready: Ready) {
         self.with(|state| {
             if state.shards.contains_key(&shard) {
@@ -179,7 +173,7 @@ impl Dispatcher {
         });
     }
 
-    /// A unit waits no more.
+    /// Removes a unit from its queue.
     pub(crate) fn withdraw(&self, shard: ShardId, queue: &Queue, order: &Order, unit: &UnitRef) {
         let place = Place { order: *order, unit: unit.clone() };
         self.with(|state| {
@@ -188,7 +182,7 @@ impl Dispatcher {
         });
     }
 
-    /// The oldest rows of a queue; `more`: others lie behind them. Also unasked, when a shard begins to lead.
+    /// Supplies a queue's oldest rows, on request or after an election. `more` is true if further rows follow.
     pub(crate) fn refilled(&self, shard: ShardId, queue: &Queue, rows: Vec<Ready>, more: bool) {
         self.with(|state| {
             if state.shards.contains_key(&shard) {
@@ -199,20 +193,20 @@ impl Dispatcher {
         });
     }
 
-    /// After the commit of the hand-over: the task goes out through its slot.
+    /// Delivers a task through its slot after the dispatch is committed.
     pub(crate) fn dispatched(&self, shard: ShardId, slot: Slot, task: api::Task) {
         let ticket = slot.spend();
         let now = Instant::now();
         self.with(|state| state.deliver(shard, ticket, task, now));
     }
 
-    /// A new leader's hand-overs in flight, all of them (perhaps none), once, before anything is dispatched. From then
-    /// on a token of this shard that the dispatcher does not know is dead.
+    /// Restores all of a new leader's dispatches. Call it once, even if there are none, before dispatching anything.
+    /// Afterwards, unknown tokens of this shard are dead.
     pub(crate) fn adopt(&self, shard: ShardId, held: Vec<Held>, now: Instant) {
         self.with(|state| state.adopt(shard, held, now));
     }
 
-    /// The hand-over is in flight no more.
+    /// Stops tracking a finished dispatch.
     pub(crate) fn settled(&self, shard: ShardId, token: &Token) {
         self.with(|state| {
             if state.held.get(token).is_some_and(|hand_over| hand_over.shard.is_none_or(|of| of == shard)) {
@@ -221,8 +215,8 @@ impl Dispatcher {
         });
     }
 
-    /// The worker should stop: said on its stream now, and to each heartbeat that lists the token. Before
-    /// [`settled`](Self::settled), after which nobody knows whom to tell.
+    /// Tells the worker to stop: on its stream now, and in reply to each heartbeat that lists the token. Call it before
+    /// [`settled`](Self::settled), which forgets the holder.
     pub(crate) fn cancel(&self, shard: ShardId, token: &Token) {
         self.with(|state| {
             if state.held.get(token).is_some_and(|hand_over| hand_over.shard == Some(shard)) {
@@ -231,7 +225,7 @@ impl Dispatcher {
         });
     }
 
-    /// Whether the hand-over is held, or may be: a session has it or is still expected to say so.
+    /// True if a session holds the token or is still expected to report it.
     #[cfg(test)]
     pub(crate) fn is_held(&self, token: &Token) -> bool {
         self.lock().held.contains_key(token)
@@ -244,12 +238,12 @@ impl Dispatcher {
     // ---- the lock
 
     fn lock(&self) -> MutexGuard<'_, State> {
-        // A panic under the lock is a bug of the dispatcher; its books are soft, and the node lives on.
+        // A panic under the lock is a dispatcher bug, but the state is soft, so the node keeps running.
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Changes the books, then tells the shards what follows. Whoever comes while another tells leaves it to that one:
-    /// so messages keep their order, and a slot that is dropped while it is offered does not lead deeper and deeper.
+    /// Changes the state, then flushes the outbox unless a flush is already running. This keeps messages in order and
+    /// prevents recursion when a slot is dropped during its offer.
     fn with<R>(&self, change: impl FnOnce(&mut State) -> R) -> R {
         let mut state = self.lock();
         let result = change(&mut state);
@@ -291,7 +285,7 @@ impl Telling<'_> {
         if self.messages.is_empty() {
             let mut state = self.dispatcher.lock();
             self.messages = std::mem::take(&mut state.outbox);
-            // Under the same lock: whoever comes now tells for itself.
+            // Cleared under the same lock, so the next caller flushes its own messages.
             state.telling = !self.messages.is_empty();
         }
         self.messages.pop_front()
@@ -299,7 +293,7 @@ impl Telling<'_> {
 }
 
 impl Drop for Telling<'_> {
-    /// Only a sink that panics leaves anything here: the next one to come tells it.
+    /// Messages remain only if a handle panicked. The next caller sends them.
     fn drop(&mut self) {
         if !self.messages.is_empty() {
             let mut state = self.dispatcher.lock();

@@ -1,15 +1,15 @@
-//! Slots that are idle here, for what waits at other nodes; and sessions that are connected to other nodes, here.
+//! Dispatch across nodes: local slots for remote tasks, and sessions connected to peers.
 //!
 //! ```text
 //!   node that leads the shard                         node that the worker is connected to
-//!   a line finds no idle slot ── demand ────────────▶ an idle slot of a session that serves it is reserved,
-//!   an offer in the session's name ◀──── fetch ────── in the order of age over all nodes that have said
-//!   the committed hand-over ─────── the task ───────▶ goes out through the slot, as if it were one of here
+//!   a queue has no idle slot ─── demand ────────────▶ reserves an idle slot of a matching session,
+//!   an offer for that session ◀───────── fetch ────── oldest demand first across all nodes
+//!   the committed dispatch ──────── task ───────────▶ is delivered through the slot, like a local one
 //! ```
 //!
-//! Every node knows every session, with what it can do and what it says it holds: so each judges for its own shards
-//! which hand-overs are lost, by the same rules as for a worker of its own. What is only known where the worker is
-//! connected — that something did not arrive, or that a stream is there to say stop on — is passed on.
+//! Every node knows the contracts and tokens of every session. Each detects lost dispatches of its own shards, by the
+//! same rules as for local workers. Failed deliveries and stream cancellations are forwarded, because only the worker's
+//! node has the connection.
 
 use std::collections::{BTreeMap, HashMap};
 use std::fmt;
@@ -29,38 +29,36 @@ use crate::api::{self, Alive, Register, TaskVersion};
 use crate::error::Result;
 use crate::storage::Order;
 
-/// The other nodes. Implementations only begin something: they are called in order, and the dispatcher waits for them.
+/// The dispatcher's handle to other nodes. Implementations must not block: calls are synchronous and in order.
 pub(crate) trait Elsewhere: Send + Sync + fmt::Debug {
-    /// Slots of a session that may be filled by another node. Each is spent by [`Dispatcher::came`] or dropped.
+    /// Fetches tasks from a peer. Each slot is passed to [`Dispatcher::deliver_fetched`] or dropped.
     fn fetch(&self, node: NodeId, session: Arc<str>, slots: Vec<Slot>);
 
-    /// A hand-over of a shard that is led elsewhere did not arrive, or its worker is gone.
+    /// Tells a remote leader that a dispatch was not received or its worker is gone.
     fn take_back(&self, token: Token, reason: UncertainReason);
 
-    /// A worker that is connected to another node should stop.
+    /// Cancels a task of a worker connected to another node.
     fn stop(&self, home: NodeId, session: Arc<str>, token: Token);
 
-    /// Something waits here that finds no slot: ask for [`Dispatcher::demand`] soon.
+    /// Signals that local tasks lack slots. The implementation should call [`Dispatcher::demand`] soon.
     fn demand(&self);
 }
 
-/// What waits in one queue of a node and finds no slot there.
+/// The backlog of one queue on a node with no idle slot for it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Demand {
-    /// The queue.
     pub queue: Queue,
-    /// How many, at least.
+    /// Lower bound of the number of waiting tasks.
     pub count: u32,
-    /// The first of them.
     pub oldest: Order,
 }
 
-/// What other nodes have said that waits there.
+/// Demand reported by peers.
 #[derive(Debug, Default)]
 pub(super) struct Demands(BTreeMap<NodeId, HashMap<Queue, Demand>>);
 
 impl Demands {
-    /// The oldest that waits in a queue at another node.
+    /// The oldest remote task of a queue, and its node.
     pub(super) fn oldest(&self, queue: &Queue) -> Option<(Order, NodeId)> {
         let waits = |(node, queues): (&NodeId, &HashMap<Queue, Demand>)| {
             let demand = queues.get(queue).filter(|demand| demand.count > 0)?;
@@ -77,17 +75,17 @@ impl Demands {
 }
 
 impl Dispatcher {
-    /// From now on there are other nodes.
+    /// Enables dispatch across nodes.
     pub(crate) fn join(&self, elsewhere: Arc<dyn Elsewhere>) {
         self.with(|state| state.elsewhere = Some(elsewhere));
     }
 
-    /// How often workers send heartbeats.
+    /// Interval between worker heartbeats.
     pub(crate) fn heartbeat_interval(&self) -> std::time::Duration {
         self.lock().settings.heartbeat_interval
     }
 
-    /// What waits here and finds no slot, by queue.
+    /// The local backlog, by queue.
     pub(crate) fn demand(&self) -> Vec<Demand> {
         let mut state = self.lock();
         state.demand_told = false;
@@ -101,7 +99,7 @@ impl Dispatcher {
         ids.into_iter().filter_map(demand).collect()
     }
 
-    /// Another node says what waits there; it stands in for what it said before.
+    /// Replaces a peer's reported demand.
     pub(crate) fn demanded(&self, node: NodeId, demands: Vec<Demand>) {
         self.with(|state| {
             let queues: Vec<_> = demands.iter().map(|demand| demand.queue.clone()).collect();
@@ -117,7 +115,7 @@ impl Dispatcher {
         });
     }
 
-    /// A node had less than was fetched for a session: until it says more, nothing that it serves waits there.
+    /// After a short fetch, clears a peer's demand for the session's queues until its next report.
     pub(crate) fn fetched_less(&self, node: NodeId, session: &str) {
         self.with(|state| {
             let Some(session) = state.sessions.find(session).and_then(|no| state.sessions.get(no)) else { return };
@@ -128,8 +126,8 @@ impl Dispatcher {
         });
     }
 
-    /// Idle slots of the session that holds a token, for what follows from its result at the node that leads there;
-    /// none where something older waits at a third one.
+    /// Reserves a slot of the token's session, to send with its result to the leader `node`. Returns `None` if a third
+    /// node has older demand.
     pub(crate) fn borrow(&self, token: &Token, node: NodeId) -> Option<(Arc<str>, Slot)> {
         let (name, grant) = self.with(|state| {
             let no = state.held.get(token)?.holder;
@@ -145,15 +143,14 @@ impl Dispatcher {
         Some((name, Slot::new(self.clone(), grant)))
     }
 
-    /// A task that another node has handed over to the session of a slot: it goes out through it. On its way the shard
-    /// may have come to be led here; what its leader has judged lost by then does not go out, and the slot is idle
-    /// again.
+    /// Delivers a task that a peer dispatched. If this node has meanwhile become the shard's leader and declared the
+    /// task lost, the task is dropped and the slot becomes idle.
     pub(crate) fn came(&self, slot: Slot, task: api::Task) {
         let (ticket, now) = (slot.spend(), Instant::now());
         self.with(|state| state.deliver_for_another(ticket, task, now));
     }
 
-    /// A hand-over of a shard that is led elsewhere is over.
+    /// Stops tracking a finished dispatch of a remotely led shard.
     pub(crate) fn settled_elsewhere(&self, token: &Token) {
         self.with(|state| {
             if state.held.get(token).is_some_and(|hand_over| hand_over.shard.is_none()) {
@@ -162,8 +159,8 @@ impl Dispatcher {
         });
     }
 
-    /// A session that is connected to another node, as that node knows it. `said`: its worker has just said that it
-    /// holds these tokens and no others; else the node says what it has handed over and knows to be held.
+    /// Registers a session connected to a peer. If `said`, the tokens are the worker's own complete list; otherwise
+    /// they are those that the peer tracks.
     pub(crate) fn introduce(&self, from: NodeId, request: Register, said: bool, now: Instant) -> Result<Vec<String>> {
         let Some(name) = request.worker_session_id.clone() else { return Ok(Vec::new()) };
         if said {
@@ -180,7 +177,7 @@ impl Dispatcher {
         self.with(|state| {
             let no = match state.sessions.find(&name).filter(|no| state.is_registered(*no)) {
                 Some(no) => no,
-                // One that only named its tokens here cannot be served yet.
+                // A session that only listed its tokens here cannot be served yet.
                 None => state.register_only(Valid::try_from(request)?, now, || name)?.0,
             };
             state.is_at(no, from);
@@ -194,7 +191,7 @@ impl Dispatcher {
         })
     }
 
-    /// A sign of life that came to another node, with all that the session holds.
+    /// Handles a heartbeat and token list relayed by a peer.
     pub(crate) fn said_elsewhere(
         &self,
         from: NodeId,
@@ -214,8 +211,8 @@ impl Dispatcher {
         })
     }
 
-    /// These sessions live, says the node that they are connected to. Answers those of which more must be known here:
-    /// what they can do, or, if that node did not answer when it was asked, what they hold.
+    /// Records a peer's report of live sessions. Returns those that it must send in full: their contracts are unknown,
+    /// or their tokens are stale because the peer did not respond earlier.
     pub(crate) fn alive(&self, from: NodeId, sessions: &[String], now: Instant) -> Vec<String> {
         self.with(|state| {
             let mut unknown = Vec::new();
@@ -235,21 +232,21 @@ impl Dispatcher {
         })
     }
 
-    /// Sessions of which something was heard here itself since a moment, with all that they hold as far as is known.
+    /// Sessions that contacted this node directly since `since`, with their known tokens.
     pub(crate) fn connected(&self, since: Instant) -> Vec<Register> {
         let state = self.lock();
         let here = |session: &&Session| session.contacted.is_some_and(|at| at >= since) && !session.is_built_in();
         state.sessions.all().filter(here).map(registration).collect()
     }
 
-    /// One of them.
+    /// The registration of one worker session.
     pub(crate) fn registration(&self, name: &str) -> Option<Register> {
         let state = self.lock();
         let session = state.sessions.find(name).and_then(|no| state.sessions.get(no));
         session.filter(|session| session.standing == Standing::Registered && !session.is_built_in()).map(registration)
     }
 
-    /// A node does not answer: what its sessions hold is not known until something is heard of them.
+    /// Marks the tokens of an unreachable peer's sessions as stale until they are reported again.
     pub(crate) fn doubt(&self, node: NodeId) {
         self.with(|state| {
             for session in state.sessions.all_mut().filter(|session| session.home == Some(node)) {
@@ -259,7 +256,7 @@ impl Dispatcher {
         });
     }
 
-    /// A worker that is connected here should stop, says the node that leads.
+    /// Relays a remote leader's cancellation to a locally connected worker.
     pub(crate) fn stop_here(&self, session: &str, token: &Token) {
         self.with(|state| {
             if let Some(no) = state.sessions.find(session) {
@@ -269,8 +266,8 @@ impl Dispatcher {
     }
 }
 
-/// A session as it registered, with what it holds. What it named and was told to stop is among it: this node may lead
-/// that shard no more, and not know it yet.
+/// A session's registration and tokens. Rejected tokens are included, because this node may have been deposed without
+/// knowing it.
 fn registration(session: &Session) -> Register {
     let tokens = session.held.iter().chain(session.contradicted.values().flatten());
     Register {
@@ -289,7 +286,7 @@ impl State {
         self.sessions.get(no).is_some_and(|session| session.standing == Standing::Registered)
     }
 
-    /// The session is connected to another node, unless it is to this one.
+    /// Records the peer that reported the session. It may also be connected to this node.
     fn is_at(&mut self, no: SessionNo, node: NodeId) {
         if let Some(session) = self.sessions.get_mut(no) {
             session.home = Some(node);
@@ -297,8 +294,8 @@ impl State {
         }
     }
 
-    /// What a worker has said here itself a moment ago that it holds, of shards that are led elsewhere. What another
-    /// node heard of it may be older and arrive later.
+    /// Tokens of remotely led shards that the worker recently claimed here. A list relayed by a peer may be older even
+    /// if it arrives later.
     fn said_here(&self, name: &str, now: Instant) -> Vec<Arc<Token>> {
         let session = self.sessions.find(name).and_then(|no| self.sessions.get(no));
         let lately = |at: Instant| now.saturating_duration_since(at) <= self.settings.heartbeat_interval;
@@ -321,7 +318,7 @@ impl State {
         }
     }
 
-    /// Idle slots for what waits in a queue of another node.
+    /// Reserves idle slots for a peer's queue.
     fn serve_elsewhere(&mut self, node: NodeId, queue: &Queue) {
         let Some(line) = self.lines.find(queue) else { return };
         let mut slots: BTreeMap<SessionNo, Vec<Grant>> = BTreeMap::new();
@@ -339,7 +336,7 @@ impl State {
         }
     }
 
-    /// What a session with an idle slot may do for another node, if that is older than `head`, the oldest of here.
+    /// The oldest remote demand that a session can serve, if it is older than the local `head`.
     pub(super) fn oldest_elsewhere(&self, no: SessionNo, head: Option<Order>) -> Option<(NodeId, Queue)> {
         if self.demands.0.is_empty() {
             return None;
@@ -367,7 +364,7 @@ impl State {
         }
     }
 
-    /// Something waits here that finds no slot.
+    /// Signals that local tasks lack slots.
     pub(super) fn note_demand(&mut self) {
         if let Some(elsewhere) = self.elsewhere.clone().filter(|_| !self.demand_told) {
             self.demand_told = true;
@@ -375,8 +372,8 @@ impl State {
         }
     }
 
-    /// A hand-over of no shard that is led here is lost. That a worker is silent is not passed on: its leader hears of
-    /// it too, perhaps by other ways than this node does, and judges by itself.
+    /// Reports a lost dispatch to its remote leader. Session timeouts are not reported: the leader may still hear from
+    /// the worker by another path, and detects them itself.
     pub(super) fn tell_elsewhere(&mut self, token: Token, reason: UncertainReason) {
         if reason == UncertainReason::WorkerLost {
             return;
@@ -387,7 +384,7 @@ impl State {
         }
     }
 
-    /// The worker should stop: said where it is connected.
+    /// Sends a cancellation to the worker's node.
     pub(super) fn stop_elsewhere(&mut self, no: SessionNo, token: &Token) {
         let Some(session) = self.sessions.get(no).filter(|session| session.stream.is_none()) else { return };
         if let (Some(home), Some(elsewhere)) = (session.home, self.elsewhere.clone()) {

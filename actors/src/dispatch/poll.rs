@@ -1,4 +1,4 @@
-//! A unary poll: as many slots as tasks were asked for, while it waits.
+//! A unary poll, which offers one slot per requested task while it waits.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -11,11 +11,10 @@ use super::delivery::{Look, Patience};
 use super::session::OutletId;
 use crate::api::Task;
 
-/// For so long an answer that holds a task waits for others whose slots are reserved: their commits are under way.
-/// What comes later is taken back.
+/// Time that a poll with a task waits for its other reserved slots to commit. Later tasks are requeued.
 const GATHER: Duration = Duration::from_millis(50);
 
-/// A poll that waits. Dropped, its slots are gone, and what went into it and was not handed out is taken back.
+/// An open poll. Dropping it withdraws its slots and requeues its undelivered tasks.
 #[derive(Debug)]
 pub(crate) struct Poll {
     dispatcher: Dispatcher,
@@ -28,9 +27,8 @@ impl Poll {
         Self { dispatcher, outlet, wake }
     }
 
-    /// The tasks, as soon as there are any; none once the deadline is over or the session has ended. A slot that is
-    /// reserved at that moment is waited for, so an empty answer means that nothing is on its way. Answers once: after
-    /// that it holds no slots. May be dropped and called again.
+    /// Returns tasks as soon as there are any, or none at the deadline or the end of the session. It waits for reserved
+    /// slots, so an empty result means that no task is in transit. After returning, the poll has no slots. Cancel-safe.
     pub(crate) async fn next(&mut self, deadline: Instant) -> Vec<Task> {
         let mut goes_at = None;
         loop {
@@ -47,7 +45,7 @@ impl Poll {
                 Look::Settling { tasks: false } => None,
             };
             match until {
-                // Woken or not, it looks again.
+                // Check again after either a wake-up or a timeout.
                 Some(until) => drop(timeout_at(until, self.wake.notified()).await),
                 None => self.wake.notified().await,
             }

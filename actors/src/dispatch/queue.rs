@@ -11,25 +11,25 @@ use crate::id::ShardId;
 use crate::storage::Order;
 use crate::storage::task_order::Place;
 
-/// Names a line while it exists.
+/// Identifies a queue. Reused after the queue is removed.
 pub(super) type LineId = usize;
 
 #[derive(Debug, Default)]
 pub(super) struct Line {
     windows: BTreeMap<ShardId, Window>,
-    /// The front of each window. Rows that must be read first hold back whatever is younger, in any shard.
+    /// The front of each window. Unread rows block newer tasks of every shard.
     fronts: BTreeSet<(Place, Front, ShardId)>,
-    /// Sessions that may have an idle slot. One found without leaves, and comes back with its next idle slot: so a
-    /// session with many queues does not touch them all for each task.
+    /// Sessions that may have an idle slot. A busy one is removed lazily and returns with its next idle slot, so a
+    /// session with many queues does not update them all for each task.
     maybe_idle: BTreeSet<SessionNo>,
-    /// The session that was served last: the next one is next.
+    /// Round-robin cursor: the session served last.
     served: SessionNo,
-    /// How many sessions serve it.
+    /// The number of sessions that serve this queue.
     pub(super) servers: usize,
 }
 
 impl Line {
-    /// Looks at or changes the window of a shard; an empty one is forgotten.
+    /// Reads or changes a shard's window, and removes it if it is then empty.
     pub(super) fn window<R>(&mut self, shard: ShardId, change: impl FnOnce(&mut Window) -> R) -> R {
         let window = self.windows.entry(shard).or_default();
         if let Some((place, front)) = window.front() {
@@ -45,25 +45,25 @@ impl Line {
         result
     }
 
-    /// Forgets a shard.
+    /// Removes a shard's window.
     pub(super) fn close(&mut self, shard: ShardId) {
         if let Some((place, front)) = self.windows.remove(&shard).and_then(|window| window.front()) {
             self.fronts.remove(&(place, front, shard));
         }
     }
 
-    /// The oldest, if it may be handed over now.
+    /// The oldest unit, if it can be dispatched now.
     pub(super) fn head(&self) -> Option<(&Place, ShardId)> {
         let (place, front, shard) = self.fronts.first()?;
         (*front == Front::Unit).then_some((place, *shard))
     }
 
-    /// How many are known to wait.
+    /// The number of waiting units in memory.
     pub(super) fn waiting(&self) -> usize {
         self.windows.values().map(Window::waiting).sum()
     }
 
-    /// Whether anything waits that is not younger.
+    /// True if a unit at least as old as `order` is waiting.
     pub(super) fn has_older(&self, order: &Order) -> bool {
         self.fronts.first().is_some_and(|(place, ..)| place.order <= *order)
     }
@@ -72,7 +72,7 @@ impl Line {
         self.servers == 0 && self.windows.is_empty()
     }
 
-    /// The next session in turn that may have an idle slot.
+    /// The next session that may have an idle slot, round-robin.
     pub(super) fn next_server(&self) -> Option<SessionNo> {
         let after = self.maybe_idle.range((Bound::Excluded(self.served), Bound::Unbounded)).next();
         after.or_else(|| self.maybe_idle.first()).copied()
@@ -91,7 +91,7 @@ impl Line {
     }
 }
 
-/// All lines of a node.
+/// All task queues of a node.
 #[derive(Debug, Default)]
 pub(super) struct Lines {
     by_queue: HashMap<Queue, LineId>,
@@ -104,7 +104,7 @@ impl Lines {
         self.by_queue.get(queue).copied()
     }
 
-    /// The line of a queue, made if there is none.
+    /// Finds or creates a queue.
     pub(super) fn open(&mut self, queue: &Queue) -> LineId {
         if let Some(id) = self.find(queue) {
             return id;
@@ -130,12 +130,11 @@ impl Lines {
         self.lines.get(id)?.as_ref().map(|(queue, _)| queue)
     }
 
-    /// Every line's id.
     pub(super) fn ids(&self) -> Vec<LineId> {
         self.by_queue.values().copied().collect()
     }
 
-    /// Forgets a line that nobody needs.
+    /// Removes a queue that has no sessions or windows.
     pub(super) fn tidy(&mut self, id: LineId) {
         if self.get(id).is_some_and(Line::is_unused)
             && let Some((queue, _)) = self.lines[id].take()

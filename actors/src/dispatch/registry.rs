@@ -1,4 +1,4 @@
-//! Sessions come, show signs of life, and go.
+//! Session lifecycle: registration, heartbeats and expiry.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -19,7 +19,7 @@ use crate::api::{Alive, Registered, TaskVersion, WorkerSummary};
 use crate::error::{Code, Error, Result};
 use crate::settings::millis;
 
-/// A missed receipt or a silence is noticed at most this late after a tick that knew nothing of it.
+/// Maximum time between ticks. It bounds the delay of timers scheduled after a tick.
 const TICK_MAX: Duration = Duration::from_secs(1);
 
 fn unknown_session() -> Error {
@@ -27,7 +27,7 @@ fn unknown_session() -> Error {
 }
 
 impl State {
-    /// Makes a session known, or resumes it. Answers the tokens of the list that it should stop, too.
+    /// Creates or resumes a session. Also returns the listed tokens to cancel.
     pub(super) fn register(
         &mut self,
         request: Valid,
@@ -37,7 +37,7 @@ impl State {
         self.register_with(request, Unlisted::Lost, now, new_session_id)
     }
 
-    /// … and what becomes of what it does not list.
+    /// Like [`Self::register`], with a policy for unlisted tokens.
     pub(super) fn register_with(
         &mut self,
         request: Valid,
@@ -81,7 +81,7 @@ impl State {
         Ok((no, registered, cancel))
     }
 
-    /// Something was heard of a session.
+    /// Records activity of a session and starts its expiry timer.
     fn hear(&mut self, no: SessionNo, standing: Standing, now: Instant) {
         let Some(session) = self.sessions.get_mut(no) else { return };
         session.standing = standing;
@@ -97,7 +97,7 @@ impl State {
         let runtime = session.runtime.clone();
         let before = std::mem::take(&mut session.lines);
         session.left.clear();
-        // A worker takes what is meant for any language and what is meant for its own.
+        // A worker serves tasks for any language and tasks for its own.
         let queues: BTreeSet<Queue> = contracts
             .iter()
             .flat_map(|contract| {
@@ -138,7 +138,7 @@ impl State {
         }
     }
 
-    /// A sign of life. Tokens: all that the session holds.
+    /// Records a heartbeat. `tokens` lists all tasks that the session holds.
     pub(super) fn heartbeat(&mut self, name: &str, tokens: Option<Vec<Listed>>, now: Instant) -> Result<Alive> {
         let no = self.sessions.find(name).ok_or_else(unknown_session)?;
         let standing = self.sessions.get(no).map_or(Standing::Expected, |session| session.standing);
@@ -152,13 +152,13 @@ impl State {
         Ok(Alive { accepted: true, cancel })
     }
 
-    /// Nobody but the node speaks for its own session, whose name stands in histories.
+    /// Refuses worker calls for the node's own session, whose id is visible in histories.
     pub(super) fn is_of_workers(&self, name: &str) -> Result<()> {
         let session = self.sessions.find(name).and_then(|no| self.sessions.get(no));
         if session.is_some_and(Session::is_built_in) { Err(unknown_session()) } else { Ok(()) }
     }
 
-    /// Any call of a session that is known: a sign of life.
+    /// Counts any call of an online session as a heartbeat.
     pub(super) fn seen(&mut self, name: &str, now: Instant) {
         let no = self.sessions.find(name);
         if let Some(session) = no.and_then(|no| self.sessions.get_mut(no)).filter(|session| session.is_heard()) {
@@ -167,14 +167,14 @@ impl State {
         }
     }
 
-    /// Its worker has spoken to this node itself.
+    /// Records that the worker contacted this node directly.
     pub(super) fn contact(&mut self, no: SessionNo, now: Instant) {
         if let Some(session) = self.sessions.get_mut(no) {
             session.contacted = Some(now);
         }
     }
 
-    /// A session that may take tasks.
+    /// Finds a session that may take tasks, and records its activity.
     pub(super) fn server(&mut self, name: &str, now: Instant) -> Result<SessionNo> {
         let no = self.sessions.find(name).ok_or_else(unknown_session)?;
         let session = self.sessions.get_mut(no).filter(|session| session.standing == Standing::Registered);
@@ -183,12 +183,12 @@ impl State {
         Ok(no)
     }
 
-    /// A session is over, and with it all that it holds.
+    /// Ends a session and requeues its tasks.
     pub(super) fn end(&mut self, no: SessionNo, reason: UncertainReason) {
         let Some(session) = self.sessions.get_mut(no) else { return };
         let outlets: Vec<_> = std::mem::take(&mut session.outlets).into_iter().collect();
         let held: Vec<_> = session.held.iter().cloned().collect();
-        // First the slots: nothing that is freed on the way may come back to it.
+        // Close the slots first, so that nothing is dispatched to this session meanwhile.
         for id in &outlets {
             self.close_slots(*id);
         }
@@ -205,7 +205,7 @@ impl State {
         }
     }
 
-    /// Does what is due, and says when to come again.
+    /// Fires due timers and returns the time of the next tick.
     pub(super) fn tick(&mut self, now: Instant) -> Instant {
         while let Some(entry) = self.agenda.first_entry().filter(|entry| entry.key().0 <= now) {
             match entry.remove() {
@@ -219,7 +219,7 @@ impl State {
             }
         }
         let next = self.agenda.first_key_value().map(|((at, _), _)| *at);
-        // What is not planned yet is due no sooner than this.
+        // Timers that are not scheduled yet cannot be due sooner than this.
         let soonest = self.settings.receipt_timeout.min(self.settings.session_timeout).min(TICK_MAX);
         next.map_or(now + soonest, |next| next.min(now + soonest))
     }

@@ -1,4 +1,4 @@
-//! What a worker must say about itself, read into what cannot be wrong.
+//! Validates worker registrations.
 
 use workflow::command::Token;
 use workflow::document::BUILT_IN_TASKS;
@@ -7,19 +7,19 @@ use super::{CONTRACTS_MAX, Listed, TOKENS_MAX};
 use crate::api::{Register, TaskVersion};
 use crate::error::{Code, Error, Result};
 
-/// Bytes of an id, a name, a version.
+/// Maximum bytes of an id, name or version.
 const NAME_BYTES_MAX: usize = 200;
 
-/// The worker that carries out built-in tasks (L12): the node itself. Nobody else may take the name.
+/// The reserved worker id under which the node runs built-in tasks (L12).
 pub(super) const BUILT_IN_WORKER: &str = "orbit";
 
-/// A registration that may be carried out.
+/// A validated registration.
 #[derive(Debug)]
 pub(super) struct Valid {
     pub(super) worker_id: String,
     pub(super) runtime: String,
     pub(super) sdk: Option<String>,
-    /// In order, each once. A built-in task has no contract, and an empty version here.
+    /// Sorted and deduplicated. A built-in task has no contract, so its version is empty.
     pub(super) contracts: Vec<TaskVersion>,
     pub(super) tokens: Vec<Listed>,
     pub(super) session: Option<String>,
@@ -50,7 +50,7 @@ impl TryFrom<Register> for Valid {
         }
         contracts.sort();
         contracts.dedup();
-        // An empty one is none: that is how some formats leave a field out.
+        // Some formats encode an absent field as an empty string.
         let session = worker_session_id.filter(|session| !session.is_empty());
         if let Some(session) = &session {
             named("worker_session_id", session)?;
@@ -60,7 +60,7 @@ impl TryFrom<Register> for Valid {
 }
 
 impl Valid {
-    /// The node itself, which needs no permission: with all built-in tasks, and the tokens it holds.
+    /// The node's own registration for all built-in tasks. It may use the reserved names.
     pub(super) fn built_in(session: String, tokens: &[String]) -> Result<Self> {
         let contract = |task: &&str| TaskVersion { task_name: (*task).to_owned(), contract_version: String::new() };
         Ok(Self {
@@ -74,7 +74,6 @@ impl Valid {
     }
 }
 
-/// Reads a list of tokens.
 pub(super) fn listed(tokens: &[String]) -> Result<Vec<Listed>> {
     if tokens.len() > TOKENS_MAX {
         let found = tokens.len();

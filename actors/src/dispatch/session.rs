@@ -13,20 +13,19 @@ use super::request::BUILT_IN_WORKER;
 use crate::api::{Delivery, Task, TaskVersion};
 use crate::id::ShardId;
 
-/// Names a session on this node; not used again.
+/// Identifies a session on this node. Never reused.
 pub(super) type SessionNo = u64;
 
-/// Names an outlet; not used again.
+/// Identifies a worker channel. Never reused.
 pub(super) type OutletId = u64;
 
-/// How well a session is known.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Standing {
-    /// Rows name it, nothing was heard of it here.
+    /// Known only from a shard's rows.
     Expected,
-    /// It named itself with what it holds; what it can do is not known.
+    /// It has listed its tokens, but its contracts are unknown.
     Resumed,
-    /// Everything is known.
+    /// Its contracts are known, so it can take tasks.
     Registered,
 }
 
@@ -41,33 +40,32 @@ pub(super) struct Session {
     pub(super) last_task_bytes: usize,
     pub(super) contracts: Vec<TaskVersion>,
     pub(super) standing: Standing,
-    /// When something was last heard of it.
+    /// Time of its last activity on any node.
     pub(super) seen: Instant,
-    /// … here itself, and not by another node.
+    /// Time of its last direct contact with this node.
     pub(super) contacted: Option<Instant>,
-    /// The other node that it is connected to, as far as is known.
+    /// The peer that it was last known to be connected to.
     pub(super) home: Option<NodeId>,
-    /// That node does not answer: what the session holds is not known.
+    /// Its tokens may be out of date, for example because that peer is unreachable.
     pub(super) doubtful: bool,
-    /// Shards that are led here and say of something that it listed that it is dead. Whoever has been deposed and does
-    /// not know it yet is wrong about newer ones.
+    /// Listed tokens that locally led shards consider dead. A deposed leader is wrong about newer tokens.
     pub(super) contradicted: BTreeMap<ShardId, Vec<Arc<Token>>>,
-    /// The lines it serves.
+    /// The queues it serves.
     pub(super) lines: Vec<LineId>,
-    /// Those of them that found it busy.
+    /// The queues that marked it busy.
     pub(super) left: Vec<LineId>,
     /// Its polls and its stream.
     pub(super) outlets: BTreeSet<OutletId>,
-    /// Those of them with idle slots.
+    /// The channels with idle slots.
     pub(super) open: BTreeSet<OutletId>,
     pub(super) stream: Option<OutletId>,
-    /// Idle slots, all in all.
+    /// Total idle slots.
     pub(super) idle: usize,
-    /// Reserved slots, all in all.
+    /// Total reserved slots.
     pub(super) reserved: usize,
-    /// Whether its silence is on the agenda.
+    /// Its expiry timer is scheduled.
     pub(super) watched: bool,
-    /// What it holds, or is about to.
+    /// Tokens that it holds or is about to receive.
     pub(super) held: HashSet<Arc<Token>>,
 }
 
@@ -102,12 +100,12 @@ impl Session {
         self.standing != Standing::Expected
     }
 
-    /// Whether nobody has said what it holds.
+    /// True if there is no current report of its tokens.
     pub(super) fn is_unsure(&self) -> bool {
         !self.is_heard() || self.doubtful
     }
 
-    /// Whether it is the node's own, of this process or of one before.
+    /// True for the node's own session, including one from before a restart.
     pub(super) fn is_built_in(&self) -> bool {
         *self.worker_id == *BUILT_IN_WORKER
     }
@@ -160,13 +158,13 @@ impl Sessions {
     }
 }
 
-/// Where slots come from and tasks go: a poll or a stream.
+/// A poll or stream, which offers slots and receives tasks.
 #[derive(Debug)]
 pub(super) struct Outlet {
     pub(super) session: SessionNo,
     pub(super) idle: usize,
     pub(super) reserved: usize,
-    /// Takes no further slots: settles what is reserved and ends.
+    /// Accepts no new slots, and ends once its reservations settle.
     pub(super) closing: bool,
     pub(super) way: Way,
     /// Bytes of tasks in the response of a poll, or sent on a stream since its last receipt.
@@ -175,30 +173,29 @@ pub(super) struct Outlet {
     pub(super) suspended: Option<usize>,
 }
 
-/// How tasks go out.
 #[derive(Debug)]
 pub(super) enum Way {
-    /// With the answer to a poll.
+    /// Tasks are buffered for the poll response.
     Poll { arrived: Vec<Task>, wake: Arc<Notify> },
-    /// At once.
+    /// Tasks are sent immediately.
     Stream(mpsc::Sender<Delivery>),
 }
 
 impl Outlet {
-    /// Wakes whoever waits at it, to look again.
+    /// Wakes a waiting poll.
     pub(super) fn wake(&self) {
         if let Way::Poll { wake, .. } = &self.way {
             wake.notify_one();
         }
     }
 
-    /// A notice on a stream. It never takes the room of a task; where there is none it is left out, because
-    /// heartbeats are answered with the same.
+    /// Sends a notice on a stream, unless the capacity is needed for tasks. Dropping it is safe, because heartbeat
+    /// responses repeat it.
     pub(super) fn notice(&self, notice: Delivery) {
         if let Way::Stream(out) = &self.way
             && out.capacity() > self.idle + self.reserved
         {
-            // A stream that ended hears nothing; it is closed by its owner.
+            // If the stream has ended, its owner closes the channel.
             let _ = out.try_send(notice);
         }
     }

@@ -1,4 +1,4 @@
-//! A slot that is kept for one hand-over.
+//! A worker slot reserved for one dispatch.
 
 use std::sync::Arc;
 
@@ -7,7 +7,7 @@ use tokio::time::Instant;
 use super::Dispatcher;
 use super::state::{Grant, Ticket};
 
-/// A reserved slot. Dropped without [`Dispatcher::dispatched`] it is idle again.
+/// A reserved slot. It becomes idle again if dropped without [`Dispatcher::dispatched`].
 #[derive(Debug)]
 pub(crate) struct Slot {
     dispatcher: Dispatcher,
@@ -21,12 +21,10 @@ impl Slot {
         Self { dispatcher, ticket: Some(grant.ticket), worker_id: grant.worker_id, session: grant.session }
     }
 
-    /// Who will carry it out.
     pub(crate) fn worker_id(&self) -> &str {
         &self.worker_id
     }
 
-    /// In which session.
     pub(crate) fn session_id(&self) -> &str {
         &self.session
     }
@@ -37,7 +35,7 @@ impl Slot {
     }
 
     pub(super) fn spend(mut self) -> Ticket {
-        // Tickets begin at 1; a slot is spent once, by value.
+        // Ids start at 1. The default is unreachable, because this takes `self` by value.
         self.ticket.take().unwrap_or_default()
     }
 }

@@ -1,5 +1,5 @@
-//! What lies behind the lock, and the rule that binds it: **no slot is idle while something that fits it waits.** Every
-//! change that could break the rule ends in [`State::serve_line`] or [`State::serve_session`].
+//! The dispatcher's state and its invariant: **no slot is idle while a matching task waits.** Every change that could
+//! break it ends in [`State::serve_queue`] or [`State::serve_session`].
 
 use std::collections::{BTreeMap, HashMap, HashSet, VecDeque};
 use std::sync::Arc;
@@ -19,11 +19,10 @@ use crate::id::ShardId;
 use crate::storage::task_order::Place;
 use crate::storage::{Order, Ready};
 
-/// After this long a window is read again if a hand-over from it came to nothing and nobody said what became of the
-/// unit.
+/// Delay before a window is read again after an offer was dropped without an outcome.
 pub(super) const REREAD_AFTER: std::time::Duration = std::time::Duration::from_secs(1);
 
-/// Names a reserved slot; not used again.
+/// Identifies a reserved slot. Never reused.
 pub(super) type Ticket = u64;
 
 #[derive(Debug)]
@@ -36,68 +35,67 @@ pub(super) struct State {
     pub(super) reserved: HashMap<Ticket, Reserved>,
     pub(super) held: HashMap<Arc<Token>, HandOver>,
     pub(super) agenda: BTreeMap<DueKey, Due>,
-    /// Windows that are to be read again.
+    /// Windows scheduled to be read again.
     pub(super) doubted: HashSet<(ShardId, Queue)>,
     pub(super) draining: bool,
-    /// When workers were told to go away, as long as this node can do nothing for anybody.
+    /// Time of the last drain notice. Set only while this node is cut off.
     pub(super) cut_off: Option<Instant>,
-    /// The other nodes, if there may be some.
     pub(super) elsewhere: Option<Arc<dyn Elsewhere>>,
-    /// What waits at them.
+    /// Tasks waiting on peers.
     pub(super) demands: Demands,
-    /// They are about to ask what waits here.
+    /// The peers handle was notified of local demand and has not read it yet.
     pub(super) demand_told: bool,
-    /// What the shards are to be told, in order, once the lock is free.
+    /// Messages to send, in order, once the lock is released.
     pub(super) outbox: VecDeque<Message>,
-    /// Whether somebody is telling them.
+    /// A caller is flushing the outbox.
     pub(super) telling: bool,
-    /// Numbers outlets, tickets and the agenda.
+    /// Counter for channel, reservation, offer and timer ids.
     last: u64,
 }
 
-/// A shard that is led here.
+/// A shard that this node leads.
 #[derive(Debug)]
 pub(super) struct Lead {
     pub(super) sink: Arc<dyn ShardSink>,
-    /// It has said what is in flight: a token that is not known is dead from now on.
+    /// Its dispatches are restored, so unknown tokens are dead.
     pub(super) adopted: bool,
 }
 
-/// A slot that is kept for a hand-over until it is committed or given up.
+/// A slot reserved until its dispatch is committed or abandoned.
 #[derive(Debug)]
 pub(super) struct Reserved {
     pub(super) outlet: OutletId,
     /// Bytes charged to that channel.
     pub(super) bytes: usize,
     pub(super) session: SessionNo,
-    /// The waiting unit that it is kept for; none if the unit had not begun to wait.
+    /// The offered unit, or `None` if it did not come from a local queue.
     pub(super) offered: Option<Offered>,
 }
 
-/// A unit in an offer.
+/// A waiting unit that was offered a slot.
 #[derive(Debug)]
 pub(super) struct Offered {
     pub(super) shard: ShardId,
     pub(super) queue: Queue,
     pub(super) place: Place,
-    /// Tells this offer from another of the same unit.
+    /// Distinguishes offers of the same unit.
     pub(super) number: u64,
 }
 
-/// When, and a number that makes it one of its kind.
+/// A deadline and a unique id.
 pub(super) type DueKey = (Instant, u64);
 
 #[derive(Debug)]
 pub(super) enum Due {
-    /// A session may have been silent for too long.
+    /// A session may have timed out.
     Session(SessionNo),
-    /// A hand-over was not confirmed.
+    /// A dispatch was not confirmed in time.
     Token(Arc<Token>),
-    /// Rows are to be read again.
+    /// A window must be read again.
     Reread(ShardId, Queue),
 }
 
-/// A slot as the shards will get it.
+/// The data from which a `Slot` is built outside the lock.
 #[derive(Debug)]
 pub(super) struct Grant {
     pub(super) ticket: Ticket,
@@ -105,13 +103,13 @@ pub(super) struct Grant {
     pub(super) session: Arc<str>,
 }
 
-/// What a shard is told.
+/// A deferred call to a shard or to peers.
 #[derive(Debug)]
 pub(super) enum Message {
     Offer(Arc<dyn ShardSink>, Ready, Grant),
     TakeBack(Arc<dyn ShardSink>, Token, UncertainReason),
     Refill(Arc<dyn ShardSink>, Queue),
-    /// Nothing: the sink goes. Not under the lock, because a slot may go with it.
+    /// Drops the handle outside the lock, because that may drop a slot.
     Farewell(Arc<dyn ShardSink>),
     Fetch(Arc<dyn Elsewhere>, NodeId, Arc<str>, Vec<Grant>),
     TakeBackElsewhere(Arc<dyn Elsewhere>, Token, UncertainReason),
@@ -153,9 +151,9 @@ impl State {
         key
     }
 
-    // ---- what waits
+    // ---- waiting tasks
 
-    /// Changes one window and asks for rows if it ran empty.
+    /// Changes one window and requests a refill if it became empty.
     pub(super) fn window<R>(
         &mut self,
         line: LineId,
@@ -176,7 +174,7 @@ impl State {
         Some(result)
     }
 
-    /// Changes the window of a queue, if there is a line for it.
+    /// Changes a shard's window of a queue, if the queue exists.
     pub(super) fn window_of<R>(
         &mut self,
         queue: &Queue,
@@ -197,7 +195,7 @@ impl State {
             if let Some(line) = self.lines.get_mut(line) {
                 line.close(shard);
             }
-            // Rows of that shard may have held others back.
+            // Unread rows of that shard may have blocked newer tasks.
             self.serve_line(line);
             self.lines.tidy(line);
         }
@@ -209,9 +207,9 @@ impl State {
         self.forget_hand_overs_of(shard);
     }
 
-    // ---- slots meet what waits
+    // ---- matching
 
-    /// Hands out the heads of a line while there are slots.
+    /// Offers the oldest units of a queue while slots are idle.
     pub(super) fn serve_line(&mut self, line: LineId) {
         while self.lines.get(line).is_some_and(|line| line.head().is_some()) {
             let Some(session) = self.idle_server(line) else { return self.note_demand() };
@@ -250,7 +248,7 @@ impl State {
         }
     }
 
-    /// A slot for a unit that is about to become ready; none if anything waits that is not younger.
+    /// Reserves a slot for a unit about to become ready, unless one at least as old is waiting.
     pub(super) fn try_take(&mut self, queue: &Queue, order: &Order) -> Option<Grant> {
         let line = self.lines.find(queue)?;
         if self.lines.get(line)?.has_older(order) {
@@ -261,7 +259,7 @@ impl State {
         self.reserve(session, None)
     }
 
-    /// The session in turn that has an idle slot for this line.
+    /// The next session with an idle slot for this queue, round-robin.
     pub(super) fn idle_server(&mut self, id: LineId) -> Option<SessionNo> {
         loop {
             let line = self.lines.get_mut(id)?;
@@ -292,7 +290,7 @@ impl State {
         Some(grant)
     }
 
-    /// Takes a reservation off the books. The slot itself is used up unless [`State::offer_slots`] gives it back.
+    /// Removes a reservation. The slot is consumed unless [`State::offer_slots`] returns it.
     pub(super) fn unreserve(&mut self, ticket: Ticket) -> Option<Reserved> {
         let reserved = self.reserved.remove(&ticket)?;
         if let Some(session) = self.sessions.get_mut(reserved.session) {
@@ -305,7 +303,7 @@ impl State {
         Some(reserved)
     }
 
-    /// A reserved slot that came to nothing is idle again.
+    /// Makes an unused reserved slot idle again.
     pub(super) fn give_up(&mut self, ticket: Ticket, now: Instant) {
         let Some(Reserved { outlet, bytes, offered, .. }) = self.unreserve(ticket) else { return };
         if let Some(Offered { shard, queue, place, number }) = offered
@@ -318,7 +316,7 @@ impl State {
         self.offer_slots(outlet, 1);
     }
 
-    /// That many more slots at an outlet, unless it is closing.
+    /// Adds idle slots to a channel, unless it is closing.
     pub(super) fn offer_slots(&mut self, id: OutletId, slots: usize) {
         let Some(outlet) = self.outlets.get_mut(&id).filter(|outlet| !outlet.closing && slots > 0) else { return };
         if let Some(suspended) = &mut outlet.suspended {
@@ -338,7 +336,7 @@ impl State {
         self.serve_session(no);
     }
 
-    /// Withdraws the idle slots of an outlet; none come again.
+    /// Withdraws a channel's idle slots and refuses new ones.
     pub(super) fn close_slots(&mut self, id: OutletId) {
         let Some(outlet) = self.outlets.get_mut(&id) else { return };
         outlet.closing = true;

@@ -10,15 +10,15 @@ use super::session::OutletId;
 use crate::api::{Delivery, Registered};
 use crate::error::Result;
 
-/// A worker's stream: dropping it takes back what was not received and its idle slots.
+/// A worker's stream. Dropping it requeues unreceived tasks and withdraws its idle slots.
 #[derive(Debug)]
 pub struct Connection {
     /// The session.
     pub session: Registered,
-    /// What goes out, in order. Bounded; ends when the session ends or another stream takes its place.
+    /// Messages for the worker, in order. Bounded; closes when the session ends or another stream replaces this one.
     pub deliveries: mpsc::Receiver<Delivery>,
-    /// What the worker listed and is not live, as far as this dispatcher knows: whoever has been deposed without knowing it
-    /// yet is wrong about newer ones, so the worker hears of them ([`stop`](Self::stop)) from whoever is sure to lead.
+    /// Listed tokens that this dispatcher considers dead. A deposed leader is wrong about newer tokens, so leadership
+    /// must be confirmed before calling [`stop`](Self::stop).
     pub(crate) dead: Vec<String>,
     dispatcher: Dispatcher,
     outlet: OutletId,
@@ -34,7 +34,7 @@ impl Connection {
         Self { session, deliveries, dead, dispatcher, outlet }
     }
 
-    /// That many more tasks may be delivered. A session has at most 10 000 slots; what it offers beyond is left out.
+    /// Allows `slots` more tasks to be delivered. Slots beyond 10 000 per session are ignored.
     pub fn offer_slots(&self, slots: u32) {
         let now = Instant::now();
         self.dispatcher.with(|state| {
@@ -45,10 +45,10 @@ impl Connection {
         });
     }
 
-    /// A sign of life with all that the session holds. Answers what of that it should stop.
+    /// Records a heartbeat with all of the session's tokens. Returns the tokens to cancel.
     ///
     /// # Errors
-    /// `UNKNOWN_SESSION`: it is over, connect again.
+    /// `UNKNOWN_SESSION`: the session has ended; reconnect.
     pub fn heartbeat(&self, tokens: &[String]) -> Result<Vec<String>> {
         let (tokens, now) = (listed(tokens)?, Instant::now());
         let alive =
@@ -56,7 +56,7 @@ impl Connection {
         Ok(alive.cancel)
     }
 
-    /// The worker hears that it should stop.
+    /// Tells the worker to stop a task.
     pub(crate) fn stop(&self, token: &str) {
         self.dispatcher.with(|state| {
             if let Some(outlet) = state.outlets.get(&self.outlet) {
@@ -65,7 +65,7 @@ impl Connection {
         });
     }
 
-    /// Ends the session: what it holds is handed to others at once.
+    /// Ends the session and requeues its tasks immediately.
     pub fn unregister(self) {
         self.dispatcher.with(|state| {
             if let Some(no) = state.sessions.find(&self.session.worker_session_id) {
@@ -74,7 +74,7 @@ impl Connection {
         });
     }
 
-    /// Tasks that have arrived.
+    /// Confirms the receipt of tasks.
     pub fn received(&self, tokens: &[String]) {
         let now = Instant::now();
         let tokens: Vec<_> = tokens.iter().filter_map(|token| token.parse().ok()).collect();

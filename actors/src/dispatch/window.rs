@@ -1,23 +1,23 @@
-//! The beginning of one shard's queue, as much of it as is kept in memory.
+//! The in-memory prefix of one shard's task queue.
 //!
 //! ```text
-//!   kept here                         │ only in the shard's rows
+//!   in memory                         │ only in the shard's rows
 //!   a ≤ b ≤ c ≤ …                     │ ≥ rest
 //! ```
 //!
-//! Without `rest` everything that waits is kept here. What is enqueued beyond `rest` is not kept: it is read with the
-//! others when the window has run empty. Between asking for rows and getting them the world goes on, so the window
-//! notes what was not kept meanwhile (`missed`) and what went away (`gone`).
+//! If `rest` is `None`, the whole queue is in memory. Units enqueued beyond `rest` are skipped, and read from rows when
+//! the window is empty. The queue can change during a refill, so the window records the units skipped (`missed`) and
+//! removed (`removed`) meanwhile.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use crate::storage::Ready;
 use crate::storage::task_order::Place;
 
-/// What stands at the front.
+/// The kind of a window's first entry.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Front {
-    /// A unit that can be handed over.
+    /// A unit that can be dispatched.
     Unit,
     /// Rows that must be read first.
     Rest,
@@ -25,20 +25,20 @@ pub(super) enum Front {
 
 #[derive(Debug, Default)]
 pub(super) struct Window {
-    /// With their attempts.
+    /// Waiting units and their attempt numbers.
     ready: BTreeMap<Place, u32>,
-    /// Nothing that lies in rows alone comes before this.
+    /// Lower bound of the units that are only on disk.
     rest: Option<Place>,
-    /// The shard was asked for rows and has not answered.
+    /// A refill request is outstanding.
     asked: bool,
-    /// The rows that came are all on their way to workers: asking again before one of them settles tells nothing new.
+    /// All refilled rows are already offered, so another refill is useless until an offer settles.
     stalled: bool,
-    /// The oldest that was not kept since the shard was last asked.
+    /// The oldest unit skipped since the last refill request.
     missed: Option<Place>,
-    /// What went away since the shard was asked; rows read before that do not bring it back.
+    /// Units removed since the refill request. Rows read earlier must not restore them.
     gone: BTreeSet<Place>,
-    /// Popped, not yet settled: still among the rows, but no longer waiting. With the number of the offer, because the
-    /// same one may be enqueued and popped again before whoever got it first has given back the slot.
+    /// Popped units whose rows still exist, with their offer numbers. The number is needed because a unit can be
+    /// enqueued and popped again before its first slot is released.
     offered: BTreeMap<Place, u64>,
 }
 
@@ -48,7 +48,7 @@ impl Window {
         unit.or_else(|| self.rest.clone().map(|place| (place, Front::Rest)))
     }
 
-    /// How many of those kept here wait.
+    /// The number of waiting units in memory.
     pub(super) fn waiting(&self) -> usize {
         self.ready.len()
     }
@@ -67,7 +67,6 @@ impl Window {
         self.ready.len()
     }
 
-    /// One more waits.
     pub(super) fn enqueue(&mut self, place: Place, attempt: u32, window_max: usize) {
         self.gone.remove(&place);
         self.offered.remove(&place);
@@ -80,28 +79,28 @@ impl Window {
         self.cut(window_max);
     }
 
-    /// It waits no more, wherever it was.
+    /// Removes a unit, whether waiting, offered or on disk.
     pub(super) fn withdraw(&mut self, place: &Place, window_max: usize) {
         self.ready.remove(place);
         self.offered.remove(place);
         self.note_gone(place, window_max);
     }
 
-    /// The oldest goes to a worker, in the offer of this number.
+    /// Takes the oldest unit for the offer with this number.
     pub(super) fn pop(&mut self, offer: u64) -> Option<(Place, u32)> {
         let (place, attempt) = self.ready.pop_first()?;
         self.offered.insert(place.clone(), offer);
         Some((place, attempt))
     }
 
-    /// The hand-over of a popped one is committed, and with it its row is gone.
+    /// Records that a popped unit's dispatch is committed, which deleted its row.
     pub(super) fn committed(&mut self, place: &Place, window_max: usize) {
         if self.offered.remove(place).is_some() {
             self.note_gone(place, window_max);
         }
     }
 
-    /// An offer came to nothing. Whether nobody has said what became of the unit: then only the rows can tell.
+    /// Ends an unused offer. Returns true if no outcome was reported, so the rows must be read again.
     pub(super) fn given_up(&mut self, place: &Place, offer: u64) -> bool {
         self.stalled = false;
         let silent = self.offered.get(place) == Some(&offer);
@@ -111,7 +110,7 @@ impl Window {
         silent
     }
 
-    /// Believes nothing that is kept here: the rows are read again.
+    /// Discards the cached units, so that the rows are read again.
     pub(super) fn distrust(&mut self) {
         self.ready.clear();
         self.rest = Some(Place::first());
@@ -119,7 +118,7 @@ impl Window {
         self.stalled = false;
     }
 
-    /// Whether the shard has to be asked for rows now; it counts as asked from then on.
+    /// Returns true if a refill must be requested now, and marks it as outstanding.
     pub(super) fn ask(&mut self) -> bool {
         let wanted = self.ready.is_empty() && self.rest.is_some() && !self.asked && !self.stalled;
         if wanted {
@@ -130,7 +129,7 @@ impl Window {
         wanted
     }
 
-    /// The oldest rows; `more`: there are others behind them.
+    /// Loads the oldest rows. `more` is true if further rows follow.
     pub(super) fn refilled(&mut self, rows: Vec<Ready>, more: bool, window_max: usize) {
         let behind = more.then(|| {
             let last = rows.iter().map(Ready::place).max();
@@ -168,7 +167,7 @@ impl Window {
 
     fn note_gone(&mut self, place: &Place, window_max: usize) {
         self.stalled = false;
-        // A row too many only costs an offer that the shard refuses.
+        // A stale row only costs an offer that the shard refuses.
         if self.asked && self.gone.len() < window_max {
             self.gone.insert(place.clone());
         }

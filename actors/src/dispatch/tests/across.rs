@@ -1,4 +1,4 @@
-//! Stories of several desks, each of a hand-over or a slot that got lost between them once.
+//! Regression tests for dispatches and slots lost between nodes.
 
 use orbit_raft::NodeId;
 

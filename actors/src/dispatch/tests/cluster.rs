@@ -1,13 +1,13 @@
-//! Three desks and the letters between them, in random interleavings, against a model that knows what the shards have
-//! committed and what the workers have in hand.
+//! Random interleavings of three dispatchers and their messages, checked against a model of the shards' commits and the
+//! workers' tasks.
 //!
-//! Letters between two nodes keep their order and no other; a connection that breaks loses them, a node that dies loses
-//! its dispatcher. Leaders change, and one that is deposed may not know it yet.
+//! Messages are ordered only per pair of nodes. A broken connection loses them, and a crashed node loses its
+//! dispatcher. Leaders change, and a deposed one may not know it yet.
 //!
-//! At each step: a hand-over in flight is watched by its leader, and nothing that is over is; nothing is handed out
-//! twice; a slot is used once; nothing goes before an older one of its queue at a node; no slot is idle while its dispatcher
-//! knows of something that fits it; nobody loses a task of which the leader was told that it has it, and nobody who is
-//! heard of is lost. Once all letters have come: nothing waits while a slot is idle anywhere, nothing is on its way.
+//! After each step: a leader tracks exactly the dispatches in flight; no task is delivered twice; no slot is used
+//! twice; each queue of a node is served oldest first; no slot is idle while its dispatcher knows a matching task; no
+//! task confirmed to the leader is requeued; no active session expires. Once all messages are delivered, no task is in
+//! transit, and none waits while a slot is idle on any node.
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -1,4 +1,4 @@
-//! Who comes first.
+//! Dispatch order of task queues.
 
 use super::*;
 use crate::dispatch::state::REREAD_AFTER;

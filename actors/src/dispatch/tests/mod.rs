@@ -1,4 +1,4 @@
-//! The dispatcher as shards and gateways see it: one file per subject, and a model against which everything is played.
+//! Tests of the dispatcher through its shard and gateway interfaces: one file per subject, plus model tests.
 
 mod across;
 mod cluster;

@@ -1,7 +1,7 @@
-//! Random interleavings against a model that knows the rows of the shards and the hands of the workers.
+//! Random interleavings, checked against a model of the shards' rows and the workers' tasks.
 //!
-//! No task is lost, none goes out twice under one token, no slot is used twice, nothing goes before an older one of its
-//! queue, nothing is idle while something that fits it waits, and who has said that it holds a task keeps it.
+//! No task is lost or delivered twice under one token, no slot is used twice, queues are served oldest first, no slot
+//! is idle while a matching task waits, and a worker keeps the tasks that it has confirmed.
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -1,4 +1,4 @@
-//! Polls: slots while they wait, an answer that is sure, nothing lost when they end.
+//! Polls offer slots while waiting, return a definite response and lose no task when they end.
 
 use super::*;
 

@@ -1,4 +1,4 @@
-//! Sessions come, live and go.
+//! Session registration, heartbeats and expiry.
 
 use super::*;
 use crate::error::Code;

@@ -1,4 +1,4 @@
-//! Streams: tasks at once, receipts, reconnecting.
+//! Streams: immediate delivery, receipts and reconnection.
 
 use super::*;
 

@@ -1,4 +1,4 @@
-//! To whom a token belongs, also across restarts and leader changes.
+//! Token ownership, including across restarts and leader changes.
 
 use super::*;
 use crate::error::Code;

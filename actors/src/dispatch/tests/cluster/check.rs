@@ -1,4 +1,4 @@
-//! What must hold, and how everything comes to rest.
+//! Checks invariants and runs the cluster to quiescence.
 
 use super::*;
 

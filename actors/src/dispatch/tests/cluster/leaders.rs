@@ -1,4 +1,4 @@
-//! What shards and nodes do: units become ready and are handed over, leaders change, nodes come and go.
+//! Shard and node operations: enqueueing, dispatch, leader changes, crashes and restarts.
 
 use super::post::What;
 use super::*;

@@ -1,4 +1,4 @@
-//! The letters between nodes: what each says to another, and what the other does with it.
+//! Sends and handles messages between simulated nodes.
 
 use futures::FutureExt;
 

@@ -1,4 +1,4 @@
-//! What workers do, and what they check when they are answered.
+//! Worker operations, and checks of their responses.
 
 use futures::FutureExt;
 

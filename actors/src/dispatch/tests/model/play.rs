@@ -1,4 +1,4 @@
-//! How each operation is played: what workers and shards do, and what they check when they are answered.
+//! Applies each model operation for workers and shards, and checks the responses.
 
 use futures::FutureExt;
 
