@@ -1,9 +1,8 @@
-//! How a request finds the node that leads.
+//! Forwards a request to the shard leader.
 //!
-//! A request goes to the leader as this node knows it. Whoever does not lead refuses, with nothing done, and the next
-//! one that is said to lead is asked, until the time is over. A node that is asked never asks a third one: so no
-//! request goes in circles. Where an answer is lost, what may be repeated is asked again; the outcome of the rest is
-//! unknown.
+//! A request goes to the last known leader. A non-leader refuses it without effect, and it is retried on the next known
+//! leader until the deadline. The receiver never forwards it again, so it cannot loop. If a response is lost, only
+//! idempotent requests are retried; the others have an unknown outcome.
 
 use orbit_proto::node::answer;
 use orbit_raft::{Leadership, NodeId};
@@ -16,34 +15,34 @@ use crate::execution::{Request, Response};
 use crate::failure::outcome_unknown;
 use crate::peer::{RpcError, another, another_leader, while_it_leads};
 
-/// What there is between a request and the leader of its shard.
+/// Access to a shard's leader, local or remote.
 pub(super) trait Route: Sync {
-    /// Whether this node leads, and has begun to.
+    /// True if this node is the leader and has started serving.
     fn leads_here(&self) -> bool;
 
     /// This node.
     fn me(&self) -> NodeId;
 
-    /// Who leads, as this node knows.
+    /// This node's view of the leadership.
     fn leadership(&self) -> watch::Receiver<Leadership>;
 
-    /// Asks the execution here; `NO_LEADER` if this node does not lead.
+    /// Handles the request on this node, or returns `NO_LEADER` on a follower.
     fn here(&self, request: Request) -> impl Future<Output = Result<Response>> + Send;
 
-    /// Asks another node, which answers for itself.
+    /// Calls a peer, which does not forward the request.
     fn ask(&self, node: NodeId, request: &Request) -> impl Future<Output = Result<answer::What, RpcError>> + Send;
 }
 
-/// What one try came to.
+/// The outcome of one attempt.
 enum Tried {
     Answered(Result<Response>),
-    /// Nothing was done; another may lead.
+    /// The request had no effect; another node may be the leader.
     NotLed,
-    /// It was asked, and may have been done.
+    /// The request was sent and may have been applied.
     Unknown,
 }
 
-/// Carries a request to whoever leads. Once it may have been done, nobody is told that nothing was.
+/// Sends a request to the leader. Once it may have been applied, no error claims that it had no effect.
 pub(super) async fn forward_to_leader(
     route: &impl Route,
     id: &str,

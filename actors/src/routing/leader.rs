@@ -101,16 +101,16 @@ fn child_starts(batch: &Batch) -> impl Iterator<Item = &StartChild> {
     })
 }
 
-/// Whether an answer may have been given without a commit.
+/// True if the response may have been produced without a commit.
 fn may_be_from_memory(answer: &Result<Response>) -> bool {
     match answer {
-        // Of these nobody says that they are the truth of the moment.
+        // These errors make no claim about the current state.
         Err(Error { code: Code::NoLeader | Code::OutcomeUnknown | Code::Overloaded | Code::Internal, .. }) => false,
         Err(_) => true,
         Ok(Response::Started(started)) => !started.created,
         Ok(Response::Result(answer)) => !answer.accepted,
         Ok(Response::Removed(removed)) => !removed,
-        // What is known by its name is in the history of every leader to come.
+        // A deduplicated signal is already in the history of every future leader.
         Ok(Response::Signalled(_) | Response::Alive(_) | Response::Done) => false,
     }
 }

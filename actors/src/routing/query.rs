@@ -18,12 +18,12 @@ use crate::shard::Shard;
 use crate::storage::rows::RunRows;
 use crate::storage::{read, table};
 
-/// How often a query is evaluated again because a commit came in between.
+/// Maximum evaluations of a query that races with commits.
 const EVALUATED_MAX: usize = 100;
 
 impl<E: Environment> ShardClient<E> {
-    /// What a query gives as of one commit. Rows are read as the expression asks for them, so what was seen counts only if
-    /// the history stands afterwards where it stood before.
+    /// Evaluates a query as of one commit. Rows are read lazily, so the result is valid only if the history position
+    /// did not change meanwhile.
     pub(crate) async fn query(&self, id: &Arc<str>, query: &str) -> Result<(Value, Position)> {
         let group = self.up_to_date().await?;
         let position = || group.read(|reader| reader.position(id.as_bytes())).map_err(of_storage);
@@ -48,14 +48,14 @@ fn evaluate<E: Environment>(shard: &Shard<E>, id: &Arc<str>, query: &str) -> Res
         return Err(Error::new(Code::UnknownQuery, message));
     };
     let value = expression.evaluate(&BlockScope::root(run.facts(shard.context.group.now_ms())));
-    // A row that cannot be read looks like one that is not there.
+    // To the expression, an unreadable row looks like a missing one.
     if let Some(failure) = rows.failure() {
         return Err(of_storage(failure));
     }
     value.map_err(|error| Error::new(Code::ExpressionError, error.message))
 }
 
-/// The newest run, and where its rows come from: a row that could not be read is told there.
+/// The newest run and its row source, which records read failures.
 fn load_run<E: Environment>(
     group: &Group<E>,
     definitions: &Definitions<E>,

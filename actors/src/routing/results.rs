@@ -52,7 +52,7 @@ impl<E: Environment> Router<E> {
             self.dispatcher.seen(session, Instant::now());
         }
         let wanted = session.filter(|_| slots > 0);
-        // A stream has its slots here: one of them goes along.
+        // A stream's slots are on this node, so send one with the result.
         let lent = if wanted.is_none() { self.dispatcher.borrow(&token, node) } else { None };
         let free = match (&wanted, &lent) {
             (Some(session), _) => Some(FreeSlots { session: session.clone(), slots }),
@@ -85,8 +85,8 @@ fn of_result(response: Response) -> Result<ResultAnswer> {
     }
 }
 
-/// The free slots that a result offers are known before the result is decided on, so that the next task rides on the
-/// same commit. A node that takes no polls, because it goes away or is cut off, takes results all the same.
+/// Opens a result's free slots before the result is decided, so that the next dispatch shares its commit. A draining or
+/// cut-off node refuses polls but still accepts results.
 fn open_poll(dispatcher: &Dispatcher, session: Option<&str>, slots: u32) -> Result<Option<Poll>> {
     let Some(session) = session else { return Ok(None) };
     let now = Instant::now();

@@ -1,5 +1,5 @@
-//! Waiting until something happens to an execution. Only the leader of its shard knows at once, so it is asked to
-//! answer when it does; what it is, whoever waits reads from the own replica.
+//! Waits for an execution to change or end. Only the shard leader knows immediately, so the wait runs there. The caller
+//! then reads the new state from the local replica.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -17,24 +17,22 @@ use crate::settings::millis;
 use crate::shard::Shard;
 use crate::storage::read;
 
-/// Where the histories of an execution stand.
+/// The position of an execution's last event.
 pub(crate) type Position = Option<store::Position>;
 
-/// Longest that one question waits at another node.
+/// Maximum duration of one forwarded wait.
 const AT_ANOTHER_MAX: Duration = Duration::from_secs(30);
 
-/// What is waited for.
 #[derive(Clone, Debug)]
 pub(crate) enum Wanted {
-    /// The execution is over.
+    /// The execution has ended.
     End,
-    /// Its histories stand elsewhere.
+    /// Its history position differs from this one.
     Change(Position),
 }
 
 impl<E: Environment> ShardClient<E> {
-    /// Waits until it has happened, or the time is over, or the shard is led by another node. Whoever waits looks
-    /// again.
+    /// Waits until the condition holds, the deadline passes or the leader changes. The caller must check again.
     pub(crate) async fn wait_for(&self, id: &Arc<str>, wanted: Wanted, until: Instant) -> Result<()> {
         if self.local.is_leader() {
             return happened_here(&self.local, id, &wanted, until).await;
@@ -59,12 +57,12 @@ impl<E: Environment> ShardClient<E> {
         match tokio::time::timeout_at(until, asked).await {
             Ok(Ok(_)) | Err(_) => Ok(()),
             Ok(Err(RpcError::Fault(error))) if error.code != Code::NoLeader => Err(error),
-            // Another may lead by now.
+            // The leader may have changed.
             Ok(Err(_)) => peers.another_leader(group, until).await,
         }
     }
 
-    /// The question of another node.
+    /// Handles a wait that another node has forwarded.
     pub(crate) async fn handle_forwarded_wait(&self, question: node::Await) -> Result<()> {
         if !self.local.is_leader() {
             return Err(not_leader());
@@ -79,12 +77,11 @@ impl<E: Environment> ShardClient<E> {
     }
 }
 
-/// On the node that leads.
 async fn happened_here<E: Environment>(shard: &Shard<E>, id: &Arc<str>, wanted: &Wanted, until: Instant) -> Result<()> {
     let context = &shard.context;
     let waiters = if matches!(wanted, Wanted::End) { &context.waiters } else { &context.changes };
     let mut waiter = waiters.wait(id);
-    // What happens from here on wakes; what has happened before is seen now.
+    // Check after subscribing, so that no change is missed.
     let has_happened = match wanted {
         Wanted::End => is_over(&context.group, id)?,
         Wanted::Change(seen) => position(&context.group, id)? != *seen,
@@ -95,12 +92,12 @@ async fn happened_here<E: Environment>(shard: &Shard<E>, id: &Arc<str>, wanted: 
     Ok(())
 }
 
-/// Where its histories stand here.
+/// The history position on the local replica.
 fn position<E: Environment>(group: &Group<E>, id: &str) -> Result<Position> {
     group.read(|reader| reader.position(id.as_bytes())).map_err(of_storage)
 }
 
-/// Whether an execution is over, as far as this node's replica knows. Only the head is read.
+/// True if the execution has ended on the local replica. Reads only the head.
 ///
 /// # Errors
 /// `NOT_FOUND`.

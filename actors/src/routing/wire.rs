@@ -1,4 +1,4 @@
-//! Requests and answers as messages of `orbit.node.v1`.
+//! Converts requests and responses to and from `orbit.node.v1` messages.
 
 use std::sync::Arc;
 
@@ -36,7 +36,6 @@ fn token(text: &str) -> Result<Token> {
 
 // ---- requests
 
-/// A request for an execution.
 pub(crate) fn ask(id: &str, request: &Request) -> wire::Ask {
     use wire::ask::What;
     let what = match request {
@@ -87,7 +86,6 @@ pub(crate) trait Find {
     fn find(&self, hash: &str) -> Result<Arc<Definition>>;
 }
 
-/// … and back.
 pub(crate) fn ask_in(what: wire::ask::What, id: &str, definitions: &impl Find) -> Result<Request> {
     use wire::ask::What;
     Ok(match what {
@@ -193,7 +191,6 @@ fn messages_in(messages: wire::Messages) -> Result<Batch> {
 
 // ---- responses
 
-/// What an execution answered.
 pub(crate) fn response(response: Response) -> wire::AskAnswer {
     use wire::ask_answer::What;
     let what = match response {
@@ -223,7 +220,6 @@ pub(crate) fn response(response: Response) -> wire::AskAnswer {
     wire::AskAnswer { what: Some(what) }
 }
 
-/// … and back.
 pub(crate) fn response_in(answer: wire::AskAnswer) -> Result<Response> {
     use wire::ask_answer::What;
     Ok(match answer.what.ok_or_else(|| malformed("a response"))? {
@@ -255,7 +251,7 @@ pub(crate) fn response_in(answer: wire::AskAnswer) -> Result<Response> {
 
 // ---- workers
 
-/// A task as workers get it.
+/// Encodes a task for a worker.
 pub fn task(task: &api::Task) -> worker::Task {
     worker::Task {
         token: task.token.clone(),
@@ -278,7 +274,6 @@ pub fn task(task: &api::Task) -> worker::Task {
     }
 }
 
-/// … and back.
 pub(crate) fn task_in(task: worker::Task) -> Result<api::Task> {
     Ok(api::Task {
         input: payload(&task.input)?,
@@ -301,7 +296,7 @@ pub(crate) fn task_in(task: worker::Task) -> Result<api::Task> {
     })
 }
 
-/// A registration as it came from a worker.
+/// Decodes a worker's registration.
 pub fn register_in(request: worker::RegisterRequest) -> api::Register {
     let contract = |contract: worker::TaskContract| api::TaskVersion {
         task_name: contract.task_name,
@@ -318,7 +313,7 @@ pub fn register_in(request: worker::RegisterRequest) -> api::Register {
     }
 }
 
-/// … and back, for another node.
+/// Encodes a registration for a peer.
 pub(crate) fn register(request: api::Register) -> worker::RegisterRequest {
     let contract = |contract: api::TaskVersion| worker::TaskContract {
         task_name: contract.task_name,

@@ -1,7 +1,7 @@
-//! Workers across nodes: every node hears of every session, slots that are idle here go to what waits elsewhere.
+//! Shares worker sessions and demand between nodes, so that idle slots can serve remote tasks.
 //!
-//! What is told is soft and told again: sessions when they come and whenever another node does not know them, that they
-//! live every [`TELL_EVERY`], what waits as soon as it finds no slot and every [`DEMAND_EVERY`] while it does.
+//! The state is soft and is resent: sessions on registration and when a peer lacks them, liveness every
+//! [`LIVENESS_INTERVAL`], and demand as soon as tasks lack slots and every [`DEMAND_INTERVAL`] while they do.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
@@ -26,30 +26,29 @@ use crate::execution::Request;
 use crate::peer::{PeerClient, RpcError};
 use crate::storage::Order;
 
-/// How often it is told which sessions live.
+/// Interval between broadcasts of live sessions.
 const TELL_EVERY: Duration = Duration::from_secs(2);
-/// How often it is told again what waits.
+/// Interval between repeated demand broadcasts.
 const DEMAND_EVERY: Duration = Duration::from_millis(50);
-/// At most so often what waits is told when it changes.
+/// Minimum pause between demand broadcasts.
 const DEMAND_PAUSE: Duration = Duration::from_millis(2);
-/// How long a new leader waits for word of what the sessions of another node hold.
+/// Time that a new leader waits for the tokens of a peer's sessions.
 const HOLDINGS_WAIT: Duration = Duration::from_millis(300);
-/// How long a worker's call waits for other nodes to hear of it.
+/// Time that a worker's call waits for its broadcast to peers.
 const HEARD_WAIT: Duration = Duration::from_millis(500);
-/// Sessions that are told together.
 const SESSIONS_TOGETHER: usize = 100;
-/// Queues that are told of at most: the rest has its turn when these are served.
+/// Maximum queues per demand broadcast. The rest follow once these are served.
 const QUEUES_MAX: usize = 1_000;
 
-/// The workers of all nodes, as this one knows them.
+/// This node's view of the cluster's workers.
 pub(crate) struct WorkerDirectory<E: Environment> {
     peers: PeerClient<E>,
     dispatcher: Dispatcher,
     meta: Group<E>,
     router: OnceLock<Weak<Router<E>>>,
-    /// Something waits that finds no slot.
+    /// Signalled when local tasks lack slots.
     demand: Notify,
-    /// When the other nodes were last asked what their sessions hold.
+    /// Start time of the last session refresh.
     gathered: Mutex<Option<Instant>>,
 }
 
@@ -65,11 +64,11 @@ impl<E: Environment> WorkerDirectory<E> {
         Arc::new(Self { peers, dispatcher, meta, router, demand, gathered })
     }
 
-    /// From now on there is an router to ask.
+    /// Connects the directory to the router and the dispatcher.
     pub(super) fn attach(self: &Arc<Self>, router: Weak<Router<E>>) {
-        // Set once: an router begins once.
+        // The router is created only once.
         let _ = self.router.set(router);
-        // Not held by the dispatcher, which it holds itself.
+        // A weak reference avoids a cycle with the dispatcher.
         self.dispatcher.join(Arc::new(Others(Arc::downgrade(self))));
     }
 
@@ -85,7 +84,7 @@ impl<E: Environment> WorkerDirectory<E> {
         }
     }
 
-    /// Asks all other nodes and waits a little; what comes later is not heard.
+    /// Calls all peers. Responses later than `wait` are ignored.
     async fn ask_all(&self, what: &workers::What, wait: Duration) -> Vec<(NodeId, Option<node::WorkersAnswer>)> {
         let asked = self.others().into_iter().map(|node| async move {
             let answer = tokio::time::timeout(wait, self.ask(node, what.clone())).await;
@@ -94,14 +93,14 @@ impl<E: Environment> WorkerDirectory<E> {
         join_all(asked).await
     }
 
-    /// A worker has registered here: all nodes hear of it. Answers which of its tokens it should stop.
+    /// Broadcasts a local registration. Returns the tokens to cancel.
     pub(crate) async fn registered(&self, request: Register) -> Vec<String> {
         let sessions = node::Sessions { sessions: vec![wire::register(request)], as_the_worker_says: true };
         let answers = self.ask_all(&workers::What::Sessions(sessions), HEARD_WAIT).await;
         answers.into_iter().filter_map(|(_, answer)| answer).flat_map(|answer| answer.cancel).collect()
     }
 
-    /// A worker has said what it holds. Answers what of that is no longer live.
+    /// Broadcasts a worker's token list. Returns the tokens to cancel.
     pub(crate) async fn heartbeat(&self, session: &str, tokens: &[String]) -> Vec<String> {
         let tokens = Some(worker::Tokens { tokens: tokens.to_vec() });
         let said = worker::HeartbeatRequest { worker_session_id: session.to_owned(), tokens };
@@ -117,25 +116,25 @@ impl<E: Environment> WorkerDirectory<E> {
         cancel.into_iter().collect()
     }
 
-    /// A worker has left.
+    /// Broadcasts the end of a session.
     pub(crate) async fn unregistered(&self, session: &str) {
         let left = worker::UnregisterRequest { worker_session_id: session.to_owned() };
         self.ask_all(&workers::What::Unregister(left), HEARD_WAIT).await;
     }
 
-    /// Tells a node of sessions that it does not know.
+    /// Sends a peer the sessions that it does not know.
     async fn introduce(&self, node: NodeId, names: &[String]) {
         let known: Vec<_> = names.iter().filter_map(|name| self.dispatcher.registration(name)).collect();
         for some in known.chunks(SESSIONS_TOGETHER) {
             let sessions = some.iter().cloned().map(wire::register).collect();
             let sessions = node::Sessions { sessions, as_the_worker_says: false };
-            // What is not heard now is said again.
+            // After a failure, the sessions are resent later.
             let _ = self.ask(node, workers::What::Sessions(sessions)).await;
         }
     }
 
-    /// Asks all other nodes what their sessions hold. A new leader judges by it what is in flight and what is lost. Who
-    /// asks while others are at it shares what they get, if they began later.
+    /// Fetches the tokens of all peers' sessions, from which a new leader detects lost dispatches. Concurrent callers
+    /// share a refresh if it started after their call.
     async fn gather(&self) {
         let asked_at = Instant::now();
         let mut gathered = self.gathered.lock().await;
@@ -176,7 +175,7 @@ impl<E: Environment> WorkerDirectory<E> {
         Ok(cancel)
     }
 
-    /// Tells all nodes which sessions live here, for ever; dropped with the node.
+    /// Broadcasts the live local sessions until the node stops.
     pub(crate) async fn tell(self: Arc<Self>) {
         loop {
             tokio::time::sleep(TELL_EVERY).await;
@@ -196,7 +195,7 @@ impl<E: Environment> WorkerDirectory<E> {
         }
     }
 
-    /// Tells all nodes what waits here and finds no slot, for ever; dropped with the node.
+    /// Broadcasts local demand until the node stops.
     pub(crate) async fn tell_demand(self: Arc<Self>) {
         let mut told = false;
         loop {
@@ -238,13 +237,13 @@ impl<E: Environment> WorkerDirectory<E> {
         self.hand_out(tasks, slots);
     }
 
-    /// Tasks that another node has handed over to a session of this one go out. Slots that are left are idle again.
+    /// Delivers tasks that a peer dispatched to a local session. Unused slots become idle again.
     pub(super) fn hand_out(&self, tasks: Vec<api::Task>, slots: Vec<Slot>) {
         let mut slots = slots.into_iter();
         for task in tasks {
             match slots.next() {
                 Some(slot) => self.dispatcher.came(slot, task),
-                // The other node takes it back when its session does not list it.
+                // The peer requeues it when the session does not list it.
                 None => tracing::error!("a peer dispatched a task that was not requested"),
             }
         }
@@ -257,7 +256,7 @@ impl<E: Environment> RemoteSessions for WorkerDirectory<E> {
     }
 }
 
-/// The way from the dispatcher to the other nodes.
+/// Adapts the directory to the dispatcher's [`Peers`] trait.
 struct Others<E: Environment>(Weak<WorkerDirectory<E>>);
 
 impl<E: Environment> fmt::Debug for Others<E> {
@@ -276,7 +275,7 @@ impl<E: Environment> Elsewhere for Others<E> {
         let Some(router) = self.0.upgrade().and_then(|workers| workers.router.get()?.upgrade()) else { return };
         tokio::spawn(async move {
             let id = token.execution_id.clone();
-            // A leader that is not reached asks what sessions hold when it leads.
+            // If no leader is reached, the next one refreshes the sessions' tokens.
             let _ = router.shard(&id).request(&id, Request::TakeBack { token, reason }).await;
         });
     }
@@ -285,7 +284,7 @@ impl<E: Environment> Elsewhere for Others<E> {
         let Some(workers) = self.0.upgrade() else { return };
         tokio::spawn(async move {
             let stop = node::StopTask { worker_session_id: session.to_string(), token: token.to_string() };
-            // Heartbeats are answered with the same.
+            // Heartbeat responses repeat the cancellation.
             let _ = workers.ask(home, workers::What::StopTask(stop)).await;
         });
     }
@@ -322,11 +321,11 @@ fn demand_in(demand: node::QueueDemand) -> Demand {
     }
 }
 
-// ---- what other nodes ask
+// ---- calls from peers
 
 impl<E: Environment> Router<E> {
-    /// Of tokens that are not live as far as this node knows, those of which it may say so: whoever has been deposed
-    /// without knowing it yet does not know of newer ones.
+    /// Keeps the dead tokens that are malformed or belong to shards whose leadership this node can confirm. A deposed
+    /// leader does not know newer tokens.
     pub(crate) async fn confirm_dead_tokens(self: &Arc<Self>, dead: Vec<String>) -> Vec<String> {
         let (mut sure, mut judged) = (Vec::new(), BTreeMap::new());
         for text in dead {
