@@ -1,7 +1,7 @@
-//! Reads and proposals of a group from any node, and questions to other nodes.
+//! Calls to peers, and reads and proposals of a Raft group from any node.
 //!
-//! A replica that does not lead asks the leader how far a read must be, and waits until it has applied that; so every
-//! node answers reads from its own disk, and what it answers is what the leader would have answered.
+//! A follower gets the read index from the leader and waits until it has applied it. Every node therefore serves
+//! linearizable reads from its own disk.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -20,17 +20,16 @@ use crate::error::{Code, Error, Result};
 use crate::failure::{of_proposal, of_read, outcome_unknown};
 use crate::health::ClusterHealth;
 
-/// After this something is tried again, unless a new leader shows up before.
+/// Delay before a retry, unless the leader changes first.
 const AGAIN: Duration = Duration::from_millis(25);
 
-/// The other nodes, as this one reaches them. A clone is another handle to the same.
+/// Client for calls to other nodes. Clones share its state.
 pub(crate) struct PeerClient<E: Environment> {
     caller: Caller<E>,
     /// This node.
     pub(crate) me: NodeId,
-    /// How long something is tried for which there is no leader.
+    /// Time to keep retrying while there is no leader.
     patience: Duration,
-    /// How all of them are.
     pub(crate) conditions: ClusterHealth,
 }
 
@@ -47,21 +46,21 @@ impl<E: Environment> fmt::Debug for PeerClient<E> {
     }
 }
 
-/// A question to another node has no answer.
+/// A failed call to a peer.
 #[derive(Debug)]
 pub(crate) enum RpcError {
-    /// It said why; unless the code is `OUTCOME_UNKNOWN`, nothing was done.
+    /// The peer returned an error. The call had no effect unless the code is `OUTCOME_UNKNOWN`.
     Fault(Error),
-    /// It was not asked: nothing was done.
+    /// The call was not sent and had no effect.
     NotAsked,
-    /// It was asked, and may have acted.
+    /// The call was sent and may have taken effect.
     Unknown,
 }
 
-/// What a read of a replica may see.
+/// Leader-only state, returned with a read index.
 #[derive(Debug, Default)]
 pub(crate) struct LeaderInfo {
-    /// What the leader says of the execution that the read is about: it met an error inside.
+    /// The error with which the execution's actor crashed on the leader.
     pub(crate) broken: Option<String>,
 }
 
@@ -70,7 +69,6 @@ impl<E: Environment> PeerClient<E> {
         Self { caller, me: conditions.me(), patience, conditions }
     }
 
-    /// Asks another node.
     pub(crate) async fn ask(&self, to: NodeId, what: question::What) -> Result<answer::What, RpcError> {
         let question = Question { what: Some(what) };
         let bytes = match self.caller.call(to, question.encode_to_vec().into()).await {
@@ -85,7 +83,7 @@ impl<E: Environment> PeerClient<E> {
         }
     }
 
-    /// Asks the leader of a group something that may be asked twice: once another leads, nobody waits for its answer.
+    /// Makes an idempotent call to a group's leader, and abandons it if the leader changes.
     pub(crate) async fn ask_leader(
         &self,
         group: &Group<E>,
@@ -95,7 +93,7 @@ impl<E: Environment> PeerClient<E> {
         while_it_leads(group.leadership(), leader, self.ask(leader, what)).await
     }
 
-    /// Makes sure that a read of this node's replica, begun after this, sees all that was acknowledged before.
+    /// Waits until the local replica has applied every write acknowledged before this call.
     pub(crate) async fn read_index(&self, group: &Group<E>, execution: Option<&str>) -> Result<LeaderInfo> {
         let until = Instant::now() + self.patience;
         loop {
@@ -113,7 +111,7 @@ impl<E: Environment> PeerClient<E> {
         }
     }
 
-    /// The same, unless nobody leads the group: then what this node has is all there is to know.
+    /// Like [`Self::read_index`], but accepts the local state if the group has no leader.
     pub(crate) async fn read_index_if_led(&self, group: &Group<E>) -> Result<()> {
         match self.read_index(group, None).await {
             Err(error) if error.code != Code::NoLeader => Err(error),
@@ -142,7 +140,7 @@ impl<E: Environment> PeerClient<E> {
         }
     }
 
-    /// Commits parts, whoever leads the group. Answers of each whether what it expected was so.
+    /// Commits parts through the group's leader. Returns for each part whether its preconditions held.
     pub(crate) async fn propose(&self, group: &Group<E>, id: &str, parts: Vec<Part>) -> Result<Vec<bool>> {
         let until = Instant::now() + self.patience;
         loop {
@@ -164,28 +162,28 @@ impl<E: Environment> PeerClient<E> {
         }
     }
 
-    /// Who leads a group, if it is another node.
+    /// The group's leader, if it is another node.
     pub(crate) fn leader(&self, group: &Group<E>) -> Option<NodeId> {
         another(*group.leadership().borrow(), self.me)
     }
 
-    /// Waits a little for another leader; `NO_LEADER` once the time is over.
+    /// Waits briefly for a leader change. Returns `NO_LEADER` after the deadline.
     pub(crate) async fn another_leader(&self, group: &Group<E>, until: Instant) -> Result<()> {
         another_leader(group.leadership(), until).await
     }
 
-    /// Where the other nodes are reached, as the rows of the cluster say.
+    /// Sets the peer addresses recorded in the cluster's rows.
     pub(crate) fn reached_at(&self, addresses: BTreeMap<NodeId, PeerAddress>) {
         self.caller.reached_at(addresses);
     }
 
-    /// How long something is tried for which there is no leader.
+    /// Time to keep retrying while there is no leader.
     pub(crate) fn patience(&self) -> Duration {
         self.patience
     }
 }
 
-/// Who leads, if it is another node than this one.
+/// The leader, if it is another node.
 pub(crate) fn another(leadership: Leadership, me: NodeId) -> Option<NodeId> {
     match leadership {
         Leadership::Follower { leader } => leader.filter(|leader| *leader != me),
@@ -193,7 +191,7 @@ pub(crate) fn another(leadership: Leadership, me: NodeId) -> Option<NodeId> {
     }
 }
 
-/// An answer of the leader that nobody waits for once another leads.
+/// Awaits the leader's response, and abandons it if the leader changes.
 pub(crate) async fn while_it_leads<T>(
     mut leadership: watch::Receiver<Leadership>,
     leader: NodeId,
@@ -206,23 +204,21 @@ pub(crate) async fn while_it_leads<T>(
     }
 }
 
-/// Waits a little for another leader; `NO_LEADER` once the time is over.
+/// Waits briefly for a leader change. Returns `NO_LEADER` after the deadline.
 pub(crate) async fn another_leader(mut leadership: watch::Receiver<Leadership>, until: Instant) -> Result<()> {
     let no_leader = || Error::new(Code::NoLeader, "the shard currently has no leader; retry the request");
     if Instant::now() >= until || *leadership.borrow_and_update() == Leadership::Stopped {
         return Err(no_leader());
     }
-    // Whether it changed or not, it is tried again.
+    // The caller retries even without a change.
     let _ = tokio::time::timeout(AGAIN, leadership.changed()).await;
     Ok(())
 }
 
-/// The answer of another node.
 fn answer(bytes: Bytes) -> Option<answer::What> {
     Answer::decode(bytes).ok()?.what
 }
 
-/// An error as it crosses the wire.
 pub(crate) fn fault(error: &Error) -> Fault {
     Fault {
         code: error.code.as_str().to_owned(),
@@ -231,7 +227,7 @@ pub(crate) fn fault(error: &Error) -> Fault {
     }
 }
 
-/// … and back. A code of a newer release is an internal error here.
+/// Decodes a peer's error. An unknown code from a newer release becomes an internal error.
 pub(crate) fn fault_in(fault: Fault) -> Error {
     let code = Code::of_wire(&fault.code).unwrap_or(Code::Internal);
     let details = serde_json::from_slice(&fault.details).ok().map(Box::new);
