@@ -1,7 +1,7 @@
-//! Registered definitions: kept by the group above the shards, compiled once and shared.
+//! Workflow definitions: stored in the metadata group, compiled once and shared.
 //!
-//! A definition never changes, so one that is found in this node's own replica is good. What is not found there, and
-//! which version is the latest, is asked with a read that misses nothing acknowledged.
+//! Definitions are immutable, so a hit on the local replica is always valid. A miss or a lookup of the latest version
+//! needs a linearizable read.
 
 use std::cmp::Reverse;
 use std::collections::{BTreeSet, HashMap};
@@ -25,11 +25,11 @@ use crate::failure::of_storage;
 use crate::peer::PeerClient;
 use crate::storage::table;
 
-/// Compiled definitions that are kept though nothing uses them.
+/// Cache size at which unused definitions are evicted.
 const KEPT_MAX: usize = 1_000;
-/// How often registering is tried when others register at the same time.
+/// Maximum attempts when registrations conflict.
 const TRIES: usize = 5;
-/// What applying does not look at: it tells a reader of a log what a part is.
+/// Labels the part for readers of the log. The state machine ignores it.
 const PART_DEFINITIONS: u32 = 2;
 
 /// The definitions of the cluster as this node sees them.
@@ -39,7 +39,7 @@ pub(crate) struct Definitions<E: Environment> {
     compiled: Arc<Mutex<Compilations>>,
 }
 
-/// Definitions that were compiled already. They never change, so no start reads a document that is here.
+/// Compiled definitions. They are immutable, so a start never rereads a cached document.
 #[derive(Debug, Default)]
 struct Compilations {
     by_hash: HashMap<String, Arc<Definition>>,
@@ -75,7 +75,7 @@ impl<E: Environment> Definitions<E> {
         Self { meta, peers, compiled: Arc::default() }
     }
 
-    /// The group they are in.
+    /// The metadata group.
     pub(crate) fn meta(&self) -> &Group<E> {
         &self.meta
     }
@@ -165,7 +165,7 @@ impl<E: Environment> Definitions<E> {
     }
 
     fn record(&self, name: &str, version: &str) -> Result<Option<DefinitionRecord>> {
-        // What no definition has cannot be a key of one.
+        // No definition contains NUL in its name or version.
         if name.contains('\0') || version.contains('\0') {
             return Ok(None);
         }
@@ -283,14 +283,14 @@ impl<E: Environment> Definitions<E> {
         }
         let applied = self.peers.propose(&self.meta, "", vec![part]).await?;
         if applied.iter().all(|applied| *applied) {
-            // Whoever asks this node next finds it.
+            // Make it visible to the next read on this node.
             self.be_current().await?;
             return Ok(Some(registered));
         }
         Ok(None)
     }
 
-    /// Every child is registered, or comes along.
+    /// Checks that every child workflow is registered or part of this deployment.
     fn children_are_there(&self, definition: &Definition, together: &[Compiled]) -> Result<()> {
         let mut missing = Vec::new();
         for (name, version) in children(definition) {
