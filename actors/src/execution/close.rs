@@ -1,4 +1,4 @@
-//! Closing a turn: what was decided becomes parts for the shard's log.
+//! Converts the decisions of a commit batch into parts of a log entry.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -38,10 +38,10 @@ pub(super) fn row(id: &str, run: u32, change: RowChange) -> Write {
 }
 
 impl<E: Environment> ExecutionActorState<E> {
-    /// Makes the parts of a turn; none if nothing is to be written.
+    /// Builds the parts of a commit batch; none if there is nothing to write.
     ///
     /// # Errors
-    /// What was decided must not be committed; whoever asked is told why.
+    /// The decisions must not be committed. Callers receive the error.
     pub(super) fn close(&mut self, commit: &mut CommitBatch) -> Result<()> {
         if let Some(error) = commit.broken.take() {
             return Err(error);
@@ -49,12 +49,12 @@ impl<E: Environment> ExecutionActorState<E> {
         self.close_run(commit)
     }
 
-    /// Makes a part of what the current run has decided so far.
+    /// Builds a part from the current run's decisions so far.
     pub(super) fn close_run(&mut self, commit: &mut CommitBatch) -> Result<()> {
         let mut writes = std::mem::take(&mut commit.extra_writes);
         writes.extend(commit.marks.drain().map(|(key, number)| put(key, [&[1], &number[..]].concat())));
         let Some(loaded) = self.loaded.as_mut() else {
-            // Messages for an execution that is not there: it may not come into being meanwhile.
+            // Messages for a missing execution: it must still be absent when they are applied.
             if !writes.is_empty() {
                 commit.parts.push(self.part(1, Expected::Absent, Vec::new(), writes));
             }
@@ -103,7 +103,7 @@ impl<E: Environment> ExecutionActorState<E> {
         }
     }
 
-    /// Everything that lies beside the events.
+    /// Adds the state, index and outbox writes that accompany the events.
     fn rows(&mut self, commit: &mut CommitBatch, events: &[Recorded], writes: &mut Vec<Write>) -> Result<()> {
         let id = Arc::clone(&self.id);
         let Some(loaded) = self.loaded.as_mut() else { return Ok(()) };
@@ -113,7 +113,7 @@ impl<E: Environment> ExecutionActorState<E> {
         let mut before = StoredBefore::new(loaded.rows.clone());
         let differences = loaded.index.differences(&id, &mut before, state, &changes, everything);
         for change in &differences {
-            // With this bug a task stays in its queue, and the next leader offers it to somebody else.
+            // Failpoint: the task stays queued, so the next leader dispatches it again.
             if planted(Plant::SecondToken) && matches!(change, Change::NotReady(..)) {
                 continue;
             }
@@ -136,7 +136,7 @@ impl<E: Environment> ExecutionActorState<E> {
         let retention_ms = self.context.retention_ms;
         list_writes(&id, loaded, events, writes);
         let state = loaded.run.state();
-        // Also when it was over before: a redrive may come to its end at once.
+        // Even if it had finished before: a redriven run may finish again immediately.
         if state.is_over() && !events.is_empty() {
             let retention_ms = loaded.run.definition().retention_ms.unwrap_or(retention_ms);
             writes.push(expires(&id, state, retention_ms));
@@ -159,7 +159,7 @@ impl<E: Environment> ExecutionActorState<E> {
     }
 }
 
-/// What applying does not look at: it tells a reader of a log whose part it is.
+/// Labels the part for readers of the log. The state machine ignores it.
 const PART_EXECUTION: u32 = 1;
 
 fn index_write(id: &str, run: u32, change: &Change, held: impl Fn(u64) -> HeldRow) -> Write {
@@ -190,7 +190,7 @@ fn held_row(events: &[Recorded], state: &Execution, seq: u64) -> HeldRow {
             worker_id: worker_id.clone(),
             worker_session: worker_session.clone(),
         },
-        // A hand-over of an earlier commit whose row had gone: its session is not in the state.
+        // Recreates the row of an earlier commit's dispatch. The state does not record its session.
         None => state.hand_overs.get(&seq).map_or_else(HeldRow::default, |hand_over| HeldRow {
             heartbeat_timeout_ms: silence(&hand_over.unit),
             unit: hand_over.unit.to_string(),
@@ -201,7 +201,7 @@ fn held_row(events: &[Recorded], state: &Execution, seq: u64) -> HeldRow {
     }
 }
 
-/// What changes by what an execution is found.
+/// Updates the list and the search index.
 fn list_writes(id: &str, loaded: &mut Loaded, events: &[Recorded], writes: &mut Vec<Write>) {
     let place = Place::new(loaded.run.state().head.first_created_at_ms, id);
     let listed = list_row(&loaded.run);
@@ -224,7 +224,7 @@ fn list_writes(id: &str, loaded: &mut Loaded, events: &[Recorded], writes: &mut 
     }
 }
 
-/// When a run that is over is to be removed.
+/// The expiry hint of a finished run.
 fn expires(id: &str, state: &Execution, retention_ms: u64) -> Write {
     let (ended_at_ms, run) = (state.head.updated_at_ms, state.head.run);
     let subject = Subject::Run { id: id.to_owned(), run };
@@ -255,7 +255,7 @@ fn record_write(run: &Run, created: &WorkflowCreated) -> Write {
     put(table::run(run.execution_id(), created.run), table::encode(&record))
 }
 
-/// Hand-overs that are no longer in flight.
+/// Collects dispatches that are no longer in flight.
 fn note_settled(commit: &mut CommitBatch, run: &Run, differences: &[Change]) {
     for change in differences {
         let Change::NotHeld(_, seq) = change else { continue };
@@ -267,7 +267,7 @@ fn note_settled(commit: &mut CommitBatch, run: &Run, differences: &[Change]) {
     }
 }
 
-/// Hand-overs whose worker should stop, because something around them closes.
+/// Collects dispatches to cancel because an enclosing step is closing.
 fn note_stopped(commit: &mut CommitBatch, run: &Run, events: &[Recorded]) {
     for recorded in events {
         let Event::StepClosing(closing) = &recorded.event else { continue };
@@ -285,7 +285,7 @@ fn watch_for_silence(commit: &mut CommitBatch, run: &Run) {
     }
 }
 
-/// What the worker gets.
+/// Builds the task that the worker receives.
 fn task(run: &Run, key: &Key, token: &Token, tracing: Option<&Tracing>) -> Option<Task> {
     let (state, definition) = (run.state(), run.definition());
     let unit = state.unit(key)?;

@@ -1,4 +1,4 @@
-//! What one commit of an execution gathers: parts for the shard, and what is told and done once they are applied.
+//! One commit of an execution: its log entry parts, and the responses and effects that follow once it is applied.
 
 use std::collections::HashMap;
 
@@ -17,9 +17,9 @@ use crate::storage::index::Change;
 use crate::storage::table::Number;
 use crate::telemetry::metrics::Measurements;
 
-/// A turn gathers no further asks beyond this many.
+/// Maximum inputs per commit batch.
 pub(crate) const ASKS_MAX: usize = 64;
-/// … or about this many bytes of events.
+/// Approximate maximum bytes of events per commit batch.
 pub(crate) const BYTES_MAX: usize = 1 << 20;
 
 /// A task that is delivered after the commit.
@@ -30,61 +30,58 @@ pub(crate) struct HandedOver {
     pub(crate) token: Token,
 }
 
-/// Everything of one commit.
 #[derive(Default)]
 pub(crate) struct CommitBatch {
     /// Events of the current run that no part holds yet.
     pub(crate) events: Vec<Recorded>,
-    /// Writes beside those of the current run.
+    /// Writes other than those of the current run.
     pub(crate) extra_writes: Vec<orbit_raft::Write>,
-    /// Named signals that it took: their rows are not applied yet.
+    /// Signal deduplication rows that are not applied yet.
     pub(crate) signals: HashMap<Vec<u8>, SignalRecord>,
-    /// The last message from each shard that it took: their rows are not applied yet.
+    /// Inbox watermarks that are not applied yet: the last message received from each shard.
     pub(crate) marks: HashMap<Vec<u8>, Number>,
     /// Finished parts.
     pub(crate) parts: Vec<Part>,
-    /// Whom to tell.
     pub(crate) answers: Vec<(Reply, Result<Response, Error>)>,
     /// Tasks to deliver.
     pub(crate) handed_over: Vec<HandedOver>,
-    /// What is asked again should the commit fail.
+    /// Inputs to retry if the commit fails.
     pub(crate) again: Vec<Input>,
-    /// Hand-overs whose own result this turn took: nobody needs to be told to stop.
+    /// Dispatches whose result is in this batch. Their workers need no cancel.
     pub(crate) reported: Vec<Token>,
-    /// Places given back when the turn is over.
+    /// Released when the batch is finished.
     pub(crate) permits: Vec<OwnedSemaphorePermit>,
-    /// How many runs it began after the first.
+    /// Runs begun after the first.
     pub(crate) runs_begun: usize,
-    /// How many asks it took.
+    /// Number of inputs handled.
     pub(crate) asks: usize,
-    /// About how many bytes its events have.
+    /// Approximate size of the events.
     pub(crate) bytes: usize,
-    /// Details of heartbeats must be written though no event is.
+    /// Write heartbeat details even without events.
     pub(crate) flush: bool,
-    /// What was decided must not be committed.
+    /// Set if the decisions must not be committed.
     pub(crate) broken: Option<Error>,
-    /// What is done once it is committed.
     pub(crate) effects: Effects,
     /// The parent of its spans, if it is sampled.
     pub(crate) span: Option<tracing::Span>,
 }
 
-/// What is done once the commit is through.
+/// Side effects to perform once the commit is applied.
 #[derive(Debug, Default)]
 pub(crate) struct Effects {
     pub(crate) tasks: Vec<(Slot, Box<crate::api::Task>)>,
     pub(crate) changes: Vec<Change>,
-    /// Hand-overs no longer in flight, and whether their worker is to be told.
+    /// Dispatches no longer in flight, and whether to send their worker a cancel.
     pub(crate) settled: Vec<(Token, bool)>,
-    /// Hand-overs whose worker should stop.
+    /// Dispatches whose worker should stop.
     pub(crate) stop: Vec<Token>,
-    /// Watched for silence from now on.
+    /// Heartbeat timeouts to start, in ms.
     pub(crate) watched: Vec<(Token, u64)>,
-    /// Slots for whose executions something waits in the outbox.
+    /// Slots with new outbox messages.
     pub(crate) posted: Vec<u16>,
-    /// Executions begun less executions ended.
+    /// Executions started minus executions finished.
     pub(crate) alive: i64,
-    /// The run is over.
+    /// The execution has finished.
     pub(crate) over: bool,
     pub(crate) measurements: Vec<Measurements>,
 }
@@ -96,12 +93,11 @@ impl std::fmt::Debug for CommitBatch {
 }
 
 impl CommitBatch {
-    /// Whether it takes no more asks.
     pub(crate) fn is_full(&self) -> bool {
         self.asks >= ASKS_MAX || self.bytes >= BYTES_MAX
     }
 
-    /// Answers when the commit is through: with what was decided, unless the commit failed.
+    /// Queues a response, which is sent after the commit unless that fails.
     pub(crate) fn answer(&mut self, reply: Option<Reply>, response: Result<Response, Error>) {
         self.answers.extend(reply.map(|reply| (reply, response)));
     }
@@ -113,7 +109,6 @@ impl CommitBatch {
         }
     }
 
-    /// Takes events in.
     pub(crate) fn extend(&mut self, events: Vec<Recorded>) {
         self.bytes += events.iter().map(|recorded| recorded.event.weight()).sum::<usize>();
         self.events.extend(events);

@@ -1,4 +1,4 @@
-//! Taking asks: each becomes a command of the rules, and what follows from it joins the turn.
+//! Turns each input into a workflow command and adds its outcome to the commit batch.
 
 use std::sync::Arc;
 
@@ -80,8 +80,8 @@ impl<E: Environment> ExecutionActorState<E> {
         }
     }
 
-    /// The next batch of a command whose batch was cut, or the first one of a run that has begun, which is cancelled at
-    /// once if that is asked.
+    /// Continues a decision that was split over commits, or makes the first decision of a new run. With `cancel`, the
+    /// new run is cancelled instead.
     pub(super) fn proceed(&mut self, commit: &mut CommitBatch, cancel: Option<Cancel>) {
         let now_ms = self.context.group.now_ms();
         let Some(loaded) = self.loaded.as_mut() else { return };
@@ -96,7 +96,7 @@ impl<E: Environment> ExecutionActorState<E> {
         self.follow(commit, batch.events);
     }
 
-    /// Gives a command to the newest run and takes in all that follows.
+    /// Applies a command to the newest run and records the resulting events.
     pub(super) fn command<C: Command>(&mut self, commit: &mut CommitBatch, command: C) -> Result<C::Answer> {
         let now_ms = self.context.group.now_ms();
         let loaded = self.loaded.as_mut().ok_or_else(|| not_found(&self.id))?;
@@ -125,7 +125,7 @@ impl<E: Environment> ExecutionActorState<E> {
 
     // ---- workers
 
-    /// A result, for whichever run it is of.
+    /// Handles a task result for the newest run or an older one.
     fn result<C: Command<Answer = ResultAnswer>>(
         &mut self,
         commit: &mut CommitBatch,
@@ -142,7 +142,7 @@ impl<E: Environment> ExecutionActorState<E> {
         }
     }
 
-    /// A result for a run that is over: nothing happens but that the first answer is kept.
+    /// Handles a result for an older run. Only the first response is stored.
     fn late_result<C: Command<Answer = ResultAnswer>>(
         &mut self,
         commit: &mut CommitBatch,
@@ -191,7 +191,7 @@ impl<E: Environment> ExecutionActorState<E> {
             loaded.number == ready.unit.run
                 && place.is_some_and(|(queue, order, _)| queue == ready.queue && order == ready.order)
         };
-        // What no longer waits leaves the slot to others: it is free again when it is dropped here.
+        // If the task is no longer ready, dropping the slot frees it.
         if self.load().is_ok_and(|loaded| loaded.is_some_and(waits)) {
             // Should the commit fail, the dispatcher has the rows of the queue read again.
             if self.fits(&slot, &ready.unit.unit) {
@@ -205,7 +205,7 @@ impl<E: Environment> ExecutionActorState<E> {
         }
     }
 
-    /// A task that has just become ready meets a slot that is free already: both in one commit.
+    /// Dispatches a task in the commit that schedules it, if a slot is free.
     fn hand_over_at_once(&mut self, commit: &mut CommitBatch, unit: &Key) {
         let Some(loaded) = self.loaded.as_ref() else { return };
         let Some((queue, order, _)) = index::indexed(loaded.run.state(), unit).ready else { return };
@@ -247,12 +247,11 @@ impl<E: Environment> ExecutionActorState<E> {
 
     fn take_back(&mut self, commit: &mut CommitBatch, token: &Token, reason: UncertainReason) {
         if self.load().is_ok_and(|loaded| loaded.is_some_and(|loaded| loaded.number == token.run)) {
-            // Refused when it has ended meanwhile: then nothing is to be done.
+            // Refused if the attempt has already ended, which needs no action.
             let _ = self.command(commit, Uncertain { token, reason });
         }
     }
 
-    /// A worker has said nothing about a task for longer than it may.
     fn silent(&mut self, commit: &mut CommitBatch, token: &Token) {
         let in_flight = |loaded: &mut Loaded| {
             let unit = loaded.run.hand_over(token).map(|hand_over| hand_over.unit.clone())?;
@@ -292,7 +291,7 @@ impl<E: Environment> ExecutionActorState<E> {
         }
     }
 
-    /// Whether it is still this attempt that runs out of time.
+    /// True if the timer belongs to the unit's current attempt.
     fn expires(&self, timer: &Timer, status: Status) -> bool {
         self.loaded.as_ref().is_some_and(|loaded| {
             let state = loaded.run.state();
@@ -304,7 +303,7 @@ impl<E: Environment> ExecutionActorState<E> {
 
     // ---- runs
 
-    /// Goes on in a new run, in the same commit: created, signals that nobody took, started (L10).
+    /// Continues as a new run in the same commit, carrying over unconsumed signals (L10).
     fn next_run(&mut self, commit: &mut CommitBatch) {
         commit.runs_begun += 1;
         let Some(loaded) = self.loaded.as_ref() else { return };
@@ -322,7 +321,7 @@ impl<E: Environment> ExecutionActorState<E> {
         let next = Loaded::new(self.limited(Run::new(definition, &*self.id)), number, expected);
         self.loaded = Some(Loaded { listed, attributes, ..next });
         commit.effects.alive += 1;
-        // A document may go on and on without ever waiting: what a further run does gets a commit of its own.
+        // A workflow may continue forever without waiting, so further runs decide in their own commits.
         let begun =
             if commit.runs_begun > 1 { self.begin_only(commit, command) } else { self.command(commit, command) };
         if let Err(error) = begun {
@@ -339,24 +338,24 @@ impl<E: Environment> ExecutionActorState<E> {
         Ok(())
     }
 
-    /// With the limits of this node.
+    /// Applies this node's limits to a run.
     pub(super) fn limited(&self, run: Run) -> Run {
         run.with_limits(Limits { output_bytes_max: self.context.output_bytes_max, ..Limits::default() })
     }
 
-    /// Whether details of heartbeats wait for a commit.
+    /// True if heartbeat details await a commit.
     pub(super) fn has_unwritten_details(&self) -> bool {
         self.loaded.as_ref().is_some_and(|loaded| loaded.run.has_unwritten_details())
     }
 }
 
 impl Loaded {
-    /// Whether nothing is expected soon: no task is with a worker.
+    /// True if no input is expected soon, because no task is in flight.
     pub(super) fn may_sleep(&self) -> bool {
         self.run.state().is_over() || !self.index.has_held()
     }
 
-    /// What went wrong while rows were read for a decision, which must then be thrown away.
+    /// A row read error during a decision, which must then be discarded.
     pub(super) fn row_failure(&self) -> Option<Error> {
         self.rows.as_ref().and_then(|rows| rows.failure()).map(of_storage)
     }

@@ -1,4 +1,4 @@
-//! What is done once a commit is through: by the leader only, and found again in what is stored should it get lost.
+//! Side effects of an applied commit. Only the leader performs them; lost ones are recovered from storage.
 
 use orbit_raft::Environment;
 

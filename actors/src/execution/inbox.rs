@@ -1,4 +1,4 @@
-//! Messages of other executions: each takes effect in the commit that notes that it came.
+//! Receives messages from other executions. Each takes effect in the commit that advances the inbox watermark.
 
 use opentelemetry::TraceId;
 use orbit_proto::engine::message::Body;
@@ -23,7 +23,7 @@ use crate::storage::table::{self, Number};
 impl<E: Environment> ExecutionActorState<E> {
     pub(super) fn messages(&mut self, batch: Batch, commit: &mut CommitBatch) -> Result<()> {
         batch.messages.into_iter().try_for_each(|(number, message)| {
-            // What comes after a batch that was cut waits for it: it is sent again.
+            // A split decision must finish first. The remaining messages are resent.
             match self.loaded.as_ref().is_some_and(|loaded| loaded.unfinished) {
                 true => Err(Error::new(Code::NoLeader, "a batch is not finished yet")),
                 false => self.message(batch.source, number, message, batch.parent_trace, commit),
@@ -64,7 +64,7 @@ impl<E: Environment> ExecutionActorState<E> {
         Ok(())
     }
 
-    /// No child twice, and none in the place of another (L8).
+    /// Starts a child at most once, and never replaces another execution (L8).
     fn start_child(
         &mut self,
         from: &str,
@@ -118,7 +118,7 @@ impl<E: Environment> ExecutionActorState<E> {
 
     fn stop_child(&mut self, from: &str, stop: &StopChild, commit: &mut CommitBatch) -> Result<()> {
         if let Some(cancel) = self.load()?.and_then(|loaded| cancel(&loaded.run, from, stop)) {
-            // Refused when it is over: its answer is under way.
+            // Refused if the child has finished: its result is already on the way.
             let _ = self.command(commit, cancel);
         }
         Ok(())
@@ -136,7 +136,7 @@ impl<E: Environment> ExecutionActorState<E> {
             None => return Err(of_storage("unsupported response type")),
         };
         if self.load()?.is_some_and(|loaded| loaded.number == run) {
-            // Refused when nobody waits for it any more: then nothing follows.
+            // Refused without effect if the unit no longer waits.
             let _ = self.command(commit, Answered { unit: &step, attempt, result });
         }
         Ok(())
@@ -148,7 +148,7 @@ impl<E: Environment> ExecutionActorState<E> {
     }
 }
 
-/// What a message of the parent asks of a run, if it is to stop.
+/// The cancel command, if this is a stop message from the run's parent.
 pub(super) fn stop_of(run: &Run, message: &Message) -> Option<Cancel> {
     match &message.body {
         Some(Body::Stop(stop)) => cancel(run, &message.from, stop),
@@ -156,7 +156,7 @@ pub(super) fn stop_of(run: &Run, message: &Message) -> Option<Cancel> {
     }
 }
 
-/// Only the parent cancels, for the unit that it called it for.
+/// Only the parent unit that started the child may cancel it.
 fn cancel(run: &Run, from: &str, stop: &StopChild) -> Option<Cancel> {
     let ours = |parent: &Parent| parent.execution_id == from && *parent.step == *stop.step;
     let ours = run.state().head.parent.as_ref().is_some_and(ours);

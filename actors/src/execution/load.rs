@@ -1,4 +1,4 @@
-//! Waking up: the newest run from its rows, or an older one for a late result.
+//! Loads the newest run from its rows, or an older one for a late result.
 
 use std::sync::Arc;
 
@@ -16,7 +16,7 @@ use crate::storage::rows::RunRows;
 use crate::storage::table;
 
 impl<E: Environment> ExecutionActorState<E> {
-    /// The newest run, read if it slept; `None`: there is no such execution.
+    /// The newest run, read from storage if needed. `None` if the execution does not exist.
     pub(super) fn load(&mut self) -> Result<Option<&mut Loaded>> {
         if self.loaded.is_none() {
             self.loaded = self.wake()?;
@@ -36,7 +36,6 @@ impl<E: Environment> ExecutionActorState<E> {
         Ok(Some(Loaded::stored(self.limited(run), rows, unfinished)))
     }
 
-    /// A run that is not the newest.
     pub(super) fn older(&self, number: u32) -> Result<Option<Run>> {
         let rows = RunRows::shared(self.context.group.clone(), Arc::clone(&self.id), number);
         let Ok(definition) = self.definition_of(number) else { return Ok(None) };

@@ -1,4 +1,4 @@
-//! A run in memory, and where its stored rows stand.
+//! A run in memory, and the state of its stored rows.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -13,12 +13,12 @@ use workflow::state::{Execution, ReadRows};
 use crate::storage::index::{self, Index};
 use crate::storage::read::status;
 
-/// What must hold of the history before the next commit.
+/// The history position that the next commit requires.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Expected {
     /// There is no such execution.
     Absent,
-    /// It stands exactly here.
+    /// The history ends at this event.
     At { run: u32, seq: u64 },
 }
 
@@ -39,29 +39,29 @@ pub(crate) struct Loaded {
     /// Its number, from 1.
     pub(crate) number: u32,
     pub(crate) expected: Expected,
-    /// Its last batch was cut.
+    /// The last decision was split over commits and is incomplete.
     pub(crate) unfinished: bool,
-    /// … according to what is stored.
+    /// The stored value of `unfinished`.
     pub(crate) stored_unfinished: bool,
-    /// It has begun, and nothing of it is decided yet.
+    /// The run has begun but has made no decision yet.
     pub(crate) begun: bool,
     /// Its rows; absent until something of it is stored.
     pub(crate) rows: Option<Arc<dyn ReadRows>>,
     pub(crate) index: Index,
-    /// Paused, over: as it is stored.
+    /// The stored `(paused, finished)` flags.
     pub(crate) was: (bool, bool),
-    /// Its history is a long one, as it is stored.
+    /// The stored history has reached the warning threshold.
     pub(crate) was_long: bool,
-    /// The row of its execution in the list, as it is stored.
+    /// The execution's stored list row.
     pub(crate) listed: Option<engine::ListRow>,
-    /// The rows of its execution's attributes, as they are stored; absent: not looked at yet.
+    /// The stored attribute index keys. `None` until loaded.
     pub(crate) attributes: Option<BTreeSet<Vec<u8>>>,
-    /// About how many bytes it holds.
+    /// Approximate memory use.
     pub(crate) bytes: usize,
 }
 
 impl Loaded {
-    /// A run of which nothing is stored.
+    /// For a run that is not stored yet.
     pub(crate) fn new(run: Run, number: u32, expected: Expected) -> Self {
         Self {
             run,
@@ -80,7 +80,7 @@ impl Loaded {
         }
     }
 
-    /// A run that wakes up.
+    /// For a run loaded from storage.
     pub(crate) fn stored(run: Run, rows: Arc<dyn ReadRows>, unfinished: bool) -> Self {
         let state = run.state();
         let (number, seq) = (state.head.run, state.head.seq);
@@ -114,7 +114,7 @@ pub(crate) fn list_row(run: &Run) -> engine::ListRow {
     }
 }
 
-/// Where a run was before the commit that is being made.
+/// The state of a run before the current commit, read lazily.
 #[derive(Debug)]
 pub(crate) struct StoredBefore {
     rows: Option<Arc<dyn ReadRows>>,

@@ -1,13 +1,13 @@
-//! One execution: an actor that takes asks in order, decides, and commits what was decided.
+//! The execution actor: handles inputs in order, decides, and commits the decisions.
 //!
 //! ```text
-//!   asks ──▶ waiting ──▶ a turn: decide, one after the other ──▶ one proposal ──▶ applied: answers, then effects
-//!                ▲                                                    │
-//!                └────────── gathers while the commit is under way ◀──┘
+//!   inputs ──▶ queue ──▶ commit batch: decide in order ──▶ one proposal ──▶ applied: effects and responses
+//!                ▲                                              │
+//!                └───── fills while the commit is in flight ◀───┘
 //! ```
 //!
-//! It decides only from applied state: while a commit is under way nothing is decided. What a commit that fails had
-//! decided is thrown away with the state that it led to.
+//! It decides only from applied state, so never while a commit is in flight. A failed commit discards its decisions and
+//! the resulting state.
 
 use std::collections::VecDeque;
 use std::marker::PhantomData;
@@ -44,30 +44,28 @@ mod start;
 pub(crate) use mailbox::{Envelope, Eviction, Input, ShardMsg};
 pub(crate) use request::{FreeSlots, Request, Response};
 
-/// Details of a heartbeat are written with the next commit, at the latest after this.
+/// Heartbeat details are written with the next commit, or after this delay at the latest.
 const FLUSH: Duration = Duration::from_secs(5);
-/// After so many commits in a row before which no ask could be taken, asks are turned away.
+/// Queued requests are rejected after this many consecutive commits that could take no input.
 const WITHOUT_A_PAUSE_MAX: u32 = 200;
-/// After a commit that failed, what only the node itself asks is asked again after this.
+/// Delay before internal inputs are retried after a failed commit.
 const AGAIN: Duration = Duration::from_secs(1);
 
-/// What an execution is told.
+/// A message to an execution actor.
 #[derive(Debug)]
 #[allow(clippy::large_enum_variant)] // the large variant is the common one
 pub(crate) enum Msg {
-    /// By somebody else.
     Deliver(Envelope),
-    /// By its own commit.
+    /// The outcome of the in-flight commit.
     Committed(Result<Applied, ProposeError>),
-    /// By its own commit, too: nobody knows when it comes through.
+    /// The in-flight commit has timed out, but may still be applied.
     Late,
-    /// Details of heartbeats have waited long enough.
+    /// Heartbeat details are due to be written.
     Flush,
-    /// Its shard is led elsewhere: it decides nothing more, tells what became of the commit under way, and ends.
+    /// Leadership was lost: stop deciding, report the outcome of the in-flight commit, and exit.
     Resign,
 }
 
-/// The actor.
 #[derive(Debug)]
 pub(crate) struct ExecutionActor<E>(PhantomData<fn() -> E>);
 
@@ -77,7 +75,6 @@ impl<E> Default for ExecutionActor<E> {
     }
 }
 
-/// What it begins with.
 #[derive(Debug)]
 pub(crate) struct ExecutionArgs<E: Environment> {
     pub(crate) context: Arc<Context<E>>,
@@ -86,7 +83,6 @@ pub(crate) struct ExecutionArgs<E: Environment> {
     pub(crate) id: Arc<str>,
 }
 
-/// What it knows.
 #[derive(Debug)]
 pub(crate) struct ExecutionActorState<E: Environment> {
     pub(super) context: Arc<Context<E>>,
@@ -98,23 +94,22 @@ pub(crate) struct ExecutionActorState<E: Environment> {
     details_bytes: usize,
     waiting: VecDeque<Envelope>,
     under_way: Option<CommitBatch>,
-    /// What is under way takes longer than anybody waits for.
+    /// The in-flight commit has outlasted the callers' timeout.
     late: bool,
-    /// What the execution was first started with, once it was looked at.
+    /// Cached start record.
     pub(super) started: Option<orbit_proto::engine::StartRecord>,
-    /// Asks done since birth.
+    /// Inputs handled since the actor started.
     handled: u64,
-    /// Commits in a row before which no ask could be taken.
+    /// Consecutive commits that could take no input.
     without_a_pause: u32,
-    /// Details of heartbeats wait to be written.
     flush: Flush,
-    /// It waits until the shard takes writes.
+    /// Waiting for the shard to become writable.
     held_back: bool,
     /// Another node leads its shard.
     resigned: bool,
 }
 
-/// Whether details of heartbeats wait to be written.
+/// State of unwritten heartbeat details.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Flush {
     No,
@@ -181,7 +176,7 @@ impl<E: Environment> Actor for ExecutionActor<E> {
 }
 
 impl<E: Environment> ExecutionActorState<E> {
-    /// Takes turns until a commit is under way or nothing waits.
+    /// Processes commit batches until one is in flight or the queue is empty.
     fn go_on(&mut self, myself: &ActorRef<Msg>) {
         while self.under_way.is_none() {
             if self.is_held_back() {
@@ -206,8 +201,8 @@ impl<E: Environment> ExecutionActorState<E> {
         }
     }
 
-    /// A batch that was cut does not go on while the shard is read-only, and nothing comes before its rest. The shard
-    /// lets it go on afterwards.
+    /// A split decision cannot continue while the shard is read-only, and no input may overtake it. The shard resumes
+    /// it once it is writable.
     fn is_held_back(&mut self) -> bool {
         let was = self.held_back;
         self.held_back = self.loaded.as_ref().is_some_and(|loaded| loaded.unfinished) && self.context.is_read_only();
@@ -217,7 +212,7 @@ impl<E: Environment> ExecutionActorState<E> {
         self.held_back
     }
 
-    /// Decides on what waits; `false` if nothing does.
+    /// Handles queued inputs. Returns false if there is nothing to do.
     fn gather(&mut self, commit: &mut CommitBatch) -> bool {
         if self.loaded.as_ref().is_some_and(|loaded| loaded.unfinished) {
             let cancel = self.take_cancel(commit);
@@ -240,7 +235,7 @@ impl<E: Environment> ExecutionActorState<E> {
             if alone {
                 break;
             }
-            // The rest of a batch comes before anything else.
+            // A split decision must finish before the next input.
             if self.loaded.as_ref().is_some_and(|loaded| loaded.unfinished) {
                 break;
             }
@@ -248,7 +243,7 @@ impl<E: Environment> ExecutionActorState<E> {
         commit.asks > 0 || commit.flush
     }
 
-    /// … and what else waits for it is told so, instead of being kept until nobody remembers why it was asked.
+    /// Rejects queued requests that an execution that never waits would otherwise starve.
     fn turn_others_away(&mut self) {
         self.without_a_pause += 1;
         if self.without_a_pause < WITHOUT_A_PAUSE_MAX {
@@ -271,12 +266,12 @@ impl<E: Environment> ExecutionActorState<E> {
         }
     }
 
-    /// A document that goes on and on without ever waiting never takes an ask; but a run that has just begun takes a
-    /// cancel, that of its parent too.
+    /// Finds a queued cancel, from a caller or the parent, for a run that has just begun. This is the only input that
+    /// reaches a workflow that never waits.
     fn take_cancel(&mut self, commit: &mut CommitBatch) -> Option<Cancel> {
         let loaded = self.loaded.as_ref().filter(|loaded| loaded.begun)?;
         let Some(at) = self.waiting.iter().position(|envelope| envelope.input.is_cancel()) else {
-            // The message stays where it is, and comes to nothing when it is its turn.
+            // The message stays queued and has no effect when it is handled.
             return self.waiting.iter().find_map(|envelope| match &envelope.input {
                 Input::Request(Request::Messages(batch)) => {
                     batch.messages.iter().find_map(|(_, message)| stop_of(&loaded.run, message))
@@ -298,7 +293,7 @@ impl<E: Environment> ExecutionActorState<E> {
             let late = || drop(myself.cast(Msg::Late));
             let outcome = context.group.propose_in(term, parts, late).await;
             drop(span);
-            // An execution that is gone has nothing to tell any more.
+            // The actor may have stopped.
             let _ = myself.cast(Msg::Committed(outcome));
         });
     }
@@ -315,8 +310,8 @@ impl<E: Environment> ExecutionActorState<E> {
         }
     }
 
-    /// Who asked hears that nobody knows. What follows from the commit is done once it comes through: as long as this
-    /// node leads, nobody else does it.
+    /// Responds with `OUTCOME_UNKNOWN`. The commit's effects still run once it is applied, because no other node
+    /// performs them while this one leads.
     fn tell_late(&mut self) {
         let Some(commit) = &mut self.under_way else { return };
         commit.send_responses(Some(&outcome_unknown(&self.id)));
@@ -327,7 +322,7 @@ impl<E: Environment> ExecutionActorState<E> {
         }
     }
 
-    /// Nobody waits for a commit of which nobody knows when it comes through; what the node itself asks does.
+    /// Rejects queued requests while a commit is overdue. Internal inputs stay queued.
     fn turn_callers_away(&mut self) {
         let waiting = std::mem::take(&mut self.waiting).into_iter();
         let (kept, away): (VecDeque<_>, VecDeque<_>) =
@@ -337,9 +332,9 @@ impl<E: Environment> ExecutionActorState<E> {
         away.into_iter().for_each(|envelope| envelope.reject(not_leader()));
     }
 
-    /// Of what was asked and not decided nothing was done, and who asked hears so, not that nobody knows. A commit
-    /// under way has an outcome as well; what follows from it is the next leader's, who finds it in what is stored.
-    /// Whether that is all.
+    /// Handles a message after leadership was lost. Undecided inputs get `NO_LEADER`, not `OUTCOME_UNKNOWN`. An
+    /// in-flight commit reports its outcome, and the next leader recovers its effects from storage. Returns true once
+    /// the actor can stop.
     fn resign(&mut self, msg: Msg) -> bool {
         self.resigned = true;
         match msg {
@@ -360,7 +355,7 @@ impl<E: Environment> ExecutionActorState<E> {
         self.under_way.is_none()
     }
 
-    /// Forgets what was decided and not committed, and everything that it led to.
+    /// Discards uncommitted decisions and the resulting state.
     fn throw_away(&mut self, commit: CommitBatch, error: &Error) {
         self.started = None;
         self.loaded = None;
@@ -377,7 +372,7 @@ impl<E: Environment> ExecutionActorState<E> {
         self.handled += commit.asks as u64;
     }
 
-    /// What nobody else would ask again: time that is up, hand-overs that are lost.
+    /// Retries inputs that no caller would resend, such as timers and requeues.
     fn ask_again(&self, again: Vec<Input>) {
         if again.is_empty() {
             return;
@@ -386,13 +381,13 @@ impl<E: Environment> ExecutionActorState<E> {
         tokio::spawn(async move {
             tokio::time::sleep(AGAIN).await;
             for input in again {
-                // A shard that no longer leads leaves it to the next leader, who finds it in what is stored.
+                // After a leader change, the next leader recovers the input from storage.
                 let _ = shard.cast(ShardMsg::notify(Arc::clone(&id), input, None));
             }
         });
     }
 
-    /// Nothing waits: tells the shard, which may let it sleep.
+    /// Tells the shard that the queue is empty, so that it may evict this actor.
     fn rest(&mut self, myself: &ActorRef<Msg>) {
         if self.has_unwritten_details() && self.flush == Flush::No {
             self.flush = Flush::Armed;

@@ -1,7 +1,7 @@
-//! Removing what is over: by a caller, or because its retention has passed.
+//! Removes finished runs and executions, on request or when their retention has passed.
 //!
-//! One part, with the position of the history as its precondition: what goes is what was looked at, all of it or
-//! nothing. It is decided by the execution itself, so nothing else happens to it meanwhile.
+//! A removal is one atomic part, conditional on the history position. The execution actor decides it, so no other input
+//! can interleave.
 
 use std::ops::ControlFlow;
 
@@ -22,20 +22,20 @@ use crate::storage::read::attribute_rows;
 use crate::storage::search_index::{self, Place};
 use crate::storage::table;
 
-/// More rows than this in one range are removed as a range: an entry stays small, and ranges that are removed stay few.
+/// Larger ranges use a range delete. This keeps log entries small and range tombstones few.
 const ONE_BY_ONE_MAX: usize = 256;
 
-/// What is removed of an execution.
+/// The scope of a removal.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum Removal {
-    /// All of it, if it is over.
+    /// The whole execution, if it has finished.
     Execution,
-    /// A run that ended at this moment, and all of the execution if it is the last.
+    /// The run that ended at this time, or the whole execution if that is its newest run.
     Run { run: u32, ended_at_ms: u64 },
 }
 
 impl<E: Environment> ExecutionActorState<E> {
-    /// Removes the execution or a run of it; tells whether anything went.
+    /// Removes the execution or one run. Returns true if anything was removed.
     pub(super) fn remove(&mut self, commit: &mut CommitBatch, what: &Removal) -> Result<bool> {
         let Some(loaded) = self.load()? else {
             return if *what == Removal::Execution { Err(not_found(&self.id)) } else { Ok(false) };
@@ -100,7 +100,7 @@ impl<E: Environment> ExecutionActorState<E> {
         Ok(writes)
     }
 
-    /// Reads what attributes the newest run was created with, if that is not known.
+    /// Loads the attribute index keys of the newest run, unless they are cached.
     pub(super) fn know_attributes(&mut self) -> Result<()> {
         let Some(loaded) = self.loaded.as_mut().filter(|loaded| loaded.attributes.is_none()) else { return Ok(()) };
         let row = table::run(&self.id, loaded.number);

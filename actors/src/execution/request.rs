@@ -1,4 +1,4 @@
-//! What an execution is asked, wherever it lives, and what it answers.
+//! Requests to a local or remote execution, and their responses.
 
 use std::sync::Arc;
 
@@ -12,12 +12,10 @@ use super::outbox::Batch;
 use crate::api;
 use crate::error::{Code, Error, Result};
 
-/// Idle slots of a session that a result brings along: what follows from it may be handed over with the same commit.
+/// Free slots reported with a result, so that follow-up tasks can be dispatched in the same commit.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct FreeSlots {
-    /// The session.
     pub(crate) session: String,
-    /// How many.
     pub(crate) slots: u32,
 }
 
@@ -28,7 +26,7 @@ pub(crate) struct Start {
     pub(crate) definition: Arc<Definition>,
 }
 
-/// A signal, and how its execution is started if it is not there.
+/// A signal, with an optional start in case the execution does not exist.
 #[derive(Clone, Debug)]
 pub(crate) struct Signal {
     pub(crate) name: String,
@@ -40,29 +38,29 @@ pub(crate) struct Signal {
 /// A request to one execution, from this node or another.
 #[derive(Clone, Debug)]
 pub(crate) enum Request {
-    /// To begin.
+    /// Starts the execution.
     Start(Box<Start>),
-    /// A success.
+    /// A task has succeeded.
     Complete { token: Token, output: Payload, free: Option<FreeSlots> },
-    /// A failure.
+    /// A task has failed.
     Fail { token: Token, error: TaskError, unknown: bool, free: Option<FreeSlots> },
-    /// A sign of life about a task.
+    /// A task is still running.
     TaskHeartbeat { token: Token, details: Option<Payload> },
-    /// To stop.
+    /// Cancels the execution.
     Cancel { reason: String, force: bool },
-    /// A signal.
+    /// Delivers a signal.
     Signal(Box<Signal>),
-    /// To decide nothing more.
+    /// Suspends decisions.
     Pause,
-    /// To decide again.
+    /// Resumes decisions.
     Resume,
-    /// To go on.
+    /// Retries, resolves or fails steps.
     Redrive { steps: Option<Vec<Key>>, action: RedriveAction, output: Option<Payload> },
-    /// To be gone, if it is over.
+    /// Deletes a finished execution.
     Remove,
     /// Messages of other executions.
     Messages(Box<Batch>),
-    /// A hand-over that did not arrive, or whose worker is gone.
+    /// A dispatched task did not arrive, or its worker was lost.
     TakeBack { token: Token, reason: UncertainReason },
 }
 
@@ -73,7 +71,7 @@ impl Request {
         Ok(Self::Redrive { steps, action: redrive_action(request)?, output: request.output.clone() })
     }
 
-    /// Whether asking it again changes nothing that asking it once did not: then a lost answer is asked for again.
+    /// True if the request can be retried after a lost response.
     pub(crate) fn may_be_repeated(&self) -> bool {
         match self {
             Self::Complete { .. } | Self::Fail { .. } | Self::TaskHeartbeat { .. } => true,
@@ -84,20 +82,16 @@ impl Request {
     }
 }
 
-/// What an execution answers.
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) enum Response {
-    /// It has begun.
     Started(api::Started),
-    /// What became of a result.
+    /// The response to a task result.
     Result(api::ResultAnswer),
-    /// What became of a sign of life.
     Alive(HeartbeatAnswer),
     /// A signal is in the history.
     Signalled(api::Signalled),
-    /// Whether anything went.
+    /// True if anything was removed.
     Removed(bool),
-    /// It is done.
     Done,
 }
 

@@ -1,5 +1,5 @@
-//! Signals from outside (L7). Each that its sender named leaves a row of its own, by which a repetition is known
-//! whatever the runs do, also after the end.
+//! External signals (L7). A signal with a `dedup_id` gets its own row, so duplicates are detected across runs and after
+//! the execution has finished.
 
 use orbit_proto::engine::SignalRecord;
 use orbit_raft::Environment;
@@ -43,7 +43,7 @@ impl<E: Environment> ExecutionActorState<E> {
         Ok(self.taken(&signal, run, seq, created))
     }
 
-    /// Start and signal in one commit: the signal is there before anything is decided.
+    /// Starts and signals in one commit. The signal precedes the first decision.
     fn start_with(&mut self, start: &Start, signal: Signal, commit: &mut CommitBatch) -> Result<Signalled> {
         fits(&start.definition, &signal)?;
         self.context.may_begin()?;
@@ -61,7 +61,7 @@ impl<E: Environment> ExecutionActorState<E> {
         Signalled { execution_id, run, signal, accepted: true, seq, created }
     }
 
-    /// What was answered the first time, if this is a repetition.
+    /// The original response, if this signal is a duplicate.
     fn first_time(&self, signal: &Signal, commit: &CommitBatch) -> Result<Option<Signalled>> {
         let Some(dedup_id) = &signal.dedup_id else { return Ok(None) };
         let key = table::signal(&self.id, &signal.name, dedup_id);
@@ -102,7 +102,7 @@ impl<E: Environment> ExecutionActorState<E> {
     }
 }
 
-/// Whether a workflow that has not begun would take the signal.
+/// Validates a signal for an execution that has not started yet.
 fn fits(definition: &Definition, signal: &Signal) -> Result<()> {
     let refused = match definition.signals.get(&signal.name) {
         None => Refusal::unknown_signal(definition, &signal.name),

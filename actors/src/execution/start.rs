@@ -1,4 +1,4 @@
-//! The first ask of an execution, and its repetitions.
+//! Starts an execution and deduplicates repeated starts.
 
 use orbit_proto::engine;
 use orbit_raft::Environment;
@@ -17,12 +17,11 @@ use crate::error::{Code, Error, Result};
 use crate::failure::of_storage;
 use crate::storage::table;
 
-/// What an execution begins with beside what was asked for.
+/// Start arguments that are not part of the request.
 #[derive(Default)]
 pub(super) struct Origin {
-    /// Signals that are there before anything is decided.
+    /// Signals recorded before the first decision.
     pub(super) carried: Vec<CarriedSignal>,
-    /// Whose child it is.
     pub(super) parent: Option<Parent>,
 }
 
@@ -30,7 +29,7 @@ impl<E: Environment> ExecutionActorState<E> {
     pub(super) fn start(&mut self, start: &Start, commit: &mut CommitBatch) -> Result<Started> {
         match self.load()?.map(|loaded| loaded.number) {
             Some(run) => self.again(start, run, commit),
-            // A child that a parent on another node waits for begins all the same.
+            // Child starts skip this admission check, because a parent on another node waits for them.
             None => self.context.may_begin().and_then(|()| self.begin(start, Origin::default(), commit)),
         }
     }
@@ -54,7 +53,7 @@ impl<E: Environment> ExecutionActorState<E> {
         commit.effects.alive += 1;
         let first = self.loaded.as_ref().filter(|loaded| loaded.number == 1);
         let input = first.and_then(|loaded| loaded.run.state().head.input.clone());
-        // A first run that waits for nothing has gone on as new by now.
+        // A first run that never waits has already continued as new.
         let input = input.or_else(|| filled(&start.definition, &request.input)).unwrap_or_default();
         let record = engine::StartRecord {
             workflow: start.definition.name.clone(),
@@ -67,7 +66,7 @@ impl<E: Environment> ExecutionActorState<E> {
         Ok(Started { execution_id: self.id.to_string(), run: 1, created: true })
     }
 
-    /// The same start again is answered as the first time; another one is a conflict.
+    /// An identical start succeeds again; a different one is a conflict.
     fn again(&mut self, start: &Start, run: u32, _: &CommitBatch) -> Result<Started> {
         let record = match &self.started {
             Some(record) => record.clone(),
@@ -112,7 +111,7 @@ fn filled(definition: &Definition, input: &Payload) -> Option<Payload> {
     }
 }
 
-/// Tells one input from another: over the canonical text, in which members are in order and numbers written one way.
+/// Hashes the canonical JSON of an input, with sorted members and normalized numbers.
 pub(super) fn digest(input: &Payload) -> [u8; 32] {
     Sha256::digest(input.value().to_json()).into()
 }

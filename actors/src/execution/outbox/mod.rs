@@ -1,14 +1,13 @@
-//! What one execution tells another: children, signals, ends (L8). In order, and each exactly once.
+//! Messages between executions: child starts, signals and results (L8). Delivered in order, exactly once.
 //!
 //! ```text
-//!   sender's commit ─▶ outbox row, numbered by the log ─▶ shipper ─▶ receiver's commit: effect and mark ─▶ row removed
-//!                          ▲                                 │
-//!                          └──── not known to have arrived ──┘
+//!   commit ─▶ outbox row, numbered by the log ─▶ outbox sender ─▶ receiver commits effect and watermark ─▶ row deleted
+//!                 ▲                                    │
+//!                 └────────── not acknowledged ────────┘
 //! ```
 //!
-//! Messages of a shard for the executions of one slot go one after the other; a slot waits for its own only. A message
-//! that comes again, because nobody knew that it had arrived, is recognised by its number: the receiver's shard keeps
-//! the last one of each shard and slot.
+//! A shard sends the messages for one slot sequentially; slots are independent. Duplicates are detected by their
+//! number: the receiving shard stores a watermark, the last number received, per source shard and slot.
 
 mod outgoing;
 
@@ -19,15 +18,13 @@ use crate::storage::table::Number;
 
 pub(crate) use outgoing::{NOT_THERE, answer, outgoing};
 
-/// Most messages that go in one.
+/// Maximum messages per batch.
 pub(crate) const MESSAGES_MAX: usize = 64;
 
 /// Messages for one execution, in order.
 #[derive(Clone, Debug)]
 pub(crate) struct Batch {
-    /// Where they come from.
     pub(crate) source: ShardId,
-    /// With their numbers.
     pub(crate) messages: Vec<(Number, Message)>,
     /// The trace that a child started by this batch joins. The receiving node looks it up.
     pub(crate) parent_trace: Option<opentelemetry::TraceId>,

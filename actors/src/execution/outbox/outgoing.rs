@@ -1,4 +1,4 @@
-//! What follows for others from the events of a run.
+//! Derives messages to other executions from the events of a run.
 
 use orbit_proto::engine::message::Body;
 use orbit_proto::engine::{Answer, AnswerError, Message, ParentOf, SendSignal, StartChild, StopChild, answer};
@@ -25,7 +25,7 @@ pub(crate) fn outgoing(run: &Run, events: &[Recorded], was_over: bool) -> Vec<Me
         }
     }
     if run.state().is_over() && !was_over && run.state().head.status != RunStatus::Continued {
-        // Only a force leaves children behind, those of undos and handlers too.
+        // Only a forced cancel leaves children running, including those of compensations and handlers.
         bodies.extend(children(run.state().units.iter()).map(|(key, child)| stop(key, child, true)));
         bodies.extend(end(run));
     }
@@ -57,10 +57,9 @@ fn answer_body(run: u32, step: String, attempt: u32, result: Result<Payload, Tas
     Answer { run, step, attempt, result: Some(result) }
 }
 
-/// Said of an execution that cannot be there.
 pub(crate) const NOT_THERE: &str = "there is no such execution";
 
-/// An attempt of a child or signal, if it is still under way.
+/// The message for a child or signal attempt that is still in flight.
 fn delivery(run: &Run, event: &StepScheduled) -> Option<(String, Body)> {
     let unit = run.state().unit(&event.step).filter(|unit| unit.attempt == event.attempt && unit.is_in_flight())?;
     let head = &run.state().head;
@@ -70,7 +69,7 @@ fn delivery(run: &Run, event: &StepScheduled) -> Option<(String, Body)> {
         Work::Signal(target) => {
             let to = target.execution.clone();
             if !is_id(&to) {
-                // Nobody can be there: the sender answers itself.
+                // The target id is invalid, so the sender answers itself.
                 let result = Err(undeliverable(Code::NotFound.as_str(), &to, NOT_THERE));
                 let body = Body::Answer(answer_body(head.run, step, attempt, result));
                 return Some((run.execution_id().to_owned(), body));
@@ -104,7 +103,7 @@ fn input(unit: &Unit) -> Option<Payload> {
     unit.input.clone()
 }
 
-/// The children under way among these units, in the order in which they were begun.
+/// The in-flight children among these units, in start order.
 fn children<'r>(units: impl Iterator<Item = (&'r Key, &'r Unit)>) -> impl Iterator<Item = (&'r Key, &'r str)> {
     let child = |(key, unit): (&'r Key, &'r Unit)| match &unit.work {
         Some(Work::Child(child)) if unit.is_in_flight() => Some((unit.since, key, child.id.as_str())),
@@ -119,7 +118,7 @@ fn stop(key: &Key, child: &str, force: bool) -> (String, Body) {
     (child.to_owned(), Body::Stop(StopChild { step: key.to_string(), force }))
 }
 
-/// What the parent is told of an end.
+/// The result message for the parent of a finished run.
 fn end(run: &Run) -> Option<(String, Body)> {
     let (parent, result) = end_of_child(run)?;
     let Parent { execution_id, run: number, step, attempt, .. } = parent;
