@@ -1,4 +1,4 @@
-//! What the dispatcher tells a shard.
+//! The dispatcher's handle to a shard actor.
 
 use std::fmt;
 use std::sync::Arc;
@@ -14,11 +14,10 @@ use crate::execution::{Input, Request, ShardMsg};
 use crate::id::shard_of;
 use crate::storage::Ready;
 
-/// The way from the dispatcher to a shard.
 pub(crate) struct Sink<E: Environment> {
     pub(crate) shard: ActorRef<ShardMsg>,
     pub(crate) context: Arc<Context<E>>,
-    /// How many shards there are.
+    /// Total number of shards.
     pub(crate) shards: u16,
 }
 
@@ -31,7 +30,7 @@ impl<E: Environment> fmt::Debug for Sink<E> {
 impl<E: Environment> ShardSink for Sink<E> {
     fn offer(&self, ready: Ready, slot: Slot) {
         let id = Arc::clone(&ready.unit.execution_id);
-        // A shard that is gone has resigned: its slot is free again when it is dropped here.
+        // If the shard actor has stopped, dropping the message frees the slot.
         let _ = self.shard.cast(ShardMsg::notify(id, Input::Offer(Box::new(ready), slot), None));
     }
 

@@ -1,7 +1,7 @@
-//! One shard: an actor that follows the leadership of its group and, while it leads, sends each ask to its execution.
+//! The shard actor: follows the leadership of its group and, while leader, routes each input to its execution.
 //!
-//! Executions are its children. It wakes them when something comes in, lets them sleep when nothing does, and drops
-//! them all when it no longer leads. One that fails is stopped alone: the shard and the others go on.
+//! Execution actors are its children. It spawns them on demand, evicts idle ones, and stops all when leadership ends. A
+//! crash of one affects neither the shard nor the others.
 
 use std::marker::PhantomData;
 use std::sync::Arc;
@@ -29,14 +29,13 @@ mod timer_loop;
 
 pub(crate) use replica::Shard;
 
-/// How often executions that rest are looked at.
+/// Interval between checks for idle executions.
 const SWEEP: Duration = Duration::from_secs(1);
-/// How long a new leader waits for definitions that it may lack.
+/// Time that a new leader waits for missing definitions.
 const CURRENT_WAIT: Duration = Duration::from_millis(300);
-/// How many asks may wait for one execution; beyond, what may be refused is.
+/// Queued inputs per execution, beyond which new work is rejected.
 const WAITING_MAX: u64 = 1_000;
 
-/// The actor.
 #[derive(Debug)]
 pub(crate) struct ShardActor<E>(PhantomData<fn() -> E>);
 
@@ -46,17 +45,15 @@ impl<E> Default for ShardActor<E> {
     }
 }
 
-/// What it begins with.
 #[derive(Debug)]
 pub(crate) struct ShardArgs<E: Environment> {
     pub(crate) context: Arc<Context<E>>,
-    /// Told when it has begun to lead, and when it no longer does.
+    /// True while this node leads the shard.
     pub(crate) leads: watch::Sender<bool>,
     pub(crate) alive_max: usize,
     pub(crate) alive_bytes_max: usize,
 }
 
-/// What it knows.
 #[derive(Debug)]
 pub(crate) struct ShardState<E: Environment> {
     context: Arc<Context<E>>,
@@ -67,7 +64,6 @@ pub(crate) struct ShardState<E: Environment> {
     watcher: JoinHandle<()>,
 }
 
-/// What it knows while it leads.
 #[derive(Debug)]
 struct Leading {
     term: Term,
@@ -151,10 +147,10 @@ impl<E: Environment> Actor for ShardActor<E> {
     }
 }
 
-/// What a new leader hears of other nodes before it decides: definitions that were registered there, and what the
-/// sessions that are connected there hold. A node that does not answer holds nobody up.
+/// Fetches definitions and the in-flight tasks of remote sessions before a new leader decides. Unresponsive nodes do
+/// not block it.
 async fn prepare<E: Environment>(context: &Context<E>) {
-    // A reign before this one may not be over for the dispatcher: it would take for dead what others have handed over since.
+    // The dispatcher may still be in an earlier term, and would treat tasks dispatched by later leaders as dead.
     context.dispatcher.resign(context.shard);
     let current = tokio::time::timeout(CURRENT_WAIT, context.definitions.be_current());
     let (current, ()) = tokio::join!(current, context.remote_sessions.refresh());
@@ -222,7 +218,7 @@ impl<E: Environment> ShardState<E> {
         self.leads.send_replace(true);
     }
 
-    /// Everything that a leader before would have done.
+    /// Recovers the previous leader's pending work.
     fn derive(&self, myself: &ActorRef<ShardMsg>) {
         if let Err(error) = recovery::derive(&self.context, myself) {
             tracing::error!(shard = self.context.shard, %error, "the new leader failed to recover pending work");
@@ -236,7 +232,7 @@ impl<E: Environment> ShardState<E> {
         self.context.dispatcher.resign(self.context.shard);
         self.context.silence.clear();
         self.context.broken.clear();
-        // They are the next leader's: who adds up what the nodes say counts none twice.
+        // The next leader counts them, so a sum over all nodes includes none twice.
         self.context.recount(0);
         self.context.waiters.wake_all();
         self.context.changes.wake_all();

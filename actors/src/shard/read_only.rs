@@ -1,13 +1,13 @@
-//! What becomes of asks while the disks of a quorum of the shard's nodes are nearly used up.
+//! Handling of inputs while the shard is read-only, because a quorum of its disks is nearly full.
 //!
 //! ```text
-//!   removals, signs of life          taken: they free room, or write nothing
-//!   starts, signals, cancels, …      refused: whoever asked can ask again, or make room
-//!   results, messages, time, losses  wait: nobody would ask again, or for nothing else
-//!   offers of slots                  dropped: the dispatcher offers again
+//!   removals, heartbeats                 accepted: they free space or write nothing
+//!   starts, signals, cancels, …          rejected: the caller can retry or free space
+//!   results, messages, timers, requeues  deferred: they would be lost or merely resent
+//!   slot offers                          discarded: the dispatcher offers again
 //! ```
 //!
-//! What waits here was on its way already when the shard became read-only; the rest waits where it comes from.
+//! Only inputs that were already in transit are deferred here. Later ones wait at their source.
 
 use std::sync::Arc;
 
@@ -18,7 +18,6 @@ use crate::context::Context;
 use crate::execution::{Envelope, Input, Request, ShardMsg};
 use crate::failure;
 
-/// What becomes of an ask.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Fate {
     Taken,
@@ -42,7 +41,7 @@ pub(crate) fn fate(input: &Input) -> Fate {
     }
 }
 
-/// Deals with an ask of a shard that is read-only; gives it back if it is taken all the same.
+/// Applies the read-only policy. Returns the input if it is accepted.
 pub(super) fn deal<E: Environment>(
     context: &Arc<Context<E>>,
     shard: &ActorRef<ShardMsg>,
@@ -52,7 +51,7 @@ pub(super) fn deal<E: Environment>(
     match fate(&envelope.input) {
         Fate::Taken => return Some((id, envelope)),
         Fate::Refused => envelope.reject(failure::read_only()),
-        // Its slot is free again, and after a moment the rows of the queue are read anew.
+        // This frees the slot, and the queue is reread shortly.
         Fate::Dropped => {}
         Fate::Waits => {
             let (context, shard) = (Arc::clone(context), shard.clone());
@@ -60,7 +59,7 @@ pub(super) fn deal<E: Environment>(
                 let mut leadership = context.group.leadership();
                 tokio::select! {
                     () = context.until_writable() => {}
-                    // The shard says so to whoever asked.
+                    // The shard actor then responds with `NO_LEADER`.
                     _ = leadership.wait_for(|now| !matches!(now, Leadership::Leader { .. })) => {}
                 }
                 let _ = shard.cast(ShardMsg::Deliver { id, envelope });

@@ -1,4 +1,4 @@
-//! What a new leader reads from the tables of its shard: whatever must happen stands there.
+//! Recovery after an election. All pending work is in the shard's tables.
 
 use std::ops::ControlFlow;
 use std::sync::Arc;
@@ -23,11 +23,11 @@ use crate::failure::of_storage;
 use crate::storage::rows::RunRows;
 use crate::storage::{Ready, search_index, table};
 
-/// How many tasks of one queue are read at a time.
+/// Tasks read from one queue at a time.
 const WINDOW: usize = 1_000;
 
-/// Hands everything to whoever does it: hand-overs in flight and queues to the dispatcher, time to the timers, batches that
-/// were cut to their executions. Once per term.
+/// Restores in-flight tasks and queues to the dispatcher, restarts the timers, and resumes split decisions. Runs once
+/// per term.
 pub(crate) fn derive<E: Environment>(context: &Arc<Context<E>>, shard: &ActorRef<ShardMsg>) -> Result<()> {
     let sink = Sink { shard: shard.clone(), context: Arc::clone(context), shards: context.shards };
     context.dispatcher.lead(context.shard, Arc::new(sink));
@@ -53,7 +53,7 @@ fn adopt<E: Environment>(context: &Context<E>) -> Result<()> {
             context.silence.watch(&token, limit_ms, now_ms);
         }
         let stop = should_stop(context, &token, &row.unit).unwrap_or_else(|error| {
-            // One that cannot be read must not keep the shard from the others.
+            // One unreadable execution must not block recovery of the others.
             tracing::error!(execution = token.execution_id, %error, "an execution cannot be read");
             false
         });
@@ -63,7 +63,7 @@ fn adopt<E: Environment>(context: &Context<E>) -> Result<()> {
     Ok(())
 }
 
-/// Whether something around the unit closes.
+/// True if a step that encloses the unit is closing.
 fn should_stop<E: Environment>(context: &Context<E>, token: &Token, unit: &str) -> Result<bool> {
     let rows = RunRows::shared(context.group.clone(), Arc::from(&*token.execution_id), token.run);
     let state = Execution::asleep(&rows).map_err(of_storage)?;
@@ -91,13 +91,13 @@ fn proceed<E: Environment>(context: &Context<E>, shard: &ActorRef<ShardMsg>) -> 
     let range: KeyRange = table::all_unfinished();
     let rows = context.group.read(|reader| reader.range(&range, usize::MAX)).map_err(of_storage)?;
     for id in rows.iter().filter_map(|(key, _)| table::unfinished_id(key)) {
-        // A shard that is gone is told nothing.
+        // The shard actor may have stopped.
         let _ = shard.cast(ShardMsg::notify(Arc::from(id), Input::Proceed, None));
     }
     Ok(())
 }
 
-/// Executions that are not over. Those of an older release whose rows are still being made are counted from the list.
+/// Counts unfinished executions. Uses the list while the search index of an older release is being backfilled.
 fn count<E: Environment>(context: &Context<E>) -> Result<()> {
     let alive = context.group.read(|reader| {
         if reader.get(&search_index::complete()).map_err(of_storage)?.is_none() {

@@ -17,9 +17,9 @@ use crate::settings::Settings;
 #[derive(Debug)]
 pub(crate) struct Shard<E: Environment> {
     pub(crate) context: Arc<Context<E>>,
-    /// Where its asks go; another one after it failed and was started again.
+    /// Replaced when the actor restarts after a crash.
     pub(crate) actor: watch::Sender<Option<ActorRef<ShardMsg>>>,
-    /// Whether this node leads it.
+    /// True while this node leads the shard.
     pub(crate) leads: watch::Sender<bool>,
     pub(crate) alive_max: usize,
     pub(crate) alive_bytes_max: usize,

@@ -1,9 +1,9 @@
-//! The executions of a shard that are awake.
+//! The executions of a shard that are in memory.
 //!
 //! ```text
-//!   busy ──nothing waits──▶ resting, oldest first ──too many, too big, or for too long──▶ asleep: rows on disk only
-//!     ▲                         │
-//!     └──────an ask─────────────┘
+//!   busy ──queue empty──▶ idle, oldest first ──too many, too big or idle too long──▶ evicted: on disk only
+//!     ▲                     │
+//!     └────────input────────┘
 //! ```
 
 use std::collections::{BTreeMap, HashMap};
@@ -13,7 +13,7 @@ use ractor::{ActorId, ActorRef};
 
 use crate::execution::{Eviction, Msg};
 
-/// Sweeps that an execution rests through before it goes to sleep.
+/// Sweeps before an idle execution is evicted.
 const SWEEPS: u64 = 5;
 
 #[derive(Debug)]
@@ -22,16 +22,15 @@ struct Awake {
     sent: u64,
     handled: u64,
     bytes: usize,
-    /// Its place among those that rest.
+    /// Key in `Residents::idle`, while idle.
     resting: Option<u64>,
 }
 
-/// The executions that are awake.
 #[derive(Debug, Default)]
 pub(crate) struct Alive {
     awake: HashMap<Arc<str>, Awake>,
     ids: HashMap<ActorId, Arc<str>>,
-    /// Those that rest, by when they began to, and in which sweep.
+    /// Idle executions, oldest first, with the sweep in which they became idle.
     resting: BTreeMap<u64, (u64, Arc<str>)>,
     bytes: usize,
     next: u64,
@@ -52,7 +51,7 @@ impl Alive {
         self.awake.insert(id, Awake { actor, sent: 0, handled: 0, bytes: 0, resting: None });
     }
 
-    /// How many asks an execution has not done yet.
+    /// The number of unhandled inputs of an execution.
     pub(crate) fn waiting(&self, id: &str) -> u64 {
         self.awake.get(id).map_or(0, |awake| awake.sent - awake.handled)
     }
@@ -63,8 +62,8 @@ impl Alive {
         if let Some(place) = awake.resting.take() {
             self.resting.remove(&place);
         }
-        // It is a child of this shard and is removed here before it stops, unless it has failed: then its reply is
-        // dropped, and the caller learns that the outcome is unknown.
+        // An actor is removed here before it stops, unless it crashed. Then the reply is dropped, and the caller gets
+        // `OUTCOME_UNKNOWN`.
         let _ = awake.actor.cast(msg);
     }
 
@@ -87,7 +86,7 @@ impl Alive {
         }
     }
 
-    /// Lets the oldest that rest sleep until there are few enough.
+    /// Evicts the oldest idle executions until the limits are met.
     pub(crate) fn shrink(&mut self, count_max: usize, bytes_max: usize) {
         while self.awake.len() > count_max || self.bytes > bytes_max {
             let Some((_, (_, id))) = self.resting.first_key_value() else { return };
@@ -96,7 +95,7 @@ impl Alive {
         }
     }
 
-    /// Lets those sleep that have rested for long.
+    /// Evicts executions that have been idle for too long.
     pub(crate) fn sweep(&mut self) {
         self.sweeps += 1;
         while let Some((_, (since, id))) = self.resting.first_key_value() {
@@ -131,10 +130,10 @@ impl Alive {
         Some(id)
     }
 
-    /// Another node leads from now on: all come to their end.
+    /// Tells all executions to stop after leadership was lost.
     pub(crate) fn resign(&mut self) {
         for awake in std::mem::take(self).awake.into_values() {
-            // One that has ended has nothing to tell.
+            // The actor may have stopped.
             let _ = awake.actor.cast(Msg::Resign);
         }
     }

@@ -1,4 +1,4 @@
-//! The root of a node's actors: it starts the shards, and starts one again that failed.
+//! The root actor of a node. It starts the shard actors and restarts those that crash.
 
 use std::collections::HashMap;
 use std::marker::PhantomData;
@@ -10,7 +10,6 @@ use ractor::{Actor, ActorId, ActorProcessingErr, ActorRef, SupervisionEvent};
 use super::{Shard, ShardActor, ShardArgs};
 use crate::id::ShardId;
 
-/// The actor.
 #[derive(Debug)]
 pub(crate) struct Supervisor<E>(PhantomData<fn() -> E>);
 
@@ -20,7 +19,6 @@ impl<E> Default for Supervisor<E> {
     }
 }
 
-/// What the supervisor knows.
 #[derive(Debug)]
 pub(crate) struct Supervised<E: Environment> {
     shards: Vec<Arc<Shard<E>>>,

@@ -9,14 +9,14 @@ use ractor::ActorRef;
 use crate::context::Context;
 use crate::execution::{Input, ShardMsg};
 
-/// The longest sleep, after which the time of the log is looked at again whatever happens.
+/// The log clock is checked at least this often.
 const LONGEST: Duration = Duration::from_secs(60);
 
-/// Tells the shard of everything that is due, until it is stopped.
+/// Sends due timers to the shard actor until aborted.
 pub(crate) async fn run<E: Environment>(context: Arc<Context<E>>, shard: ActorRef<ShardMsg>) {
     let timers = &context.timers;
     loop {
-        // What is due stays due.
+        // Due timers fire once the shard is writable.
         context.until_writable().await;
         let now_ms = context.group.now_ms();
         let places = timers.places.available_permits();
@@ -36,13 +36,13 @@ pub(crate) async fn run<E: Environment>(context: Arc<Context<E>>, shard: ActorRe
         let next_ms = timers.next_ms().into_iter().chain(context.silence.next_ms()).min();
         let sleep = next_ms.map_or(LONGEST, |next| Duration::from_millis(next.saturating_sub(context.group.now_ms())));
         if sleep.is_zero() {
-            // Due and no place for it: waits until something that is under way has come through.
+            // Timers are due but no permit is free: wait for one.
             if timers.places.available_permits() == 0 && timers.places.acquire().await.is_err() {
                 return;
             }
             continue;
         }
-        // Whichever comes first; a change that came in meanwhile is remembered.
+        // A notification sent before this wait is not lost.
         let _ = tokio::time::timeout(sleep.min(LONGEST), timers.changed.notified()).await;
     }
 }
