@@ -1,12 +1,12 @@
-//! Executions that met an internal error. Each is stopped alone; the next leader tries again.
+//! Executions stopped by an internal error. Others are unaffected, and the next leader retries them.
 
 use std::collections::HashMap;
 use std::sync::{Arc, Mutex, PoisonError};
 
-/// How many are remembered. One that is not is tried again with the next ask.
+/// Maximum entries. An execution that is not recorded is retried on its next input.
 const MAX: usize = 1_000;
 
-/// Which executions of a shard are not decided any more, and why.
+/// The crashed executions of a shard, with their errors.
 #[derive(Debug, Default)]
 pub(crate) struct Broken(Mutex<HashMap<Arc<str>, String>>);
 
@@ -15,7 +15,6 @@ impl Broken {
         act(&mut self.0.lock().unwrap_or_else(PoisonError::into_inner))
     }
 
-    /// Remembers one.
     pub(crate) fn insert(&self, id: Arc<str>, why: String) {
         self.with(|broken| {
             if broken.len() < MAX {
@@ -24,7 +23,7 @@ impl Broken {
         });
     }
 
-    /// Why an execution is not decided any more, for people.
+    /// The user-facing error message of a crashed execution.
     pub(crate) fn message(&self, id: &str) -> Option<String> {
         self.with(|broken| broken.get(id).cloned()).map(|why| {
             format!(
@@ -34,12 +33,11 @@ impl Broken {
         })
     }
 
-    /// How many there are.
     pub(crate) fn len(&self) -> usize {
         self.with(|broken| broken.len())
     }
 
-    /// Forgets all: this node no longer decides.
+    /// Called when leadership ends.
     pub(crate) fn clear(&self) {
         self.with(HashMap::clear);
     }

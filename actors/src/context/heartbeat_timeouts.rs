@@ -1,13 +1,12 @@
-//! Tasks whose workers must show signs of life.
+//! Heartbeat timeouts of in-flight tasks.
 //!
-//! Known to the leader alone: after a change of leaders each such task gets its whole time anew.
+//! They exist only in the leader's memory, so each restarts in full after a leader change.
 
 use std::collections::{BTreeSet, HashMap};
 use std::sync::{Mutex, PoisonError};
 
 use workflow::command::Token;
 
-/// Hand-overs that are watched for silence.
 #[derive(Debug, Default)]
 pub(crate) struct Silence(Mutex<Watched>);
 
@@ -36,12 +35,12 @@ impl Silence {
         act(&mut self.0.lock().unwrap_or_else(PoisonError::into_inner))
     }
 
-    /// Watches a hand-over from now on.
+    /// Starts the timeout of a dispatch.
     pub(crate) fn watch(&self, token: &Token, limit_ms: u64, now_ms: u64) {
         self.with(|watched| watched.set(token, limit_ms, now_ms));
     }
 
-    /// A sign of life.
+    /// Restarts the timeout after a heartbeat.
     pub(crate) fn heard(&self, token: &Token, now_ms: u64) {
         self.with(|watched| {
             if let Some((limit_ms, token)) = watched.remove(&token.to_string()) {
@@ -50,17 +49,15 @@ impl Silence {
         });
     }
 
-    /// Watches it no longer.
     pub(crate) fn forget(&self, token: &Token) {
         self.with(|watched| watched.remove(&token.to_string()));
     }
 
-    /// Forgets everything.
     pub(crate) fn clear(&self) {
         self.with(|watched| *watched = Watched::default());
     }
 
-    /// Takes those out that have been silent for too long.
+    /// Removes and returns the tasks that have timed out.
     pub(crate) fn take_due(&self, now_ms: u64) -> Vec<Token> {
         self.with(|watched| {
             let mut due = Vec::new();
@@ -71,7 +68,7 @@ impl Silence {
         })
     }
 
-    /// When the next one will have been silent for too long.
+    /// The earliest deadline.
     pub(crate) fn next_ms(&self) -> Option<u64> {
         self.with(|watched| watched.by_time.first().map(|(at_ms, _)| *at_ms))
     }

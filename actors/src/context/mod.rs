@@ -53,9 +53,8 @@ pub(crate) struct Services<E: Environment> {
 
 /// State that a shard shares with its executions.
 pub(crate) struct Context<E: Environment> {
-    /// Its number.
     pub(crate) shard: ShardId,
-    /// How many shards there are.
+    /// Total number of shards.
     pub(crate) shards: u16,
     pub(crate) group: Group<E>,
     pub(crate) dispatcher: Dispatcher,
@@ -63,26 +62,25 @@ pub(crate) struct Context<E: Environment> {
     pub(crate) remote_sessions: Arc<dyn RemoteSessions>,
     pub(crate) timers: Timers,
     pub(crate) silence: Silence,
-    /// Who waits for an end.
+    /// Callers waiting for an execution to finish.
     pub(crate) waiters: Waiters,
-    /// Who waits for any change.
+    /// Callers waiting for any change.
     pub(crate) changes: Waiters,
     pub(crate) broken: Broken,
-    /// Something waits in the outbox.
     pub(crate) outbox: Waiting,
-    /// There is another batch.
+    /// Notified when a batch operation is created.
     pub(crate) batches: Notify,
     pub(crate) dice: RandomSource,
     pub(crate) telemetry: Arc<Telemetry>,
     pub(crate) trace_progress: ExportProgress,
-    /// Longest output of a worker, bytes.
+    /// Maximum size of a task output.
     pub(crate) output_bytes_max: usize,
-    /// How long what is over is kept where the document does not say, ms.
+    /// Retention for workflows that set none.
     pub(crate) retention_ms: u64,
-    /// Places for commands that wait.
+    /// Limits queued requests.
     pub(crate) places: Arc<Semaphore>,
     conditions: ClusterHealth,
-    /// The disks of a quorum of its nodes are nearly used up.
+    /// A quorum of the shard's disks is nearly full.
     read_only: watch::Sender<bool>,
     alive: AtomicI64,
     removed: AtomicU64,
@@ -134,23 +132,22 @@ impl<E: Environment> Context<E> {
         }
     }
 
-    /// Whether it takes deletions only.
+    /// True if the shard accepts only deletions.
     pub(crate) fn is_read_only(&self) -> bool {
         *self.read_only.borrow()
     }
 
-    /// Returns whether that is news.
+    /// Returns true if the value changed.
     pub(crate) fn set_read_only(&self, read_only: bool) -> bool {
         self.read_only.send_if_modified(|known| std::mem::replace(known, read_only) != read_only)
     }
 
-    /// Returns once it takes writes.
     pub(crate) async fn until_writable(&self) {
-        // Its sender lives as long as this.
+        // The sender lives as long as `self`.
         let _ = self.read_only.subscribe().wait_for(|read_only| !read_only).await;
     }
 
-    /// Whether an execution may begin here; refused otherwise, before anything is done.
+    /// Rejects a start, before any change, if this node's disk is full.
     pub(crate) fn may_begin(&self) -> Result<()> {
         match self.conditions.beginning(|| self.group.status().voters, Instant::now()) {
             Beginning::Here => Ok(()),
@@ -159,7 +156,7 @@ impl<E: Environment> Context<E> {
         }
     }
 
-    /// Executions begun less executions ended.
+    /// Adjusts the number of unfinished executions.
     pub(crate) fn count(&self, more: i64) {
         if more != 0 {
             self.alive.fetch_add(more, Ordering::Relaxed);
@@ -171,27 +168,25 @@ impl<E: Environment> Context<E> {
         self.removed.fetch_add(1, Ordering::Relaxed);
     }
 
-    /// Runs that were removed since the node began.
+    /// Runs removed by retention since the node started.
     pub(crate) fn removed(&self) -> u64 {
         self.removed.load(Ordering::Relaxed)
     }
 
-    /// A history has come to a fifth of its limit.
+    /// Counts a history that reached a fifth of its limit.
     pub(crate) fn count_long(&self) {
         self.long.fetch_add(1, Ordering::Relaxed);
     }
 
-    /// Histories that came to a fifth of their limit since the node began.
+    /// Histories that reached a fifth of their limit since the node started.
     pub(crate) fn long(&self) -> u64 {
         self.long.load(Ordering::Relaxed)
     }
 
-    /// Counts anew.
     pub(crate) fn recount(&self, alive: u64) {
         self.alive.store(i64::try_from(alive).unwrap_or(i64::MAX), Ordering::Relaxed);
     }
 
-    /// So many executions are in memory now.
     pub(crate) fn set_awake(&self, awake: usize) {
         self.awake.store(awake as u64, Ordering::Relaxed);
     }
@@ -201,7 +196,7 @@ impl<E: Environment> Context<E> {
         self.awake.load(Ordering::Relaxed)
     }
 
-    /// Executions that are not over, if this node leads.
+    /// Unfinished executions, if this node leads.
     pub(crate) fn alive(&self) -> u64 {
         u64::try_from(self.alive.load(Ordering::Relaxed)).unwrap_or(0)
     }

@@ -1,7 +1,7 @@
-//! What is due: rows ordered by time, read a little at a time.
+//! Timers: rows ordered by due time, read in chunks.
 //!
-//! Only the next moment is kept in memory; ten million timers that sleep cost disk. A cursor goes over the rows as time
-//! goes by, so that each is taken once. What is armed behind the cursor is due already, or nearly, and is kept by hand.
+//! Only the next due time is in memory, so pending timers cost only disk. A cursor advances over the rows, so each
+//! fires once. Timers armed behind the cursor are due or nearly due, and are kept in memory.
 
 use std::collections::BTreeSet;
 use std::sync::{Arc, Mutex, PoisonError};
@@ -11,7 +11,7 @@ use tokio::sync::{Notify, Semaphore};
 
 use crate::storage::table::{self, Timer};
 
-/// How many rows are read at a time, and how many due timers may be under way.
+/// Maximum rows per read, and maximum fired timers that are not handled yet.
 const AT_ONCE: usize = 512;
 
 /// The timers of a shard.
@@ -30,7 +30,7 @@ impl Default for Timers {
 
 #[derive(Debug, Default)]
 struct Armed {
-    /// All rows below this key are taken; `None`: none is.
+    /// All rows below this key have fired. `None` before the first.
     cursor: Option<Vec<u8>>,
     /// Armed behind the cursor. Bounded by what commits arm within a moment.
     behind: BTreeSet<Timer>,
@@ -62,18 +62,18 @@ impl Timers {
         }
     }
 
-    /// Begins anew: everything that is due by what is stored is taken again.
+    /// Resets the cursor, so that all stored due timers fire again.
     pub(crate) fn restart(&self) {
         self.with(|armed| *armed = Armed { next_ms: Some(0), ..Armed::default() });
         self.changed.notify_one();
     }
 
-    /// Something else is watched from now on.
+    /// Wakes the timer loop to recompute its next deadline.
     pub(crate) fn look_again(&self) {
         self.changed.notify_one();
     }
 
-    /// Timers that are due now, at most so many.
+    /// Takes up to `limit` due timers.
     pub(crate) fn take_due<E: Environment>(&self, group: &Group<E>, now_ms: u64, limit: usize) -> Vec<Timer> {
         let cursor = self.with(|armed| armed.next_ms.filter(|next| *next <= now_ms).map(|_| armed.cursor.clone()));
         let mut due = Vec::new();
@@ -99,8 +99,8 @@ impl Timers {
         if let Some(cursor) = cursor {
             range.from = cursor;
         }
-        // One row more than is due says when to look again. Whatever is armed meanwhile lies behind the new cursor or
-        // brings the next moment forward.
+        // One extra row gives the next due time. A timer armed concurrently is either behind the new cursor or lowers
+        // `next_ms`.
         let rows = self.with(|armed| {
             let rows = group.read(|reader| reader.range(&range, limit + 1)).unwrap_or_else(|error| {
                 tracing::error!(%error, "timers cannot be read");

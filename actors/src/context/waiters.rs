@@ -7,11 +7,11 @@ use tokio::sync::oneshot;
 
 type Waiting = HashMap<Arc<str>, Vec<(u64, oneshot::Sender<()>)>>;
 
-/// Who waits for which execution. Bounded by the calls that are open.
+/// Waiters by execution. Bounded by the number of open calls.
 #[derive(Debug, Default)]
 pub(crate) struct Waiters(Mutex<(u64, Waiting)>);
 
-/// One who waits; dropping it stops waiting.
+/// A registered waiter. Dropping it unregisters it.
 #[derive(Debug)]
 pub(crate) struct Waiter<'a> {
     of: &'a Waiters,
@@ -25,7 +25,7 @@ impl Waiters {
         act(&mut self.0.lock().unwrap_or_else(PoisonError::into_inner))
     }
 
-    /// Begins to wait; the state is to be looked at after this.
+    /// Registers a waiter. Read the state afterwards, so that no change is missed.
     pub(crate) fn wait(&self, id: &Arc<str>) -> Waiter<'_> {
         let (wake, woken) = oneshot::channel();
         let number = self.with(|(next, waiting)| {
@@ -36,15 +36,15 @@ impl Waiters {
         Waiter { of: self, id: Arc::clone(id), number, woken }
     }
 
-    /// Wakes all who wait for an execution.
+    /// Wakes all waiters of an execution.
     pub(crate) fn wake(&self, id: &str) {
         for (_, wake) in self.with(|(_, waiting)| waiting.remove(id)).unwrap_or_default() {
-            // Who no longer waits does not need to know.
+            // The waiter may have been dropped.
             let _ = wake.send(());
         }
     }
 
-    /// Wakes everybody: this node no longer knows.
+    /// Wakes all waiters when leadership ends.
     pub(crate) fn wake_all(&self) {
         let all = self.with(|(_, waiting)| std::mem::take(waiting));
         for (_, wake) in all.into_values().flatten() {
@@ -54,9 +54,8 @@ impl Waiters {
 }
 
 impl Waiter<'_> {
-    /// Waits until it is woken.
     pub(crate) async fn woken(&mut self) {
-        // Whoever drops the other end has woken as well.
+        // A dropped sender also counts as a wake-up.
         let _ = (&mut self.woken).await;
     }
 }
