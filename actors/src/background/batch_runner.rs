@@ -1,11 +1,10 @@
-//! Carries out batches, on the node that leads the shard of the batch.
+//! Runs batch operations on the leader of the batch's shard.
 //!
 //! ```text
-//!   find some ──▶ write down whom ──▶ act on each ──▶ write down how it went, and whom next ──▶ …
+//!   find a chunk ──▶ store its ids ──▶ apply the action ──▶ store the results and the next ids ──▶ …
 //! ```
 //!
-//! What is written down before it is acted on is acted on again after a restart: each action is one that may be
-//! repeated, so every execution that was found is counted once.
+//! After a restart the stored chunk is applied again. Actions are safe to repeat, so each execution is counted once.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -27,20 +26,20 @@ use crate::routing::Router;
 use crate::shard::Shard;
 use crate::storage::{batch, table};
 
-/// So many executions are written down at a time.
+/// Executions per chunk.
 const AT_ONCE: usize = 50;
-/// So many of them are acted on side by side.
+/// Per batch.
 const SIDE_BY_SIDE: usize = 8;
-/// So many batches of one shard are carried out side by side.
+/// Per shard.
 const BATCHES_AT_ONCE: usize = 8;
 /// Errors that are kept; the rest is only counted.
 const ERRORS_MAX: usize = 100;
-/// What could not be asked is asked again after this, then after twice as long, …
+/// Doubles after each failed attempt.
 const AGAIN: Duration = Duration::from_millis(200);
-/// … so often.
+/// Maximum attempts per action.
 const TRIES: u32 = 6;
 
-/// Carries out the batches of a shard while this node leads it, for ever; dropped with the node.
+/// Runs until the engine aborts it.
 pub(super) async fn run<E: Environment>(router: Arc<Router<E>>, shard: Arc<Shard<E>>, rate: u32) {
     shard.while_leader(|| carry_out(&router, &shard, rate)).await;
 }
@@ -90,9 +89,9 @@ fn open<E: Environment>(shard: &Shard<E>) -> Result<Vec<String>> {
     Ok(open.into_iter().map(|(_, id)| id).collect())
 }
 
-/// Carries out a batch until it is done or stopped.
+/// Runs a batch until it is done or stopped.
 async fn to_its_end<E: Environment>(router: &Arc<Router<E>>, shard: &Shard<E>, rate: u32, id: &str) -> Result<()> {
-    // Whom a node before was at work on.
+    // A previous leader may have applied part of the first chunk.
     let mut again = true;
     loop {
         let (stored, mut record) = batch::read(&shard.context.group, id)?;
@@ -109,7 +108,7 @@ async fn to_its_end<E: Environment>(router: &Arc<Router<E>>, shard: &Shard<E>, r
         record.failed += errors.len() as u64;
         record.errors.extend(errors);
         record.errors.truncate(ERRORS_MAX);
-        // Nobody else is slowed down by it: so many a second.
+        // The rate limit protects other traffic.
         let pause = Duration::from_secs(1) * record.under_way.len() as u32 / rate.max(1);
         let worked = !record.under_way.is_empty();
         record.under_way.clear();
@@ -118,7 +117,7 @@ async fn to_its_end<E: Environment>(router: &Arc<Router<E>>, shard: &Shard<E>, r
         } else {
             find(router, &mut record).await?;
         }
-        // Unless it was stopped meanwhile: then what was done is counted all the same.
+        // The write fails if the batch was stopped meanwhile. Completed actions still count.
         if !router.shard(id).write_batch(id, Some(stored), &record).await? {
             return stopped(router, shard, id, record).await;
         }
@@ -129,7 +128,7 @@ async fn to_its_end<E: Environment>(router: &Arc<Router<E>>, shard: &Shard<E>, r
     }
 }
 
-/// It was stopped while it was at work.
+/// Stores the counts of a batch that was stopped during a chunk.
 async fn stopped<E: Environment>(
     router: &Arc<Router<E>>,
     shard: &Shard<E>,
@@ -142,7 +141,7 @@ async fn stopped<E: Environment>(
     router.shard(id).write_batch(id, Some(stored), &record).await.map(drop)
 }
 
-/// Finds the next executions, and where to go on.
+/// Finds the next executions and advances the cursor.
 async fn find<E: Environment>(router: &Arc<Router<E>>, record: &mut BatchRecord) -> Result<()> {
     while record.under_way.is_empty() && !record.found_all {
         let page = router.list(&batch::filter(record, AT_ONCE), None).await?;
@@ -153,7 +152,7 @@ async fn find<E: Environment>(router: &Arc<Router<E>>, record: &mut BatchRecord)
     Ok(())
 }
 
-/// Acts on those that are written down; returns how often it was done, and what could not be done.
+/// Applies the action to the stored chunk. Returns the number of successes, and the errors.
 async fn act<E: Environment>(
     router: &Arc<Router<E>>,
     batch: &str,
@@ -186,12 +185,12 @@ async fn act<E: Environment>(
     (done, errors)
 }
 
-/// Whether an error says that the action was done before a restart.
+/// True if the error means that the action was applied before a restart.
 fn is_done_before(action: &Action, code: Code) -> bool {
     matches!((action, code), (Action::Redrive(_), Code::NotRedrivable) | (Action::Delete(_), Code::NotFound))
 }
 
-/// Asks until there is an answer that stands.
+/// Retries transient errors with backoff.
 async fn persistently<E: Environment>(router: &Arc<Router<E>>, batch: &str, action: &Action, id: &str) -> Result<()> {
     let (shard, request) = (router.shard(id), request(batch, action)?);
     let mut pause = AGAIN;

@@ -1,4 +1,4 @@
-//! Ships the outbox of a shard, while this node leads it: slot by slot in order, all slots at the same time.
+//! Sends the outbox of a shard while this node leads it: in order within a slot, concurrently across slots.
 
 use std::collections::HashSet;
 use std::ops::ControlFlow;
@@ -18,14 +18,13 @@ use crate::routing::Router;
 use crate::shard::Shard;
 use crate::storage::table::{self, Number};
 
-/// … or about this many bytes.
+/// Approximate maximum bytes per batch.
 const BYTES_MAX: usize = 1 << 20;
-/// What did not arrive is sent again after this.
 const AGAIN: Duration = Duration::from_millis(200);
-/// What applying does not look at: it tells a reader of a log whose part it is.
+/// Labels the part for readers of the log. The state machine ignores it.
 const PART_ARRIVED: u32 = 4;
 
-/// Ships for ever; dropped with the node.
+/// Runs until the engine aborts it.
 pub(super) async fn run<E: Environment>(router: Arc<Router<E>>, source: Arc<Shard<E>>) {
     let sender = OutboxSender { source, router };
     sender.source.while_leader(|| sender.ship()).await;
@@ -36,7 +35,7 @@ struct OutboxSender<E: Environment> {
     router: Arc<Router<E>>,
 }
 
-/// Messages under way: for one execution, as they lie in the outbox.
+/// Consecutive outbox messages for one execution.
 struct OutboxBatch {
     slot: u16,
     to: Arc<str>,
@@ -54,7 +53,7 @@ impl<E: Environment> OutboxSender<E> {
         }
         let (mut under_way, mut busy) = (FuturesUnordered::new(), HashSet::new());
         loop {
-            // A slot that is busy is looked at again when it no longer is.
+            // A busy slot is checked again when its delivery ends.
             for slot in outbox.take().into_iter().filter(|slot| !busy.contains(slot)).collect::<Vec<_>>() {
                 match self.parcel(slot) {
                     Ok(None) => {}
@@ -77,7 +76,7 @@ impl<E: Environment> OutboxSender<E> {
         }
     }
 
-    /// Slots for which something waits, found by leaping from one to the next.
+    /// The slots that have messages. Reads one row per slot.
     fn slots(&self) -> Result<Vec<u16>> {
         let (mut slots, mut range) = (Vec::new(), table::outbox());
         loop {
@@ -92,7 +91,7 @@ impl<E: Environment> OutboxSender<E> {
         }
     }
 
-    /// The first messages of a slot, as far as they are for one execution.
+    /// The leading messages of a slot that have the same receiver.
     fn parcel(&self, slot: u16) -> Result<Option<OutboxBatch>> {
         let (mut rows, mut bytes) = (Vec::new(), 0);
         let scanned = self.source.context.group.read(|reader| {
@@ -134,7 +133,7 @@ impl<E: Environment> OutboxSender<E> {
             Ok(()) => {
                 let writes = keys.into_iter().map(remove).collect();
                 let part = Part { kind: PART_ARRIVED, writes, ..Part::default() };
-                // What is sent once more is recognised.
+                // If this fails, the receiver deduplicates the resent messages.
                 self.source.context.group.propose(vec![part]).await.map(drop).map_err(|error| error.to_string())
             }
             Err(error) => Err(error.to_string()),

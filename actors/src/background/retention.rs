@@ -1,7 +1,6 @@
-//! What a leader does for its shard in quiet moments: it removes what has been kept long enough, and makes the rows of
-//! lists for executions of a release that had none.
+//! Deletes expired data on the shard leader, and backfills the indexes of executions from releases that had none.
 //!
-//! A little at a time, with pauses: nobody waits for it, and everybody else does not wait because of it.
+//! It works in small chunks with pauses, so that requests are not delayed.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -25,23 +24,22 @@ use crate::storage::read::{self, attribute_rows};
 use crate::storage::search_index::{self, Place};
 use crate::storage::table;
 
-/// So many things are removed at a time.
+/// Expiry hints handled at a time.
 const AT_ONCE: usize = 64;
-/// The pause between two such times.
+/// Pause between chunks.
 const PAUSE: Duration = Duration::from_millis(100);
-/// How often a shard on which nothing is due is looked at.
+/// Poll interval while nothing is due.
 const IDLE: Duration = Duration::from_secs(1);
-/// How often everything that is due is looked at from the beginning.
+/// Interval between scans from the start of the expiry index.
 const ALL_AGAIN: Duration = Duration::from_secs(600);
-/// A row may be committed so much later than the moment that it was decided at, ms; a later one waits until all is
-/// looked at again.
+/// Allowed delay between deciding and committing a row. A later row waits for the next full scan.
 const LATE_MS: u64 = 5_000;
-/// So many executions get their rows at a time.
+/// Executions indexed at a time.
 const INDEXED_AT_ONCE: usize = 100;
-/// What applying does not look at: it tells a reader of a log whose part it is.
+/// Labels the part for readers of the log. The state machine ignores it.
 const PART_KEEPING: u32 = 5;
 
-/// Keeps a shard in order while this node leads it, for ever; dropped with the node.
+/// Runs until the engine aborts it.
 pub(super) async fn run<E: Environment>(shard: Arc<Shard<E>>) {
     shard.while_leader(|| keep(&shard)).await;
 }
@@ -51,8 +49,8 @@ async fn keep<E: Environment>(shard: &Arc<Shard<E>>) {
         tracing::warn!(shard = shard.context.shard, %error, "failed to build the list indexes; retrying");
         tokio::time::sleep(IDLE).await;
     }
-    // Rows that were removed lie in the way of a scan for a while, so it begins near where the last one ended; what
-    // could not be removed is passed by, and met again when all is looked at once more.
+    // Tombstones slow down scans, so each scan starts near the end of the last. Failed removals are skipped until the
+    // next full scan.
     let (mut from, mut all_at) = (expiry::due(0).from, Instant::now() + ALL_AGAIN);
     loop {
         let now_ms = shard.context.group.now_ms();
@@ -78,7 +76,7 @@ async fn keep<E: Environment>(shard: &Arc<Shard<E>>) {
     }
 }
 
-/// Removes some of what is due from a key on; returns the last key it looked at if there may be more.
+/// Removes one chunk of expired data, starting at `from`. Returns the last key read if there may be more.
 async fn round<E: Environment>(shard: &Arc<Shard<E>>, from: &[u8], now_ms: u64) -> Result<Option<Bytes>> {
     let group = &shard.context.group;
     let range = KeyRange { from: from.to_vec(), ..expiry::due(now_ms) };
@@ -108,7 +106,7 @@ async fn round<E: Environment>(shard: &Arc<Shard<E>>, from: &[u8], now_ms: u64) 
     Ok(last)
 }
 
-/// Removes what a hint is about, if it still is as the hint says. Returns what else is to be written with its end.
+/// Removes the subject of a hint, unless the hint is stale. Returns writes to commit with the hint's deletion.
 async fn expire<E: Environment>(shard: &Arc<Shard<E>>, key: &Bytes, value: &Bytes) -> Result<Vec<Write>> {
     let subject = expiry::subject(key).ok_or_else(|| of_storage("an expiry key is corrupt"))?;
     let ExpiryRow { of_ms } = table::decode("expiry index", value).map_err(of_storage)?;
@@ -132,9 +130,9 @@ async fn expire<E: Environment>(shard: &Arc<Shard<E>>, key: &Bytes, value: &Byte
     }
 }
 
-// ---- the rows of lists
+// ---- index backfill
 
-/// Makes the rows by which executions are found for all that have none, if that was never done.
+/// Builds the search index of the shard, unless it is complete.
 async fn complete_lists<E: Environment>(shard: &Arc<Shard<E>>) -> Result<()> {
     let group = &shard.context.group;
     if group.read(|reader| reader.get(&search_index::complete())).map_err(of_storage)?.is_some() {
@@ -150,7 +148,7 @@ async fn complete_lists<E: Environment>(shard: &Arc<Shard<E>>) -> Result<()> {
             rows.iter().map(|(key, value)| indexing(reader, key, value, retention_ms)).collect::<Result<Vec<_>>>()
         })?;
         let applied = group.propose(parts).await.map_err(|error| of_proposal("", &error))?;
-        // What has changed meanwhile is read again.
+        // The chunk is reread if a row changed concurrently.
         if applied.outcomes.iter().all(|outcome| *outcome == PartOutcome::Applied) {
             range.from = next;
         }
@@ -161,7 +159,7 @@ async fn complete_lists<E: Environment>(shard: &Arc<Shard<E>>) -> Result<()> {
     group.propose(vec![part]).await.map(drop).map_err(|error| of_proposal("", &error))
 }
 
-/// Everything that an execution of an older release lacks, as long as its row in the list is this one.
+/// The missing index rows of an execution from an older release, conditional on its list row.
 fn indexing(reader: &Reader<'_>, key: &Bytes, value: &Bytes, retention_ms: u64) -> Result<Part> {
     let damaged = || of_storage("a list index key is corrupt");
     let (created_at_ms, id) = table::list_parts(key).ok_or_else(damaged)?;
