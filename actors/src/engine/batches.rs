@@ -1,4 +1,4 @@
-//! One action on many executions: asked for, looked at, stopped. `batch` carries them out.
+//! Starts, reads and stops batch operations. `background::batch_runner` runs them.
 
 use orbit_proto::engine::BatchRecord;
 use orbit_raft::Environment;
@@ -11,15 +11,14 @@ use crate::execution::Request;
 use crate::failure::read_only;
 use crate::storage::batch;
 
-/// Batches that are not done, per shard.
+/// Maximum unfinished batches per shard.
 const OPEN_MAX: usize = 100;
 
 impl<E: Environment> Engine<E> {
-    /// Begins an action on all executions that fit a filter and exist by now; with `dry_run` they are only counted.
+    /// Starts an action on all existing executions that match a filter. `dry_run` only counts them.
     ///
     /// # Errors
-    /// `INVALID_REQUEST` for a filter that says nothing or an action that makes no sense, `OVERLOADED` when too many
-    /// batches are under way.
+    /// `INVALID_REQUEST` for an empty filter or an invalid action, `OVERLOADED` if too many batches are running.
     pub async fn start_batch(&self, request: StartBatch) -> Result<BatchStarted> {
         let filter = ListExecutions { limit: 0, cursor: None, ..request.filter };
         if filter == ListExecutions::default() {
@@ -54,7 +53,7 @@ impl<E: Environment> Engine<E> {
         Ok(BatchStarted { batch_id: Some(id), total, at_least })
     }
 
-    /// How far a batch is.
+    /// The progress of a batch.
     ///
     /// # Errors
     /// `NOT_FOUND`.
@@ -62,7 +61,7 @@ impl<E: Environment> Engine<E> {
         Ok(batch::state(id, self.shard(id)?.batch(id).await?.1))
     }
 
-    /// Stops a batch: what is being worked on is finished, nothing more is begun. Of one that is done nothing changes.
+    /// Stops a batch after its current chunk. Has no effect on a finished batch.
     ///
     /// # Errors
     /// `NOT_FOUND`.

@@ -10,16 +10,15 @@ use crate::cluster::upgrade::{FormatUpgrade, UpgradeMode};
 use crate::error::Result;
 
 impl<E: Environment> Engine<E> {
-    /// All nodes of the cluster, by number. Where nobody leads it is what this node knows, for then it is asked most.
+    /// All nodes, by id. Without a leader it returns the local view, since outages are when it is needed most.
     ///
     /// # Errors
-    /// This node goes away, or its data cannot be read.
+    /// The node is shutting down, or its data cannot be read.
     pub async fn nodes(&self) -> Result<Vec<NodeSummary>> {
         self.running()?.cluster.nodes().await
     }
 
-    /// What the groups have yet to do until they are what the nodes of the cluster want of them; or would have, if a
-    /// node left. Nothing is changed.
+    /// The pending membership and leadership moves, or those needed if the node `without` left. Changes nothing.
     ///
     /// # Errors
     /// `NOT_FOUND`: there is no such node.
@@ -27,57 +26,56 @@ impl<E: Environment> Engine<E> {
         self.running()?.cluster.plan(without, lost).await
     }
 
-    /// A node leaves the cluster for good. Returns once no group counts on it any more, and whoever takes its place
-    /// votes: only then may it be stopped, and only then may another one be lost.
+    /// Removes a node permanently. Returns once it is in no group and its replacements vote. Only then may it be
+    /// stopped, and only then can the cluster tolerate another failure.
     ///
-    /// Without `lost` it must answer, so that nobody is removed by a mistake in the number. The row that says it is all
-    /// that is done here; whoever leads a group does the rest, also when this node is gone.
+    /// Without `lost` the node must respond, which guards against a mistyped id. This call only marks its row. The
+    /// group leaders do the rest, even if this node stops.
     ///
     /// # Errors
-    /// `NOT_FOUND`; `INVALID_REQUEST` where too few would be left, where another node is leaving, or of the node that
-    /// is asked itself; `OVERLOADED` when it takes longer than a call: the same call again waits on.
+    /// `NOT_FOUND`; `INVALID_REQUEST` if too few nodes would remain, another node is leaving, or `node` is this node;
+    /// `OVERLOADED` on timeout, after which the same call continues to wait.
     pub async fn leave(&self, node: u64, lost: bool) -> Result<()> {
         self.running()?.cluster.leave(node, lost).await
     }
 
-    /// Gives the leadership of a shard, or of the group above the shards, to a voter, which keeps it for a time as long
-    /// as it is well and does not stop. To whoever leads already: it keeps it.
+    /// Transfers leadership of a shard or the metadata group to a voter, which may be the current leader. The voter
+    /// keeps it for `hold`, while it is healthy and running.
     ///
     /// # Errors
-    /// `NOT_FOUND`: there is no such shard; `INVALID_REQUEST`: that node does not vote, lags, is not well or does not
-    /// answer; `OVERLOADED`: it did not take it; `NO_LEADER`; `OUTCOME_UNKNOWN`.
+    /// `NOT_FOUND`: no such shard; `INVALID_REQUEST`: the node is not a voter, lags, or is unhealthy or unreachable;
+    /// `OVERLOADED`: it did not take over; `NO_LEADER`; `OUTCOME_UNKNOWN`.
     pub async fn transfer(&self, shard: Option<u32>, to: u64, hold: Duration) -> Result<Transferred> {
         self.running()?.cluster.transfer(shard, to, hold).await
     }
 
-    /// Gives all leaderships away, as far as others take them within the time.
+    /// Transfers as many leaderships as possible to other nodes within the time limit.
     pub async fn give_leaderships_away(&self, within: Duration) {
         if let Ok(running) = self.running() {
             running.cluster.give_leaderships_away(within).await;
         }
     }
 
-    /// The format of the cluster, as this node knows it.
+    /// The cluster format known to this node.
     ///
     /// # Errors
-    /// `NO_LEADER`: the node is going away.
+    /// `NO_LEADER` during shutdown.
     pub fn format(&self) -> Result<u32> {
         Ok(self.running()?.cluster.formats.now())
     }
 
-    /// Raises the format of the cluster to the newest that this version knows. Every member must be there and know it;
-    /// done again it changes nothing.
+    /// Upgrades the cluster to this version's newest format. Every member must be reachable and support it. Idempotent.
     ///
     /// # Errors
-    /// `CLUSTER_FORMAT`, naming the node that does not know it or does not answer; `NO_LEADER`; `OUTCOME_UNKNOWN`.
+    /// `CLUSTER_FORMAT`, naming the incompatible or unreachable node; `NO_LEADER`; `OUTCOME_UNKNOWN`.
     pub async fn upgrade_format(&self, mode: UpgradeMode) -> Result<FormatUpgrade> {
         self.running()?.cluster.upgrade_format(mode).await
     }
 
-    /// Checks all shards or one while the cluster works. One check at a time on a node.
+    /// Checks one shard or all shards online. A node runs one check at a time.
     ///
     /// # Errors
-    /// `NOT_FOUND` for a shard that there is not, `OVERLOADED` while another check runs, `NO_LEADER`, `STORAGE_ERROR`.
+    /// `NOT_FOUND` for an unknown shard, `OVERLOADED` while another check runs, `NO_LEADER`, `STORAGE_ERROR`.
     pub async fn check_cluster(&self, shard: Option<u16>) -> Result<CheckReport> {
         self.0.checker.check(shard).await
     }

@@ -1,4 +1,4 @@
-//! What is said to an execution that is there, and what it is asked: signals, queries, pause, redrive.
+//! Signals, queries, pause, resume and redrive.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -18,11 +18,11 @@ use crate::routing::wait::Wanted;
 use crate::storage::read;
 
 impl<E: Environment> Engine<E> {
-    /// Gives an execution a signal, which starts it first if that is wanted and it is not there: both in one commit.
+    /// Signals an execution. With `start`, a missing execution is started in the same commit.
     ///
     /// # Errors
-    /// `NOT_FOUND`, `UNKNOWN_SIGNAL`, `INVALID_SIGNAL`, `EXECUTION_FINISHED`, `DEDUP_CONFLICT`, `OVERLOADED` when too
-    /// many wait to be taken; with a start also its errors, and `EXECUTION_EXISTS` when another workflow runs there.
+    /// `NOT_FOUND`, `UNKNOWN_SIGNAL`, `INVALID_SIGNAL`, `EXECUTION_FINISHED`, `DEDUP_CONFLICT`, `OVERLOADED` if too
+    /// many signals are buffered. With `start`, also its errors, and `EXECUTION_EXISTS` if the workflow differs.
     pub async fn signal(&self, request: SendSignal) -> Result<Signalled> {
         let router = self.router()?;
         let id = match request.start.is_some() {
@@ -47,7 +47,7 @@ impl<E: Environment> Engine<E> {
         }
     }
 
-    /// Nothing is decided or handed over until it is resumed; results and signals are taken. Again: the same.
+    /// Pauses decisions and dispatches. Results and signals are still accepted. Idempotent.
     ///
     /// # Errors
     /// `NOT_FOUND`, `EXECUTION_FINISHED`.
@@ -56,7 +56,7 @@ impl<E: Environment> Engine<E> {
         self.show(id, None).await
     }
 
-    /// Deciding goes on. Of what is not paused nothing changes.
+    /// Resumes a paused execution. Has no effect on others.
     ///
     /// # Errors
     /// `NOT_FOUND`.
@@ -65,7 +65,7 @@ impl<E: Environment> Engine<E> {
         self.show(id, None).await
     }
 
-    /// Lets a failed or timed-out execution go on from what failed, or moves suspended units of one that runs.
+    /// Continues a failed or timed-out execution from its failure, or acts on the suspended units of a running one.
     ///
     /// # Errors
     /// `NOT_FOUND`, `NOT_REDRIVABLE`, `INVALID_REQUEST`.
@@ -75,8 +75,8 @@ impl<E: Environment> Engine<E> {
         self.show(id, None).await
     }
 
-    /// What a query of the document gives on the newest committed state, also after the end. With a time-out it waits
-    /// until that is not null, and answers null when it never was.
+    /// Evaluates a query on the latest committed state, also of a finished execution. Waits up to `timeout` for a
+    /// non-null value, and returns null otherwise.
     ///
     /// # Errors
     /// `NOT_FOUND`, `UNKNOWN_QUERY`, `EXPRESSION_ERROR`.
@@ -95,7 +95,7 @@ impl<E: Environment> Engine<E> {
     }
 }
 
-/// An answer as large as one may be; a value that does not fit is named instead.
+/// Builds the response. An oversized value is listed in `omitted` instead.
 fn answer(id: &str, query: &str, value: Value) -> QueryAnswer {
     let fits = value.to_json().len() <= read::ANSWER_BYTES_MAX;
     QueryAnswer {

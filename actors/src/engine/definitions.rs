@@ -29,7 +29,7 @@ impl<E: Environment> Engine<E> {
     /// All registered workflows, by name, newest version first.
     ///
     /// # Errors
-    /// `NO_LEADER`, `STORAGE_ERROR`, as of all reads.
+    /// `NO_LEADER`, `STORAGE_ERROR`, like all reads.
     pub async fn workflows(&self) -> Result<Vec<WorkflowSummary>> {
         self.router()?.definitions.list().await
     }

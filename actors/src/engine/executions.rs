@@ -21,11 +21,11 @@ use crate::routing::wait::Wanted;
 use crate::storage::read::Page;
 
 impl<E: Environment> Engine<E> {
-    /// Starts an execution. With an id it may be repeated.
+    /// Starts an execution. Idempotent if the request has an id.
     ///
     /// # Errors
-    /// `WORKFLOW_NOT_FOUND`, `INVALID_INPUT`, `INVALID_EXECUTION_ID`, `EXECUTION_EXISTS`, `OVERLOADED` also when the
-    /// disk of the node that leads is full.
+    /// `WORKFLOW_NOT_FOUND`, `INVALID_INPUT`, `INVALID_EXECUTION_ID`, `EXECUTION_EXISTS`, `OVERLOADED` (also if the
+    /// leader's disk is full).
     pub async fn start(&self, mut request: StartExecution) -> Result<Started> {
         let router = self.router()?;
         let definition = router.definitions.resolve(&request.workflow, request.version.as_deref()).await?;
@@ -65,10 +65,10 @@ impl<E: Environment> Engine<E> {
         self.router()?.list(&request, workflows).await
     }
 
-    /// How many executions there are, and whether there may be more.
+    /// The number of matching executions, and whether it is only a lower bound.
     ///
     /// # Errors
-    /// As of all reads.
+    /// Those of all reads.
     pub async fn count(&self, request: ListExecutions) -> Result<(u64, bool)> {
         self.count_among(request, None).await
     }
@@ -90,7 +90,7 @@ impl<E: Environment> Engine<E> {
         tokio::try_join!(router.definitions.be_current(), router.catch_up()).map(drop)
     }
 
-    /// The state of a run; without a number of the newest.
+    /// The state of a run, by default the newest.
     ///
     /// # Errors
     /// `NOT_FOUND`.
@@ -106,7 +106,7 @@ impl<E: Environment> Engine<E> {
         self.shard(id)?.units(id, run, Page { prefix, after: cursor }).await
     }
 
-    /// The input alone.
+    /// The input of a run.
     ///
     /// # Errors
     /// `NOT_FOUND`.
@@ -114,7 +114,7 @@ impl<E: Environment> Engine<E> {
         self.shard(id)?.input(id, run).await
     }
 
-    /// The output alone; null while there is none.
+    /// The output of a run, or null if it has none yet.
     ///
     /// # Errors
     /// `NOT_FOUND`.
@@ -122,7 +122,7 @@ impl<E: Environment> Engine<E> {
         self.shard(id)?.output(id, run).await
     }
 
-    /// Events from `from` on, as many as are wanted and fit into an answer.
+    /// Up to `limit` events starting at `from`, within the response size limit.
     ///
     /// # Errors
     /// `NOT_FOUND`.
@@ -138,7 +138,7 @@ impl<E: Environment> Engine<E> {
         self.shard(id)?.runs(id).await
     }
 
-    /// The state as soon as the execution is over, or at the time-out. Follows runs.
+    /// The state once the execution has finished, or at the timeout. Follows continued runs.
     ///
     /// # Errors
     /// `NOT_FOUND`.
@@ -155,7 +155,7 @@ impl<E: Environment> Engine<E> {
         }
     }
 
-    /// Removes an execution that is over, with all its runs and everything that is remembered of it. Children stay.
+    /// Deletes a finished execution with all its runs and records. Its children remain.
     ///
     /// # Errors
     /// `NOT_FOUND`, `EXECUTION_RUNNING`.
@@ -163,7 +163,7 @@ impl<E: Environment> Engine<E> {
         self.shard(id)?.request(id, Request::Remove).await.map(drop)
     }
 
-    /// Asks an execution to stop and undo what it did.
+    /// Requests that an execution stop and compensate.
     ///
     /// # Errors
     /// `NOT_FOUND`, `EXECUTION_FINISHED`.

@@ -62,9 +62,9 @@ struct Inner<E: Environment> {
     checker: Checker<E>,
     identity: Identity,
     ready: watch::Sender<bool>,
-    /// Why this version can be no part of the cluster any more.
+    /// Set once the cluster format is too new for this version.
     incompatible: watch::Sender<Option<Error>>,
-    /// Why this node must not go on with its data.
+    /// Set once this node's data is known to be stale.
     stale: watch::Receiver<Option<String>>,
 }
 
@@ -98,13 +98,13 @@ impl<E: Environment> fmt::Debug for Engine<E> {
 }
 
 impl<E: Environment> Engine<E> {
-    /// Becomes true once every shard may decide; reads and writes before wait for it.
+    /// Becomes true once every shard has a leader. Earlier reads and writes wait.
     pub fn ready(&self) -> watch::Receiver<bool> {
         self.0.ready.subscribe()
     }
 
-    /// Returns once this node can be no part of the cluster any more, and is to be stopped: because the format was
-    /// raised beyond what this version knows, or because others know it with newer data than it has.
+    /// Returns once this node must stop: the cluster format is too new for this version, or its data is older than its
+    /// peers remember.
     pub async fn must_stop(&self) -> Error {
         let (mut incompatible, mut stale) = (self.0.incompatible.subscribe(), self.0.stale.clone());
         // Their senders live as long as the engine.
@@ -117,14 +117,14 @@ impl<E: Environment> Engine<E> {
         error.unwrap_or_else(shutting_down)
     }
 
-    /// Takes no new polls and tells streams to go elsewhere; what is under way goes on.
+    /// Rejects new polls and tells streams to reconnect to another node. In-flight work continues.
     pub fn drain(&self) {
         if let Ok(running) = self.running() {
             running.router.dispatcher.drain();
         }
     }
 
-    /// Stops everything and closes the data. What is under way ends with an unknown outcome.
+    /// Stops all tasks and closes the storage. In-flight requests end with an unknown outcome.
     ///
     /// # Errors
     /// Something still holds the data open: end the process by [`orbit_raft::disk::end_process`].
@@ -140,7 +140,7 @@ impl<E: Environment> Engine<E> {
             for shard in running.router.local_shards() {
                 let actor = shard.actor.borrow().clone();
                 if let Some(actor) = actor {
-                    // One that has stopped already is as good.
+                    // The actor may have stopped already.
                     let _ = actor.stop_and_wait(None, Some(Duration::from_secs(5))).await;
                 }
             }

@@ -27,15 +27,15 @@ use crate::shard::Shard;
 use crate::shard::supervisor::Supervisor;
 use crate::telemetry::{Telemetry, Tracing, backlog};
 
-/// How often the dispatcher looks at its time-outs at least.
+/// Maximum interval between the dispatcher's timeout checks.
 const TICK: Duration = Duration::from_millis(200);
 
-/// Tasks that wait, per queue and shard, are kept in memory up to this many.
+/// Maximum ready tasks in memory, per queue and shard.
 const WINDOW_MAX: usize = 1_000;
 
 impl<E: Environment> Engine<E> {
-    /// Opens the groups of a node: the one above the shards, and the shards. With `create` a cluster of this one node,
-    /// which its peers would reach there, is made first if there is none.
+    /// Opens the metadata group and the shards. If there is no cluster, `create` bootstraps a single-node cluster with
+    /// that peer address.
     ///
     /// # Errors
     /// The groups do not open, or there is no cluster.
@@ -54,7 +54,7 @@ impl<E: Environment> Engine<E> {
         let telemetry = Arc::new(Telemetry::new(node.instruments().clone(), tracing));
         let (identity, stale) = (*node.identity(), node.stale());
         let conditions = ClusterHealth::new(identity.node, settings.disk_limits);
-        // Before anything is taken or led.
+        // Measure before accepting requests or leadership.
         health_monitor::measure::<E>(&settings.disk, &conditions).await;
         let peers = PeerClient::new(node.caller(), settings.leader_timeout, conditions);
         let (clocks, formats) = (node.peer_clocks(), Formats::new());
@@ -120,7 +120,7 @@ async fn tick(dispatcher: Dispatcher) {
     }
 }
 
-/// Ready: each shard is led, here or elsewhere.
+/// Sets `ready` once every shard has a leader.
 async fn become_ready<E: Environment>(shards: Vec<Arc<Shard<E>>>, me: NodeId, ready: watch::Sender<bool>) {
     for shard in shards {
         let (mut leads, mut leadership) = (shard.leads.subscribe(), shard.context.group.leadership());

@@ -1,4 +1,4 @@
-//! What this node answers the other nodes of the cluster.
+//! Handles requests from other nodes.
 
 use std::sync::{Arc, Weak};
 
@@ -20,7 +20,7 @@ use crate::failure::{of_proposal, of_read, of_storage, shutting_down};
 use crate::peer;
 use crate::shard::Shard;
 
-/// Answers as long as the engine is there.
+/// Serves requests until the engine is dropped.
 pub(super) struct Answering<E: Environment>(pub(super) Weak<Inner<E>>);
 
 impl<E: Environment> Answers for Answering<E> {
@@ -99,7 +99,7 @@ async fn propose<E: Environment>(running: &Running<E>, question: Propose) -> Res
     let group = group(running, question.group)?;
     let applied = group.propose(question.parts).await.map_err(|error| of_proposal("", &error))?;
     if let Some(shard) = shard_of_group(running, &group) {
-        // It may be a batch.
+        // The proposal may have created a batch operation.
         shard.context.batches.notify_one();
     }
     Ok(ProposeAnswer { applied: applied.outcomes.iter().map(|one| *one == PartOutcome::Applied).collect() })

@@ -15,22 +15,22 @@ use crate::shard::Shard;
 use crate::storage::table;
 
 impl<E: Environment> Engine<E> {
-    /// Which node this is, of which cluster.
+    /// The identity of this node and its cluster.
     pub fn identity(&self) -> Identity {
         self.0.identity
     }
 
-    /// How this node is: its disk, its clock.
+    /// The health of this node, including its disk and clock.
     pub fn health(&self) -> NodeHealth {
         self.router().map_or_else(|_| NodeHealth::default(), |router| router.peers.conditions.own())
     }
 
-    /// Why this node can do nothing for anybody now: too few others answer it, or it was removed from the cluster.
+    /// The reason why this node cannot serve requests, such as a lost quorum or its removal from the cluster.
     pub fn cut_off(&self) -> Option<String> {
         self.running().ok()?.cluster.cut_off.borrow().clone()
     }
 
-    /// Where the shards stand.
+    /// The status of each shard.
     pub fn shards(&self) -> Vec<ShardHealth> {
         let Ok(router) = self.router() else { return Vec::new() };
         let health = |shard: &Arc<Shard<E>>| {
@@ -52,7 +52,7 @@ impl<E: Environment> Engine<E> {
         router.local_shards().iter().map(health).collect()
     }
 
-    /// Where the replicas of all groups stand here, by the numbers of the groups, that above the shards too. For tests.
+    /// The status of all local replicas by group id, including the metadata group. For tests.
     pub fn replicas(&self) -> Vec<(u16, GroupStatus)> {
         self.running().map_or_else(
             |_| Vec::new(),
@@ -60,27 +60,27 @@ impl<E: Environment> Engine<E> {
         )
     }
 
-    /// Executions that are not over, on the shards led here.
+    /// Unfinished executions on the shards led here.
     pub fn active_executions(&self) -> u64 {
         self.router().map_or(0, |router| router.local_shards().iter().map(|shard| shard.context.alive()).sum())
     }
 
-    /// Executions that are in memory: something happens to them, or has lately. The others are rows on disk.
+    /// Executions in memory, which are busy or were recently. The others are only on disk.
     pub fn awake_executions(&self) -> u64 {
         self.router().map_or(0, |router| router.local_shards().iter().map(|shard| shard.context.awake()).sum())
     }
 
-    /// Executions on the shards led here that met an internal error and are not decided any more.
+    /// Executions stopped by an internal error, on the shards led here.
     pub fn broken_executions(&self) -> usize {
         self.router().map_or(0, |router| router.local_shards().iter().map(|shard| shard.context.broken.len()).sum())
     }
 
-    /// Runs that were removed because their retention had passed, since the node began.
+    /// Runs removed by retention since the node started.
     pub fn removed_runs(&self) -> u64 {
         self.router().map_or(0, |router| router.local_shards().iter().map(|shard| shard.context.removed()).sum())
     }
 
-    /// Histories that came to a fifth of their limit since the node began.
+    /// Histories that reached a fifth of their limit since the node started.
     pub fn long_histories(&self) -> u64 {
         self.router().map_or(0, |router| router.local_shards().iter().map(|shard| shard.context.long()).sum())
     }
@@ -90,7 +90,7 @@ impl<E: Environment> Engine<E> {
         self.router().map_or(0, |router| router.dispatcher.sessions())
     }
 
-    /// A hash over the applied state of every group, for tests that compare: it says whether anything was written.
+    /// A hash of each shard's applied state, with which tests detect writes.
     ///
     /// # Errors
     /// `STORAGE_ERROR`.
@@ -103,7 +103,7 @@ impl<E: Environment> Engine<E> {
         router.local_shards().iter().map(hash).collect()
     }
 
-    /// Messages between executions that are not known to have arrived, on the shards that are here.
+    /// Unacknowledged messages between executions, on the local shards.
     ///
     /// # Errors
     /// `STORAGE_ERROR`.
@@ -121,8 +121,8 @@ impl<E: Environment> Engine<E> {
         Ok(count)
     }
 
-    /// Checks all that each shard here can say by itself, at once, and lists what is not as it must be: nothing, at any
-    /// moment. For tests; [`Engine::check_cluster`] checks more, and lets others go first.
+    /// Runs all single-shard checks without pausing. The findings should be empty at any time. For tests;
+    /// [`Engine::check_cluster`] checks more and yields to other work.
     ///
     /// # Errors
     /// `STORAGE_ERROR`.

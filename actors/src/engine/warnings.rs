@@ -1,4 +1,4 @@
-//! What is allowed and probably not meant, as far as only a node can know it.
+//! Warnings about likely mistakes that only a node can detect.
 
 use std::sync::Arc;
 
@@ -12,7 +12,7 @@ use crate::definitions::Definitions;
 use crate::dispatch::Dispatcher;
 use crate::error::Result;
 
-/// What a node knows beside a document.
+/// The workers and definitions known to this node.
 struct Known<'a, E: Environment> {
     dispatcher: &'a Dispatcher,
     definitions: &'a Definitions<E>,
@@ -35,7 +35,7 @@ pub(crate) fn registry_warnings<E: Environment>(
     definitions: &Definitions<E>,
 ) -> Vec<String> {
     let warnings = document::registry_warnings(definition, &Known { dispatcher, definitions });
-    // They are about the definition, which has no lines.
+    // A compiled definition has no line numbers.
     warnings.iter().map(|warning| format!("{}: {}", warning.path, warning.message)).collect()
 }
 

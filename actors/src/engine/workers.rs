@@ -17,7 +17,7 @@ use crate::failure::unexpected_response;
 use crate::id::valid_id;
 
 impl<E: Environment> Engine<E> {
-    /// Makes a worker known, or resumes its session.
+    /// Registers a worker, or resumes its session.
     ///
     /// # Errors
     /// `INVALID_REQUEST`, `RESERVED_TASK`.
@@ -32,7 +32,7 @@ impl<E: Environment> Engine<E> {
         Ok(registered)
     }
 
-    /// A sign of life, optionally with all that the worker holds.
+    /// Records a session heartbeat, optionally with the tokens of all tasks that the worker holds.
     ///
     /// # Errors
     /// `UNKNOWN_SESSION`.
@@ -40,7 +40,7 @@ impl<E: Environment> Engine<E> {
         let router = self.router()?;
         let mut alive = router.dispatcher.heartbeat(session, tokens, Instant::now())?;
         if let Some(tokens) = tokens {
-            // What each node says of its own shards.
+            // Each node checks the tokens of the shards that it leads.
             alive.cancel = router.confirm_dead_tokens(alive.cancel).await;
             alive.cancel.extend(router.workers.heartbeat(session, tokens).await);
             alive.cancel.sort();
@@ -50,7 +50,7 @@ impl<E: Environment> Engine<E> {
         Ok(alive)
     }
 
-    /// Waits for tasks. If the future is dropped, what was about to be handed over is taken back.
+    /// Waits for tasks. If the future is dropped, undelivered tasks are requeued.
     ///
     /// # Errors
     /// `UNKNOWN_SESSION`.
@@ -60,10 +60,10 @@ impl<E: Environment> Engine<E> {
         Ok(poll.next(now + wait).await)
     }
 
-    /// A success.
+    /// Reports that a task succeeded.
     ///
     /// # Errors
-    /// `INVALID_REQUEST` for a token that is none; one that is not known is an answer.
+    /// `INVALID_REQUEST` for an empty token. An unknown token is reported in the response.
     pub async fn complete(&self, request: Complete) -> Result<ResultAnswer> {
         let router = self.router()?;
         let Complete { token, output, worker_session_id, free_slots } = request;
@@ -71,10 +71,10 @@ impl<E: Environment> Engine<E> {
         router.send_result(parse(&token)?, worker_session_id, free_slots, request).await
     }
 
-    /// A failure.
+    /// Reports that a task failed.
     ///
     /// # Errors
-    /// `INVALID_REQUEST` for a token that is none, or a code that only Orbit gives.
+    /// `INVALID_REQUEST` for an empty token or a reserved error code.
     pub async fn fail(&self, request: Fail) -> Result<ResultAnswer> {
         let router = self.router()?;
         let Fail { token, worker_session_id, free_slots, unknown, .. } = request;
@@ -92,29 +92,29 @@ impl<E: Environment> Engine<E> {
         router.send_result(parse(&token)?, worker_session_id, free_slots, request).await
     }
 
-    /// Makes this node the worker of the tasks that are built in (L12): worker `orbit`, its session `incarnation`. What
-    /// that session held before, in another process, and is not among `tokens` is handed over again at once.
+    /// Connects this node as worker `orbit` for built-in tasks (L12), with session id `incarnation`. Tasks that the
+    /// session held in an earlier process are requeued immediately, unless they are in `tokens`.
     ///
     /// # Errors
-    /// `NO_LEADER` when this node goes away.
+    /// `NO_LEADER` during shutdown.
     pub fn connect_built_in(&self, incarnation: Uuid, tokens: &[String]) -> Result<Connection> {
         self.router()?.dispatcher.open_built_in(incarnation.to_string(), tokens, Instant::now())
     }
 
-    /// A failure of a built-in task: with a code of Orbit's own, which the engine takes for such a task alone.
+    /// Reports that a built-in task failed. Only these tasks may use reserved error codes.
     ///
     /// # Errors
-    /// As of [`fail`](Self::fail).
+    /// Those of [`fail`](Self::fail).
     pub async fn fail_built_in(&self, token: &str, error: TaskError, unknown: bool) -> Result<ResultAnswer> {
         let router = self.router()?;
         let request = |token, free| Request::Fail { token, error, unknown, free };
         router.send_result(parse(token)?, None, 0, request).await
     }
 
-    /// A sign of life about one task.
+    /// Records a task heartbeat.
     ///
     /// # Errors
-    /// `INVALID_REQUEST` for a token that is none.
+    /// `INVALID_REQUEST` for an empty token.
     pub async fn task_heartbeat(&self, token: &str, details: Option<Payload>) -> Result<TaskAlive> {
         let router = self.router()?;
         let Some(token) = parse(token)? else { return Ok(TaskAlive { accepted: false, cancel: true }) };
@@ -126,10 +126,10 @@ impl<E: Environment> Engine<E> {
         }
     }
 
-    /// Ends a session; its tasks are handed to others at once.
+    /// Ends a session and requeues its tasks immediately.
     ///
     /// # Errors
-    /// `NO_LEADER` when this node goes away.
+    /// `NO_LEADER` during shutdown.
     pub async fn unregister(&self, session: &str) -> Result<()> {
         let router = self.router()?;
         router.dispatcher.unregister(session);
@@ -140,13 +140,13 @@ impl<E: Environment> Engine<E> {
     /// Registers or resumes a session and binds a stream to it.
     ///
     /// # Errors
-    /// As of [`register`](Self::register).
+    /// Those of [`register`](Self::register).
     pub async fn connect(&self, request: Register) -> Result<Connection> {
         let router = self.router()?;
         let contracts = request.contracts.clone();
         let mut connection = router.dispatcher.open_stream(request.clone(), Instant::now(), || self.new_id(&router))?;
         let mut dead = std::mem::take(&mut connection.dead);
-        // What each node says of its own shards.
+        // Each node checks the tokens of the shards that it leads.
         dead = router.confirm_dead_tokens(dead).await;
         dead.extend(router.workers.registered(in_session(request, &connection.session)).await);
         for token in dead {
@@ -156,10 +156,10 @@ impl<E: Environment> Engine<E> {
         Ok(connection)
     }
 
-    /// All workers that were seen lately.
+    /// All recently seen workers.
     ///
     /// # Errors
-    /// `NO_LEADER` when this node goes away.
+    /// `NO_LEADER` during shutdown.
     pub async fn workers(&self) -> Result<Vec<WorkerSummary>> {
         let router = self.router()?;
         let now_ms = router.now_ms();
@@ -175,12 +175,12 @@ impl<E: Environment> Engine<E> {
     }
 }
 
-/// A registration with the session that came of it.
+/// Adds the assigned session id to a registration.
 fn in_session(request: Register, registered: &Registered) -> Register {
     Register { worker_session_id: Some(registered.worker_session_id.clone()), ..request }
 }
 
-/// The hand-over that a token names; `None` if it is none of Orbit's.
+/// Parses a task token. `None` if it is malformed.
 fn parse(token: &str) -> Result<Option<Token>> {
     if token.is_empty() {
         return Err(Error::new(Code::InvalidRequest, "`token` is empty; give the token of the task"));
