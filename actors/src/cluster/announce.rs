@@ -1,15 +1,13 @@
-//! What a node keeps in step with the rows of the cluster: how the cluster is written, where the others are reached,
-//! and what they know of this node.
+//! Keeps this node in sync with the cluster metadata: the format, the peer addresses and its own node row.
 //!
 //! ```text
-//!   a row of the group above the shards changes ─┬─▶ the format: what may be written
-//!                                                ├─▶ the addresses: links to nodes that have moved are made anew
-//!                                                └─▶ the row of this node says something else than it does?
-//!                                                      ─▶ it tells the leader, or any node that it reaches
+//!   a metadata row changes ─┬─▶ update the format, which gates writes
+//!                           ├─▶ reconnect to nodes whose address changed
+//!                           └─▶ this node's row is outdated ─▶ announce to the leader or any reachable node
 //! ```
 //!
-//! A node that has moved is not reached by the leader any more, so what it knows is old: the others speak for it. What
-//! they know of it may be newer than its own rows, too. So it tells them once after each start, whatever its row says.
+//! The leader cannot reach a node whose address changed, so that node's replica is stale and peers forward its
+//! announcement. Since its copy of its own row may be stale too, a node always announces itself once after starting.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -25,14 +23,13 @@ use super::{Cluster, bootstrap};
 use crate::error::{Code, Error, Result};
 use crate::format;
 
-/// What was not heard is said again after this.
 const AGAIN: Duration = Duration::from_secs(1);
-/// It is worth a word when the others do not hear this node for so long.
+/// Announcements that fail for this long log a warning.
 const PATIENCE: Duration = Duration::from_secs(5);
-/// How long another node may take to pass it on.
+/// Time for a peer to forward an announcement.
 const ANSWER_WAIT: Duration = Duration::from_secs(7);
 
-/// Looks whenever something was applied, for ever; dropped with the node.
+/// Syncs whenever an entry is applied, until the engine aborts it.
 pub(super) async fn run<E: Environment>(cluster: Arc<Cluster<E>>, meta: Group<E>) {
     let (mut said, mut confirmed, mut silent_since) = (None, false, None);
     loop {
@@ -53,7 +50,7 @@ pub(super) async fn run<E: Environment>(cluster: Arc<Cluster<E>>, meta: Group<E>
                     tracing::warn!(%error, "failed to announce this node to its peers; retrying");
                     said = Some(error.message);
                 }
-                // Whether something changed meanwhile or not, it is looked again.
+                // Retry even if nothing has changed.
                 let _ = tokio::time::timeout(AGAIN, changed).await;
             }
         }
@@ -61,14 +58,14 @@ pub(super) async fn run<E: Environment>(cluster: Arc<Cluster<E>>, meta: Group<E>
 }
 
 impl<E: Environment> Cluster<E> {
-    /// `confirmed`: the others have heard of this node since it started.
+    /// `confirmed`: an announcement has succeeded since this node started.
     async fn look(&self, confirmed: bool) -> Result<()> {
         let meta = self.meta();
         match bootstrap::read(meta, &self.settings.knows) {
             Ok(Some(record)) => self.formats.learn(&record),
             Ok(None) => {}
             Err(error) if error.code == Code::ClusterFormat => {
-                // It was raised while this node was away.
+                // The format was upgraded while this node was down.
                 tracing::error!(%error, "this node can no longer be a cluster member; shutting down");
                 self.incompatible.send_replace(Some(error));
                 return Ok(());
@@ -87,7 +84,7 @@ impl<E: Environment> Cluster<E> {
         }
     }
 
-    /// What this node has to say of itself, if its row says something else or may be old.
+    /// The announcement to send, if this node's row differs or may be stale.
     fn to_say(&self, nodes: &Nodes, confirmed: bool) -> Option<Join> {
         let (me, settings) = (self.peers.me, &self.settings);
         let row = nodes.get(&me);
@@ -124,8 +121,8 @@ impl<E: Environment> Cluster<E> {
         if leader == Some(me) {
             return self.take_in(join).await.map(drop);
         }
-        // What this node knows of the group may be old for good: where nobody reaches it, it hears of nothing new, and
-        // waits for that in vain if it asks the leader by itself. The others are up to date.
+        // If no peer can reach this node, its replica never catches up and a read index would wait forever. A peer with
+        // a current replica makes the change instead.
         let others = nodes.iter().filter(|(node, record)| **node != me && record.left_at_ms.is_none());
         let mut others: Vec<_> = others.map(|(node, _)| *node).collect();
         others.sort_by_key(|node| leader != Some(*node));

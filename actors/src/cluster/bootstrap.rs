@@ -14,13 +14,12 @@ use crate::format::{self, Formats};
 use crate::settings::Settings;
 use crate::storage::table;
 
-/// The group above the shards: definitions, and what is fixed when a cluster is created.
+/// The metadata group, which stores definitions and the cluster record.
 const META: u16 = 0;
-/// The node that makes the cluster. Numbers are never given again.
+/// The node that bootstraps the cluster. Node ids are never reused.
 pub(crate) const FIRST_NODE: NodeId = NodeId(1);
-/// What applying does not look at: it tells a reader of a log what a part is.
+/// Labels the part for readers of the log. The state machine ignores it.
 const PART_CLUSTER: u32 = 3;
-/// Most shards of a cluster.
 pub(crate) const SHARDS_MAX: u16 = 1_024;
 
 /// The groups of a node, open.
@@ -30,8 +29,8 @@ pub(crate) struct Groups<E: Environment> {
     pub(crate) shards: Vec<Group<E>>,
 }
 
-/// Opens them. With `create` a cluster of this one node is made if there is none. The first node needs no telling: it
-/// may have ended while it made the cluster, and goes on with that.
+/// Opens the groups. `create` bootstraps a single-node cluster if there is none. The first node resumes an interrupted
+/// bootstrap even without it.
 pub(crate) async fn open<E: Environment>(
     node: &RaftNode<E>,
     settings: &Settings,
@@ -56,7 +55,7 @@ pub(crate) async fn open<E: Environment>(
         true => cluster(&meta, settings).await?,
         false => known(&meta, &settings.knows).await?,
     };
-    // Of one that has just joined nothing was there to look at before.
+    // A node that has just joined had no record to validate earlier.
     same_shards(settings, &record)?;
     formats.learn(&record);
     if let Some(address) = &create
@@ -74,17 +73,17 @@ pub(crate) async fn open<E: Environment>(
     Ok(Groups { meta, shards })
 }
 
-/// Whether this is the first node, and no other has joined yet: they do so once everything is there.
+/// True on the first node until another joins, which happens only after bootstrap is complete.
 async fn makes_the_cluster<E: Environment>(node: &RaftNode<E>, meta: &Group<E>) -> Result<bool> {
     if node.identity().node != FIRST_NODE {
         return Ok(false);
     }
-    // A group that has answered this knows its members.
+    // The group's membership is loaded once this returns.
     meta.is_initialized().await.map_err(of_storage)?;
     Ok(meta.members().keys().all(|member| *member == FIRST_NODE))
 }
 
-/// Looks at the data before anything is sent or written: whether this version knows it, and whose it is.
+/// Checks the format and owner of the data before anything is sent or written.
 fn look<E: Environment>(node: &RaftNode<E>, settings: &Settings) -> Result<()> {
     let (me, id) = (node.identity().node, GroupId::new(META).ok_or_else(|| of_storage("no such group"))?);
     let get = |key: Vec<u8>| node.read(id, |reader| reader.get(&key)).map_err(of_storage);
@@ -103,7 +102,7 @@ fn look<E: Environment>(node: &RaftNode<E>, settings: &Settings) -> Result<()> {
     same_shards(settings, &record)
 }
 
-/// The number of shards is fixed when the cluster is created: it says where every execution lies.
+/// The shard count is fixed at bootstrap, because it determines the shard of every execution.
 fn same_shards(settings: &Settings, record: &ClusterRecord) -> Result<()> {
     if !settings.shards_are_asked_for || record.shards == u32::from(settings.shards) {
         return Ok(());
@@ -132,7 +131,7 @@ async fn begin_group<E: Environment>(node: &RaftNode<E>, group: &Group<E>, creat
     Ok(())
 }
 
-/// What is fixed when a cluster is created, written if it is not there.
+/// Reads the cluster record, creating it if it is missing.
 async fn cluster<E: Environment>(meta: &Group<E>, settings: &Settings) -> Result<ClusterRecord> {
     let mut leadership = meta.leadership();
     let led = leadership.wait_for(|now| matches!(now, Leadership::Leader { .. } | Leadership::Stopped)).await;
@@ -148,12 +147,12 @@ async fn cluster<E: Environment>(meta: &Group<E>, settings: &Settings) -> Result
         writes: vec![table::put(table::cluster(), format::encode(&record))],
         ..Part::default()
     };
-    // Should another have been faster, its record stands.
+    // A concurrently written record wins.
     meta.propose(vec![part]).await.map_err(|error| of_proposal("", &error))?;
     read(meta, &settings.knows)?.ok_or_else(|| of_storage("the cluster record is missing"))
 }
 
-/// The node that creates a cluster is its first one. A store of an older release does not say so yet.
+/// Writes the first node's row if it is missing, as in data from an older release.
 async fn founder<E: Environment>(
     node: &RaftNode<E>,
     meta: &Group<E>,
@@ -185,7 +184,7 @@ async fn founder<E: Environment>(
     meta.propose(vec![part]).await.map(drop).map_err(|error| of_proposal("", &error))
 }
 
-/// The same on a node that did not create it: there at once, or as soon as the leader has sent it.
+/// Waits until the cluster record has been replicated to this node.
 async fn known<E: Environment>(meta: &Group<E>, knows: &Knows) -> Result<ClusterRecord> {
     loop {
         if let Some(record) = read(meta, knows)? {
@@ -197,7 +196,7 @@ async fn known<E: Environment>(meta: &Group<E>, knows: &Knows) -> Result<Cluster
     }
 }
 
-/// The record in this replica, of a format that this version knows.
+/// The cluster record in this replica. Fails if its format is unsupported.
 pub(crate) fn read<E: Environment>(meta: &Group<E>, knows: &Knows) -> Result<Option<ClusterRecord>> {
     format::stored(meta.read(|reader| reader.get(&table::cluster())).map_err(of_storage)?, knows)
 }

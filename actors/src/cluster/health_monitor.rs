@@ -1,4 +1,4 @@
-//! Looks at the disk and the clock of this node, tells the others, hears how they are, and says what changed.
+//! Monitors this node's disk and clock, exchanges health with peers, and logs changes.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -14,12 +14,11 @@ use super::{Cluster, members};
 use crate::disk::{DiskLevel, DiskProbe};
 use crate::health::{ClusterHealth, NodeHealth};
 
-/// How often all of it is looked at.
 const LOOK: Duration = Duration::from_secs(1);
-/// A node that does not answer within this is asked again at the next look.
+/// Timeout for a peer, which is polled again in the next round.
 const ANSWER_WAIT: Duration = Duration::from_millis(500);
 
-/// Looks for ever; dropped with the node.
+/// Runs until the engine aborts it.
 pub(super) async fn run<E: Environment>(cluster: Arc<Cluster<E>>, disk: DiskProbe, clocks: PeerClocks) {
     loop {
         tokio::time::sleep(LOOK).await;
@@ -33,10 +32,9 @@ pub(super) async fn run<E: Environment>(cluster: Arc<Cluster<E>>, disk: DiskProb
     }
 }
 
-/// Looks at the own disk.
 pub(crate) async fn measure<E: Environment>(disk: &DiskProbe, conditions: &ClusterHealth) {
     let probe = disk.0.clone();
-    // A file system that hangs must not hold up a thread that others need.
+    // A hung file system must not block a runtime thread.
     let space = match E::apart(move || probe()).await {
         Some(Ok(space)) => space,
         Some(Err(error)) => return tracing::warn!(%error, "failed to read disk usage"),
@@ -68,10 +66,10 @@ pub(crate) async fn measure<E: Environment>(disk: &DiskProbe, conditions: &Clust
     }
 }
 
-/// Hears how the others are: what those say that answer.
+/// Records and returns the status of each peer that responds.
 async fn hear<E: Environment>(cluster: &Cluster<E>) -> Vec<StandingAnswer> {
     let (me, meta) = (cluster.peers.me, cluster.meta());
-    // One that was given a number is no member yet.
+    // Includes nodes that have an id but are not group members yet.
     let present = members::nodes(meta).map(|nodes| members::present(&nodes)).unwrap_or_default();
     let others: BTreeSet<_> =
         meta.members().into_keys().chain(present.into_keys()).filter(|node| *node != me).collect();
@@ -86,40 +84,39 @@ async fn hear<E: Environment>(cluster: &Cluster<E>) -> Vec<StandingAnswer> {
     join_all(asked).await.into_iter().flatten().collect()
 }
 
-/// Compares whom this node reaches with who reaches it. Behind a rule that lets calls out and none in, a leader keeps
-/// its followers, and whoever is called at another node waits in vain for it.
+/// Detects one-way connectivity. Behind a firewall that blocks inbound calls, a leader keeps its followers, but
+/// requests forwarded to it never arrive.
 fn is_reached<E: Environment>(cluster: &Cluster<E>, heard: &[StandingAnswer]) {
     let me = cluster.peers.me.0;
     let by = heard.iter().filter(|standing| standing.reaches.contains(&me)).count();
-    // Where the others are too few to go on without this node, it is the one that can.
+    // If the peers have no quorum without this node, it must remain eligible to lead.
     let nodes = cluster.meta().members().len();
     let enough = 2 * heard.len() > nodes;
     cluster.peers.conditions.reached(if enough { heard.len() } else { 0 }, by);
 }
 
-/// Whoever leads says so itself; a node that it does not reach hears it here, and would take itself for the leader that
-/// it was for ever.
+/// Learns of leaders from status responses. Otherwise a deposed leader that its successor cannot reach would never step
+/// down.
 async fn hear_of_leaders<E: Environment>(cluster: &Cluster<E>, heard: &[StandingAnswer]) {
     let leads = heard.iter().flat_map(|standing| standing.leads.iter().map(|led| (NodeId(standing.node_id), led)));
     let told = leads.filter_map(|(node, led)| {
         let group = cluster.groups().find(|group| u32::from(group.id().get()) == led.group)?;
         Some(group.is_led_by(node, Term(led.term)))
     });
-    // What is not taken in by then is heard again at the next look.
+    // After a timeout, the next round repeats this.
     let _ = tokio::time::timeout(ANSWER_WAIT, join_all(told)).await;
 }
 
-/// Whether more than half of these live.
 fn goes_on(voters: &BTreeSet<NodeId>, lives: impl Fn(&NodeId) -> bool) -> bool {
     2 * voters.iter().filter(|node| lives(node)).count() > voters.len()
 }
 
-/// Whether there is a shard for which workers can do something. `shards`: of each, the sets of which a majority lives.
+/// True if any shard has a quorum. `shards` yields each shard's voter sets, which all need a live majority.
 fn serves(mut shards: impl Iterator<Item = Vec<BTreeSet<NodeId>>>, lives: impl Fn(&NodeId) -> bool) -> bool {
     shards.any(|majorities| majorities.iter().all(|voters| goes_on(voters, &lives)))
 }
 
-/// Finds whether this node can do anything for anybody, and says what changed.
+/// Determines whether this node can serve requests, and logs changes.
 fn reach<E: Environment>(cluster: &Cluster<E>, removed: bool) {
     let lives = |node: &NodeId| cluster.condition(*node).is_some();
     let majorities = cluster.groups().flat_map(|group| group.status().majorities);
@@ -149,12 +146,12 @@ fn reach<E: Environment>(cluster: &Cluster<E>, removed: bool) {
         *known = cut_off;
         changed
     });
-    // Workers stay as long as there is a shard for which they can do something here.
+    // Workers stay connected while at least one shard is available.
     let shards = cluster.router.local_shards().iter().map(|shard| shard.context.group.status().majorities);
     cluster.router.dispatcher.set_cut_off(removed || unreached || !serves(shards, lives), Instant::now());
 }
 
-/// Compares the own clock with those of the others.
+/// Compares this node's clock with those of its peers.
 fn compare<E: Environment>(clocks: &PeerClocks, cluster: &Cluster<E>) {
     let peers = cluster.meta().members().len().saturating_sub(1);
     let ahead_us = clocks.judge(peers).ahead_us();
@@ -171,7 +168,7 @@ fn compare<E: Environment>(clocks: &PeerClocks, cluster: &Cluster<E>) {
     }
 }
 
-/// What follows for the shards.
+/// Updates each shard's read-only flag from the disk levels of its voters.
 fn judge<E: Environment>(cluster: &Cluster<E>) {
     for shard in cluster.router.local_shards() {
         let voters = shard.context.group.status().voters;
@@ -189,7 +186,6 @@ fn judge<E: Environment>(cluster: &Cluster<E>) {
     }
 }
 
-/// How this node is, as others hear it.
 pub(super) fn tell(own: &NodeHealth, standing: StandingAnswer) -> StandingAnswer {
     StandingAnswer {
         draining: own.draining,
@@ -203,7 +199,6 @@ pub(super) fn tell(own: &NodeHealth, standing: StandingAnswer) -> StandingAnswer
     }
 }
 
-/// How another node is, as it tells.
 pub(super) fn told(standing: &StandingAnswer) -> NodeHealth {
     NodeHealth {
         disk: DiskLevel::of_number(standing.disk_level),
@@ -217,7 +212,7 @@ pub(super) fn told(standing: &StandingAnswer) -> NodeHealth {
 }
 
 impl<E: Environment> Cluster<E> {
-    /// The nodes that have answered this one lately.
+    /// Peers that responded recently.
     pub(super) fn reaches(&self) -> Vec<u64> {
         self.peers.conditions.heard_lately(Instant::now()).into_iter().map(|node| node.0).collect()
     }
@@ -233,7 +228,6 @@ impl<E: Environment> Cluster<E> {
 }
 
 impl<E: Environment> Cluster<E> {
-    /// How a node is, as far as this one knows.
     pub(super) fn condition(&self, node: NodeId) -> Option<NodeHealth> {
         self.peers.conditions.of(node, Instant::now())
     }

@@ -11,32 +11,32 @@ use crate::error::{Code, Error, Result};
 use crate::failure::unexpected_response;
 use crate::{format, peer};
 
-/// What a node that joins is told.
+/// The response to a join request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct JoinResponse {
     /// The cluster.
     pub cluster: Uuid,
-    /// The number of the new node.
+    /// The id of the new node.
     pub node: NodeId,
 }
 
-/// Who listens at an address.
+/// The status of the node at a seed address.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct SeedStatus {
     /// Its cluster, if it belongs to one.
     pub cluster: Option<Uuid>,
-    /// Its number there.
+    /// Its node id in that cluster.
     pub node: NodeId,
-    /// What it is called.
+    /// The node's name.
     pub name: String,
-    /// Whether it is about to make a cluster.
+    /// True if it is about to bootstrap a cluster.
     pub makes_a_cluster: bool,
 }
 
-/// Asks whoever listens at an address who it is. `makes_a_cluster`: this node is about to make one.
+/// Requests the status of a seed. `makes_a_cluster`: this node is about to bootstrap a cluster.
 ///
 /// # Errors
-/// `NO_LEADER`: nobody answers there.
+/// `NO_LEADER`: the seed does not respond.
 pub async fn seed_status(transport: &impl Transport, at: &PeerAddress, makes_a_cluster: bool) -> Result<SeedStatus> {
     let asked = question::What::Standing(node::Standing { makes_a_cluster });
     match introduce(transport, at, asked).await? {
@@ -50,10 +50,10 @@ pub async fn seed_status(transport: &impl Transport, at: &PeerAddress, makes_a_c
     }
 }
 
-/// Asks a node of a cluster to take this one in. Asked again with the same incarnation it gives the same answer.
+/// Asks a member to admit this node. Idempotent for the same incarnation.
 ///
 /// # Errors
-/// `NO_LEADER`: nobody answers there, or the cluster cannot decide; `INVALID_REQUEST`: it is refused.
+/// `NO_LEADER`: the member does not respond, or the cluster cannot commit; `INVALID_REQUEST`: the join is refused.
 pub async fn join(
     transport: &impl Transport,
     at: &PeerAddress,
@@ -87,7 +87,7 @@ async fn introduce(transport: &impl Transport, at: &PeerAddress, what: question:
     }
 }
 
-/// The answer of a node that belongs to no cluster yet, to whoever asks who it is.
+/// Responds to a status request on a node that has not joined a cluster yet.
 #[must_use]
 pub fn respond_before_joining(question: Bytes, name: &str, makes_a_cluster: bool) -> Bytes {
     let what = match Question::decode(question).ok().and_then(|question| question.what) {
@@ -101,7 +101,7 @@ pub fn respond_before_joining(question: Bytes, name: &str, makes_a_cluster: bool
     Answer { what: Some(what) }.encode_to_vec().into()
 }
 
-/// What this binary says of itself.
+/// A status with this binary's version, format and rules.
 pub(super) fn knowing(knows: Knows) -> node::StandingAnswer {
     let Knows { version, format, rules } = knows;
     node::StandingAnswer { version, format, rules, ..node::StandingAnswer::default() }

@@ -1,4 +1,4 @@
-//! A node leaves the cluster for good.
+//! Permanent removal of a node.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -10,11 +10,10 @@ use super::planner::{self, View, named};
 use super::{Cluster, members};
 use crate::error::{Code, Error, Result};
 
-/// How long a node that leaves is waited for.
+/// Time that one call waits for the removal to finish.
 const LEAVE_WAIT: Duration = Duration::from_secs(20);
-/// Between two looks at the members of the groups.
 const LOOK_AGAIN: Duration = Duration::from_millis(250);
-/// How often a change is tried when others change something at the same time.
+/// Maximum attempts when concurrent changes conflict.
 const TRIES: usize = 10;
 
 impl<E: Environment> Cluster<E> {
@@ -25,7 +24,7 @@ impl<E: Environment> Cluster<E> {
         let until = Instant::now() + LEAVE_WAIT;
         let meta = self.meta();
         loop {
-            // What this node knows of a group may be old, or nothing yet: only a leader can say that it is done.
+            // The local view may be stale or empty. Only a group's leader can confirm the change.
             let nodes = members::nodes(meta)?;
             let gathered = self.gather(&nodes).await;
             let roll = gathered.roll(members::present(&nodes).into_keys().collect(), BTreeSet::new());
@@ -51,14 +50,14 @@ impl<E: Environment> Cluster<E> {
         }
     }
 
-    /// Writes down that a node has left, unless that stands there. Stands only if no node has come or gone since it was
-    /// looked at: of two that would leave at the same time, one is refused.
+    /// Marks a node as left, unless it already is. The write is conditional on the node list, so one of two concurrent
+    /// removals is refused.
     async fn see_off(&self, node: NodeId, lost: bool) -> Result<()> {
         let meta = self.meta();
         for _ in 0..TRIES {
             let current = self.peers.read_index(meta, None).await;
             let nodes = members::nodes(meta)?;
-            // Where nobody leads, this says whom to bring back.
+            // Checked first: without a leader, this error names the nodes to bring back.
             self.may_leave(&nodes, &self.gather(&nodes).await, node, lost)?;
             current?;
             if nodes.get(&node).is_none_or(|record| record.left_at_ms.is_some()) {

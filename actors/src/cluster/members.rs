@@ -1,4 +1,4 @@
-//! The nodes of the cluster, as rows of the group above the shards: who has a number, and who should hold what.
+//! The node list in the metadata group, and the placement of voters and leaders.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -16,26 +16,26 @@ use crate::format;
 use crate::peer::PeerClient;
 use crate::storage::table;
 
-/// What applying does not look at: it tells a reader of a log whose part it is.
+/// Labels the part for readers of the log. The state machine ignores it.
 const PART_MEMBERS: u32 = 7;
-/// Nodes that vote on a shard.
+/// Voters per shard.
 const SHARD_VOTERS: usize = 3;
-/// Nodes that vote in the group above the shards.
+/// Voters in the metadata group.
 const META_VOTERS: usize = 5;
-/// How often a change is tried when others change something at the same time.
+/// Maximum attempts when concurrent changes conflict.
 const TRIES: usize = 10;
 
-/// Every node that ever had a number.
+/// Every node that was ever assigned an id.
 pub(crate) type Nodes = BTreeMap<NodeId, NodeRecord>;
 
-/// A node that wants to be one of the cluster, or is one.
+/// A request from a new node, or a member's announcement.
 #[derive(Clone, Debug)]
 pub(crate) struct JoinRequest {
     pub(crate) name: String,
     pub(crate) address: String,
     pub(crate) incarnation: Bytes,
     pub(crate) knows: Knows,
-    /// Of a member, which says what it is now.
+    /// The node id, if a member is updating its row.
     pub(crate) number: Option<NodeId>,
 }
 
@@ -64,14 +64,14 @@ pub(crate) fn nodes<E: Environment>(meta: &Group<E>) -> Result<Nodes> {
     rows.into_iter().map(node).collect()
 }
 
-/// Those that have not left.
+/// Nodes that have joined and not left.
 pub(crate) fn present(nodes: &Nodes) -> BTreeMap<NodeId, NodeRecord> {
     let present = nodes.iter().filter(|(_, record)| record.left_at_ms.is_none());
     present.map(|(node, record)| (*node, record.clone())).collect()
 }
 
-/// Who should vote in a group: the same answer on every node that knows the same nodes. A node that comes or goes moves
-/// as few groups as can be.
+/// The target voters of a group, by rendezvous hashing: deterministic, and a join or leave affects as few groups as
+/// possible.
 pub(crate) fn voters(group: u16, present: &BTreeSet<NodeId>) -> BTreeSet<NodeId> {
     let count = if group == 0 { META_VOTERS } else { SHARD_VOTERS };
     let mut ranked: Vec<_> = present.iter().map(|node| (rank(group, *node), *node)).collect();
@@ -83,16 +83,15 @@ fn rank(group: u16, node: NodeId) -> u64 {
     xxh3_64(&[&group.to_be_bytes()[..], &node.0.to_be_bytes()].concat())
 }
 
-/// Who of the voters of a group should lead it, so that leaders are spread evenly.
+/// The voter that should lead a group, so that leaders are spread evenly.
 pub(crate) fn preferred(group: u16, voters: &BTreeSet<NodeId>) -> Option<NodeId> {
     voters.iter().nth(usize::from(group) % voters.len().max(1)).copied()
 }
 
-/// Gives a newcomer a number, or says which it has. What a member says of itself stands from then on.
+/// Assigns an id to a new node, or updates a member's row. Returns the node id.
 ///
 /// # Errors
-/// `CLUSTER_FORMAT`: it does not know enough; `INVALID_REQUEST`: it has left; `NO_LEADER`, `OUTCOME_UNKNOWN`: it may be
-/// asked again.
+/// `CLUSTER_FORMAT`: the node is too old; `INVALID_REQUEST`: it has left; `NO_LEADER`, `OUTCOME_UNKNOWN`: retryable.
 pub(crate) async fn take_in<E: Environment>(
     peers: &PeerClient<E>,
     meta: &Group<E>,
@@ -110,7 +109,7 @@ pub(crate) async fn take_in<E: Environment>(
             Place::As(number) => return Ok(number),
             Place::At(number, check, joined_at_ms) => (number, check, newcomer.record(joined_at_ms)),
         };
-        // Should the format be raised meanwhile, it is looked again.
+        // A concurrent format upgrade forces a retry.
         let cluster_row = RowEquals { key: table::cluster().into(), value: format::encode(&record) };
         if write(peers, meta, vec![check, Check::RowEquals(cluster_row)], number, &row).await? {
             return Ok(number);
@@ -119,11 +118,11 @@ pub(crate) async fn take_in<E: Environment>(
     Err(Error::new(Code::NoLeader, "conflict with a concurrent join; retry the request"))
 }
 
-/// Where a newcomer comes to stand.
+/// The change that a join makes to the node list.
 enum Place {
-    /// It stands there already, as it says.
+    /// The node's row is up to date.
     As(NodeId),
-    /// Its row is written there if this holds, with the time when it was taken in.
+    /// Write the row, with this precondition and join time.
     At(NodeId, Check, u64),
 }
 
@@ -141,7 +140,7 @@ fn place<E: Environment>(nodes: &Nodes, meta: &Group<E>, newcomer: &JoinRequest)
         return Ok(Place::At(*node, Check::RowEquals(was), record.joined_at_ms));
     }
     let absent = |number: NodeId| Place::At(number, Check::RowAbsent(table::node(number.0).into()), meta.now_ms());
-    // The first node of a cluster whose format was just raised has no row yet.
+    // Just after a format upgrade, the first node has no row yet.
     let mut unknown = meta.members().into_keys().filter(|member| !nodes.contains_key(member));
     match (newcomer.number, unknown.next()) {
         (Some(number), Some(member)) if number == member => Ok(absent(number)),
@@ -158,7 +157,7 @@ fn place<E: Environment>(nodes: &Nodes, meta: &Group<E>, newcomer: &JoinRequest)
     }
 }
 
-/// Writes down that a node has left for good. False where a node has come, gone or changed since these were read.
+/// Marks a node as permanently left. Returns false if the node list has changed since `nodes` was read.
 pub(crate) async fn see_off<E: Environment>(
     peers: &PeerClient<E>,
     meta: &Group<E>,
@@ -171,7 +170,7 @@ pub(crate) async fn see_off<E: Environment>(
     write(peers, meta, unchanged(nodes), node, &record).await
 }
 
-/// Holds as long as no node has come, gone or changed.
+/// Preconditions that the node list is unchanged.
 pub(crate) fn unchanged(nodes: &Nodes) -> Vec<Check> {
     let as_read = nodes.iter().map(|(node, record)| {
         Check::RowEquals(RowEquals { key: table::node(node.0).into(), value: table::encode(record) })

@@ -1,4 +1,4 @@
-//! The nodes of the cluster: how one joins, leaves, and gives its leaderships away before it stops.
+//! Handles joins, lists nodes, and transfers leaderships before shutdown.
 
 use std::time::Duration;
 
@@ -17,11 +17,11 @@ use crate::error::{Code, Error, Result};
 use crate::format;
 use crate::health::ClusterHealth;
 
-/// How long a leadership that was offered may take to move.
+/// Timeout for a leadership transfer or a peer probe.
 pub(super) const MOVE_WAIT: Duration = Duration::from_millis(500);
 
 impl<E: Environment> Cluster<E> {
-    /// Whoever has not greeted asks this node.
+    /// Handles a request that needs no peer handshake.
     pub(crate) async fn answer_stranger(&self, question: question::What) -> Result<answer::What> {
         match question {
             question::What::Standing(_) => Ok(answer::What::Standing(self.standing())),
@@ -46,7 +46,7 @@ impl<E: Environment> Cluster<E> {
         health_monitor::tell(&self.peers.conditions.own(), standing)
     }
 
-    /// Takes a new node in, or hears what a member says of itself.
+    /// Admits a new node, or records a member's announcement.
     pub(super) async fn take_in(&self, join: node::Join) -> Result<node::MembershipAnswer> {
         if join.name.is_empty() || join.address.is_empty() || join.incarnation.len() != 16 {
             return Err(Error::new(Code::InvalidRequest, "a join request needs the node's name, address and identity"));
@@ -76,7 +76,7 @@ impl<E: Environment> Cluster<E> {
         Ok(node::MembershipAnswer { cluster, node_id: node.0 })
     }
 
-    /// Two nodes that live cannot have one name: their operators would not know which is which.
+    /// Live nodes need distinct names, so that operators can tell them apart.
     async fn is_free(&self, newcomer: &JoinRequest) -> Result<()> {
         self.peers.read_index(self.meta(), None).await?;
         for (node, record) in members::present(&members::nodes(self.meta())?) {
@@ -113,7 +113,7 @@ impl<E: Environment> Cluster<E> {
         let leaving = self.leaving(&nodes);
         let listed = nodes.into_iter().filter(|(node, record)| record.left_at_ms.is_none() || leaving.contains(node));
         let listed: Vec<_> = listed.collect();
-        // Who was removed is not asked: it would not answer, and take its time.
+        // Removed nodes are not probed, since the call would only time out.
         let answering = self.answering(listed.iter().map(|(node, _)| *node)).await;
         let node = |(node, record): (NodeId, NodeRecord)| NodeSummary {
             id: node.0,
@@ -130,13 +130,13 @@ impl<E: Environment> Cluster<E> {
         };
         let mut listed: Vec<_> = listed.into_iter().map(node).collect();
         if listed.is_empty() {
-            // Of the first format: there are no rows of nodes yet, and no node but this one.
+            // Format 1 has no node rows and only this node.
             listed.push(self.itself(led(self.peers.me)));
         }
         Ok(listed)
     }
 
-    /// This node, where no row tells of it.
+    /// The summary of this node when it has no row.
     fn itself(&self, leads: u64) -> NodeSummary {
         let (me, Knows { version, format, .. }) = (self.peers.me, self.settings.knows.clone());
         let address = self.meta().members().get(&me).cloned();
@@ -165,13 +165,13 @@ impl<E: Environment> Cluster<E> {
 }
 
 impl<E: Environment> Cluster<E> {
-    /// Whether a node has left, and no group counts on it any more.
+    /// True if a node has left and is no longer a member of any group.
     pub(crate) fn is_removed(&self, node: NodeId) -> Result<bool> {
         let has_left = members::nodes(self.meta())?.get(&node).is_some_and(|one| one.left_at_ms.is_some());
         Ok(has_left && !self.groups().any(|group| group.members().contains_key(&node)))
     }
 
-    /// Nodes that have left, and that some group still counts on.
+    /// Nodes that have left but are still members of some group.
     fn leaving(&self, nodes: &members::Nodes) -> Vec<NodeId> {
         let counts_on = |node: &NodeId| self.groups().any(|group| group.members().contains_key(node));
         let left = nodes.iter().filter(|(_, record)| record.left_at_ms.is_some()).map(|(node, _)| *node);
@@ -184,7 +184,7 @@ async fn give_away<E: Environment>(group: &Group<E>, conditions: &ClusterHealth,
     let mut leadership = group.leadership();
     loop {
         let mut others: Vec<_> = group.status().voters.into_iter().filter(|voter| *voter != me).collect();
-        // Whoever is well and has most of the log takes over soonest.
+        // Prefer the healthy voter with the longest log, which takes over soonest.
         let (matched, unwell) = (group.status().matched, conditions.unwell(&group.status().voters, Instant::now()));
         others.sort_by_key(|node| (unwell.contains(node), std::cmp::Reverse(matched.get(node).copied())));
         if others.is_empty() {

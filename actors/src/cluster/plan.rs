@@ -1,4 +1,4 @@
-//! The moves of the groups, as operators see them: what each leader knows is gathered, and the plan made of it.
+//! Collects each leader's view of its group and builds the plan that operators see.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -15,24 +15,23 @@ use crate::api::{ClusterPlan, HeldLeadership, PlannedMove};
 use crate::error::{Code, Error, Result};
 use crate::settings::millis;
 
-/// What the leaders of the groups say.
+/// The groups as reported by their leaders.
 pub(super) struct Gathered {
-    /// Each group, the one above the shards first. Of one whose leader does not answer it is what this node knows, and
-    /// nobody leads it.
+    /// All groups, the metadata group first. If a leader does not respond, this has the local view without a leader.
     pub(super) views: Vec<View>,
-    /// For how much longer a leadership is held, ms.
+    /// Remaining leadership hold per group, in ms.
     held: BTreeMap<u16, u64>,
     /// Nodes that answered, this one among them.
     answered: BTreeSet<NodeId>,
 }
 
 impl Gathered {
-    /// How many groups count on a node.
+    /// The number of groups that a node is a member of.
     pub(super) fn counting_on(&self, node: NodeId) -> usize {
         self.views.iter().filter(|view| view.is_member(node)).count()
     }
 
-    /// The nodes, those that answered now being those that live.
+    /// Node sets in which the nodes that responded count as live.
     pub(super) fn roll(&self, present: BTreeSet<NodeId>, unwell: BTreeSet<NodeId>) -> Roll {
         Roll { present, live: self.answered.clone(), unwell }
     }
@@ -60,7 +59,7 @@ impl<E: Environment> Cluster<E> {
         });
         let (held, mut planned) = (held.collect(), Vec::new());
         let roll = gathered.roll(present, self.unwell(&nodes));
-        // Of the first format: there are no rows of nodes yet, and no node but this one.
+        // Format 1 has no node rows and only this node.
         let views = gathered.views.into_iter().filter(|_| !roll.present.is_empty());
         for view in views {
             let (group, last) = (view.group, view.last_index);
@@ -71,7 +70,7 @@ impl<E: Environment> Cluster<E> {
 }
 
 impl<E: Environment> Cluster<E> {
-    /// What is known of the groups that are led here.
+    /// The membership and replication progress of the groups led here.
     pub(crate) fn groups_led(&self) -> GroupsAnswer {
         let (mut groups, me) = (Vec::new(), self.peers.me);
         for group in self.groups() {
@@ -96,7 +95,7 @@ impl<E: Environment> Cluster<E> {
         GroupsAnswer { groups }
     }
 
-    /// Asks all nodes that are present or that some group counts on what they lead.
+    /// Asks every present node and group member for the groups that it leads.
     pub(super) async fn gather(&self, nodes: &Nodes) -> Gathered {
         let me = self.peers.me;
         let counted_on = self.groups().flat_map(|group| group.members().into_keys());
@@ -110,7 +109,7 @@ impl<E: Environment> Cluster<E> {
         for (node, answer) in join_all(asked).await {
             match answer {
                 Ok(Ok(answer::What::Groups(groups))) => answers.push((node, groups)),
-                // It lives, and is of a version that does not know the question.
+                // The node is alive, but its version does not support the request.
                 Ok(Ok(_) | Err(crate::peer::RpcError::Fault(_))) => {}
                 Ok(Err(_)) | Err(_) => continue,
             }
@@ -119,7 +118,7 @@ impl<E: Environment> Cluster<E> {
         let (mut newest, mut held) = (BTreeMap::<u16, (u64, View)>::new(), BTreeMap::new());
         for (leader, groups) in answers {
             for group in groups.groups {
-                // There are no more groups than a u16 holds.
+                // Group ids are `u16`.
                 let number = group.group as u16;
                 if newest.get(&number).is_some_and(|(term, _)| *term >= group.term) {
                     continue;
@@ -136,12 +135,12 @@ impl<E: Environment> Cluster<E> {
         Gathered { views: views.collect(), held, answered }
     }
 
-    /// Nodes that were heard and should not lead.
+    /// Nodes that recently reported being unhealthy.
     pub(super) fn unwell(&self, nodes: &Nodes) -> BTreeSet<NodeId> {
         self.peers.conditions.unwell(&nodes.keys().copied().collect(), Instant::now())
     }
 
-    /// The nodes as this one knows them by what it heard lately.
+    /// Node sets based on recent health reports.
     pub(super) fn roll(&self, nodes: &Nodes) -> Roll {
         let lives = |node: &NodeId| self.condition(*node).is_some();
         Roll {
@@ -151,7 +150,7 @@ impl<E: Environment> Cluster<E> {
         }
     }
 
-    /// Those of some nodes that answer now. What was heard a moment ago may be true no more.
+    /// The given nodes that respond right now. Health reports may be stale.
     pub(super) async fn answering(&self, nodes: impl Iterator<Item = NodeId>) -> BTreeSet<NodeId> {
         let asked = nodes.map(|node| async move {
             let asked = self.peers.ask(node, question::What::Standing(node::Standing::default()));
@@ -161,7 +160,7 @@ impl<E: Environment> Cluster<E> {
         join_all(asked).await.into_iter().flatten().collect()
     }
 
-    /// Whether a node may leave now: the rest goes on without it, and no other one is leaving.
+    /// Checks that the cluster keeps its quorums without the node, and that no other node is leaving.
     pub(super) fn may_leave(&self, nodes: &Nodes, gathered: &Gathered, node: NodeId, lost: bool) -> Result<()> {
         let refused = |message: String| Err(Error::new(Code::InvalidRequest, message));
         let lives = gathered.answered.contains(&node);
@@ -183,7 +182,7 @@ impl<E: Environment> Cluster<E> {
         }
         let left = nodes.iter().filter(|(_, record)| record.left_at_ms.is_some()).map(|(node, _)| *node);
         let leaving: Vec<_> = left.filter(|node| gathered.counting_on(*node) > 0).collect();
-        // One that is lost may be what the other one waits for.
+        // Lost nodes are exempt, because they may be blocking the other removal.
         if let Some(other) = leaving.first().filter(|_| lives || !lost) {
             return refused(format!("node {other} is leaving; wait until `orbit cluster` does not show it any more"));
         }
@@ -198,7 +197,7 @@ impl<E: Environment> Cluster<E> {
     }
 }
 
-/// The group as its leader tells of it.
+/// Decodes a leader's report.
 fn view(leader: NodeId, group: GroupMembers) -> View {
     let nodes = |nodes: Vec<u64>| nodes.into_iter().map(NodeId).collect();
     View {
@@ -212,7 +211,7 @@ fn view(leader: NodeId, group: GroupMembers) -> View {
     }
 }
 
-/// The shard of a group; none of the one above the shards.
+/// The shard of a group. `None` for the metadata group.
 pub(super) fn shard(group: u16) -> Option<u16> {
     group.checked_sub(1)
 }

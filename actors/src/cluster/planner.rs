@@ -1,13 +1,12 @@
-//! How the members of a group come to what the rows of the cluster say, and its leadership to where it belongs: from
-//! what is, to the next move, and by it to all of them. Whoever leads the group carries out [`next`]; [`plan`] shows to
-//! an operator what [`next`] gives, one after the other. So what is shown is what is done.
+//! Computes the moves that take a group to its target members and leader. The leader performs [`next`]. [`plan`]
+//! repeats [`next`] for operators, so the plan shows what will be done.
 //!
 //! ```text
-//!   a node has a number ─▶ learns ─▶ catches up ─▶ votes, if it should               one change at a time
-//!   a node has left     ─▶ (somebody else leads) ─▶ votes no more ─▶ is removed
+//!   a node joins  ─▶ learner ─▶ catches up ─▶ promoted, if it should vote      one change at a time
+//!   a node leaves ─▶ (leadership transferred) ─▶ demoted ─▶ removed
 //! ```
 //!
-//! No move is made after which fewer than a majority of the voters would answer; it waits, and says for what.
+//! A move that would leave no live majority waits, and reports the reason.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -16,61 +15,58 @@ use orbit_raft::{GroupId, NodeId};
 
 use super::members::{self, preferred};
 
-/// A member that lags by fewer entries has caught up.
+/// A member that lags by at most this many entries has caught up.
 pub(crate) const CAUGHT_UP: u64 = 100;
 /// More moves than any group ever has to make.
 const MOVES_MAX: usize = 64;
 
-/// A group, as whoever leads it sees it.
+/// A group as its leader sees it.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct View {
-    /// Its number.
     pub(crate) group: u16,
-    /// Who leads it; nobody is known to.
+    /// `None` if no leader is known.
     pub(crate) leader: Option<NodeId>,
-    /// Sets of voters, of each of which more than half must agree; two while they change.
+    /// Voter sets that each need a majority; two during joint consensus.
     pub(crate) majorities: Vec<BTreeSet<NodeId>>,
-    /// Members that only learn.
     pub(crate) learners: BTreeSet<NodeId>,
     /// The last entry of its log.
     pub(crate) last_index: u64,
-    /// How far the log of each member is known to agree.
+    /// The match index of each member.
     pub(crate) matched: BTreeMap<NodeId, u64>,
-    /// An operator gave the leadership to who has it.
+    /// An operator has pinned the current leader.
     pub(crate) held: bool,
 }
 
-/// The nodes, as whoever plans knows them.
+/// The planner's view of the nodes.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Roll {
-    /// Those that have a number and have not left.
+    /// Nodes that have joined and not left.
     pub(crate) present: BTreeSet<NodeId>,
-    /// Those that were heard lately.
+    /// Nodes that responded recently.
     pub(crate) live: BTreeSet<NodeId>,
-    /// Those that were heard and should not lead.
+    /// Nodes that recently reported being unhealthy.
     pub(crate) unwell: BTreeSet<NodeId>,
 }
 
 /// A move of one group.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Move {
-    /// A node becomes a member that learns.
     Learn(NodeId),
-    /// A member gets the entries that it lacks, so many.
+    /// A member replicates this many missing entries.
     CatchUp(NodeId, u64),
-    /// A member becomes a voter.
+    /// A learner becomes a voter.
     Vote(NodeId),
-    /// A voter only learns.
+    /// A voter becomes a learner.
     StopVoting(NodeId),
-    /// A member is one no more.
+    /// A learner is removed.
     Remove(NodeId),
-    /// A voter leads.
+    /// Leadership is transferred to a voter.
     Lead(NodeId),
-    /// A change that was begun comes to its end: these vote.
+    /// Joint consensus ends with these voters.
     Finish(BTreeSet<NodeId>),
 }
 
-/// A move, and what stands in its way.
+/// A move, and the reason why it is blocked, if any.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Step {
     pub(crate) what: Move,
@@ -90,7 +86,7 @@ impl View {
         }
     }
 
-    /// All voters; while they change, those before and those after.
+    /// All voters; during joint consensus, both old and new.
     pub(crate) fn voters(&self) -> BTreeSet<NodeId> {
         self.majorities.iter().flatten().copied().collect()
     }
@@ -123,7 +119,7 @@ impl View {
         Some(voters)
     }
 
-    /// The group once a move is made.
+    /// Simulates a move.
     fn make(&mut self, what: &Move) {
         if let Some(after) = self.after(what) {
             self.learners = self.voters().union(&self.learners).filter(|node| !after.contains(node)).copied().collect();
@@ -141,7 +137,7 @@ impl View {
                 self.learners.remove(node);
             }
             Move::Lead(node) => {
-                // Whoever led has all of it.
+                // The previous leader has the whole log.
                 self.matched.extend(self.leader.map(|leader| (leader, self.last_index)));
                 (self.leader, self.held) = (Some(*node), false);
             }
@@ -150,7 +146,7 @@ impl View {
     }
 }
 
-/// What a group is called where operators read it.
+/// The name of a group in messages to operators.
 pub(crate) fn named(group: u16) -> String {
     if group == 0 { "the group above the shards".to_owned() } else { format!("shard {}", group - 1) }
 }
@@ -170,15 +166,14 @@ pub(crate) fn next(view: &View, roll: &Roll) -> Option<Step> {
     first
 }
 
-/// Who votes after the next move, if that changes the voters: `answering` are those who answer this moment. The move
-/// may be another one than by what was heard before, and then that one is made: who leaves is heard no more, and
-/// answers.
+/// The voters after the next move, if it changes them. The move is recomputed from `answering`, the nodes that respond
+/// right now, and may differ: a leaving node has no health reports but still responds.
 pub(crate) fn next_voters(view: &View, roll: &Roll, answering: BTreeSet<NodeId>) -> Option<BTreeSet<NodeId>> {
     let now = Roll { live: answering, ..roll.clone() };
     next(view, &now).filter(|step| step.waits_for.is_none()).and_then(|step| view.after(&step.what))
 }
 
-/// All moves of a group, in their order, as if each came through and everything else stayed as it is.
+/// All moves of a group in order, assuming that each succeeds and nothing else changes.
 pub(crate) fn plan(mut view: View, roll: &Roll) -> Vec<Step> {
     let mut steps = Vec::new();
     while let Some(step) = next(&view, roll).filter(|_| steps.len() < MOVES_MAX) {
@@ -188,12 +183,12 @@ pub(crate) fn plan(mut view: View, roll: &Roll) -> Vec<Step> {
     steps
 }
 
-/// What there is to do, the most urgent first.
+/// Pending moves, the most urgent first.
 fn candidates(view: &View, roll: &Roll) -> Vec<Step> {
     if let [.., wanted] = view.majorities.as_slice()
         && view.majorities.len() > 1
     {
-        // Nothing else is changed before that is done. It goes back where it could not go on afterwards.
+        // Joint consensus must end first. It reverts if the new voters have no live majority.
         let can = |voters: &&BTreeSet<NodeId>| spare(roll, voters) >= 0;
         let end = view.majorities.iter().rev().find(can).unwrap_or(wanted);
         return vec![unless_it_leads(view, roll, change(view, roll, Move::Finish(end.clone())))];
@@ -222,7 +217,7 @@ fn silent(roll: &Roll, node: NodeId) -> Option<String> {
     (!roll.live.contains(&node)).then(|| format!("node {node} does not answer"))
 }
 
-/// A change of the voters; it waits where too few would answer afterwards.
+/// A voter change, blocked if it would leave no live majority.
 fn change(view: &View, roll: &Roll, what: Move) -> Step {
     let after = view.after(&what).unwrap_or_default();
     let waits_for = (spare(roll, &after) < 0).then(|| {
@@ -232,13 +227,13 @@ fn change(view: &View, roll: &Roll, what: Move) -> Step {
     Step { what, waits_for }
 }
 
-/// How many of these voters may be lost until they can decide nothing; below 0 they cannot now.
+/// The number of further failures that these voters tolerate. Negative without a quorum.
 fn spare(roll: &Roll, voters: &BTreeSet<NodeId>) -> isize {
     let majority = voters.len() / 2 + 1;
     voters.intersection(&roll.live).count() as isize - majority as isize
 }
 
-/// One more voter, or one fewer, on the way to the wanted ones.
+/// The next promotion or demotion towards the target voters.
 fn change_of_voters(view: &View, roll: &Roll, wanted: &BTreeSet<NodeId>) -> Option<Step> {
     let voters = view.voters();
     let missing: BTreeSet<_> = wanted.difference(&voters).copied().collect();
@@ -256,8 +251,8 @@ fn change_of_voters(view: &View, roll: &Roll, wanted: &BTreeSet<NodeId>) -> Opti
     }
 }
 
-/// Which goes first. What leaves most voters to be lost; of equals the new one, unless the old one is lost already:
-/// then a majority is had sooner without it.
+/// Prefers the move that leaves the larger quorum margin. On a tie the promotion goes first, unless the old voter is
+/// lost: a majority is then easier to reach without it.
 fn first_fewer(view: &View, roll: &Roll, more: &Step, fewer: &Step) -> bool {
     if more.waits_for.is_some() != fewer.waits_for.is_some() {
         return more.waits_for.is_some();
@@ -267,13 +262,13 @@ fn first_fewer(view: &View, roll: &Roll, more: &Step, fewer: &Step) -> bool {
     spare(fewer) > spare(more) || spare(fewer) == spare(more) && is_lost
 }
 
-/// A voter that should vote no more: one that is lost first, one that leads last.
+/// Picks a surplus voter to demote: lost ones first, the leader last.
 fn fewer(view: &View, roll: &Roll, wanted: &BTreeSet<NodeId>, missing: &BTreeSet<NodeId>) -> Option<Step> {
     let voters = view.voters();
     let mut surplus: Vec<_> = voters.difference(wanted).copied().collect();
     surplus.sort_by_key(|node| (view.leader == Some(*node), roll.live.contains(node)));
     let node = *surplus.first()?;
-    // It votes on until the other is ready. One that has left and is lost only makes a majority harder to come by.
+    // It votes until its replacement is ready, unless it has left and is lost, which only hinders the quorum.
     let in_vain = !roll.present.contains(&node) && !roll.live.contains(&node);
     if !missing.is_empty() && voters.len() <= wanted.len() && !in_vain {
         return None;
@@ -281,7 +276,7 @@ fn fewer(view: &View, roll: &Roll, wanted: &BTreeSet<NodeId>, missing: &BTreeSet
     Some(unless_it_leads(view, roll, change(view, roll, Move::StopVoting(node))))
 }
 
-/// A change of the voters, or what comes before it where the leader would vote no more: somebody leads who stays.
+/// Replaces a change that would demote the leader with a transfer to a remaining voter.
 fn unless_it_leads(view: &View, roll: &Roll, step: Step) -> Step {
     let stay = view.after(&step.what).unwrap_or_default();
     if step.waits_for.is_some() || view.leader.is_none_or(|leader| stay.contains(&leader)) {
@@ -291,13 +286,13 @@ fn unless_it_leads(view: &View, roll: &Roll, step: Step) -> Step {
     successor(view, roll, &stay).map_or_else(nobody, |node| now(Move::Lead(node)))
 }
 
-/// Who of some voters takes over now.
+/// The live, caught-up voter that should take over.
 fn successor(view: &View, roll: &Roll, of: &BTreeSet<NodeId>) -> Option<NodeId> {
     let able = of.iter().filter(|node| roll.live.contains(node) && view.has_caught_up(**node)).copied().collect();
     belongs_to(view.group, &able, &roll.unwell)
 }
 
-/// The leadership, if it belongs to another voter, or to somebody.
+/// A leadership move, if the group is not led by its target leader.
 fn leadership(view: &View, roll: &Roll) -> Option<Step> {
     let to = belongs_to(view.group, &view.voters(), &roll.unwell)?;
     if view.leader.is_some_and(|leader| leader == to || view.held) {
@@ -308,21 +303,21 @@ fn leadership(view: &View, roll: &Roll) -> Option<Step> {
     Some(Step { what: Move::Lead(to), waits_for })
 }
 
-/// To whom a leadership belongs: whoever should lead, and while that node is not well one of those that are. The
-/// others keep what they lead.
+/// The preferred leader or, while that is unhealthy, a healthy voter. Groups with a healthy preferred leader are
+/// unaffected.
 pub(crate) fn belongs_to(group: u16, voters: &BTreeSet<NodeId>, unwell: &BTreeSet<NodeId>) -> Option<NodeId> {
     let first = preferred(group, voters).filter(|node| !unwell.contains(node));
     first.or_else(|| preferred(group, &voters.difference(unwell).copied().collect()))
 }
 
-/// A node that lives and should vote on a group, and does not yet: until it does, one more loss may be one too many.
+/// A live target voter that does not vote yet. Until it does, one more failure may lose the quorum.
 pub(crate) fn lacks(view: &View, roll: &Roll) -> Option<NodeId> {
     let (voters, wanted) = (view.voters(), members::voters(view.group, &roll.present));
     wanted.into_iter().find(|node| roll.live.contains(node) && !voters.contains(node))
 }
 
-/// Why a node may not leave now, if it may not: of those that vote on a group more than half must answer, now, to agree
-/// on the change, and afterwards, to go on.
+/// The reason why a node cannot leave now, if any. Every group needs a live majority both to commit the change and
+/// afterwards.
 pub(crate) fn keeps_from_leaving(views: &[View], roll: &Roll, node: NodeId) -> Option<String> {
     for view in views {
         let after = |voters: &BTreeSet<NodeId>| voters.iter().filter(|other| **other != node).copied().collect();

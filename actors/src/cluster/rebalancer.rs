@@ -1,9 +1,8 @@
-//! Brings the members of each group to what the rows of the cluster say, and its leadership to where it belongs. Done
-//! by whoever leads the group, a [move](crate::cluster::planner) at a time; what was begun and not finished is seen and
-//! goes on.
+//! Reconciles each group's members and leader with the node list. The group's leader performs one
+//! [move](crate::cluster::planner) at a time and resumes interrupted ones.
 //!
-//! A node that is not well ([`NodeHealth`](crate::health::NodeHealth)) offers what it leads to voters that are, and
-//! does not stand for election as long as one of them can.
+//! An unhealthy node ([`NodeHealth`](crate::health::NodeHealth)) transfers its leaderships to healthy voters, and does
+//! not stand for election while one of them can.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -18,23 +17,22 @@ use super::planner::{self, Move, View, belongs_to};
 use super::{Cluster, health_monitor};
 use crate::error::Result;
 
-/// How often a group is looked at.
 const LOOK: Duration = Duration::from_millis(500);
-/// How long a node leads before it gives a leadership back to where it belongs.
+/// Time that a node leads before it transfers leadership to the target leader.
 const SETTLED: Duration = Duration::from_secs(3);
-/// After an offer that was not taken up the next one waits.
+/// Delay after a failed leadership transfer.
 const OFFER_AGAIN: Duration = Duration::from_secs(5);
-/// … and after one of a node that is not well.
+/// Delay between transfer attempts of an unhealthy leader.
 const OFFER_AWAY_AGAIN: Duration = Duration::from_secs(1);
-/// After so long without a leader a node stands for election though it is not well: it may be the only one that can,
-/// because the others lack entries that it has.
+/// After this long without a leader, even an unhealthy node stands for election. It may be the only one with an
+/// up-to-date log.
 const MISSED_FOR: Duration = Duration::from_secs(3);
-/// A change of the members is waited for so long.
+/// Timeout for a membership change.
 const CHANGE_WAIT: Duration = Duration::from_secs(5);
-/// A node that does not answer within this is not offered anything.
+/// Timeout for the health probe before a transfer.
 const ANSWER_WAIT: Duration = Duration::from_millis(500);
 
-/// Looks after a group for ever; dropped with the node.
+/// Runs until the engine aborts it.
 pub(super) async fn run<E: Environment>(cluster: Arc<Cluster<E>>, group: Group<E>) {
     let mut rebalancer =
         Rebalancer { group, leads_since: None, offer_at: Instant::now(), missed_since: None, offers: 0 };
@@ -51,9 +49,9 @@ struct Rebalancer<E: Environment> {
     group: Group<E>,
     leads_since: Option<Instant>,
     offer_at: Instant,
-    /// Since when no leader is known that lives.
+    /// Start of the current period without a live leader.
     missed_since: Option<Instant>,
-    /// How often it was offered away.
+    /// Attempts so far, used to rotate the target.
     offers: usize,
 }
 
@@ -61,7 +59,7 @@ impl<E: Environment> Rebalancer<E> {
     async fn look(&mut self, cluster: &Cluster<E>) -> Result<()> {
         let stands = self.stands_for_election(cluster);
         self.group.stand_for_election(stands);
-        // Also one that was chosen and does not lead yet, because it waits until others agree with its clock.
+        // Includes an elected leader that still waits for peers to confirm its clock.
         let chosen = self.group.status().leader == Some(cluster.peers.me);
         let (conditions, now) = (&cluster.peers.conditions, Instant::now());
         let leads_on = || conditions.own().is_healthy() || conditions.is_needed(&self.group.status().voters, now);
@@ -97,16 +95,16 @@ impl<E: Environment> Rebalancer<E> {
                 self.done(self.group.add_learner(node, PeerAddress(record.address.clone()))).await;
             }
             Move::Remove(node) => self.done(self.group.remove_learners(BTreeSet::from([node]))).await,
-            // One that goes does not wait.
+            // A leaving node transfers immediately.
             Move::Lead(to) if !roll.present.contains(&me) || since.elapsed() >= SETTLED => {
                 if Instant::now() >= self.offer_at {
                     self.give_back(cluster, to).await;
                 }
             }
-            // Replication sees to it.
+            // Replication handles catching up.
             Move::Lead(_) | Move::CatchUp(..) => {}
             Move::Vote(_) | Move::StopVoting(_) | Move::Finish(_) => {
-                // A majority that is not there any more could not take the change back.
+                // Probe first: a change that loses the quorum cannot be reverted.
                 let answering = cluster.answering(nodes.keys().copied()).await;
                 if let Some(voters) = planner::next_voters(&view, &roll, answering) {
                     tracing::info!(group = %self.group.id(), ?voters, "changing voters");
@@ -117,7 +115,7 @@ impl<E: Environment> Rebalancer<E> {
         Ok(())
     }
 
-    /// Tells the group where its members are reached now; false if it knows.
+    /// Updates changed member addresses in the group. Returns false if there are none.
     async fn is_reached_elsewhere(&self, nodes: &Nodes) -> bool {
         let (known, present) = (self.group.members(), members::present(nodes));
         let moved = present.iter().map(|(node, record)| (*node, PeerAddress(record.address.clone())));
@@ -145,7 +143,7 @@ impl<E: Environment> Rebalancer<E> {
             || conditions.well_others(&status.voters, now).is_empty()
     }
 
-    /// Offers the leadership to voters that are well, one after the other, first to the one to which it belongs.
+    /// Tries one healthy voter per call as the new leader, starting with the target leader.
     async fn offer_away(&mut self, cluster: &Cluster<E>) {
         let (view, now) = (View::of(self.group.id(), &self.group.status()), Instant::now());
         let voters = view.voters();
@@ -159,8 +157,8 @@ impl<E: Environment> Rebalancer<E> {
         self.offer_at = Instant::now() + OFFER_AWAY_AGAIN;
     }
 
-    /// Makes a change. A node that does not answer holds nobody up: whoever leads by then looks again, and finishes
-    /// what is half done.
+    /// Awaits a membership change with a timeout, so that an unresponsive node cannot block the loop. The next round,
+    /// on this leader or another, finishes a partial change.
     async fn done(&self, change: impl Future<Output = Result<(), MembershipError>>) {
         match tokio::time::timeout(CHANGE_WAIT, change).await {
             Ok(Ok(())) => {}
@@ -171,7 +169,6 @@ impl<E: Environment> Rebalancer<E> {
         }
     }
 
-    /// Gives the leadership to another node, if that is well.
     async fn give_back(&mut self, cluster: &Cluster<E>, to: NodeId) {
         let question = question::What::Standing(node::Standing::default());
         let answer = tokio::time::timeout(ANSWER_WAIT, cluster.peers.ask(to, question)).await;
@@ -187,7 +184,7 @@ impl<E: Environment> Rebalancer<E> {
     async fn offer(&mut self, to: NodeId) {
         self.offer_at = Instant::now() + OFFER_AGAIN;
         tracing::info!(group = %self.group.id(), %to, "transferring leadership");
-        // Whether it is taken up shows in the leadership.
+        // The outcome shows up as a leadership change.
         let _ = self.group.transfer_leadership(to).await;
     }
 }

@@ -1,12 +1,11 @@
-//! An operator gives a leadership to a voter, and that voter keeps it for a while.
+//! Manual leadership transfers. The target holds the leadership for a given time.
 //!
 //! ```text
-//!   any node ─▶ the leader: does it vote, has it caught up? ─▶ the voter: is it well? it notes that it keeps it
-//!                      └─▶ proposals wait for a moment, the voter is asked to lead ─▶ who leads now?
+//!   any node ─▶ leader: is the target a caught-up voter? ─▶ target: records the hold, if it is healthy
+//!                 └─▶ pauses proposals and transfers ─▶ checks the new leader
 //! ```
 //!
-//! What is kept is a note of the node that leads: it goes with the leadership. Whoever leads next gives it to whom it
-//! belongs.
+//! A hold exists only on the leader and ends with its leadership. The next leader rebalances as usual.
 
 use std::collections::BTreeMap;
 use std::sync::{Mutex, PoisonError};
@@ -26,13 +25,11 @@ use crate::failure::unexpected_response;
 use crate::peer::RpcError;
 use crate::settings::millis;
 
-/// The longest time for which a leadership is kept.
 const HOLD_MAX: Duration = Duration::from_secs(7 * 24 * 3600);
-/// A node that noted to keep a leadership, and does not get it within this, forgets it.
+/// A hold is dropped if leadership does not arrive within this time.
 const COMES_WITHIN: Duration = Duration::from_secs(10);
-/// Where it was led until a moment ago, and what was noted since then is about the next time.
+/// When leadership ends, a hold younger than this is kept: it belongs to the next transfer.
 const NOTED_BEFORE: Duration = Duration::from_secs(1);
-/// How long is waited for whoever leads next.
 const LEADS_WITHIN: Duration = Duration::from_secs(2);
 
 #[derive(Clone, Copy, Debug)]
@@ -41,7 +38,7 @@ struct Hold {
     until: Instant,
 }
 
-/// Leaderships that this node keeps, by group.
+/// This node's leadership holds, by group.
 #[derive(Debug, Default)]
 pub(super) struct Holds(Mutex<BTreeMap<u16, Hold>>);
 
@@ -54,13 +51,13 @@ impl Holds {
         self.with(|holds| holds.insert(group, Hold { noted: now, until: now + hold }));
     }
 
-    /// For how much longer this node keeps the leadership of a group.
+    /// The remaining time of a group's hold.
     pub(super) fn remaining(&self, group: u16, now: Instant) -> Option<Duration> {
         let until = self.with(|holds| holds.get(&group).map(|hold| hold.until))?;
         Some(until.saturating_duration_since(now)).filter(|remaining| !remaining.is_zero())
     }
 
-    /// This node does not lead a group, and may have led it until now.
+    /// Expires the hold of a group that this node does not lead. `led`: it did until now.
     pub(super) fn not_leader(&self, group: u16, led: bool, now: Instant) {
         self.with(|holds| {
             let limit = if led { NOTED_BEFORE } else { COMES_WITHIN };
@@ -117,13 +114,13 @@ impl<E: Environment> Cluster<E> {
 }
 
 fn transferred(question: &node::Transfer, from: NodeId) -> Transferred {
-    // There are no more groups than a u16 holds.
+    // Group ids are `u16`.
     let shard = shard_of_group(question.group as u16);
     Transferred { shard, from: from.0, to: question.to, hold_ms: question.hold_ms }
 }
 
 impl<E: Environment> Cluster<E> {
-    /// Of the leader of a group: to let another voter lead. Of that voter: to keep it.
+    /// On the leader, transfers leadership. On the target, records the hold.
     pub(crate) async fn answer_transfer(&self, group: &Group<E>, question: node::Transfer) -> Result<node::Done> {
         let to_this = NodeId(question.to) == self.peers.me;
         if !to_this || matches!(*group.leadership().borrow(), Leadership::Leader { .. }) {
@@ -132,7 +129,7 @@ impl<E: Environment> Cluster<E> {
         self.keep(group, question).map(|()| node::Done {})
     }
 
-    /// Notes that this node keeps a leadership that it has or is about to get.
+    /// Records a hold for a leadership that this node has or is about to get.
     fn keep(&self, group: &Group<E>, question: node::Transfer) -> Result<()> {
         if !self.peers.conditions.own().is_healthy() {
             let me = self.peers.me;
@@ -145,7 +142,7 @@ impl<E: Environment> Cluster<E> {
         Ok(())
     }
 
-    /// Hands a group that is led here over to a voter. Answers who led it before.
+    /// Transfers a group led here to a voter. Returns the previous leader.
     async fn hand_over(&self, group: &Group<E>, question: node::Transfer) -> Result<NodeId> {
         let (me, to) = (self.peers.me, NodeId(question.to));
         if !members::present(&members::nodes(self.meta())?).contains_key(&to) {
@@ -167,7 +164,7 @@ impl<E: Environment> Cluster<E> {
             Ok(_) | Err(_) => return refused(format!("node {to} does not answer; nothing was done")),
         }
         tracing::info!(group = %group.id(), %to, hold_ms = question.hold_ms, "an operator transfers a leadership");
-        // Whether it is taken up shows in the leadership.
+        // The outcome shows up as a leadership change.
         let _ = group.transfer_leadership(to).await;
         let known = group.wait_for(|now| now.leader.is_some_and(|leader| leader != me));
         match tokio::time::timeout(LEADS_WITHIN, known).await {
@@ -180,7 +177,7 @@ impl<E: Environment> Cluster<E> {
     }
 }
 
-/// Whether a node may be given a group.
+/// Checks that the target is a caught-up voter.
 fn may_lead(view: &View, to: NodeId) -> Result<()> {
     let named = named(view.group);
     if !view.majorities.iter().all(|voters| voters.contains(&to)) {

@@ -1,4 +1,4 @@
-//! Raising the format of the cluster: from then on older versions cannot read what is written.
+//! Upgrades the cluster format. Older versions cannot read the data afterwards.
 
 use orbit_proto::engine::ClusterRecord;
 use orbit_proto::node::{Standing, StandingAnswer, answer, question};
@@ -15,26 +15,26 @@ use crate::failure::of_storage;
 use crate::format;
 use crate::storage::table;
 
-/// What applying does not look at: it tells a reader of a log what a part is.
+/// Labels the part for readers of the log. The state machine ignores it.
 const PART_FORMAT: u32 = 8;
 
-/// What became of a raise.
+/// The result of a format upgrade.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct FormatUpgrade {
     /// The format before.
     pub from: u32,
-    /// The format after, or what it would be.
+    /// The format after the upgrade, or the target of a dry run.
     pub to: u32,
-    /// Whether this call raised it.
+    /// True if this call changed the format.
     pub raised: bool,
 }
 
-/// What a raise is asked for.
+/// Selects a real upgrade or a dry run.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum UpgradeMode {
-    /// To be done.
+    /// Perform the upgrade.
     Do,
-    /// To say whether it would be done.
+    /// Only check that the upgrade is possible.
     Try,
 }
 
@@ -67,7 +67,7 @@ impl<E: Environment> Cluster<E> {
         Ok(FormatUpgrade { from, to, raised: true })
     }
 
-    /// Refuses unless each member answers and knows what the cluster is to be.
+    /// Fails unless every member responds and supports the new format.
     async fn all_know(&self, nodes: &Nodes, next: &ClusterRecord) -> Result<()> {
         let names = nodes.iter().map(|(node, record)| (*node, record.name.as_str()));
         let names: std::collections::BTreeMap<_, _> = names.collect();
@@ -100,7 +100,7 @@ fn known(standing: StandingAnswer) -> Knows {
     Knows { version: standing.version, format: standing.format, rules: standing.rules }
 }
 
-/// Stands only if the members are still those that were asked, and no other has been given a number meanwhile.
+/// The upgrade write, conditional on the cluster record and the node list that were checked.
 fn part(record: &ClusterRecord, nodes: &Nodes, next: &ClusterRecord) -> Part {
     let cluster = Check::RowEquals(RowEquals { key: table::cluster().into(), value: format::encode(record) });
     let checks = std::iter::once(cluster).chain(members::unchanged(nodes));
