@@ -1,13 +1,12 @@
-//! Checking the cluster while it works: each shard as of one entry of its log.
+//! Online consistency check. Each shard is checked at one log index.
 //!
 //! ```text
-//!   marks of the receivers ─▶ all replicas watch ─▶ a mark is proposed ─▶ own replica: walk ─▶ what only later
-//!                                                                         all replicas: hash    looks can say
+//!   read watermarks ─▶ replicas watch ─▶ propose a log barrier ─▶ local replica: scan ─▶ follow-up reads
+//!                                                                 all replicas: hash
 //! ```
 //!
-//! This node reads its own replica, which is as good as the leader's: the moment is behind an entry that was proposed
-//! after the check began. Whether the replicas are alike, their hashes say. Nothing is read under a lock or on a thread
-//! of the runtime, and there is a pause after each piece.
+//! The local replica is as current as the leader's, because the barrier is proposed after the check begins. Hashes show
+//! whether the replicas agree. Scans hold no lock, run off the runtime's threads, and pause after each chunk.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Weak};
@@ -34,16 +33,14 @@ use crate::routing::{Router, ShardClient};
 use crate::storage::awaited::Awaited;
 use crate::storage::table::Number;
 
-/// How long another node may take to say that it watches.
+/// Timeout for a call to a peer.
 const WATCH_WAIT: Duration = Duration::from_secs(2);
-/// How long a replica that does not come nearer to the entry is waited for.
+/// Time to wait for a replica that makes no progress towards the barrier.
 const BEHIND_WAIT: Duration = Duration::from_secs(5);
-/// Between two looks at what comes about at last.
 const LOOK_AGAIN: Duration = Duration::from_millis(50);
-/// How long a message that has arrived may still lie in the outbox: the receiver has answered, and the sender has to
-/// commit that it goes.
+/// Time that a delivered message may remain in the outbox, while the sender commits its deletion.
 const LINGER_WAIT: Duration = Duration::from_secs(10);
-/// Units that wait for other executions which are followed at a time.
+/// Waiting units checked at a time.
 const FOLLOWED: usize = 256;
 
 /// Another node, and why its replica is not compared, if that is known.
@@ -53,7 +50,7 @@ struct Other {
     not_compared: Option<String>,
 }
 
-/// A replica as far as it is known.
+/// The hash of a replica, or the reason why it is unavailable.
 struct Seen {
     node: NodeId,
     name: String,
@@ -91,7 +88,7 @@ impl<E: Environment> Checker<E> {
         let meta = router.definitions.meta().clone();
         router.peers.read_index(&meta, None).await?;
         let nodes = members::present(&members::nodes(&meta)?);
-        // What is going away must not wait for this.
+        // Holding these would delay shutdown.
         drop((router, meta));
         let mut report = CheckReport::default();
         for number in shard.map_or(0..count, |shard| shard..shard + 1) {
@@ -154,7 +151,7 @@ impl<E: Environment> Checker<E> {
         Ok(self.router()?.shard_at(number))
     }
 
-    /// What the slots of all shards have received from one.
+    /// The inbox watermarks of all slots for one source shard.
     async fn marks_of(&self, source: u16) -> Result<BTreeMap<u16, Number>> {
         let (count, mut marks) = (self.router()?.shard_count(), BTreeMap::new());
         for number in 0..count {
@@ -163,7 +160,7 @@ impl<E: Environment> Checker<E> {
         Ok(marks)
     }
 
-    /// Has the replicas watch for a mark and proposes it; the own replica behind it.
+    /// Has all replicas watch for a log barrier, proposes it, and returns the local snapshot at that entry.
     async fn moment(
         &self,
         number: u16,
@@ -176,7 +173,7 @@ impl<E: Environment> Checker<E> {
         let others = nodes.iter().filter(|(node, _)| **node != router.peers.me);
         let others = join_all(others.map(|(node, record)| watch(&router, *node, record, group, mark))).await;
         match router.peers.propose(group, "", vec![mark.part()]).await {
-            // It may come all the same, and then it is as good.
+            // With an unknown outcome, the barrier may still be applied.
             Err(error) if error.code != Code::OutcomeUnknown => return Err(error),
             _ => {}
         }
@@ -186,7 +183,7 @@ impl<E: Environment> Checker<E> {
         Ok((moment.map_err(behind)?.ok_or_else(|| of_storage("the replica cannot be held"))?, others))
     }
 
-    /// A piece of the walk, and what it led to at other shards. Returns whether there is more.
+    /// Scans one chunk and runs its cross-shard checks. Returns true if there is more.
     async fn piece(&self, moment: &Moment<E::StateDisk>, walk: &mut Walk) -> Result<bool> {
         let definitions = self.router()?.definitions.clone();
         let mut so_far = std::mem::replace(walk, Walk::new((0, 1)));
@@ -206,7 +203,7 @@ impl<E: Environment> Checker<E> {
         Ok(more)
     }
 
-    /// Follows units that wait to those that they wait for: see [`crate::storage::awaited`].
+    /// Checks that waiting units will get an answer: see [`crate::storage::awaited`].
     async fn follow(&self, awaited: &[Awaited], findings: &mut Findings) -> Result<()> {
         let count = self.router()?.shard_count();
         let mut by_shard: BTreeMap<u16, Vec<Awaited>> = BTreeMap::new();
@@ -225,7 +222,7 @@ impl<E: Environment> Checker<E> {
         Ok(())
     }
 
-    /// What of outbox and inbox only later looks can say: see [`crate::consistency::messages`].
+    /// The outbox and inbox checks that need reads after the snapshot: see [`crate::consistency::messages`].
     async fn look_at_post(&self, number: u16, walk: &mut Walk) -> Result<()> {
         for (source, (mark, slot)) in std::mem::take(&mut walk.post.received) {
             let applied = self.shard_at(source)?.applied_index().await?;
@@ -253,7 +250,7 @@ impl<E: Environment> Checker<E> {
         Ok(())
     }
 
-    /// Asks another node for the hash of its replica until it has it, or does not come to it.
+    /// Polls a peer for its replica's hash until it is ready or the peer stops making progress.
     async fn seen(&self, other: Other, (group, mark): (u16, &Mark), index: u64) -> Result<Seen> {
         let Other { node, name, not_compared } = other;
         if let Some(why) = not_compared {
@@ -275,7 +272,7 @@ impl<E: Environment> Checker<E> {
                 Ok(ReplicaAnswer { hash: Some(_), index, .. }) => {
                     break Err(format!("it was held at index {}", index.unwrap_or_default()));
                 }
-                // It is hashed, and comes to its end.
+                // Hashing has started and will finish.
                 Ok(ReplicaAnswer { index: Some(_), .. }) => patience = Instant::now() + BEHIND_WAIT,
                 Ok(ReplicaAnswer { applied, .. }) if applied > last => {
                     (last, patience) = (applied, Instant::now() + BEHIND_WAIT);
@@ -290,7 +287,7 @@ impl<E: Environment> Checker<E> {
     }
 }
 
-/// Asks another node to watch for a mark.
+/// Asks a peer to watch for a log barrier.
 async fn watch<E: Environment>(
     router: &Router<E>,
     node: NodeId,
@@ -323,7 +320,7 @@ fn replica(answer: answer::What) -> std::result::Result<ReplicaAnswer, String> {
     }
 }
 
-/// Whoever has another hash than most is told; where as many have each, all of them are.
+/// Reports replicas that differ from the most common hash, or all of them on a tie.
 fn compare(seen: &[Seen], findings: &mut Findings) {
     let mut holders: BTreeMap<u128, usize> = BTreeMap::new();
     for hash in seen.iter().filter_map(|one| one.hash.as_ref().ok()) {

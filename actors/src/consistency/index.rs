@@ -1,8 +1,7 @@
-//! The index tables of a shard hold exactly what follows from the states of its executions.
+//! Checks that the index tables of a shard match the states of its executions exactly.
 //!
-//! Every row that must be there is looked up; as all of them are different, a table that has as many rows as were found
-//! this way has no other ones. Only where it has more, its rows are gone through one by one to name those that belong
-//! to nothing: so nothing need be remembered of a shard but a few numbers.
+//! Every expected row is looked up. They are distinct, so a table with the same row count has no others. Only a table
+//! with more rows is searched for orphans. The check therefore keeps just a few counters per shard.
 
 use std::collections::BTreeSet;
 use std::ops::ControlFlow;
@@ -23,7 +22,6 @@ use crate::storage::search_index::{self, Place};
 use crate::storage::table::{self, Timer, TimerKind};
 use crate::storage::{UnitRef, index};
 
-/// How many tables there are.
 pub(super) const TABLES: usize = 5;
 const READY: usize = 0;
 const TIMERS: usize = 1;
@@ -33,14 +31,14 @@ const FACETS: usize = 4;
 
 const RULES: [Rule; TABLES] = [Rule::Ready, Rule::Timers, Rule::Held, Rule::List, Rule::List];
 
-/// Rows of a piece that are counted.
+/// Rows counted per chunk.
 const COUNTED: usize = 20_000;
-/// … that are held against the state of their execution.
+/// Rows compared with their execution's state per chunk.
 const NAMED: usize = 100;
-/// Rows of a table that are named before the rest is only counted.
+/// Orphans reported per table. The rest are only counted.
 const NAMED_MAX: u64 = 20;
 
-/// A row that must be there: its table, its key, and its value if that is told by the state alone.
+/// A row that must exist, with its value if the state alone determines it.
 struct Wanted {
     table: usize,
     key: Vec<u8>,
@@ -54,21 +52,21 @@ enum Value {
     Listed(ListRow),
 }
 
-/// What is known of the tables so far.
+/// Progress of the index check.
 #[derive(Debug, Default)]
 pub(super) struct Indexes {
-    /// Rows that must be there and are.
+    /// Expected rows that exist.
     present: [u64; TABLES],
-    /// Rows that are there.
+    /// All rows that exist.
     found: [u64; TABLES],
-    /// Of the table at hand the rows are gone through one by one, and so many were named.
+    /// Orphans reported so far, while the current table is searched for them.
     named: Option<u64>,
-    /// What must be there because of the execution looked at last.
+    /// Cached expected keys of the last execution.
     last: Option<(String, BTreeSet<Vec<u8>>)>,
 }
 
 impl Indexes {
-    /// Notes what must be there because of the newest run of an execution, and whether it is.
+    /// Looks up and counts the expected rows of an execution's newest run.
     pub(super) fn want(
         &mut self,
         reader: &Reader<'_>,
@@ -93,7 +91,7 @@ impl Indexes {
         Ok(())
     }
 
-    /// Looks at some rows of a table; returns where to go on.
+    /// Scans one chunk of a table. Returns the key to continue from.
     pub(super) fn some_rows(
         &mut self,
         reader: &Reader<'_>,
@@ -102,7 +100,7 @@ impl Indexes {
         findings: &mut Findings,
     ) -> Result<Option<Vec<u8>>> {
         let mut range = range(table);
-        // A store of an older release gets its rows bit by bit.
+        // Data from an older release is still being backfilled.
         if table == FACETS && !is_searchable(reader)? {
             return Ok(None);
         }
@@ -179,7 +177,7 @@ impl Indexes {
     }
 }
 
-/// Whether every execution of the shard has the rows that it is searched by.
+/// True if the shard's search index is complete.
 fn is_searchable(reader: &Reader<'_>) -> Result<bool> {
     Ok(reader.get(&search_index::complete()).map_err(of_storage)?.is_some())
 }
@@ -208,9 +206,9 @@ fn execution_of(table: usize, key: &[u8]) -> Option<String> {
     }
 }
 
-/// What must be there because of an execution, as its rows stand.
+/// The index keys that an execution's stored state requires.
 fn wanted_now(reader: &Reader<'_>, id: &str) -> Result<BTreeSet<Vec<u8>>> {
-    // What cannot be read is a finding of its own.
+    // Unreadable rows are reported by another check.
     let Ok(Some(position)) = reader.position(id.as_bytes()) else { return Ok(BTreeSet::new()) };
     let mut rows = SomeRows::default();
     for kind in [RowKind::Head, RowKind::Unit, RowKind::Timer, RowKind::Closing, RowKind::HandOver] {
@@ -266,7 +264,7 @@ fn wanted(id: &Arc<str>, state: &Execution, record: &RunRecord, searchable: bool
 }
 
 impl Value {
-    /// What a row says and what it must say, if that is not the same.
+    /// The found and expected values, if they differ.
     fn difference(&self, row: &[u8]) -> Option<(String, String)> {
         let unreadable = |error: table::Unreadable| Some((error.to_string(), "a row that can be read".to_owned()));
         match self {

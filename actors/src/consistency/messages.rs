@@ -1,12 +1,11 @@
-//! Messages between shards: those that lie in the outbox, and the marks of those that came.
+//! Checks outbox messages and inbox watermarks.
 //!
-//! Of a slot one parcel is under way at a time, the first messages of its outbox as far as they are for one execution;
-//! its rows go once all of it has arrived. So at any moment what has arrived and still lies there is the beginning of
-//! one parcel. *Arrived* is what is not above a mark that was read **before** the moment at which the outbox is seen:
-//! a mark never goes back, so nothing that is on its way is taken for one that arrived.
+//! Each slot has one batch in flight: its leading messages for one execution, deleted once all are delivered. So
+//! delivered messages in the outbox are always a prefix of one batch. A message counts as delivered if it is not above
+//! a watermark read **before** the outbox snapshot. Watermarks never decrease, so this has no false positives.
 //!
-//! The other way round, a mark above everything that its sender has ever numbered would swallow what comes. It is held
-//! against what the sender has applied **after** the mark was seen: a message is applied there before it is shipped.
+//! A watermark above the sender's last number would drop future messages. It is compared with the sender's applied
+//! index, read **after** the watermark, because a message is applied before it is sent.
 
 use std::collections::BTreeMap;
 use std::ops::ControlFlow;
@@ -20,20 +19,19 @@ use crate::failure::of_storage;
 use crate::storage::read;
 use crate::storage::table::{self, Number};
 
-/// Messages of a parcel: see `engine::shipper`.
+/// Maximum messages per batch: see `background::outbox_sender`.
 const PARCEL_MAX: usize = crate::execution::outbox::MESSAGES_MAX;
-/// Messages that have arrived and are still there, of which it is seen later whether they have gone: as many as one
-/// parcel for each slot may have, so all of them where nothing is wrong.
+/// Maximum delivered messages whose deletion is verified later. Enough for one batch per slot, so for all on a
+/// consistent shard.
 const LINGERING_MAX: usize = 100_000;
 
-/// What lies in outbox and inbox.
 #[derive(Debug, Default)]
 pub(crate) struct Post {
-    /// What the slots of other shards had received from here before.
+    /// The receivers' watermarks for this shard, by slot, read before the snapshot.
     pub(crate) marks: BTreeMap<u16, Number>,
-    /// Keys of messages that have arrived: they go within a bound.
+    /// Keys of delivered messages, which must be deleted soon.
     pub(crate) lingering: Vec<Vec<u8>>,
-    /// The highest mark of each sender, and the slot that has it.
+    /// The highest watermark of each sender, and its slot.
     pub(crate) received: BTreeMap<u16, (Number, u16)>,
 }
 

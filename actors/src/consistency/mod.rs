@@ -1,13 +1,12 @@
-//! Whether what lies in a shard is what must lie there: read as of one entry of its log, counted anew.
+//! Consistency checks: recompute what a shard must contain at one log index, and compare.
 //!
-//! - [`walk`]: all rows of a shard, a piece at a time, so that whoever checks can let others go first
-//! - [`run`]: one run: its history, its rows, and what it waits for
-//! - [`index`]: what must lie in the index tables because of an execution, and what lies there because of none
-//! - [`post`]: messages that lie in the outbox, and marks of those that came
-//! - [`awaited`]: what only two shards together can say: units that wait for another execution
+//! - `checker`: coordinates a check across shards and nodes; `replica_hash`: hashes replicas
+//! - `scan`: reads a shard in chunks, so that the check can yield
+//! - `run`: the history, rows and pending cause of one run
+//! - `index`: missing and orphaned index rows
+//! - `messages`: outbox messages and inbox watermarks
 //!
-//! A row too few is work that never happens; one too many is work that comes to nothing, again at every start. Nothing
-//! here repairs anything.
+//! A missing row means lost work. An extra row means wasted work at every start. Nothing here repairs data.
 
 use orbit_raft::{Environment, Group};
 
@@ -28,10 +27,10 @@ pub(crate) use replica_hash::Replicas;
 
 /// Findings of a shard that are listed; the rest is only counted.
 const LISTED_MAX: usize = 50;
-/// Bytes of a text of a finding.
+/// Maximum length of each text in a finding.
 const TEXT_BYTES_MAX: usize = 400;
 
-/// What a check looks at, with the name of each rule and what to do where it is broken.
+/// A checked invariant, with a name and advice for violations.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Rule {
     /// Events are numbered 1..n and can be read; the position says n.
@@ -40,23 +39,23 @@ pub(crate) enum Rule {
     Fold,
     /// Counters and timers of a state agree with its units.
     State,
-    /// Whatever runs waits for something, and nothing is left to decide.
+    /// Every running execution waits for something and has no decision left to make.
     Cause,
     /// The queues hold exactly the tasks that wait.
     Ready,
     /// The timers are exactly those that run.
     Timers,
-    /// Hand-overs in flight are exactly those that units know of.
+    /// The in-flight rows match the dispatched units exactly.
     Held,
-    /// The list and what it is searched by say what the states say.
+    /// The list and the search index match the states.
     List,
-    /// Messages that are not delivered lie where they are found, and none would be taken for one that came before.
+    /// Undelivered messages are in the right slot, and none would be dropped as a duplicate.
     Outbox,
-    /// Nothing that has not been sent is noted as received.
+    /// No watermark covers an unsent message.
     Inbox,
-    /// Who waits for another execution will be answered.
+    /// Every unit that waits for another execution will get an answer.
     Awaited,
-    /// Replicas that are applied equally far hold the same rows.
+    /// Replicas at the same applied index have the same rows.
     Replicas,
     /// The state has the events of every applied log entry. Reported as `history`.
     LostWrite,
@@ -97,7 +96,7 @@ impl Rule {
     }
 }
 
-/// About what a finding is.
+/// The shard, execution or run that a finding concerns.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct At<'a> {
     pub(crate) id: Option<&'a str>,
@@ -105,21 +104,18 @@ pub(crate) struct At<'a> {
 }
 
 impl<'a> At<'a> {
-    /// A run.
     pub(crate) fn run(id: &'a str, run: u32) -> Self {
         Self { id: Some(id), run: Some(run) }
     }
 
-    /// An execution.
     pub(crate) fn id(id: &'a str) -> Self {
         Self { id: Some(id), run: None }
     }
 
-    /// None.
     pub(crate) const SHARD: At<'static> = At { id: None, run: None };
 }
 
-/// What was found: the first findings, and how many there are.
+/// The first findings, and the total count.
 #[derive(Debug, Default)]
 pub(crate) struct Findings {
     pub(crate) listed: Vec<Finding>,
@@ -149,7 +145,7 @@ impl Findings {
         }
     }
 
-    /// So many more of a kind that is listed already.
+    /// Counts further findings without listing them.
     pub(crate) fn count(&mut self, more: u64) {
         self.total += more;
     }
@@ -164,10 +160,10 @@ fn short(mut text: String) -> String {
     text
 }
 
-/// Checks all of a shard that needs no other one, at once.
+/// Runs all single-shard checks without pausing.
 ///
 /// # Errors
-/// `STORAGE_ERROR`: the disk does not answer.
+/// `STORAGE_ERROR`: the disk cannot be read.
 pub(crate) fn check<E: Environment>(
     group: &Group<E>,
     shard: (u16, u16),

@@ -1,6 +1,6 @@
-//! Replicas held behind one entry and hashed, for whoever compares them.
+//! Hashes local replicas at a log barrier, for comparison across nodes.
 //!
-//! Only the hash is kept, and of few marks; the rows are let go as soon as they are hashed.
+//! Only the hashes of a few barriers are kept. Each snapshot is released once it is hashed.
 
 use std::collections::BTreeMap;
 use std::sync::{Mutex, PoisonError};
@@ -17,16 +17,15 @@ use tokio::task::JoinHandle;
 use crate::error::{Code, Error, Result};
 use crate::failure::of_storage;
 
-/// How long the entry with a mark may take to come.
+/// Timeout for the barrier to be applied.
 pub(super) const MARK_WAIT: Duration = Duration::from_secs(60);
 /// Bytes of rows that are hashed without a pause.
 const PIECE_BYTES: usize = 256 << 10;
-/// Between two pieces of anything that reads a whole shard: others go first.
+/// Pause between the chunks of a shard scan, to yield to other work.
 pub(super) const PAUSE: Duration = Duration::from_millis(1);
-/// Marks of which something is known.
 const MARKS_MAX: usize = 64;
 
-/// What this node knows of marks that others named.
+/// Hashes requested by peers, by barrier.
 #[derive(Debug, Default)]
 pub(crate) struct Replicas(Mutex<BTreeMap<Bytes, Replica>>);
 
@@ -45,12 +44,12 @@ impl Drop for Replica {
 #[derive(Debug, Default)]
 struct Hashed {
     index: Option<u64>,
-    /// Rows and their hash.
+    /// Row count and hash.
     hash: Option<(u64, u128)>,
 }
 
 impl Replicas {
-    /// Begins to wait for an entry, and hashes what is behind it.
+    /// Starts a task that waits for a barrier and hashes the replica there.
     pub(crate) fn watch<E: Environment>(&self, group: &Group<E>, mark: &[u8]) -> Result<ReplicaAnswer> {
         let mark = Mark::from_bytes(mark).ok_or_else(|| Error::new(Code::InvalidRequest, "that is no mark"))?;
         let overloaded = || Error::new(Code::Overloaded, "too many replica checks are running; retry later");
@@ -68,12 +67,11 @@ impl Replicas {
         Ok(ReplicaAnswer { applied: applied(group), ..ReplicaAnswer::default() })
     }
 
-    /// Lets go of everything: the node ends.
+    /// Aborts all hashing at shutdown.
     pub(crate) fn forget(&self) {
         self.0.lock().unwrap_or_else(PoisonError::into_inner).clear();
     }
 
-    /// What is known so far.
     pub(crate) fn answer<E: Environment>(&self, group: &Group<E>, mark: &[u8]) -> Result<ReplicaAnswer> {
         let known = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         let unknown = || Error::new(Code::NotFound, "unknown replica check; the node may have restarted");
@@ -105,7 +103,7 @@ async fn hold_and_hash<D: StateDisk>(watched: Watched<D>, told: watch::Sender<Ha
     }
 }
 
-/// Rows of a replica and their hash, read a piece at a time.
+/// The row count and hash of a snapshot, read in chunks.
 pub(super) async fn hash<D: StateDisk>(moment: &Moment<D>) -> Result<(u64, u128)> {
     let mut hashing = Hashing::default();
     loop {

@@ -1,4 +1,4 @@
-//! One run: its history is whole, its rows are the fold of it, and it waits for something.
+//! Checks one run: its history is complete, its rows equal the folded history, and it waits for something.
 
 use std::ops::ControlFlow;
 use std::sync::Arc;
@@ -21,9 +21,9 @@ use crate::storage::awaited::{self, Awaited};
 use crate::storage::rows::SomeRows;
 use crate::storage::table;
 
-/// Rows of a run that are told to differ.
+/// Maximum differing rows reported per run.
 const ROWS_MAX: usize = 5;
-/// All rows that the history adds up to.
+/// The row kinds derived from the history.
 const FOLDED: [RowKind; 10] = [
     RowKind::Head,
     RowKind::Unit,
@@ -37,17 +37,17 @@ const FOLDED: [RowKind; 10] = [
     RowKind::Signal,
 ];
 
-/// What a look at a run gave.
+/// The result of checking a run.
 #[derive(Debug, Default)]
 pub(super) struct Looked {
-    /// The fold of its history, if that is whole, and what it was created with.
+    /// The folded state and the run record, if the history is complete.
     pub(super) state: Option<(Execution, RunRecord)>,
     pub(super) events: u64,
     /// Its units that wait for another execution.
     pub(super) awaited: Vec<Awaited>,
 }
 
-/// Looks at a run; `seq` is the end of the newest one's history, as its position says.
+/// Checks a run. `seq` is the stored history position, given only for the newest run.
 pub(super) fn look<E: Environment>(
     reader: &Reader<'_>,
     definitions: &Definitions<E>,
@@ -82,7 +82,7 @@ pub(super) fn look<E: Environment>(
             return Ok(looked);
         }
     };
-    // What of a cut batch is missing follows later: until then nothing need add up.
+    // The invariants need not hold until a split decision is complete.
     let cut = reader.get(&table::unfinished(id, run)).map_err(of_storage)?.is_some();
     if !cut && seq.is_some() {
         for fault in state.check() {
@@ -98,7 +98,7 @@ pub(super) fn look<E: Environment>(
 
 struct Folded {
     state: Execution,
-    /// By which it is decided.
+    /// The run's rules version.
     rules: u32,
 }
 
@@ -138,7 +138,7 @@ fn fold(reader: &Reader<'_>, id: &str, run: u32, events: &mut u64) -> Result<std
     Ok(fault.map_or(Ok(Folded { state, rules }), Err))
 }
 
-/// Holds the rows against the fold.
+/// Compares the stored rows with the folded state.
 fn compare(
     reader: &Reader<'_>,
     at: At<'_>,
@@ -178,8 +178,8 @@ fn compare(
     Ok(())
 }
 
-/// Whatever runs waits for something: nothing is left to decide, and something is under way (invariants, *every
-/// running execution has a pending cause*). Nothing can be said without the definition, or for other rules.
+/// Checks the invariant *every running execution has a pending cause*: no decision is left, and something is pending.
+/// Skipped without the definition, or for another rules version.
 fn waits(id: &str, at: At<'_>, state: &Execution, definition: Option<&Definition>, findings: &mut Findings) {
     let Some(definition) = definition.filter(|_| !state.is_over() && !state.head.paused) else { return };
     if let Some(event) = decide::next_event(definition, state, id, state.head.updated_at_ms) {

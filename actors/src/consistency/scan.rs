@@ -1,4 +1,4 @@
-//! All rows of a shard, a piece at a time.
+//! Scans all rows of a shard in chunks.
 
 use std::collections::BTreeMap;
 use std::ops::ControlFlow;
@@ -19,34 +19,31 @@ use crate::id::shard_of;
 use crate::storage::awaited::Awaited;
 use crate::storage::table::{self, Number};
 
-/// Executions of a piece.
+/// Maximum executions per chunk.
 const EXECUTIONS: usize = 32;
-/// … unless they have so many events together.
+/// A chunk also ends after this many events.
 const EVENTS: u64 = 5_000;
 
-/// Where the walk stands.
 #[derive(Debug)]
 enum Stage {
     /// The executions, from this key on.
     Executions(Vec<u8>),
     /// An index table, from this key on.
     Index(usize, Vec<u8>),
-    /// Messages that came and went.
+    /// The outbox and inbox.
     Post,
     Done,
 }
 
-/// A walk over a shard. All pieces must be read as of the same moment.
+/// A scan of one shard. All chunks must be read from the same snapshot.
 #[derive(Debug)]
 pub(crate) struct Walk {
     shard: (u16, u16),
     stage: Stage,
     indexes: Indexes,
-    /// What is found.
     pub(crate) findings: Findings,
-    /// Units that wait for another execution: to be followed there, and then cleared, after each piece.
+    /// Units that wait for another execution. The caller checks and clears them after each chunk.
     pub(crate) awaited: Vec<Awaited>,
-    /// What lies in outbox and inbox.
     pub(crate) post: Post,
     /// Counted so far.
     pub(crate) executions: u64,
@@ -55,7 +52,7 @@ pub(crate) struct Walk {
 }
 
 impl Walk {
-    /// Over a shard, of so many.
+    /// `shard` is the shard id and the shard count.
     pub(crate) fn new(shard: (u16, u16)) -> Self {
         let first = KeyRange::prefix(&ordered(Table::POSITION, &[])).from;
         Self {
@@ -71,15 +68,15 @@ impl Walk {
         }
     }
 
-    /// … with what each slot of other shards had received before the moment that is walked over.
+    /// Sets the receivers' watermarks, which must be read before the snapshot.
     pub(crate) fn with_marks(self, marks: BTreeMap<u16, Number>) -> Self {
         Self { post: Post { marks, ..self.post }, ..self }
     }
 
-    /// Looks at some more. Returns whether there is more.
+    /// Checks the next chunk. Returns true if there is more.
     ///
     /// # Errors
-    /// The disk does not answer; what cannot be understood is a finding.
+    /// The disk cannot be read. Undecodable rows are findings instead.
     pub(crate) fn piece<E: Environment>(&mut self, reader: &Reader<'_>, definitions: &Definitions<E>) -> Result<bool> {
         self.stage = match std::mem::replace(&mut self.stage, Stage::Done) {
             Stage::Executions(from) => match self.some_executions(reader, definitions, from)? {
