@@ -1,21 +1,18 @@
-//! Units that wait for another execution: a child, or whoever gets a signal.
+//! Checks units that wait for another execution: a child, or the receiver of a signal.
 //!
 //! ```text
-//!   parent's shard        message in its outbox ──▶ taken in with its mark ──▶ … ──▶ answer in the other's outbox
-//!                    ◀───────────────────────────────────────────────────────────── taken in: it waits no longer
+//!   parent's shard        request in its outbox ──▶ received ──▶ … ──▶ answer in the target's outbox
+//!                    ◀──────────────────────────────────────────────── received: the wait ends
 //! ```
 //!
-//! Each arrow is one commit of one shard, and what is behind an arrow is there before what is ahead of it goes. So the
-//! places are looked at *in the direction of the message*, each look later than the one before, each as of one moment
-//! and with all that was acknowledged before it:
+//! Each arrow is one commit, and each stage is stored before the previous one is deleted. The stages are therefore
+//! checked *in message order*, with consecutive linearizable snapshot reads:
 //!
-//! 1. the parent waits and its message is not in its outbox: it has arrived before that;
-//! 2. so the other one is a child of it that runs, or has posted the answer: if neither is seen, the answer has arrived
-//!    before that;
-//! 3. so the parent waits no longer. If it still does, for the same attempt, nobody will ever answer.
+//! 1. The parent waits and its request is not in its outbox, so the request was delivered.
+//! 2. The target is then a running child, or has the answer in its outbox. If neither, the answer was delivered.
+//! 3. The parent then no longer waits. If it still does, for the same attempt, it will never get an answer.
 //!
-//! Nothing that moves meanwhile raises a false alarm, because it can only be further ahead than where it is looked for,
-//! and the last look is at where everything ends.
+//! Concurrent progress causes no false alarm: a message only moves forward, and the last read is at its destination.
 
 use std::ops::ControlFlow;
 use std::sync::Arc;
@@ -33,16 +30,16 @@ use crate::failure::of_storage;
 /// A unit that waits for another execution.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Awaited {
-    /// Who waits.
+    /// The waiting execution.
     pub(crate) id: Arc<str>,
     pub(crate) run: u32,
     pub(crate) unit: String,
     pub(crate) attempt: u32,
-    /// For whom.
+    /// The execution that it waits for.
     pub(crate) other: String,
 }
 
-/// The units of a run that wait for another execution and whose message has left (look 1).
+/// Step 1: the units of a run that wait for another execution and whose request has left the outbox.
 pub(crate) fn of(reader: &Reader<'_>, id: &Arc<str>, run: u32, state: &Execution) -> Result<Vec<Awaited>> {
     let mut awaited = Vec::new();
     if state.is_over() {
@@ -63,7 +60,6 @@ pub(crate) fn of(reader: &Reader<'_>, id: &Arc<str>, run: u32, state: &Execution
 }
 
 impl Awaited {
-    /// Whether the message lies in the outbox of whoever waits.
     fn is_sent_by(&self, reader: &Reader<'_>) -> Result<bool> {
         any_message(reader, &self.other, |message| {
             let same = |run, step: &str, attempt| (run, step, attempt) == (self.run, &*self.unit, self.attempt);
@@ -78,7 +74,6 @@ impl Awaited {
         })
     }
 
-    /// Whether an answer lies in the outbox of this shard.
     fn is_answered_by(&self, reader: &Reader<'_>) -> Result<bool> {
         any_message(reader, &self.id, |message| match &message.body {
             Some(Body::Answer(answer)) => {
@@ -89,7 +84,7 @@ impl Awaited {
         })
     }
 
-    /// Look 2, at the shard of the other one: whether it will answer, or has.
+    /// Step 2, on the target's shard: true if the target will answer or its answer is in the outbox.
     pub(crate) fn is_known_there(&self, reader: &Reader<'_>) -> Result<bool> {
         let Some(position) = reader.position(self.other.as_bytes()).map_err(of_storage)? else {
             return self.is_answered_by(reader);
@@ -105,7 +100,7 @@ impl Awaited {
         Ok(ours || self.is_answered_by(reader)?)
     }
 
-    /// Look 3, at the shard of whoever waits: whether it still does.
+    /// Step 3, on the waiting execution's shard: true if the unit still waits.
     pub(crate) fn still_waits(&self, reader: &Reader<'_>) -> Result<bool> {
         let Some(position) = reader.position(self.id.as_bytes()).map_err(of_storage)? else { return Ok(false) };
         if position.run != self.run {
@@ -128,15 +123,15 @@ fn state(reader: &Reader<'_>, id: &str, run: u32, unit: Option<&str>) -> Result<
         rows.take_one(reader, id, run, RowKind::Unit, unit.as_bytes()).map_err(of_storage)?;
     }
     let rows: Arc<dyn ReadRows> = Arc::new(rows);
-    // What cannot be read is a finding of its own where it lies.
+    // Unreadable rows are reported by another check.
     Ok(Execution::asleep(&rows).unwrap_or_default())
 }
 
-/// Whether a message for an execution lies in the outbox of a shard.
+/// True if the outbox has a matching message for an execution.
 fn any_message(reader: &Reader<'_>, to: &str, wanted: impl Fn(&Message) -> bool) -> Result<bool> {
     let mut found = false;
     let scanned = reader.scan(&table::outbox_of(table::slot(to)), |_, value| {
-        // One that cannot be read is a finding of its own.
+        // Unreadable rows are reported by another check.
         found = table::decode::<Message>("messages", value).is_ok_and(|message| wanted(&message));
         if found { ControlFlow::Break(()) } else { ControlFlow::Continue(()) }
     });

@@ -15,7 +15,7 @@ use crate::api::{BatchAction, BatchFault, BatchState, ListExecutions};
 use crate::error::{Code, Error, Result};
 use crate::failure::of_storage;
 
-/// What applying does not look at: it tells a reader of a log whose part it is.
+/// Labels the part for readers of the log. The state machine ignores it.
 const PART_BATCH: u32 = 6;
 
 /// A batch as stored, for a conditional write, and decoded.
@@ -99,7 +99,7 @@ pub(crate) fn stored_action(action: BatchAction) -> Action {
     }
 }
 
-/// Those that are created after the batch are spared.
+/// Excludes executions created after the batch.
 pub(crate) fn stored_filter(filter: &ListExecutions, created_at_ms: u64) -> BatchFilter {
     let until_ms = filter.until_ms.map_or(created_at_ms + 1, |until_ms| until_ms.min(created_at_ms + 1));
     BatchFilter {
@@ -113,7 +113,7 @@ pub(crate) fn stored_filter(filter: &ListExecutions, created_at_ms: u64) -> Batc
     }
 }
 
-/// The filter of a batch, from a place on.
+/// The filter of a batch, starting at its cursor.
 pub(crate) fn filter(record: &BatchRecord, limit: usize) -> ListExecutions {
     let filter = record.filter.clone().unwrap_or_default();
     ListExecutions {

@@ -1,13 +1,13 @@
-//! What is removed when: rows ordered by time, each a hint that is held against the state before anything goes.
+//! The expiry index, ordered by time. Each row is a hint that is checked against the state before any deletion.
 //!
 //! ```text
-//!   due u64 │ 01 │ id 00 │ run u32                  a run that is over          ExpiryRow
-//!   due u64 │ 02 │ id 00 │ name 00 dedup_id         a signal that was named     ExpiryRow
-//!   due u64 │ 03 │ id                               a batch that is done        ExpiryRow
+//!   due u64 │ 01 │ id 00 │ run u32                  a finished run              ExpiryRow
+//!   due u64 │ 02 │ id 00 │ name 00 dedup_id         a signal's dedup record     ExpiryRow
+//!   due u64 │ 03 │ id                               a finished batch            ExpiryRow
 //! ```
 //!
-//! A hint outlives what it was about: an execution that was redriven has ended at another time, an id that is used
-//! again belongs to another execution. Its value says of which moment it speaks.
+//! A hint becomes stale when an execution is redriven or its id is reused. Its value holds the subject's timestamp,
+//! which detects this.
 
 use orbit_proto::engine::ExpiryRow;
 use orbit_raft::Write;
@@ -16,23 +16,23 @@ use orbit_raft::state_store::key::ordered;
 
 use super::table::{self, EXPIRY};
 
-/// What a hint is about.
+/// The data that a hint expires.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Subject {
-    /// A run that is over.
+    /// A finished run.
     Run {
         /// Its execution.
         id: String,
         /// Its number.
         run: u32,
     },
-    /// A signal that its sender named.
+    /// The deduplication record of a signal.
     Signal {
         /// The execution.
         id: String,
         /// The signal.
         name: String,
-        /// Its sender's name for it.
+        /// The sender's deduplication id.
         dedup_id: String,
     },
     /// A batch that is done.
@@ -72,18 +72,18 @@ impl Subject {
     }
 }
 
-/// Writes a hint: due at a moment, about something as it was at another.
+/// A hint that is due at `due_ms`, for the subject with timestamp `of_ms`.
 pub(crate) fn hint(due_ms: u64, subject: &Subject, of_ms: u64) -> Write {
     let key = ordered(EXPIRY, &[&due_ms.to_be_bytes()[..], &subject.bytes()].concat());
     table::put(key, table::encode(&ExpiryRow { of_ms }))
 }
 
-/// What a key of a hint says.
+/// Decodes the key of a hint.
 pub(crate) fn subject(key: &[u8]) -> Option<Subject> {
     Subject::from_bytes(key.get(ordered(EXPIRY, &[]).len() + 8..)?)
 }
 
-/// Everything that is due at a moment.
+/// All hints due at or before `now_ms`.
 pub(crate) fn due(now_ms: u64) -> KeyRange {
     KeyRange { from: ordered(EXPIRY, &[]), to: ordered(EXPIRY, &now_ms.saturating_add(1).to_be_bytes()) }
 }

@@ -1,7 +1,7 @@
-//! What of a run lies in the index tables of its shard: tasks that wait, hand-overs in flight, what is due.
+//! The index entries of a run: ready tasks, in-flight tasks and timers.
 //!
-//! It follows from the state of the run alone. A commit writes the difference between what lay there and what must lie
-//! there now, so that nothing stale is left and a new leader finds everything by reading these tables.
+//! They derive from the run's state alone. Each commit writes the difference, so no entry is stale and a new leader
+//! recovers all work from these tables.
 
 use std::collections::{BTreeSet, HashMap};
 use std::sync::Arc;
@@ -16,21 +16,21 @@ use super::{Order, Ready, UnitRef};
 /// The priority of an execution that was started without one.
 pub(crate) const PRIORITY: u8 = 3;
 
-/// What lies in the index tables because of one unit.
+/// The index entries of one unit.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub(crate) struct Indexed {
     /// It waits in this queue.
     pub(crate) ready: Option<(Queue, Order, u32)>,
     /// Its attempt will time out, in the queue or with a worker.
     pub(crate) timer: Option<(u64, TimerKind)>,
-    /// It is with a worker, by this hand-over.
+    /// The sequence number of its in-flight dispatch.
     pub(crate) held: Option<Seq>,
 }
 
-/// What lies in the index tables because of one run, as far as it is known here.
+/// A cache of one run's index entries.
 #[derive(Debug, Default)]
 pub(crate) struct Index {
-    /// Whatever is not known does not lie there: this life began with the run.
+    /// The cache has existed since the run began, so a miss means that there is no entry.
     whole: bool,
     units: HashMap<Key, Indexed>,
     timers: HashMap<Key, u64>,
@@ -45,39 +45,39 @@ pub(crate) enum Change {
     Ready(Ready),
     /// A task waits no longer.
     NotReady(Queue, Order, UnitRef),
-    /// A unit is with a worker now.
+    /// A task was dispatched.
     Held(Key, Seq),
-    /// … no longer.
+    /// A dispatch has ended.
     NotHeld(Key, Seq),
-    /// Something will be due.
+    /// A timer was added.
     Timer(Timer),
-    /// … no longer.
+    /// A timer was removed.
     NoTimer(Timer),
 }
 
-/// Where a run was before a commit, if it was stored at all.
+/// The state of a run before a commit, if it was stored.
 pub(crate) trait Before {
     /// The state as it is stored.
     fn state(&mut self) -> Option<&Execution>;
 }
 
 impl Index {
-    /// Of a run of which nothing is stored.
+    /// For a run that is not stored yet.
     pub(crate) fn of_new_run() -> Self {
         Self { whole: true, ..Self::default() }
     }
 
-    /// Of a run that has slept.
+    /// For a run loaded from storage.
     pub(crate) fn of_stored_run(state: &Execution) -> Self {
         Self { run_timeout: run_timeout(state), ..Self::default() }
     }
 
-    /// Whether some unit is with a worker, as far as is known here.
+    /// True if any cached unit is in flight.
     pub(crate) fn has_held(&self) -> bool {
         self.units.values().any(|unit| unit.held.is_some())
     }
 
-    /// What the tables must be told after `changes`, which led to `after`.
+    /// The index changes for the row `changes` that led to `after`.
     pub(crate) fn differences(
         &mut self,
         id: &Arc<str>,
@@ -109,7 +109,7 @@ impl Index {
         out
     }
 
-    /// The units and timers that have to be looked at.
+    /// The units and timers whose entries may have changed.
     fn touched(
         &self,
         before: &mut impl Before,
@@ -120,7 +120,7 @@ impl Index {
         let (mut units, mut timers) = (BTreeSet::new(), BTreeSet::new());
         for change in changes {
             let set = match change.kind {
-                // What closes is no longer handed over, though its own row has not changed.
+                // A closing unit must leave its queue, although its own row is unchanged.
                 RowKind::Unit | RowKind::Closing => &mut units,
                 RowKind::Timer => &mut timers,
                 _ => continue,
@@ -156,7 +156,7 @@ impl Index {
     }
 
     fn remember(&mut self, key: Key, now: Indexed) {
-        // Where everything is known, nothing need be known of what does not lie there.
+        // A complete cache needs no negative entries.
         if self.whole && now == Indexed::default() {
             self.units.remove(&key);
         } else {
@@ -175,7 +175,7 @@ impl Index {
     }
 }
 
-/// Whether everything of a run must be looked at anew: it was paused or resumed, or it is over or no longer.
+/// True if the run was paused, resumed, finished or reopened, which affects all its entries.
 pub(crate) fn turns_everything(before: (bool, bool), after: &Execution) -> bool {
     before != (after.head.paused, after.is_over())
 }
@@ -184,7 +184,7 @@ fn rests(state: &Execution) -> bool {
     state.head.paused || state.is_over()
 }
 
-/// What must lie in the index tables because of a unit.
+/// The index entries that a unit must have.
 pub(crate) fn indexed(state: &Execution, key: &Key) -> Indexed {
     let Some(unit) = state.unit(key).filter(|unit| unit.is_task() && !state.is_over()) else {
         return Indexed::default();
@@ -202,7 +202,7 @@ pub(crate) fn indexed(state: &Execution, key: &Key) -> Indexed {
     }
 }
 
-/// The place of a task that waits in its queue.
+/// The queue, order and attempt of a ready task.
 pub(crate) fn waiting(state: &Execution, unit: &Unit) -> Option<(Queue, Order, u32)> {
     let Some(Work::Task(queue)) = &unit.work else { return None };
     let order = Order {
@@ -214,12 +214,12 @@ pub(crate) fn waiting(state: &Execution, unit: &Unit) -> Option<(Queue, Order, u
     Some((queue.clone(), order, unit.attempt))
 }
 
-/// When a timer of the history is due, if it runs.
+/// The due time of a workflow timer, if it is active.
 pub(crate) fn timer(state: &Execution, name: &Key) -> Option<u64> {
     state.timers.get(name).and_then(|timer| timer.fire_at_ms).filter(|_| !rests(state))
 }
 
-/// When the time-out of the run is due, if it has one that still counts.
+/// The due time of the run timeout, if it is active.
 pub(crate) fn run_timeout(state: &Execution) -> Option<u64> {
     state.head.timeout_at_ms.filter(|_| !rests(state) && state.closing(ROOT).is_none())
 }

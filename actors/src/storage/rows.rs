@@ -32,7 +32,7 @@ impl Failure {
     }
 }
 
-/// The rows of a run as they are applied whenever one is asked for.
+/// Reads the rows of a run on demand, from the latest applied state.
 pub(crate) struct RunRows<E: Environment> {
     group: Group<E>,
     id: Arc<str>,
@@ -80,7 +80,7 @@ impl<E: Environment> ReadRows for RunRows<E> {
     }
 }
 
-/// Some rows of a run as of one moment, for display.
+/// An in-memory copy of some rows of a run, for display.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct SomeRows {
     rows: BTreeMap<(RowKind, Vec<u8>), Vec<u8>>,
@@ -88,7 +88,6 @@ pub(crate) struct SomeRows {
 }
 
 impl SomeRows {
-    /// Takes one row along.
     pub(crate) fn take_one(
         &mut self,
         reader: &Reader<'_>,
@@ -103,8 +102,8 @@ impl SomeRows {
         Ok(())
     }
 
-    /// Takes rows of a kind along whose keys begin with `prefix` and come after `after`, until there are `limit` or
-    /// they have `bytes_max` bytes. Returns whether there are more.
+    /// Loads rows of one kind with keys that start with `prefix` and follow `after`, up to `limit` rows or `bytes_max`
+    /// bytes. Returns true if there are more.
     #[allow(clippy::too_many_arguments)] // what, from where, how many
     pub(crate) fn take_many(
         &mut self,

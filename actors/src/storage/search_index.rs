@@ -1,16 +1,16 @@
-//! By what executions are found: rows beside the list that are ordered like it, one range per value.
+//! The search index: one key range per value, each ordered like the list.
 //!
 //! ```text
-//!   standing   01 │ status u8 │ workflow 00 │ version 00 │ place      every execution has one
-//!   attention  02 │ place                                             something in it waits for an operator
-//!   attribute  03 │ name 00 │ type u8 │ length u16 │ value │ place    one per attribute that is not null
-//!   complete   00                                                     every execution of the shard has its rows
+//!   status     01 │ status u8 │ workflow 00 │ version 00 │ position     one per execution
+//!   attention  02 │ position                                            the execution needs an operator
+//!   attribute  03 │ name 00 │ type u8 │ length u16 │ value │ position   one per non-null attribute
+//!   complete   00                                                       all executions of the shard are indexed
 //!
-//!   place = !created_at u64 │ id        a value of more than 200 bytes stands as its SHA-256
+//!   position = !created_at u64 │ id        a value over 200 bytes is stored as its SHA-256
 //! ```
 //!
-//! They are written in the commit that changes what they say. Because all ranges are ordered by place, ranges can be
-//! merged, and a cursor of one is good in every other.
+//! Rows are written in the commit that changes the indexed value. All ranges are ordered by position, so they can be
+//! merged and share cursors.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -28,13 +28,13 @@ const STANDING: u8 = 1;
 const ATTENTION: u8 = 2;
 const ATTRIBUTE: u8 = 3;
 
-/// Longer values stand as their digest.
+/// Longer values are stored as their digest.
 const VALUE_BYTES_MAX: usize = 200;
 
-/// Where an execution stands in every range: newest first, then by id.
+/// An execution's position in every range: newest first, then by id.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct Place {
-    /// Inverted, so that places are in the order of the list.
+    /// The creation time, inverted to sort in list order.
     pub(crate) newest_first: u64,
     /// The execution.
     pub(crate) id: String,
@@ -53,7 +53,7 @@ impl Place {
         [&self.newest_first.to_be_bytes()[..], self.id.as_bytes()].concat()
     }
 
-    /// The place at the end of a key whose range begins with so many bytes.
+    /// Decodes the position that follows `prefix` bytes of a key.
     pub(crate) fn of_key(key: &[u8], prefix: usize) -> Option<Self> {
         let (newest_first, id) = key.get(prefix..)?.split_first_chunk::<8>()?;
         let id = std::str::from_utf8(id).ok()?.to_owned();
@@ -64,14 +64,14 @@ impl Place {
 /// The beginning of all keys of a range.
 pub(crate) type Prefix = Vec<u8>;
 
-/// A part of a range: behind a place, and between two moments of creation.
+/// Restricts a range to keys after a position and between two creation times.
 pub(crate) fn within(prefix: &[u8], after: Option<&Place>, since_ms: Option<u64>, until_ms: Option<u64>) -> KeyRange {
     let mut range = KeyRange::prefix(prefix);
     let at = |created_at_ms: u64| [prefix, &(!created_at_ms).to_be_bytes()].concat();
     if let Some(after) = after {
         range.from = [prefix, &after.bytes(), &[0]].concat();
     }
-    // `until` is before, `since` at or after; a range begins with the newest.
+    // `until` is exclusive and `since` inclusive. Ranges start with the newest.
     match until_ms.map(|until_ms| until_ms.checked_sub(1)) {
         Some(Some(last_ms)) => range.from = range.from.max(at(last_ms)),
         Some(None) => range.to.clone_from(&range.from),
@@ -89,13 +89,13 @@ pub(crate) fn standing(status: Status, workflow: &str, version: &str) -> Prefix 
     ordered(FACET, &parts.concat())
 }
 
-/// All standings of a status, or of a status and a workflow: to leap over.
+/// The prefix for a status and optionally a workflow, for skip-scans.
 pub(crate) fn standings_of(status: Status, workflow: Option<&str>) -> Prefix {
     let workflow = workflow.map_or_else(Vec::new, |workflow| [workflow.as_bytes(), &[0]].concat());
     ordered(FACET, &[&[STANDING, status as u8][..], &workflow].concat())
 }
 
-/// Status, workflow and version of a key of [`standing`], and how long its prefix is.
+/// Status, workflow, version and prefix length of a [`by_status`] key.
 pub(crate) fn standing_parts(key: &[u8]) -> Option<(Status, &str, &str, usize)> {
     let start = ordered(FACET, &[STANDING]).len();
     let (&[status], rest) = key.get(start..)?.split_first_chunk::<1>()?;
@@ -150,12 +150,12 @@ pub(crate) fn attribute_like(name: &str, text: &str) -> Vec<Prefix> {
     prefixes
 }
 
-/// The key of a place in a range.
+/// The key of a position in a range.
 pub(crate) fn key(prefix: &[u8], place: &Place) -> Vec<u8> {
     [prefix, &place.bytes()].concat()
 }
 
-/// The rows of an execution beside its row in the list, but for its attributes.
+/// The status and attention keys of an execution.
 pub(crate) fn rows(listed: &ListRow, place: &Place) -> BTreeSet<Vec<u8>> {
     let standing = standing(listed.status(), &listed.workflow, &listed.version);
     let attention = (listed.attention > 0).then(attention);
@@ -168,7 +168,7 @@ pub(crate) fn attribute_rows(attributes: &BTreeMap<String, Value>, place: &Place
     prefixes.map(|prefix| key(&prefix, place)).collect()
 }
 
-/// From one set of rows to another.
+/// Adds the writes that turn `before` into `after`.
 pub(crate) fn move_rows(before: &BTreeSet<Vec<u8>>, after: &BTreeSet<Vec<u8>>, writes: &mut Vec<Write>) {
     writes.extend(before.difference(after).cloned().map(table::delete));
     writes.extend(after.difference(before).cloned().map(|key| table::put(key, vec![1])));
@@ -191,7 +191,7 @@ pub(crate) fn execution_of(row: &[u8]) -> Option<String> {
     Place::of_key(row, prefix).map(|place| place.id)
 }
 
-/// Says that every execution of the shard has its rows.
+/// The key that marks all executions of the shard as indexed.
 pub(crate) fn complete() -> Vec<u8> {
     ordered(FACET, &[COMPLETE])
 }

@@ -6,21 +6,21 @@
 //!   START      by id                                  StartRecord
 //!   LIST       ordered  !created_at u64 │ id          ListRow: newest first
 //!   READY      ordered  queue │ order │ unit          ReadyRow: the queues of tasks
-//!   TIMER      ordered  due u64 │ kind u8 │ unit      what is due when
-//!   HELD       by id    run u32 │ seq u64             HeldRow: hand-overs in flight
-//!   UNFINISHED by id    run u32                       the last batch of this run was cut
-//!   OUTBOX     ordered  slot u16 │ number             Message: what is not known to have arrived; numbered by the log
-//!   INBOX      ordered  slot u16 │ shard u16          the number of the last message from there
-//!   SIGNAL     by id    name 00 dedup_id              SignalRecord: signals that their senders named
-//!   FACET      ordered  see `facet`                   by what executions are found
-//!   EXPIRY     ordered  see `expiry`                  what is removed when
+//!   TIMER      ordered  due u64 │ kind u8 │ unit      timers by due time
+//!   IN_FLIGHT  by id    run u32 │ seq u64             HeldRow: in-flight tasks
+//!   UNFINISHED by id    run u32                       the run has an incomplete split decision
+//!   OUTBOX     ordered  slot u16 │ number             Message: unacknowledged, numbered by the log
+//!   INBOX      ordered  slot u16 │ shard u16          watermark: the last message number from that shard
+//!   SIGNAL     by id    name 00 dedup_id              SignalRecord: signal deduplication
+//!   SEARCH     ordered  see `search_index`            the search index
+//!   EXPIRY     ordered  see `expiry`                  the expiry index
 //!   BATCH      by id                                  BatchRecord: one action on many executions
 //!
 //!   queue = task 00 version 00 language 00            order = priority u8 │ turn u64 │ since u64 │ seq u64
 //!   unit  = id 00 │ run u32 │ key
 //! ```
 //!
-//! The group above the shards:
+//! The metadata group:
 //!
 //! ```text
 //!   DEFINITION ordered  name 00 version               DefinitionRecord
@@ -78,7 +78,7 @@ const BATCH: Table = table(16);
 /// The format that this release writes in front of protobuf rows.
 const FORMAT: u8 = 1;
 
-/// A stored row is none that this release can read.
+/// A stored row that this release cannot decode.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("a row of the {table} is damaged or was written by a newer release: {reason}")]
 pub(crate) struct Unreadable {
@@ -138,12 +138,12 @@ pub(crate) fn outbox_parts(key: &[u8]) -> Option<(u16, Number)> {
     Some((u16::from_be_bytes(*slot), number.try_into().ok()?))
 }
 
-/// The last message that came from a shard for the executions of a slot.
+/// The watermark: the last message that a slot received from a shard.
 pub(crate) fn inbox(to: &str, from: ShardId) -> Vec<u8> {
     ordered(INBOX, &[slot_of(to.as_bytes()).to_be_bytes(), from.to_be_bytes()].concat())
 }
 
-/// The last messages that came, of all shards for all slots.
+/// All inbox watermarks.
 pub(crate) fn all_inbox() -> KeyRange {
     KeyRange::prefix(&ordered(INBOX, &[]))
 }
@@ -154,7 +154,7 @@ pub(crate) fn inbox_parts(key: &[u8]) -> Option<(u16, ShardId)> {
     Some((u16::from_be_bytes(*slot), u16::from_be_bytes(from.try_into().ok()?)))
 }
 
-/// Where a message lies in the log of the shard that it comes from: the later, the greater.
+/// A message's position in the log of its source shard. Increases monotonically.
 pub(crate) type Number = [u8; 12];
 
 /// Removes a row.
@@ -170,12 +170,12 @@ pub(crate) fn run_state(id: &str, run: u32, kind: RowKind, key: &[u8]) -> Vec<u8
     hashed(RUN_STATE, id.as_bytes(), &rest)
 }
 
-/// How long a key of [`run_state`] is before the row's own key.
+/// The length of a [`run_state`] key before the row's own key.
 pub(crate) fn run_state_prefix_len(id: &str) -> usize {
     hashed(RUN_STATE, id.as_bytes(), &[]).len() + 5
 }
 
-/// What a run was created with.
+/// The record of a run.
 pub(crate) fn run(id: &str, run: u32) -> Vec<u8> {
     hashed(RUN, id.as_bytes(), &run.to_be_bytes())
 }
@@ -190,17 +190,17 @@ pub(crate) fn run_of(key: &[u8]) -> Option<u32> {
     key.last_chunk::<4>().map(|bytes| u32::from_be_bytes(*bytes))
 }
 
-/// What an execution was first started with.
+/// The start record of an execution.
 pub(crate) fn start(id: &str) -> Vec<u8> {
     hashed(START, id.as_bytes(), &[])
 }
 
-/// A signal that its sender named.
+/// The deduplication record of a signal.
 pub(crate) fn signal(id: &str, name: &str, dedup_id: &str) -> Vec<u8> {
     hashed(SIGNAL, id.as_bytes(), &[name.as_bytes(), &[0], dedup_id.as_bytes()].concat())
 }
 
-/// All signals that their senders named.
+/// All signal deduplication records of an execution.
 pub(crate) fn signals(id: &str) -> KeyRange {
     KeyRange::prefix(&hashed(SIGNAL, id.as_bytes(), &[]))
 }
@@ -225,7 +225,7 @@ pub(crate) fn run_states(id: &str) -> KeyRange {
     KeyRange::prefix(&hashed(RUN_STATE, id.as_bytes(), &[]))
 }
 
-/// … of one run.
+/// All state rows of one run.
 pub(crate) fn run_states_of(id: &str, run: u32) -> KeyRange {
     KeyRange::prefix(&hashed(RUN_STATE, id.as_bytes(), &run.to_be_bytes()))
 }
@@ -235,7 +235,6 @@ pub(crate) fn list(created_at_ms: u64, id: &str) -> Vec<u8> {
     ordered(LIST, &[(!created_at_ms).to_be_bytes().as_slice(), id.as_bytes()].concat())
 }
 
-/// How all keys of the list begin.
 pub(crate) fn list_prefix() -> Vec<u8> {
     ordered(LIST, &[])
 }
@@ -245,7 +244,7 @@ pub(crate) fn whole_list() -> KeyRange {
     KeyRange::prefix(&list_prefix())
 }
 
-/// When the execution of a list key was created, and its id.
+/// The creation time and execution id in a list key.
 pub(crate) fn list_parts(key: &[u8]) -> Option<(u64, &str)> {
     let (created, id) = key.get(3..)?.split_first_chunk::<8>()?;
     Some((!u64::from_be_bytes(*created), std::str::from_utf8(id).ok()?))
@@ -289,7 +288,7 @@ pub(crate) fn ready_in(queue: &Queue) -> KeyRange {
     KeyRange::prefix(&ordered(READY, &queue_bytes(queue)))
 }
 
-/// What a key of [`ready`] says.
+/// Decodes a [`ready`] key.
 pub(crate) fn ready_parts(key: &[u8]) -> Option<(Queue, Order, UnitRef)> {
     let (task, rest) = text(key.get(3..)?)?;
     let (version, rest) = text(rest)?;
@@ -309,7 +308,7 @@ pub(crate) fn ready_parts(key: &[u8]) -> Option<(Queue, Order, UnitRef)> {
     Some((queue, order, unit_ref(rest)?))
 }
 
-/// A text that ends with a zero byte, and what is behind it.
+/// Splits off a NUL-terminated string.
 pub(crate) fn text(bytes: &[u8]) -> Option<(&str, &[u8])> {
     let end = bytes.iter().position(|byte| *byte == 0)?;
     Some((std::str::from_utf8(&bytes[..end]).ok()?, &bytes[end + 1..]))
@@ -322,18 +321,15 @@ fn unit_ref(bytes: &[u8]) -> Option<UnitRef> {
     Some(UnitRef { execution_id: Arc::from(id), run: u32::from_be_bytes(*run), unit })
 }
 
-/// What will be due.
+/// An entry of the timer table.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub(crate) struct Timer {
-    /// When, ms.
     pub(crate) due_ms: u64,
-    /// For what.
     pub(crate) kind: TimerKind,
-    /// Of which unit; for a time-out of the run its key is empty.
+    /// The unit's key is empty for a run timeout.
     pub(crate) unit: UnitRef,
 }
 
-/// For what time is up.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[repr(u8)]
 pub(crate) enum TimerKind {
@@ -341,14 +337,13 @@ pub(crate) enum TimerKind {
     Timer = 1,
     /// The time-out of the run.
     Run = 2,
-    /// The time-out of a hand-over.
+    /// The time-out of a dispatched attempt.
     Attempt = 3,
     /// The time-out in the queue.
     Queue = 4,
 }
 
 impl Timer {
-    /// Its key.
     pub(crate) fn key(&self) -> Vec<u8> {
         let mut rest = self.due_ms.to_be_bytes().to_vec();
         rest.push(self.kind as u8);
@@ -371,7 +366,7 @@ impl Timer {
     }
 }
 
-/// Everything that is due from a key on, up to and with a moment.
+/// Timers from a key on that are due at or before `upto_ms`.
 pub(crate) fn due(from: Option<Vec<u8>>, upto_ms: u64) -> KeyRange {
     let from = from.unwrap_or_else(|| ordered(TIMER, &[]));
     KeyRange { from, to: ordered(TIMER, &upto_ms.saturating_add(1).to_be_bytes()) }
@@ -382,29 +377,28 @@ pub(crate) fn all_timers() -> KeyRange {
     KeyRange::prefix(&ordered(TIMER, &[]))
 }
 
-/// A hand-over in flight.
+/// An in-flight task.
 pub(crate) fn held(id: &str, run: u32, seq: u64) -> Vec<u8> {
     let mut rest = run.to_be_bytes().to_vec();
     rest.extend(seq.to_be_bytes());
     hashed(HELD, id.as_bytes(), &rest)
 }
 
-/// The execution of a key of [`held`].
+/// The execution of an [`in_flight`] key.
 pub(crate) fn held_id(key: &[u8]) -> Option<&str> {
     Some(text(key.get(5..)?)?.0)
 }
 
-/// All hand-overs in flight.
 pub(crate) fn all_held() -> KeyRange {
     KeyRange::prefix(&ordered(HELD, &[]))
 }
 
-/// The last batch of a run was cut.
+/// Marks a run whose last decision was split over commits and is incomplete.
 pub(crate) fn unfinished(id: &str, run: u32) -> Vec<u8> {
     hashed(UNFINISHED, id.as_bytes(), &run.to_be_bytes())
 }
 
-/// All runs whose last batch was cut.
+/// All runs with an incomplete decision.
 pub(crate) fn all_unfinished() -> KeyRange {
     KeyRange::prefix(&ordered(UNFINISHED, &[]))
 }

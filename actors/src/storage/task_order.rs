@@ -1,4 +1,4 @@
-//! What waits, and who comes before whom.
+//! Ready tasks and their order.
 
 use std::sync::Arc;
 
@@ -8,37 +8,30 @@ use workflow::key::Key;
 /// Names a unit on this node.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub(crate) struct UnitRef {
-    /// The execution.
     pub execution_id: Arc<str>,
-    /// Its run.
     pub run: u32,
-    /// The unit.
     pub unit: Key,
 }
 
-/// Who comes first: a smaller priority, then turn, then age, then place in the history.
+/// Dispatch order: by priority, fairness turn, age, then history position.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub(crate) struct Order {
     /// 1 to 5, 1 first.
     pub priority: u8,
-    /// Shares a priority between fairness keys; 0 where nobody shares.
+    /// Shares a priority between fairness keys; 0 if it is not shared.
     pub turn: u64,
-    /// Since when it is ready; a redelivered task keeps its age.
+    /// The time when the task became ready. A redelivery keeps it.
     pub ready_at_ms: u64,
-    /// Place of its scheduling in the history.
+    /// The sequence number of the scheduling event.
     pub seq: u64,
 }
 
 /// A unit that waits for a worker.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Ready {
-    /// Where it waits.
     pub queue: Queue,
-    /// How old it is.
     pub order: Order,
-    /// Which one.
     pub unit: UnitRef,
-    /// Its attempt.
     pub attempt: u32,
 }
 
@@ -48,7 +41,7 @@ impl Ready {
     }
 }
 
-/// A place in a queue. No two units share one.
+/// A unit's unique position in a queue.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub(crate) struct Place {
     pub(crate) order: Order,
@@ -56,7 +49,7 @@ pub(crate) struct Place {
 }
 
 impl Place {
-    /// Before every other.
+    /// The lowest position.
     pub(crate) fn first() -> Self {
         let unit = UnitRef { execution_id: Arc::from(""), run: 0, unit: Key::root() };
         Self { order: Order { priority: 0, turn: 0, ready_at_ms: 0, seq: 0 }, unit }

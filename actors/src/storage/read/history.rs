@@ -14,7 +14,7 @@ use crate::error::Result;
 use crate::failure::of_storage;
 use crate::history as codec;
 
-/// Events from `from` on, as many as are wanted and fit.
+/// Up to `limit` events starting at `from`, within the response size limit.
 pub(crate) fn history<E: Environment>(
     group: &Group<E>,
     id: &str,
@@ -47,7 +47,7 @@ pub(crate) fn history<E: Environment>(
     Ok(HistoryPage { execution_id: id.to_owned(), run, events, next })
 }
 
-/// Whoever may read a history may not complete its tasks: tokens lose their random part.
+/// Removes the nonce from tokens, so that readers of a history cannot complete its tasks.
 fn without_secrets(mut recorded: Recorded) -> Recorded {
     let token = match &mut recorded.event {
         Event::StepDispatched(event) => &mut event.token,

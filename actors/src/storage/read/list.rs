@@ -1,7 +1,7 @@
 //! Lists of executions, merged over all shards.
 //!
-//! Newest first, then by id. A cursor is the last pair that was looked at, with a digest of the filters: it is good at
-//! any node, and goes on behind that pair whatever has been started meanwhile.
+//! Newest first, then by id. A cursor is the last scanned position plus a digest of the filters. It is valid on any
+//! node and unaffected by new executions.
 
 use orbit_raft::{Environment, Group};
 use xxhash_rust::xxh3::xxh3_64;
@@ -12,9 +12,9 @@ use crate::api::{ListExecutions, Summary};
 use crate::error::{Code, Error, Result};
 use crate::storage::search_index::{self, Place};
 
-/// Characters of a cursor: the longest id in hexadecimal digits, and what stands before it.
+/// Maximum cursor length: the header and the longest id, in hexadecimal.
 const CURSOR_MAX: usize = 2 * (16 + 1_000);
-/// About how many bytes the summaries of a page have.
+/// Approximate maximum bytes of summaries per page.
 const BYTES_MAX: usize = ANSWER_BYTES_MAX / 2;
 /// The workflows of a scope share the rows that a search may read, but each gets this many.
 const ROWS_PER_WORKFLOW_MIN: usize = 200;
@@ -25,7 +25,6 @@ fn digest(filter: &ListExecutions) -> u64 {
     xxh3_64(text.as_bytes())
 }
 
-/// A place as callers see it.
 pub(crate) fn write_cursor(place: &Place, filter: &ListExecutions) -> String {
     use std::fmt::Write;
     let mut text = String::new();
@@ -37,7 +36,6 @@ pub(crate) fn write_cursor(place: &Place, filter: &ListExecutions) -> String {
     text
 }
 
-/// The place that a caller gave back.
 pub(crate) fn read_cursor(filter: &ListExecutions) -> Result<Option<Place>> {
     let Some(text) = &filter.cursor else { return Ok(None) };
     let refused = || Error::new(Code::InvalidRequest, "invalid cursor for this list; start again without one");
@@ -93,7 +91,7 @@ pub(crate) fn page<'g, E: Environment>(
     for group in groups {
         let found = find(group, filter, scope, after.as_ref())?;
         hits.extend(found.hits);
-        // Nothing may be told that lies behind a place up to which one shard has not looked.
+        // The page must end at the earliest position where a shard stopped scanning.
         upto = match (upto, found.upto) {
             (Some(one), Some(other)) => Some(one.min(other)),
             (one, other) => one.or(other),
@@ -125,7 +123,7 @@ pub(crate) fn page<'g, E: Environment>(
     Ok((summaries, upto.map(|place| write_cursor(&place, filter))))
 }
 
-/// Whether what may change is still what is wanted.
+/// Rechecks the mutable fields against the filter.
 fn still_fits(filter: &ListExecutions, summary: &Summary) -> bool {
     // Another run may have other attributes.
     let has = |(name, text): (&String, &String)| {
@@ -137,14 +135,14 @@ fn still_fits(filter: &ListExecutions, summary: &Summary) -> bool {
         && filter.attributes.iter().all(has)
 }
 
-/// About how many bytes a summary has as JSON.
+/// The approximate JSON size of a summary.
 fn size(summary: &Summary) -> usize {
     let attributes = summary.attributes.iter().map(|(name, value)| name.len() + value.to_json().len() + 6);
     let error = summary.error.as_ref().map_or(0, |error| error.code.len() + error.message.len());
     600 + 2 * summary.execution_id.len() + attributes.sum::<usize>() + error
 }
 
-/// How many there are, and whether there may be more.
+/// The number of matches, and whether it is only a lower bound.
 pub(crate) fn count<'g, E: Environment>(
     groups: impl Iterator<Item = &'g Group<E>>,
     filter: &ListExecutions,

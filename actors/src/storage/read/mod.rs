@@ -1,4 +1,4 @@
-//! Reading executions: from applied state, as of one moment, never more than an answer may hold.
+//! Snapshot reads of applied state, bounded by the response size limit.
 
 mod history;
 mod inbox;
@@ -16,5 +16,5 @@ pub(crate) use state::{
     status_word, summary, units, units_total,
 };
 
-/// Most bytes of an answer: clients refuse more than 4 MiB.
+/// Maximum response size. Clients refuse more than 4 MiB.
 pub(crate) const ANSWER_BYTES_MAX: usize = 3 << 20;

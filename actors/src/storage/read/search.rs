@@ -1,4 +1,4 @@
-//! Walking one shard in the order of the list: over the narrowest of the ranges that hold all that is wanted.
+//! Searches one shard in list order, using the most selective index for the filter.
 
 use std::collections::VecDeque;
 use std::ops::ControlFlow;
@@ -15,43 +15,43 @@ use crate::failure::of_storage;
 use crate::storage::search_index::{self, Place, Prefix};
 use crate::storage::table;
 
-/// Rows that a page looks at in each shard.
+/// Maximum rows scanned per page and shard.
 pub(super) const LOOKED_AT_MAX: usize = 10_000;
-/// So many rows of each range are counted to find the narrowest.
+/// Rows counted per candidate to find the most selective.
 const PROBED_MAX: usize = 1_000;
-/// More ranges than this are not merged: the whole list is walked instead.
+/// Maximum ranges to merge. Beyond it, the whole list is scanned.
 const MERGED_MAX: usize = 64;
 /// Rows read at a time.
 const CHUNK: usize = 256;
 
-/// What one shard has to say about a page.
+/// One shard's contribution to a page.
 #[derive(Debug)]
 pub(super) struct Found {
-    /// Those that fit, in order.
+    /// Matches, in order.
     pub(super) hits: Vec<Place>,
-    /// The last one that was looked at, if there may be more behind it.
+    /// The last position scanned, if more may follow.
     pub(super) upto: Option<Place>,
 }
 
-/// Which condition a range answers by itself.
+/// The filter condition that an index range guarantees.
 #[derive(Clone, Debug, PartialEq, Eq)]
 enum Covers {
     Nothing,
-    /// Some executions have no rows beside the list yet.
+    /// The search index is not complete yet.
     NothingYet,
     Standing,
     Attention,
     Attribute(String),
 }
 
-/// Ranges that together hold everything that is wanted.
+/// Ranges that together contain all matches.
 #[derive(Debug)]
 struct Candidate {
     covers: Covers,
     prefixes: Vec<Prefix>,
 }
 
-/// Looks for what fits the filter and comes after a place, until there are enough or enough was looked at.
+/// Finds matches after a position, up to the filter's limit or `rows_max` scanned rows.
 pub(super) fn find(
     reader: &Reader<'_>,
     filter: &ListExecutions,
@@ -76,7 +76,6 @@ pub(super) fn find(
     Ok(found)
 }
 
-/// Whether what a row of the list says is wanted.
 pub(super) fn row_fits(filter: &ListExecutions, row: &ListRow) -> bool {
     filter.status.is_none_or(|wanted| wanted == word(row.status()))
         && filter.workflow.as_ref().is_none_or(|wanted| *wanted == row.workflow)
@@ -132,7 +131,7 @@ fn fits_without_rows(reader: &Reader<'_>, filter: &ListExecutions, place: &Place
 fn narrowest(reader: &Reader<'_>, filter: &ListExecutions, after: Option<&Place>) -> Result<Candidate> {
     let whole = Candidate { covers: Covers::Nothing, prefixes: vec![table::list_prefix()] };
     if reader.get(&search_index::complete()).map_err(of_storage)?.is_none() {
-        // A store of an older release: its rows are being made.
+        // Data from an older release is still being backfilled.
         return Ok(Candidate { covers: Covers::NothingYet, ..whole });
     }
     let attributes = filter.attributes.iter().map(|(name, text)| Candidate {
@@ -162,7 +161,7 @@ fn narrowest(reader: &Reader<'_>, filter: &ListExecutions, after: Option<&Place>
     Ok(best.map_or(whole, |(_, candidate)| candidate))
 }
 
-/// The ranges of all standings that fit; none if no filter is about them, or there are too many.
+/// The matching status ranges. `None` without a status, workflow or version filter, or if there are too many.
 fn standing(reader: &Reader<'_>, filter: &ListExecutions) -> Result<Option<Candidate>> {
     if filter.status.is_none() && filter.workflow.is_none() && filter.version.is_none() {
         return Ok(None);
@@ -175,7 +174,7 @@ fn standing(reader: &Reader<'_>, filter: &ListExecutions) -> Result<Option<Candi
             continue;
         }
         let mut range = KeyRange::prefix(&search_index::standings_of(status, filter.workflow.as_deref()));
-        // From one workflow and version to the next, over all executions between.
+        // Skip-scan from one workflow version to the next.
         while range.from < range.to {
             let first = reader.range(&range, 1).map_err(of_storage)?;
             let Some((key, _)) = first.first() else { break };
@@ -229,7 +228,7 @@ impl Merged {
         }
         let first = self.sources.iter().filter_map(|source| source.next.front()).min().cloned();
         if let Some(first) = &first {
-            // One execution may lie in several ranges: a text that is a number too.
+            // An execution may be in several ranges, if the text also parses as a number.
             for source in &mut self.sources {
                 source.next.pop_front_if(|next| next == first);
             }

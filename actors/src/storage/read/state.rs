@@ -22,24 +22,24 @@ use crate::storage::rows::SomeRows;
 use crate::storage::search_index::{self, Place};
 use crate::storage::table;
 
-/// Most units of an answer.
+/// Maximum units per response.
 const UNITS_MAX: usize = 1_000;
-/// Most bytes of unit rows of an answer; their JSON may be longer than their rows.
+/// Maximum bytes of unit rows per response. Their JSON may be larger.
 const UNIT_BYTES_MAX: usize = ANSWER_BYTES_MAX / 3;
-/// Most entries of `waiting_for`.
+/// Maximum entries in `waiting_for`.
 const WAITING_MAX: usize = 20;
-/// Units beyond an answer that are looked at for what a run waits for and what has failed in it.
+/// Maximum units scanned beyond the first page for unresolved or failed ones.
 const LOOKED_AT_MAX: usize = 50_000;
-/// Most of those that are told beside the others.
+/// Maximum unresolved or failed units added to the first page.
 const URGENT_MAX: usize = 200;
 
-/// A run as of one moment: its record, its head and a part of its units.
+/// A snapshot of a run: its record, its head and some of its units.
 #[derive(Debug)]
 pub(crate) struct Seen {
     pub(crate) run: u32,
     pub(crate) record: RunRecord,
     pub(crate) state: Execution,
-    /// By which it is known what an open unit is; where it is absent, waits look like what they are around.
+    /// Identifies open units that are waits. Without it they show as `RUNNING`.
     pub(crate) definition: Option<Arc<Definition>>,
     /// There are further units.
     more: bool,
@@ -50,17 +50,17 @@ pub(crate) fn not_found(id: &str, run: Option<u32>) -> Error {
     Error::new(Code::NotFound, format!("there is no execution {id}{which}; check the id"))
 }
 
-/// Which units are read.
+/// Selects a page of units.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct Page<'a> {
-    /// Those whose keys begin with it.
+    /// Key prefix.
     pub(crate) prefix: &'a str,
-    /// … and come after this one.
+    /// Exclusive start key.
     pub(crate) after: Option<&'a str>,
 }
 
-/// Reads a run for display: the first of its units and, when there are too many, the first of those that are open or
-/// have failed too. Without a number the newest run.
+/// Reads a run for display, by default the newest: the first page of units, plus the first unresolved or failed units
+/// beyond it.
 pub(crate) fn load_for_show<E: Environment>(group: &Group<E>, id: &str, run: Option<u32>) -> Result<Seen> {
     let seen = load(group, id, run, Some(Page::default()))?;
     if !seen.more {
@@ -92,7 +92,7 @@ fn last_unit(state: &Execution) -> Option<String> {
     state.units.iter().next_back().map(|(key, _)| key.to_string())
 }
 
-/// Reads a run, and a page of its units if one is wanted; without a number the newest run.
+/// Reads a run, by default the newest, and optionally a page of its units.
 pub(crate) fn load<E: Environment>(
     group: &Group<E>,
     id: &str,
@@ -130,12 +130,12 @@ fn asleep(rows: SomeRows) -> Result<Execution> {
     let rows: Arc<dyn ReadRows> = Arc::new(rows);
     let state = Execution::asleep(&rows).map_err(of_storage)?;
     let state = state.ok_or_else(|| of_storage("the head of the run is missing"))?;
-    // All of it is read here, so that what cannot be read is an error and not a gap.
+    // Force lazy loading, so that an unreadable row is an error and not a gap.
     let _ = (state.units.len(), state.timers.len(), state.hand_overs.len());
     rows.failure().map_or(Ok(state), |error| Err(of_storage(error)))
 }
 
-/// A status as it stands on the wire.
+/// The API name of a status.
 pub(crate) fn word(status: StoredStatus) -> StatusWord {
     match status {
         StoredStatus::Unspecified | StoredStatus::Running => "RUNNING",
@@ -148,7 +148,7 @@ pub(crate) fn word(status: StoredStatus) -> StatusWord {
     }
 }
 
-/// The word as it is kept here.
+/// The canonical name of a status, ignoring case.
 pub(crate) fn status_word(text: &str) -> Option<StatusWord> {
     let all = (1..).map_while(|number| StoredStatus::try_from(number).ok()).map(word);
     let mut known = all.filter(|word| word.eq_ignore_ascii_case(text));
@@ -226,7 +226,7 @@ pub(crate) fn show(id: &str, seen: &Seen, units_total: impl FnOnce() -> Result<u
     })
 }
 
-/// What keeps a run from going on, the first few.
+/// The first few units that a run waits for.
 fn waiting_for(units: &BTreeMap<String, UnitState>) -> Vec<String> {
     let waits =
         |unit: &&UnitState| matches!(unit.status, "SCHEDULED" | "DISPATCHED" | "RETRY_WAIT" | "WAITING" | "SUSPENDED");
@@ -255,7 +255,7 @@ fn unit_state(seen: &Seen, key: &str, unit: &Unit) -> UnitState {
         status: if awaits { "WAITING" } else { unit_word(unit) },
         attempt: unit.attempt,
         output: unit.output.clone(),
-        // One that an operator resolved keeps it, and it is no longer so.
+        // A unit that an operator resolved still stores its obsolete error.
         error: unit.error.clone().filter(|_| unit.status != Status::Succeeded),
         redelivery: unit.redelivery,
         worker_id: hand_over.map(|hand_over| hand_over.worker_id.clone()),
@@ -268,7 +268,7 @@ fn unit_state(seen: &Seen, key: &str, unit: &Unit) -> UnitState {
     }
 }
 
-/// When time is up for an attempt that a worker has, or for a unit that has a `deadline`, whichever comes first.
+/// The earlier of the in-flight attempt's timeout and the unit's `deadline`.
 fn deadline(state: &Execution, key: &str, unit: &Unit) -> Option<u64> {
     let dispatched = unit.status == Status::Dispatched;
     let of_attempt = unit.timeout_ms.filter(|_| dispatched).map(|ms| unit.at_ms.saturating_add(ms));
@@ -304,7 +304,7 @@ pub(crate) fn payload_of<E: Environment>(
 
 /// All runs of an execution, oldest first.
 pub(crate) fn runs<E: Environment>(group: &Group<E>, id: &str) -> Result<Vec<RunSummary>> {
-    // As of one moment: a run that has gone on has its successor.
+    // One snapshot, so that a continued run always has its successor.
     let heads = group.read(|reader| {
         let rows = reader.range(&table::runs(id), usize::MAX)?;
         let head = |run| {
@@ -331,7 +331,7 @@ pub(crate) fn runs<E: Environment>(group: &Group<E>, id: &str) -> Result<Vec<Run
     Ok(runs)
 }
 
-/// The runs of an execution that are over, and when each ended.
+/// The finished runs of an execution, with their end times.
 pub(crate) fn ended_runs(reader: &Reader<'_>, id: &str) -> Result<Vec<(u32, u64)>> {
     let rows = reader.range(&table::runs(id), usize::MAX).map_err(of_storage)?;
     let mut ended = Vec::new();
@@ -344,7 +344,7 @@ pub(crate) fn ended_runs(reader: &Reader<'_>, id: &str) -> Result<Vec<(u32, u64)
     Ok(ended)
 }
 
-/// The run that is meant: the newest if none is named.
+/// Resolves a run number, by default the newest.
 pub(crate) fn run_number<E: Environment>(group: &Group<E>, id: &str, run: Option<u32>) -> Result<u32> {
     let found = group.read(|reader| {
         let Some(position) = reader.position(id.as_bytes())? else { return Ok(None) };
@@ -356,7 +356,6 @@ pub(crate) fn run_number<E: Environment>(group: &Group<E>, id: &str, run: Option
     found.map_err(of_storage)?.ok_or_else(|| not_found(id, run))
 }
 
-/// How many units a run has.
 pub(crate) fn units_total<E: Environment>(group: &Group<E>, id: &str, run: u32) -> Result<u64> {
     let range = KeyRange::prefix(&table::run_state(id, run, RowKind::Unit, &[]));
     let mut total = 0;

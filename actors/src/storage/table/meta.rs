@@ -1,4 +1,4 @@
-//! The rows of the group above the shards.
+//! Keys of the metadata group.
 
 use orbit_raft::disk::KeyRange;
 use orbit_raft::state_store::key::{Table, ordered};
@@ -16,7 +16,7 @@ pub(crate) fn definition(name: &str, version: &str) -> Vec<u8> {
     ordered(DEFINITION, &[name.as_bytes(), &[0], version.as_bytes()].concat())
 }
 
-/// All definitions of a name; of all names without one.
+/// All versions of a workflow, or all definitions without `name`.
 pub(crate) fn definitions(name: Option<&str>) -> KeyRange {
     let prefix = name.map_or_else(Vec::new, |name| [name.as_bytes(), &[0]].concat());
     KeyRange::prefix(&ordered(DEFINITION, &prefix))
@@ -28,12 +28,12 @@ pub(crate) fn definition_parts(key: &[u8]) -> Option<(&str, &str)> {
     Some((name, std::str::from_utf8(version).ok()?))
 }
 
-/// Which definition has a hash.
+/// The row that maps a hash to its definition.
 pub(crate) fn by_hash(hash: &str) -> Vec<u8> {
     ordered(BY_HASH, hash.as_bytes())
 }
 
-/// What is fixed when a cluster is created.
+/// The cluster record.
 pub(crate) fn cluster() -> Vec<u8> {
     ordered(CLUSTER, &[])
 }
