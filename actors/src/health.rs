@@ -1,13 +1,12 @@
-//! How the nodes are: this one by what it measures, the others by what they told lately. Soft: nothing of it is stored,
-//! and what is not told again is forgotten.
+//! Node health: measured for this node, reported by peers. It is soft state: never stored, and reports expire.
 //!
-//! What follows from it:
+//! Consequences:
 //!
 //! ```text
-//!   disk full, clock off   the node leads nothing, as long as another one that is well can
-//!   not reached            the same: it reaches the others, and they do not reach it
-//!   disk full              the node begins no executions
-//!   disk critical          a shard of whose voters a quorum is there takes deletions only
+//!   disk full, clock off   the node gives up leadership, if a healthy node can take over
+//!   unreachable            the same, if it reaches its peers but they cannot reach it
+//!   disk full              the node rejects starts
+//!   disk critical          on a quorum of its voters, a shard accepts only deletions
 //! ```
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -20,36 +19,35 @@ use tokio::time::Instant;
 
 use crate::disk::{DiskLevel, DiskLimits, DiskSpace, Gauge};
 
-/// What a node told counts for so long.
 pub(crate) const COUNTS_FOR: Duration = Duration::from_secs(5);
-/// So long after its disk became full a node hopes that another one leads instead.
+/// Time after the disk fills up during which another node is expected to take over.
 const GIVE_AWAY_TIME: Duration = Duration::from_secs(3);
 
-/// So often in a row most of the others must say that they do not reach this node: one that has just started is asked
-/// for the first time.
+/// Consecutive rounds in which most peers must fail to reach this node. A node that has just started has not been
+/// polled yet.
 const MISSED_MAX: u32 = 4;
 
-/// How a node is.
+/// The health of a node.
 #[derive(Clone, Copy, Debug, Default, PartialEq)]
 pub struct NodeHealth {
-    /// How full its disk is.
+    /// Disk usage level.
     pub disk: DiskLevel,
-    /// How much of its disk is in use, 0 to 1.
+    /// Used fraction of the disk, 0 to 1.
     pub disk_used_ratio: f64,
-    /// Bytes that are left.
+    /// Free disk space.
     pub disk_available_bytes: u64,
-    /// By how much its wall clock is ahead of the median of all nodes, µs; unknown without others.
+    /// Wall clock offset from the median of all nodes, in µs. `None` without peers.
     pub clock_ahead_us: Option<i64>,
-    /// Whether its clock is too far off to lead.
+    /// The clock offset is too large to lead.
     pub clock_off: bool,
-    /// It goes away.
+    /// The node is shutting down.
     pub draining: bool,
-    /// Most of the others that it reaches do not reach it.
+    /// Most peers that it reaches cannot reach it.
     pub unreached: bool,
 }
 
 impl NodeHealth {
-    /// Whether it should lead.
+    /// True if the node is eligible to lead.
     #[must_use]
     pub fn is_healthy(&self) -> bool {
         self.disk < DiskLevel::Full && !self.clock_off && !self.draining && !self.unreached
@@ -61,9 +59,8 @@ struct Own {
     now: NodeHealth,
     gauge: Gauge,
     clock: Ahead,
-    /// Since when the disk is full.
     full_since: Option<Instant>,
-    /// How often in a row most of the others did not reach this node.
+    /// Consecutive rounds in which most peers could not reach this node.
     missed: u32,
 }
 
@@ -73,7 +70,7 @@ struct State {
     others: BTreeMap<NodeId, (NodeHealth, Instant)>,
 }
 
-/// How the nodes are, as this one knows. A clone is another handle to the same.
+/// This node's view of the health of all nodes. Clones share the state.
 #[derive(Clone, Debug)]
 pub(crate) struct ClusterHealth {
     me: NodeId,
@@ -96,17 +93,17 @@ impl ClusterHealth {
         self.me
     }
 
-    /// How this node is.
+    /// The health of this node.
     pub(crate) fn own(&self) -> NodeHealth {
         self.with(|state| state.own.now)
     }
 
-    /// How another node is, if it told lately.
+    /// The health of a node, if it reported recently.
     pub(crate) fn of(&self, node: NodeId, now: Instant) -> Option<NodeHealth> {
         self.with(|state| state.of(node, self.me, now))
     }
 
-    /// The disk of this node was measured. Returns the levels before and now.
+    /// Returns the previous and the new disk level.
     pub(crate) fn disk(&self, space: DiskSpace, now: Instant) -> (DiskLevel, DiskLevel) {
         self.with(|State { own, .. }| {
             let before = own.now.disk;
@@ -118,7 +115,7 @@ impl ClusterHealth {
         })
     }
 
-    /// The clock of this node was compared with those of the others. Returns whether it was off before, and is now.
+    /// Returns the previous and the new value of `clock_off`.
     pub(crate) fn clock(&self, ahead_us: Option<i64>) -> (bool, bool) {
         self.with(|State { own, .. }| {
             let before = own.clock.is_off();
@@ -128,12 +125,12 @@ impl ClusterHealth {
         })
     }
 
-    /// This node goes away.
+    /// Marks this node as shutting down.
     pub(crate) fn drain(&self) {
         self.with(|state| state.own.now.draining = true);
     }
 
-    /// So many of the others have answered this node, and so many of these say that it answers them.
+    /// `answered` peers responded to this node, and `by` of them can reach it.
     pub(crate) fn reached(&self, answered: usize, by: usize) {
         self.with(|State { own, .. }| {
             own.missed = if 2 * by < answered { own.missed.saturating_add(1) } else { 0 };
@@ -141,17 +138,17 @@ impl ClusterHealth {
         });
     }
 
-    /// Whether nobody can be chosen in a group without this node, which the others do not reach to ask for its vote.
+    /// True if an election needs this node's vote, but peers cannot reach it to request one.
     pub(crate) fn is_needed(&self, voters: &BTreeSet<NodeId>, now: Instant) -> bool {
         self.own().unreached && 2 * self.well_others(voters, now).len() <= voters.len()
     }
 
-    /// Those that have answered this node lately.
+    /// Peers that responded recently.
     pub(crate) fn heard_lately(&self, now: Instant) -> Vec<NodeId> {
         self.with(|state| state.others.keys().copied().filter(|node| state.of(*node, self.me, now).is_some()).collect())
     }
 
-    /// Another node told how it is. Those that are not heard any more are forgotten.
+    /// Records a peer's health report and drops expired ones.
     pub(crate) fn heard(&self, node: NodeId, condition: NodeHealth, now: Instant) {
         self.with(|state| {
             state.others.retain(|_, (_, at)| now.saturating_duration_since(*at) <= COUNTS_FOR);
@@ -159,25 +156,25 @@ impl ClusterHealth {
         });
     }
 
-    /// Those of a group that should not lead it. Of whom nothing is known nothing bad is said.
+    /// Voters known to be unhealthy. Nodes without a report are not included.
     pub(crate) fn unwell(&self, voters: &BTreeSet<NodeId>, now: Instant) -> BTreeSet<NodeId> {
         self.filter(voters, now, |condition| condition.is_some_and(|condition| !condition.is_healthy()))
     }
 
-    /// Those of a group, other than this node, that live and may lead it.
+    /// Live, healthy voters other than this node.
     pub(crate) fn well_others(&self, voters: &BTreeSet<NodeId>, now: Instant) -> BTreeSet<NodeId> {
         let mut well = self.filter(voters, now, |condition| condition.is_some_and(|condition| condition.is_healthy()));
         well.remove(&self.me);
         well
     }
 
-    /// Whether a group takes deletions only: the disks of a quorum of its voters are critical.
+    /// True if a quorum of the voters has critical disks, so that the group accepts only deletions.
     pub(crate) fn is_read_only(&self, voters: &BTreeSet<NodeId>, now: Instant) -> bool {
         let critical = |condition: Option<NodeHealth>| condition.is_some_and(|one| one.disk == DiskLevel::Critical);
         !voters.is_empty() && self.filter(voters, now, critical).len() > voters.len() / 2
     }
 
-    /// Whether an execution may begin here. Who votes is asked only where it matters.
+    /// Decides whether an execution may start here. Calls `voters` only if needed.
     pub(crate) fn beginning(&self, voters: impl FnOnce() -> BTreeSet<NodeId>, now: Instant) -> Beginning {
         let Some(since) = self.with(|state| state.own.full_since) else { return Beginning::Here };
         let moves = now.saturating_duration_since(since) < GIVE_AWAY_TIME;
@@ -204,12 +201,11 @@ impl State {
     }
 }
 
-/// Where an execution may begin that is asked for here.
+/// The handling of a start request on this node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Beginning {
-    /// Here.
     Here,
-    /// Another node is about to lead instead.
+    /// Another node is about to take over.
     Elsewhere,
     /// The disk is full, and nobody takes over.
     Nowhere,
