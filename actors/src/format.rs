@@ -1,4 +1,4 @@
-//! The format of the cluster: what its nodes write, all of them can read.
+//! The cluster format ensures that every node can read what any node writes.
 //!
 //! ```text
 //!   format  since   what it adds
@@ -6,14 +6,12 @@
 //!   2       0.3.0   clusters: table 35, the nodes, and with it every message between nodes
 //! ```
 //!
-//! The number is in the record of the cluster, in the group above the shards. A new cluster begins with the newest; it
-//! is raised by an operator ([`Engine::raise`](crate::engine::Engine::raise)) once every node knows it. Until then the
-//! nodes may be stopped and started with the version before. A node that does not know the format of its data ends, and
-//! the others do not speak with it.
+//! The format is in the cluster record in the metadata group. A new cluster starts with the newest. An operator
+//! upgrades it ([`Engine::upgrade_format`](crate::engine::Engine::upgrade_format)) once every node supports it. Until
+//! then, nodes can be rolled back. A node that does not support the format of its data exits, and peers reject it.
 //!
-//! What is new is entered in [`TABLES`] with the format that brings it; [`Formats`] stands at the one door that all
-//! writes go through and asks there. Whoever has something new to write or say looks with [`Formats::allows`] before,
-//! and goes without it where it is not allowed yet.
+//! Add each new table to `TABLES` with the format that introduces it. `Formats` checks every proposal against that
+//! list. Code that writes or sends anything new must first call `Formats::allows`, and do without it if that fails.
 
 use std::sync::Arc;
 
@@ -28,16 +26,16 @@ use workflow::decide::RULES;
 use crate::error::{Code, Error, Result};
 use crate::failure::of_storage;
 
-/// The newest format that this version knows, and the one that it gives a new cluster.
+/// The newest format that this version supports, used for new clusters.
 pub const NEWEST: u32 = 2;
-/// The format of clusters that say nothing of it.
+/// The format of clusters whose record has none.
 const FIRST: u32 = 1;
-/// The first version that knows each format, from the first one on.
+/// The version that introduced each format.
 const SINCE: [&str; NEWEST as usize] = ["0.2.0", "0.3.0"];
-/// From this format on a cluster has more than one node.
+/// The first format that allows more than one node.
 pub(crate) const CLUSTERS: u32 = 2;
-/// The versions of the rules by which this version decides runs. The rules that runs of a cluster may have been created
-/// with are part of its format: whoever knows the format knows them.
+/// The rules versions that this binary supports. They are part of the format: supporting a format implies supporting
+/// all rules that its runs may use.
 const RULES_KNOWN: [u32; 1] = [RULES];
 
 /// The tables and the format that brings each.
@@ -66,19 +64,19 @@ const TABLES: [(u8, u32); 21] = [
     (36, CLUSTERS),
 ];
 
-/// The format byte of a record of format 1. Others have [`FENCED`], which versions refuse that know no formats.
+/// The leading byte of a format 1 record. Later ones use [`FENCED`], which versions that predate formats reject.
 const PLAIN: u8 = 1;
-/// The format byte of the record of a cluster whose format is 2 or above. It stays, so that every later version can at
-/// least read the number and say what to do.
+/// The leading byte of the cluster record from format 2 on. It never changes, so that any later version can read the
+/// format number and report what to do.
 const FENCED: u8 = 2;
 
-/// What this binary knows, as it tells its peers and keeps in the rows of the cluster.
+/// The version, format and rules of this binary, as sent to peers and stored in its node row.
 #[must_use]
 pub fn knows() -> Knows {
     Knows { version: env!("CARGO_PKG_VERSION").to_owned(), format: NEWEST, rules: RULES_KNOWN.to_vec() }
 }
 
-/// Whether runs that began under these rules can be decided here.
+/// Checks that this binary supports a run's rules version.
 ///
 /// # Errors
 /// `CLUSTER_FORMAT`.
@@ -94,7 +92,7 @@ pub(crate) fn may_decide(rules: u32) -> Result<()> {
     Err(Error::new(Code::ClusterFormat, message))
 }
 
-/// Why a node cannot be part of a cluster of this format; nothing if it can. `who`: how it is named.
+/// The reason why a node is incompatible with the cluster, if any. `who` names it in the message.
 pub(crate) fn lacks(who: &str, knows: &Knows, cluster: &ClusterRecord) -> Option<Error> {
     let (format, theirs) = (format_of(cluster), knows.format.max(FIRST));
     let version = if knows.version.is_empty() { "unknown" } else { &knows.version };
@@ -115,7 +113,7 @@ pub(crate) fn lacks(who: &str, knows: &Knows, cluster: &ClusterRecord) -> Option
     Some(Error::new(Code::ClusterFormat, message))
 }
 
-/// The record of a new cluster, or of one that is raised, by a node that knows so much.
+/// The record of a new or upgraded cluster, with the newest format in `knows`.
 pub(crate) fn newest(shards: u32, knows: &Knows) -> ClusterRecord {
     let since = SINCE.get(knows.format as usize - 1).copied().unwrap_or(&knows.version);
     ClusterRecord { shards, format: knows.format, format_since: since.to_owned() }
@@ -140,10 +138,10 @@ pub(crate) fn encode(record: &ClusterRecord) -> Bytes {
     bytes.into()
 }
 
-/// Reads what [`encode`] wrote, of this version or another; with a format that is known.
+/// Decodes a cluster record that any version wrote with [`encode`].
 ///
 /// # Errors
-/// `CLUSTER_FORMAT` for one that it does not know, `STORAGE_ERROR` for anything else.
+/// `CLUSTER_FORMAT` for an unsupported format, `STORAGE_ERROR` otherwise.
 fn decode(row: &[u8], knows: &Knows) -> Result<ClusterRecord> {
     let record = match row.split_first() {
         Some((&(PLAIN | FENCED), record)) => ClusterRecord::decode(record).map_err(of_storage)?,
@@ -161,17 +159,16 @@ fn decode(row: &[u8], knows: &Knows) -> Result<ClusterRecord> {
     Err(Error::new(Code::ClusterFormat, message))
 }
 
-/// The format of the cluster as this node knows it, asked before anything is written. A clone is another handle.
+/// The cluster format known to this node, checked before every write. Clones share the state.
 #[derive(Clone, Debug)]
 pub(crate) struct Formats(Arc<watch::Sender<u32>>);
 
 impl Formats {
-    /// Before the record of the cluster was read nothing new is written.
+    /// Allows only the first format until the cluster record has been read.
     pub(crate) fn new() -> Self {
         Self(Arc::new(watch::Sender::new(FIRST)))
     }
 
-    /// The record was read.
     pub(crate) fn learn(&self, record: &ClusterRecord) {
         self.0.send_if_modified(|known| {
             let format = format_of(record);
@@ -179,12 +176,11 @@ impl Formats {
         });
     }
 
-    /// The format as this node knows it.
     pub(crate) fn now(&self) -> u32 {
         *self.0.borrow()
     }
 
-    /// Whether what a format brought may be written and said.
+    /// Checks that the features of a format may be used.
     ///
     /// # Errors
     /// `CLUSTER_FORMAT`, with what to do.
@@ -216,7 +212,7 @@ impl Gate for Formats {
     fn refusal(&self, _: GroupId, parts: &[Part]) -> Option<String> {
         let set = parts.iter().flat_map(|part| &part.writes).filter_map(|write| match &write.op {
             Some(Op::Put(put)) => put.key.first(),
-            // What is not there yet may be removed.
+            // Deletes are allowed in any table.
             _ => None,
         });
         set.copied().find_map(|table| self.of_table(table))
