@@ -1,4 +1,4 @@
-//! What callers are told when something did not work.
+//! Constructors of the errors that callers receive.
 
 use orbit_raft::state_store::PartOutcome;
 use orbit_raft::{Applied, ProposeError, ReadError};
@@ -8,7 +8,7 @@ use workflow::contract::ValueFault;
 
 use crate::error::{Code, Error};
 
-/// Why a commit did not come through, if it did not.
+/// The error of a failed commit. `None` on success.
 pub(crate) fn of_commit(id: &str, outcome: Result<Applied, ProposeError>) -> Option<Error> {
     match outcome {
         Ok(applied) if applied.outcomes.iter().all(|part| *part == PartOutcome::Applied) => None,
@@ -17,7 +17,6 @@ pub(crate) fn of_commit(id: &str, outcome: Result<Applied, ProposeError>) -> Opt
     }
 }
 
-/// Why a proposal did not come through.
 pub(crate) fn of_proposal(id: &str, error: &ProposeError) -> Error {
     let code = match error {
         ProposeError::NotLeader { .. } | ProposeError::Stopped => Code::NoLeader,
@@ -34,7 +33,7 @@ pub(crate) fn of_proposal(id: &str, error: &ProposeError) -> Error {
     }
 }
 
-/// It may have happened or not.
+/// The request may or may not have taken effect.
 pub(crate) fn outcome_unknown(id: &str) -> Error {
     let message = "the outcome of the request is unknown; check the execution, or retry with its id";
     Error::new(Code::OutcomeUnknown, message).with_details(json!({ "execution_id": id }))
@@ -45,14 +44,14 @@ pub(crate) fn not_leader() -> Error {
     Error::new(Code::NoLeader, "this node does not lead the shard; retry the request")
 }
 
-/// The disk of the node that leads is full, and nobody else takes over; nothing was done.
+/// The leader's disk is full and no other node takes over; nothing was done.
 pub(crate) fn disk_full() -> Error {
     let message = "the disk of the shard leader is full; free up space on that node, or raise its \
                    limits.disk_full_percent, then retry";
     Error::new(Code::Overloaded, message).with_details(json!({ "reason": "DISK_FULL" }))
 }
 
-/// The disks of a quorum of the nodes that hold it are nearly used up; nothing was done.
+/// A quorum of the group's disks is nearly full; nothing was done.
 pub(crate) fn read_only() -> Error {
     let message = "the disks of most replicas are nearly full, so only deletions are accepted; free up space, then \
                    retry";
@@ -64,7 +63,6 @@ pub(crate) fn shutting_down() -> Error {
     Error::new(Code::NoLeader, "this node is shutting down; try another node")
 }
 
-/// Why a read did not come through.
 pub(crate) fn of_read(error: &ReadError) -> Error {
     match error {
         ReadError::Overloaded => Error::new(Code::Overloaded, "too many reads are queued; retry later"),
@@ -101,7 +99,7 @@ pub(crate) fn listed(faults: &[ValueFault]) -> serde_json::Value {
     json!({ "faults": faults.iter().map(fault).collect::<Vec<_>>() })
 }
 
-/// Another node answered what was not asked.
+/// A peer's response does not match the request.
 pub(crate) fn unexpected_response() -> Error {
     Error::new(Code::Internal, "unexpected response from another node")
 }
