@@ -2,16 +2,16 @@
 
 use crate::error::{Code, Error, Result};
 
-/// The longest id of an execution.
+/// Maximum length of a caller-chosen id.
 const ID_MAX: usize = 200;
 
-/// Most characters of an id that is made from a parent's (L8).
+/// Maximum length of a child id, which derives from its parent's (L8).
 const DERIVED_ID_MAX: usize = 1_000;
 
 /// Number of a shard.
 pub(crate) type ShardId = u16;
 
-/// The shard of an id among so many.
+/// The shard of an id, given the shard count.
 pub(crate) fn shard_of(id: &str, shards: u16) -> ShardId {
     let slot = u32::from(orbit_raft::state_store::key::slot_of(id.as_bytes()));
     let slots = u32::from(orbit_raft::state_store::key::SLOTS);
@@ -19,7 +19,7 @@ pub(crate) fn shard_of(id: &str, shards: u16) -> ShardId {
     (slot * u32::from(shards) / slots) as u16
 }
 
-/// Ids of children are made from their parents' and may be longer than those that somebody chooses.
+/// Also accepts derived child ids, which may be longer than caller-chosen ones.
 pub(crate) fn valid_id(id: String) -> Result<String> {
     of_length(id, DERIVED_ID_MAX)
 }
@@ -28,7 +28,7 @@ pub(crate) fn valid_new_id(id: String) -> Result<String> {
     of_length(id, ID_MAX)
 }
 
-/// Whether an execution can have this id.
+/// True for a valid execution id.
 pub(crate) fn is_id(id: &str) -> bool {
     let fits = |byte: u8| byte.is_ascii_alphanumeric() || b"-_.:".contains(&byte);
     (1..=DERIVED_ID_MAX).contains(&id.len()) && id.bytes().all(fits) && id.bytes().any(|byte| byte != b'.')
