@@ -1,6 +1,6 @@
 //! The source of random ids and tokens.
 
-/// Where the random parts of tokens and ids come from. A simulation brings its own.
+/// The source of randomness for tokens and ids. Simulations supply their own.
 #[derive(Clone, Copy, Debug)]
 pub struct RandomSource(pub fn() -> [u8; 16]);
 
