@@ -1,4 +1,4 @@
-//! How an engine is tuned.
+//! Engine settings.
 
 use std::time::Duration;
 
@@ -8,45 +8,45 @@ use crate::disk::{DiskLimits, DiskProbe};
 use crate::format;
 use crate::random::RandomSource;
 
-/// How an engine is tuned.
+/// Engine settings.
 #[derive(Clone, Debug)]
 pub struct Settings {
-    /// How many shards a new cluster gets; an old one keeps what it has.
+    /// The shard count of a new cluster. An existing cluster keeps its own.
     pub shards: u16,
-    /// Whether somebody has chosen that number.
+    /// True if `shards` was set explicitly.
     pub shards_are_asked_for: bool,
-    /// How often workers send heartbeats.
+    /// Interval between worker heartbeats.
     pub heartbeat_interval: Duration,
-    /// After how long a silence a session is lost.
+    /// A session is lost after this long without contact.
     pub session_timeout: Duration,
-    /// Without a receipt for this long a task is taken back.
+    /// A task is requeued after this long without a receipt.
     pub receipt_timeout: Duration,
-    /// How many executions are kept awake per shard.
+    /// Maximum executions in memory per shard.
     pub alive_max: usize,
-    /// … and about how many bytes they may have.
+    /// Approximate maximum bytes of executions in memory per shard.
     pub alive_bytes_max: usize,
-    /// How many commands wait per shard before calls are refused with `OVERLOADED`.
+    /// Queued commands per shard, beyond which calls fail with `OVERLOADED`.
     pub in_flight_max: usize,
-    /// Longest output of a worker, bytes: a longer one ends its attempt. At most 2 MiB.
+    /// Maximum size of a task output, at most 2 MiB. A larger output ends its attempt.
     pub output_bytes_max: usize,
-    /// How long a call waits for a shard that has no leader.
+    /// Time that a call waits for a shard leader.
     pub leader_timeout: Duration,
-    /// How long what is over is kept where the document does not say. Counts for runs that end from now on.
+    /// Retention for workflows that set none. Applies to runs that finish from now on.
     pub retention: Duration,
     /// Executions that a batch acts on per second, at most.
     pub batch_rate: u32,
-    /// What the node is called.
+    /// The node's name.
     pub node_name: String,
-    /// Where other nodes reach it now, if it may have moved.
+    /// The node's current peer address, if it may have changed.
     pub address: Option<PeerAddress>,
-    /// What this node knows; told to the others too, by the settings of the replication. Less than all of it, or more,
-    /// plays another version.
+    /// The supported format and rules, which the replication settings also announce to peers. Other values simulate
+    /// another version.
     pub knows: Knows,
-    /// What the disk of the data has.
+    /// Measures the data disk.
     pub disk: DiskProbe,
-    /// When that is too little.
+    /// Disk usage thresholds.
     pub disk_limits: DiskLimits,
-    /// Where randomness comes from.
+    /// The source of randomness.
     pub dice: RandomSource,
 }
 
@@ -75,7 +75,7 @@ impl Default for Settings {
     }
 }
 
-/// How long what is over is kept, if nothing is set: 30 days.
+/// Default retention: 30 days.
 const RETENTION: Duration = Duration::from_secs(30 * 24 * 3_600);
 
 pub(crate) fn millis(duration: Duration) -> u64 {
