@@ -17,7 +17,7 @@ use orbit_harness::Addresses;
 use orbit_node::gateway::counters::Counters;
 use orbit_node::gateway::guard::Names;
 use orbit_node::gateway::service::{Limits, Parts as ServiceParts};
-use orbit_node::gateway::{Service, Standing, grpc, http};
+use orbit_node::gateway::{Lifecycle, Service, grpc, http};
 use orbit_raft::disk::{FatalHook, MemoryDisk};
 use orbit_raft::identity::Start;
 use orbit_raft::network::serve_stream;
@@ -226,7 +226,7 @@ impl Machine {
         };
         let engine = Engine::open(raft, settings, founds.then_some(address)).await?;
         *lock(&self.engine) = Some(engine.clone());
-        let (standing, heard) = watch::channel(Standing::Started);
+        let (standing, heard) = watch::channel(Lifecycle::Started);
         let service = Service::new(ServiceParts {
             engine: engine.clone(),
             limits: LIMITS,
@@ -249,10 +249,10 @@ impl Machine {
                 std::future::pending::<()>().await;
             }
         }
-        standing.send_replace(Standing::Draining);
+        standing.send_replace(Lifecycle::Draining);
         engine.give_leaderships_away(GIVE_AWAY_TIME_MAX).await;
         engine.drain();
-        standing.send_replace(Standing::Closing);
+        standing.send_replace(Lifecycle::Closing);
         closing.cancel();
         // Streams hear it and finish, or are cut.
         let _ = timeout(DRAIN_TIME_MAX, futures::future::join_all(served)).await;

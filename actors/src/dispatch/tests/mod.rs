@@ -1,11 +1,11 @@
 //! Tests of the dispatcher through its shard and gateway interfaces: one file per subject, plus model tests.
 
-mod across;
 mod cluster;
 mod flow_control;
-mod lines;
 mod model;
+mod peers;
 mod polls;
+mod queues;
 mod sessions;
 mod streams;
 mod tokens;
