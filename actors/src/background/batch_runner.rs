@@ -27,33 +27,33 @@ use crate::shard::Shard;
 use crate::storage::{batch, table};
 
 /// Executions per chunk.
-const AT_ONCE: usize = 50;
+const CHUNK_SIZE: usize = 50;
 /// Per batch.
-const SIDE_BY_SIDE: usize = 8;
+const CONCURRENT_ACTIONS: usize = 8;
 /// Per shard.
-const BATCHES_AT_ONCE: usize = 8;
+const CONCURRENT_BATCHES: usize = 8;
 /// Errors that are kept; the rest is only counted.
 const ERRORS_MAX: usize = 100;
 /// Doubles after each failed attempt.
-const AGAIN: Duration = Duration::from_millis(200);
+const INITIAL_BACKOFF: Duration = Duration::from_millis(200);
 /// Maximum attempts per action.
 const TRIES: u32 = 6;
 
 /// Runs until the engine aborts it.
 pub(super) async fn run<E: Environment>(router: Arc<Router<E>>, shard: Arc<Shard<E>>, rate: u32) {
-    shard.while_leader(|| carry_out(&router, &shard, rate)).await;
+    shard.while_leader(|| run_batches(&router, &shard, rate)).await;
 }
 
-async fn carry_out<E: Environment>(router: &Arc<Router<E>>, shard: &Shard<E>, rate: u32) {
+async fn run_batches<E: Environment>(router: &Arc<Router<E>>, shard: &Shard<E>, rate: u32) {
     let (mut under_way, mut ids) = (FuturesUnordered::new(), Vec::<String>::new());
     loop {
-        match open(shard) {
+        match open_batches(shard) {
             Ok(open) => {
                 for id in open {
-                    if under_way.len() < BATCHES_AT_ONCE && !ids.contains(&id) {
+                    if under_way.len() < CONCURRENT_BATCHES && !ids.contains(&id) {
                         ids.push(id.clone());
                         under_way.push(async move {
-                            let outcome = to_its_end(router, shard, rate, &id).await;
+                            let outcome = run_batch(router, shard, rate, &id).await;
                             (id, outcome)
                         });
                     }
@@ -67,7 +67,7 @@ async fn carry_out<E: Environment>(router: &Arc<Router<E>>, shard: &Shard<E>, ra
                 ids.retain(|other| *other != id);
                 if let Err(error) = outcome {
                     tracing::warn!(batch = %id, %error, "failed to advance a batch; retrying");
-                    tokio::time::sleep(AGAIN).await;
+                    tokio::time::sleep(INITIAL_BACKOFF).await;
                 }
             }
         }
@@ -75,7 +75,7 @@ async fn carry_out<E: Environment>(router: &Arc<Router<E>>, shard: &Shard<E>, ra
 }
 
 /// Batches that are not done, oldest first.
-fn open<E: Environment>(shard: &Shard<E>) -> Result<Vec<String>> {
+fn open_batches<E: Environment>(shard: &Shard<E>) -> Result<Vec<String>> {
     let rows = shard.context.group.read(|reader| reader.range(&table::batches(), usize::MAX)).map_err(of_storage)?;
     let mut open = Vec::new();
     for (key, value) in rows {
@@ -90,7 +90,7 @@ fn open<E: Environment>(shard: &Shard<E>) -> Result<Vec<String>> {
 }
 
 /// Runs a batch until it is done or stopped.
-async fn to_its_end<E: Environment>(router: &Arc<Router<E>>, shard: &Shard<E>, rate: u32, id: &str) -> Result<()> {
+async fn run_batch<E: Environment>(router: &Arc<Router<E>>, shard: &Shard<E>, rate: u32, id: &str) -> Result<()> {
     // A previous leader may have applied part of the first chunk.
     let mut again = true;
     loop {
@@ -103,7 +103,7 @@ async fn to_its_end<E: Environment>(router: &Arc<Router<E>>, shard: &Shard<E>, r
             continue;
         }
         let begun = Instant::now();
-        let (done, errors) = act(router, id, &record, again).await;
+        let (done, errors) = apply_chunk(router, id, &record, again).await;
         record.done += done;
         record.failed += errors.len() as u64;
         record.errors.extend(errors);
@@ -115,11 +115,11 @@ async fn to_its_end<E: Environment>(router: &Arc<Router<E>>, shard: &Shard<E>, r
         if record.found_all {
             record.finished_at_ms = Some(shard.context.group.now_ms());
         } else {
-            find(router, &mut record).await?;
+            next_chunk(router, &mut record).await?;
         }
         // The write fails if the batch was stopped meanwhile. Completed actions still count.
         if !router.shard(id).write_batch(id, Some(stored), &record).await? {
-            return stopped(router, shard, id, record).await;
+            return save_final_counts(router, shard, id, record).await;
         }
         again = false;
         if worked {
@@ -129,7 +129,7 @@ async fn to_its_end<E: Environment>(router: &Arc<Router<E>>, shard: &Shard<E>, r
 }
 
 /// Stores the counts of a batch that was stopped during a chunk.
-async fn stopped<E: Environment>(
+async fn save_final_counts<E: Environment>(
     router: &Arc<Router<E>>,
     shard: &Shard<E>,
     id: &str,
@@ -142,9 +142,9 @@ async fn stopped<E: Environment>(
 }
 
 /// Finds the next executions and advances the cursor.
-async fn find<E: Environment>(router: &Arc<Router<E>>, record: &mut BatchRecord) -> Result<()> {
+async fn next_chunk<E: Environment>(router: &Arc<Router<E>>, record: &mut BatchRecord) -> Result<()> {
     while record.under_way.is_empty() && !record.found_all {
-        let page = router.list(&batch::filter(record, AT_ONCE), None).await?;
+        let page = router.list(&batch::filter(record, CHUNK_SIZE), None).await?;
         record.under_way = page.executions.into_iter().map(|summary| summary.execution_id).collect();
         record.found_all = page.next_cursor.is_none();
         record.cursor = page.next_cursor;
@@ -153,7 +153,7 @@ async fn find<E: Environment>(router: &Arc<Router<E>>, record: &mut BatchRecord)
 }
 
 /// Applies the action to the stored chunk. Returns the number of successes, and the errors.
-async fn act<E: Environment>(
+async fn apply_chunk<E: Environment>(
     router: &Arc<Router<E>>,
     batch: &str,
     record: &BatchRecord,
@@ -168,10 +168,10 @@ async fn act<E: Environment>(
         return (0, record.under_way.iter().map(unknown).collect());
     };
     let acts = record.under_way.iter().cloned().map(|id: String| async move {
-        let outcome = persistently(router, batch, action, &id).await;
+        let outcome = apply_with_retries(router, batch, action, &id).await;
         (id, outcome)
     });
-    let outcomes: Vec<_> = futures::stream::iter(acts).buffered(SIDE_BY_SIDE).collect().await;
+    let outcomes: Vec<_> = futures::stream::iter(acts).buffered(CONCURRENT_ACTIONS).collect().await;
     let (mut done, mut errors) = (0, Vec::new());
     for (id, outcome) in outcomes {
         match outcome {
@@ -191,9 +191,9 @@ fn is_done_before(action: &Action, code: Code) -> bool {
 }
 
 /// Retries transient errors with backoff.
-async fn persistently<E: Environment>(router: &Arc<Router<E>>, batch: &str, action: &Action, id: &str) -> Result<()> {
+async fn apply_with_retries<E: Environment>(router: &Arc<Router<E>>, batch: &str, action: &Action, id: &str) -> Result<()> {
     let (shard, request) = (router.shard(id), request(batch, action)?);
-    let mut pause = AGAIN;
+    let mut pause = INITIAL_BACKOFF;
     for _ in 1..TRIES {
         match shard.request(id, request.clone()).await.map(drop) {
             Err(Error { code: Code::NoLeader | Code::Overloaded | Code::OutcomeUnknown, .. }) => {

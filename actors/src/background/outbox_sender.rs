@@ -20,14 +20,14 @@ use crate::storage::table::{self, Number};
 
 /// Approximate maximum bytes per batch.
 const BYTES_MAX: usize = 1 << 20;
-const AGAIN: Duration = Duration::from_millis(200);
+const RETRY_DELAY: Duration = Duration::from_millis(200);
 /// Labels the part for readers of the log. The state machine ignores it.
-const PART_ARRIVED: u32 = 4;
+const PART_DELIVERED: u32 = 4;
 
 /// Runs until the engine aborts it.
 pub(super) async fn run<E: Environment>(router: Arc<Router<E>>, source: Arc<Shard<E>>) {
     let sender = OutboxSender { source, router };
-    sender.source.while_leader(|| sender.ship()).await;
+    sender.source.while_leader(|| sender.send_loop()).await;
 }
 
 struct OutboxSender<E: Environment> {
@@ -44,7 +44,7 @@ struct OutboxBatch {
 }
 
 impl<E: Environment> OutboxSender<E> {
-    async fn ship(&self) {
+    async fn send_loop(&self) {
         let outbox = &self.source.context.outbox;
         match self.slots() {
             Ok(_) if planted(Plant::OutboxForgotten) => {}
@@ -55,7 +55,7 @@ impl<E: Environment> OutboxSender<E> {
         loop {
             // A busy slot is checked again when its delivery ends.
             for slot in outbox.take().into_iter().filter(|slot| !busy.contains(slot)).collect::<Vec<_>>() {
-                match self.parcel(slot) {
+                match self.next_batch(slot) {
                     Ok(None) => {}
                     Ok(Some(parcel)) => {
                         busy.insert(slot);
@@ -92,7 +92,7 @@ impl<E: Environment> OutboxSender<E> {
     }
 
     /// The leading messages of a slot that have the same receiver.
-    fn parcel(&self, slot: u16) -> Result<Option<OutboxBatch>> {
+    fn next_batch(&self, slot: u16) -> Result<Option<OutboxBatch>> {
         let (mut rows, mut bytes) = (Vec::new(), 0);
         let scanned = self.source.context.group.read(|reader| {
             reader.scan(&table::outbox_of(slot), |key, value| {
@@ -132,7 +132,7 @@ impl<E: Environment> OutboxSender<E> {
         let arrived = match self.router.shard(&to).send_messages(&to, batch).await {
             Ok(()) => {
                 let writes = keys.into_iter().map(remove).collect();
-                let part = Part { kind: PART_ARRIVED, writes, ..Part::default() };
+                let part = Part { kind: PART_DELIVERED, writes, ..Part::default() };
                 // If this fails, the receiver deduplicates the resent messages.
                 self.source.context.group.propose(vec![part]).await.map(drop).map_err(|error| error.to_string())
             }
@@ -140,7 +140,7 @@ impl<E: Environment> OutboxSender<E> {
         };
         if let Err(error) = arrived {
             tracing::debug!(execution = %to, error, "resending messages");
-            tokio::time::sleep(AGAIN).await;
+            tokio::time::sleep(RETRY_DELAY).await;
         }
         slot
     }

@@ -25,46 +25,46 @@ use crate::storage::search_index::{self, Place};
 use crate::storage::table;
 
 /// Expiry hints handled at a time.
-const AT_ONCE: usize = 64;
+const CHUNK_SIZE: usize = 64;
 /// Pause between chunks.
 const PAUSE: Duration = Duration::from_millis(100);
 /// Poll interval while nothing is due.
 const IDLE: Duration = Duration::from_secs(1);
 /// Interval between scans from the start of the expiry index.
-const ALL_AGAIN: Duration = Duration::from_secs(600);
+const RESCAN_INTERVAL: Duration = Duration::from_secs(600);
 /// Allowed delay between deciding and committing a row. A later row waits for the next full scan.
-const LATE_MS: u64 = 5_000;
+const COMMIT_LAG_MS: u64 = 5_000;
 /// Executions indexed at a time.
-const INDEXED_AT_ONCE: usize = 100;
+const BACKFILL_CHUNK_SIZE: usize = 100;
 /// Labels the part for readers of the log. The state machine ignores it.
-const PART_KEEPING: u32 = 5;
+const PART_RETENTION: u32 = 5;
 
 /// Runs until the engine aborts it.
 pub(super) async fn run<E: Environment>(shard: Arc<Shard<E>>) {
-    shard.while_leader(|| keep(&shard)).await;
+    shard.while_leader(|| retention_loop(&shard)).await;
 }
 
-async fn keep<E: Environment>(shard: &Arc<Shard<E>>) {
-    while let Err(error) = complete_lists(shard).await {
+async fn retention_loop<E: Environment>(shard: &Arc<Shard<E>>) {
+    while let Err(error) = backfill_indexes(shard).await {
         tracing::warn!(shard = shard.context.shard, %error, "failed to build the list indexes; retrying");
         tokio::time::sleep(IDLE).await;
     }
     // Tombstones slow down scans, so each scan starts near the end of the last. Failed removals are skipped until the
     // next full scan.
-    let (mut from, mut all_at) = (expiry::due(0).from, Instant::now() + ALL_AGAIN);
+    let (mut from, mut all_at) = (expiry::due(0).from, Instant::now() + RESCAN_INTERVAL);
     loop {
         let now_ms = shard.context.group.now_ms();
-        let pause = match round(shard, &from, now_ms).await {
+        let pause = match expire_chunk(shard, &from, now_ms).await {
             Ok(Some(last)) => {
                 from = [&last[..], &[0]].concat();
                 PAUSE
             }
             Ok(None) if Instant::now() >= all_at => {
-                (from, all_at) = (expiry::due(0).from, Instant::now() + ALL_AGAIN);
+                (from, all_at) = (expiry::due(0).from, Instant::now() + RESCAN_INTERVAL);
                 IDLE
             }
             Ok(None) => {
-                from = expiry::due(now_ms.saturating_sub(LATE_MS)).to;
+                from = expiry::due(now_ms.saturating_sub(COMMIT_LAG_MS)).to;
                 IDLE
             }
             Err(error) => {
@@ -77,14 +77,14 @@ async fn keep<E: Environment>(shard: &Arc<Shard<E>>) {
 }
 
 /// Removes one chunk of expired data, starting at `from`. Returns the last key read if there may be more.
-async fn round<E: Environment>(shard: &Arc<Shard<E>>, from: &[u8], now_ms: u64) -> Result<Option<Bytes>> {
+async fn expire_chunk<E: Environment>(shard: &Arc<Shard<E>>, from: &[u8], now_ms: u64) -> Result<Option<Bytes>> {
     let group = &shard.context.group;
     let range = KeyRange { from: from.to_vec(), ..expiry::due(now_ms) };
     if range.from >= range.to {
         return Ok(None);
     }
-    let hints = group.read(|reader| reader.range(&range, AT_ONCE)).map_err(of_storage)?;
-    let last = hints.last().map(|(key, _)| key.clone()).filter(|_| hints.len() == AT_ONCE);
+    let hints = group.read(|reader| reader.range(&range, CHUNK_SIZE)).map_err(of_storage)?;
+    let last = hints.last().map(|(key, _)| key.clone()).filter(|_| hints.len() == CHUNK_SIZE);
     let done = futures::future::join_all(hints.into_iter().map(|(key, value)| async move {
         let writes = expire(shard, &key, &value).await;
         (key, writes)
@@ -100,7 +100,7 @@ async fn round<E: Environment>(shard: &Arc<Shard<E>>, from: &[u8], now_ms: u64) 
         }
     }
     if !writes.is_empty() {
-        let part = Part { kind: PART_KEEPING, writes, ..Part::default() };
+        let part = Part { kind: PART_RETENTION, writes, ..Part::default() };
         group.propose(vec![part]).await.map_err(|error| of_proposal("", &error))?;
     }
     Ok(last)
@@ -133,19 +133,19 @@ async fn expire<E: Environment>(shard: &Arc<Shard<E>>, key: &Bytes, value: &Byte
 // ---- index backfill
 
 /// Builds the search index of the shard, unless it is complete.
-async fn complete_lists<E: Environment>(shard: &Arc<Shard<E>>) -> Result<()> {
+async fn backfill_indexes<E: Environment>(shard: &Arc<Shard<E>>) -> Result<()> {
     let group = &shard.context.group;
     if group.read(|reader| reader.get(&search_index::complete())).map_err(of_storage)?.is_some() {
         return Ok(());
     }
     let mut range = table::whole_list();
     loop {
-        let rows = group.read(|reader| reader.range(&range, INDEXED_AT_ONCE)).map_err(of_storage)?;
+        let rows = group.read(|reader| reader.range(&range, BACKFILL_CHUNK_SIZE)).map_err(of_storage)?;
         let Some((last, _)) = rows.last() else { break };
         let next = [&last[..], &[0]].concat();
         let retention_ms = shard.context.retention_ms;
         let parts = group.read(|reader| {
-            rows.iter().map(|(key, value)| indexing(reader, key, value, retention_ms)).collect::<Result<Vec<_>>>()
+            rows.iter().map(|(key, value)| backfill_part(reader, key, value, retention_ms)).collect::<Result<Vec<_>>>()
         })?;
         let applied = group.propose(parts).await.map_err(|error| of_proposal("", &error))?;
         // The chunk is reread if a row changed concurrently.
@@ -155,12 +155,12 @@ async fn complete_lists<E: Environment>(shard: &Arc<Shard<E>>) -> Result<()> {
         tokio::time::sleep(PAUSE).await;
     }
     let part =
-        Part { kind: PART_KEEPING, writes: vec![table::put(search_index::complete(), vec![1])], ..Part::default() };
+        Part { kind: PART_RETENTION, writes: vec![table::put(search_index::complete(), vec![1])], ..Part::default() };
     group.propose(vec![part]).await.map(drop).map_err(|error| of_proposal("", &error))
 }
 
 /// The missing index rows of an execution from an older release, conditional on its list row.
-fn indexing(reader: &Reader<'_>, key: &Bytes, value: &Bytes, retention_ms: u64) -> Result<Part> {
+fn backfill_part(reader: &Reader<'_>, key: &Bytes, value: &Bytes, retention_ms: u64) -> Result<Part> {
     let damaged = || of_storage("a list index key is corrupt");
     let (created_at_ms, id) = table::list_parts(key).ok_or_else(damaged)?;
     let place = Place::new(created_at_ms, id);
@@ -178,5 +178,5 @@ fn indexing(reader: &Reader<'_>, key: &Bytes, value: &Bytes, retention_ms: u64) 
     }
     let check = Check::RowEquals(RowEquals { key: key.clone(), value: value.clone() });
     let preconditions = vec![Precondition { check: Some(check) }];
-    Ok(Part { kind: PART_KEEPING, preconditions, writes, ..Part::default() })
+    Ok(Part { kind: PART_RETENTION, preconditions, writes, ..Part::default() })
 }
