@@ -23,9 +23,9 @@ use super::{Cluster, bootstrap};
 use crate::error::{Code, Error, Result};
 use crate::format;
 
-const AGAIN: Duration = Duration::from_secs(1);
+const RETRY_DELAY: Duration = Duration::from_secs(1);
 /// Announcements that fail for this long log a warning.
-const PATIENCE: Duration = Duration::from_secs(5);
+const WARN_AFTER: Duration = Duration::from_secs(5);
 /// Time for a peer to forward an announcement.
 const ANSWER_WAIT: Duration = Duration::from_secs(7);
 
@@ -34,7 +34,7 @@ pub(super) async fn run<E: Environment>(cluster: Arc<Cluster<E>>, meta: Group<E>
     let (mut said, mut confirmed, mut silent_since) = (None, false, None);
     loop {
         let applied = meta.status().applied;
-        let looked = cluster.look(confirmed).await;
+        let looked = cluster.sync_metadata(confirmed).await;
         confirmed |= looked.is_ok();
         let changed = meta.wait_for(|now| now.applied != applied);
         match looked {
@@ -46,12 +46,12 @@ pub(super) async fn run<E: Environment>(cluster: Arc<Cluster<E>>, meta: Group<E>
             }
             Err(error) => {
                 let since = *silent_since.get_or_insert_with(Instant::now);
-                if since.elapsed() >= PATIENCE && said.as_ref() != Some(&error.message) {
+                if since.elapsed() >= WARN_AFTER && said.as_ref() != Some(&error.message) {
                     tracing::warn!(%error, "failed to announce this node to its peers; retrying");
                     said = Some(error.message);
                 }
                 // Retry even if nothing has changed.
-                let _ = tokio::time::timeout(AGAIN, changed).await;
+                let _ = tokio::time::timeout(RETRY_DELAY, changed).await;
             }
         }
     }
@@ -59,7 +59,7 @@ pub(super) async fn run<E: Environment>(cluster: Arc<Cluster<E>>, meta: Group<E>
 
 impl<E: Environment> Cluster<E> {
     /// `confirmed`: an announcement has succeeded since this node started.
-    async fn look(&self, confirmed: bool) -> Result<()> {
+    async fn sync_metadata(&self, confirmed: bool) -> Result<()> {
         let meta = self.meta();
         match bootstrap::read(meta, &self.settings.knows) {
             Ok(Some(record)) => self.formats.learn(&record),
@@ -78,14 +78,14 @@ impl<E: Environment> Cluster<E> {
         let nodes = members::nodes(meta)?;
         let addresses = nodes.iter().filter(|(node, _)| **node != self.peers.me);
         self.peers.reached_at(addresses.map(|(node, record)| (*node, PeerAddress(record.address.clone()))).collect());
-        match self.to_say(&nodes, confirmed) {
-            Some(join) => self.say(&nodes, join).await,
+        match self.announcement(&nodes, confirmed) {
+            Some(join) => self.announce(&nodes, join).await,
             None => Ok(()),
         }
     }
 
     /// The announcement to send, if this node's row differs or may be stale.
-    fn to_say(&self, nodes: &Nodes, confirmed: bool) -> Option<Join> {
+    fn announcement(&self, nodes: &Nodes, confirmed: bool) -> Option<Join> {
         let (me, settings) = (self.peers.me, &self.settings);
         let row = nodes.get(&me);
         if row.is_some_and(|row| row.left_at_ms.is_some()) {
@@ -109,7 +109,7 @@ impl<E: Environment> Cluster<E> {
         (may_be_old || row != Some(&said)).then(|| join(said, me))
     }
 
-    async fn say(&self, nodes: &Nodes, join: Join) -> Result<()> {
+    async fn announce(&self, nodes: &Nodes, join: Join) -> Result<()> {
         tracing::debug!(
             address = join.address,
             version = join.version,
@@ -119,7 +119,7 @@ impl<E: Environment> Cluster<E> {
         let (meta, me) = (self.meta(), self.peers.me);
         let leader = meta.status().leader;
         if leader == Some(me) {
-            return self.take_in(join).await.map(drop);
+            return self.handle_join(join).await.map(drop);
         }
         // If no peer can reach this node, its replica never catches up and a read index would wait forever. A peer with
         // a current replica makes the change instead.

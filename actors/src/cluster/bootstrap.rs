@@ -42,39 +42,39 @@ pub(crate) async fn open<E: Environment>(
         return Err(Error::new(Code::InvalidRequest, message));
     }
     node.guard_with(Arc::new(formats.clone()));
-    look(node, settings)?;
+    validate_data(node, settings)?;
     let meta = open_group(node, META).await?;
     // After a crash, the rows may exist only now that the log has been replayed.
-    look(node, settings)?;
+    validate_data(node, settings)?;
     let create = match create {
-        None if makes_the_cluster(node, &meta).await? => settings.address.clone(),
+        None if is_bootstrapping(node, &meta).await? => settings.address.clone(),
         given => given,
     };
-    begin_group(node, &meta, create.as_ref()).await?;
+    initialize_group(node, &meta, create.as_ref()).await?;
     let record = match create.is_some() {
-        true => cluster(&meta, settings).await?,
-        false => known(&meta, &settings.knows).await?,
+        true => ensure_record(&meta, settings).await?,
+        false => wait_for_record(&meta, &settings.knows).await?,
     };
     // A node that has just joined had no record to validate earlier.
-    same_shards(settings, &record)?;
+    check_shard_count(settings, &record)?;
     formats.learn(&record);
     if let Some(address) = &create
         && formats.allows(format::CLUSTERS).is_ok()
     {
-        founder(node, &meta, settings, address).await?;
+        register_first_node(node, &meta, settings, address).await?;
     }
     let mut shards = Vec::new();
     for number in 1..=record.shards {
         let number = u16::try_from(number).map_err(of_storage)?;
         let shard = open_group(node, number).await?;
-        begin_group(node, &shard, create.as_ref()).await?;
+        initialize_group(node, &shard, create.as_ref()).await?;
         shards.push(shard);
     }
     Ok(Groups { meta, shards })
 }
 
 /// True on the first node until another joins, which happens only after bootstrap is complete.
-async fn makes_the_cluster<E: Environment>(node: &RaftNode<E>, meta: &Group<E>) -> Result<bool> {
+async fn is_bootstrapping<E: Environment>(node: &RaftNode<E>, meta: &Group<E>) -> Result<bool> {
     if node.identity().node != FIRST_NODE {
         return Ok(false);
     }
@@ -84,7 +84,7 @@ async fn makes_the_cluster<E: Environment>(node: &RaftNode<E>, meta: &Group<E>) 
 }
 
 /// Checks the format and owner of the data before anything is sent or written.
-fn look<E: Environment>(node: &RaftNode<E>, settings: &Settings) -> Result<()> {
+fn validate_data<E: Environment>(node: &RaftNode<E>, settings: &Settings) -> Result<()> {
     let (me, id) = (node.identity().node, GroupId::new(META).ok_or_else(|| of_storage("no such group"))?);
     let get = |key: Vec<u8>| node.read(id, |reader| reader.get(&key)).map_err(of_storage);
     let Some(record) = format::stored(get(table::cluster())?, &settings.knows)? else { return Ok(()) };
@@ -99,11 +99,11 @@ fn look<E: Environment>(node: &RaftNode<E>, settings: &Settings) -> Result<()> {
             return Err(Error::new(Code::InvalidRequest, message));
         }
     }
-    same_shards(settings, &record)
+    check_shard_count(settings, &record)
 }
 
 /// The shard count is fixed at bootstrap, because it determines the shard of every execution.
-fn same_shards(settings: &Settings, record: &ClusterRecord) -> Result<()> {
+fn check_shard_count(settings: &Settings, record: &ClusterRecord) -> Result<()> {
     if !settings.shards_are_asked_for || record.shards == u32::from(settings.shards) {
         return Ok(());
     }
@@ -121,7 +121,7 @@ async fn open_group<E: Environment>(node: &RaftNode<E>, number: u16) -> Result<G
 }
 
 /// Gives a new group its first member, on the node that makes the cluster.
-async fn begin_group<E: Environment>(node: &RaftNode<E>, group: &Group<E>, create: Option<&PeerAddress>) -> Result<()> {
+async fn initialize_group<E: Environment>(node: &RaftNode<E>, group: &Group<E>, create: Option<&PeerAddress>) -> Result<()> {
     if let Some(address) = create
         && !group.is_initialized().await.map_err(of_storage)?
     {
@@ -132,7 +132,7 @@ async fn begin_group<E: Environment>(node: &RaftNode<E>, group: &Group<E>, creat
 }
 
 /// Reads the cluster record, creating it if it is missing.
-async fn cluster<E: Environment>(meta: &Group<E>, settings: &Settings) -> Result<ClusterRecord> {
+async fn ensure_record<E: Environment>(meta: &Group<E>, settings: &Settings) -> Result<ClusterRecord> {
     let mut leadership = meta.leadership();
     let led = leadership.wait_for(|now| matches!(now, Leadership::Leader { .. } | Leadership::Stopped)).await;
     led.map_err(|_| Error::new(Code::NoLeader, "the metadata group has stopped"))?;
@@ -153,7 +153,7 @@ async fn cluster<E: Environment>(meta: &Group<E>, settings: &Settings) -> Result
 }
 
 /// Writes the first node's row if it is missing, as in data from an older release.
-async fn founder<E: Environment>(
+async fn register_first_node<E: Environment>(
     node: &RaftNode<E>,
     meta: &Group<E>,
     settings: &Settings,
@@ -185,7 +185,7 @@ async fn founder<E: Environment>(
 }
 
 /// Waits until the cluster record has been replicated to this node.
-async fn known<E: Environment>(meta: &Group<E>, knows: &Knows) -> Result<ClusterRecord> {
+async fn wait_for_record<E: Environment>(meta: &Group<E>, knows: &Knows) -> Result<ClusterRecord> {
     loop {
         if let Some(record) = read(meta, knows)? {
             return Ok(record);

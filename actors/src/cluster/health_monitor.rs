@@ -14,25 +14,25 @@ use super::{Cluster, members};
 use crate::disk::{DiskLevel, DiskProbe};
 use crate::health::{ClusterHealth, NodeHealth};
 
-const LOOK: Duration = Duration::from_secs(1);
+const INTERVAL: Duration = Duration::from_secs(1);
 /// Timeout for a peer, which is polled again in the next round.
 const ANSWER_WAIT: Duration = Duration::from_millis(500);
 
 /// Runs until the engine aborts it.
 pub(super) async fn run<E: Environment>(cluster: Arc<Cluster<E>>, disk: DiskProbe, clocks: PeerClocks) {
     loop {
-        tokio::time::sleep(LOOK).await;
+        tokio::time::sleep(INTERVAL).await;
         let conditions = &cluster.peers.conditions;
-        let ((), heard) = tokio::join!(measure::<E>(&disk, conditions), hear(&cluster));
-        is_reached(&cluster, &heard);
-        hear_of_leaders(&cluster, &heard).await;
-        reach(&cluster, heard.iter().any(|standing| standing.you_are_removed));
-        compare(&clocks, &cluster);
-        judge(&cluster);
+        let ((), heard) = tokio::join!(measure_disk::<E>(&disk, conditions), poll_peers(&cluster));
+        check_reachability(&cluster, &heard);
+        learn_leaders(&cluster, &heard).await;
+        update_cut_off(&cluster, heard.iter().any(|standing| standing.you_are_removed));
+        check_clock(&clocks, &cluster);
+        update_read_only(&cluster);
     }
 }
 
-pub(crate) async fn measure<E: Environment>(disk: &DiskProbe, conditions: &ClusterHealth) {
+pub(crate) async fn measure_disk<E: Environment>(disk: &DiskProbe, conditions: &ClusterHealth) {
     let probe = disk.0.clone();
     // A hung file system must not block a runtime thread.
     let space = match E::apart(move || probe()).await {
@@ -67,7 +67,7 @@ pub(crate) async fn measure<E: Environment>(disk: &DiskProbe, conditions: &Clust
 }
 
 /// Records and returns the status of each peer that responds.
-async fn hear<E: Environment>(cluster: &Cluster<E>) -> Vec<StandingAnswer> {
+async fn poll_peers<E: Environment>(cluster: &Cluster<E>) -> Vec<StandingAnswer> {
     let (me, meta) = (cluster.peers.me, cluster.meta());
     // Includes nodes that have an id but are not group members yet.
     let present = members::nodes(meta).map(|nodes| members::present(&nodes)).unwrap_or_default();
@@ -78,7 +78,7 @@ async fn hear<E: Environment>(cluster: &Cluster<E>) -> Vec<StandingAnswer> {
         let Ok(Ok(answer::What::Standing(standing))) = tokio::time::timeout(ANSWER_WAIT, asked).await else {
             return None;
         };
-        cluster.peers.conditions.heard(node, told(&standing), Instant::now());
+        cluster.peers.conditions.heard(node, decode_health(&standing), Instant::now());
         Some(standing)
     });
     join_all(asked).await.into_iter().flatten().collect()
@@ -86,7 +86,7 @@ async fn hear<E: Environment>(cluster: &Cluster<E>) -> Vec<StandingAnswer> {
 
 /// Detects one-way connectivity. Behind a firewall that blocks inbound calls, a leader keeps its followers, but
 /// requests forwarded to it never arrive.
-fn is_reached<E: Environment>(cluster: &Cluster<E>, heard: &[StandingAnswer]) {
+fn check_reachability<E: Environment>(cluster: &Cluster<E>, heard: &[StandingAnswer]) {
     let me = cluster.peers.me.0;
     let by = heard.iter().filter(|standing| standing.reaches.contains(&me)).count();
     // If the peers have no quorum without this node, it must remain eligible to lead.
@@ -97,7 +97,7 @@ fn is_reached<E: Environment>(cluster: &Cluster<E>, heard: &[StandingAnswer]) {
 
 /// Learns of leaders from status responses. Otherwise a deposed leader that its successor cannot reach would never step
 /// down.
-async fn hear_of_leaders<E: Environment>(cluster: &Cluster<E>, heard: &[StandingAnswer]) {
+async fn learn_leaders<E: Environment>(cluster: &Cluster<E>, heard: &[StandingAnswer]) {
     let leads = heard.iter().flat_map(|standing| standing.leads.iter().map(|led| (NodeId(standing.node_id), led)));
     let told = leads.filter_map(|(node, led)| {
         let group = cluster.groups().find(|group| u32::from(group.id().get()) == led.group)?;
@@ -107,20 +107,20 @@ async fn hear_of_leaders<E: Environment>(cluster: &Cluster<E>, heard: &[Standing
     let _ = tokio::time::timeout(ANSWER_WAIT, join_all(told)).await;
 }
 
-fn goes_on(voters: &BTreeSet<NodeId>, lives: impl Fn(&NodeId) -> bool) -> bool {
+fn has_quorum(voters: &BTreeSet<NodeId>, lives: impl Fn(&NodeId) -> bool) -> bool {
     2 * voters.iter().filter(|node| lives(node)).count() > voters.len()
 }
 
 /// True if any shard has a quorum. `shards` yields each shard's voter sets, which all need a live majority.
-fn serves(mut shards: impl Iterator<Item = Vec<BTreeSet<NodeId>>>, lives: impl Fn(&NodeId) -> bool) -> bool {
-    shards.any(|majorities| majorities.iter().all(|voters| goes_on(voters, &lives)))
+fn any_has_quorum(mut shards: impl Iterator<Item = Vec<BTreeSet<NodeId>>>, lives: impl Fn(&NodeId) -> bool) -> bool {
+    shards.any(|majorities| majorities.iter().all(|voters| has_quorum(voters, &lives)))
 }
 
 /// Determines whether this node can serve requests, and logs changes.
-fn reach<E: Environment>(cluster: &Cluster<E>, removed: bool) {
-    let lives = |node: &NodeId| cluster.condition(*node).is_some();
+fn update_cut_off<E: Environment>(cluster: &Cluster<E>, removed: bool) {
+    let lives = |node: &NodeId| cluster.health_of(*node).is_some();
     let majorities = cluster.groups().flat_map(|group| group.status().majorities);
-    let without = majorities.filter(|voters| !goes_on(voters, lives));
+    let without = majorities.filter(|voters| !has_quorum(voters, lives));
     let silent: BTreeSet<_> = without.flatten().filter(|node| !lives(node)).map(|node| node.0).collect();
     let unreached = cluster.peers.conditions.own().unreached;
     let cut_off = match (removed, silent.is_empty()) {
@@ -148,11 +148,11 @@ fn reach<E: Environment>(cluster: &Cluster<E>, removed: bool) {
     });
     // Workers stay connected while at least one shard is available.
     let shards = cluster.router.local_shards().iter().map(|shard| shard.context.group.status().majorities);
-    cluster.router.dispatcher.set_cut_off(removed || unreached || !serves(shards, lives), Instant::now());
+    cluster.router.dispatcher.set_cut_off(removed || unreached || !any_has_quorum(shards, lives), Instant::now());
 }
 
 /// Compares this node's clock with those of its peers.
-fn compare<E: Environment>(clocks: &PeerClocks, cluster: &Cluster<E>) {
+fn check_clock<E: Environment>(clocks: &PeerClocks, cluster: &Cluster<E>) {
     let peers = cluster.meta().members().len().saturating_sub(1);
     let ahead_us = clocks.judge(peers).ahead_us();
     let (before, now) = cluster.peers.conditions.clock(ahead_us);
@@ -169,7 +169,7 @@ fn compare<E: Environment>(clocks: &PeerClocks, cluster: &Cluster<E>) {
 }
 
 /// Updates each shard's read-only flag from the disk levels of its voters.
-fn judge<E: Environment>(cluster: &Cluster<E>) {
+fn update_read_only<E: Environment>(cluster: &Cluster<E>) {
     for shard in cluster.router.local_shards() {
         let voters = shard.context.group.status().voters;
         let read_only = cluster.peers.conditions.is_read_only(&voters, Instant::now());
@@ -186,7 +186,7 @@ fn judge<E: Environment>(cluster: &Cluster<E>) {
     }
 }
 
-pub(super) fn tell(own: &NodeHealth, standing: StandingAnswer) -> StandingAnswer {
+pub(super) fn encode_health(own: &NodeHealth, standing: StandingAnswer) -> StandingAnswer {
     StandingAnswer {
         draining: own.draining,
         disk_level: own.disk as u32,
@@ -199,7 +199,7 @@ pub(super) fn tell(own: &NodeHealth, standing: StandingAnswer) -> StandingAnswer
     }
 }
 
-pub(super) fn told(standing: &StandingAnswer) -> NodeHealth {
+pub(super) fn decode_health(standing: &StandingAnswer) -> NodeHealth {
     NodeHealth {
         disk: DiskLevel::of_number(standing.disk_level),
         disk_used_ratio: standing.disk_used_ratio,
@@ -213,12 +213,12 @@ pub(super) fn told(standing: &StandingAnswer) -> NodeHealth {
 
 impl<E: Environment> Cluster<E> {
     /// Peers that responded recently.
-    pub(super) fn reaches(&self) -> Vec<u64> {
+    pub(super) fn reachable_peers(&self) -> Vec<u64> {
         self.peers.conditions.heard_lately(Instant::now()).into_iter().map(|node| node.0).collect()
     }
 
     /// The groups that this node leads, and in which term.
-    pub(super) fn leads(&self) -> Vec<LedGroup> {
+    pub(super) fn leader_terms(&self) -> Vec<LedGroup> {
         let led = self.groups().filter_map(|group| match *group.leadership().borrow() {
             Leadership::Leader { term } => Some(LedGroup { group: u32::from(group.id().get()), term: term.0 }),
             _ => None,
@@ -228,7 +228,7 @@ impl<E: Environment> Cluster<E> {
 }
 
 impl<E: Environment> Cluster<E> {
-    pub(super) fn condition(&self, node: NodeId) -> Option<NodeHealth> {
+    pub(super) fn health_of(&self, node: NodeId) -> Option<NodeHealth> {
         self.peers.conditions.of(node, Instant::now())
     }
 }
@@ -243,9 +243,9 @@ mod tests {
     fn workers_stay_as_long_as_one_shard_goes_on() {
         let set = |nodes: [u64; 3]| vec![nodes.into_iter().map(NodeId).collect::<BTreeSet<_>>()];
         let lives = |node: &NodeId| node.0 <= 3;
-        assert!(serves([set([3, 4, 5]), set([1, 2, 4])].into_iter(), lives));
-        assert!(!serves([set([3, 4, 5]), set([1, 4, 5])].into_iter(), lives));
+        assert!(any_has_quorum([set([3, 4, 5]), set([1, 2, 4])].into_iter(), lives));
+        assert!(!any_has_quorum([set([3, 4, 5]), set([1, 4, 5])].into_iter(), lives));
         let half_changed = [set([1, 2, 3]), set([3, 4, 5])].concat();
-        assert!(!serves([half_changed].into_iter(), lives), "both sets must agree");
+        assert!(!any_has_quorum([half_changed].into_iter(), lives), "both sets must agree");
     }
 }

@@ -39,7 +39,7 @@ pub struct SeedStatus {
 /// `NO_LEADER`: the seed does not respond.
 pub async fn seed_status(transport: &impl Transport, at: &PeerAddress, makes_a_cluster: bool) -> Result<SeedStatus> {
     let asked = question::What::Standing(node::Standing { makes_a_cluster });
-    match introduce(transport, at, asked).await? {
+    match call_seed(transport, at, asked).await? {
         answer::What::Standing(standing) => Ok(SeedStatus {
             cluster: Uuid::from_slice(&standing.cluster).ok(),
             node: NodeId(standing.node_id),
@@ -67,7 +67,7 @@ pub async fn join(
     let (name, address) = (name.to_owned(), address.to_string());
     let join = node::Join { name, address, incarnation, version, format, rules, ..node::Join::default() };
     let asked = question::What::Membership(node::Membership { what: Some(membership::What::Join(join)) });
-    match introduce(transport, at, asked).await? {
+    match call_seed(transport, at, asked).await? {
         answer::What::Membership(answer) => {
             let cluster = Uuid::from_slice(&answer.cluster).map_err(|_| unexpected_response())?;
             Ok(JoinResponse { cluster, node: NodeId(answer.node_id) })
@@ -76,7 +76,7 @@ pub async fn join(
     }
 }
 
-async fn introduce(transport: &impl Transport, at: &PeerAddress, what: question::What) -> Result<answer::What> {
+async fn call_seed(transport: &impl Transport, at: &PeerAddress, what: question::What) -> Result<answer::What> {
     let question = Question { what: Some(what) }.encode_to_vec();
     let not_there = |reason: &str| Error::new(Code::NoLeader, format!("{at} did not respond: {reason}"));
     let answer = transport.introduce(at, question.into()).await.map_err(|error| not_there(&error.to_string()))?;
@@ -94,7 +94,7 @@ pub fn respond_before_joining(question: Bytes, name: &str, makes_a_cluster: bool
         Some(question::What::Standing(_)) => answer::What::Standing(node::StandingAnswer {
             name: name.to_owned(),
             makes_a_cluster,
-            ..knowing(format::knows())
+            ..version_status(format::knows())
         }),
         _ => answer::What::Fault(peer::fault(&Error::new(Code::NoLeader, "this node belongs to no cluster yet"))),
     };
@@ -102,7 +102,7 @@ pub fn respond_before_joining(question: Bytes, name: &str, makes_a_cluster: bool
 }
 
 /// A status with this binary's version, format and rules.
-pub(super) fn knowing(knows: Knows) -> node::StandingAnswer {
+pub(super) fn version_status(knows: Knows) -> node::StandingAnswer {
     let Knows { version, format, rules } = knows;
     node::StandingAnswer { version, format, rules, ..node::StandingAnswer::default() }
 }

@@ -6,13 +6,13 @@ use std::time::Duration;
 use orbit_raft::{Environment, NodeId};
 use tokio::time::Instant;
 
-use super::planner::{self, View, named};
+use super::planner::{self, GroupView, group_name};
 use super::{Cluster, members};
 use crate::error::{Code, Error, Result};
 
 /// Time that one call waits for the removal to finish.
 const LEAVE_WAIT: Duration = Duration::from_secs(20);
-const LOOK_AGAIN: Duration = Duration::from_millis(250);
+const POLL_INTERVAL: Duration = Duration::from_millis(250);
 /// Maximum attempts when concurrent changes conflict.
 const TRIES: usize = 10;
 
@@ -20,15 +20,15 @@ impl<E: Environment> Cluster<E> {
     /// Implements `Engine::leave`.
     pub(crate) async fn leave(&self, node: u64, lost: bool) -> Result<()> {
         let node = NodeId(node);
-        self.see_off(node, lost).await?;
+        self.begin_leave(node, lost).await?;
         let until = Instant::now() + LEAVE_WAIT;
         let meta = self.meta();
         loop {
             // The local view may be stale or empty. Only a group's leader can confirm the change.
             let nodes = members::nodes(meta)?;
-            let gathered = self.gather(&nodes).await;
-            let roll = gathered.roll(members::present(&nodes).into_keys().collect(), BTreeSet::new());
-            let waits = |view: &View| match planner::lacks(view, &roll) {
+            let gathered = self.cluster_view(&nodes).await;
+            let roll = gathered.node_sets(members::present(&nodes).into_keys().collect(), BTreeSet::new());
+            let waits = |view: &GroupView| match planner::missing_voter(view, &roll) {
                 _ if view.leader.is_none() => Some("it has no leader".to_owned()),
                 _ if view.is_member(node) => Some("the node is still a member".to_owned()),
                 Some(successor) => Some(format!("node {successor} is not a voter yet")),
@@ -42,28 +42,28 @@ impl<E: Environment> Cluster<E> {
                      request",
                     waiting.len(),
                     gathered.views.len(),
-                    named(*first)
+                    group_name(*first)
                 );
                 return Err(Error::new(Code::Overloaded, message));
             }
-            tokio::time::sleep(LOOK_AGAIN).await;
+            tokio::time::sleep(POLL_INTERVAL).await;
         }
     }
 
     /// Marks a node as left, unless it already is. The write is conditional on the node list, so one of two concurrent
     /// removals is refused.
-    async fn see_off(&self, node: NodeId, lost: bool) -> Result<()> {
+    async fn begin_leave(&self, node: NodeId, lost: bool) -> Result<()> {
         let meta = self.meta();
         for _ in 0..TRIES {
             let current = self.peers.read_index(meta, None).await;
             let nodes = members::nodes(meta)?;
             // Checked first: without a leader, this error names the nodes to bring back.
-            self.may_leave(&nodes, &self.gather(&nodes).await, node, lost)?;
+            self.may_leave(&nodes, &self.cluster_view(&nodes).await, node, lost)?;
             current?;
             if nodes.get(&node).is_none_or(|record| record.left_at_ms.is_some()) {
                 return Ok(());
             }
-            if members::see_off(&self.peers, meta, &nodes, node).await? {
+            if members::mark_left(&self.peers, meta, &nodes, node).await? {
                 tracing::info!(%node, lost, "a node is leaving the cluster");
                 return Ok(());
             }

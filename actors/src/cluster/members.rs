@@ -84,7 +84,7 @@ fn rank(group: u16, node: NodeId) -> u64 {
 }
 
 /// The voter that should lead a group, so that leaders are spread evenly.
-pub(crate) fn preferred(group: u16, voters: &BTreeSet<NodeId>) -> Option<NodeId> {
+pub(crate) fn preferred_leader(group: u16, voters: &BTreeSet<NodeId>) -> Option<NodeId> {
     voters.iter().nth(usize::from(group) % voters.len().max(1)).copied()
 }
 
@@ -92,7 +92,7 @@ pub(crate) fn preferred(group: u16, voters: &BTreeSet<NodeId>) -> Option<NodeId>
 ///
 /// # Errors
 /// `CLUSTER_FORMAT`: the node is too old; `INVALID_REQUEST`: it has left; `NO_LEADER`, `OUTCOME_UNKNOWN`: retryable.
-pub(crate) async fn take_in<E: Environment>(
+pub(crate) async fn admit<E: Environment>(
     peers: &PeerClient<E>,
     meta: &Group<E>,
     newcomer: &JoinRequest,
@@ -105,9 +105,9 @@ pub(crate) async fn take_in<E: Environment>(
         if let Some(lacks) = format::lacks(&who, &newcomer.knows, &record) {
             return Err(lacks);
         }
-        let (number, check, row) = match place(&nodes(meta)?, meta, newcomer)? {
-            Place::As(number) => return Ok(number),
-            Place::At(number, check, joined_at_ms) => (number, check, newcomer.record(joined_at_ms)),
+        let (number, check, row) = match plan_join(&nodes(meta)?, meta, newcomer)? {
+            JoinPlan::Unchanged(number) => return Ok(number),
+            JoinPlan::Write(number, check, joined_at_ms) => (number, check, newcomer.record(joined_at_ms)),
         };
         // A concurrent format upgrade forces a retry.
         let cluster_row = RowEquals { key: table::cluster().into(), value: format::encode(&record) };
@@ -119,14 +119,14 @@ pub(crate) async fn take_in<E: Environment>(
 }
 
 /// The change that a join makes to the node list.
-enum Place {
+enum JoinPlan {
     /// The node's row is up to date.
-    As(NodeId),
+    Unchanged(NodeId),
     /// Write the row, with this precondition and join time.
-    At(NodeId, Check, u64),
+    Write(NodeId, Check, u64),
 }
 
-fn place<E: Environment>(nodes: &Nodes, meta: &Group<E>, newcomer: &JoinRequest) -> Result<Place> {
+fn plan_join<E: Environment>(nodes: &Nodes, meta: &Group<E>, newcomer: &JoinRequest) -> Result<JoinPlan> {
     let same = |(_, record): &(&NodeId, &NodeRecord)| record.incarnation == newcomer.incarnation;
     if let Some((node, record)) = nodes.iter().find(same) {
         if record.left_at_ms.is_some() {
@@ -134,12 +134,12 @@ fn place<E: Environment>(nodes: &Nodes, meta: &Group<E>, newcomer: &JoinRequest)
             return Err(Error::new(Code::InvalidRequest, gone));
         }
         if *record == newcomer.record(record.joined_at_ms) {
-            return Ok(Place::As(*node));
+            return Ok(JoinPlan::Unchanged(*node));
         }
         let was = RowEquals { key: table::node(node.0).into(), value: table::encode(record) };
-        return Ok(Place::At(*node, Check::RowEquals(was), record.joined_at_ms));
+        return Ok(JoinPlan::Write(*node, Check::RowEquals(was), record.joined_at_ms));
     }
-    let absent = |number: NodeId| Place::At(number, Check::RowAbsent(table::node(number.0).into()), meta.now_ms());
+    let absent = |number: NodeId| JoinPlan::Write(number, Check::RowAbsent(table::node(number.0).into()), meta.now_ms());
     // Just after a format upgrade, the first node has no row yet.
     let mut unknown = meta.members().into_keys().filter(|member| !nodes.contains_key(member));
     match (newcomer.number, unknown.next()) {
@@ -158,7 +158,7 @@ fn place<E: Environment>(nodes: &Nodes, meta: &Group<E>, newcomer: &JoinRequest)
 }
 
 /// Marks a node as permanently left. Returns false if the node list has changed since `nodes` was read.
-pub(crate) async fn see_off<E: Environment>(
+pub(crate) async fn mark_left<E: Environment>(
     peers: &PeerClient<E>,
     meta: &Group<E>,
     nodes: &Nodes,
@@ -210,7 +210,7 @@ mod tests {
         for group in 1..=16 {
             let voters = voters(group, &of(1..=3));
             assert_eq!(voters.len(), 3);
-            *led.entry(preferred(group, &voters).unwrap()).or_default() += 1;
+            *led.entry(preferred_leader(group, &voters).unwrap()).or_default() += 1;
         }
         assert!(led.values().all(|count| (5..=6).contains(count)), "{led:?}");
     }

@@ -9,7 +9,7 @@ use orbit_raft::plant::{Plant, planted};
 use orbit_raft::{Environment, Group, Knows, Leadership, NodeId};
 use tokio::time::Instant;
 
-use super::join::knowing;
+use super::join::version_status;
 use super::members::{self, JoinRequest};
 use super::{Cluster, health_monitor};
 use crate::api::{NodeCondition, NodeSummary};
@@ -22,32 +22,32 @@ pub(super) const MOVE_WAIT: Duration = Duration::from_millis(500);
 
 impl<E: Environment> Cluster<E> {
     /// Handles a request that needs no peer handshake.
-    pub(crate) async fn answer_stranger(&self, question: question::What) -> Result<answer::What> {
+    pub(crate) async fn handle_non_member(&self, question: question::What) -> Result<answer::What> {
         match question {
-            question::What::Standing(_) => Ok(answer::What::Standing(self.standing())),
+            question::What::Standing(_) => Ok(answer::What::Standing(self.node_status())),
             question::What::Membership(node::Membership { what: Some(membership::What::Join(join)) }) => {
-                self.take_in(join).await.map(answer::What::Membership)
+                self.handle_join(join).await.map(answer::What::Membership)
             }
             _ => Err(Error::new(Code::InvalidRequest, "a node outside the cluster may only request to join")),
         }
     }
 
-    pub(crate) fn standing(&self) -> node::StandingAnswer {
+    pub(crate) fn node_status(&self) -> node::StandingAnswer {
         let identity = self.identity;
         let standing = node::StandingAnswer {
             cluster: Bytes::copy_from_slice(identity.cluster.as_bytes()),
             node_id: identity.node.0,
             name: self.settings.node_name.clone(),
             makes_a_cluster: false,
-            reaches: self.reaches(),
-            leads: self.leads(),
-            ..knowing(self.settings.knows.clone())
+            reaches: self.reachable_peers(),
+            leads: self.leader_terms(),
+            ..version_status(self.settings.knows.clone())
         };
-        health_monitor::tell(&self.peers.conditions.own(), standing)
+        health_monitor::encode_health(&self.peers.conditions.own(), standing)
     }
 
     /// Admits a new node, or records a member's announcement.
-    pub(super) async fn take_in(&self, join: node::Join) -> Result<node::MembershipAnswer> {
+    pub(super) async fn handle_join(&self, join: node::Join) -> Result<node::MembershipAnswer> {
         if join.name.is_empty() || join.address.is_empty() || join.incarnation.len() != 16 {
             return Err(Error::new(Code::InvalidRequest, "a join request needs the node's name, address and identity"));
         }
@@ -59,7 +59,7 @@ impl<E: Environment> Cluster<E> {
             knows: Knows { version: join.version, format: join.format, rules: join.rules },
             number: join.node_id.map(NodeId),
         };
-        self.is_free(&newcomer).await?;
+        self.check_name_unused(&newcomer).await?;
         let meta = self.meta();
         if planted(Plant::OldNumber)
             && let Some((node, _)) =
@@ -68,7 +68,7 @@ impl<E: Environment> Cluster<E> {
             let cluster = Bytes::copy_from_slice(self.identity.cluster.as_bytes());
             return Ok(node::MembershipAnswer { cluster, node_id: node.0 });
         }
-        let node = members::take_in(&self.peers, meta, &newcomer, &self.settings.knows).await?;
+        let node = members::admit(&self.peers, meta, &newcomer, &self.settings.knows).await?;
         if newcomer.number.is_none() {
             tracing::info!(%node, name = newcomer.name, address = newcomer.address, "a node is joining the cluster");
         }
@@ -77,7 +77,7 @@ impl<E: Environment> Cluster<E> {
     }
 
     /// Live nodes need distinct names, so that operators can tell them apart.
-    async fn is_free(&self, newcomer: &JoinRequest) -> Result<()> {
+    async fn check_name_unused(&self, newcomer: &JoinRequest) -> Result<()> {
         self.peers.read_index(self.meta(), None).await?;
         for (node, record) in members::present(&members::nodes(self.meta())?) {
             if record.name != newcomer.name || record.incarnation == newcomer.incarnation {
@@ -114,7 +114,7 @@ impl<E: Environment> Cluster<E> {
         let listed = nodes.into_iter().filter(|(node, record)| record.left_at_ms.is_none() || leaving.contains(node));
         let listed: Vec<_> = listed.collect();
         // Removed nodes are not probed, since the call would only time out.
-        let answering = self.answering(listed.iter().map(|(node, _)| *node)).await;
+        let answering = self.probe(listed.iter().map(|(node, _)| *node)).await;
         let node = |(node, record): (NodeId, NodeRecord)| NodeSummary {
             id: node.0,
             leaving: record.left_at_ms.is_some(),
@@ -123,7 +123,7 @@ impl<E: Environment> Cluster<E> {
             is_this: node == self.peers.me,
             leads: led(node),
             answers: answering.contains(&node),
-            condition: self.condition(node).filter(|_| answering.contains(&node)).map(NodeCondition::from),
+            condition: self.health_of(node).filter(|_| answering.contains(&node)).map(NodeCondition::from),
             joined_at_ms: record.joined_at_ms,
             version: record.version,
             format: record.format,
@@ -131,13 +131,13 @@ impl<E: Environment> Cluster<E> {
         let mut listed: Vec<_> = listed.into_iter().map(node).collect();
         if listed.is_empty() {
             // Format 1 has no node rows and only this node.
-            listed.push(self.itself(led(self.peers.me)));
+            listed.push(self.own_summary(led(self.peers.me)));
         }
         Ok(listed)
     }
 
     /// The summary of this node when it has no row.
-    fn itself(&self, leads: u64) -> NodeSummary {
+    fn own_summary(&self, leads: u64) -> NodeSummary {
         let (me, Knows { version, format, .. }) = (self.peers.me, self.settings.knows.clone());
         let address = self.meta().members().get(&me).cloned();
         NodeSummary {
@@ -148,7 +148,7 @@ impl<E: Environment> Cluster<E> {
             is_this: true,
             leads,
             answers: true,
-            condition: self.condition(me).map(NodeCondition::from),
+            condition: self.health_of(me).map(NodeCondition::from),
             joined_at_ms: 0,
             version,
             format,
@@ -159,7 +159,7 @@ impl<E: Environment> Cluster<E> {
     pub(crate) async fn give_leaderships_away(&self, within: Duration) {
         let until = Instant::now() + within;
         self.peers.conditions.drain();
-        let moved = self.groups().map(|group| give_away(group, &self.peers.conditions, until));
+        let moved = self.groups().map(|group| step_down(group, &self.peers.conditions, until));
         futures::future::join_all(moved).await;
     }
 }
@@ -179,7 +179,7 @@ impl<E: Environment> Cluster<E> {
     }
 }
 
-async fn give_away<E: Environment>(group: &Group<E>, conditions: &ClusterHealth, until: Instant) {
+async fn step_down<E: Environment>(group: &Group<E>, conditions: &ClusterHealth, until: Instant) {
     let me = conditions.me();
     let mut leadership = group.leadership();
     loop {

@@ -10,30 +10,30 @@ use tokio::time::Instant;
 use super::Cluster;
 use super::members::{self, Nodes};
 use super::membership::MOVE_WAIT;
-use super::planner::{self, Move, Roll, Step, View};
+use super::planner::{self, Move, NodeSets, Step, GroupView};
 use crate::api::{ClusterPlan, HeldLeadership, PlannedMove};
 use crate::error::{Code, Error, Result};
 use crate::settings::millis;
 
 /// The groups as reported by their leaders.
-pub(super) struct Gathered {
+pub(super) struct ClusterView {
     /// All groups, the metadata group first. If a leader does not respond, this has the local view without a leader.
-    pub(super) views: Vec<View>,
+    pub(super) views: Vec<GroupView>,
     /// Remaining leadership hold per group, in ms.
     held: BTreeMap<u16, u64>,
     /// Nodes that answered, this one among them.
     answered: BTreeSet<NodeId>,
 }
 
-impl Gathered {
+impl ClusterView {
     /// The number of groups that a node is a member of.
-    pub(super) fn counting_on(&self, node: NodeId) -> usize {
+    pub(super) fn groups_with(&self, node: NodeId) -> usize {
         self.views.iter().filter(|view| view.is_member(node)).count()
     }
 
     /// Node sets in which the nodes that responded count as live.
-    pub(super) fn roll(&self, present: BTreeSet<NodeId>, unwell: BTreeSet<NodeId>) -> Roll {
-        Roll { present, live: self.answered.clone(), unwell }
+    pub(super) fn node_sets(&self, present: BTreeSet<NodeId>, unwell: BTreeSet<NodeId>) -> NodeSets {
+        NodeSets { present, live: self.answered.clone(), unhealthy: unwell }
     }
 }
 
@@ -43,7 +43,7 @@ impl<E: Environment> Cluster<E> {
         let meta = self.meta();
         self.peers.read_index_if_led(meta).await?;
         let nodes = members::nodes(meta)?;
-        let gathered = self.gather(&nodes).await;
+        let gathered = self.cluster_view(&nodes).await;
         let mut present: BTreeSet<_> = members::present(&nodes).into_keys().collect();
         let mut refused = None;
         if let Some(node) = without.map(NodeId) {
@@ -58,12 +58,12 @@ impl<E: Environment> Cluster<E> {
             Some(HeldLeadership { shard: shard(view.group), node, remaining_ms })
         });
         let (held, mut planned) = (held.collect(), Vec::new());
-        let roll = gathered.roll(present, self.unwell(&nodes));
+        let roll = gathered.node_sets(present, self.unhealthy(&nodes));
         // Format 1 has no node rows and only this node.
         let views = gathered.views.into_iter().filter(|_| !roll.present.is_empty());
         for view in views {
             let (group, last) = (view.group, view.last_index);
-            planned.extend(planner::plan(view, &roll).into_iter().map(|step| shown(group, last, step)));
+            planned.extend(planner::plan(view, &roll).into_iter().map(|step| planned_move(group, last, step)));
         }
         Ok(ClusterPlan { without, refused, moves: planned, held })
     }
@@ -96,7 +96,7 @@ impl<E: Environment> Cluster<E> {
     }
 
     /// Asks every present node and group member for the groups that it leads.
-    pub(super) async fn gather(&self, nodes: &Nodes) -> Gathered {
+    pub(super) async fn cluster_view(&self, nodes: &Nodes) -> ClusterView {
         let me = self.peers.me;
         let counted_on = self.groups().flat_map(|group| group.members().into_keys());
         let all: BTreeSet<_> = members::present(nodes).into_keys().chain(counted_on).collect();
@@ -115,7 +115,7 @@ impl<E: Environment> Cluster<E> {
             }
             answered.insert(node);
         }
-        let (mut newest, mut held) = (BTreeMap::<u16, (u64, View)>::new(), BTreeMap::new());
+        let (mut newest, mut held) = (BTreeMap::<u16, (u64, GroupView)>::new(), BTreeMap::new());
         for (leader, groups) in answers {
             for group in groups.groups {
                 // Group ids are `u16`.
@@ -130,28 +130,28 @@ impl<E: Environment> Cluster<E> {
         }
         let views = self.groups().map(|group| match newest.remove(&group.id().get()) {
             Some((_, view)) => view,
-            None => View { leader: None, ..View::of(group.id(), &group.status()) },
+            None => GroupView { leader: None, ..GroupView::of(group.id(), &group.status()) },
         });
-        Gathered { views: views.collect(), held, answered }
+        ClusterView { views: views.collect(), held, answered }
     }
 
     /// Nodes that recently reported being unhealthy.
-    pub(super) fn unwell(&self, nodes: &Nodes) -> BTreeSet<NodeId> {
+    pub(super) fn unhealthy(&self, nodes: &Nodes) -> BTreeSet<NodeId> {
         self.peers.conditions.unwell(&nodes.keys().copied().collect(), Instant::now())
     }
 
     /// Node sets based on recent health reports.
-    pub(super) fn roll(&self, nodes: &Nodes) -> Roll {
-        let lives = |node: &NodeId| self.condition(*node).is_some();
-        Roll {
+    pub(super) fn node_sets(&self, nodes: &Nodes) -> NodeSets {
+        let lives = |node: &NodeId| self.health_of(*node).is_some();
+        NodeSets {
             present: members::present(nodes).into_keys().collect(),
             live: nodes.keys().filter(|node| lives(node)).copied().collect(),
-            unwell: self.unwell(nodes),
+            unhealthy: self.unhealthy(nodes),
         }
     }
 
     /// The given nodes that respond right now. Health reports may be stale.
-    pub(super) async fn answering(&self, nodes: impl Iterator<Item = NodeId>) -> BTreeSet<NodeId> {
+    pub(super) async fn probe(&self, nodes: impl Iterator<Item = NodeId>) -> BTreeSet<NodeId> {
         let asked = nodes.map(|node| async move {
             let asked = self.peers.ask(node, question::What::Standing(node::Standing::default()));
             let lives = node == self.peers.me || matches!(tokio::time::timeout(MOVE_WAIT, asked).await, Ok(Ok(_)));
@@ -161,7 +161,7 @@ impl<E: Environment> Cluster<E> {
     }
 
     /// Checks that the cluster keeps its quorums without the node, and that no other node is leaving.
-    pub(super) fn may_leave(&self, nodes: &Nodes, gathered: &Gathered, node: NodeId, lost: bool) -> Result<()> {
+    pub(super) fn may_leave(&self, nodes: &Nodes, gathered: &ClusterView, node: NodeId, lost: bool) -> Result<()> {
         let refused = |message: String| Err(Error::new(Code::InvalidRequest, message));
         let lives = gathered.answered.contains(&node);
         let Some(record) = nodes.get(&node) else {
@@ -181,7 +181,7 @@ impl<E: Environment> Cluster<E> {
             return Ok(());
         }
         let left = nodes.iter().filter(|(_, record)| record.left_at_ms.is_some()).map(|(node, _)| *node);
-        let leaving: Vec<_> = left.filter(|node| gathered.counting_on(*node) > 0).collect();
+        let leaving: Vec<_> = left.filter(|node| gathered.groups_with(*node) > 0).collect();
         // Lost nodes are exempt, because they may be blocking the other removal.
         if let Some(other) = leaving.first().filter(|_| lives || !lost) {
             return refused(format!("node {other} is leaving; wait until `orbit cluster` does not show it any more"));
@@ -190,7 +190,7 @@ impl<E: Environment> Cluster<E> {
             return refused(format!("node {node} does not answer; if it is lost for good, say so (--lost)"));
         }
         let present = present.into_keys().collect();
-        match planner::keeps_from_leaving(&gathered.views, &gathered.roll(present, BTreeSet::new()), node) {
+        match planner::leave_blocker(&gathered.views, &gathered.node_sets(present, BTreeSet::new()), node) {
             Some(reason) => refused(reason),
             None => Ok(()),
         }
@@ -198,9 +198,9 @@ impl<E: Environment> Cluster<E> {
 }
 
 /// Decodes a leader's report.
-fn view(leader: NodeId, group: GroupMembers) -> View {
+fn view(leader: NodeId, group: GroupMembers) -> GroupView {
     let nodes = |nodes: Vec<u64>| nodes.into_iter().map(NodeId).collect();
-    View {
+    GroupView {
         group: group.group as u16,
         leader: Some(leader),
         majorities: group.majorities.into_iter().map(|voters| nodes(voters.nodes)).collect(),
@@ -216,12 +216,12 @@ pub(super) fn shard(group: u16) -> Option<u16> {
     group.checked_sub(1)
 }
 
-fn shown(group: u16, last_index: u64, step: Step) -> PlannedMove {
-    let (kind, nodes, missing) = match step.what {
-        Move::Learn(node) => ("learn", vec![node], None),
+fn planned_move(group: u16, last_index: u64, step: Step) -> PlannedMove {
+    let (kind, nodes, missing) = match step.action {
+        Move::AddLearner(node) => ("learn", vec![node], None),
         Move::CatchUp(node, missing) => ("catch_up", vec![node], Some(missing)),
-        Move::Vote(node) => ("vote", vec![node], None),
-        Move::StopVoting(node) => ("stop_voting", vec![node], None),
+        Move::Promote(node) => ("vote", vec![node], None),
+        Move::Demote(node) => ("stop_voting", vec![node], None),
         Move::Remove(node) => ("remove", vec![node], None),
         Move::Lead(node) => ("lead", vec![node], None),
         Move::Finish(voters) => ("finish_change", voters.into_iter().collect(), None),

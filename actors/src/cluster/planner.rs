@@ -13,16 +13,16 @@ use std::collections::{BTreeMap, BTreeSet};
 use orbit_raft::group::GroupStatus;
 use orbit_raft::{GroupId, NodeId};
 
-use super::members::{self, preferred};
+use super::members::{self, preferred_leader};
 
 /// A member that lags by at most this many entries has caught up.
-pub(crate) const CAUGHT_UP: u64 = 100;
+pub(crate) const LAG_MAX: u64 = 100;
 /// More moves than any group ever has to make.
 const MOVES_MAX: usize = 64;
 
 /// A group as its leader sees it.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub(crate) struct View {
+pub(crate) struct GroupView {
     pub(crate) group: u16,
     /// `None` if no leader is known.
     pub(crate) leader: Option<NodeId>,
@@ -39,25 +39,25 @@ pub(crate) struct View {
 
 /// The planner's view of the nodes.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub(crate) struct Roll {
+pub(crate) struct NodeSets {
     /// Nodes that have joined and not left.
     pub(crate) present: BTreeSet<NodeId>,
     /// Nodes that responded recently.
     pub(crate) live: BTreeSet<NodeId>,
     /// Nodes that recently reported being unhealthy.
-    pub(crate) unwell: BTreeSet<NodeId>,
+    pub(crate) unhealthy: BTreeSet<NodeId>,
 }
 
 /// A move of one group.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Move {
-    Learn(NodeId),
+    AddLearner(NodeId),
     /// A member replicates this many missing entries.
     CatchUp(NodeId, u64),
     /// A learner becomes a voter.
-    Vote(NodeId),
+    Promote(NodeId),
     /// A voter becomes a learner.
-    StopVoting(NodeId),
+    Demote(NodeId),
     /// A learner is removed.
     Remove(NodeId),
     /// Leadership is transferred to a voter.
@@ -69,11 +69,11 @@ pub(crate) enum Move {
 /// A move, and the reason why it is blocked, if any.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Step {
-    pub(crate) what: Move,
+    pub(crate) action: Move,
     pub(crate) waits_for: Option<String>,
 }
 
-impl View {
+impl GroupView {
     pub(crate) fn of(group: GroupId, status: &GroupStatus) -> Self {
         Self {
             group: group.get(),
@@ -104,30 +104,30 @@ impl View {
     }
 
     pub(crate) fn has_caught_up(&self, node: NodeId) -> bool {
-        (self.matched.contains_key(&node) || self.leader == Some(node)) && self.missing(node) <= CAUGHT_UP
+        (self.matched.contains_key(&node) || self.leader == Some(node)) && self.missing(node) <= LAG_MAX
     }
 
     /// The voters of a group after a move that changes them.
-    pub(crate) fn after(&self, what: &Move) -> Option<BTreeSet<NodeId>> {
+    pub(crate) fn voters_after(&self, what: &Move) -> Option<BTreeSet<NodeId>> {
         let mut voters = self.voters();
         match what {
-            Move::Vote(node) => voters.insert(*node),
-            Move::StopVoting(node) => voters.remove(node),
+            Move::Promote(node) => voters.insert(*node),
+            Move::Demote(node) => voters.remove(node),
             Move::Finish(voters) => return Some(voters.clone()),
-            Move::Learn(_) | Move::CatchUp(..) | Move::Remove(_) | Move::Lead(_) => return None,
+            Move::AddLearner(_) | Move::CatchUp(..) | Move::Remove(_) | Move::Lead(_) => return None,
         };
         Some(voters)
     }
 
     /// Simulates a move.
-    fn make(&mut self, what: &Move) {
-        if let Some(after) = self.after(what) {
+    fn apply(&mut self, what: &Move) {
+        if let Some(after) = self.voters_after(what) {
             self.learners = self.voters().union(&self.learners).filter(|node| !after.contains(node)).copied().collect();
             self.leader = self.leader.filter(|leader| after.contains(leader));
             self.majorities = vec![after];
         }
         match what {
-            Move::Learn(node) => {
+            Move::AddLearner(node) => {
                 self.learners.insert(*node);
             }
             Move::CatchUp(node, _) => {
@@ -141,18 +141,18 @@ impl View {
                 self.matched.extend(self.leader.map(|leader| (leader, self.last_index)));
                 (self.leader, self.held) = (Some(*node), false);
             }
-            Move::Vote(_) | Move::StopVoting(_) | Move::Finish(_) => {}
+            Move::Promote(_) | Move::Demote(_) | Move::Finish(_) => {}
         }
     }
 }
 
 /// The name of a group in messages to operators.
-pub(crate) fn named(group: u16) -> String {
+pub(crate) fn group_name(group: u16) -> String {
     if group == 0 { "the group above the shards".to_owned() } else { format!("shard {}", group - 1) }
 }
 
 /// The next move of a group: the first that can be made, else the first that waits for something.
-pub(crate) fn next(view: &View, roll: &Roll) -> Option<Step> {
+pub(crate) fn next(view: &GroupView, roll: &NodeSets) -> Option<Step> {
     let mut first = None;
     for mut step in candidates(view, roll) {
         if view.leader.is_none() && step.waits_for.is_none() {
@@ -168,102 +168,102 @@ pub(crate) fn next(view: &View, roll: &Roll) -> Option<Step> {
 
 /// The voters after the next move, if it changes them. The move is recomputed from `answering`, the nodes that respond
 /// right now, and may differ: a leaving node has no health reports but still responds.
-pub(crate) fn next_voters(view: &View, roll: &Roll, answering: BTreeSet<NodeId>) -> Option<BTreeSet<NodeId>> {
-    let now = Roll { live: answering, ..roll.clone() };
-    next(view, &now).filter(|step| step.waits_for.is_none()).and_then(|step| view.after(&step.what))
+pub(crate) fn next_voters(view: &GroupView, roll: &NodeSets, answering: BTreeSet<NodeId>) -> Option<BTreeSet<NodeId>> {
+    let now = NodeSets { live: answering, ..roll.clone() };
+    next(view, &now).filter(|step| step.waits_for.is_none()).and_then(|step| view.voters_after(&step.action))
 }
 
 /// All moves of a group in order, assuming that each succeeds and nothing else changes.
-pub(crate) fn plan(mut view: View, roll: &Roll) -> Vec<Step> {
+pub(crate) fn plan(mut view: GroupView, roll: &NodeSets) -> Vec<Step> {
     let mut steps = Vec::new();
     while let Some(step) = next(&view, roll).filter(|_| steps.len() < MOVES_MAX) {
-        view.make(&step.what);
+        view.apply(&step.action);
         steps.push(step);
     }
     steps
 }
 
 /// Pending moves, the most urgent first.
-fn candidates(view: &View, roll: &Roll) -> Vec<Step> {
+fn candidates(view: &GroupView, roll: &NodeSets) -> Vec<Step> {
     if let [.., wanted] = view.majorities.as_slice()
         && view.majorities.len() > 1
     {
         // Joint consensus must end first. It reverts if the new voters have no live majority.
-        let can = |voters: &&BTreeSet<NodeId>| spare(roll, voters) >= 0;
+        let can = |voters: &&BTreeSet<NodeId>| quorum_margin(roll, voters) >= 0;
         let end = view.majorities.iter().rev().find(can).unwrap_or(wanted);
-        return vec![unless_it_leads(view, roll, change(view, roll, Move::Finish(end.clone())))];
+        return vec![transfer_first(view, roll, change(view, roll, Move::Finish(end.clone())))];
     }
     let wanted = members::voters(view.group, &roll.present);
     let mut steps: Vec<_> =
-        roll.present.iter().filter(|node| !view.is_member(**node)).map(|node| now(Move::Learn(*node))).collect();
+        roll.present.iter().filter(|node| !view.is_member(**node)).map(|node| unblocked(Move::AddLearner(*node))).collect();
     steps.extend(change_of_voters(view, roll, &wanted));
-    steps.extend(view.learners.difference(&roll.present).map(|node| now(Move::Remove(*node))));
+    steps.extend(view.learners.difference(&roll.present).map(|node| unblocked(Move::Remove(*node))));
     steps.extend(leadership(view, roll));
     let mut late: Vec<_> =
         view.learners.intersection(&roll.present).filter(|node| !view.has_caught_up(**node)).collect();
     late.sort_by_key(|node| !wanted.contains(node));
     steps.extend(
         late.into_iter()
-            .map(|node| Step { what: Move::CatchUp(*node, view.missing(*node)), waits_for: silent(roll, *node) }),
+            .map(|node| Step { action: Move::CatchUp(*node, view.missing(*node)), waits_for: unreachable_reason(roll, *node) }),
     );
     steps
 }
 
-fn now(what: Move) -> Step {
-    Step { what, waits_for: None }
+fn unblocked(what: Move) -> Step {
+    Step { action: what, waits_for: None }
 }
 
-fn silent(roll: &Roll, node: NodeId) -> Option<String> {
+fn unreachable_reason(roll: &NodeSets, node: NodeId) -> Option<String> {
     (!roll.live.contains(&node)).then(|| format!("node {node} does not answer"))
 }
 
 /// A voter change, blocked if it would leave no live majority.
-fn change(view: &View, roll: &Roll, what: Move) -> Step {
-    let after = view.after(&what).unwrap_or_default();
-    let waits_for = (spare(roll, &after) < 0).then(|| {
+fn change(view: &GroupView, roll: &NodeSets, what: Move) -> Step {
+    let after = view.voters_after(&what).unwrap_or_default();
+    let waits_for = (quorum_margin(roll, &after) < 0).then(|| {
         let live = after.intersection(&roll.live).count();
         format!("of the {} that would vote then, {live} answer: too few", after.len())
     });
-    Step { what, waits_for }
+    Step { action: what, waits_for }
 }
 
 /// The number of further failures that these voters tolerate. Negative without a quorum.
-fn spare(roll: &Roll, voters: &BTreeSet<NodeId>) -> isize {
+fn quorum_margin(roll: &NodeSets, voters: &BTreeSet<NodeId>) -> isize {
     let majority = voters.len() / 2 + 1;
     voters.intersection(&roll.live).count() as isize - majority as isize
 }
 
 /// The next promotion or demotion towards the target voters.
-fn change_of_voters(view: &View, roll: &Roll, wanted: &BTreeSet<NodeId>) -> Option<Step> {
+fn change_of_voters(view: &GroupView, roll: &NodeSets, wanted: &BTreeSet<NodeId>) -> Option<Step> {
     let voters = view.voters();
     let missing: BTreeSet<_> = wanted.difference(&voters).copied().collect();
     let ready = |node: &&NodeId| view.learners.contains(node) && view.has_caught_up(**node);
     let mut more: Vec<_> = missing.iter().filter(ready).copied().collect();
     more.sort_by_key(|node| !roll.live.contains(node));
     let more = more.first().map(|node| {
-        let step = change(view, roll, Move::Vote(*node));
-        Step { waits_for: silent(roll, *node).or(step.waits_for), ..step }
+        let step = change(view, roll, Move::Promote(*node));
+        Step { waits_for: unreachable_reason(roll, *node).or(step.waits_for), ..step }
     });
-    let fewer = fewer(view, roll, wanted, &missing);
+    let fewer = demotion(view, roll, wanted, &missing);
     match (more, fewer) {
-        (Some(more), Some(fewer)) => Some(if first_fewer(view, roll, &more, &fewer) { fewer } else { more }),
+        (Some(more), Some(fewer)) => Some(if demotes_first(view, roll, &more, &fewer) { fewer } else { more }),
         (more, fewer) => more.or(fewer),
     }
 }
 
 /// Prefers the move that leaves the larger quorum margin. On a tie the promotion goes first, unless the old voter is
 /// lost: a majority is then easier to reach without it.
-fn first_fewer(view: &View, roll: &Roll, more: &Step, fewer: &Step) -> bool {
+fn demotes_first(view: &GroupView, roll: &NodeSets, more: &Step, fewer: &Step) -> bool {
     if more.waits_for.is_some() != fewer.waits_for.is_some() {
         return more.waits_for.is_some();
     }
-    let spare = |step: &Step| view.after(&step.what).map_or(0, |after| spare(roll, &after));
-    let is_lost = matches!(&fewer.what, Move::StopVoting(node) if !roll.live.contains(node));
+    let spare = |step: &Step| view.voters_after(&step.action).map_or(0, |after| quorum_margin(roll, &after));
+    let is_lost = matches!(&fewer.action, Move::Demote(node) if !roll.live.contains(node));
     spare(fewer) > spare(more) || spare(fewer) == spare(more) && is_lost
 }
 
 /// Picks a surplus voter to demote: lost ones first, the leader last.
-fn fewer(view: &View, roll: &Roll, wanted: &BTreeSet<NodeId>, missing: &BTreeSet<NodeId>) -> Option<Step> {
+fn demotion(view: &GroupView, roll: &NodeSets, wanted: &BTreeSet<NodeId>, missing: &BTreeSet<NodeId>) -> Option<Step> {
     let voters = view.voters();
     let mut surplus: Vec<_> = voters.difference(wanted).copied().collect();
     surplus.sort_by_key(|node| (view.leader == Some(*node), roll.live.contains(node)));
@@ -273,55 +273,55 @@ fn fewer(view: &View, roll: &Roll, wanted: &BTreeSet<NodeId>, missing: &BTreeSet
     if !missing.is_empty() && voters.len() <= wanted.len() && !in_vain {
         return None;
     }
-    Some(unless_it_leads(view, roll, change(view, roll, Move::StopVoting(node))))
+    Some(transfer_first(view, roll, change(view, roll, Move::Demote(node))))
 }
 
 /// Replaces a change that would demote the leader with a transfer to a remaining voter.
-fn unless_it_leads(view: &View, roll: &Roll, step: Step) -> Step {
-    let stay = view.after(&step.what).unwrap_or_default();
+fn transfer_first(view: &GroupView, roll: &NodeSets, step: Step) -> Step {
+    let stay = view.voters_after(&step.action).unwrap_or_default();
     if step.waits_for.is_some() || view.leader.is_none_or(|leader| stay.contains(&leader)) {
         return step;
     }
     let nobody = || Step { waits_for: Some("no other voter answers, is well and has caught up".to_owned()), ..step };
-    successor(view, roll, &stay).map_or_else(nobody, |node| now(Move::Lead(node)))
+    successor(view, roll, &stay).map_or_else(nobody, |node| unblocked(Move::Lead(node)))
 }
 
 /// The live, caught-up voter that should take over.
-fn successor(view: &View, roll: &Roll, of: &BTreeSet<NodeId>) -> Option<NodeId> {
+fn successor(view: &GroupView, roll: &NodeSets, of: &BTreeSet<NodeId>) -> Option<NodeId> {
     let able = of.iter().filter(|node| roll.live.contains(node) && view.has_caught_up(**node)).copied().collect();
-    belongs_to(view.group, &able, &roll.unwell)
+    target_leader(view.group, &able, &roll.unhealthy)
 }
 
 /// A leadership move, if the group is not led by its target leader.
-fn leadership(view: &View, roll: &Roll) -> Option<Step> {
-    let to = belongs_to(view.group, &view.voters(), &roll.unwell)?;
+fn leadership(view: &GroupView, roll: &NodeSets) -> Option<Step> {
+    let to = target_leader(view.group, &view.voters(), &roll.unhealthy)?;
     if view.leader.is_some_and(|leader| leader == to || view.held) {
         return None;
     }
     let lags = || (!view.has_caught_up(to)).then(|| format!("node {to} lacks {} entries", view.missing(to)));
-    let waits_for = view.leader.and_then(|_| silent(roll, to).or_else(lags));
-    Some(Step { what: Move::Lead(to), waits_for })
+    let waits_for = view.leader.and_then(|_| unreachable_reason(roll, to).or_else(lags));
+    Some(Step { action: Move::Lead(to), waits_for })
 }
 
 /// The preferred leader or, while that is unhealthy, a healthy voter. Groups with a healthy preferred leader are
 /// unaffected.
-pub(crate) fn belongs_to(group: u16, voters: &BTreeSet<NodeId>, unwell: &BTreeSet<NodeId>) -> Option<NodeId> {
-    let first = preferred(group, voters).filter(|node| !unwell.contains(node));
-    first.or_else(|| preferred(group, &voters.difference(unwell).copied().collect()))
+pub(crate) fn target_leader(group: u16, voters: &BTreeSet<NodeId>, unwell: &BTreeSet<NodeId>) -> Option<NodeId> {
+    let first = preferred_leader(group, voters).filter(|node| !unwell.contains(node));
+    first.or_else(|| preferred_leader(group, &voters.difference(unwell).copied().collect()))
 }
 
 /// A live target voter that does not vote yet. Until it does, one more failure may lose the quorum.
-pub(crate) fn lacks(view: &View, roll: &Roll) -> Option<NodeId> {
+pub(crate) fn missing_voter(view: &GroupView, roll: &NodeSets) -> Option<NodeId> {
     let (voters, wanted) = (view.voters(), members::voters(view.group, &roll.present));
     wanted.into_iter().find(|node| roll.live.contains(node) && !voters.contains(node))
 }
 
 /// The reason why a node cannot leave now, if any. Every group needs a live majority both to commit the change and
 /// afterwards.
-pub(crate) fn keeps_from_leaving(views: &[View], roll: &Roll, node: NodeId) -> Option<String> {
+pub(crate) fn leave_blocker(views: &[GroupView], roll: &NodeSets, node: NodeId) -> Option<String> {
     for view in views {
         let after = |voters: &BTreeSet<NodeId>| voters.iter().filter(|other| **other != node).copied().collect();
-        let too_few = |voters: &BTreeSet<NodeId>| !voters.is_empty() && spare(roll, voters) < 0;
+        let too_few = |voters: &BTreeSet<NodeId>| !voters.is_empty() && quorum_margin(roll, voters) < 0;
         if view.majorities.iter().any(|voters| too_few(voters) || too_few(&after(voters))) {
             let all: BTreeSet<_> = view.voters().union(&roll.present).copied().collect();
             let silent: Vec<_> =
@@ -330,7 +330,7 @@ pub(crate) fn keeps_from_leaving(views: &[View], roll: &Roll, node: NodeId) -> O
                 true => "bring it back, for the others are too few to agree on that".to_owned(),
                 false => format!("bring back {silent:?} first"),
             };
-            let group = named(view.group);
+            let group = group_name(view.group);
             return Some(format!("too few nodes respond to continue without node {node}: {first} ({group})"));
         }
     }

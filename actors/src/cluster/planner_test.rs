@@ -10,13 +10,13 @@ fn set(nodes: impl IntoIterator<Item = u64>) -> BTreeSet<NodeId> {
     nodes.into_iter().map(NodeId).collect()
 }
 
-fn roll(present: &[u64], live: &[u64]) -> Roll {
-    Roll { present: set(present.iter().copied()), live: set(live.iter().copied()), unwell: BTreeSet::new() }
+fn roll(present: &[u64], live: &[u64]) -> NodeSets {
+    NodeSets { present: set(present.iter().copied()), live: set(live.iter().copied()), unhealthy: BTreeSet::new() }
 }
 
 /// A group led by the first of its voters, in which everybody has everything.
-fn view(group: u16, voters: &[u64], learners: &[u64]) -> View {
-    View {
+fn view(group: u16, voters: &[u64], learners: &[u64]) -> GroupView {
+    GroupView {
         group,
         leader: voters.first().copied().map(NodeId),
         majorities: vec![set(voters.iter().copied())],
@@ -34,11 +34,11 @@ fn wants(node: u64, present: &[u64]) -> u16 {
 
 fn told(steps: &[Step]) -> String {
     let node = |what: &str, node: &NodeId| format!("{what} {node}");
-    let word = |step: &Step| match &step.what {
-        Move::Learn(who) => node("learn", who),
+    let word = |step: &Step| match &step.action {
+        Move::AddLearner(who) => node("learn", who),
         Move::CatchUp(who, missing) => format!("catch up {who} ({missing})"),
-        Move::Vote(who) => node("vote", who),
-        Move::StopVoting(who) => node("stop", who),
+        Move::Promote(who) => node("vote", who),
+        Move::Demote(who) => node("stop", who),
         Move::Remove(who) => node("remove", who),
         Move::Lead(who) => node("lead", who),
         Move::Finish(voters) => format!("finish {:?}", voters.iter().map(|one| one.0).collect::<Vec<_>>()),
@@ -97,10 +97,10 @@ fn one_that_is_heard_no_more_and_still_answers_holds_up_no_move() {
 fn a_group_is_whole_again_only_once_the_successor_votes() {
     let group = wants(4, &[1, 3, 4]);
     let roll = roll(&[1, 3, 4], &[1, 3, 4]);
-    assert_eq!(lacks(&view(group, &[1, 3], &[4]), &roll), Some(NodeId(4)));
-    assert_eq!(lacks(&view(group, &[1, 3, 4], &[]), &roll), None);
-    let away = Roll { live: set([1, 3]), ..roll };
-    assert_eq!(lacks(&view(group, &[1, 3], &[4]), &away), None, "one that is away is not waited for");
+    assert_eq!(missing_voter(&view(group, &[1, 3], &[4]), &roll), Some(NodeId(4)));
+    assert_eq!(missing_voter(&view(group, &[1, 3, 4], &[]), &roll), None);
+    let away = NodeSets { live: set([1, 3]), ..roll };
+    assert_eq!(missing_voter(&view(group, &[1, 3], &[4]), &away), None, "one that is away is not waited for");
 }
 
 #[test]
@@ -133,7 +133,7 @@ fn a_change_that_is_half_done_goes_back_where_it_could_not_go_on_afterwards() {
     let mut half = view(1, &[3, 1, 4], &[]);
     half.majorities.push(set([1, 4]));
     let lost = roll(&[1, 4, 5], &[3, 4, 5]);
-    assert_eq!(next(&half, &lost), Some(now(Move::Finish(set([1, 3, 4])))));
+    assert_eq!(next(&half, &lost), Some(unblocked(Move::Finish(set([1, 3, 4])))));
     // Neither is one begun that would come to that: who leaves is waited with until the other is ready.
     let present = [1, 4, 5];
     let group = (1..100).find(|group| members::voters(*group, &set(present)) == set(present)).unwrap();
@@ -149,15 +149,15 @@ fn a_change_that_is_half_done_goes_back_where_it_could_not_go_on_afterwards() {
 fn leaderships_of_a_node_that_is_not_well_are_shared_by_the_others() {
     let (voters, mut led) = (set([1, 2, 3]), [0; 4]);
     for group in 1..=12 {
-        let usual = belongs_to(group, &voters, &set([])).unwrap();
-        let now = belongs_to(group, &voters, &set([2])).unwrap();
+        let usual = target_leader(group, &voters, &set([])).unwrap();
+        let now = target_leader(group, &voters, &set([2])).unwrap();
         assert!(now == usual || usual == NodeId(2), "what the others lead stays");
         led[now.0 as usize] += 1;
     }
     assert_eq!(led[2], 0);
     assert_eq!(led[1] + led[3], 12);
     assert!(led[1] > 4 && led[3] > 4, "{led:?}");
-    assert_eq!(belongs_to(1, &voters, &voters), None);
+    assert_eq!(target_leader(1, &voters, &voters), None);
 }
 
 #[test]
@@ -167,20 +167,20 @@ fn a_leadership_goes_where_it_belongs_unless_it_is_held() {
     held.held = false;
     assert_eq!(told(&plan(held.clone(), &all)), "lead 2");
     assert_eq!(told(&plan(held.clone(), &roll(&[1, 2, 3], &[1, 3]))), "lead 2 ! node 2 does not answer");
-    held.matched.insert(NodeId(2), LAST - CAUGHT_UP - 1);
+    held.matched.insert(NodeId(2), LAST - LAG_MAX - 1);
     assert_eq!(told(&plan(held, &all)), "lead 2 ! node 2 lacks 101 entries");
 }
 
 #[test]
 fn a_node_may_leave_while_a_majority_of_the_others_answers() {
     let views = [view(0, &[1, 2, 3], &[]), view(1, &[1, 2, 3], &[])];
-    let keeps = |live: &[u64], node| keeps_from_leaving(&views, &roll(&[1, 2, 3], live), NodeId(node));
+    let keeps = |live: &[u64], node| leave_blocker(&views, &roll(&[1, 2, 3], live), NodeId(node));
     assert_eq!(keeps(&[1, 2, 3], 2), None);
     assert_eq!(keeps(&[1, 3], 2), None, "it is lost");
     let told = "too few nodes respond to continue without node 2: bring back [3] first (the group above the shards)";
     assert_eq!(keeps(&[1, 2], 2).as_deref(), Some(told));
     assert!(keeps(&[1], 2).is_some());
-    let two = keeps_from_leaving(&[view(0, &[1, 2], &[])], &roll(&[1, 2], &[1]), NodeId(2)).unwrap();
+    let two = leave_blocker(&[view(0, &[1, 2], &[])], &roll(&[1, 2], &[1]), NodeId(2)).unwrap();
     assert!(two.contains("without node 2: bring it back"), "{two}");
 }
 
@@ -189,20 +189,20 @@ fn some(of: u64) -> impl Strategy<Value = BTreeSet<NodeId>> {
 }
 
 /// A group that is led, and nodes of which any may be lost, have left, be unwell or lag.
-fn worlds() -> impl Strategy<Value = (View, Roll)> {
+fn worlds() -> impl Strategy<Value = (GroupView, NodeSets)> {
     let sets = (some(7), some(7), some(7), some(7), some(7), some(7));
     (0_u16..6, sets, proptest::collection::btree_map((1_u64..=7).prop_map(NodeId), 0..=LAST, 0..=7)).prop_filter_map(
         "somebody leads",
         |(group, (present, voters, learners, lost, unwell, target), matched)| {
-            let roll = Roll { live: set(1..=7).difference(&lost).copied().collect(), present, unwell };
+            let roll = NodeSets { live: set(1..=7).difference(&lost).copied().collect(), present, unhealthy: unwell };
             let learners = learners.difference(&voters).copied().collect();
             let leader = voters.intersection(&roll.live).next().copied()?;
             let one_apart = voters.symmetric_difference(&target).count() == 1 && !target.is_empty();
             let mut majorities = vec![voters];
             majorities.extend(one_apart.then_some(target));
-            let led = majorities.iter().all(|voters| spare(&roll, voters) >= 0) && !roll.present.is_empty();
+            let led = majorities.iter().all(|voters| quorum_margin(&roll, voters) >= 0) && !roll.present.is_empty();
             let view =
-                View { group, leader: Some(leader), majorities, learners, last_index: LAST, matched, held: false };
+                GroupView { group, leader: Some(leader), majorities, learners, last_index: LAST, matched, held: false };
             led.then_some((view, roll))
         },
     )
@@ -217,15 +217,15 @@ proptest! {
         for step in &steps {
             prop_assert_eq!(Some(step.clone()), next(&view, &roll), "what is shown is what is done");
             let before = view.clone();
-            view.make(&step.what);
+            view.apply(&step.action);
             let (old, new) = (before.voters(), view.voters());
             if before.majorities.len() == 1 {
                 prop_assert!(old.symmetric_difference(&new).count() <= 1, "{}", told(&steps));
             } else {
-                prop_assert!(matches!(step.what, Move::Finish(_)), "{}", told(&steps));
+                prop_assert!(matches!(step.action, Move::Finish(_)), "{}", told(&steps));
             }
             if step.waits_for.is_none() && old != new {
-                prop_assert!(spare(&roll, &new) >= 0, "a majority answers before and after: {}", told(&steps));
+                prop_assert!(quorum_margin(&roll, &new) >= 0, "a majority answers before and after: {}", told(&steps));
                 prop_assert!(view.leader.is_some(), "who leads votes: {}", told(&steps));
             }
         }
@@ -233,7 +233,7 @@ proptest! {
         let members: BTreeSet<_> = view.voters().union(&view.learners).copied().collect();
         prop_assert_eq!(&members, &roll.present);
         let lags = start.voters().iter().any(|voter| !start.has_caught_up(*voter));
-        let hindered = lags || !roll.unwell.is_empty() || !roll.present.is_subset(&roll.live);
+        let hindered = lags || !roll.unhealthy.is_empty() || !roll.present.is_subset(&roll.live);
         let waits = steps.iter().any(|step| step.waits_for.is_some());
         prop_assert!(hindered || !waits, "nothing stands in the way: {}", told(&steps));
     }
@@ -242,12 +242,12 @@ proptest! {
     fn while_all_answer_no_more_may_be_lost_in_between_than_at_the_worse_end((start, mut roll) in worlds()) {
         roll.live = set(1..=7);
         let wanted = members::voters(start.group, &roll.present);
-        let worse = start.majorities.iter().map(|voters| spare(&roll, voters)).min().unwrap_or(0);
-        let worse = worse.min(spare(&roll, &wanted));
+        let worse = start.majorities.iter().map(|voters| quorum_margin(&roll, voters)).min().unwrap_or(0);
+        let worse = worse.min(quorum_margin(&roll, &wanted));
         let mut view = start;
         for step in plan(view.clone(), &roll) {
-            view.make(&step.what);
-            prop_assert!(spare(&roll, &view.voters()) >= worse);
+            view.apply(&step.action);
+            prop_assert!(quorum_margin(&roll, &view.voters()) >= worse);
         }
     }
 }

@@ -13,20 +13,20 @@ use orbit_raft::{Environment, Group, Leadership, MembershipError, NodeId, PeerAd
 use tokio::time::Instant;
 
 use super::members::{self, Nodes};
-use super::planner::{self, Move, View, belongs_to};
+use super::planner::{self, Move, GroupView, target_leader};
 use super::{Cluster, health_monitor};
 use crate::error::Result;
 
-const LOOK: Duration = Duration::from_millis(500);
+const INTERVAL: Duration = Duration::from_millis(500);
 /// Time that a node leads before it transfers leadership to the target leader.
-const SETTLED: Duration = Duration::from_secs(3);
+const TENURE_MIN: Duration = Duration::from_secs(3);
 /// Delay after a failed leadership transfer.
-const OFFER_AGAIN: Duration = Duration::from_secs(5);
+const TRANSFER_BACKOFF: Duration = Duration::from_secs(5);
 /// Delay between transfer attempts of an unhealthy leader.
-const OFFER_AWAY_AGAIN: Duration = Duration::from_secs(1);
+const STEP_DOWN_BACKOFF: Duration = Duration::from_secs(1);
 /// After this long without a leader, even an unhealthy node stands for election. It may be the only one with an
 /// up-to-date log.
-const MISSED_FOR: Duration = Duration::from_secs(3);
+const LEADERLESS_MAX: Duration = Duration::from_secs(3);
 /// Timeout for a membership change.
 const CHANGE_WAIT: Duration = Duration::from_secs(5);
 /// Timeout for the health probe before a transfer.
@@ -35,10 +35,10 @@ const ANSWER_WAIT: Duration = Duration::from_millis(500);
 /// Runs until the engine aborts it.
 pub(super) async fn run<E: Environment>(cluster: Arc<Cluster<E>>, group: Group<E>) {
     let mut rebalancer =
-        Rebalancer { group, leads_since: None, offer_at: Instant::now(), missed_since: None, offers: 0 };
+        Rebalancer { group, leads_since: None, transfer_at: Instant::now(), leaderless_since: None, step_downs: 0 };
     loop {
-        tokio::time::sleep(LOOK).await;
-        if let Err(error) = rebalancer.look(&cluster).await {
+        tokio::time::sleep(INTERVAL).await;
+        if let Err(error) = rebalancer.reconcile(&cluster).await {
             let group = rebalancer.group.id();
             tracing::warn!(%group, %error, "membership change failed; retrying");
         }
@@ -48,23 +48,23 @@ pub(super) async fn run<E: Environment>(cluster: Arc<Cluster<E>>, group: Group<E
 struct Rebalancer<E: Environment> {
     group: Group<E>,
     leads_since: Option<Instant>,
-    offer_at: Instant,
+    transfer_at: Instant,
     /// Start of the current period without a live leader.
-    missed_since: Option<Instant>,
+    leaderless_since: Option<Instant>,
     /// Attempts so far, used to rotate the target.
-    offers: usize,
+    step_downs: usize,
 }
 
 impl<E: Environment> Rebalancer<E> {
-    async fn look(&mut self, cluster: &Cluster<E>) -> Result<()> {
+    async fn reconcile(&mut self, cluster: &Cluster<E>) -> Result<()> {
         let stands = self.stands_for_election(cluster);
         self.group.stand_for_election(stands);
         // Includes an elected leader that still waits for peers to confirm its clock.
         let chosen = self.group.status().leader == Some(cluster.peers.me);
         let (conditions, now) = (&cluster.peers.conditions, Instant::now());
         let leads_on = || conditions.own().is_healthy() || conditions.is_needed(&self.group.status().voters, now);
-        if chosen && now >= self.offer_at && !leads_on() {
-            self.offer_away(cluster).await;
+        if chosen && now >= self.transfer_at && !leads_on() {
+            self.step_down(cluster).await;
         }
         if !matches!(*self.group.leadership().borrow(), Leadership::Leader { .. }) {
             let led = self.leads_since.take().is_some();
@@ -73,42 +73,42 @@ impl<E: Environment> Rebalancer<E> {
         }
         let since = *self.leads_since.get_or_insert_with(Instant::now);
         let nodes = members::nodes(cluster.meta())?;
-        let roll = cluster.roll(&nodes);
+        let roll = cluster.node_sets(&nodes);
         if roll.present.is_empty() {
             return Ok(());
         }
-        if self.is_reached_elsewhere(&nodes).await {
+        if self.update_addresses(&nodes).await {
             return Ok(());
         }
         let me = cluster.peers.me;
         let held = cluster.holds.remaining(self.group.id().get(), Instant::now()).is_some();
-        let view = View { leader: Some(me), held, ..View::of(self.group.id(), &self.group.status()) };
+        let view = GroupView { leader: Some(me), held, ..GroupView::of(self.group.id(), &self.group.status()) };
         let Some(step) = planner::next(&view, &roll) else { return Ok(()) };
         if let Some(reason) = &step.waits_for {
-            tracing::debug!(group = %self.group.id(), what = ?step.what, reason, "a move waits");
+            tracing::debug!(group = %self.group.id(), what = ?step.action, reason, "a move waits");
             return Ok(());
         }
-        match step.what {
-            Move::Learn(node) => {
+        match step.action {
+            Move::AddLearner(node) => {
                 let Some(record) = nodes.get(&node) else { return Ok(()) };
                 tracing::info!(group = %self.group.id(), %node, name = record.name, "adding a learner");
-                self.done(self.group.add_learner(node, PeerAddress(record.address.clone()))).await;
+                self.await_change(self.group.add_learner(node, PeerAddress(record.address.clone()))).await;
             }
-            Move::Remove(node) => self.done(self.group.remove_learners(BTreeSet::from([node]))).await,
+            Move::Remove(node) => self.await_change(self.group.remove_learners(BTreeSet::from([node]))).await,
             // A leaving node transfers immediately.
-            Move::Lead(to) if !roll.present.contains(&me) || since.elapsed() >= SETTLED => {
-                if Instant::now() >= self.offer_at {
-                    self.give_back(cluster, to).await;
+            Move::Lead(to) if !roll.present.contains(&me) || since.elapsed() >= TENURE_MIN => {
+                if Instant::now() >= self.transfer_at {
+                    self.transfer_if_healthy(cluster, to).await;
                 }
             }
             // Replication handles catching up.
             Move::Lead(_) | Move::CatchUp(..) => {}
-            Move::Vote(_) | Move::StopVoting(_) | Move::Finish(_) => {
+            Move::Promote(_) | Move::Demote(_) | Move::Finish(_) => {
                 // Probe first: a change that loses the quorum cannot be reverted.
-                let answering = cluster.answering(nodes.keys().copied()).await;
+                let answering = cluster.probe(nodes.keys().copied()).await;
                 if let Some(voters) = planner::next_voters(&view, &roll, answering) {
                     tracing::info!(group = %self.group.id(), ?voters, "changing voters");
-                    self.done(self.group.change_voters(voters)).await;
+                    self.await_change(self.group.change_voters(voters)).await;
                 }
             }
         }
@@ -116,7 +116,7 @@ impl<E: Environment> Rebalancer<E> {
     }
 
     /// Updates changed member addresses in the group. Returns false if there are none.
-    async fn is_reached_elsewhere(&self, nodes: &Nodes) -> bool {
+    async fn update_addresses(&self, nodes: &Nodes) -> bool {
         let (known, present) = (self.group.members(), members::present(nodes));
         let moved = present.iter().map(|(node, record)| (*node, PeerAddress(record.address.clone())));
         let is_news = |(node, address): &(NodeId, PeerAddress)| known.get(node).is_some_and(|known| known != address);
@@ -125,18 +125,18 @@ impl<E: Environment> Rebalancer<E> {
             return false;
         }
         tracing::info!(group = %self.group.id(), ?moved, "updating member addresses");
-        self.done(self.group.set_addresses(moved)).await;
+        self.await_change(self.group.set_addresses(moved)).await;
         true
     }
 
     fn stands_for_election(&mut self, cluster: &Cluster<E>) -> bool {
         let (conditions, status, now) = (&cluster.peers.conditions, self.group.status(), Instant::now());
         let lives = |leader| leader == cluster.peers.me || conditions.of(leader, now).is_some();
-        self.missed_since = match status.leader.is_some_and(lives) {
+        self.leaderless_since = match status.leader.is_some_and(lives) {
             true => None,
-            false => Some(self.missed_since.unwrap_or(now)),
+            false => Some(self.leaderless_since.unwrap_or(now)),
         };
-        let missed = self.missed_since.is_some_and(|since| now.saturating_duration_since(since) >= MISSED_FOR);
+        let missed = self.leaderless_since.is_some_and(|since| now.saturating_duration_since(since) >= LEADERLESS_MAX);
         conditions.own().is_healthy()
             || missed
             || conditions.is_needed(&status.voters, now)
@@ -144,22 +144,22 @@ impl<E: Environment> Rebalancer<E> {
     }
 
     /// Tries one healthy voter per call as the new leader, starting with the target leader.
-    async fn offer_away(&mut self, cluster: &Cluster<E>) {
-        let (view, now) = (View::of(self.group.id(), &self.group.status()), Instant::now());
+    async fn step_down(&mut self, cluster: &Cluster<E>) {
+        let (view, now) = (GroupView::of(self.group.id(), &self.group.status()), Instant::now());
         let voters = view.voters();
         let mut well = cluster.peers.conditions.well_others(&voters, now);
         well.retain(|node| view.has_caught_up(*node));
-        let first = belongs_to(view.group, &voters, &cluster.peers.conditions.unwell(&voters, now));
-        let turn = well.iter().position(|node| Some(*node) == first).unwrap_or(0) + self.offers;
+        let first = target_leader(view.group, &voters, &cluster.peers.conditions.unwell(&voters, now));
+        let turn = well.iter().position(|node| Some(*node) == first).unwrap_or(0) + self.step_downs;
         let Some(to) = well.iter().nth(turn % well.len().max(1)).copied() else { return };
-        self.offers = self.offers.wrapping_add(1);
-        self.offer(to).await;
-        self.offer_at = Instant::now() + OFFER_AWAY_AGAIN;
+        self.step_downs = self.step_downs.wrapping_add(1);
+        self.transfer(to).await;
+        self.transfer_at = Instant::now() + STEP_DOWN_BACKOFF;
     }
 
     /// Awaits a membership change with a timeout, so that an unresponsive node cannot block the loop. The next round,
     /// on this leader or another, finishes a partial change.
-    async fn done(&self, change: impl Future<Output = Result<(), MembershipError>>) {
+    async fn await_change(&self, change: impl Future<Output = Result<(), MembershipError>>) {
         match tokio::time::timeout(CHANGE_WAIT, change).await {
             Ok(Ok(())) => {}
             Ok(Err(error)) => {
@@ -169,20 +169,20 @@ impl<E: Environment> Rebalancer<E> {
         }
     }
 
-    async fn give_back(&mut self, cluster: &Cluster<E>, to: NodeId) {
+    async fn transfer_if_healthy(&mut self, cluster: &Cluster<E>, to: NodeId) {
         let question = question::What::Standing(node::Standing::default());
         let answer = tokio::time::timeout(ANSWER_WAIT, cluster.peers.ask(to, question)).await;
         if let Ok(Ok(answer::What::Standing(standing))) = answer
-            && health_monitor::told(&standing).is_healthy()
+            && health_monitor::decode_health(&standing).is_healthy()
         {
-            self.offer(to).await;
+            self.transfer(to).await;
         } else {
-            self.offer_at = Instant::now() + OFFER_AGAIN;
+            self.transfer_at = Instant::now() + TRANSFER_BACKOFF;
         }
     }
 
-    async fn offer(&mut self, to: NodeId) {
-        self.offer_at = Instant::now() + OFFER_AGAIN;
+    async fn transfer(&mut self, to: NodeId) {
+        self.transfer_at = Instant::now() + TRANSFER_BACKOFF;
         tracing::info!(group = %self.group.id(), %to, "transferring leadership");
         // The outcome shows up as a leadership change.
         let _ = self.group.transfer_leadership(to).await;

@@ -17,7 +17,7 @@ use tokio::time::Instant;
 
 use super::membership::MOVE_WAIT;
 use super::plan::shard as shard_of_group;
-use super::planner::{View, named};
+use super::planner::{GroupView, group_name};
 use super::{Cluster, members};
 use crate::api::Transferred;
 use crate::error::{Code, Error, Result};
@@ -27,10 +27,10 @@ use crate::settings::millis;
 
 const HOLD_MAX: Duration = Duration::from_secs(7 * 24 * 3600);
 /// A hold is dropped if leadership does not arrive within this time.
-const COMES_WITHIN: Duration = Duration::from_secs(10);
+const PENDING_HOLD_TTL: Duration = Duration::from_secs(10);
 /// When leadership ends, a hold younger than this is kept: it belongs to the next transfer.
-const NOTED_BEFORE: Duration = Duration::from_secs(1);
-const LEADS_WITHIN: Duration = Duration::from_secs(2);
+const NEW_HOLD_GRACE: Duration = Duration::from_secs(1);
+const TRANSFER_TIMEOUT: Duration = Duration::from_secs(2);
 
 #[derive(Clone, Copy, Debug)]
 struct Hold {
@@ -60,7 +60,7 @@ impl Holds {
     /// Expires the hold of a group that this node does not lead. `led`: it did until now.
     pub(super) fn not_leader(&self, group: u16, led: bool, now: Instant) {
         self.with(|holds| {
-            let limit = if led { NOTED_BEFORE } else { COMES_WITHIN };
+            let limit = if led { NEW_HOLD_GRACE } else { PENDING_HOLD_TTL };
             let over = |hold: &Hold| now.saturating_duration_since(hold.noted) > limit;
             if holds.get(&group).is_some_and(over) {
                 holds.remove(&group);
@@ -92,7 +92,7 @@ impl<E: Environment> Cluster<E> {
         let until = Instant::now() + self.peers.patience();
         loop {
             if matches!(*group.leadership().borrow(), Leadership::Leader { .. }) {
-                match self.hand_over(&group, question).await {
+                match self.transfer_as_leader(&group, question).await {
                     Err(error) if error.code == Code::NoLeader => {}
                     from => return from.map(|from| transferred(&question, from)),
                 }
@@ -121,16 +121,16 @@ fn transferred(question: &node::Transfer, from: NodeId) -> Transferred {
 
 impl<E: Environment> Cluster<E> {
     /// On the leader, transfers leadership. On the target, records the hold.
-    pub(crate) async fn answer_transfer(&self, group: &Group<E>, question: node::Transfer) -> Result<node::Done> {
+    pub(crate) async fn handle_transfer(&self, group: &Group<E>, question: node::Transfer) -> Result<node::Done> {
         let to_this = NodeId(question.to) == self.peers.me;
         if !to_this || matches!(*group.leadership().borrow(), Leadership::Leader { .. }) {
-            return self.hand_over(group, question).await.map(|_| node::Done {});
+            return self.transfer_as_leader(group, question).await.map(|_| node::Done {});
         }
-        self.keep(group, question).map(|()| node::Done {})
+        self.hold_leadership(group, question).map(|()| node::Done {})
     }
 
     /// Records a hold for a leadership that this node has or is about to get.
-    fn keep(&self, group: &Group<E>, question: node::Transfer) -> Result<()> {
+    fn hold_leadership(&self, group: &Group<E>, question: node::Transfer) -> Result<()> {
         if !self.peers.conditions.own().is_healthy() {
             let me = self.peers.me;
             return refused(format!(
@@ -143,19 +143,19 @@ impl<E: Environment> Cluster<E> {
     }
 
     /// Transfers a group led here to a voter. Returns the previous leader.
-    async fn hand_over(&self, group: &Group<E>, question: node::Transfer) -> Result<NodeId> {
+    async fn transfer_as_leader(&self, group: &Group<E>, question: node::Transfer) -> Result<NodeId> {
         let (me, to) = (self.peers.me, NodeId(question.to));
         if !members::present(&members::nodes(self.meta())?).contains_key(&to) {
             let voters: Vec<_> = group.status().voters.into_iter().map(|node| node.0).collect();
-            return refused(format!("there is no node {to}; on {} vote nodes {voters:?}", named(group.id().get())));
+            return refused(format!("there is no node {to}; on {} vote nodes {voters:?}", group_name(group.id().get())));
         }
         if !matches!(*group.leadership().borrow(), Leadership::Leader { .. }) {
             return Err(Error::new(Code::NoLeader, "this node no longer leads the shard; retry the request"));
         }
-        let view = View { leader: Some(me), ..View::of(group.id(), &group.status()) };
+        let view = GroupView { leader: Some(me), ..GroupView::of(group.id(), &group.status()) };
         may_lead(&view, to)?;
         if to == me {
-            return self.keep(group, question).map(|()| me);
+            return self.hold_leadership(group, question).map(|()| me);
         }
         let asked = self.peers.ask(to, question::What::Transfer(question));
         match tokio::time::timeout(MOVE_WAIT, asked).await {
@@ -167,10 +167,10 @@ impl<E: Environment> Cluster<E> {
         // The outcome shows up as a leadership change.
         let _ = group.transfer_leadership(to).await;
         let known = group.wait_for(|now| now.leader.is_some_and(|leader| leader != me));
-        match tokio::time::timeout(LEADS_WITHIN, known).await {
+        match tokio::time::timeout(TRANSFER_TIMEOUT, known).await {
             Ok(Some(status)) if status.leader == Some(to) => Ok(me),
             _ => {
-                let message = format!("node {to} did not take the leadership of {}", named(group.id().get()));
+                let message = format!("node {to} did not take the leadership of {}", group_name(group.id().get()));
                 Err(Error::new(Code::Overloaded, message))
             }
         }
@@ -178,8 +178,8 @@ impl<E: Environment> Cluster<E> {
 }
 
 /// Checks that the target is a caught-up voter.
-fn may_lead(view: &View, to: NodeId) -> Result<()> {
-    let named = named(view.group);
+fn may_lead(view: &GroupView, to: NodeId) -> Result<()> {
+    let named = group_name(view.group);
     if !view.majorities.iter().all(|voters| voters.contains(&to)) {
         let voters: Vec<_> = view.voters().into_iter().map(|node| node.0).collect();
         return refused(format!("node {to} does not vote on {named}; nodes {voters:?} do"));

@@ -51,7 +51,7 @@ impl<E: Environment> Cluster<E> {
         }
         let (nodes, next) = (members::nodes(meta)?, format::newest(record.shards, knows));
         if !planted(Plant::RaisedUnasked) {
-            self.all_know(&nodes, &next).await?;
+            self.check_all_support(&nodes, &next).await?;
         }
         if mode == UpgradeMode::Try {
             return Ok(FormatUpgrade { from, to, raised: false });
@@ -68,7 +68,7 @@ impl<E: Environment> Cluster<E> {
     }
 
     /// Fails unless every member responds and supports the new format.
-    async fn all_know(&self, nodes: &Nodes, next: &ClusterRecord) -> Result<()> {
+    async fn check_all_support(&self, nodes: &Nodes, next: &ClusterRecord) -> Result<()> {
         let names = nodes.iter().map(|(node, record)| (*node, record.name.as_str()));
         let names: std::collections::BTreeMap<_, _> = names.collect();
         let members = self.groups().flat_map(|group| group.members().into_keys());
@@ -88,7 +88,7 @@ impl<E: Environment> Cluster<E> {
                 );
                 return Err(Error::new(Code::ClusterFormat, message));
             };
-            if let Some(error) = format::lacks(&who, &known(standing), next) {
+            if let Some(error) = format::lacks(&who, &supported_formats(standing), next) {
                 return Err(error);
             }
         }
@@ -96,7 +96,7 @@ impl<E: Environment> Cluster<E> {
     }
 }
 
-fn known(standing: StandingAnswer) -> Knows {
+fn supported_formats(standing: StandingAnswer) -> Knows {
     Knows { version: standing.version, format: standing.format, rules: standing.rules }
 }
 

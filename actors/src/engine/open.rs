@@ -55,7 +55,7 @@ impl<E: Environment> Engine<E> {
         let (identity, stale) = (*node.identity(), node.stale());
         let conditions = ClusterHealth::new(identity.node, settings.disk_limits);
         // Measure before accepting requests or leadership.
-        health_monitor::measure::<E>(&settings.disk, &conditions).await;
+        health_monitor::measure_disk::<E>(&settings.disk, &conditions).await;
         let peers = PeerClient::new(node.caller(), settings.leader_timeout, conditions);
         let (clocks, formats) = (node.peer_clocks(), Formats::new());
         let groups = bootstrap::open(&node, &settings, &formats, create).await?;

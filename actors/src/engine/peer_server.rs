@@ -37,7 +37,7 @@ impl<E: Environment> Answers for Answering<E> {
         let engine = self.0.upgrade().map(Engine);
         async move {
             let answered =
-                async { engine.ok_or_else(shutting_down)?.running()?.cluster.answer_stranger(asked(question)?).await };
+                async { engine.ok_or_else(shutting_down)?.running()?.cluster.handle_non_member(asked(question)?).await };
             told(answered.await)
         }
         .boxed()
@@ -76,14 +76,14 @@ impl<E: Environment> Engine<E> {
             }
             question::What::Groups(_) => Ok(answer::What::Groups(running.cluster.groups_led())),
             question::What::Transfer(question) => {
-                let done = running.cluster.answer_transfer(&group(&running, question.group)?, question).await;
+                let done = running.cluster.handle_transfer(&group(&running, question.group)?, question).await;
                 done.map(answer::What::Done)
             }
             question::What::Standing(_) => {
                 let you_are_removed = running.cluster.is_removed(from)?;
-                Ok(answer::What::Standing(StandingAnswer { you_are_removed, ..running.cluster.standing() }))
+                Ok(answer::What::Standing(StandingAnswer { you_are_removed, ..running.cluster.node_status() }))
             }
-            question @ question::What::Membership(_) => running.cluster.answer_stranger(question).await,
+            question @ question::What::Membership(_) => running.cluster.handle_non_member(question).await,
         }
     }
 }
