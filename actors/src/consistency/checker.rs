@@ -20,8 +20,8 @@ use orbit_raft::{Environment, Group, NodeId};
 use tokio::time::Instant;
 use uuid::Uuid;
 
-use super::replica_hash::{self, MARK_WAIT, PAUSE};
-use super::{At, Findings, Rule, Walk, messages};
+use super::replica_hash::{self, BARRIER_WAIT, PAUSE};
+use super::{Scope, Findings, Rule, Scan, messages};
 use crate::api::{CheckReport, ReplicaCheck, ShardCheck};
 use crate::cluster::members;
 use crate::error::{Code, Error, Result};
@@ -37,21 +37,21 @@ use crate::storage::table::Number;
 const WATCH_WAIT: Duration = Duration::from_secs(2);
 /// Time to wait for a replica that makes no progress towards the barrier.
 const BEHIND_WAIT: Duration = Duration::from_secs(5);
-const LOOK_AGAIN: Duration = Duration::from_millis(50);
+const POLL_INTERVAL: Duration = Duration::from_millis(50);
 /// Time that a delivered message may remain in the outbox, while the sender commits its deletion.
 const LINGER_WAIT: Duration = Duration::from_secs(10);
 /// Waiting units checked at a time.
-const FOLLOWED: usize = 256;
+const AWAITED_CHUNK: usize = 256;
 
 /// Another node, and why its replica is not compared, if that is known.
-struct Other {
+struct PeerReplica {
     node: NodeId,
     name: String,
     not_compared: Option<String>,
 }
 
 /// The hash of a replica, or the reason why it is unavailable.
-struct Seen {
+struct ReplicaHash {
     node: NodeId,
     name: String,
     hash: std::result::Result<u128, String>,
@@ -101,11 +101,11 @@ impl<E: Environment> Checker<E> {
 
     async fn check_shard(&self, shard: (u16, u16), nodes: &BTreeMap<NodeId, NodeRecord>) -> Result<ShardCheck> {
         let (number, _) = shard;
-        let marks = self.marks_of(number).await?;
+        let marks = self.watermarks_of(number).await?;
         let mark = Mark::new(Uuid::from_bytes((self.random.0)()));
-        let (moment, others) = self.moment(number, &mark, nodes).await?;
-        let mut walk = Walk::new(shard).with_marks(marks);
-        while self.piece(&moment, &mut walk).await? {
+        let (moment, others) = self.take_snapshot(number, &mark, nodes).await?;
+        let mut walk = Scan::new(shard).with_watermarks(marks);
+        while self.scan_chunk(&moment, &mut walk).await? {
             tokio::time::sleep(PAUSE).await;
         }
         let index = moment.at().index;
@@ -113,26 +113,26 @@ impl<E: Environment> Checker<E> {
         let group = self.shard_at(number)?.replica_to_scan();
         for lost in group.lost_writes(&moment).await.map_err(of_storage)? {
             let (id, place) = (String::from_utf8_lossy(&lost.execution_id), format!("log entry {}", lost.index));
-            walk.findings.add(Rule::LostWrite, At::id(&id), place, "its events are missing", "all applied events");
+            walk.findings.add(Rule::LostWrite, Scope::id(&id), place, "its events are missing", "all applied events");
         }
         drop((group, moment));
-        self.look_at_post(number, &mut walk).await?;
+        self.check_messages(number, &mut walk).await?;
         let me = self.router()?.peers.me;
         let name = nodes.get(&me).map_or_else(String::new, |record| record.name.clone());
-        let mut seen = vec![Seen { node: me, name, hash: Ok(hash) }];
+        let mut seen = vec![ReplicaHash { node: me, name, hash: Ok(hash) }];
         for other in others {
             let group = self.shard_at(number)?.replica_to_scan().id().get();
-            seen.push(self.seen(other, (group, &mark), index).await?);
+            seen.push(self.fetch_hash(other, (group, &mark), index).await?);
         }
         seen.sort_by_key(|one| one.node);
         compare(&seen, &mut walk.findings);
-        let replica = |one: Seen| ReplicaCheck {
+        let replica = |one: ReplicaHash| ReplicaCheck {
             node: one.node.0,
             name: one.name,
             hash: one.hash.as_ref().ok().map(|hash| format!("{hash:032x}")),
             not_compared: one.hash.err(),
         };
-        let Walk { findings, executions, runs, events, .. } = walk;
+        let Scan { findings, executions, runs, events, .. } = walk;
         Ok(ShardCheck {
             shard: number,
             node: me.0,
@@ -152,7 +152,7 @@ impl<E: Environment> Checker<E> {
     }
 
     /// The inbox watermarks of all slots for one source shard.
-    async fn marks_of(&self, source: u16) -> Result<BTreeMap<u16, Number>> {
+    async fn watermarks_of(&self, source: u16) -> Result<BTreeMap<u16, Number>> {
         let (count, mut marks) = (self.router()?.shard_count(), BTreeMap::new());
         for number in 0..count {
             marks.extend(self.shard_at(number)?.inbox_numbers(source).await?);
@@ -161,12 +161,12 @@ impl<E: Environment> Checker<E> {
     }
 
     /// Has all replicas watch for a log barrier, proposes it, and returns the local snapshot at that entry.
-    async fn moment(
+    async fn take_snapshot(
         &self,
         number: u16,
         mark: &Mark,
         nodes: &BTreeMap<NodeId, NodeRecord>,
-    ) -> Result<(Moment<E::StateDisk>, Vec<Other>)> {
+    ) -> Result<(Moment<E::StateDisk>, Vec<PeerReplica>)> {
         let router = self.router()?;
         let group = &router.shard_at(number).replica_to_scan();
         let watched = group.watch(mark).map_err(|error| Error::new(Code::Overloaded, error.to_string()))?;
@@ -178,18 +178,18 @@ impl<E: Environment> Checker<E> {
             _ => {}
         }
         drop(router);
-        let moment = tokio::time::timeout(MARK_WAIT, watched.taken()).await;
+        let moment = tokio::time::timeout(BARRIER_WAIT, watched.taken()).await;
         let behind = |_| Error::new(Code::NoLeader, "this node lags too far behind to check; use another node");
         Ok((moment.map_err(behind)?.ok_or_else(|| of_storage("the replica cannot be held"))?, others))
     }
 
     /// Scans one chunk and runs its cross-shard checks. Returns true if there is more.
-    async fn piece(&self, moment: &Moment<E::StateDisk>, walk: &mut Walk) -> Result<bool> {
+    async fn scan_chunk(&self, moment: &Moment<E::StateDisk>, walk: &mut Scan) -> Result<bool> {
         let definitions = self.router()?.definitions.clone();
-        let mut so_far = std::mem::replace(walk, Walk::new((0, 1)));
+        let mut so_far = std::mem::replace(walk, Scan::new((0, 1)));
         let (so_far, more) = moment
             .read(move |reader| {
-                let more = so_far.piece(reader, &definitions);
+                let more = so_far.next_chunk(reader, &definitions);
                 (so_far, more)
             })
             .await
@@ -197,14 +197,14 @@ impl<E: Environment> Checker<E> {
         *walk = so_far;
         let more = more?;
         let awaited = std::mem::take(&mut walk.awaited);
-        for some in awaited.chunks(FOLLOWED) {
-            self.follow(some, &mut walk.findings).await?;
+        for some in awaited.chunks(AWAITED_CHUNK) {
+            self.check_awaited(some, &mut walk.findings).await?;
         }
         Ok(more)
     }
 
     /// Checks that waiting units will get an answer: see [`crate::storage::awaited`].
-    async fn follow(&self, awaited: &[Awaited], findings: &mut Findings) -> Result<()> {
+    async fn check_awaited(&self, awaited: &[Awaited], findings: &mut Findings) -> Result<()> {
         let count = self.router()?.shard_count();
         let mut by_shard: BTreeMap<u16, Vec<Awaited>> = BTreeMap::new();
         for one in awaited {
@@ -215,7 +215,7 @@ impl<E: Environment> Checker<E> {
                 if self.router()?.shard(&one.id).still_waits(&one).await? {
                     let found = format!("attempt {} waits for {}, which knows nothing of it", one.attempt, one.other);
                     let expected = "a child that runs, or an answer on its way";
-                    findings.add(Rule::Awaited, At::run(&one.id, one.run), &one.unit, found, expected);
+                    findings.add(Rule::Awaited, Scope::run(&one.id, one.run), &one.unit, found, expected);
                 }
             }
         }
@@ -223,38 +223,38 @@ impl<E: Environment> Checker<E> {
     }
 
     /// The outbox and inbox checks that need reads after the snapshot: see [`crate::consistency::messages`].
-    async fn look_at_post(&self, number: u16, walk: &mut Walk) -> Result<()> {
-        for (source, (mark, slot)) in std::mem::take(&mut walk.post.received) {
+    async fn check_messages(&self, number: u16, walk: &mut Scan) -> Result<()> {
+        for (source, (mark, slot)) in std::mem::take(&mut walk.messages.received) {
             let applied = self.shard_at(source)?.applied_index().await?;
             let received = messages::index_of(&mark);
             if received > applied {
                 let found = format!("a message that entry {received} of shard {source} numbered has come");
                 let expected = format!("at most entry {applied}, the last one there");
-                walk.findings.add(Rule::Inbox, At::SHARD, format!("mark of slot {slot}"), found, expected);
+                walk.findings.add(Rule::Inbox, Scope::SHARD, format!("mark of slot {slot}"), found, expected);
             }
         }
-        let mut lingering = std::mem::take(&mut walk.post.lingering);
+        let mut lingering = std::mem::take(&mut walk.messages.lingering);
         let until = Instant::now() + LINGER_WAIT;
         loop {
             lingering = self.shard_at(number)?.existing_keys(lingering).await?;
             if lingering.is_empty() || Instant::now() >= until {
                 break;
             }
-            tokio::time::sleep(LOOK_AGAIN).await;
+            tokio::time::sleep(POLL_INTERVAL).await;
         }
         for key in lingering {
             let place = format!("outbox {}", key.escape_ascii());
             let expected = "no row: its receiver has noted this message, or a later one, as received";
-            walk.findings.add(Rule::Outbox, At::SHARD, place, "a message that does not go", expected);
+            walk.findings.add(Rule::Outbox, Scope::SHARD, place, "a message that does not go", expected);
         }
         Ok(())
     }
 
     /// Polls a peer for its replica's hash until it is ready or the peer stops making progress.
-    async fn seen(&self, other: Other, (group, mark): (u16, &Mark), index: u64) -> Result<Seen> {
-        let Other { node, name, not_compared } = other;
+    async fn fetch_hash(&self, other: PeerReplica, (group, mark): (u16, &Mark), index: u64) -> Result<ReplicaHash> {
+        let PeerReplica { node, name, not_compared } = other;
         if let Some(why) = not_compared {
-            return Ok(Seen { node, name, hash: Err(why) });
+            return Ok(ReplicaHash { node, name, hash: Err(why) });
         }
         let (mut last, mut patience) = (0, Instant::now() + BEHIND_WAIT);
         let hash = loop {
@@ -262,7 +262,7 @@ impl<E: Environment> Checker<E> {
             let question = HashReplica { group: u32::from(group), mark: mark.to_bytes() };
             let ask = peers.ask(node, question::What::HashReplica(question));
             let answered = match tokio::time::timeout(WATCH_WAIT, ask).await {
-                Ok(answered) => answered.map_err(|error| why(&error)).and_then(replica),
+                Ok(answered) => answered.map_err(|error| skip_reason(&error)).and_then(replica),
                 Err(_) => Err("it does not answer".to_owned()),
             };
             match answered {
@@ -281,9 +281,9 @@ impl<E: Environment> Checker<E> {
                 Err(why) if Instant::now() >= patience => break Err(why),
                 _ => {}
             }
-            tokio::time::sleep(LOOK_AGAIN).await;
+            tokio::time::sleep(POLL_INTERVAL).await;
         };
-        Ok(Seen { node, name, hash })
+        Ok(ReplicaHash { node, name, hash })
     }
 }
 
@@ -294,18 +294,18 @@ async fn watch<E: Environment>(
     record: &NodeRecord,
     group: &Group<E>,
     mark: &Mark,
-) -> Other {
+) -> PeerReplica {
     let question = WatchReplica { group: u32::from(group.id().get()), mark: mark.to_bytes() };
     let ask = router.peers.ask(node, question::What::WatchReplica(question));
     let not_compared = match tokio::time::timeout(WATCH_WAIT, ask).await {
         Ok(Ok(_)) => None,
-        Ok(Err(error)) => Some(why(&error)),
+        Ok(Err(error)) => Some(skip_reason(&error)),
         Err(_) => Some("it does not answer".to_owned()),
     };
-    Other { node, name: record.name.clone(), not_compared }
+    PeerReplica { node, name: record.name.clone(), not_compared }
 }
 
-fn why(error: &RpcError) -> String {
+fn skip_reason(error: &RpcError) -> String {
     match error {
         RpcError::Fault(error) if error.code == Code::InvalidRequest => "it is of an older release".to_owned(),
         RpcError::Fault(error) => error.message.clone(),
@@ -321,7 +321,7 @@ fn replica(answer: answer::What) -> std::result::Result<ReplicaAnswer, String> {
 }
 
 /// Reports replicas that differ from the most common hash, or all of them on a tie.
-fn compare(seen: &[Seen], findings: &mut Findings) {
+fn compare(seen: &[ReplicaHash], findings: &mut Findings) {
     let mut holders: BTreeMap<u128, usize> = BTreeMap::new();
     for hash in seen.iter().filter_map(|one| one.hash.as_ref().ok()) {
         *holders.entry(*hash).or_default() += 1;
@@ -335,7 +335,7 @@ fn compare(seen: &[Seen], findings: &mut Findings) {
             let place = format!("node {} ({})", one.node, one.name);
             let expected = right.map(|hash| format!("hash {hash:032x}, as most replicas have at this entry"));
             let expected = expected.unwrap_or_else(|| "the same hash on all replicas at this entry".to_owned());
-            findings.add(Rule::Replicas, At::SHARD, place, format!("hash {hash:032x}"), expected);
+            findings.add(Rule::Replicas, Scope::SHARD, place, format!("hash {hash:032x}"), expected);
         }
     }
 }

@@ -13,7 +13,7 @@ use orbit_raft::state_store::read::Reader;
 use workflow::key::Key;
 use workflow::state::{Execution, ReadRows, RowKind};
 
-use super::{At, Findings, Rule};
+use super::{Scope, Findings, Rule};
 use crate::error::Result;
 use crate::failure::of_storage;
 use crate::storage::read::{attribute_rows, status};
@@ -25,21 +25,21 @@ use crate::storage::{UnitRef, index};
 pub(super) const TABLES: usize = 5;
 const READY: usize = 0;
 const TIMERS: usize = 1;
-const HELD: usize = 2;
+const IN_FLIGHT: usize = 2;
 const LIST: usize = 3;
-const FACETS: usize = 4;
+const SEARCH: usize = 4;
 
-const RULES: [Rule; TABLES] = [Rule::Ready, Rule::Timers, Rule::Held, Rule::List, Rule::List];
+const RULES: [Rule; TABLES] = [Rule::Ready, Rule::Timers, Rule::InFlight, Rule::List, Rule::List];
 
 /// Rows counted per chunk.
-const COUNTED: usize = 20_000;
+const COUNT_CHUNK: usize = 20_000;
 /// Rows compared with their execution's state per chunk.
-const NAMED: usize = 100;
+const ORPHAN_CHUNK: usize = 100;
 /// Orphans reported per table. The rest are only counted.
-const NAMED_MAX: u64 = 20;
+const ORPHANS_MAX: u64 = 20;
 
 /// A row that must exist, with its value if the state alone determines it.
-struct Wanted {
+struct ExpectedRow {
     table: usize,
     key: Vec<u8>,
     value: Value,
@@ -48,7 +48,7 @@ struct Wanted {
 enum Value {
     Any,
     Attempt(u32),
-    HandOver(String, String),
+    Dispatch(String, String),
     Listed(ListRow),
 }
 
@@ -60,14 +60,14 @@ pub(super) struct Indexes {
     /// All rows that exist.
     found: [u64; TABLES],
     /// Orphans reported so far, while the current table is searched for them.
-    named: Option<u64>,
+    orphans: Option<u64>,
     /// Cached expected keys of the last execution.
     last: Option<(String, BTreeSet<Vec<u8>>)>,
 }
 
 impl Indexes {
     /// Looks up and counts the expected rows of an execution's newest run.
-    pub(super) fn want(
+    pub(super) fn check_run(
         &mut self,
         reader: &Reader<'_>,
         id: &Arc<str>,
@@ -75,8 +75,8 @@ impl Indexes {
         record: &RunRecord,
         findings: &mut Findings,
     ) -> Result<()> {
-        let at = At::run(id, state.head.run);
-        for Wanted { table, key, value } in wanted(id, state, record, is_searchable(reader)?)? {
+        let at = Scope::run(id, state.head.run);
+        for ExpectedRow { table, key, value } in expected_rows(id, state, record, is_searchable(reader)?)? {
             let place = || format!("{} {}", name(table), key.escape_ascii());
             match reader.get(&key).map_err(of_storage)? {
                 None => findings.add(RULES[table], at, place(), "no row", "a row, because of the state of the run"),
@@ -92,7 +92,7 @@ impl Indexes {
     }
 
     /// Scans one chunk of a table. Returns the key to continue from.
-    pub(super) fn some_rows(
+    pub(super) fn scan_chunk(
         &mut self,
         reader: &Reader<'_>,
         table: usize,
@@ -101,22 +101,22 @@ impl Indexes {
     ) -> Result<Option<Vec<u8>>> {
         let mut range = range(table);
         // Data from an older release is still being backfilled.
-        if table == FACETS && !is_searchable(reader)? {
+        if table == SEARCH && !is_searchable(reader)? {
             return Ok(None);
         }
         let first = range.from.clone();
         range.from = range.from.max(from);
-        let next = match self.named {
+        let next = match self.orphans {
             None => self.count(reader, table, &range)?,
-            Some(_) => self.name(reader, table, &range, findings)?,
+            Some(_) => self.report_orphans(reader, table, &range, findings)?,
         };
         if next.is_some() {
             return Ok(next);
         }
         let more = self.found[table].saturating_sub(self.present[table]);
-        match self.named.take() {
+        match self.orphans.take() {
             None if more > 0 => {
-                self.named = Some(0);
+                self.orphans = Some(0);
                 Ok(Some(first))
             }
             Some(named) => {
@@ -130,7 +130,7 @@ impl Indexes {
     fn count(&mut self, reader: &Reader<'_>, table: usize, range: &KeyRange) -> Result<Option<Vec<u8>>> {
         let (mut count, mut next) = (0, None);
         let scanned = reader.scan(range, |key, _| {
-            if count == COUNTED {
+            if count == COUNT_CHUNK {
                 next = Some(key.to_vec());
                 return ControlFlow::Break(());
             }
@@ -142,36 +142,36 @@ impl Indexes {
         Ok(next)
     }
 
-    fn name(
+    fn report_orphans(
         &mut self,
         reader: &Reader<'_>,
         table: usize,
         range: &KeyRange,
         findings: &mut Findings,
     ) -> Result<Option<Vec<u8>>> {
-        let rows = reader.range(range, NAMED + 1).map_err(of_storage)?;
-        let next = rows.get(NAMED).map(|(key, _)| key.to_vec());
-        for (key, _) in rows.iter().take(NAMED) {
+        let rows = reader.range(range, ORPHAN_CHUNK + 1).map_err(of_storage)?;
+        let next = rows.get(ORPHAN_CHUNK).map(|(key, _)| key.to_vec());
+        for (key, _) in rows.iter().take(ORPHAN_CHUNK) {
             let id = execution_of(table, key);
-            if self.is_wanted(reader, id.as_deref(), key)? {
+            if self.is_expected(reader, id.as_deref(), key)? {
                 continue;
             }
             let place = format!("{} {}", name(table), key.escape_ascii());
-            let at = id.as_deref().map_or(At::SHARD, At::id);
+            let at = id.as_deref().map_or(Scope::SHARD, Scope::id);
             findings.add(RULES[table], at, place, "a row", "no row, because of the state of the execution");
-            let named = self.named.unwrap_or_default() + 1;
-            self.named = Some(named);
-            if named >= NAMED_MAX {
+            let named = self.orphans.unwrap_or_default() + 1;
+            self.orphans = Some(named);
+            if named >= ORPHANS_MAX {
                 return Ok(None);
             }
         }
         Ok(next)
     }
 
-    fn is_wanted(&mut self, reader: &Reader<'_>, id: Option<&str>, key: &[u8]) -> Result<bool> {
+    fn is_expected(&mut self, reader: &Reader<'_>, id: Option<&str>, key: &[u8]) -> Result<bool> {
         let Some(id) = id else { return Ok(false) };
         if self.last.as_ref().is_none_or(|(last, _)| last != id) {
-            self.last = Some((id.to_owned(), wanted_now(reader, id)?));
+            self.last = Some((id.to_owned(), expected_keys(reader, id)?));
         }
         Ok(self.last.as_ref().is_some_and(|(_, wanted)| wanted.contains(key)))
     }
@@ -190,7 +190,7 @@ fn range(table: usize) -> KeyRange {
     match table {
         READY => table::all_ready(),
         TIMERS => table::all_timers(),
-        HELD => table::all_held(),
+        IN_FLIGHT => table::all_held(),
         LIST => table::whole_list(),
         _ => search_index::everything(),
     }
@@ -200,14 +200,14 @@ fn execution_of(table: usize, key: &[u8]) -> Option<String> {
     match table {
         READY => table::ready_parts(key).map(|(_, _, unit)| unit.execution_id.to_string()),
         TIMERS => Timer::from_key(key).map(|timer| timer.unit.execution_id.to_string()),
-        HELD => table::held_id(key).map(str::to_owned),
+        IN_FLIGHT => table::held_id(key).map(str::to_owned),
         LIST => table::list_parts(key).map(|(_, id)| id.to_owned()),
         _ => search_index::execution_of(key),
     }
 }
 
 /// The index keys that an execution's stored state requires.
-fn wanted_now(reader: &Reader<'_>, id: &str) -> Result<BTreeSet<Vec<u8>>> {
+fn expected_keys(reader: &Reader<'_>, id: &str) -> Result<BTreeSet<Vec<u8>>> {
     // Unreadable rows are reported by another check.
     let Ok(Some(position)) = reader.position(id.as_bytes()) else { return Ok(BTreeSet::new()) };
     let mut rows = SomeRows::default();
@@ -219,14 +219,14 @@ fn wanted_now(reader: &Reader<'_>, id: &str) -> Result<BTreeSet<Vec<u8>>> {
     let (Ok(Some(state)), Ok(record)) = (Execution::asleep(&rows), table::decode("runs", &record)) else {
         return Ok(BTreeSet::new());
     };
-    Ok(wanted(&Arc::from(id), &state, &record, true)?.into_iter().map(|row| row.key).collect())
+    Ok(expected_rows(&Arc::from(id), &state, &record, true)?.into_iter().map(|row| row.key).collect())
 }
 
-fn wanted(id: &Arc<str>, state: &Execution, record: &RunRecord, searchable: bool) -> Result<Vec<Wanted>> {
+fn expected_rows(id: &Arc<str>, state: &Execution, record: &RunRecord, searchable: bool) -> Result<Vec<ExpectedRow>> {
     let run = state.head.run;
     let unit_ref = |unit: &Key| UnitRef { execution_id: Arc::clone(id), run, unit: unit.clone() };
     let mut rows = Vec::new();
-    let mut push = |table, key, value| rows.push(Wanted { table, key, value });
+    let mut push = |table, key, value| rows.push(ExpectedRow { table, key, value });
     for (key, _) in state.units.iter() {
         let indexed = index::indexed(state, key);
         if let Some((queue, order, attempt)) = indexed.ready {
@@ -234,7 +234,7 @@ fn wanted(id: &Arc<str>, state: &Execution, record: &RunRecord, searchable: bool
         }
         if let Some(seq) = indexed.held {
             let token = state.hand_overs.get(&seq).map(|hand_over| hand_over.token.clone()).unwrap_or_default();
-            push(HELD, table::held(id, run, seq), Value::HandOver(key.to_string(), token));
+            push(IN_FLIGHT, table::held(id, run, seq), Value::Dispatch(key.to_string(), token));
         }
         if let Some((due_ms, kind)) = indexed.timer {
             push(TIMERS, Timer { due_ms, kind, unit: unit_ref(key) }.key(), Value::Any);
@@ -258,7 +258,7 @@ fn wanted(id: &Arc<str>, state: &Execution, record: &RunRecord, searchable: bool
     };
     let facets = if searchable { search_index::rows(&listed, &place) } else { BTreeSet::new() };
     let attributes = if searchable { attribute_rows(&record.attributes, &place)? } else { BTreeSet::new() };
-    facets.into_iter().chain(attributes).for_each(|key| push(FACETS, key, Value::Any));
+    facets.into_iter().chain(attributes).for_each(|key| push(SEARCH, key, Value::Any));
     push(LIST, table::list(place.created_at_ms(), id), Value::Listed(listed));
     Ok(rows)
 }
@@ -274,7 +274,7 @@ impl Value {
                 Ok(found) => Some((format!("attempt {}", found.attempt), format!("attempt {attempt}"))),
                 Err(error) => unreadable(error),
             },
-            Self::HandOver(unit, token) => match table::decode::<HeldRow>("hand-overs", row) {
+            Self::Dispatch(unit, token) => match table::decode::<HeldRow>("hand-overs", row) {
                 Ok(found) if (&found.unit, &found.token) == (unit, token) => None,
                 Ok(found) => Some((format!("a hand-over of {}", found.unit), format!("the one of {unit}"))),
                 Err(error) => unreadable(error),

@@ -13,22 +13,22 @@ use std::ops::ControlFlow;
 use orbit_proto::engine::Message;
 use orbit_raft::state_store::read::Reader;
 
-use super::{At, Findings, Rule};
+use super::{Scope, Findings, Rule};
 use crate::error::Result;
 use crate::failure::of_storage;
 use crate::storage::read;
 use crate::storage::table::{self, Number};
 
 /// Maximum messages per batch: see `background::outbox_sender`.
-const PARCEL_MAX: usize = crate::execution::outbox::MESSAGES_MAX;
+const BATCH_MAX: usize = crate::execution::outbox::MESSAGES_MAX;
 /// Maximum delivered messages whose deletion is verified later. Enough for one batch per slot, so for all on a
 /// consistent shard.
 const LINGERING_MAX: usize = 100_000;
 
 #[derive(Debug, Default)]
-pub(crate) struct Post {
+pub(crate) struct MessageCheck {
     /// The receivers' watermarks for this shard, by slot, read before the snapshot.
-    pub(crate) marks: BTreeMap<u16, Number>,
+    pub(crate) watermarks: BTreeMap<u16, Number>,
     /// Keys of delivered messages, which must be deleted soon.
     pub(crate) lingering: Vec<Vec<u8>>,
     /// The highest watermark of each sender, and its slot.
@@ -40,8 +40,8 @@ pub(crate) fn index_of(number: &Number) -> u64 {
     number.first_chunk::<8>().map_or(0, |index| u64::from_be_bytes(*index))
 }
 
-impl Post {
-    pub(super) fn look(&mut self, reader: &Reader<'_>, shards: u16, findings: &mut Findings) -> Result<()> {
+impl MessageCheck {
+    pub(super) fn check(&mut self, reader: &Reader<'_>, shards: u16, findings: &mut Findings) -> Result<()> {
         self.outbox(reader, findings)?;
         self.inbox(reader, shards, findings)
     }
@@ -52,17 +52,17 @@ impl Post {
         let scanned = reader.scan(&table::outbox(), |key, value| {
             let place = || format!("outbox {}", key.escape_ascii());
             let Some((slot, number)) = table::outbox_parts(key) else {
-                findings.add(Rule::Outbox, At::SHARD, place(), "a key", "slot and number of a message");
+                findings.add(Rule::Outbox, Scope::SHARD, place(), "a key", "slot and number of a message");
                 return ControlFlow::Continue(());
             };
             let message: Message = match table::decode("messages", value) {
                 Ok(message) => message,
                 Err(error) => {
-                    findings.add(Rule::Outbox, At::SHARD, place(), error, "a message that can be read");
+                    findings.add(Rule::Outbox, Scope::SHARD, place(), error, "a message that can be read");
                     return ControlFlow::Continue(());
                 }
             };
-            let at = At::id(&message.from);
+            let at = Scope::id(&message.from);
             if table::slot(&message.to) != slot {
                 let expected = format!("under slot {}, to which {} belongs", table::slot(&message.to), message.to);
                 findings.add(Rule::Outbox, at, place(), format!("under slot {slot}"), expected);
@@ -71,10 +71,10 @@ impl Post {
                 let found = format!("numbered by entry {}", index_of(&number));
                 findings.add(Rule::Outbox, at, place(), found, format!("at most {applied}, the last one applied"));
             }
-            if self.marks.get(&slot).is_some_and(|mark| number <= *mark) {
+            if self.watermarks.get(&slot).is_some_and(|mark| number <= *mark) {
                 let first = parcel.take().filter(|(of, ..)| *of == slot);
                 let (_, to, before) = first.unwrap_or_else(|| (slot, message.to.clone(), 0));
-                if to != message.to || before >= PARCEL_MAX {
+                if to != message.to || before >= BATCH_MAX {
                     let found = format!("it would be taken for one that came, behind {before} for {to}");
                     findings.add(Rule::Outbox, at, place(), found, "above the mark of the receiver");
                 } else if self.lingering.len() < LINGERING_MAX {
@@ -95,7 +95,7 @@ impl Post {
                     let highest = self.received.entry(source).or_insert((number, slot));
                     *highest = (number, slot).max(*highest);
                 }
-                _ => findings.add(Rule::Inbox, At::SHARD, place, "a row", "the number of a message of a shard"),
+                _ => findings.add(Rule::Inbox, Scope::SHARD, place, "a row", "the number of a message of a shard"),
             }
             ControlFlow::Continue(())
         });

@@ -13,7 +13,7 @@ use orbit_raft::{Environment, Group};
 use crate::api::{CHECK_RULES, Finding};
 use crate::definitions::Definitions;
 use crate::error::Result;
-use scan::Walk;
+use scan::Scan;
 
 mod checker;
 mod index;
@@ -46,7 +46,7 @@ pub(crate) enum Rule {
     /// The timers are exactly those that run.
     Timers,
     /// The in-flight rows match the dispatched units exactly.
-    Held,
+    InFlight,
     /// The list and the search index match the states.
     List,
     /// Undelivered messages are in the right slot, and none would be dropped as a duplicate.
@@ -76,7 +76,7 @@ impl Rule {
                  output of `orbit history ID --output json` and report it; the execution can be cancelled with --force"
             }
             Self::Cause => "redrive the execution, or cancel it with --force and start it anew; report it",
-            Self::Ready | Self::Timers | Self::Held | Self::List => {
+            Self::Ready | Self::Timers | Self::InFlight | Self::List => {
                 "compare the replicas (rule `replicas`): if one differs, replace that node; otherwise pause and resume \
                  the execution, which writes its index rows anew, and report it"
             }
@@ -98,12 +98,12 @@ impl Rule {
 
 /// The shard, execution or run that a finding concerns.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct At<'a> {
+pub(crate) struct Scope<'a> {
     pub(crate) id: Option<&'a str>,
     pub(crate) run: Option<u32>,
 }
 
-impl<'a> At<'a> {
+impl<'a> Scope<'a> {
     pub(crate) fn run(id: &'a str, run: u32) -> Self {
         Self { id: Some(id), run: Some(run) }
     }
@@ -112,7 +112,7 @@ impl<'a> At<'a> {
         Self { id: Some(id), run: None }
     }
 
-    pub(crate) const SHARD: At<'static> = At { id: None, run: None };
+    pub(crate) const SHARD: Scope<'static> = Scope { id: None, run: None };
 }
 
 /// The first findings, and the total count.
@@ -126,7 +126,7 @@ impl Findings {
     pub(crate) fn add(
         &mut self,
         rule: Rule,
-        at: At<'_>,
+        at: Scope<'_>,
         place: impl ToString,
         found: impl ToString,
         expected: impl ToString,
@@ -137,9 +137,9 @@ impl Findings {
                 rule: rule.name(),
                 execution_id: at.id.map(str::to_owned),
                 run: at.run,
-                place: short(place.to_string()),
-                found: short(found.to_string()),
-                expected: short(expected.to_string()),
+                place: truncated(place.to_string()),
+                found: truncated(found.to_string()),
+                expected: truncated(expected.to_string()),
                 advice: rule.advice(),
             });
         }
@@ -151,7 +151,7 @@ impl Findings {
     }
 }
 
-fn short(mut text: String) -> String {
+fn truncated(mut text: String) -> String {
     if text.len() > TEXT_BYTES_MAX {
         let end = (0..=TEXT_BYTES_MAX).rev().find(|at| text.is_char_boundary(*at)).unwrap_or(0);
         text.truncate(end);
@@ -170,8 +170,8 @@ pub(crate) fn check<E: Environment>(
     definitions: &Definitions<E>,
 ) -> Result<Vec<String>> {
     group.read(|reader| {
-        let mut walk = Walk::new(shard);
-        while walk.piece(reader, definitions)? {
+        let mut walk = Scan::new(shard);
+        while walk.next_chunk(reader, definitions)? {
             walk.awaited.clear();
         }
         let line = |finding: &Finding| serde_json::to_string(finding).unwrap_or_default();

@@ -18,12 +18,12 @@ use crate::error::{Code, Error, Result};
 use crate::failure::of_storage;
 
 /// Timeout for the barrier to be applied.
-pub(super) const MARK_WAIT: Duration = Duration::from_secs(60);
+pub(super) const BARRIER_WAIT: Duration = Duration::from_secs(60);
 /// Bytes of rows that are hashed without a pause.
-const PIECE_BYTES: usize = 256 << 10;
+const CHUNK_BYTES: usize = 256 << 10;
 /// Pause between the chunks of a shard scan, to yield to other work.
 pub(super) const PAUSE: Duration = Duration::from_millis(1);
-const MARKS_MAX: usize = 64;
+const BARRIERS_MAX: usize = 64;
 
 /// Hashes requested by peers, by barrier.
 #[derive(Debug, Default)]
@@ -31,7 +31,7 @@ pub(crate) struct Replicas(Mutex<BTreeMap<Bytes, Replica>>);
 
 #[derive(Debug)]
 struct Replica {
-    hashed: watch::Receiver<Hashed>,
+    hashed: watch::Receiver<HashProgress>,
     task: JoinHandle<()>,
 }
 
@@ -42,7 +42,7 @@ impl Drop for Replica {
 }
 
 #[derive(Debug, Default)]
-struct Hashed {
+struct HashProgress {
     index: Option<u64>,
     /// Row count and hash.
     hash: Option<(u64, u128)>,
@@ -54,25 +54,25 @@ impl Replicas {
         let mark = Mark::from_bytes(mark).ok_or_else(|| Error::new(Code::InvalidRequest, "that is no mark"))?;
         let overloaded = || Error::new(Code::Overloaded, "too many replica checks are running; retry later");
         let mut known = self.0.lock().unwrap_or_else(PoisonError::into_inner);
-        if known.len() >= MARKS_MAX {
+        if known.len() >= BARRIERS_MAX {
             known.retain(|_, replica| !replica.task.is_finished());
         }
-        if known.len() >= MARKS_MAX {
+        if known.len() >= BARRIERS_MAX {
             return Err(overloaded());
         }
         let watched = group.watch(&mark).map_err(|_| overloaded())?;
-        let (sender, hashed) = watch::channel(Hashed::default());
+        let (sender, hashed) = watch::channel(HashProgress::default());
         let task = tokio::spawn(hold_and_hash(watched, sender));
         known.insert(mark.to_bytes(), Replica { hashed, task });
         Ok(ReplicaAnswer { applied: applied(group), ..ReplicaAnswer::default() })
     }
 
     /// Aborts all hashing at shutdown.
-    pub(crate) fn forget(&self) {
+    pub(crate) fn clear(&self) {
         self.0.lock().unwrap_or_else(PoisonError::into_inner).clear();
     }
 
-    pub(crate) fn answer<E: Environment>(&self, group: &Group<E>, mark: &[u8]) -> Result<ReplicaAnswer> {
+    pub(crate) fn progress<E: Environment>(&self, group: &Group<E>, mark: &[u8]) -> Result<ReplicaAnswer> {
         let known = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         let unknown = || Error::new(Code::NotFound, "unknown replica check; the node may have restarted");
         let replica = known.get(mark).ok_or_else(unknown)?;
@@ -94,8 +94,8 @@ fn applied<E: Environment>(group: &Group<E>) -> u64 {
     group.status().applied.map_or(0, |id| id.index)
 }
 
-async fn hold_and_hash<D: StateDisk>(watched: Watched<D>, told: watch::Sender<Hashed>) {
-    let Ok(Some(moment)) = tokio::time::timeout(MARK_WAIT, watched.taken()).await else { return };
+async fn hold_and_hash<D: StateDisk>(watched: Watched<D>, told: watch::Sender<HashProgress>) {
+    let Ok(Some(moment)) = tokio::time::timeout(BARRIER_WAIT, watched.taken()).await else { return };
     told.send_modify(|hashed| hashed.index = Some(moment.at().index));
     match hash(&moment).await {
         Ok(hash) => told.send_modify(|hashed| hashed.hash = Some(hash)),
@@ -108,7 +108,7 @@ pub(super) async fn hash<D: StateDisk>(moment: &Moment<D>) -> Result<(u64, u128)
     let mut hashing = Hashing::default();
     loop {
         let piece = moment.read(move |reader| {
-            let more = hashing.add(reader, PIECE_BYTES);
+            let more = hashing.add(reader, CHUNK_BYTES);
             (hashing, more)
         });
         let (so_far, more) = piece.await.map_err(of_storage)?;

@@ -12,7 +12,7 @@ use workflow::definition::Definition;
 use workflow::event::Event;
 use workflow::state::{Execution, ReadRows, RowKind, Status};
 
-use super::{At, Findings, Rule};
+use super::{Scope, Findings, Rule};
 use crate::definitions::Definitions;
 use crate::error::Result;
 use crate::failure::of_storage;
@@ -39,7 +39,7 @@ const FOLDED: [RowKind; 10] = [
 
 /// The result of checking a run.
 #[derive(Debug, Default)]
-pub(super) struct Looked {
+pub(super) struct RunCheck {
     /// The folded state and the run record, if the history is complete.
     pub(super) state: Option<(Execution, RunRecord)>,
     pub(super) events: u64,
@@ -48,16 +48,16 @@ pub(super) struct Looked {
 }
 
 /// Checks a run. `seq` is the stored history position, given only for the newest run.
-pub(super) fn look<E: Environment>(
+pub(super) fn check<E: Environment>(
     reader: &Reader<'_>,
     definitions: &Definitions<E>,
     id: &Arc<str>,
     run: u32,
     seq: Option<u64>,
     findings: &mut Findings,
-) -> Result<Looked> {
-    let at = At::run(id, run);
-    let mut looked = Looked::default();
+) -> Result<RunCheck> {
+    let at = Scope::run(id, run);
+    let mut looked = RunCheck::default();
     let Folded { state, rules } = match fold(reader, id, run, &mut looked.events)? {
         Ok(folded) => folded,
         Err((place, found, expected)) => {
@@ -89,7 +89,7 @@ pub(super) fn look<E: Environment>(
             findings.add(Rule::State, at, "state", fault, "a state that agrees with itself");
         }
         let definition = definitions.by_hash(&record.definition_hash)?.filter(|_| rules == RULES);
-        waits(id, at, &state, definition.as_deref(), findings);
+        check_pending_cause(id, at, &state, definition.as_deref(), findings);
         looked.awaited = awaited::of(reader, id, run, &state)?;
     }
     looked.state = Some((state, record));
@@ -141,7 +141,7 @@ fn fold(reader: &Reader<'_>, id: &str, run: u32, events: &mut u64) -> Result<std
 /// Compares the stored rows with the folded state.
 fn compare(
     reader: &Reader<'_>,
-    at: At<'_>,
+    at: Scope<'_>,
     (id, run): (&str, u32),
     folded: &Execution,
     findings: &mut Findings,
@@ -180,7 +180,7 @@ fn compare(
 
 /// Checks the invariant *every running execution has a pending cause*: no decision is left, and something is pending.
 /// Skipped without the definition, or for another rules version.
-fn waits(id: &str, at: At<'_>, state: &Execution, definition: Option<&Definition>, findings: &mut Findings) {
+fn check_pending_cause(id: &str, at: Scope<'_>, state: &Execution, definition: Option<&Definition>, findings: &mut Findings) {
     let Some(definition) = definition.filter(|_| !state.is_over() && !state.head.paused) else { return };
     if let Some(event) = decide::next_event(definition, state, id, state.head.updated_at_ms) {
         let expected = format!("{event}, which the rules decide");

@@ -10,8 +10,8 @@ use orbit_raft::state_store::key::{Table, ordered};
 use orbit_raft::state_store::read::Reader;
 
 use super::index::{self, Indexes};
-use super::messages::Post;
-use super::{At, Findings, Rule, run};
+use super::messages::MessageCheck;
+use super::{Scope, Findings, Rule, run};
 use crate::definitions::Definitions;
 use crate::error::Result;
 use crate::failure::of_storage;
@@ -31,27 +31,27 @@ enum Stage {
     /// An index table, from this key on.
     Index(usize, Vec<u8>),
     /// The outbox and inbox.
-    Post,
+    Messages,
     Done,
 }
 
 /// A scan of one shard. All chunks must be read from the same snapshot.
 #[derive(Debug)]
-pub(crate) struct Walk {
+pub(crate) struct Scan {
     shard: (u16, u16),
     stage: Stage,
     indexes: Indexes,
     pub(crate) findings: Findings,
     /// Units that wait for another execution. The caller checks and clears them after each chunk.
     pub(crate) awaited: Vec<Awaited>,
-    pub(crate) post: Post,
+    pub(crate) messages: MessageCheck,
     /// Counted so far.
     pub(crate) executions: u64,
     pub(crate) runs: u64,
     pub(crate) events: u64,
 }
 
-impl Walk {
+impl Scan {
     /// `shard` is the shard id and the shard count.
     pub(crate) fn new(shard: (u16, u16)) -> Self {
         let first = KeyRange::prefix(&ordered(Table::POSITION, &[])).from;
@@ -61,7 +61,7 @@ impl Walk {
             indexes: Indexes::default(),
             findings: Findings::default(),
             awaited: Vec::new(),
-            post: Post::default(),
+            messages: MessageCheck::default(),
             executions: 0,
             runs: 0,
             events: 0,
@@ -69,27 +69,27 @@ impl Walk {
     }
 
     /// Sets the receivers' watermarks, which must be read before the snapshot.
-    pub(crate) fn with_marks(self, marks: BTreeMap<u16, Number>) -> Self {
-        Self { post: Post { marks, ..self.post }, ..self }
+    pub(crate) fn with_watermarks(self, marks: BTreeMap<u16, Number>) -> Self {
+        Self { messages: MessageCheck { watermarks: marks, ..self.messages }, ..self }
     }
 
     /// Checks the next chunk. Returns true if there is more.
     ///
     /// # Errors
     /// The disk cannot be read. Undecodable rows are findings instead.
-    pub(crate) fn piece<E: Environment>(&mut self, reader: &Reader<'_>, definitions: &Definitions<E>) -> Result<bool> {
+    pub(crate) fn next_chunk<E: Environment>(&mut self, reader: &Reader<'_>, definitions: &Definitions<E>) -> Result<bool> {
         self.stage = match std::mem::replace(&mut self.stage, Stage::Done) {
-            Stage::Executions(from) => match self.some_executions(reader, definitions, from)? {
+            Stage::Executions(from) => match self.scan_executions(reader, definitions, from)? {
                 Some(from) => Stage::Executions(from),
                 None => Stage::Index(0, Vec::new()),
             },
-            Stage::Index(table, from) => match self.indexes.some_rows(reader, table, from, &mut self.findings)? {
+            Stage::Index(table, from) => match self.indexes.scan_chunk(reader, table, from, &mut self.findings)? {
                 Some(from) => Stage::Index(table, from),
                 None if table + 1 < index::TABLES => Stage::Index(table + 1, Vec::new()),
-                None => Stage::Post,
+                None => Stage::Messages,
             },
-            Stage::Post => {
-                self.post.look(reader, self.shard.1, &mut self.findings)?;
+            Stage::Messages => {
+                self.messages.check(reader, self.shard.1, &mut self.findings)?;
                 Stage::Done
             }
             Stage::Done => Stage::Done,
@@ -97,7 +97,7 @@ impl Walk {
         Ok(!matches!(self.stage, Stage::Done))
     }
 
-    fn some_executions<E: Environment>(
+    fn scan_executions<E: Environment>(
         &mut self,
         reader: &Reader<'_>,
         definitions: &Definitions<E>,
@@ -121,7 +121,7 @@ impl Walk {
             }
             match key.get(5..).and_then(table::text) {
                 Some((id, [])) => self.execution(reader, definitions, &Arc::from(id))?,
-                _ => self.findings.add(Rule::History, At::SHARD, key.escape_ascii(), "a key", "the id of an execution"),
+                _ => self.findings.add(Rule::History, Scope::SHARD, key.escape_ascii(), "a key", "the id of an execution"),
             }
         }
         Ok(next)
@@ -138,13 +138,13 @@ impl Walk {
         let belongs = shard_of(id, shards);
         if belongs != here {
             let expected = format!("on shard {belongs}, to which its id belongs");
-            self.findings.add(Rule::History, At::id(id), "position", format!("on shard {here}"), expected);
+            self.findings.add(Rule::History, Scope::id(id), "position", format!("on shard {here}"), expected);
         }
         let position = match reader.position(id.as_bytes()) {
             Ok(Some(position)) => position,
             Ok(None) => return Ok(()),
             Err(error) => {
-                self.findings.add(Rule::History, At::id(id), "position", error, "a position");
+                self.findings.add(Rule::History, Scope::id(id), "position", error, "a position");
                 return Ok(());
             }
         };
@@ -152,19 +152,19 @@ impl Walk {
         let runs: Vec<u32> = rows.iter().filter_map(|(key, _)| table::run_of(key)).collect();
         if runs.last() != Some(&position.run) {
             let expected = format!("run {}, as the position says", position.run);
-            self.findings.add(Rule::History, At::id(id), "runs", format!("runs {runs:?}"), expected);
+            self.findings.add(Rule::History, Scope::id(id), "runs", format!("runs {runs:?}"), expected);
         }
         if reader.get(&table::start(id)).map_err(of_storage)?.is_none() {
-            self.findings.add(Rule::Fold, At::id(id), "start", "nothing", "what it was first started with");
+            self.findings.add(Rule::Fold, Scope::id(id), "start", "nothing", "what it was first started with");
         }
         for run in runs {
             self.runs += 1;
             let seq = (run == position.run).then_some(position.seq);
-            let looked = run::look(reader, definitions, id, run, seq, &mut self.findings)?;
+            let looked = run::check(reader, definitions, id, run, seq, &mut self.findings)?;
             self.events += looked.events;
             self.awaited.extend(looked.awaited);
             if let (true, Some((state, record))) = (seq.is_some(), looked.state) {
-                self.indexes.want(reader, id, &state, &record, &mut self.findings)?;
+                self.indexes.check_run(reader, id, &state, &record, &mut self.findings)?;
             }
         }
         Ok(())

@@ -136,7 +136,7 @@ impl<E: Environment> Engine<E> {
             futures::future::join_all(running.router.local_shards().iter().map(|shard| trace_exporter::flush(shard)))
                 .await;
             running.tasks.iter().for_each(JoinHandle::abort);
-            running.replicas.forget();
+            running.replicas.clear();
             for shard in running.router.local_shards() {
                 let actor = shard.actor.borrow().clone();
                 if let Some(actor) = actor {

@@ -72,7 +72,7 @@ impl<E: Environment> Engine<E> {
                 running.replicas.watch(&group(&running, number)?, &mark).map(answer::What::Replica)
             }
             question::What::HashReplica(HashReplica { group: number, mark }) => {
-                running.replicas.answer(&group(&running, number)?, &mark).map(answer::What::Replica)
+                running.replicas.progress(&group(&running, number)?, &mark).map(answer::What::Replica)
             }
             question::What::Groups(_) => Ok(answer::What::Groups(running.cluster.groups_led())),
             question::What::Transfer(question) => {
