@@ -8,9 +8,9 @@ const MAX: usize = 1_000;
 
 /// The crashed executions of a shard, with their errors.
 #[derive(Debug, Default)]
-pub(crate) struct Broken(Mutex<HashMap<Arc<str>, String>>);
+pub(crate) struct CrashedExecutions(Mutex<HashMap<Arc<str>, String>>);
 
-impl Broken {
+impl CrashedExecutions {
     fn with<R>(&self, act: impl FnOnce(&mut HashMap<Arc<str>, String>) -> R) -> R {
         act(&mut self.0.lock().unwrap_or_else(PoisonError::into_inner))
     }

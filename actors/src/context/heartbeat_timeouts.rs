@@ -8,15 +8,15 @@ use std::sync::{Mutex, PoisonError};
 use workflow::command::Token;
 
 #[derive(Debug, Default)]
-pub(crate) struct Silence(Mutex<Watched>);
+pub(crate) struct HeartbeatTimeouts(Mutex<Deadlines>);
 
 #[derive(Debug, Default)]
-struct Watched {
+struct Deadlines {
     by_token: HashMap<String, (u64, u64, Token)>,
     by_time: BTreeSet<(u64, String)>,
 }
 
-impl Watched {
+impl Deadlines {
     fn set(&mut self, token: &Token, limit_ms: u64, now_ms: u64) {
         let (text, due_ms) = (token.to_string(), now_ms.saturating_add(limit_ms));
         self.by_time.insert((due_ms, text.clone()));
@@ -30,8 +30,8 @@ impl Watched {
     }
 }
 
-impl Silence {
-    fn with<R>(&self, act: impl FnOnce(&mut Watched) -> R) -> R {
+impl HeartbeatTimeouts {
+    fn with<R>(&self, act: impl FnOnce(&mut Deadlines) -> R) -> R {
         act(&mut self.0.lock().unwrap_or_else(PoisonError::into_inner))
     }
 
@@ -41,7 +41,7 @@ impl Silence {
     }
 
     /// Restarts the timeout after a heartbeat.
-    pub(crate) fn heard(&self, token: &Token, now_ms: u64) {
+    pub(crate) fn reset(&self, token: &Token, now_ms: u64) {
         self.with(|watched| {
             if let Some((limit_ms, token)) = watched.remove(&token.to_string()) {
                 watched.set(&token, limit_ms, now_ms);
@@ -54,7 +54,7 @@ impl Silence {
     }
 
     pub(crate) fn clear(&self) {
-        self.with(|watched| *watched = Watched::default());
+        self.with(|watched| *watched = Deadlines::default());
     }
 
     /// Removes and returns the tasks that have timed out.
@@ -84,10 +84,10 @@ mod tests {
 
     #[test]
     fn a_sign_of_life_gives_the_whole_time_anew() {
-        let silence = Silence::default();
+        let silence = HeartbeatTimeouts::default();
         silence.watch(&token(1), 100, 0);
         silence.watch(&token(2), 100, 0);
-        silence.heard(&token(1), 60);
+        silence.reset(&token(1), 60);
         assert_eq!(silence.take_due(100), [token(2)]);
         assert_eq!(silence.next_ms(), Some(160));
         silence.forget(&token(1));

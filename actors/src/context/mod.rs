@@ -24,9 +24,9 @@ use crate::random::RandomSource;
 use crate::settings::{Settings, millis};
 use crate::telemetry::Telemetry;
 use crate::telemetry::trace::ExportProgress;
-use crashed::Broken;
-use heartbeat_timeouts::Silence;
-use pending_outbox::Waiting;
+use crashed::CrashedExecutions;
+use heartbeat_timeouts::HeartbeatTimeouts;
+use pending_outbox::PendingOutbox;
 use timers::Timers;
 use waiters::Waiters;
 
@@ -61,16 +61,16 @@ pub(crate) struct Context<E: Environment> {
     pub(crate) definitions: Definitions<E>,
     pub(crate) remote_sessions: Arc<dyn RemoteSessions>,
     pub(crate) timers: Timers,
-    pub(crate) silence: Silence,
+    pub(crate) heartbeats: HeartbeatTimeouts,
     /// Callers waiting for an execution to finish.
     pub(crate) waiters: Waiters,
     /// Callers waiting for any change.
     pub(crate) changes: Waiters,
-    pub(crate) broken: Broken,
-    pub(crate) outbox: Waiting,
+    pub(crate) crashed: CrashedExecutions,
+    pub(crate) outbox: PendingOutbox,
     /// Notified when a batch operation is created.
     pub(crate) batches: Notify,
-    pub(crate) dice: RandomSource,
+    pub(crate) random: RandomSource,
     pub(crate) telemetry: Arc<Telemetry>,
     pub(crate) trace_progress: ExportProgress,
     /// Maximum size of a task output.
@@ -78,14 +78,14 @@ pub(crate) struct Context<E: Environment> {
     /// Retention for workflows that set none.
     pub(crate) retention_ms: u64,
     /// Limits queued requests.
-    pub(crate) places: Arc<Semaphore>,
-    conditions: ClusterHealth,
+    pub(crate) permits: Arc<Semaphore>,
+    health: ClusterHealth,
     /// A quorum of the shard's disks is nearly full.
     read_only: watch::Sender<bool>,
-    alive: AtomicI64,
+    active: AtomicI64,
     removed: AtomicU64,
-    long: AtomicU64,
-    awake: AtomicU64,
+    long_histories: AtomicU64,
+    resident: AtomicU64,
 }
 
 impl<E: Environment> fmt::Debug for Context<E> {
@@ -111,24 +111,24 @@ impl<E: Environment> Context<E> {
             definitions: services.definitions.clone(),
             remote_sessions: Arc::clone(&services.remote_sessions),
             timers: Timers::default(),
-            silence: Silence::default(),
+            heartbeats: HeartbeatTimeouts::default(),
             waiters: Waiters::default(),
             changes: Waiters::default(),
-            broken: Broken::default(),
-            outbox: Waiting::default(),
+            crashed: CrashedExecutions::default(),
+            outbox: PendingOutbox::default(),
             batches: Notify::new(),
-            dice: settings.dice,
+            random: settings.dice,
             telemetry: Arc::clone(&services.telemetry),
             trace_progress: ExportProgress::default(),
             retention_ms: millis(settings.retention),
             output_bytes_max: settings.output_bytes_max,
-            places: Arc::new(Semaphore::new(settings.in_flight_max)),
-            conditions: services.health.clone(),
+            permits: Arc::new(Semaphore::new(settings.in_flight_max)),
+            health: services.health.clone(),
             read_only: watch::Sender::new(false),
-            alive: AtomicI64::new(0),
+            active: AtomicI64::new(0),
             removed: AtomicU64::new(0),
-            long: AtomicU64::new(0),
-            awake: AtomicU64::new(0),
+            long_histories: AtomicU64::new(0),
+            resident: AtomicU64::new(0),
         }
     }
 
@@ -148,8 +148,8 @@ impl<E: Environment> Context<E> {
     }
 
     /// Rejects a start, before any change, if this node's disk is full.
-    pub(crate) fn may_begin(&self) -> Result<()> {
-        match self.conditions.beginning(|| self.group.status().voters, Instant::now()) {
+    pub(crate) fn admit_start(&self) -> Result<()> {
+        match self.health.beginning(|| self.group.status().voters, Instant::now()) {
             Beginning::Here => Ok(()),
             Beginning::Elsewhere => Err(failure::not_leader()),
             Beginning::Nowhere => Err(failure::disk_full()),
@@ -157,9 +157,9 @@ impl<E: Environment> Context<E> {
     }
 
     /// Adjusts the number of unfinished executions.
-    pub(crate) fn count(&self, more: i64) {
+    pub(crate) fn add_active(&self, more: i64) {
         if more != 0 {
-            self.alive.fetch_add(more, Ordering::Relaxed);
+            self.active.fetch_add(more, Ordering::Relaxed);
         }
     }
 
@@ -174,30 +174,30 @@ impl<E: Environment> Context<E> {
     }
 
     /// Counts a history that reached a fifth of its limit.
-    pub(crate) fn count_long(&self) {
-        self.long.fetch_add(1, Ordering::Relaxed);
+    pub(crate) fn count_long_history(&self) {
+        self.long_histories.fetch_add(1, Ordering::Relaxed);
     }
 
     /// Histories that reached a fifth of their limit since the node started.
-    pub(crate) fn long(&self) -> u64 {
-        self.long.load(Ordering::Relaxed)
+    pub(crate) fn long_histories(&self) -> u64 {
+        self.long_histories.load(Ordering::Relaxed)
     }
 
-    pub(crate) fn recount(&self, alive: u64) {
-        self.alive.store(i64::try_from(alive).unwrap_or(i64::MAX), Ordering::Relaxed);
+    pub(crate) fn set_active(&self, alive: u64) {
+        self.active.store(i64::try_from(alive).unwrap_or(i64::MAX), Ordering::Relaxed);
     }
 
-    pub(crate) fn set_awake(&self, awake: usize) {
-        self.awake.store(awake as u64, Ordering::Relaxed);
+    pub(crate) fn set_resident(&self, awake: usize) {
+        self.resident.store(awake as u64, Ordering::Relaxed);
     }
 
     /// Executions in memory.
-    pub(crate) fn awake(&self) -> u64 {
-        self.awake.load(Ordering::Relaxed)
+    pub(crate) fn resident(&self) -> u64 {
+        self.resident.load(Ordering::Relaxed)
     }
 
     /// Unfinished executions, if this node leads.
-    pub(crate) fn alive(&self) -> u64 {
-        u64::try_from(self.alive.load(Ordering::Relaxed)).unwrap_or(0)
+    pub(crate) fn active(&self) -> u64 {
+        u64::try_from(self.active.load(Ordering::Relaxed)).unwrap_or(0)
     }
 }

@@ -7,12 +7,12 @@ use tokio::sync::Notify;
 
 /// Slots with new messages since the sender last read them. Bounded by the number of slots.
 #[derive(Debug, Default)]
-pub(crate) struct Waiting {
+pub(crate) struct PendingOutbox {
     slots: Mutex<BTreeSet<u16>>,
     more: Notify,
 }
 
-impl Waiting {
+impl PendingOutbox {
     pub(crate) fn add(&self, slots: impl IntoIterator<Item = u16>) {
         let mut waiting = self.slots.lock().unwrap_or_else(PoisonError::into_inner);
         let before = waiting.len();

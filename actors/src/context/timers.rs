@@ -12,24 +12,24 @@ use tokio::sync::{Notify, Semaphore};
 use crate::storage::table::{self, Timer};
 
 /// Maximum rows per read, and maximum fired timers that are not handled yet.
-const AT_ONCE: usize = 512;
+const IN_FLIGHT_MAX: usize = 512;
 
 /// The timers of a shard.
 #[derive(Debug)]
 pub(crate) struct Timers {
-    armed: Mutex<Armed>,
+    state: Mutex<TimerState>,
     pub(crate) changed: Notify,
-    pub(crate) places: Arc<Semaphore>,
+    pub(crate) permits: Arc<Semaphore>,
 }
 
 impl Default for Timers {
     fn default() -> Self {
-        Self { armed: Mutex::default(), changed: Notify::new(), places: Arc::new(Semaphore::new(AT_ONCE)) }
+        Self { state: Mutex::default(), changed: Notify::new(), permits: Arc::new(Semaphore::new(IN_FLIGHT_MAX)) }
     }
 }
 
 #[derive(Debug, Default)]
-struct Armed {
+struct TimerState {
     /// All rows below this key have fired. `None` before the first.
     cursor: Option<Vec<u8>>,
     /// Armed behind the cursor. Bounded by what commits arm within a moment.
@@ -39,8 +39,8 @@ struct Armed {
 }
 
 impl Timers {
-    fn with<R>(&self, act: impl FnOnce(&mut Armed) -> R) -> R {
-        act(&mut self.armed.lock().unwrap_or_else(PoisonError::into_inner))
+    fn with<R>(&self, act: impl FnOnce(&mut TimerState) -> R) -> R {
+        act(&mut self.state.lock().unwrap_or_else(PoisonError::into_inner))
     }
 
     /// A timer has been written.
@@ -64,12 +64,12 @@ impl Timers {
 
     /// Resets the cursor, so that all stored due timers fire again.
     pub(crate) fn restart(&self) {
-        self.with(|armed| *armed = Armed { next_ms: Some(0), ..Armed::default() });
+        self.with(|armed| *armed = TimerState { next_ms: Some(0), ..TimerState::default() });
         self.changed.notify_one();
     }
 
     /// Wakes the timer loop to recompute its next deadline.
-    pub(crate) fn look_again(&self) {
+    pub(crate) fn wake(&self) {
         self.changed.notify_one();
     }
 

@@ -62,17 +62,17 @@ impl<E: Environment> Engine<E> {
 
     /// Unfinished executions on the shards led here.
     pub fn active_executions(&self) -> u64 {
-        self.router().map_or(0, |router| router.local_shards().iter().map(|shard| shard.context.alive()).sum())
+        self.router().map_or(0, |router| router.local_shards().iter().map(|shard| shard.context.active()).sum())
     }
 
     /// Executions in memory, which are busy or were recently. The others are only on disk.
     pub fn awake_executions(&self) -> u64 {
-        self.router().map_or(0, |router| router.local_shards().iter().map(|shard| shard.context.awake()).sum())
+        self.router().map_or(0, |router| router.local_shards().iter().map(|shard| shard.context.resident()).sum())
     }
 
     /// Executions stopped by an internal error, on the shards led here.
     pub fn broken_executions(&self) -> usize {
-        self.router().map_or(0, |router| router.local_shards().iter().map(|shard| shard.context.broken.len()).sum())
+        self.router().map_or(0, |router| router.local_shards().iter().map(|shard| shard.context.crashed.len()).sum())
     }
 
     /// Runs removed by retention since the node started.
@@ -82,7 +82,7 @@ impl<E: Environment> Engine<E> {
 
     /// Histories that reached a fifth of their limit since the node started.
     pub fn long_histories(&self) -> u64 {
-        self.router().map_or(0, |router| router.local_shards().iter().map(|shard| shard.context.long()).sum())
+        self.router().map_or(0, |router| router.local_shards().iter().map(|shard| shard.context.long_histories()).sum())
     }
 
     /// Worker sessions.

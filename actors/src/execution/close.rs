@@ -99,7 +99,7 @@ impl<E: Environment> ExecutionActorState<E> {
         if !std::mem::replace(&mut loaded.was_long, is_long) && is_long {
             let trace_id = self.trace_id();
             tracing::warn!(execution = %self.id, trace_id, events, bytes, "a history has reached a fifth of its limit");
-            self.context.count_long();
+            self.context.count_long_history();
         }
     }
 

@@ -178,7 +178,7 @@ impl<E: Environment> ExecutionActorState<E> {
         }
         let answer = self.command(commit, Heartbeat { token, details })?;
         if answer.accepted {
-            self.context.silence.heard(token, self.context.group.now_ms());
+            self.context.heartbeats.reset(token, self.context.group.now_ms());
         }
         Ok(answer)
     }
@@ -236,7 +236,7 @@ impl<E: Environment> ExecutionActorState<E> {
             unit,
             worker_id: slot.worker_id(),
             worker_session: slot.session_id(),
-            nonce: self.context.dice.eight_bytes(),
+            nonce: self.context.random.eight_bytes(),
         };
         // Refused when it is paused or closing: the slot is free again.
         let Ok((token, batch)) = loaded.run.handle(now_ms, taken) else { return };

@@ -14,14 +14,14 @@ impl<E: Environment> ExecutionActorState<E> {
                 dispatcher.cancel(shard, token);
             }
             dispatcher.settled(shard, token);
-            self.context.silence.forget(token);
+            self.context.heartbeats.forget(token);
         }
         for token in &effects.stop {
             dispatcher.cancel(shard, token);
         }
         for (token, limit_ms) in effects.watched {
-            self.context.silence.watch(&token, limit_ms, self.context.group.now_ms());
-            self.context.timers.look_again();
+            self.context.heartbeats.watch(&token, limit_ms, self.context.group.now_ms());
+            self.context.timers.wake();
         }
         for (slot, task) in effects.tasks {
             dispatcher.dispatched(shard, slot, *task);
@@ -37,7 +37,7 @@ impl<E: Environment> ExecutionActorState<E> {
         for measurements in effects.measurements {
             self.context.telemetry.metrics.record(measurements);
         }
-        self.context.count(effects.alive);
+        self.context.add_active(effects.alive);
         self.context.outbox.add(effects.posted);
         self.context.changes.wake(&self.id);
         if effects.over {

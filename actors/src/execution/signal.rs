@@ -46,7 +46,7 @@ impl<E: Environment> ExecutionActorState<E> {
     /// Starts and signals in one commit. The signal precedes the first decision.
     fn start_with(&mut self, start: &Start, signal: Signal, commit: &mut CommitBatch) -> Result<Signalled> {
         fits(&start.definition, &signal)?;
-        self.context.may_begin()?;
+        self.context.admit_start()?;
         let Signal { name, payload, dedup_id, .. } = signal.clone();
         let carried = vec![CarriedSignal { signal: name, payload, dedup_id }];
         self.begin(start, Origin { carried, parent: None }, commit)?;

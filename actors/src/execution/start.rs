@@ -30,7 +30,7 @@ impl<E: Environment> ExecutionActorState<E> {
         match self.load()?.map(|loaded| loaded.number) {
             Some(run) => self.again(start, run, commit),
             // Child starts skip this admission check, because a parent on another node waits for them.
-            None => self.context.may_begin().and_then(|()| self.begin(start, Origin::default(), commit)),
+            None => self.context.admit_start().and_then(|()| self.begin(start, Origin::default(), commit)),
         }
     }
 

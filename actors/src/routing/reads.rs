@@ -62,7 +62,7 @@ impl<E: Environment> ShardClient<E> {
 
     /// The error with which an execution's actor crashed on this node.
     pub(crate) fn crash_message(&self, id: &str) -> Option<String> {
-        self.local.context.broken.message(id)
+        self.local.context.crashed.message(id)
     }
 
     pub(crate) async fn units(&self, id: &str, run: Option<u32>, page: Page<'_>) -> Result<UnitPage> {

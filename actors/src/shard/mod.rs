@@ -125,7 +125,7 @@ impl<E: Environment> Actor for ShardActor<E> {
             ShardMsg::Refill(queue) => state.refill(&queue),
             ShardMsg::Sweep => state.sweep(),
         }
-        state.context.set_awake(state.leading.as_ref().map_or(0, |leading| leading.alive.len()));
+        state.context.set_resident(state.leading.as_ref().map_or(0, |leading| leading.alive.len()));
         Ok(())
     }
 
@@ -177,7 +177,7 @@ impl<E: Environment> ShardState<E> {
             },
             false => (id, envelope),
         };
-        if let Some(message) = self.context.broken.message(&id) {
+        if let Some(message) = self.context.crashed.message(&id) {
             if let Input::Offer(ready, _) = &envelope.input {
                 // Others get the slot; this task is not offered again while it waits in memory.
                 self.context.dispatcher.withdraw(self.context.shard, &ready.queue, &ready.order, &ready.unit);
@@ -230,10 +230,10 @@ impl<E: Environment> ShardState<E> {
         let Some(mut leading) = self.leading.take() else { return };
         leading.alive.resign();
         self.context.dispatcher.resign(self.context.shard);
-        self.context.silence.clear();
-        self.context.broken.clear();
+        self.context.heartbeats.clear();
+        self.context.crashed.clear();
         // The next leader counts them, so a sum over all nodes includes none twice.
-        self.context.recount(0);
+        self.context.set_active(0);
         self.context.waiters.wake_all();
         self.context.changes.wake_all();
         tracing::info!(shard = self.context.shard, "this node no longer leads the shard");
@@ -265,6 +265,6 @@ impl<E: Environment> ShardState<E> {
         let Some(leading) = self.leading.as_mut() else { return };
         let Some(id) = leading.alive.remove_failed(actor) else { return };
         tracing::error!(execution = %id, error, "INTERNAL: an execution crashed and was stopped");
-        self.context.broken.insert(id, error.to_owned());
+        self.context.crashed.insert(id, error.to_owned());
     }
 }

@@ -50,7 +50,7 @@ fn adopt<E: Environment>(context: &Context<E>) -> Result<()> {
         let row: HeldRow = table::decode("hand-overs", &value).map_err(of_storage)?;
         let token: Token = row.token.parse().map_err(of_storage)?;
         if let Some(limit_ms) = row.heartbeat_timeout_ms {
-            context.silence.watch(&token, limit_ms, now_ms);
+            context.heartbeats.watch(&token, limit_ms, now_ms);
         }
         let stop = should_stop(context, &token, &row.unit).unwrap_or_else(|error| {
             // One unreadable execution must not block recovery of the others.
@@ -113,7 +113,7 @@ fn count<E: Environment>(context: &Context<E>) -> Result<()> {
         }
         Ok(alive)
     })?;
-    context.recount(alive);
+    context.set_active(alive);
     Ok(())
 }
 

@@ -66,7 +66,7 @@ impl<E: Environment> Shard<E> {
                 Fate::Taken | Fate::Dropped => {}
             }
         }
-        let permits = Arc::clone(&self.context.places);
+        let permits = Arc::clone(&self.context.permits);
         let permit = if input.may_be_shed() {
             let full = |_| Error::new(Code::Overloaded, "too many requests are queued on this shard; retry later");
             permits.try_acquire_owned().map_err(full)?

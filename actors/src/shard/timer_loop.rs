@@ -19,25 +19,25 @@ pub(crate) async fn run<E: Environment>(context: Arc<Context<E>>, shard: ActorRe
         // Due timers fire once the shard is writable.
         context.until_writable().await;
         let now_ms = context.group.now_ms();
-        let places = timers.places.available_permits();
+        let places = timers.permits.available_permits();
         for timer in timers.take_due(&context.group, now_ms, places) {
-            let Ok(permit) = Arc::clone(&timers.places).acquire_owned().await else { return };
+            let Ok(permit) = Arc::clone(&timers.permits).acquire_owned().await else { return };
             let id = Arc::clone(&timer.unit.execution_id);
             if shard.cast(ShardMsg::notify(id, Input::Timer(timer), Some(permit))).is_err() {
                 return;
             }
         }
-        for token in context.silence.take_due(now_ms) {
+        for token in context.heartbeats.take_due(now_ms) {
             let id = Arc::from(token.execution_id.as_str());
             if shard.cast(ShardMsg::notify(id, Input::HeartbeatTimeout(token), None)).is_err() {
                 return;
             }
         }
-        let next_ms = timers.next_ms().into_iter().chain(context.silence.next_ms()).min();
+        let next_ms = timers.next_ms().into_iter().chain(context.heartbeats.next_ms()).min();
         let sleep = next_ms.map_or(LONGEST, |next| Duration::from_millis(next.saturating_sub(context.group.now_ms())));
         if sleep.is_zero() {
             // Timers are due but no permit is free: wait for one.
-            if timers.places.available_permits() == 0 && timers.places.acquire().await.is_err() {
+            if timers.permits.available_permits() == 0 && timers.permits.acquire().await.is_err() {
                 return;
             }
             continue;
