@@ -26,7 +26,7 @@ use crate::peer::PeerClient;
 use crate::storage::table;
 
 /// Cache size at which unused definitions are evicted.
-const KEPT_MAX: usize = 1_000;
+const CACHED_MAX: usize = 1_000;
 /// Maximum attempts when registrations conflict.
 const TRIES: usize = 5;
 /// Labels the part for readers of the log. The state machine ignores it.
@@ -36,19 +36,19 @@ const PART_DEFINITIONS: u32 = 2;
 pub(crate) struct Definitions<E: Environment> {
     meta: Group<E>,
     peers: PeerClient<E>,
-    compiled: Arc<Mutex<Compilations>>,
+    compiled: Arc<Mutex<Cache>>,
 }
 
 /// Compiled definitions. They are immutable, so a start never rereads a cached document.
 #[derive(Debug, Default)]
-struct Compilations {
+struct Cache {
     by_hash: HashMap<String, Arc<Definition>>,
     by_name: HashMap<(String, String), Arc<Definition>>,
 }
 
-impl Compilations {
-    fn keep(&mut self, definition: Arc<Definition>) -> Arc<Definition> {
-        if self.by_hash.len() >= KEPT_MAX {
+impl Cache {
+    fn insert(&mut self, definition: Arc<Definition>) -> Arc<Definition> {
+        if self.by_hash.len() >= CACHED_MAX {
             self.by_name.clear();
             self.by_hash.retain(|_, definition| Arc::strong_count(definition) > 1);
         }
@@ -81,13 +81,13 @@ impl<E: Environment> Definitions<E> {
     }
 
     /// Waits until this node's replica has every definition that was registered before.
-    pub(crate) async fn be_current(&self) -> Result<()> {
+    pub(crate) async fn catch_up(&self) -> Result<()> {
         self.peers.read_index(&self.meta, None).await.map(drop)
     }
 
     /// The definition with a hash, if this node has it.
     pub(crate) fn by_hash(&self, hash: &str) -> Result<Option<Arc<Definition>>> {
-        if let Some(known) = self.known(hash) {
+        if let Some(known) = self.cached(hash) {
             return Ok(Some(known));
         }
         let row = self.meta.read(|reader| reader.get(&table::by_hash(hash))).map_err(of_storage)?;
@@ -106,7 +106,7 @@ impl<E: Environment> Definitions<E> {
         {
             return Ok(known);
         }
-        self.be_current().await?;
+        self.catch_up().await?;
         let latest = if version.is_none() { self.latest(name)? } else { None };
         let found = version.or(latest.as_deref()).map(|version| self.local(name, version)).transpose()?;
         found.flatten().ok_or_else(|| not_registered(name, version))
@@ -130,7 +130,7 @@ impl<E: Environment> Definitions<E> {
         {
             return Ok((version.to_owned(), record));
         }
-        self.be_current().await?;
+        self.catch_up().await?;
         let version = match version {
             Some(version) => Some(version.to_owned()),
             None => self.latest(name)?,
@@ -174,25 +174,25 @@ impl<E: Environment> Definitions<E> {
         row.map(|row| table::decode("definitions", &row).map_err(of_storage)).transpose()
     }
 
-    fn known(&self, hash: &str) -> Option<Arc<Definition>> {
-        self.compilations().by_hash.get(hash).cloned()
+    fn cached(&self, hash: &str) -> Option<Arc<Definition>> {
+        self.cache().by_hash.get(hash).cloned()
     }
 
     fn compile(&self, record: &DefinitionRecord) -> Result<Arc<Definition>> {
-        if let Some(known) = self.known(&record.hash) {
+        if let Some(known) = self.cached(&record.hash) {
             return Ok(known);
         }
         let definition = Definition::from_normal_form(&record.normal_form).map_err(of_storage)?;
-        Ok(self.compilations().keep(Arc::new(definition)))
+        Ok(self.cache().insert(Arc::new(definition)))
     }
 
-    fn compilations(&self) -> MutexGuard<'_, Compilations> {
+    fn cache(&self) -> MutexGuard<'_, Cache> {
         self.compiled.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// All definitions: by name, newest version first.
     pub(crate) async fn list(&self) -> Result<Vec<WorkflowSummary>> {
-        self.be_current().await?;
+        self.catch_up().await?;
         let mut all = Vec::new();
         for definition in self.all()? {
             all.push((definition.name.clone(), Reverse(definition.version.clone()), summary(&definition)));
@@ -211,7 +211,7 @@ impl<E: Environment> Definitions<E> {
     /// A definition that this node's replica has.
     pub(crate) fn local(&self, name: &str, version: &str) -> Result<Option<Arc<Definition>>> {
         let key = (name.to_owned(), version.to_owned());
-        let known = self.compilations().by_name.get(&key).cloned();
+        let known = self.cache().by_name.get(&key).cloned();
         match known {
             Some(known) => Ok(Some(known)),
             None => self.record(name, version)?.map(|record| self.compile(&record)).transpose(),
@@ -255,10 +255,10 @@ impl<E: Environment> Definitions<E> {
         compiled: &[Compiled],
         warnings: &impl Fn(&Definition) -> Vec<String>,
     ) -> Result<Option<Vec<RegisteredWorkflow>>> {
-        self.be_current().await?;
+        self.catch_up().await?;
         let (mut part, mut registered) = (Part { kind: PART_DEFINITIONS, ..Part::default() }, Vec::new());
         for one in compiled {
-            self.children_are_there(&one.definition, compiled)?;
+            self.check_children(&one.definition, compiled)?;
             let (name, version) = (&one.definition.name, one.definition.version.to_string());
             let known = self.record(name, &version)?;
             if known.as_ref().is_some_and(|known| known.hash != one.hash) {
@@ -284,14 +284,14 @@ impl<E: Environment> Definitions<E> {
         let applied = self.peers.propose(&self.meta, "", vec![part]).await?;
         if applied.iter().all(|applied| *applied) {
             // Make it visible to the next read on this node.
-            self.be_current().await?;
+            self.catch_up().await?;
             return Ok(Some(registered));
         }
         Ok(None)
     }
 
     /// Checks that every child workflow is registered or part of this deployment.
-    fn children_are_there(&self, definition: &Definition, together: &[Compiled]) -> Result<()> {
+    fn check_children(&self, definition: &Definition, together: &[Compiled]) -> Result<()> {
         let mut missing = Vec::new();
         for (name, version) in children(definition) {
             let same =

@@ -87,7 +87,7 @@ impl<E: Environment> Engine<E> {
     /// Those of all reads.
     pub async fn catch_up(&self) -> Result<()> {
         let router = self.router()?;
-        tokio::try_join!(router.definitions.be_current(), router.catch_up()).map(drop)
+        tokio::try_join!(router.definitions.catch_up(), router.catch_up()).map(drop)
     }
 
     /// The state of a run, by default the newest.

@@ -27,7 +27,7 @@ impl<E: Environment> ShardClient<E> {
         let request = match wire::ask_in(what.clone(), &id, definitions) {
             // It was deployed a moment ago, through another node.
             Err(error) if error.code == Code::WorkflowNotFound => {
-                definitions.be_current().await?;
+                definitions.catch_up().await?;
                 wire::ask_in(what, &id, definitions)?
             }
             request => request?,
@@ -80,7 +80,7 @@ impl<E: Environment> ShardClient<E> {
     pub(super) async fn await_child_definitions(&self, batch: &Batch) -> Result<()> {
         for start in child_starts(batch) {
             if self.router.definitions.local(&start.workflow, &start.version)?.is_none() {
-                return self.router.definitions.be_current().await;
+                return self.router.definitions.catch_up().await;
             }
         }
         Ok(())

@@ -152,7 +152,7 @@ impl<E: Environment> Actor for ShardActor<E> {
 async fn prepare<E: Environment>(context: &Context<E>) {
     // The dispatcher may still be in an earlier term, and would treat tasks dispatched by later leaders as dead.
     context.dispatcher.resign(context.shard);
-    let current = tokio::time::timeout(CURRENT_WAIT, context.definitions.be_current());
+    let current = tokio::time::timeout(CURRENT_WAIT, context.definitions.catch_up());
     let (current, ()) = tokio::join!(current, context.remote_sessions.refresh());
     if !matches!(current, Ok(Ok(()))) {
         tracing::debug!(shard = context.shard, "this node may not have all definitions yet");
