@@ -9,64 +9,64 @@ use workflow::command::Token;
 use workflow::event::UncertainReason;
 
 use super::flow_control::{NEVER_SENT, POLL_BYTES_MAX};
-use super::in_flight::{HandOver, Phase};
-use super::session::{Outlet, OutletId, Session, SessionNo, Way};
-use super::state::{Offered, Reserved, State, Ticket};
-use super::{HELD_MAX, SLOTS_MAX};
+use super::in_flight::{Dispatch, Phase};
+use super::session::{WorkerChannel, ChannelId, Session, SessionNo, Transport};
+use super::state::{Offer, Reservation, State, ReservationId};
+use super::{IN_FLIGHT_MAX, SLOTS_MAX};
 use crate::api::{Delivery, Task};
 use crate::id::ShardId;
 
 /// Interval between drain notices while this node is cut off.
-const SENT_AWAY_AGAIN: Duration = Duration::from_secs(10);
+const DRAIN_INTERVAL: Duration = Duration::from_secs(10);
 
 #[derive(Debug)]
-pub(super) enum Look {
+pub(super) enum PollStatus {
     /// The tasks to return.
     Done(Vec<Task>),
     /// Nothing yet.
-    Nothing,
+    Pending,
     /// The poll is closing, but slots are still reserved. `tasks` is true if it has buffered tasks.
     Settling { tasks: bool },
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Patience {
+pub(super) enum PollMode {
     /// Wait for tasks.
-    Waits,
+    Wait,
     /// The deadline has passed: wait only for reserved slots.
-    Ends,
+    Close,
     /// Return buffered tasks even if slots are still reserved.
-    Goes,
+    Flush,
 }
 
 impl State {
-    pub(super) fn open_outlet(&mut self, session: SessionNo, way: Way) -> OutletId {
-        let id = self.number();
-        let outlet = Outlet { session, idle: 0, reserved: 0, closing: self.draining, way, bytes: 0, suspended: None };
-        self.outlets.insert(id, outlet);
+    pub(super) fn open_channel(&mut self, session: SessionNo, way: Transport) -> ChannelId {
+        let id = self.next_id();
+        let outlet = WorkerChannel { session, idle: 0, reserved: 0, closing: self.draining, transport: way, bytes: 0, suspended: None };
+        self.channels.insert(id, outlet);
         if let Some(session) = self.sessions.get_mut(session) {
-            session.outlets.insert(id);
+            session.channels.insert(id);
         }
         id
     }
 
     /// Caps `wanted` additional slots at the session and channel limits.
-    pub(super) fn slots_allowed(&self, id: OutletId, wanted: usize) -> usize {
-        let Some(outlet) = self.outlets.get(&id) else { return 0 };
+    pub(super) fn slots_allowed(&self, id: ChannelId, wanted: usize) -> usize {
+        let Some(outlet) = self.channels.get(&id) else { return 0 };
         let Some(session) = self.sessions.get(outlet.session) else { return 0 };
         let offered = session.idle + session.reserved;
-        let in_channel = match &outlet.way {
-            Way::Poll { .. } => (POLL_BYTES_MAX / session.last_task_bytes.max(1)).max(1),
-            Way::Stream(out) => out.capacity().saturating_sub(outlet.idle + outlet.reserved),
+        let in_channel = match &outlet.transport {
+            Transport::Poll { .. } => (POLL_BYTES_MAX / session.last_task_bytes.max(1)).max(1),
+            Transport::Stream(out) => out.capacity().saturating_sub(outlet.idle + outlet.reserved),
         };
-        let in_hand = HELD_MAX.saturating_sub(offered + session.held.len());
+        let in_hand = IN_FLIGHT_MAX.saturating_sub(offered + session.in_flight.len());
         wanted.min(SLOTS_MAX.saturating_sub(offered)).min(in_channel).min(in_hand)
     }
 
     /// Delivers a committed dispatch.
-    pub(super) fn deliver(&mut self, shard: ShardId, ticket: Ticket, task: Task, now: Instant) {
+    pub(super) fn deliver(&mut self, shard: ShardId, ticket: ReservationId, task: Task, now: Instant) {
         let Some(reserved) = self.unreserve(ticket) else { return };
-        if let Some(Offered { shard, queue, place, .. }) = &reserved.offered {
+        if let Some(Offer { shard, queue, place, .. }) = &reserved.offered {
             let window_max = self.settings.window_max;
             self.window_of(queue, *shard, |window| window.committed(place, window_max));
         }
@@ -77,18 +77,18 @@ impl State {
     }
 
     /// Delivers a peer's dispatch, unless this node now leads the shard and has declared it lost.
-    pub(super) fn deliver_for_another(&mut self, ticket: Ticket, task: Task, now: Instant) {
+    pub(super) fn deliver_fetched(&mut self, ticket: ReservationId, task: Task, now: Instant) {
         let fits = self.charge(ticket, task.bytes());
         let Some(reserved) = self.unreserve(ticket) else { return };
-        let Some(token) = token_of(&task).filter(|token| self.held.contains_key(token) || !self.is_dead(token)) else {
-            self.refund(reserved.outlet, reserved.bytes);
-            return self.offer_slots(reserved.outlet, 1);
+        let Some(token) = token_of(&task).filter(|token| self.in_flight.contains_key(token) || !self.is_dead(token)) else {
+            self.refund(reserved.channel, reserved.bytes);
+            return self.offer_slots(reserved.channel, 1);
         };
         // It may already have been restored from rows.
         let known = self.forget(&token);
         if !fits {
-            self.tell_lost(known.and_then(|known| known.shard), (*token).clone(), NEVER_SENT);
-            return self.offer_slots(reserved.outlet, 1);
+            self.report_lost(known.and_then(|known| known.shard), (*token).clone(), NEVER_SENT);
+            return self.offer_slots(reserved.channel, 1);
         }
         let stop = known.as_ref().is_some_and(|known| known.stop);
         self.send_out(&reserved, known.and_then(|known| known.shard), token.clone(), task, now);
@@ -97,58 +97,58 @@ impl State {
         }
     }
 
-    fn send_out(&mut self, to: &Reserved, shard: Option<ShardId>, token: Arc<Token>, task: Task, now: Instant) {
-        let Some(outlet) = self.outlets.get_mut(&to.outlet) else {
-            return self.tell_lost(shard, (*token).clone(), NEVER_SENT);
+    fn send_out(&mut self, to: &Reservation, shard: Option<ShardId>, token: Arc<Token>, task: Task, now: Instant) {
+        let Some(outlet) = self.channels.get_mut(&to.channel) else {
+            return self.report_lost(shard, (*token).clone(), NEVER_SENT);
         };
-        let (phase, wait) = match &mut outlet.way {
-            Way::Poll { arrived, wake } => {
+        let (phase, wait) = match &mut outlet.transport {
+            Transport::Poll { arrived, wake } => {
                 arrived.push(task);
                 wake.notify_one();
-                (Phase::Arrived(to.outlet), None)
+                (Phase::Buffered(to.channel), None)
             }
-            Way::Stream(out) => {
+            Transport::Stream(out) => {
                 if out.try_send(Delivery::Task(Box::new(task))).is_err() {
-                    return self.tell_lost(shard, (*token).clone(), NEVER_SENT);
+                    return self.report_lost(shard, (*token).clone(), NEVER_SENT);
                 }
-                (Phase::Sent(to.outlet), Some(self.settings.receipt_timeout))
+                (Phase::Sent(to.channel), Some(self.settings.receipt_timeout))
             }
         };
         let holder = to.session;
-        self.hold(token, HandOver { shard, holder, phase, written: now, stop: false, due: None }, wait);
+        self.track(token, Dispatch { shard, holder, phase, sent_at: now, stop: false, timer: None }, wait);
     }
 
     /// Checks a poll for tasks, and closes it when it is done.
-    pub(super) fn look(&mut self, id: OutletId, patience: Patience, now: Instant) -> Look {
-        let Some(outlet) = self.outlets.get(&id) else { return Look::Done(Vec::new()) };
-        let Way::Poll { arrived, .. } = &outlet.way else { return Look::Done(Vec::new()) };
+    pub(super) fn check_poll(&mut self, id: ChannelId, patience: PollMode, now: Instant) -> PollStatus {
+        let Some(outlet) = self.channels.get(&id) else { return PollStatus::Done(Vec::new()) };
+        let Transport::Poll { arrived, .. } = &outlet.transport else { return PollStatus::Done(Vec::new()) };
         let tasks = !arrived.is_empty();
-        if !tasks && !outlet.closing && patience == Patience::Waits {
-            return Look::Nothing;
+        if !tasks && !outlet.closing && patience == PollMode::Wait {
+            return PollStatus::Pending;
         }
         // An empty response must not leave any slot reserved.
         self.close_slots(id);
-        let reserved = self.outlets.get(&id).map_or(0, |outlet| outlet.reserved);
-        if reserved > 0 && !(tasks && patience == Patience::Goes) {
-            return Look::Settling { tasks };
+        let reserved = self.channels.get(&id).map_or(0, |outlet| outlet.reserved);
+        if reserved > 0 && !(tasks && patience == PollMode::Flush) {
+            return PollStatus::Settling { tasks };
         }
-        let Some(Outlet { way: Way::Poll { arrived, .. }, .. }) = self.remove_outlet(id) else {
-            return Look::Done(Vec::new());
+        let Some(WorkerChannel { transport: Transport::Poll { arrived, .. }, .. }) = self.remove_channel(id) else {
+            return PollStatus::Done(Vec::new());
         };
         for token in arrived.iter().filter_map(|task| task.token.parse::<Token>().ok()) {
-            if let Some(hand_over) = self.held.get_mut(&token) {
-                hand_over.phase = Phase::Answered;
-                hand_over.written = now;
+            if let Some(hand_over) = self.in_flight.get_mut(&token) {
+                hand_over.phase = Phase::Polled;
+                hand_over.sent_at = now;
             }
         }
-        Look::Done(arrived)
+        PollStatus::Done(arrived)
     }
 
-    fn remove_outlet(&mut self, id: OutletId) -> Option<Outlet> {
+    fn remove_channel(&mut self, id: ChannelId) -> Option<WorkerChannel> {
         self.close_slots(id);
-        let outlet = self.outlets.remove(&id)?;
+        let outlet = self.channels.remove(&id)?;
         if let Some(session) = self.sessions.get_mut(outlet.session) {
-            session.outlets.remove(&id);
+            session.channels.remove(&id);
             if session.stream == Some(id) {
                 session.stream = None;
             }
@@ -157,17 +157,17 @@ impl State {
     }
 
     /// Closes a poll or stream: withdraws its slots and requeues its undelivered tasks.
-    pub(super) fn close_outlet(&mut self, id: OutletId) {
-        let Some(outlet) = self.remove_outlet(id) else { return };
+    pub(super) fn close_channel(&mut self, id: ChannelId) {
+        let Some(outlet) = self.remove_channel(id) else { return };
         outlet.wake();
         let Some(session) = self.sessions.get(outlet.session) else { return };
         let lost = |token: &&Arc<Token>| {
-            let phase = self.held.get(*token).map(|hand_over| hand_over.phase);
-            phase == Some(Phase::Arrived(id)) || phase == Some(Phase::Sent(id))
+            let phase = self.in_flight.get(*token).map(|hand_over| hand_over.phase);
+            phase == Some(Phase::Buffered(id)) || phase == Some(Phase::Sent(id))
         };
-        let lost: Vec<_> = session.held.iter().filter(lost).cloned().collect();
+        let lost: Vec<_> = session.in_flight.iter().filter(lost).cloned().collect();
         for token in lost {
-            self.take_back(&token, UncertainReason::NotReceived);
+            self.requeue(&token, UncertainReason::NotReceived);
         }
     }
 
@@ -178,30 +178,30 @@ impl State {
             self.cut_off = None;
             return;
         }
-        if self.cut_off.is_some_and(|told| now.saturating_duration_since(told) < SENT_AWAY_AGAIN) {
+        if self.cut_off.is_some_and(|told| now.saturating_duration_since(told) < DRAIN_INTERVAL) {
             return;
         }
         self.cut_off = Some(now);
-        let is_built_in = |outlet: &Outlet| self.sessions.get(outlet.session).is_none_or(Session::is_built_in);
-        let ids: Vec<_> = self.outlets.iter().filter(|(_, outlet)| !is_built_in(outlet)).map(|(id, _)| *id).collect();
+        let is_built_in = |outlet: &WorkerChannel| self.sessions.get(outlet.session).is_none_or(Session::is_built_in);
+        let ids: Vec<_> = self.channels.iter().filter(|(_, outlet)| !is_built_in(outlet)).map(|(id, _)| *id).collect();
         for id in ids {
-            match self.outlets.get(&id) {
-                Some(outlet) if matches!(outlet.way, Way::Stream(_)) => outlet.notice(Delivery::Drain),
+            match self.channels.get(&id) {
+                Some(outlet) if matches!(outlet.transport, Transport::Stream(_)) => outlet.notify(Delivery::Drain),
                 _ => self.close_slots(id),
             }
-            self.outlets.get(&id).into_iter().for_each(Outlet::wake);
+            self.channels.get(&id).into_iter().for_each(WorkerChannel::wake);
         }
     }
 
     /// Closes the slots of all channels and notifies their workers.
     pub(super) fn drain(&mut self) {
         self.draining = true;
-        let ids: Vec<_> = self.outlets.keys().copied().collect();
+        let ids: Vec<_> = self.channels.keys().copied().collect();
         for id in ids {
             self.close_slots(id);
-            if let Some(outlet) = self.outlets.get(&id) {
+            if let Some(outlet) = self.channels.get(&id) {
                 outlet.wake();
-                outlet.notice(Delivery::Drain);
+                outlet.notify(Delivery::Drain);
             }
         }
     }
@@ -216,13 +216,13 @@ fn token_of(task: &Task) -> Option<Arc<Token>> {
 }
 
 /// A poll transport and its wake-up signal.
-pub(super) fn poll_way() -> (Way, Arc<Notify>) {
+pub(super) fn poll_transport() -> (Transport, Arc<Notify>) {
     let wake = Arc::new(Notify::new());
-    (Way::Poll { arrived: Vec::new(), wake: wake.clone() }, wake)
+    (Transport::Poll { arrived: Vec::new(), wake: wake.clone() }, wake)
 }
 
 /// A stream transport and its receiver. The capacity is twice the slot limit, to leave room for notices.
-pub(super) fn stream_way() -> (Way, mpsc::Receiver<Delivery>) {
+pub(super) fn stream_transport() -> (Transport, mpsc::Receiver<Delivery>) {
     let (out, deliveries) = mpsc::channel(2 * SLOTS_MAX);
-    (Way::Stream(out), deliveries)
+    (Transport::Stream(out), deliveries)
 }

@@ -5,8 +5,8 @@
 use workflow::event::UncertainReason;
 use workflow::value::Payload;
 
-use super::session::{OutletId, Way};
-use super::state::{State, Ticket};
+use super::session::{ChannelId, Transport};
+use super::state::{State, ReservationId};
 use crate::api::Task;
 
 /// Size limit of one task. gRPC clients refuse messages over 4 MiB by default.
@@ -34,16 +34,16 @@ impl Task {
 
 impl State {
     /// Charges a task to the channel of a reserved slot. If it does not fit, the channel stops offering slots.
-    pub(super) fn charge(&mut self, ticket: Ticket, bytes: usize) -> bool {
+    pub(super) fn charge(&mut self, ticket: ReservationId, bytes: usize) -> bool {
         let Some(reserved) = self.reserved.get_mut(&ticket) else { return false };
-        let id = reserved.outlet;
-        let Some(channel) = self.outlets.get_mut(&id).filter(|channel| channel.suspended.is_none()) else {
+        let id = reserved.channel;
+        let Some(channel) = self.channels.get_mut(&id).filter(|channel| channel.suspended.is_none()) else {
             return false;
         };
         if let Some(session) = self.sessions.get_mut(channel.session) {
             session.last_task_bytes = bytes;
         }
-        let is_poll = matches!(channel.way, Way::Poll { .. });
+        let is_poll = matches!(channel.transport, Transport::Poll { .. });
         let limit = if is_poll { POLL_BYTES_MAX } else { STREAM_BYTES_MAX };
         if channel.bytes == 0 || channel.bytes + bytes <= limit {
             channel.bytes += bytes;
@@ -59,8 +59,8 @@ impl State {
     }
 
     /// Undoes the charge for a dispatch that was not committed, since no receipt will follow.
-    pub(super) fn refund(&mut self, id: OutletId, bytes: usize) {
-        let Some(channel) = self.outlets.get_mut(&id).filter(|_| bytes > 0) else { return };
+    pub(super) fn refund(&mut self, id: ChannelId, bytes: usize) {
+        let Some(channel) = self.channels.get_mut(&id).filter(|_| bytes > 0) else { return };
         channel.bytes = channel.bytes.saturating_sub(bytes);
         if channel.bytes == 0 {
             self.resume(id);
@@ -68,16 +68,16 @@ impl State {
     }
 
     /// Withholds the idle slots of a stream until [`Self::resume`].
-    pub(super) fn suspend(&mut self, id: OutletId) {
+    pub(super) fn suspend(&mut self, id: ChannelId) {
         let idle = self.take_idle_slots(id);
-        if let Some(channel) = self.outlets.get_mut(&id) {
+        if let Some(channel) = self.channels.get_mut(&id) {
             *channel.suspended.get_or_insert(0) += idle;
         }
     }
 
     /// Called when a worker sends a receipt or offers slots. A heartbeat is not enough: a stopping worker sends those too.
-    pub(super) fn resume(&mut self, id: OutletId) {
-        let Some(channel) = self.outlets.get_mut(&id) else { return };
+    pub(super) fn resume(&mut self, id: ChannelId) {
+        let Some(channel) = self.channels.get_mut(&id) else { return };
         channel.bytes = 0;
         if let Some(slots) = channel.suspended.take() {
             self.offer_slots(id, self.slots_allowed(id, slots));

@@ -6,9 +6,9 @@ use tokio::time::Instant;
 use workflow::command::Token;
 use workflow::event::{Queue, UncertainReason};
 
-use super::delivery::{poll_way, stream_way};
-use super::request::{Valid, listed};
-use super::session::Standing;
+use super::delivery::{poll_transport, stream_transport};
+use super::request::{Registration, parse_tokens};
+use super::session::SessionState;
 use super::{Connection, Dispatcher, Poll};
 use crate::api::{Alive, Delivery, Register, Registered, WorkerSummary};
 use crate::error::{Code, Error, Result};
@@ -21,10 +21,10 @@ impl Dispatcher {
         now: Instant,
         new_session_id: impl FnOnce() -> String,
     ) -> Result<Registered> {
-        let request = Valid::try_from(request)?;
+        let request = Registration::try_from(request)?;
         self.with(|state| {
             let (no, registered, _) = state.register(request, now, new_session_id)?;
-            state.contact(no, now);
+            state.record_contact(no, now);
             Ok(registered)
         })
     }
@@ -32,29 +32,29 @@ impl Dispatcher {
     /// Records a heartbeat, optionally with all of the session's tokens. After a restart, the token list resumes a
     /// session known only from rows. It must still register before polling.
     pub(crate) fn heartbeat(&self, session: &str, tokens: Option<&[String]>, now: Instant) -> Result<Alive> {
-        let tokens = tokens.map(listed).transpose()?;
+        let tokens = tokens.map(parse_tokens).transpose()?;
         self.with(|state| {
-            state.is_of_workers(session)?;
+            state.reject_built_in(session)?;
             let alive = state.heartbeat(session, tokens, now)?;
             if let Some(no) = state.sessions.find(session) {
-                state.contact(no, now);
+                state.record_contact(no, now);
             }
             Ok(alive)
         })
     }
 
     /// Records any other activity of a session.
-    pub(crate) fn seen(&self, session: &str, now: Instant) {
-        self.with(|state| state.seen(session, now));
+    pub(crate) fn touch(&self, session: &str, now: Instant) {
+        self.with(|state| state.touch(session, now));
     }
 
     /// Records a worker's call about a task, which proves receipt and liveness.
-    pub(crate) fn heard_about(&self, token: &Token, now: Instant) {
+    pub(crate) fn touch_task(&self, token: &Token, now: Instant) {
         self.with(|state| {
-            let Some(holder) = state.held.get(token).map(|hand_over| hand_over.holder) else { return };
+            let Some(holder) = state.in_flight.get(token).map(|hand_over| hand_over.holder) else { return };
             state.confirm(token);
             if let Some(name) = state.sessions.get(holder).map(|session| session.name.clone()) {
-                state.seen(&name, now);
+                state.touch(&name, now);
             }
         });
     }
@@ -62,8 +62,8 @@ impl Dispatcher {
     /// Ends a session. Unknown sessions are ignored.
     pub(crate) fn unregister(&self, session: &str) {
         self.with(|state| {
-            if let Some(no) = state.sessions.find(session).filter(|_| state.is_of_workers(session).is_ok()) {
-                state.end(no, UncertainReason::Unregistered);
+            if let Some(no) = state.sessions.find(session).filter(|_| state.reject_built_in(session).is_ok()) {
+                state.end_session(no, UncertainReason::Unregistered);
             }
         });
     }
@@ -71,28 +71,28 @@ impl Dispatcher {
     /// Opens a poll for up to `max_tasks`. For a result with free slots, open it before the result is decided, so that
     /// the next dispatch shares the commit.
     pub(crate) fn open_poll(&self, session: &str, max_tasks: u32, now: Instant) -> Result<Poll> {
-        let poll = self.open_poll_elsewhere(session, max_tasks, now)?;
-        self.seen(session, now);
+        let poll = self.open_remote_poll(session, max_tasks, now)?;
+        self.touch(session, now);
         Ok(poll)
     }
 
     /// Opens a poll for slots that are idle on another node.
-    pub(crate) fn open_poll_elsewhere(&self, session: &str, max_tasks: u32, now: Instant) -> Result<Poll> {
+    pub(crate) fn open_remote_poll(&self, session: &str, max_tasks: u32, now: Instant) -> Result<Poll> {
         let wanted = usize::try_from(max_tasks).unwrap_or(usize::MAX);
         let (outlet, wake) = self.with(|state| {
-            state.is_of_workers(session)?;
-            let no = state.server(session, now)?;
+            state.reject_built_in(session)?;
+            let no = state.touch_registered(session, now)?;
             if state.draining {
                 return Err(Error::new(Code::Overloaded, "this node is shutting down; try another node"));
             }
             if state.cut_off.is_some() {
                 return Err(Error::new(Code::NoLeader, "this node cannot reach a quorum; try another node"));
             }
-            let (way, wake) = poll_way();
-            let outlet = state.open_outlet(no, way);
+            let (way, wake) = poll_transport();
+            let outlet = state.open_channel(no, way);
             let slots = state.slots_allowed(outlet, wanted);
             if slots == 0 && wanted > 0 {
-                state.close_outlet(outlet);
+                state.close_channel(outlet);
                 return Err(Error::new(Code::Overloaded, "this session has too many tasks or polls open"));
             }
             state.offer_slots(outlet, slots);
@@ -109,13 +109,13 @@ impl Dispatcher {
         now: Instant,
         new_session_id: impl FnOnce() -> String,
     ) -> Result<Connection> {
-        self.stream(Valid::try_from(request)?, now, new_session_id)
+        self.stream(Registration::try_from(request)?, now, new_session_id)
     }
 
     /// Opens the node's own stream for built-in tasks. Tasks of the session that are not in `tokens` are requeued.
     pub(crate) fn open_built_in(&self, session: String, tokens: &[String], now: Instant) -> Result<Connection> {
         // No session id is generated: the node keeps its id across restarts.
-        let mut connection = self.stream(Valid::built_in(session, tokens)?, now, String::new)?;
+        let mut connection = self.stream(Registration::built_in(session, tokens)?, now, String::new)?;
         // Only this dispatcher serves the built-in worker, so unknown tokens are certainly dead.
         for token in std::mem::take(&mut connection.dead) {
             connection.stop(&token);
@@ -123,20 +123,20 @@ impl Dispatcher {
         Ok(connection)
     }
 
-    fn stream(&self, request: Valid, now: Instant, new_session_id: impl FnOnce() -> String) -> Result<Connection> {
-        let (way, deliveries) = stream_way();
+    fn stream(&self, request: Registration, now: Instant, new_session_id: impl FnOnce() -> String) -> Result<Connection> {
+        let (way, deliveries) = stream_transport();
         let (outlet, registered, dead) = self.with(|state| {
             let (no, registered, dead) = state.register(request, now, new_session_id)?;
-            state.contact(no, now);
+            state.record_contact(no, now);
             if let Some(before) = state.sessions.get(no).and_then(|session| session.stream) {
-                state.close_outlet(before);
+                state.close_channel(before);
             }
-            let id = state.open_outlet(no, way);
+            let id = state.open_channel(no, way);
             if let Some(session) = state.sessions.get_mut(no) {
                 session.stream = Some(id);
             }
-            if let Some(outlet) = state.outlets.get(&id).filter(|_| state.draining) {
-                outlet.notice(Delivery::Drain);
+            if let Some(outlet) = state.channels.get(&id).filter(|_| state.draining) {
+                outlet.notify(Delivery::Drain);
             }
             Ok((id, registered, dead))
         })?;
@@ -157,16 +157,16 @@ impl Dispatcher {
     pub(crate) fn lacks_contracts(&self, name: &str) -> bool {
         let state = self.lock();
         let session = state.sessions.find(name).and_then(|no| state.sessions.get(no));
-        session.is_some_and(|session| session.standing == Standing::Resumed)
+        session.is_some_and(|session| session.state == SessionState::Resumed)
     }
 
     /// Gives such a session its stored registration, and leaves its tasks as they are.
     pub(crate) fn restore_contracts(&self, name: &str, stored: Register, now: Instant) -> Result<()> {
-        let request = Valid::try_from(stored)?;
+        let request = Registration::try_from(stored)?;
         self.with(|state| {
             let session = state.sessions.find(name).and_then(|no| state.sessions.get(no));
             if session
-                .is_some_and(|known| known.standing == Standing::Resumed && *known.worker_id == *request.worker_id)
+                .is_some_and(|known| known.state == SessionState::Resumed && *known.worker_id == *request.worker_id)
             {
                 state.register_only(request, now, || name.to_owned())?;
             }
@@ -204,7 +204,7 @@ impl Dispatcher {
 
     /// The number of live worker sessions.
     pub(crate) fn sessions(&self) -> u64 {
-        self.lock().sessions.all().filter(|session| session.is_heard() && !session.is_built_in()).count() as u64
+        self.lock().sessions.all().filter(|session| session.is_online() && !session.is_built_in()).count() as u64
     }
 
     /// Begins shutdown: notifies streams, ends polls and refuses new slots. Tasks in flight are unaffected.
@@ -222,6 +222,6 @@ impl Dispatcher {
     pub(crate) fn is_served(&self, task: &str, version: &str) -> bool {
         let queue = Queue { task: task.to_owned(), version: Some(version.to_owned()), language: None };
         let state = self.lock();
-        state.lines.find(&queue).and_then(|id| state.lines.get(id)).is_some_and(|line| line.servers > 0)
+        state.queues.find(&queue).and_then(|id| state.queues.get(id)).is_some_and(|line| line.sessions > 0)
     }
 }

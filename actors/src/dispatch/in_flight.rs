@@ -17,27 +17,27 @@ use tokio::time::Instant;
 use workflow::command::Token;
 use workflow::event::UncertainReason;
 
-use super::session::{OutletId, Session, SessionNo, Standing, Way};
-use super::state::{Due, DueKey, Message, State};
-use super::{Held, Listed};
+use super::session::{ChannelId, Session, SessionNo, SessionState, Transport};
+use super::state::{Timer, TimerKey, Message, State};
+use super::{InFlightTask, ListedToken};
 use crate::api::Delivery;
 use crate::id::ShardId;
 
 #[derive(Debug)]
-pub(super) struct HandOver {
+pub(super) struct Dispatch {
     /// The locally led shard that reported the dispatch.
     pub(super) shard: Option<ShardId>,
     pub(super) holder: SessionNo,
     pub(super) phase: Phase,
     /// The time it was sent or, if this node learned of it later, that time.
-    pub(super) written: Instant,
+    pub(super) sent_at: Instant,
     /// The worker should stop.
     pub(super) stop: bool,
     /// The timer that requeues it unless it is confirmed.
-    pub(super) due: Option<DueKey>,
+    pub(super) timer: Option<TimerKey>,
 }
 
-impl HandOver {
+impl Dispatch {
     /// True if only its session reported it, because another node leads the shard.
     pub(super) fn is_claim(&self) -> bool {
         self.shard.is_none() && self.phase == Phase::Received
@@ -49,11 +49,11 @@ pub(super) enum Phase {
     /// Restored from rows; its session has not reported yet.
     Expected,
     /// In a poll response that is not sent yet.
-    Arrived(OutletId),
+    Buffered(ChannelId),
     /// On a stream, without a receipt.
-    Sent(OutletId),
+    Sent(ChannelId),
     /// Sent in a poll response.
-    Answered,
+    Polled,
     /// Confirmed by the worker.
     Received,
 }
@@ -64,34 +64,34 @@ pub(super) enum Unlisted {
     /// The worker is registering and does not hold it.
     Lost,
     /// It may be in transit, if it was sent recently.
-    Underway,
+    InTransit,
     /// No meaning: the list is incomplete.
-    Unsaid,
+    Unknown,
 }
 
 impl State {
     /// Tracks a dispatch, which may stay unconfirmed for `wait`.
-    pub(super) fn hold(&mut self, token: Arc<Token>, mut hand_over: HandOver, wait: Option<std::time::Duration>) {
+    pub(super) fn track(&mut self, token: Arc<Token>, mut hand_over: Dispatch, wait: Option<std::time::Duration>) {
         let Some(session) = self.sessions.get_mut(hand_over.holder) else { return };
-        session.held.insert(token.clone());
-        hand_over.due = wait.map(|wait| self.plan(hand_over.written + wait, Due::Token(token.clone())));
-        self.held.insert(token, hand_over);
+        session.in_flight.insert(token.clone());
+        hand_over.timer = wait.map(|wait| self.schedule(hand_over.sent_at + wait, Timer::Token(token.clone())));
+        self.in_flight.insert(token, hand_over);
     }
 
     /// Removes a dispatch in any phase.
-    pub(super) fn forget(&mut self, token: &Token) -> Option<HandOver> {
-        let hand_over = self.held.remove(token)?;
-        if let Some(due) = hand_over.due {
-            self.agenda.remove(&due);
+    pub(super) fn forget(&mut self, token: &Token) -> Option<Dispatch> {
+        let hand_over = self.in_flight.remove(token)?;
+        if let Some(due) = hand_over.timer {
+            self.timers.remove(&due);
         }
         if let Some(session) = self.sessions.get_mut(hand_over.holder) {
-            session.held.remove(token);
+            session.in_flight.remove(token);
         }
-        self.dismiss(hand_over.holder);
-        if let Phase::Arrived(id) = hand_over.phase
-            && let Some(outlet) = self.outlets.get_mut(&id)
+        self.prune_session(hand_over.holder);
+        if let Phase::Buffered(id) = hand_over.phase
+            && let Some(outlet) = self.channels.get_mut(&id)
         {
-            if let Way::Poll { arrived, .. } = &mut outlet.way {
+            if let Transport::Poll { arrived, .. } = &mut outlet.transport {
                 let text = token.to_string();
                 arrived.retain(|task| task.token != text);
             }
@@ -101,67 +101,67 @@ impl State {
     }
 
     /// Removes a session known only from rows once it has no dispatches.
-    fn dismiss(&mut self, no: SessionNo) {
-        if self.sessions.get(no).is_some_and(|session| !session.is_heard() && session.held.is_empty()) {
+    fn prune_session(&mut self, no: SessionNo) {
+        if self.sessions.get(no).is_some_and(|session| !session.is_online() && session.in_flight.is_empty()) {
             self.sessions.remove(no);
         }
     }
 
     /// Requeues a task whose worker is gone or does not hold it.
-    pub(super) fn take_back(&mut self, token: &Token, reason: UncertainReason) {
+    pub(super) fn requeue(&mut self, token: &Token, reason: UncertainReason) {
         let shard = self.forget(token).and_then(|hand_over| hand_over.shard);
-        self.tell_lost(shard, token.clone(), reason);
+        self.report_lost(shard, token.clone(), reason);
     }
 
-    pub(super) fn tell_lost(&mut self, shard: Option<ShardId>, token: Token, reason: UncertainReason) {
+    pub(super) fn report_lost(&mut self, shard: Option<ShardId>, token: Token, reason: UncertainReason) {
         match shard.and_then(|shard| self.shards.get(&shard)) {
-            Some(lead) => self.outbox.push_back(Message::TakeBack(lead.sink.clone(), token, reason)),
-            None => self.tell_elsewhere(token, reason),
+            Some(lead) => self.outbox.push_back(Message::Requeue(lead.handle.clone(), token, reason)),
+            None => self.requeue_remote(token, reason),
         }
     }
 
     pub(super) fn confirm(&mut self, token: &Token) {
-        let Some(hand_over) = self.held.get_mut(token) else { return };
+        let Some(hand_over) = self.in_flight.get_mut(token) else { return };
         // An unsent task cannot have been received.
-        if !matches!(hand_over.phase, Phase::Arrived(_)) {
+        if !matches!(hand_over.phase, Phase::Buffered(_)) {
             hand_over.phase = Phase::Received;
-            if let Some(due) = hand_over.due.take() {
-                self.agenda.remove(&due);
+            if let Some(due) = hand_over.timer.take() {
+                self.timers.remove(&due);
             }
         }
     }
 
     /// Handles a receipt. It counts only on the stream that sent the task.
-    pub(super) fn received(&mut self, outlet: OutletId, token: &Token) {
-        if self.held.get(token).is_some_and(|hand_over| hand_over.phase == Phase::Sent(outlet)) {
+    pub(super) fn received(&mut self, outlet: ChannelId, token: &Token) {
+        if self.in_flight.get(token).is_some_and(|hand_over| hand_over.phase == Phase::Sent(outlet)) {
             self.confirm(token);
         }
     }
 
     /// Tells the worker to stop.
     pub(super) fn stop(&mut self, token: &Token) {
-        let Some(hand_over) = self.held.get_mut(token) else { return };
+        let Some(hand_over) = self.in_flight.get_mut(token) else { return };
         hand_over.stop = true;
         let holder = hand_over.holder;
-        self.notice_stop(holder, token);
-        self.stop_elsewhere(holder, token);
+        self.send_cancel(holder, token);
+        self.stop_remote(holder, token);
     }
 
-    pub(super) fn notice_stop(&self, holder: SessionNo, token: &Token) {
+    pub(super) fn send_cancel(&self, holder: SessionNo, token: &Token) {
         let stream = self.sessions.get(holder).and_then(|session| session.stream);
-        if let Some(outlet) = stream.and_then(|id| self.outlets.get(&id)) {
-            outlet.notice(Delivery::Cancel(token.to_string()));
+        if let Some(outlet) = stream.and_then(|id| self.channels.get(&id)) {
+            outlet.notify(Delivery::Cancel(token.to_string()));
         }
     }
 
     /// Reconciles a session's token list with its dispatches. Returns the tokens to cancel.
-    pub(super) fn list(&mut self, no: SessionNo, tokens: Vec<Listed>, rest: Unlisted, now: Instant) -> Vec<String> {
+    pub(super) fn reconcile(&mut self, no: SessionNo, tokens: Vec<ListedToken>, rest: Unlisted, now: Instant) -> Vec<String> {
         if let Some(session) = self.sessions.get_mut(no) {
-            session.contradicted.clear();
+            session.rejected.clear();
         }
         let mut listed: HashSet<Arc<Token>> = HashSet::with_capacity(tokens.len());
         let mut cancel = Vec::new();
-        for Listed { text, token } in tokens {
+        for ListedToken { text, token } in tokens {
             let Some(token) = token.map(Arc::new) else {
                 cancel.push(text);
                 continue;
@@ -172,22 +172,22 @@ impl State {
             listed.insert(token);
         }
         let Some(session) = self.sessions.get(no) else { return cancel };
-        let unlisted: Vec<_> = session.held.iter().filter(|token| !listed.contains(*token)).cloned().collect();
+        let unlisted: Vec<_> = session.in_flight.iter().filter(|token| !listed.contains(*token)).cloned().collect();
         for token in unlisted {
-            self.not_listed(&token, rest, now);
+            self.handle_unlisted(&token, rest, now);
         }
         cancel
     }
 
     /// Records a session's claim to a token. Returns true if the worker should stop.
     pub(super) fn claim(&mut self, no: SessionNo, token: &Arc<Token>, now: Instant) -> bool {
-        let Some(hand_over) = self.held.get(token) else {
-            if self.contradict(no, token) {
+        let Some(hand_over) = self.in_flight.get(token) else {
+            if self.reject_if_dead(no, token) {
                 return true;
             }
             let phase = Phase::Received;
-            let claim = HandOver { shard: None, holder: no, phase, written: now, stop: false, due: None };
-            self.hold(token.clone(), claim, None);
+            let claim = Dispatch { shard: None, holder: no, phase, sent_at: now, stop: false, timer: None };
+            self.track(token.clone(), claim, None);
             return false;
         };
         let (holder, stop) = (hand_over.holder, hand_over.stop);
@@ -196,61 +196,61 @@ impl State {
             if worker(holder) != worker(no) {
                 return true;
             }
-            self.pass_on(token, no);
+            self.reassign(token, no);
         }
         self.confirm(token);
         stop
     }
 
-    fn pass_on(&mut self, token: &Arc<Token>, to: SessionNo) {
-        let Some(hand_over) = self.held.get_mut(token) else { return };
+    fn reassign(&mut self, token: &Arc<Token>, to: SessionNo) {
+        let Some(hand_over) = self.in_flight.get_mut(token) else { return };
         let from = std::mem::replace(&mut hand_over.holder, to);
         if let Some(session) = self.sessions.get_mut(from) {
-            session.held.remove(token);
+            session.in_flight.remove(token);
         }
         if let Some(session) = self.sessions.get_mut(to) {
-            session.held.insert(token.clone());
+            session.in_flight.insert(token.clone());
         }
-        self.dismiss(from);
+        self.prune_session(from);
     }
 
     /// True if the token's shard has restored its dispatches, which makes an untracked token dead.
     pub(super) fn is_dead(&self, token: &Token) -> bool {
-        self.judge(token).is_some()
+        self.restored_shard_of(token).is_some()
     }
 
-    fn judge(&self, token: &Token) -> Option<ShardId> {
-        let mut judges = self.shards.iter().filter(|(_, lead)| lead.adopted && lead.sink.owns(&token.execution_id));
+    fn restored_shard_of(&self, token: &Token) -> Option<ShardId> {
+        let mut judges = self.shards.iter().filter(|(_, lead)| lead.restored && lead.handle.owns(&token.execution_id));
         judges.next().map(|(shard, _)| *shard)
     }
 
     /// Returns true if a claimed token is dead. Remembers it, because it may be live if this leader was deposed.
-    fn contradict(&mut self, no: SessionNo, token: &Arc<Token>) -> bool {
-        let judge = self.judge(token);
+    fn reject_if_dead(&mut self, no: SessionNo, token: &Arc<Token>) -> bool {
+        let judge = self.restored_shard_of(token);
         if let (Some(shard), Some(session)) = (judge, self.sessions.get_mut(no)) {
-            session.contradicted.entry(shard).or_default().push(Arc::clone(token));
+            session.rejected.entry(shard).or_default().push(Arc::clone(token));
         }
         judge.is_some()
     }
 
-    fn not_listed(&mut self, token: &Token, rest: Unlisted, now: Instant) {
-        let Some(hand_over) = self.held.get_mut(token) else { return };
-        let age = now.saturating_duration_since(hand_over.written);
+    fn handle_unlisted(&mut self, token: &Token, rest: Unlisted, now: Instant) {
+        let Some(hand_over) = self.in_flight.get_mut(token) else { return };
+        let age = now.saturating_duration_since(hand_over.sent_at);
         match hand_over.phase {
             // Not sent yet, so it cannot be listed.
-            Phase::Arrived(_) => {}
+            Phase::Buffered(_) => {}
             // Only the session had claimed it.
             Phase::Received if hand_over.shard.is_none() => drop(self.forget(token)),
             // The worker has stopped as requested, so there is no need to wait.
-            Phase::Received if hand_over.stop => self.take_back(token, UncertainReason::Stopped),
+            Phase::Received if hand_over.stop => self.requeue(token, UncertainReason::Stopped),
             _ if rest == Unlisted::Lost || age > self.settings.receipt_timeout => {
-                self.take_back(token, UncertainReason::NotReceived);
+                self.requeue(token, UncertainReason::NotReceived);
             }
             // The session is online now; its next list decides.
             Phase::Expected => {
-                hand_over.phase = Phase::Answered;
-                if let Some(due) = hand_over.due.take() {
-                    self.agenda.remove(&due);
+                hand_over.phase = Phase::Polled;
+                if let Some(due) = hand_over.timer.take() {
+                    self.timers.remove(&due);
                 }
             }
             _ => {}
@@ -260,26 +260,26 @@ impl State {
     // ---- leader changes
 
     /// Restores all dispatches recorded in a shard's rows.
-    pub(super) fn adopt(&mut self, shard: ShardId, rows: Vec<Held>, now: Instant) {
+    pub(super) fn restore_in_flight(&mut self, shard: ShardId, rows: Vec<InFlightTask>, now: Instant) {
         let Some(lead) = self.shards.get_mut(&shard) else { return };
-        lead.adopted = true;
-        let sink = lead.sink.clone();
+        lead.restored = true;
+        let sink = lead.handle.clone();
         for row in rows {
-            self.adopt_one(shard, row, now);
+            self.restore_one(shard, row, now);
         }
         // All other claims on this shard are dead.
         let claims =
-            self.held.iter().filter(|(token, hand_over)| hand_over.shard.is_none() && sink.owns(&token.execution_id));
+            self.in_flight.iter().filter(|(token, hand_over)| hand_over.shard.is_none() && sink.owns(&token.execution_id));
         let dead: Vec<_> = claims.map(|(token, hand_over)| (token.clone(), hand_over.holder)).collect();
         for (token, holder) in dead {
             self.forget(&token);
-            self.notice_stop(holder, &token);
+            self.send_cancel(holder, &token);
         }
     }
 
-    fn adopt_one(&mut self, shard: ShardId, row: Held, now: Instant) {
+    fn restore_one(&mut self, shard: ShardId, row: InFlightTask, now: Instant) {
         let token = Arc::new(row.token);
-        if let Some(hand_over) = self.held.get_mut(&token) {
+        if let Some(hand_over) = self.in_flight.get_mut(&token) {
             let holder = self.sessions.get(hand_over.holder);
             if holder.is_some_and(|holder| *holder.worker_id == *row.worker_id) {
                 hand_over.shard = Some(shard);
@@ -291,33 +291,33 @@ impl State {
             // Claimed by the wrong worker.
             let wrong = hand_over.holder;
             self.forget(&token);
-            self.notice_stop(wrong, &token);
+            self.send_cancel(wrong, &token);
         }
         let holder = match self.sessions.find(&row.session) {
             None => {
                 let (name, worker_id) = (Arc::from(row.session), Arc::from(row.worker_id));
-                self.sessions.add(Session::new(name, worker_id, Standing::Expected, now))
+                self.sessions.add(Session::new(name, worker_id, SessionState::Expected, now))
             }
             Some(no)
                 if self
                     .sessions
                     .get(no)
-                    .is_some_and(|known| known.is_unsure() && *known.worker_id == *row.worker_id) =>
+                    .is_some_and(|known| known.has_unknown_tokens() && *known.worker_id == *row.worker_id) =>
             {
                 no
             }
             // The session has already listed its tokens, without this one.
-            Some(_) => return self.tell_lost(Some(shard), (*token).clone(), UncertainReason::NotReceived),
+            Some(_) => return self.report_lost(Some(shard), (*token).clone(), UncertainReason::NotReceived),
         };
         let shard = Some(shard);
-        let expected = HandOver { shard, holder, phase: Phase::Expected, written: now, stop: row.stop, due: None };
-        self.hold(token, expected, Some(self.settings.session_timeout));
+        let expected = Dispatch { shard, holder, phase: Phase::Expected, sent_at: now, stop: row.stop, timer: None };
+        self.track(token, expected, Some(self.settings.session_timeout));
     }
 
     /// Handles lost leadership: the shard's dispatches become claims, and those still `Expected` are dropped.
-    pub(super) fn forget_hand_overs_of(&mut self, shard: ShardId) {
+    pub(super) fn detach_dispatches(&mut self, shard: ShardId) {
         let mut expected = Vec::new();
-        for (token, hand_over) in &mut self.held {
+        for (token, hand_over) in &mut self.in_flight {
             if hand_over.shard == Some(shard) {
                 hand_over.shard = None;
                 if hand_over.phase == Phase::Expected {
@@ -330,7 +330,7 @@ impl State {
         }
         // Rejected tokens are not tracked, but may be live.
         for session in self.sessions.all_mut() {
-            session.doubtful |= session.contradicted.remove(&shard).is_some();
+            session.stale |= session.rejected.remove(&shard).is_some();
         }
     }
 }

@@ -55,7 +55,7 @@ mod window;
 #[cfg(test)]
 mod tests;
 
-pub(crate) use peers::{Demand, Elsewhere};
+pub(crate) use peers::{Demand, Peers};
 pub(crate) use poll::Poll;
 pub(crate) use slot::Slot;
 pub use stream::Connection;
@@ -70,7 +70,7 @@ pub(crate) const CONTRACTS_MAX: usize = 1_000;
 pub(crate) const TOKENS_MAX: usize = 20_000;
 
 /// Maximum dispatches plus slots per session, so that it can always list all its tokens.
-pub(crate) const HELD_MAX: usize = TOKENS_MAX;
+pub(crate) const IN_FLIGHT_MAX: usize = TOKENS_MAX;
 
 /// Maximum sessions per node.
 pub(crate) const SESSIONS_MAX: usize = 100_000;
@@ -89,14 +89,14 @@ pub(crate) struct DispatcherSettings {
 
 /// The dispatcher's handle to a shard leader. Implementations must only send to a channel: calls are made in order, one
 /// at a time, and may block the dispatcher's caller.
-pub(crate) trait ShardSink: Send + Sync + fmt::Debug {
+pub(crate) trait ShardHandle: Send + Sync + fmt::Debug {
     /// Offers a slot for the oldest unit, which leaves its queue. Before dropping the slot, report the outcome with
     /// [`Dispatcher::dispatched`], [`Dispatcher::enqueue`] (still waiting) or [`Dispatcher::withdraw`] (no longer
     /// waiting). Otherwise the queue's rows are read again after a second.
     fn offer(&self, ready: Ready, slot: Slot);
 
     /// Reports a lost dispatch, once. The dispatcher no longer tracks it.
-    fn take_back(&self, token: Token, reason: UncertainReason);
+    fn requeue(&self, token: Token, reason: UncertainReason);
 
     /// Requests the oldest rows of a queue whose window is empty. Reply with [`Dispatcher::refilled`]; until then no
     /// newer task is dispatched.
@@ -108,7 +108,7 @@ pub(crate) trait ShardSink: Send + Sync + fmt::Debug {
 
 /// A dispatch in flight, as recorded in a shard's rows.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Held {
+pub(crate) struct InFlightTask {
     pub token: Token,
     pub worker_id: String,
     pub session: String,
@@ -118,7 +118,7 @@ pub(crate) struct Held {
 
 /// A token as listed by a worker.
 #[derive(Debug)]
-struct Listed {
+struct ListedToken {
     text: String,
     /// `None` if the text is malformed.
     token: Option<Token>,
@@ -143,10 +143,10 @@ impl Dispatcher {
 
     /// Adds a shard that this node now leads. Report its waiting units with [`refilled`](Self::refilled) or
     /// [`enqueue`](Self::enqueue), and its dispatches with one [`restore_in_flight`](Self::restore_in_flight).
-    pub(crate) fn lead(&self, shard: ShardId, sink: Arc<dyn ShardSink>) {
+    pub(crate) fn lead(&self, shard: ShardId, sink: Arc<dyn ShardHandle>) {
         self.with(|state| {
             state.resign(shard);
-            state.shards.insert(shard, state::Lead { sink, adopted: false });
+            state.shards.insert(shard, state::LedShard { handle: sink, restored: false });
         });
     }
 
@@ -166,7 +166,7 @@ impl Dispatcher {
     pub(crate) fn enqueue(&self, shard: ShardId, ready: Ready) {
         self.with(|state| {
             if state.shards.contains_key(&shard) {
-                state.lines.open(&ready.queue);
+                state.queues.open(&ready.queue);
                 let (place, window_max) = (ready.place(), state.settings.window_max);
                 state.window_of(&ready.queue, shard, |window| window.enqueue(place, ready.attempt, window_max));
             }
@@ -186,7 +186,7 @@ impl Dispatcher {
     pub(crate) fn refilled(&self, shard: ShardId, queue: &Queue, rows: Vec<Ready>, more: bool) {
         self.with(|state| {
             if state.shards.contains_key(&shard) {
-                state.lines.open(queue);
+                state.queues.open(queue);
                 let window_max = state.settings.window_max;
                 state.window_of(queue, shard, |window| window.refilled(rows, more, window_max));
             }
@@ -195,21 +195,21 @@ impl Dispatcher {
 
     /// Delivers a task through its slot after the dispatch is committed.
     pub(crate) fn dispatched(&self, shard: ShardId, slot: Slot, task: api::Task) {
-        let ticket = slot.spend();
+        let ticket = slot.consume();
         let now = Instant::now();
         self.with(|state| state.deliver(shard, ticket, task, now));
     }
 
     /// Restores all of a new leader's dispatches. Call it once, even if there are none, before dispatching anything.
     /// Afterwards, unknown tokens of this shard are dead.
-    pub(crate) fn adopt(&self, shard: ShardId, held: Vec<Held>, now: Instant) {
-        self.with(|state| state.adopt(shard, held, now));
+    pub(crate) fn restore_in_flight(&self, shard: ShardId, held: Vec<InFlightTask>, now: Instant) {
+        self.with(|state| state.restore_in_flight(shard, held, now));
     }
 
     /// Stops tracking a finished dispatch.
     pub(crate) fn settled(&self, shard: ShardId, token: &Token) {
         self.with(|state| {
-            if state.held.get(token).is_some_and(|hand_over| hand_over.shard.is_none_or(|of| of == shard)) {
+            if state.in_flight.get(token).is_some_and(|hand_over| hand_over.shard.is_none_or(|of| of == shard)) {
                 state.forget(token);
             }
         });
@@ -219,7 +219,7 @@ impl Dispatcher {
     /// [`settled`](Self::settled), which forgets the holder.
     pub(crate) fn cancel(&self, shard: ShardId, token: &Token) {
         self.with(|state| {
-            if state.held.get(token).is_some_and(|hand_over| hand_over.shard == Some(shard)) {
+            if state.in_flight.get(token).is_some_and(|hand_over| hand_over.shard == Some(shard)) {
                 state.stop(token);
             }
         });
@@ -227,8 +227,8 @@ impl Dispatcher {
 
     /// True if a session holds the token or is still expected to report it.
     #[cfg(test)]
-    pub(crate) fn is_held(&self, token: &Token) -> bool {
-        self.lock().held.contains_key(token)
+    pub(crate) fn is_in_flight(&self, token: &Token) -> bool {
+        self.lock().in_flight.contains_key(token)
     }
 
     pub(crate) fn session_timeout(&self) -> Duration {
@@ -247,35 +247,35 @@ impl Dispatcher {
     fn with<R>(&self, change: impl FnOnce(&mut State) -> R) -> R {
         let mut state = self.lock();
         let result = change(&mut state);
-        if !state.outbox.is_empty() && !state.telling {
-            state.telling = true;
-            let mut telling = Telling { dispatcher: self, messages: std::mem::take(&mut state.outbox) };
+        if !state.outbox.is_empty() && !state.flushing {
+            state.flushing = true;
+            let mut telling = OutboxFlush { dispatcher: self, messages: std::mem::take(&mut state.outbox) };
             drop(state);
-            telling.tell();
+            telling.run();
         }
         result
     }
 }
 
-struct Telling<'d> {
+struct OutboxFlush<'d> {
     dispatcher: &'d Dispatcher,
     messages: VecDeque<Message>,
 }
 
-impl Telling<'_> {
-    fn tell(&mut self) {
+impl OutboxFlush<'_> {
+    fn run(&mut self) {
         while let Some(message) = self.next() {
             match message {
                 Message::Offer(sink, ready, grant) => sink.offer(ready, Slot::new(self.dispatcher.clone(), grant)),
-                Message::TakeBack(sink, token, reason) => sink.take_back(token, reason),
+                Message::Requeue(sink, token, reason) => sink.requeue(token, reason),
                 Message::Refill(sink, queue) => sink.refill(queue),
-                Message::Farewell(sink) => drop(sink),
+                Message::DropHandle(sink) => drop(sink),
                 Message::Fetch(elsewhere, node, session, grants) => {
                     let slots = grants.into_iter().map(|grant| Slot::new(self.dispatcher.clone(), grant)).collect();
                     elsewhere.fetch(node, session, slots);
                 }
-                Message::TakeBackElsewhere(elsewhere, token, reason) => elsewhere.take_back(token, reason),
-                Message::StopElsewhere(elsewhere, home, session, token) => elsewhere.stop(home, session, token),
+                Message::RequeueRemote(elsewhere, token, reason) => elsewhere.requeue(token, reason),
+                Message::StopRemote(elsewhere, home, session, token) => elsewhere.stop(home, session, token),
                 Message::Demand(elsewhere) => elsewhere.demand(),
             }
         }
@@ -286,20 +286,20 @@ impl Telling<'_> {
             let mut state = self.dispatcher.lock();
             self.messages = std::mem::take(&mut state.outbox);
             // Cleared under the same lock, so the next caller flushes its own messages.
-            state.telling = !self.messages.is_empty();
+            state.flushing = !self.messages.is_empty();
         }
         self.messages.pop_front()
     }
 }
 
-impl Drop for Telling<'_> {
+impl Drop for OutboxFlush<'_> {
     /// Messages remain only if a handle panicked. The next caller sends them.
     fn drop(&mut self) {
         if !self.messages.is_empty() {
             let mut state = self.dispatcher.lock();
             self.messages.append(&mut state.outbox);
             state.outbox = std::mem::take(&mut self.messages);
-            state.telling = false;
+            state.flushing = false;
         }
     }
 }

@@ -20,9 +20,9 @@ use tokio::time::Instant;
 use workflow::command::Token;
 use workflow::event::{Queue, UncertainReason};
 
-use super::in_flight::{HandOver, Unlisted};
-use super::request::{Valid, listed};
-use super::session::{Session, SessionNo, Standing};
+use super::in_flight::{Dispatch, Unlisted};
+use super::request::{Registration, parse_tokens};
+use super::session::{Session, SessionNo, SessionState};
 use super::state::{Grant, Message, State};
 use super::{Dispatcher, Slot};
 use crate::api::{self, Alive, Register, TaskVersion};
@@ -30,12 +30,12 @@ use crate::error::Result;
 use crate::storage::Order;
 
 /// The dispatcher's handle to other nodes. Implementations must not block: calls are synchronous and in order.
-pub(crate) trait Elsewhere: Send + Sync + fmt::Debug {
+pub(crate) trait Peers: Send + Sync + fmt::Debug {
     /// Fetches tasks from a peer. Each slot is passed to [`Dispatcher::deliver_fetched`] or dropped.
     fn fetch(&self, node: NodeId, session: Arc<str>, slots: Vec<Slot>);
 
     /// Tells a remote leader that a dispatch was not received or its worker is gone.
-    fn take_back(&self, token: Token, reason: UncertainReason);
+    fn requeue(&self, token: Token, reason: UncertainReason);
 
     /// Cancels a task of a worker connected to another node.
     fn stop(&self, home: NodeId, session: Arc<str>, token: Token);
@@ -76,8 +76,8 @@ impl Demands {
 
 impl Dispatcher {
     /// Enables dispatch across nodes.
-    pub(crate) fn join(&self, elsewhere: Arc<dyn Elsewhere>) {
-        self.with(|state| state.elsewhere = Some(elsewhere));
+    pub(crate) fn set_peers(&self, elsewhere: Arc<dyn Peers>) {
+        self.with(|state| state.peers = Some(elsewhere));
     }
 
     /// Interval between worker heartbeats.
@@ -88,19 +88,19 @@ impl Dispatcher {
     /// The local backlog, by queue.
     pub(crate) fn demand(&self) -> Vec<Demand> {
         let mut state = self.lock();
-        state.demand_told = false;
-        let ids = state.lines.ids();
+        state.demand_notified = false;
+        let ids = state.queues.ids();
         let demand = |id| {
-            let line = state.lines.get(id)?;
+            let line = state.queues.get(id)?;
             let oldest = line.head()?.0.order;
-            let queue = state.lines.queue(id)?.clone();
+            let queue = state.queues.queue(id)?.clone();
             Some(Demand { queue, count: u32::try_from(line.waiting()).unwrap_or(u32::MAX), oldest })
         };
         ids.into_iter().filter_map(demand).collect()
     }
 
     /// Replaces a peer's reported demand.
-    pub(crate) fn demanded(&self, node: NodeId, demands: Vec<Demand>) {
+    pub(crate) fn set_peer_demand(&self, node: NodeId, demands: Vec<Demand>) {
         self.with(|state| {
             let queues: Vec<_> = demands.iter().map(|demand| demand.queue.clone()).collect();
             if demands.is_empty() {
@@ -110,17 +110,17 @@ impl Dispatcher {
                 state.demands.0.insert(node, by_queue.collect());
             }
             for queue in queues {
-                state.serve_elsewhere(node, &queue);
+                state.serve_remote(node, &queue);
             }
         });
     }
 
     /// After a short fetch, clears a peer's demand for the session's queues until its next report.
-    pub(crate) fn fetched_less(&self, node: NodeId, session: &str) {
+    pub(crate) fn clear_peer_demand(&self, node: NodeId, session: &str) {
         self.with(|state| {
             let Some(session) = state.sessions.find(session).and_then(|no| state.sessions.get(no)) else { return };
             let Some(queues) = state.demands.0.get_mut(&node) else { return };
-            for queue in session.lines.iter().filter_map(|line| state.lines.queue(*line)) {
+            for queue in session.queues.iter().filter_map(|line| state.queues.queue(*line)) {
                 queues.remove(queue);
             }
         });
@@ -128,12 +128,12 @@ impl Dispatcher {
 
     /// Reserves a slot of the token's session, to send with its result to the leader `node`. Returns `None` if a third
     /// node has older demand.
-    pub(crate) fn borrow(&self, token: &Token, node: NodeId) -> Option<(Arc<str>, Slot)> {
+    pub(crate) fn lend_slot(&self, token: &Token, node: NodeId) -> Option<(Arc<str>, Slot)> {
         let (name, grant) = self.with(|state| {
-            let no = state.held.get(token)?.holder;
+            let no = state.in_flight.get(token)?.holder;
             let session = state.sessions.get(no).filter(|session| session.idle > 0 && !session.is_built_in())?;
             let name = session.name.clone();
-            let queues = session.lines.iter().filter_map(|line| state.lines.queue(*line));
+            let queues = session.queues.iter().filter_map(|line| state.queues.queue(*line));
             let elsewhere = queues.filter_map(|queue| state.demands.oldest(queue)).min();
             if elsewhere.is_some_and(|(_, oldest_at)| oldest_at != node) {
                 return None;
@@ -145,15 +145,15 @@ impl Dispatcher {
 
     /// Delivers a task that a peer dispatched. If this node has meanwhile become the shard's leader and declared the
     /// task lost, the task is dropped and the slot becomes idle.
-    pub(crate) fn came(&self, slot: Slot, task: api::Task) {
-        let (ticket, now) = (slot.spend(), Instant::now());
-        self.with(|state| state.deliver_for_another(ticket, task, now));
+    pub(crate) fn deliver_fetched(&self, slot: Slot, task: api::Task) {
+        let (ticket, now) = (slot.consume(), Instant::now());
+        self.with(|state| state.deliver_fetched(ticket, task, now));
     }
 
     /// Stops tracking a finished dispatch of a remotely led shard.
-    pub(crate) fn settled_elsewhere(&self, token: &Token) {
+    pub(crate) fn settled_remotely(&self, token: &Token) {
         self.with(|state| {
-            if state.held.get(token).is_some_and(|hand_over| hand_over.shard.is_none()) {
+            if state.in_flight.get(token).is_some_and(|hand_over| hand_over.shard.is_none()) {
                 state.forget(token);
             }
         });
@@ -161,27 +161,27 @@ impl Dispatcher {
 
     /// Registers a session connected to a peer. If `said`, the tokens are the worker's own complete list; otherwise
     /// they are those that the peer tracks.
-    pub(crate) fn introduce(&self, from: NodeId, request: Register, said: bool, now: Instant) -> Result<Vec<String>> {
+    pub(crate) fn register_remote(&self, from: NodeId, request: Register, said: bool, now: Instant) -> Result<Vec<String>> {
         let Some(name) = request.worker_session_id.clone() else { return Ok(Vec::new()) };
         if said {
-            let request = Valid::try_from(request)?;
+            let request = Registration::try_from(request)?;
             return self.with(|state| {
-                let newer = state.said_here(&name, now);
+                let newer = state.recent_claims(&name, now);
                 let (no, _, cancel) = state.register(request, now, || name)?;
-                state.is_at(no, from);
+                state.set_home(no, from);
                 state.claim_again(no, newer, now);
                 Ok(cancel)
             });
         }
-        let tokens = listed(&request.tokens)?;
+        let tokens = parse_tokens(&request.tokens)?;
         self.with(|state| {
             let no = match state.sessions.find(&name).filter(|no| state.is_registered(*no)) {
                 Some(no) => no,
                 // A session that only listed its tokens here cannot be served yet.
-                None => state.register_only(Valid::try_from(request)?, now, || name)?.0,
+                None => state.register_only(Registration::try_from(request)?, now, || name)?.0,
             };
-            state.is_at(no, from);
-            state.hear_again(no, now);
+            state.set_home(no, from);
+            state.update_last_seen(no, now);
             for listed in tokens {
                 if let Some(token) = listed.token {
                     state.claim(no, &Arc::new(token), now);
@@ -192,19 +192,19 @@ impl Dispatcher {
     }
 
     /// Handles a heartbeat and token list relayed by a peer.
-    pub(crate) fn said_elsewhere(
+    pub(crate) fn remote_heartbeat(
         &self,
         from: NodeId,
         session: &str,
         tokens: Option<&[String]>,
         now: Instant,
     ) -> Result<Alive> {
-        let tokens = tokens.map(listed).transpose()?;
+        let tokens = tokens.map(parse_tokens).transpose()?;
         self.with(|state| {
-            state.is_of_workers(session)?;
-            let no = state.server(session, now)?;
-            state.is_at(no, from);
-            let newer = state.said_here(session, now);
+            state.reject_built_in(session)?;
+            let no = state.touch_registered(session, now)?;
+            state.set_home(no, from);
+            let newer = state.recent_claims(session, now);
             let alive = state.heartbeat(session, tokens, now)?;
             state.claim_again(no, newer, now);
             Ok(alive)
@@ -213,7 +213,7 @@ impl Dispatcher {
 
     /// Records a peer's report of live sessions. Returns those that it must send in full: their contracts are unknown,
     /// or their tokens are stale because the peer did not respond earlier.
-    pub(crate) fn alive(&self, from: NodeId, sessions: &[String], now: Instant) -> Vec<String> {
+    pub(crate) fn touch_remote(&self, from: NodeId, sessions: &[String], now: Instant) -> Vec<String> {
         self.with(|state| {
             let mut unknown = Vec::new();
             for name in sessions {
@@ -223,8 +223,8 @@ impl Dispatcher {
                     continue;
                 };
                 session.home = Some(from);
-                session.seen = session.seen.max(now);
-                if session.doubtful {
+                session.last_seen = session.last_seen.max(now);
+                if session.stale {
                     unknown.push(name.clone());
                 }
             }
@@ -233,7 +233,7 @@ impl Dispatcher {
     }
 
     /// Sessions that contacted this node directly since `since`, with their known tokens.
-    pub(crate) fn connected(&self, since: Instant) -> Vec<Register> {
+    pub(crate) fn local_sessions(&self, since: Instant) -> Vec<Register> {
         let state = self.lock();
         let here = |session: &&Session| session.contacted.is_some_and(|at| at >= since) && !session.is_built_in();
         state.sessions.all().filter(here).map(registration).collect()
@@ -243,24 +243,24 @@ impl Dispatcher {
     pub(crate) fn registration(&self, name: &str) -> Option<Register> {
         let state = self.lock();
         let session = state.sessions.find(name).and_then(|no| state.sessions.get(no));
-        session.filter(|session| session.standing == Standing::Registered && !session.is_built_in()).map(registration)
+        session.filter(|session| session.state == SessionState::Registered && !session.is_built_in()).map(registration)
     }
 
     /// Marks the tokens of an unreachable peer's sessions as stale until they are reported again.
-    pub(crate) fn doubt(&self, node: NodeId) {
+    pub(crate) fn mark_unreachable(&self, node: NodeId) {
         self.with(|state| {
             for session in state.sessions.all_mut().filter(|session| session.home == Some(node)) {
-                session.doubtful = true;
+                session.stale = true;
             }
             state.demands.0.remove(&node);
         });
     }
 
     /// Relays a remote leader's cancellation to a locally connected worker.
-    pub(crate) fn stop_here(&self, session: &str, token: &Token) {
+    pub(crate) fn stop_local(&self, session: &str, token: &Token) {
         self.with(|state| {
             if let Some(no) = state.sessions.find(session) {
-                state.notice_stop(no, token);
+                state.send_cancel(no, token);
             }
         });
     }
@@ -269,7 +269,7 @@ impl Dispatcher {
 /// A session's registration and tokens. Rejected tokens are included, because this node may have been deposed without
 /// knowing it.
 fn registration(session: &Session) -> Register {
-    let tokens = session.held.iter().chain(session.contradicted.values().flatten());
+    let tokens = session.in_flight.iter().chain(session.rejected.values().flatten());
     Register {
         worker_id: session.worker_id.to_string(),
         runtime: session.runtime.clone(),
@@ -283,49 +283,49 @@ fn registration(session: &Session) -> Register {
 
 impl State {
     fn is_registered(&self, no: SessionNo) -> bool {
-        self.sessions.get(no).is_some_and(|session| session.standing == Standing::Registered)
+        self.sessions.get(no).is_some_and(|session| session.state == SessionState::Registered)
     }
 
     /// Records the peer that reported the session. It may also be connected to this node.
-    fn is_at(&mut self, no: SessionNo, node: NodeId) {
+    fn set_home(&mut self, no: SessionNo, node: NodeId) {
         if let Some(session) = self.sessions.get_mut(no) {
             session.home = Some(node);
-            session.doubtful = false;
+            session.stale = false;
         }
     }
 
     /// Tokens of remotely led shards that the worker recently claimed here. A list relayed by a peer may be older even
     /// if it arrives later.
-    fn said_here(&self, name: &str, now: Instant) -> Vec<Arc<Token>> {
+    fn recent_claims(&self, name: &str, now: Instant) -> Vec<Arc<Token>> {
         let session = self.sessions.find(name).and_then(|no| self.sessions.get(no));
         let lately = |at: Instant| now.saturating_duration_since(at) <= self.settings.heartbeat_interval;
         let session = session.filter(|session| session.contacted.is_some_and(lately));
-        let held = session.into_iter().flat_map(|session| &session.held);
-        held.filter(|token| self.held.get(*token).is_some_and(HandOver::is_claim)).cloned().collect()
+        let held = session.into_iter().flat_map(|session| &session.in_flight);
+        held.filter(|token| self.in_flight.get(*token).is_some_and(Dispatch::is_claim)).cloned().collect()
     }
 
     fn claim_again(&mut self, no: SessionNo, tokens: Vec<Arc<Token>>, now: Instant) {
         for token in tokens {
-            if !self.held.contains_key(&token) {
+            if !self.in_flight.contains_key(&token) {
                 self.claim(no, &token, now);
             }
         }
     }
 
-    fn hear_again(&mut self, no: SessionNo, now: Instant) {
+    fn update_last_seen(&mut self, no: SessionNo, now: Instant) {
         if let Some(session) = self.sessions.get_mut(no) {
-            session.seen = session.seen.max(now);
+            session.last_seen = session.last_seen.max(now);
         }
     }
 
     /// Reserves idle slots for a peer's queue.
-    fn serve_elsewhere(&mut self, node: NodeId, queue: &Queue) {
-        let Some(line) = self.lines.find(queue) else { return };
+    fn serve_remote(&mut self, node: NodeId, queue: &Queue) {
+        let Some(line) = self.queues.find(queue) else { return };
         let mut slots: BTreeMap<SessionNo, Vec<Grant>> = BTreeMap::new();
         while self.demands.0.get(&node).and_then(|queues| queues.get(queue)).is_some_and(|demand| demand.count > 0) {
-            let Some(no) = self.idle_server(line) else { break };
+            let Some(no) = self.idle_session(line) else { break };
             let Some(grant) = self.reserve(no, None) else { break };
-            if let Some(line) = self.lines.get_mut(line) {
+            if let Some(line) = self.queues.get_mut(line) {
                 line.served(no);
             }
             self.demands.take_one(node, queue);
@@ -337,12 +337,12 @@ impl State {
     }
 
     /// The oldest remote demand that a session can serve, if it is older than the local `head`.
-    pub(super) fn oldest_elsewhere(&self, no: SessionNo, head: Option<Order>) -> Option<(NodeId, Queue)> {
+    pub(super) fn oldest_remote(&self, no: SessionNo, head: Option<Order>) -> Option<(NodeId, Queue)> {
         if self.demands.0.is_empty() {
             return None;
         }
         let session = self.sessions.get(no).filter(|session| !session.is_built_in())?;
-        let queues = session.lines.iter().filter_map(|line| self.lines.queue(*line));
+        let queues = session.queues.iter().filter_map(|line| self.queues.queue(*line));
         let (oldest, node, queue) = queues
             .filter_map(|queue| self.demands.oldest(queue).map(|(order, node)| (order, node, queue)))
             .min_by_key(|(order, node, _)| (*order, *node))?;
@@ -350,7 +350,7 @@ impl State {
     }
 
     /// Reserves a slot of a session for another node.
-    pub(super) fn serve_one_elsewhere(&mut self, no: SessionNo, node: NodeId, queue: &Queue) {
+    pub(super) fn serve_one_remote(&mut self, no: SessionNo, node: NodeId, queue: &Queue) {
         self.demands.take_one(node, queue);
         if let Some(grant) = self.reserve(no, None) {
             self.fetch(node, no, vec![grant]);
@@ -359,48 +359,48 @@ impl State {
 
     fn fetch(&mut self, node: NodeId, no: SessionNo, grants: Vec<Grant>) {
         let name = self.sessions.get(no).map(|session| session.name.clone());
-        if let (Some(elsewhere), Some(name)) = (self.elsewhere.clone(), name) {
+        if let (Some(elsewhere), Some(name)) = (self.peers.clone(), name) {
             self.outbox.push_back(Message::Fetch(elsewhere, node, name, grants));
         }
     }
 
     /// Signals that local tasks lack slots.
     pub(super) fn note_demand(&mut self) {
-        if let Some(elsewhere) = self.elsewhere.clone().filter(|_| !self.demand_told) {
-            self.demand_told = true;
+        if let Some(elsewhere) = self.peers.clone().filter(|_| !self.demand_notified) {
+            self.demand_notified = true;
             self.outbox.push_back(Message::Demand(elsewhere));
         }
     }
 
     /// Reports a lost dispatch to its remote leader. Session timeouts are not reported: the leader may still hear from
     /// the worker by another path, and detects them itself.
-    pub(super) fn tell_elsewhere(&mut self, token: Token, reason: UncertainReason) {
+    pub(super) fn requeue_remote(&mut self, token: Token, reason: UncertainReason) {
         if reason == UncertainReason::WorkerLost {
             return;
         }
-        let led_here = self.shards.values().any(|lead| lead.sink.owns(&token.execution_id));
-        if let Some(elsewhere) = self.elsewhere.clone().filter(|_| !led_here) {
-            self.outbox.push_back(Message::TakeBackElsewhere(elsewhere, token, reason));
+        let led_here = self.shards.values().any(|lead| lead.handle.owns(&token.execution_id));
+        if let Some(elsewhere) = self.peers.clone().filter(|_| !led_here) {
+            self.outbox.push_back(Message::RequeueRemote(elsewhere, token, reason));
         }
     }
 
     /// Sends a cancellation to the worker's node.
-    pub(super) fn stop_elsewhere(&mut self, no: SessionNo, token: &Token) {
+    pub(super) fn stop_remote(&mut self, no: SessionNo, token: &Token) {
         let Some(session) = self.sessions.get(no).filter(|session| session.stream.is_none()) else { return };
-        if let (Some(home), Some(elsewhere)) = (session.home, self.elsewhere.clone()) {
+        if let (Some(home), Some(elsewhere)) = (session.home, self.peers.clone()) {
             let name = session.name.clone();
-            self.outbox.push_back(Message::StopElsewhere(elsewhere, home, name, token.clone()));
+            self.outbox.push_back(Message::StopRemote(elsewhere, home, name, token.clone()));
         }
     }
 
     /// Makes a session known without a word of what it holds or does not.
     pub(super) fn register_only(
         &mut self,
-        request: Valid,
+        request: Registration,
         now: Instant,
         name: impl FnOnce() -> String,
     ) -> Result<(SessionNo, Vec<String>)> {
-        let request = Valid { tokens: Vec::new(), ..request };
-        self.register_with(request, Unlisted::Unsaid, now, name).map(|(no, _, cancel)| (no, cancel))
+        let request = Registration { tokens: Vec::new(), ..request };
+        self.register_with(request, Unlisted::Unknown, now, name).map(|(no, _, cancel)| (no, cancel))
     }
 }

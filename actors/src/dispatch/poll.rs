@@ -7,24 +7,24 @@ use tokio::sync::Notify;
 use tokio::time::{Instant, timeout_at};
 
 use super::Dispatcher;
-use super::delivery::{Look, Patience};
-use super::session::OutletId;
+use super::delivery::{PollStatus, PollMode};
+use super::session::ChannelId;
 use crate::api::Task;
 
 /// Time that a poll with a task waits for its other reserved slots to commit. Later tasks are requeued.
-const GATHER: Duration = Duration::from_millis(50);
+const LINGER: Duration = Duration::from_millis(50);
 
 /// An open poll. Dropping it withdraws its slots and requeues its undelivered tasks.
 #[derive(Debug)]
 pub(crate) struct Poll {
     dispatcher: Dispatcher,
-    outlet: OutletId,
+    channel: ChannelId,
     wake: Arc<Notify>,
 }
 
 impl Poll {
-    pub(super) fn new(dispatcher: Dispatcher, outlet: OutletId, wake: Arc<Notify>) -> Self {
-        Self { dispatcher, outlet, wake }
+    pub(super) fn new(dispatcher: Dispatcher, outlet: ChannelId, wake: Arc<Notify>) -> Self {
+        Self { dispatcher, channel: outlet, wake }
     }
 
     /// Returns tasks as soon as there are any, or none at the deadline or the end of the session. It waits for reserved
@@ -34,15 +34,15 @@ impl Poll {
         loop {
             let now = Instant::now();
             let patience = match goes_at {
-                Some(at) if now >= at => Patience::Goes,
-                _ if now >= deadline => Patience::Ends,
-                _ => Patience::Waits,
+                Some(at) if now >= at => PollMode::Flush,
+                _ if now >= deadline => PollMode::Close,
+                _ => PollMode::Wait,
             };
-            let until = match self.dispatcher.with(|state| state.look(self.outlet, patience, now)) {
-                Look::Done(tasks) => return tasks,
-                Look::Nothing => Some(deadline),
-                Look::Settling { tasks: true } => Some(*goes_at.get_or_insert(now + GATHER)),
-                Look::Settling { tasks: false } => None,
+            let until = match self.dispatcher.with(|state| state.check_poll(self.channel, patience, now)) {
+                PollStatus::Done(tasks) => return tasks,
+                PollStatus::Pending => Some(deadline),
+                PollStatus::Settling { tasks: true } => Some(*goes_at.get_or_insert(now + LINGER)),
+                PollStatus::Settling { tasks: false } => None,
             };
             match until {
                 // Check again after either a wake-up or a timeout.
@@ -55,6 +55,6 @@ impl Poll {
 
 impl Drop for Poll {
     fn drop(&mut self) {
-        self.dispatcher.with(|state| state.close_outlet(self.outlet));
+        self.dispatcher.with(|state| state.close_channel(self.channel));
     }
 }

@@ -12,10 +12,10 @@ use crate::storage::Order;
 use crate::storage::task_order::Place;
 
 /// Identifies a queue. Reused after the queue is removed.
-pub(super) type LineId = usize;
+pub(super) type QueueId = usize;
 
 #[derive(Debug, Default)]
-pub(super) struct Line {
+pub(super) struct TaskQueue {
     windows: BTreeMap<ShardId, Window>,
     /// The front of each window. Unread rows block newer tasks of every shard.
     fronts: BTreeSet<(Place, Front, ShardId)>,
@@ -25,10 +25,10 @@ pub(super) struct Line {
     /// Round-robin cursor: the session served last.
     served: SessionNo,
     /// The number of sessions that serve this queue.
-    pub(super) servers: usize,
+    pub(super) sessions: usize,
 }
 
-impl Line {
+impl TaskQueue {
     /// Reads or changes a shard's window, and removes it if it is then empty.
     pub(super) fn window<R>(&mut self, shard: ShardId, change: impl FnOnce(&mut Window) -> R) -> R {
         let window = self.windows.entry(shard).or_default();
@@ -69,11 +69,11 @@ impl Line {
     }
 
     pub(super) fn is_unused(&self) -> bool {
-        self.servers == 0 && self.windows.is_empty()
+        self.sessions == 0 && self.windows.is_empty()
     }
 
     /// The next session that may have an idle slot, round-robin.
-    pub(super) fn next_server(&self) -> Option<SessionNo> {
+    pub(super) fn next_session(&self) -> Option<SessionNo> {
         let after = self.maybe_idle.range((Bound::Excluded(self.served), Bound::Unbounded)).next();
         after.or_else(|| self.maybe_idle.first()).copied()
     }
@@ -82,62 +82,62 @@ impl Line {
         self.served = session;
     }
 
-    pub(super) fn may_be_idle(&mut self, session: SessionNo) {
+    pub(super) fn mark_idle(&mut self, session: SessionNo) {
         self.maybe_idle.insert(session);
     }
 
-    pub(super) fn is_busy(&mut self, session: SessionNo) {
+    pub(super) fn mark_busy(&mut self, session: SessionNo) {
         self.maybe_idle.remove(&session);
     }
 }
 
 /// All task queues of a node.
 #[derive(Debug, Default)]
-pub(super) struct Lines {
-    by_queue: HashMap<Queue, LineId>,
-    lines: Vec<Option<(Queue, Line)>>,
-    free: Vec<LineId>,
+pub(super) struct TaskQueues {
+    by_queue: HashMap<Queue, QueueId>,
+    queues: Vec<Option<(Queue, TaskQueue)>>,
+    free: Vec<QueueId>,
 }
 
-impl Lines {
-    pub(super) fn find(&self, queue: &Queue) -> Option<LineId> {
+impl TaskQueues {
+    pub(super) fn find(&self, queue: &Queue) -> Option<QueueId> {
         self.by_queue.get(queue).copied()
     }
 
     /// Finds or creates a queue.
-    pub(super) fn open(&mut self, queue: &Queue) -> LineId {
+    pub(super) fn open(&mut self, queue: &Queue) -> QueueId {
         if let Some(id) = self.find(queue) {
             return id;
         }
         let id = self.free.pop().unwrap_or_else(|| {
-            self.lines.push(None);
-            self.lines.len() - 1
+            self.queues.push(None);
+            self.queues.len() - 1
         });
-        self.lines[id] = Some((queue.clone(), Line::default()));
+        self.queues[id] = Some((queue.clone(), TaskQueue::default()));
         self.by_queue.insert(queue.clone(), id);
         id
     }
 
-    pub(super) fn get(&self, id: LineId) -> Option<&Line> {
-        self.lines.get(id)?.as_ref().map(|(_, line)| line)
+    pub(super) fn get(&self, id: QueueId) -> Option<&TaskQueue> {
+        self.queues.get(id)?.as_ref().map(|(_, line)| line)
     }
 
-    pub(super) fn get_mut(&mut self, id: LineId) -> Option<&mut Line> {
-        self.lines.get_mut(id)?.as_mut().map(|(_, line)| line)
+    pub(super) fn get_mut(&mut self, id: QueueId) -> Option<&mut TaskQueue> {
+        self.queues.get_mut(id)?.as_mut().map(|(_, line)| line)
     }
 
-    pub(super) fn queue(&self, id: LineId) -> Option<&Queue> {
-        self.lines.get(id)?.as_ref().map(|(queue, _)| queue)
+    pub(super) fn queue(&self, id: QueueId) -> Option<&Queue> {
+        self.queues.get(id)?.as_ref().map(|(queue, _)| queue)
     }
 
-    pub(super) fn ids(&self) -> Vec<LineId> {
+    pub(super) fn ids(&self) -> Vec<QueueId> {
         self.by_queue.values().copied().collect()
     }
 
     /// Removes a queue that has no sessions or windows.
-    pub(super) fn tidy(&mut self, id: LineId) {
-        if self.get(id).is_some_and(Line::is_unused)
-            && let Some((queue, _)) = self.lines[id].take()
+    pub(super) fn remove_if_unused(&mut self, id: QueueId) {
+        if self.get(id).is_some_and(TaskQueue::is_unused)
+            && let Some((queue, _)) = self.queues[id].take()
         {
             self.by_queue.remove(&queue);
             self.free.push(id);

@@ -9,12 +9,12 @@ use workflow::command::Token;
 use workflow::event::{Queue, UncertainReason};
 
 use super::in_flight::{Phase, Unlisted};
-use super::queue::LineId;
-use super::request::Valid;
-use super::session::{Session, SessionNo, Standing};
-use super::state::{Due, State};
+use super::queue::QueueId;
+use super::request::Registration;
+use super::session::{Session, SessionNo, SessionState};
+use super::state::{Timer, State};
 use super::window::Window;
-use super::{Listed, SESSIONS_MAX};
+use super::{ListedToken, SESSIONS_MAX};
 use crate::api::{Alive, Registered, TaskVersion, WorkerSummary};
 use crate::error::{Code, Error, Result};
 use crate::settings::millis;
@@ -30,7 +30,7 @@ impl State {
     /// Creates or resumes a session. Also returns the listed tokens to cancel.
     pub(super) fn register(
         &mut self,
-        request: Valid,
+        request: Registration,
         now: Instant,
         new_session_id: impl FnOnce() -> String,
     ) -> Result<(SessionNo, Registered, Vec<String>)> {
@@ -40,12 +40,12 @@ impl State {
     /// Like [`Self::register`], with a policy for unlisted tokens.
     pub(super) fn register_with(
         &mut self,
-        request: Valid,
+        request: Registration,
         unlisted: Unlisted,
         now: Instant,
         new_session_id: impl FnOnce() -> String,
     ) -> Result<(SessionNo, Registered, Vec<String>)> {
-        let Valid { worker_id, runtime, sdk, contracts, tokens, session } = request;
+        let Registration { worker_id, runtime, sdk, contracts, tokens, session } = request;
         // A session that belongs to another worker is not touched.
         let earlier = session.as_deref().and_then(|name| self.sessions.find(name));
         let own = |no: &SessionNo| self.sessions.get(*no).is_some_and(|session| *session.worker_id == *worker_id);
@@ -56,19 +56,19 @@ impl State {
             }
             None => {
                 let name = session.filter(|_| earlier.is_none()).unwrap_or_else(new_session_id);
-                let session = Session::new(Arc::from(name), Arc::from(worker_id), Standing::Registered, now);
+                let session = Session::new(Arc::from(name), Arc::from(worker_id), SessionState::Registered, now);
                 self.sessions.add(session)
             }
         };
-        self.hear(no, Standing::Registered, now);
+        self.mark_alive(no, SessionState::Registered, now);
         if let Some(session) = self.sessions.get_mut(no) {
             session.runtime = runtime;
             session.sdk = sdk;
         }
         self.serve_contracts(no, contracts);
         let cancel = match unlisted {
-            Unlisted::Unsaid => Vec::new(),
-            Unlisted::Lost | Unlisted::Underway => self.list(no, tokens, unlisted, now),
+            Unlisted::Unknown => Vec::new(),
+            Unlisted::Lost | Unlisted::InTransit => self.reconcile(no, tokens, unlisted, now),
         };
         let name = self.sessions.get(no).map(|session| session.name.to_string()).unwrap_or_default();
         let registered = Registered {
@@ -82,21 +82,21 @@ impl State {
     }
 
     /// Records activity of a session and starts its expiry timer.
-    fn hear(&mut self, no: SessionNo, standing: Standing, now: Instant) {
+    fn mark_alive(&mut self, no: SessionNo, standing: SessionState, now: Instant) {
         let Some(session) = self.sessions.get_mut(no) else { return };
-        session.standing = standing;
-        session.doubtful = false;
-        session.seen = session.seen.max(now);
-        if !std::mem::replace(&mut session.watched, true) {
-            self.plan(now + self.settings.session_timeout, Due::Session(no));
+        session.state = standing;
+        session.stale = false;
+        session.last_seen = session.last_seen.max(now);
+        if !std::mem::replace(&mut session.has_timer, true) {
+            self.schedule(now + self.settings.session_timeout, Timer::Session(no));
         }
     }
 
     fn serve_contracts(&mut self, no: SessionNo, contracts: Vec<TaskVersion>) {
         let Some(session) = self.sessions.get_mut(no) else { return };
         let runtime = session.runtime.clone();
-        let before = std::mem::take(&mut session.lines);
-        session.left.clear();
+        let before = std::mem::take(&mut session.queues);
+        session.busy_queues.clear();
         // A worker serves tasks for any language and tasks for its own.
         let queues: BTreeSet<Queue> = contracts
             .iter()
@@ -111,114 +111,114 @@ impl State {
         session.contracts = contracts;
         let mut lines = Vec::with_capacity(queues.len());
         for queue in &queues {
-            let id = self.lines.open(queue);
-            if let Some(line) = self.lines.get_mut(id) {
-                line.servers += 1;
-                line.may_be_idle(no);
+            let id = self.queues.open(queue);
+            if let Some(line) = self.queues.get_mut(id) {
+                line.sessions += 1;
+                line.mark_idle(no);
             }
             lines.push(id);
         }
         if let Some(session) = self.sessions.get_mut(no) {
-            session.lines = lines.clone();
+            session.queues = lines.clone();
         }
         self.stop_serving(no, &before, &lines);
         self.serve_session(no);
     }
 
-    fn stop_serving(&mut self, no: SessionNo, lines: &[LineId], kept: &[LineId]) {
+    fn stop_serving(&mut self, no: SessionNo, lines: &[QueueId], kept: &[QueueId]) {
         let kept: BTreeSet<_> = kept.iter().collect();
         for id in lines {
-            if let Some(line) = self.lines.get_mut(*id) {
-                line.servers -= 1;
+            if let Some(line) = self.queues.get_mut(*id) {
+                line.sessions -= 1;
                 if !kept.contains(id) {
-                    line.is_busy(no);
+                    line.mark_busy(no);
                 }
             }
-            self.lines.tidy(*id);
+            self.queues.remove_if_unused(*id);
         }
     }
 
     /// Records a heartbeat. `tokens` lists all tasks that the session holds.
-    pub(super) fn heartbeat(&mut self, name: &str, tokens: Option<Vec<Listed>>, now: Instant) -> Result<Alive> {
+    pub(super) fn heartbeat(&mut self, name: &str, tokens: Option<Vec<ListedToken>>, now: Instant) -> Result<Alive> {
         let no = self.sessions.find(name).ok_or_else(unknown_session)?;
-        let standing = self.sessions.get(no).map_or(Standing::Expected, |session| session.standing);
+        let standing = self.sessions.get(no).map_or(SessionState::Expected, |session| session.state);
         let standing = match (standing, &tokens) {
-            (Standing::Expected, None) => return Err(unknown_session()),
-            (Standing::Expected, Some(_)) => Standing::Resumed,
+            (SessionState::Expected, None) => return Err(unknown_session()),
+            (SessionState::Expected, Some(_)) => SessionState::Resumed,
             (known, _) => known,
         };
-        self.hear(no, standing, now);
-        let cancel = tokens.map_or_else(Vec::new, |tokens| self.list(no, tokens, Unlisted::Underway, now));
+        self.mark_alive(no, standing, now);
+        let cancel = tokens.map_or_else(Vec::new, |tokens| self.reconcile(no, tokens, Unlisted::InTransit, now));
         Ok(Alive { accepted: true, cancel })
     }
 
     /// Refuses worker calls for the node's own session, whose id is visible in histories.
-    pub(super) fn is_of_workers(&self, name: &str) -> Result<()> {
+    pub(super) fn reject_built_in(&self, name: &str) -> Result<()> {
         let session = self.sessions.find(name).and_then(|no| self.sessions.get(no));
         if session.is_some_and(Session::is_built_in) { Err(unknown_session()) } else { Ok(()) }
     }
 
     /// Counts any call of an online session as a heartbeat.
-    pub(super) fn seen(&mut self, name: &str, now: Instant) {
+    pub(super) fn touch(&mut self, name: &str, now: Instant) {
         let no = self.sessions.find(name);
-        if let Some(session) = no.and_then(|no| self.sessions.get_mut(no)).filter(|session| session.is_heard()) {
-            session.seen = session.seen.max(now);
+        if let Some(session) = no.and_then(|no| self.sessions.get_mut(no)).filter(|session| session.is_online()) {
+            session.last_seen = session.last_seen.max(now);
             session.contacted = Some(now);
         }
     }
 
     /// Records that the worker contacted this node directly.
-    pub(super) fn contact(&mut self, no: SessionNo, now: Instant) {
+    pub(super) fn record_contact(&mut self, no: SessionNo, now: Instant) {
         if let Some(session) = self.sessions.get_mut(no) {
             session.contacted = Some(now);
         }
     }
 
     /// Finds a session that may take tasks, and records its activity.
-    pub(super) fn server(&mut self, name: &str, now: Instant) -> Result<SessionNo> {
+    pub(super) fn touch_registered(&mut self, name: &str, now: Instant) -> Result<SessionNo> {
         let no = self.sessions.find(name).ok_or_else(unknown_session)?;
-        let session = self.sessions.get_mut(no).filter(|session| session.standing == Standing::Registered);
+        let session = self.sessions.get_mut(no).filter(|session| session.state == SessionState::Registered);
         let session = session.ok_or_else(unknown_session)?;
-        session.seen = session.seen.max(now);
+        session.last_seen = session.last_seen.max(now);
         Ok(no)
     }
 
     /// Ends a session and requeues its tasks.
-    pub(super) fn end(&mut self, no: SessionNo, reason: UncertainReason) {
+    pub(super) fn end_session(&mut self, no: SessionNo, reason: UncertainReason) {
         let Some(session) = self.sessions.get_mut(no) else { return };
-        let outlets: Vec<_> = std::mem::take(&mut session.outlets).into_iter().collect();
-        let held: Vec<_> = session.held.iter().cloned().collect();
+        let outlets: Vec<_> = std::mem::take(&mut session.channels).into_iter().collect();
+        let held: Vec<_> = session.in_flight.iter().cloned().collect();
         // Close the slots first, so that nothing is dispatched to this session meanwhile.
         for id in &outlets {
             self.close_slots(*id);
         }
         for token in held {
-            self.take_back(&token, reason);
+            self.requeue(&token, reason);
         }
         for id in outlets {
-            if let Some(outlet) = self.outlets.remove(&id) {
+            if let Some(outlet) = self.channels.remove(&id) {
                 outlet.wake();
             }
         }
         if let Some(session) = self.sessions.remove(no) {
-            self.stop_serving(no, &session.lines, &[]);
+            self.stop_serving(no, &session.queues, &[]);
         }
     }
 
     /// Fires due timers and returns the time of the next tick.
     pub(super) fn tick(&mut self, now: Instant) -> Instant {
-        while let Some(entry) = self.agenda.first_entry().filter(|entry| entry.key().0 <= now) {
+        while let Some(entry) = self.timers.first_entry().filter(|entry| entry.key().0 <= now) {
             match entry.remove() {
-                Due::Session(no) => self.session_due(no, now),
-                Due::Token(token) => self.token_due(&token),
-                Due::Reread(shard, queue) => {
-                    self.lines.open(&queue);
-                    self.window_of(&queue, shard, Window::distrust);
-                    self.doubted.remove(&(shard, queue));
+                Timer::Session(no) => self.session_due(no, now),
+                Timer::Token(token) => self.token_due(&token),
+                Timer::Reread(shard, queue) => {
+                    self.queues.open(&queue);
+                    self.window_of(&queue, shard, Window::invalidate);
+                    self.stale_windows.remove(&(shard, queue));
                 }
             }
         }
-        let next = self.agenda.first_key_value().map(|((at, _), _)| *at);
+        let next = self.timers.first_key_value().map(|((at, _), _)| *at);
         // Timers that are not scheduled yet cannot be due sooner than this.
         let soonest = self.settings.receipt_timeout.min(self.settings.session_timeout).min(TICK_MAX);
         next.map_or(now + soonest, |next| next.min(now + soonest))
@@ -226,16 +226,16 @@ impl State {
 
     fn session_due(&mut self, no: SessionNo, now: Instant) {
         let Some(session) = self.sessions.get(no) else { return };
-        let due = session.seen + self.settings.session_timeout;
+        let due = session.last_seen + self.settings.session_timeout;
         if due <= now {
-            self.end(no, UncertainReason::WorkerLost);
+            self.end_session(no, UncertainReason::WorkerLost);
         } else {
-            self.plan(due, Due::Session(no));
+            self.schedule(due, Timer::Session(no));
         }
     }
 
     fn token_due(&mut self, token: &Token) {
-        let Some(hand_over) = self.held.get(token) else { return };
+        let Some(hand_over) = self.in_flight.get(token) else { return };
         let reason = match hand_over.phase {
             Phase::Expected => UncertainReason::WorkerLost,
             Phase::Sent(stream) => {
@@ -244,13 +244,13 @@ impl State {
             }
             _ => UncertainReason::NotReceived,
         };
-        self.take_back(token, reason);
+        self.requeue(token, reason);
     }
 
     pub(super) fn workers(&self, now: Instant, now_ms: u64) -> Vec<WorkerSummary> {
         let mut all: BTreeMap<&str, WorkerSummary> = BTreeMap::new();
         for session in self.sessions.all().filter(|session| !session.is_built_in()) {
-            let seen_ms = now_ms.saturating_sub(millis(now.saturating_duration_since(session.seen)));
+            let seen_ms = now_ms.saturating_sub(millis(now.saturating_duration_since(session.last_seen)));
             let worker = all.entry(&session.worker_id).or_insert_with(|| WorkerSummary {
                 worker_id: session.worker_id.to_string(),
                 runtime: String::new(),
@@ -261,13 +261,13 @@ impl State {
                 in_flight: 0,
                 last_seen_ms: 0,
             });
-            worker.in_flight += session.held.len() as u64;
-            if !session.is_heard() {
+            worker.in_flight += session.in_flight.len() as u64;
+            if !session.is_online() {
                 continue;
             }
             worker.online = true;
             worker.sessions += 1;
-            if seen_ms >= worker.last_seen_ms && session.standing == Standing::Registered {
+            if seen_ms >= worker.last_seen_ms && session.state == SessionState::Registered {
                 worker.runtime.clone_from(&session.runtime);
                 worker.sdk.clone_from(&session.sdk);
             }

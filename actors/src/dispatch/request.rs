@@ -3,7 +3,7 @@
 use workflow::command::Token;
 use workflow::document::BUILT_IN_TASKS;
 
-use super::{CONTRACTS_MAX, Listed, TOKENS_MAX};
+use super::{CONTRACTS_MAX, ListedToken, TOKENS_MAX};
 use crate::api::{Register, TaskVersion};
 use crate::error::{Code, Error, Result};
 
@@ -15,34 +15,34 @@ pub(super) const BUILT_IN_WORKER: &str = "orbit";
 
 /// A validated registration.
 #[derive(Debug)]
-pub(super) struct Valid {
+pub(super) struct Registration {
     pub(super) worker_id: String,
     pub(super) runtime: String,
     pub(super) sdk: Option<String>,
     /// Sorted and deduplicated. A built-in task has no contract, so its version is empty.
     pub(super) contracts: Vec<TaskVersion>,
-    pub(super) tokens: Vec<Listed>,
+    pub(super) tokens: Vec<ListedToken>,
     pub(super) session: Option<String>,
 }
 
-impl TryFrom<Register> for Valid {
+impl TryFrom<Register> for Registration {
     type Error = Error;
 
     fn try_from(request: Register) -> Result<Self> {
         let Register { worker_id, runtime, sdk, mut contracts, slots: _, tokens, worker_session_id } = request;
-        named("worker_id", &worker_id)?;
+        check_name("worker_id", &worker_id)?;
         if worker_id == BUILT_IN_WORKER {
             return Err(invalid(format!("worker_id: `{BUILT_IN_WORKER}` is reserved for the node; use another name")));
         }
-        short("runtime", &runtime)?;
-        short("sdk", sdk.as_deref().unwrap_or_default())?;
+        check_length("runtime", &runtime)?;
+        check_length("sdk", sdk.as_deref().unwrap_or_default())?;
         if contracts.is_empty() || contracts.len() > CONTRACTS_MAX {
             let found = contracts.len();
             return Err(invalid(format!("contracts: expected 1 to {CONTRACTS_MAX} entries, found {found}")));
         }
         for contract in &contracts {
-            named("task_name", &contract.task_name)?;
-            named("contract_version", &contract.contract_version)?;
+            check_name("task_name", &contract.task_name)?;
+            check_name("contract_version", &contract.contract_version)?;
             if contract.task_name.starts_with("orbit.") {
                 let task = &contract.task_name;
                 return Err(Error::new(Code::ReservedTask, format!("{task} is reserved for built-in tasks")));
@@ -53,13 +53,13 @@ impl TryFrom<Register> for Valid {
         // Some formats encode an absent field as an empty string.
         let session = worker_session_id.filter(|session| !session.is_empty());
         if let Some(session) = &session {
-            named("worker_session_id", session)?;
+            check_name("worker_session_id", session)?;
         }
-        Ok(Self { worker_id, runtime, sdk, contracts, tokens: listed(&tokens)?, session })
+        Ok(Self { worker_id, runtime, sdk, contracts, tokens: parse_tokens(&tokens)?, session })
     }
 }
 
-impl Valid {
+impl Registration {
     /// The node's own registration for all built-in tasks. It may use the reserved names.
     pub(super) fn built_in(session: String, tokens: &[String]) -> Result<Self> {
         let contract = |task: &&str| TaskVersion { task_name: (*task).to_owned(), contract_version: String::new() };
@@ -68,28 +68,28 @@ impl Valid {
             runtime: BUILT_IN_WORKER.to_owned(),
             sdk: None,
             contracts: BUILT_IN_TASKS.iter().map(contract).collect(),
-            tokens: listed(tokens)?,
+            tokens: parse_tokens(tokens)?,
             session: Some(session),
         })
     }
 }
 
-pub(super) fn listed(tokens: &[String]) -> Result<Vec<Listed>> {
+pub(super) fn parse_tokens(tokens: &[String]) -> Result<Vec<ListedToken>> {
     if tokens.len() > TOKENS_MAX {
         let found = tokens.len();
         return Err(invalid(format!("tokens: a session holds at most {TOKENS_MAX}, found {found}")));
     }
-    Ok(tokens.iter().map(|text| Listed { text: text.clone(), token: text.parse::<Token>().ok() }).collect())
+    Ok(tokens.iter().map(|text| ListedToken { text: text.clone(), token: text.parse::<Token>().ok() }).collect())
 }
 
-fn named(field: &str, text: &str) -> Result<()> {
+fn check_name(field: &str, text: &str) -> Result<()> {
     if text.trim().is_empty() {
         return Err(invalid(format!("{field}: must not be blank")));
     }
-    short(field, text)
+    check_length(field, text)
 }
 
-fn short(field: &str, text: &str) -> Result<()> {
+fn check_length(field: &str, text: &str) -> Result<()> {
     if text.len() > NAME_BYTES_MAX {
         let found = text.len();
         return Err(invalid(format!("{field}: at most {NAME_BYTES_MAX} bytes, found {found}")));
@@ -105,11 +105,11 @@ fn invalid(message: String) -> Error {
 mod tests {
     use super::*;
 
-    fn register(change: impl FnOnce(&mut Register)) -> Result<Valid, Code> {
+    fn register(change: impl FnOnce(&mut Register)) -> Result<Registration, Code> {
         let contract = TaskVersion { task_name: "pay".into(), contract_version: "1.0.0".into() };
         let mut request = Register { worker_id: "w".into(), contracts: vec![contract], ..Register::default() };
         change(&mut request);
-        Valid::try_from(request).map_err(|error| error.code)
+        Registration::try_from(request).map_err(|error| error.code)
     }
 
     #[test]

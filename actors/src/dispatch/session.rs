@@ -8,7 +8,7 @@ use tokio::sync::{Notify, mpsc};
 use tokio::time::Instant;
 use workflow::command::Token;
 
-use super::queue::LineId;
+use super::queue::QueueId;
 use super::request::BUILT_IN_WORKER;
 use crate::api::{Delivery, Task, TaskVersion};
 use crate::id::ShardId;
@@ -17,10 +17,10 @@ use crate::id::ShardId;
 pub(super) type SessionNo = u64;
 
 /// Identifies a worker channel. Never reused.
-pub(super) type OutletId = u64;
+pub(super) type ChannelId = u64;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Standing {
+pub(super) enum SessionState {
     /// Known only from a shard's rows.
     Expected,
     /// It has listed its tokens, but its contracts are unknown.
@@ -39,38 +39,38 @@ pub(super) struct Session {
     /// Predicts how many tasks fit into the next poll.
     pub(super) last_task_bytes: usize,
     pub(super) contracts: Vec<TaskVersion>,
-    pub(super) standing: Standing,
+    pub(super) state: SessionState,
     /// Time of its last activity on any node.
-    pub(super) seen: Instant,
+    pub(super) last_seen: Instant,
     /// Time of its last direct contact with this node.
     pub(super) contacted: Option<Instant>,
     /// The peer that it was last known to be connected to.
     pub(super) home: Option<NodeId>,
     /// Its tokens may be out of date, for example because that peer is unreachable.
-    pub(super) doubtful: bool,
+    pub(super) stale: bool,
     /// Listed tokens that locally led shards consider dead. A deposed leader is wrong about newer tokens.
-    pub(super) contradicted: BTreeMap<ShardId, Vec<Arc<Token>>>,
+    pub(super) rejected: BTreeMap<ShardId, Vec<Arc<Token>>>,
     /// The queues it serves.
-    pub(super) lines: Vec<LineId>,
+    pub(super) queues: Vec<QueueId>,
     /// The queues that marked it busy.
-    pub(super) left: Vec<LineId>,
+    pub(super) busy_queues: Vec<QueueId>,
     /// Its polls and its stream.
-    pub(super) outlets: BTreeSet<OutletId>,
+    pub(super) channels: BTreeSet<ChannelId>,
     /// The channels with idle slots.
-    pub(super) open: BTreeSet<OutletId>,
-    pub(super) stream: Option<OutletId>,
+    pub(super) idle_channels: BTreeSet<ChannelId>,
+    pub(super) stream: Option<ChannelId>,
     /// Total idle slots.
     pub(super) idle: usize,
     /// Total reserved slots.
     pub(super) reserved: usize,
     /// Its expiry timer is scheduled.
-    pub(super) watched: bool,
+    pub(super) has_timer: bool,
     /// Tokens that it holds or is about to receive.
-    pub(super) held: HashSet<Arc<Token>>,
+    pub(super) in_flight: HashSet<Arc<Token>>,
 }
 
 impl Session {
-    pub(super) fn new(name: Arc<str>, worker_id: Arc<str>, standing: Standing, seen: Instant) -> Self {
+    pub(super) fn new(name: Arc<str>, worker_id: Arc<str>, standing: SessionState, seen: Instant) -> Self {
         Self {
             name,
             worker_id,
@@ -78,31 +78,31 @@ impl Session {
             sdk: None,
             last_task_bytes: 0,
             contracts: Vec::new(),
-            standing,
-            seen,
+            state: standing,
+            last_seen: seen,
             contacted: None,
             home: None,
-            doubtful: false,
-            contradicted: BTreeMap::new(),
-            lines: Vec::new(),
-            left: Vec::new(),
-            outlets: BTreeSet::new(),
-            open: BTreeSet::new(),
+            stale: false,
+            rejected: BTreeMap::new(),
+            queues: Vec::new(),
+            busy_queues: Vec::new(),
+            channels: BTreeSet::new(),
+            idle_channels: BTreeSet::new(),
             stream: None,
             idle: 0,
             reserved: 0,
-            watched: false,
-            held: HashSet::new(),
+            has_timer: false,
+            in_flight: HashSet::new(),
         }
     }
 
-    pub(super) fn is_heard(&self) -> bool {
-        self.standing != Standing::Expected
+    pub(super) fn is_online(&self) -> bool {
+        self.state != SessionState::Expected
     }
 
     /// True if there is no current report of its tokens.
-    pub(super) fn is_unsure(&self) -> bool {
-        !self.is_heard() || self.doubtful
+    pub(super) fn has_unknown_tokens(&self) -> bool {
+        !self.is_online() || self.stale
     }
 
     /// True for the node's own session, including one from before a restart.
@@ -160,13 +160,13 @@ impl Sessions {
 
 /// A poll or stream, which offers slots and receives tasks.
 #[derive(Debug)]
-pub(super) struct Outlet {
+pub(super) struct WorkerChannel {
     pub(super) session: SessionNo,
     pub(super) idle: usize,
     pub(super) reserved: usize,
     /// Accepts no new slots, and ends once its reservations settle.
     pub(super) closing: bool,
-    pub(super) way: Way,
+    pub(super) transport: Transport,
     /// Bytes of tasks in the response of a poll, or sent on a stream since its last receipt.
     pub(super) bytes: usize,
     /// The slots that a suspended stream gets back when it resumes.
@@ -174,25 +174,25 @@ pub(super) struct Outlet {
 }
 
 #[derive(Debug)]
-pub(super) enum Way {
+pub(super) enum Transport {
     /// Tasks are buffered for the poll response.
     Poll { arrived: Vec<Task>, wake: Arc<Notify> },
     /// Tasks are sent immediately.
     Stream(mpsc::Sender<Delivery>),
 }
 
-impl Outlet {
+impl WorkerChannel {
     /// Wakes a waiting poll.
     pub(super) fn wake(&self) {
-        if let Way::Poll { wake, .. } = &self.way {
+        if let Transport::Poll { wake, .. } = &self.transport {
             wake.notify_one();
         }
     }
 
     /// Sends a notice on a stream, unless the capacity is needed for tasks. Dropping it is safe, because heartbeat
     /// responses repeat it.
-    pub(super) fn notice(&self, notice: Delivery) {
-        if let Way::Stream(out) = &self.way
+    pub(super) fn notify(&self, notice: Delivery) {
+        if let Transport::Stream(out) = &self.transport
             && out.capacity() > self.idle + self.reserved
         {
             // If the stream has ended, its owner closes the channel.

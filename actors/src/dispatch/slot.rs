@@ -5,13 +5,13 @@ use std::sync::Arc;
 use tokio::time::Instant;
 
 use super::Dispatcher;
-use super::state::{Grant, Ticket};
+use super::state::{Grant, ReservationId};
 
 /// A reserved slot. It becomes idle again if dropped without [`Dispatcher::dispatched`].
 #[derive(Debug)]
 pub(crate) struct Slot {
     dispatcher: Dispatcher,
-    ticket: Option<Ticket>,
+    ticket: Option<ReservationId>,
     worker_id: Arc<str>,
     session: Arc<str>,
 }
@@ -34,7 +34,7 @@ impl Slot {
         self.ticket.is_some_and(|ticket| self.dispatcher.with(|state| state.charge(ticket, bytes)))
     }
 
-    pub(super) fn spend(mut self) -> Ticket {
+    pub(super) fn consume(mut self) -> ReservationId {
         // Ids start at 1. The default is unreachable, because this takes `self` by value.
         self.ticket.take().unwrap_or_default()
     }
@@ -44,7 +44,7 @@ impl Drop for Slot {
     fn drop(&mut self) {
         if let Some(ticket) = self.ticket.take() {
             let now = Instant::now();
-            self.dispatcher.with(|state| state.give_up(ticket, now));
+            self.dispatcher.with(|state| state.release_slot(ticket, now));
         }
     }
 }

@@ -5,8 +5,8 @@ use tokio::time::Instant;
 use workflow::event::UncertainReason;
 
 use super::Dispatcher;
-use super::request::listed;
-use super::session::OutletId;
+use super::request::parse_tokens;
+use super::session::ChannelId;
 use crate::api::{Delivery, Registered};
 use crate::error::Result;
 
@@ -21,27 +21,27 @@ pub struct Connection {
     /// must be confirmed before calling [`stop`](Self::stop).
     pub(crate) dead: Vec<String>,
     dispatcher: Dispatcher,
-    outlet: OutletId,
+    channel: ChannelId,
 }
 
 impl Connection {
     pub(super) fn new(
         dispatcher: Dispatcher,
-        outlet: OutletId,
+        outlet: ChannelId,
         (session, dead): (Registered, Vec<String>),
         deliveries: mpsc::Receiver<Delivery>,
     ) -> Self {
-        Self { session, deliveries, dead, dispatcher, outlet }
+        Self { session, deliveries, dead, dispatcher, channel: outlet }
     }
 
     /// Allows `slots` more tasks to be delivered. Slots beyond 10 000 per session are ignored.
     pub fn offer_slots(&self, slots: u32) {
         let now = Instant::now();
         self.dispatcher.with(|state| {
-            state.seen(&self.session.worker_session_id, now);
-            state.resume(self.outlet);
-            let slots = state.slots_allowed(self.outlet, usize::try_from(slots).unwrap_or(usize::MAX));
-            state.offer_slots(self.outlet, slots);
+            state.touch(&self.session.worker_session_id, now);
+            state.resume(self.channel);
+            let slots = state.slots_allowed(self.channel, usize::try_from(slots).unwrap_or(usize::MAX));
+            state.offer_slots(self.channel, slots);
         });
     }
 
@@ -50,7 +50,7 @@ impl Connection {
     /// # Errors
     /// `UNKNOWN_SESSION`: the session has ended; reconnect.
     pub fn heartbeat(&self, tokens: &[String]) -> Result<Vec<String>> {
-        let (tokens, now) = (listed(tokens)?, Instant::now());
+        let (tokens, now) = (parse_tokens(tokens)?, Instant::now());
         let alive =
             self.dispatcher.with(|state| state.heartbeat(&self.session.worker_session_id, Some(tokens), now))?;
         Ok(alive.cancel)
@@ -59,8 +59,8 @@ impl Connection {
     /// Tells the worker to stop a task.
     pub(crate) fn stop(&self, token: &str) {
         self.dispatcher.with(|state| {
-            if let Some(outlet) = state.outlets.get(&self.outlet) {
-                outlet.notice(Delivery::Cancel(token.to_owned()));
+            if let Some(outlet) = state.channels.get(&self.channel) {
+                outlet.notify(Delivery::Cancel(token.to_owned()));
             }
         });
     }
@@ -69,7 +69,7 @@ impl Connection {
     pub fn unregister(self) {
         self.dispatcher.with(|state| {
             if let Some(no) = state.sessions.find(&self.session.worker_session_id) {
-                state.end(no, UncertainReason::Unregistered);
+                state.end_session(no, UncertainReason::Unregistered);
             }
         });
     }
@@ -79,10 +79,10 @@ impl Connection {
         let now = Instant::now();
         let tokens: Vec<_> = tokens.iter().filter_map(|token| token.parse().ok()).collect();
         self.dispatcher.with(|state| {
-            state.seen(&self.session.worker_session_id, now);
-            state.resume(self.outlet);
+            state.touch(&self.session.worker_session_id, now);
+            state.resume(self.channel);
             for token in &tokens {
-                state.received(self.outlet, token);
+                state.received(self.channel, token);
             }
         });
     }
@@ -90,6 +90,6 @@ impl Connection {
 
 impl Drop for Connection {
     fn drop(&mut self) {
-        self.dispatcher.with(|state| state.close_outlet(self.outlet));
+        self.dispatcher.with(|state| state.close_channel(self.channel));
     }
 }

@@ -20,7 +20,7 @@ pub(super) enum Front {
     /// A unit that can be dispatched.
     Unit,
     /// Rows that must be read first.
-    Rest,
+    OnDisk,
 }
 
 #[derive(Debug, Default)]
@@ -30,13 +30,13 @@ pub(super) struct Window {
     /// Lower bound of the units that are only on disk.
     rest: Option<Place>,
     /// A refill request is outstanding.
-    asked: bool,
+    refilling: bool,
     /// All refilled rows are already offered, so another refill is useless until an offer settles.
     stalled: bool,
     /// The oldest unit skipped since the last refill request.
     missed: Option<Place>,
     /// Units removed since the refill request. Rows read earlier must not restore them.
-    gone: BTreeSet<Place>,
+    removed: BTreeSet<Place>,
     /// Popped units whose rows still exist, with their offer numbers. The number is needed because a unit can be
     /// enqueued and popped again before its first slot is released.
     offered: BTreeMap<Place, u64>,
@@ -45,7 +45,7 @@ pub(super) struct Window {
 impl Window {
     pub(super) fn front(&self) -> Option<(Place, Front)> {
         let unit = self.ready.first_key_value().map(|(place, _)| (place.clone(), Front::Unit));
-        unit.or_else(|| self.rest.clone().map(|place| (place, Front::Rest)))
+        unit.or_else(|| self.rest.clone().map(|place| (place, Front::OnDisk)))
     }
 
     /// The number of waiting units in memory.
@@ -68,7 +68,7 @@ impl Window {
     }
 
     pub(super) fn enqueue(&mut self, place: Place, attempt: u32, window_max: usize) {
-        self.gone.remove(&place);
+        self.removed.remove(&place);
         self.offered.remove(&place);
         self.stalled = false;
         if self.rest.as_ref().is_some_and(|rest| place > *rest) {
@@ -76,14 +76,14 @@ impl Window {
             return;
         }
         self.ready.insert(place, attempt);
-        self.cut(window_max);
+        self.truncate(window_max);
     }
 
     /// Removes a unit, whether waiting, offered or on disk.
     pub(super) fn withdraw(&mut self, place: &Place, window_max: usize) {
         self.ready.remove(place);
         self.offered.remove(place);
-        self.note_gone(place, window_max);
+        self.note_removed(place, window_max);
     }
 
     /// Takes the oldest unit for the offer with this number.
@@ -96,12 +96,12 @@ impl Window {
     /// Records that a popped unit's dispatch is committed, which deleted its row.
     pub(super) fn committed(&mut self, place: &Place, window_max: usize) {
         if self.offered.remove(place).is_some() {
-            self.note_gone(place, window_max);
+            self.note_removed(place, window_max);
         }
     }
 
     /// Ends an unused offer. Returns true if no outcome was reported, so the rows must be read again.
-    pub(super) fn given_up(&mut self, place: &Place, offer: u64) -> bool {
+    pub(super) fn abandon_offer(&mut self, place: &Place, offer: u64) -> bool {
         self.stalled = false;
         let silent = self.offered.get(place) == Some(&offer);
         if silent {
@@ -111,7 +111,7 @@ impl Window {
     }
 
     /// Discards the cached units, so that the rows are read again.
-    pub(super) fn distrust(&mut self) {
+    pub(super) fn invalidate(&mut self) {
         self.ready.clear();
         self.rest = Some(Place::first());
         self.miss(Place::first());
@@ -119,12 +119,12 @@ impl Window {
     }
 
     /// Returns true if a refill must be requested now, and marks it as outstanding.
-    pub(super) fn ask(&mut self) -> bool {
-        let wanted = self.ready.is_empty() && self.rest.is_some() && !self.asked && !self.stalled;
+    pub(super) fn begin_refill(&mut self) -> bool {
+        let wanted = self.ready.is_empty() && self.rest.is_some() && !self.refilling && !self.stalled;
         if wanted {
-            self.asked = true;
+            self.refilling = true;
             self.missed = None;
-            self.gone.clear();
+            self.removed.clear();
         }
         wanted
     }
@@ -137,21 +137,21 @@ impl Window {
         });
         for row in rows {
             let place = row.place();
-            if !self.gone.contains(&place) && !self.offered.contains_key(&place) {
+            if !self.removed.contains(&place) && !self.offered.contains_key(&place) {
                 self.ready.insert(place, row.attempt);
             }
         }
-        self.asked = false;
-        self.gone.clear();
+        self.refilling = false;
+        self.removed.clear();
         self.rest = [behind, self.missed.take()].into_iter().flatten().min();
         if let Some(rest) = &self.rest {
             self.ready.retain(|place, _| place <= rest);
         }
-        self.cut(window_max);
+        self.truncate(window_max);
         self.stalled = self.ready.is_empty() && !self.offered.is_empty();
     }
 
-    fn cut(&mut self, window_max: usize) {
+    fn truncate(&mut self, window_max: usize) {
         while self.ready.len() > window_max {
             if let Some((last, _)) = self.ready.pop_last() {
                 self.rest = Some(last.clone());
@@ -165,11 +165,11 @@ impl Window {
         self.missed = Some(oldest);
     }
 
-    fn note_gone(&mut self, place: &Place, window_max: usize) {
+    fn note_removed(&mut self, place: &Place, window_max: usize) {
         self.stalled = false;
         // A stale row only costs an offer that the shard refuses.
-        if self.asked && self.gone.len() < window_max {
-            self.gone.insert(place.clone());
+        if self.refilling && self.removed.len() < window_max {
+            self.removed.insert(place.clone());
         }
     }
 }

@@ -118,7 +118,7 @@ impl<E: Environment> Engine<E> {
     pub async fn task_heartbeat(&self, token: &str, details: Option<Payload>) -> Result<TaskAlive> {
         let router = self.router()?;
         let Some(token) = parse(token)? else { return Ok(TaskAlive { accepted: false, cancel: true }) };
-        router.dispatcher.heard_about(&token, Instant::now());
+        router.dispatcher.touch_task(&token, Instant::now());
         let id = token.execution_id.clone();
         match router.shard(&id).request(&id, Request::TaskHeartbeat { token, details }).await? {
             Response::Alive(alive) => Ok(TaskAlive { accepted: alive.accepted, cancel: alive.cancel }),

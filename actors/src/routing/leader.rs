@@ -66,7 +66,7 @@ impl<E: Environment> ShardClient<E> {
             Request::Messages(batch) => batch.parent_trace = Box::pin(self.parent_trace(batch)).await,
             // Open the slots first, so that the next dispatch shares the commit. An unknown session gets no tasks.
             Request::Complete { free: Some(free), .. } | Request::Fail { free: Some(free), .. } => {
-                poll = self.router.dispatcher.open_poll_elsewhere(&free.session, free.slots, Instant::now()).ok();
+                poll = self.router.dispatcher.open_remote_poll(&free.session, free.slots, Instant::now()).ok();
             }
             _ => {}
         }

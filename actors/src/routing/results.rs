@@ -27,7 +27,7 @@ impl<E: Environment> Router<E> {
             let unknown = ResultAnswer { accepted: false, reason: Some("unknown token".to_owned()), tasks: None };
             return Ok(with_tasks(unknown, open_poll(&self.dispatcher, session.as_deref(), slots)?.as_mut()).await);
         };
-        self.dispatcher.heard_about(&token, Instant::now());
+        self.dispatcher.touch_task(&token, Instant::now());
         let id = token.execution_id.clone();
         let shard = self.shard(&id);
         match self.peers.leader(shard.group()) {
@@ -49,18 +49,18 @@ impl<E: Environment> Router<E> {
     ) -> Result<ResultAnswer> {
         let id = token.execution_id.clone();
         if let Some(session) = &session {
-            self.dispatcher.seen(session, Instant::now());
+            self.dispatcher.touch(session, Instant::now());
         }
         let wanted = session.filter(|_| slots > 0);
         // A stream's slots are on this node, so send one with the result.
-        let lent = if wanted.is_none() { self.dispatcher.borrow(&token, node) } else { None };
+        let lent = if wanted.is_none() { self.dispatcher.lend_slot(&token, node) } else { None };
         let free = match (&wanted, &lent) {
             (Some(session), _) => Some(FreeSlots { session: session.clone(), slots }),
             (None, Some((session, _))) => Some(FreeSlots { session: session.to_string(), slots: 1 }),
             (None, None) => None,
         };
         let answer = of_result(self.shard(&id).request(&id, request(token.clone(), free)).await?)?;
-        self.dispatcher.settled_elsewhere(&token);
+        self.dispatcher.settled_remotely(&token);
         if let Some((_, slot)) = lent {
             let tasks = answer.tasks.unwrap_or_default();
             self.workers.hand_out(tasks, vec![slot]);
@@ -90,7 +90,7 @@ fn of_result(response: Response) -> Result<ResultAnswer> {
 fn open_poll(dispatcher: &Dispatcher, session: Option<&str>, slots: u32) -> Result<Option<Poll>> {
     let Some(session) = session else { return Ok(None) };
     let now = Instant::now();
-    dispatcher.seen(session, now);
+    dispatcher.touch(session, now);
     match slots {
         0 => Ok(None),
         slots => match dispatcher.open_poll(session, slots, now) {

@@ -20,7 +20,7 @@ use workflow::event::{Queue, UncertainReason};
 use super::{Router, wire};
 use crate::api::{self, Register};
 use crate::context::RemoteSessions;
-use crate::dispatch::{Demand, Dispatcher, Elsewhere, Slot};
+use crate::dispatch::{Demand, Dispatcher, Peers, Slot};
 use crate::error::{Code, Error, Result};
 use crate::execution::Request;
 use crate::peer::{PeerClient, RpcError};
@@ -69,7 +69,7 @@ impl<E: Environment> WorkerDirectory<E> {
         // The router is created only once.
         let _ = self.router.set(router);
         // A weak reference avoids a cycle with the dispatcher.
-        self.dispatcher.join(Arc::new(Others(Arc::downgrade(self))));
+        self.dispatcher.set_peers(Arc::new(Others(Arc::downgrade(self))));
     }
 
     fn others(&self) -> Vec<NodeId> {
@@ -145,7 +145,7 @@ impl<E: Environment> WorkerDirectory<E> {
         for (node, answer) in self.ask_all(&workers::What::Holdings(node::Holdings {}), HOLDINGS_WAIT).await {
             match answer {
                 Some(answer) => self.take_in(node, answer.sessions, false).map(drop).unwrap_or_default(),
-                None => self.dispatcher.doubt(node),
+                None => self.dispatcher.mark_unreachable(node),
             }
         }
     }
@@ -164,13 +164,13 @@ impl<E: Environment> WorkerDirectory<E> {
 
     fn local_sessions(&self) -> Vec<Register> {
         let now = Instant::now();
-        self.dispatcher.connected(now.checked_sub(self.dispatcher.session_timeout()).unwrap_or(now))
+        self.dispatcher.local_sessions(now.checked_sub(self.dispatcher.session_timeout()).unwrap_or(now))
     }
 
     fn take_in(&self, from: NodeId, sessions: Vec<worker::RegisterRequest>, said: bool) -> Result<Vec<String>> {
         let mut cancel = Vec::new();
         for session in sessions {
-            cancel.extend(self.dispatcher.introduce(from, wire::register_in(session), said, Instant::now())?);
+            cancel.extend(self.dispatcher.register_remote(from, wire::register_in(session), said, Instant::now())?);
         }
         Ok(cancel)
     }
@@ -181,7 +181,7 @@ impl<E: Environment> WorkerDirectory<E> {
             tokio::time::sleep(TELL_EVERY).await;
             let now = Instant::now();
             let since = now.checked_sub(self.dispatcher.heartbeat_interval() + TELL_EVERY).unwrap_or(now);
-            let sessions = self.dispatcher.connected(since).into_iter().filter_map(|session| session.worker_session_id);
+            let sessions = self.dispatcher.local_sessions(since).into_iter().filter_map(|session| session.worker_session_id);
             let worker_session_ids: Vec<_> = sessions.collect();
             if worker_session_ids.is_empty() {
                 continue;
@@ -231,7 +231,7 @@ impl<E: Environment> WorkerDirectory<E> {
         }
         let tasks = answer.map(|answer| answer.tasks).unwrap_or_default();
         if tasks.len() < slots.len() {
-            self.dispatcher.fetched_less(node, &session);
+            self.dispatcher.clear_peer_demand(node, &session);
         }
         let tasks = tasks.into_iter().filter_map(|task| wire::task_in(task).ok()).collect();
         self.hand_out(tasks, slots);
@@ -242,7 +242,7 @@ impl<E: Environment> WorkerDirectory<E> {
         let mut slots = slots.into_iter();
         for task in tasks {
             match slots.next() {
-                Some(slot) => self.dispatcher.came(slot, task),
+                Some(slot) => self.dispatcher.deliver_fetched(slot, task),
                 // The peer requeues it when the session does not list it.
                 None => tracing::error!("a peer dispatched a task that was not requested"),
             }
@@ -265,13 +265,13 @@ impl<E: Environment> fmt::Debug for Others<E> {
     }
 }
 
-impl<E: Environment> Elsewhere for Others<E> {
+impl<E: Environment> Peers for Others<E> {
     fn fetch(&self, node: NodeId, session: Arc<str>, slots: Vec<Slot>) {
         let Some(workers) = self.0.upgrade() else { return };
         tokio::spawn(async move { workers.fetch(node, session, slots).await });
     }
 
-    fn take_back(&self, token: Token, reason: UncertainReason) {
+    fn requeue(&self, token: Token, reason: UncertainReason) {
         let Some(router) = self.0.upgrade().and_then(|workers| workers.router.get()?.upgrade()) else { return };
         tokio::spawn(async move {
             let id = token.execution_id.clone();
@@ -364,12 +364,12 @@ impl<E: Environment> Router<E> {
                 node::WorkersAnswer { cancel, ..nothing }
             }
             Some(workers::What::Alive(alive)) => {
-                let unknown = dispatcher.alive(from, &alive.worker_session_ids, now);
+                let unknown = dispatcher.touch_remote(from, &alive.worker_session_ids, now);
                 node::WorkersAnswer { unknown, ..nothing }
             }
             Some(workers::What::Heartbeat(said)) => {
                 let tokens = said.tokens.map(|tokens| tokens.tokens);
-                match dispatcher.said_elsewhere(from, &said.worker_session_id, tokens.as_deref(), now) {
+                match dispatcher.remote_heartbeat(from, &said.worker_session_id, tokens.as_deref(), now) {
                     Ok(alive) => {
                         let cancel = self.confirm_dead_tokens(alive.cancel).await;
                         node::WorkersAnswer { cancel, ..nothing }
@@ -382,7 +382,7 @@ impl<E: Environment> Router<E> {
                 nothing
             }
             Some(workers::What::Fetch(node::Fetch { worker_session_id, slots })) => {
-                match dispatcher.open_poll_elsewhere(&worker_session_id, slots, now) {
+                match dispatcher.open_remote_poll(&worker_session_id, slots, now) {
                     Ok(mut poll) => {
                         let tasks = poll.next(now).await;
                         node::WorkersAnswer { tasks: tasks.iter().map(wire::task).collect(), ..nothing }
@@ -392,7 +392,7 @@ impl<E: Environment> Router<E> {
                 }
             }
             Some(workers::What::Demand(demand)) => {
-                dispatcher.demanded(from, demand.queues.into_iter().map(demand_in).collect());
+                dispatcher.set_peer_demand(from, demand.queues.into_iter().map(demand_in).collect());
                 nothing
             }
             Some(workers::What::Holdings(_)) => {
@@ -401,7 +401,7 @@ impl<E: Environment> Router<E> {
             }
             Some(workers::What::StopTask(stop)) => {
                 if let Ok(token) = stop.token.parse() {
-                    dispatcher.stop_here(&stop.worker_session_id, &token);
+                    dispatcher.stop_local(&stop.worker_session_id, &token);
                 }
                 nothing
             }

@@ -9,7 +9,7 @@ use workflow::command::Token;
 use workflow::event::{Queue, UncertainReason};
 
 use crate::context::Context;
-use crate::dispatch::{ShardSink, Slot};
+use crate::dispatch::{ShardHandle, Slot};
 use crate::execution::{Input, Request, ShardMsg};
 use crate::id::shard_of;
 use crate::storage::Ready;
@@ -27,14 +27,14 @@ impl<E: Environment> fmt::Debug for Sink<E> {
     }
 }
 
-impl<E: Environment> ShardSink for Sink<E> {
+impl<E: Environment> ShardHandle for Sink<E> {
     fn offer(&self, ready: Ready, slot: Slot) {
         let id = Arc::clone(&ready.unit.execution_id);
         // If the shard actor has stopped, dropping the message frees the slot.
         let _ = self.shard.cast(ShardMsg::notify(id, Input::Offer(Box::new(ready), slot), None));
     }
 
-    fn take_back(&self, token: Token, reason: UncertainReason) {
+    fn requeue(&self, token: Token, reason: UncertainReason) {
         let id = Arc::from(token.execution_id.as_str());
         let _ = self.shard.cast(ShardMsg::notify(id, Input::Request(Request::TakeBack { token, reason }), None));
     }

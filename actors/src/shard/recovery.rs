@@ -16,7 +16,7 @@ use workflow::state::Execution;
 
 use super::handle::Sink;
 use crate::context::Context;
-use crate::dispatch::Held;
+use crate::dispatch::InFlightTask;
 use crate::error::Result;
 use crate::execution::{Input, ShardMsg};
 use crate::failure::of_storage;
@@ -57,9 +57,9 @@ fn adopt<E: Environment>(context: &Context<E>) -> Result<()> {
             tracing::error!(execution = token.execution_id, %error, "an execution cannot be read");
             false
         });
-        held.push(Held { token, worker_id: row.worker_id, session: row.worker_session, stop });
+        held.push(InFlightTask { token, worker_id: row.worker_id, session: row.worker_session, stop });
     }
-    context.dispatcher.adopt(context.shard, held, Instant::now());
+    context.dispatcher.restore_in_flight(context.shard, held, Instant::now());
     Ok(())
 }
 

@@ -15,7 +15,7 @@ use orbit_raft::NodeId;
 use proptest::prelude::*;
 
 use super::*;
-use crate::dispatch::{Demand, Elsewhere};
+use crate::dispatch::{Demand, Peers};
 
 mod check;
 mod leaders;
@@ -138,12 +138,12 @@ impl Others {
     }
 }
 
-impl Elsewhere for Others {
+impl Peers for Others {
     fn fetch(&self, node: NodeId, session: Arc<str>, slots: Vec<Slot>) {
         self.note(Said::Fetch(node, session.to_string(), slots));
     }
 
-    fn take_back(&self, token: Token, reason: UncertainReason) {
+    fn requeue(&self, token: Token, reason: UncertainReason) {
         self.note(Said::TakeBack(token, reason));
     }
 
@@ -175,7 +175,7 @@ struct Node {
 impl Node {
     fn new() -> Self {
         let (dispatcher, others) = (Dispatcher::new(settings()), Arc::new(Others::default()));
-        dispatcher.join(others.clone());
+        dispatcher.set_peers(others.clone());
         let (sinks, known, heard) = (BTreeMap::new(), [0; WORKERS], [None; WORKERS]);
         Self { dispatcher, others, sinks, draining: false, told: false, known, heard, listed: heard }
     }

@@ -19,7 +19,7 @@ use workflow::command::Token;
 use workflow::event::{Queue, UncertainReason};
 use workflow::key::Key;
 
-use super::{Connection, Dispatcher, DispatcherSettings, Held, Poll, ShardSink, Slot};
+use super::{Connection, Dispatcher, DispatcherSettings, InFlightTask, Poll, ShardHandle, Slot};
 use crate::api::{Delivery, Register, Task, TaskVersion};
 use crate::id::ShardId;
 use crate::storage::{Order, Ready, UnitRef};
@@ -42,12 +42,12 @@ struct Shard {
     refills: Mutex<Vec<Queue>>,
 }
 
-impl ShardSink for Shard {
+impl ShardHandle for Shard {
     fn offer(&self, ready: Ready, slot: Slot) {
         self.offers.lock().unwrap().push_back((ready, slot));
     }
 
-    fn take_back(&self, token: Token, reason: UncertainReason) {
+    fn requeue(&self, token: Token, reason: UncertainReason) {
         self.lost.lock().unwrap().push((token, reason));
     }
 
@@ -93,7 +93,7 @@ fn dispatcher<const N: usize>(ids: [ShardId; N]) -> (Dispatcher, [Arc<Shard>; N]
     let dispatcher = Dispatcher::new(settings());
     let shards = ids.map(|id| lead(&dispatcher, id));
     for shard in &shards {
-        dispatcher.adopt(shard.id, Vec::new(), Instant::now());
+        dispatcher.restore_in_flight(shard.id, Vec::new(), Instant::now());
     }
     (dispatcher, shards)
 }
@@ -192,7 +192,7 @@ fn delivery(token: &Token) -> Delivery {
 /// Nothing is left behind by what has come and gone.
 fn assert_no_hand_over(dispatcher: &Dispatcher) {
     let state = dispatcher.lock();
-    assert!(state.held.is_empty() && state.reserved.is_empty(), "{state:?}");
-    assert!(state.agenda.values().all(|due| matches!(due, super::state::Due::Session(_))), "{:?}", state.agenda);
-    assert!(state.sessions.all().all(|session| session.held.is_empty() && session.reserved == 0));
+    assert!(state.in_flight.is_empty() && state.reserved.is_empty(), "{state:?}");
+    assert!(state.timers.values().all(|due| matches!(due, super::state::Timer::Session(_))), "{:?}", state.timers);
+    assert!(state.sessions.all().all(|session| session.in_flight.is_empty() && session.reserved == 0));
 }

@@ -180,18 +180,18 @@ impl World {
     fn check(&self) {
         let state = self.dispatcher.lock();
         for (token, _, _) in self.flight.values() {
-            assert!(state.held.contains_key(token), "a hand-over that nobody watches: {token:?}");
+            assert!(state.in_flight.contains_key(token), "a hand-over that nobody watches: {token:?}");
         }
         let live = |token: &Token| self.flight.contains_key(&token.to_string());
-        assert!(state.held.keys().all(|token| live(token)), "a token that is over was left behind");
+        assert!(state.in_flight.keys().all(|token| live(token)), "a token that is over was left behind");
         assert_eq!(state.reserved.len(), self.offers.len());
         drop(state);
         for ready in self.waiting() {
             let reading = self.refills.iter().any(|refill| refill.queue == ready.queue);
             let mut state = self.dispatcher.lock();
             let stalled = SHARDS.iter().any(|shard| {
-                let line = state.lines.find(&ready.queue);
-                let line = line.and_then(|line| state.lines.get_mut(line));
+                let line = state.queues.find(&ready.queue);
+                let line = line.and_then(|line| state.queues.get_mut(line));
                 line.is_some_and(|line| line.window(*shard, |window| window.is_stalled()))
             });
             let serves = |contracts: &[TaskVersion]| contracts.iter().any(|c| c.task_name == ready.queue.task);
@@ -324,7 +324,7 @@ impl World {
         self.play(Op::Unregister { worker: 0 }).await;
         assert_no_hand_over(&self.dispatcher);
         let state = self.dispatcher.lock();
-        assert!(state.outlets.is_empty() && state.lines.len() == 0, "{state:?}");
+        assert!(state.channels.is_empty() && state.queues.len() == 0, "{state:?}");
     }
 }
 

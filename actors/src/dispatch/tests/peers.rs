@@ -3,7 +3,7 @@
 use orbit_raft::NodeId;
 
 use super::*;
-use crate::dispatch::{Demand, Elsewhere};
+use crate::dispatch::{Demand, Peers};
 
 const HOME: NodeId = NodeId(2);
 
@@ -14,12 +14,12 @@ struct Others {
     lost: Mutex<Vec<(Token, UncertainReason)>>,
 }
 
-impl Elsewhere for Others {
+impl Peers for Others {
     fn fetch(&self, node: NodeId, session: Arc<str>, slots: Vec<Slot>) {
         self.fetched.lock().unwrap().push((node, session.to_string(), slots));
     }
 
-    fn take_back(&self, token: Token, reason: UncertainReason) {
+    fn requeue(&self, token: Token, reason: UncertainReason) {
         self.lost.lock().unwrap().push((token, reason));
     }
 
@@ -43,7 +43,7 @@ impl Others {
 /// A dispatcher that is one of several, and leads nothing.
 fn one_of_several() -> (Dispatcher, Arc<Others>) {
     let (dispatcher, others) = (Dispatcher::new(settings()), Arc::new(Others::default()));
-    dispatcher.join(others.clone());
+    dispatcher.set_peers(others.clone());
     (dispatcher, others)
 }
 
@@ -51,8 +51,8 @@ fn demand(age: u64) -> Vec<Demand> {
     vec![Demand { queue: queue("pay"), count: 1, oldest: order(age) }]
 }
 
-fn held(token: &Token, worker: &str) -> Held {
-    Held { token: token.clone(), worker_id: worker.into(), session: worker.into(), stop: false }
+fn held(token: &Token, worker: &str) -> InFlightTask {
+    InFlightTask { token: token.clone(), worker_id: worker.into(), session: worker.into(), stop: false }
 }
 
 /// A session of another node, as that node introduces it.
@@ -61,7 +61,7 @@ fn session(worker_id: &str, tokens: &[&Token]) -> Register {
 }
 
 fn introduce(dispatcher: &Dispatcher, session: Register) {
-    dispatcher.introduce(HOME, session, false, Instant::now()).unwrap();
+    dispatcher.register_remote(HOME, session, false, Instant::now()).unwrap();
 }
 
 /// Slots were fetched for a task at another node. Before its answer came, the shard came to be led here, and the task
@@ -71,15 +71,15 @@ fn introduce(dispatcher: &Dispatcher, session: Register) {
 async fn a_task_that_comes_after_its_shard_has_judged_it_lost_does_not_go_out() {
     let (dispatcher, others) = one_of_several();
     let mut worker = stream(&dispatcher, "w", &["pay"], 1);
-    dispatcher.demanded(HOME, demand(1));
+    dispatcher.set_peer_demand(HOME, demand(1));
     let (_, slot) = others.fetched().pop().unwrap();
     let late = token("1/late", 1);
     let shard = lead(&dispatcher, 1);
-    dispatcher.adopt(1, vec![held(&late, "w")], Instant::now());
+    dispatcher.restore_in_flight(1, vec![held(&late, "w")], Instant::now());
     assert_eq!(shard.lost(), [(late.clone(), UncertainReason::NotReceived)]);
-    dispatcher.came(slot, task(&late));
+    dispatcher.deliver_fetched(slot, task(&late));
     assert_eq!(delivered(&mut worker), []);
-    assert!(!dispatcher.is_held(&late));
+    assert!(!dispatcher.is_in_flight(&late));
     // Its slot is idle again.
     dispatcher.enqueue(1, ready("pay", "1/next", 2));
     assert_eq!(shard.names(), ["1/next"]);
@@ -90,13 +90,13 @@ async fn a_task_that_comes_after_its_shard_has_judged_it_lost_does_not_go_out() 
 async fn a_task_that_comes_before_its_shard_has_judged_it_is_kept() {
     let (dispatcher, others) = one_of_several();
     let mut worker = stream(&dispatcher, "w", &["pay"], 1);
-    dispatcher.demanded(HOME, demand(1));
+    dispatcher.set_peer_demand(HOME, demand(1));
     let (_, slot) = others.fetched().pop().unwrap();
     let token = token("1/a", 1);
     let shard = lead(&dispatcher, 1);
-    dispatcher.came(slot, task(&token));
+    dispatcher.deliver_fetched(slot, task(&token));
     assert_eq!(delivered(&mut worker), [delivery(&token)]);
-    dispatcher.adopt(1, vec![held(&token, "w")], Instant::now());
+    dispatcher.restore_in_flight(1, vec![held(&token, "w")], Instant::now());
     assert_eq!((shard.lost(), others.lost()), (vec![], vec![]));
     tokio::time::advance(RECEIPT).await;
     dispatcher.tick(Instant::now());
@@ -109,14 +109,14 @@ async fn a_task_that_comes_before_its_shard_has_judged_it_is_kept() {
 async fn a_task_that_comes_ends_the_wait_for_word_of_it() {
     let (dispatcher, others) = one_of_several();
     let worker = stream(&dispatcher, "w", &["pay"], 1);
-    dispatcher.demanded(HOME, demand(1));
+    dispatcher.set_peer_demand(HOME, demand(1));
     let (_, slot) = others.fetched().pop().unwrap();
     introduce(&dispatcher, session("w", &[]));
-    dispatcher.doubt(HOME);
+    dispatcher.mark_unreachable(HOME);
     let (shard, token) = (lead(&dispatcher, 1), token("1/a", 1));
-    dispatcher.adopt(1, vec![held(&token, "w")], Instant::now());
+    dispatcher.restore_in_flight(1, vec![held(&token, "w")], Instant::now());
     assert_eq!(shard.lost(), []);
-    dispatcher.came(slot, task(&token));
+    dispatcher.deliver_fetched(slot, task(&token));
     worker.received(&texts(&[&token]));
     for _ in 0..4 {
         tokio::time::advance(SESSION / 3).await;
@@ -124,7 +124,7 @@ async fn a_task_that_comes_ends_the_wait_for_word_of_it() {
         dispatcher.tick(Instant::now());
     }
     assert_eq!(shard.lost(), []);
-    assert!(dispatcher.is_held(&token));
+    assert!(dispatcher.is_in_flight(&token));
 }
 
 /// A worker went on to a node that this one does not reach, while the leader does. This one heard nothing more and told
@@ -135,9 +135,9 @@ async fn that_a_worker_is_silent_here_says_nothing_to_the_leader() {
     let mut gone = stream(&dispatcher, "w", &["pay"], 2);
     let (kept, lost) = (token("1/kept", 1), token("1/lost", 2));
     for token in [&kept, &lost] {
-        dispatcher.demanded(HOME, demand(1));
+        dispatcher.set_peer_demand(HOME, demand(1));
         let (_, slot) = others.fetched().pop().unwrap();
-        dispatcher.came(slot, task(token));
+        dispatcher.deliver_fetched(slot, task(token));
     }
     assert_eq!(delivered(&mut gone).len(), 2);
     gone.received(&texts(&[&kept]));
@@ -145,7 +145,7 @@ async fn that_a_worker_is_silent_here_says_nothing_to_the_leader() {
     assert_eq!(others.lost(), [(lost, UncertainReason::NotReceived)], "what did not arrive is known here alone");
     tokio::time::advance(SESSION).await;
     dispatcher.tick(Instant::now());
-    assert!(!dispatcher.is_held(&kept));
+    assert!(!dispatcher.is_in_flight(&kept));
     assert_eq!(others.lost(), []);
 }
 
@@ -155,15 +155,15 @@ async fn that_a_worker_is_silent_here_says_nothing_to_the_leader() {
 async fn what_was_handed_over_between_two_reigns_is_known_if_the_first_has_ended() {
     let (dispatcher, _) = one_of_several();
     let first = lead(&dispatcher, 1);
-    dispatcher.adopt(1, vec![], Instant::now());
+    dispatcher.restore_in_flight(1, vec![], Instant::now());
     let token = token("1/between", 1);
     introduce(&dispatcher, session("w", &[&token]));
-    assert!(!dispatcher.is_held(&token), "as far as the first reign knows, it is dead");
+    assert!(!dispatcher.is_in_flight(&token), "as far as the first reign knows, it is dead");
     dispatcher.resign(1);
     introduce(&dispatcher, session("w", &[&token]));
-    assert!(dispatcher.is_held(&token));
+    assert!(dispatcher.is_in_flight(&token));
     let second = lead(&dispatcher, 1);
-    dispatcher.adopt(1, vec![held(&token, "w")], Instant::now());
+    dispatcher.restore_in_flight(1, vec![held(&token, "w")], Instant::now());
     assert_eq!((first.lost(), second.lost()), (vec![], vec![]));
 }
 
@@ -173,16 +173,16 @@ async fn what_was_handed_over_between_two_reigns_is_known_if_the_first_has_ended
 async fn what_a_deposed_leader_took_for_dead_is_in_doubt() {
     let (dispatcher, _) = one_of_several();
     lead(&dispatcher, 1);
-    dispatcher.adopt(1, vec![], Instant::now());
+    dispatcher.restore_in_flight(1, vec![], Instant::now());
     let token = token("1/newer", 1);
-    let dead = dispatcher.introduce(HOME, session("w", &[&token]), true, Instant::now()).unwrap();
+    let dead = dispatcher.register_remote(HOME, session("w", &[&token]), true, Instant::now()).unwrap();
     assert_eq!(dead, texts(&[&token]));
     dispatcher.resign(1);
     let shard = lead(&dispatcher, 1);
-    dispatcher.adopt(1, vec![held(&token, "w")], Instant::now());
+    dispatcher.restore_in_flight(1, vec![held(&token, "w")], Instant::now());
     assert_eq!(shard.lost(), []);
     // The next word of it tells.
-    dispatcher.introduce(HOME, session("w", &[]), true, Instant::now()).unwrap();
+    dispatcher.register_remote(HOME, session("w", &[]), true, Instant::now()).unwrap();
     assert_eq!(shard.lost(), [(token, UncertainReason::NotReceived)]);
 }
 
@@ -192,19 +192,19 @@ async fn what_a_deposed_leader_took_for_dead_is_in_doubt() {
 async fn an_introduction_that_comes_late_takes_nothing_back() {
     let (dispatcher, _) = one_of_several();
     let (shard, token, other) = (lead(&dispatcher, 1), token("1/a", 1), token("1/b", 2));
-    dispatcher.adopt(1, vec![held(&token, "w"), held(&other, "w")], Instant::now());
+    dispatcher.restore_in_flight(1, vec![held(&token, "w"), held(&other, "w")], Instant::now());
     tokio::time::advance(RECEIPT * 2).await;
-    assert_eq!(dispatcher.alive(HOME, &["w".into()], Instant::now()), ["w"], "it is to be introduced");
+    assert_eq!(dispatcher.touch_remote(HOME, &["w".into()], Instant::now()), ["w"], "it is to be introduced");
     introduce(&dispatcher, session("w", &[&token]));
     assert_eq!(shard.lost(), []);
     // What its node does not know of has the rest of its time; what it knows of is held.
     for _ in 0..3 {
         tokio::time::advance(SESSION / 3).await;
-        assert_eq!(dispatcher.alive(HOME, &["w".into()], Instant::now()), Vec::<String>::new());
+        assert_eq!(dispatcher.touch_remote(HOME, &["w".into()], Instant::now()), Vec::<String>::new());
         dispatcher.tick(Instant::now());
     }
     assert_eq!(shard.lost(), [(other, UncertainReason::WorkerLost)]);
-    assert!(dispatcher.is_held(&token));
+    assert!(dispatcher.is_in_flight(&token));
 }
 
 /// A worker named its tokens here by a heartbeat, after a restart, and went to another node. That one introduced it,
@@ -213,14 +213,14 @@ async fn an_introduction_that_comes_late_takes_nothing_back() {
 async fn a_session_that_only_named_its_tokens_is_served_once_it_is_introduced() {
     let (dispatcher, _) = one_of_several();
     let shard = lead(&dispatcher, 1);
-    dispatcher.adopt(1, vec![], Instant::now());
+    dispatcher.restore_in_flight(1, vec![], Instant::now());
     let (token, now) = (token("1/a", 1), Instant::now());
-    dispatcher.adopt(1, vec![held(&token, "w")], now);
+    dispatcher.restore_in_flight(1, vec![held(&token, "w")], now);
     dispatcher.heartbeat("w", Some(&texts(&[&token])), now).unwrap();
-    assert_eq!(dispatcher.open_poll_elsewhere("w", 1, now).unwrap_err().code, crate::error::Code::UnknownSession);
+    assert_eq!(dispatcher.open_remote_poll("w", 1, now).unwrap_err().code, crate::error::Code::UnknownSession);
     introduce(&dispatcher, session("w", &[&token]));
     dispatcher.enqueue(1, ready("pay", "1/b", 1));
-    let _poll = dispatcher.open_poll_elsewhere("w", 1, now).unwrap();
+    let _poll = dispatcher.open_remote_poll("w", 1, now).unwrap();
     assert_eq!((shard.names(), shard.lost()), (vec!["1/b".to_owned()], vec![]));
 }
 
@@ -230,14 +230,14 @@ async fn a_session_that_only_named_its_tokens_is_served_once_it_is_introduced() 
 async fn a_session_in_doubt_is_introduced_again() {
     let (dispatcher, _) = one_of_several();
     introduce(&dispatcher, session("w", &[]));
-    dispatcher.doubt(HOME);
+    dispatcher.mark_unreachable(HOME);
     let (shard, token) = (lead(&dispatcher, 1), token("1/a", 1));
-    dispatcher.adopt(1, vec![held(&token, "w")], Instant::now());
-    assert_eq!(dispatcher.alive(HOME, &["w".into()], Instant::now()), ["w"], "what does it hold?");
+    dispatcher.restore_in_flight(1, vec![held(&token, "w")], Instant::now());
+    assert_eq!(dispatcher.touch_remote(HOME, &["w".into()], Instant::now()), ["w"], "what does it hold?");
     introduce(&dispatcher, session("w", &[&token]));
     for _ in 0..4 {
         tokio::time::advance(SESSION / 3).await;
-        assert_eq!(dispatcher.alive(HOME, &["w".into()], Instant::now()), Vec::<String>::new());
+        assert_eq!(dispatcher.touch_remote(HOME, &["w".into()], Instant::now()), Vec::<String>::new());
         dispatcher.tick(Instant::now());
     }
     assert_eq!(shard.lost(), []);
@@ -248,10 +248,10 @@ async fn a_session_in_doubt_is_introduced_again() {
 async fn a_freed_slot_goes_to_the_node_with_the_oldest() {
     let (dispatcher, others) = one_of_several();
     let shard = lead(&dispatcher, 1);
-    dispatcher.adopt(1, vec![], Instant::now());
+    dispatcher.restore_in_flight(1, vec![], Instant::now());
     dispatcher.enqueue(1, ready("pay", "1/second", 2));
-    dispatcher.demanded(NodeId(2), demand(3));
-    dispatcher.demanded(NodeId(3), demand(1));
+    dispatcher.set_peer_demand(NodeId(2), demand(3));
+    dispatcher.set_peer_demand(NodeId(3), demand(1));
     let worker = stream(&dispatcher, "w", &["pay"], 0);
     let mut order = Vec::new();
     let mut kept = Vec::new();

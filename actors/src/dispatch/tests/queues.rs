@@ -116,9 +116,9 @@ fn a_shard_that_resigns_holds_nobody_back_and_is_not_told_more() {
     dispatcher.enqueue(1, ready("pay", "1/late", 1));
     drop(drain(&[one.clone(), two]));
     assert_eq!(one.names(), Vec::<String>::new());
-    assert_eq!(dispatcher.lock().lines.len(), 4, "those of the worker");
+    assert_eq!(dispatcher.lock().queues.len(), 4, "those of the worker");
     dispatcher.unregister(&session);
-    assert_eq!(dispatcher.lock().lines.len(), 0);
+    assert_eq!(dispatcher.lock().queues.len(), 0);
 }
 
 #[test]
@@ -175,7 +175,7 @@ fn an_offer_that_comes_to_nothing_waits_again_at_its_place() {
     dispatcher.withdraw(1, &a.queue, &a.order, &a.unit);
     drop(slot);
     assert_eq!(shard.names(), ["1/b"]);
-    assert!(dispatcher.lock().agenda.values().all(|due| matches!(due, super::super::state::Due::Session(_))));
+    assert!(dispatcher.lock().timers.values().all(|due| matches!(due, super::super::state::Timer::Session(_))));
 }
 
 /// A unit went back to its place and out again, to a second slot, before the first slot was given back; that took the
@@ -233,9 +233,9 @@ fn sessions_are_served_by_turns() {
 #[derive(Debug)]
 struct Deaf;
 
-impl ShardSink for Deaf {
+impl ShardHandle for Deaf {
     fn offer(&self, _: Ready, _: Slot) {}
-    fn take_back(&self, _: Token, _: UncertainReason) {}
+    fn requeue(&self, _: Token, _: UncertainReason) {}
     fn refill(&self, _: Queue) {}
     fn owns(&self, _: &str) -> bool {
         false

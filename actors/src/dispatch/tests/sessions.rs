@@ -13,7 +13,7 @@ async fn a_silent_session_is_lost_with_all_that_it_holds() {
         tokio::time::advance(SESSION - Duration::from_millis(1)).await;
         dispatcher.tick(Instant::now());
         assert_eq!((dispatcher.sessions(), shard.lost()), (1, vec![]));
-        dispatcher.seen("w", Instant::now());
+        dispatcher.touch("w", Instant::now());
     }
     tokio::time::advance(SESSION).await;
     dispatcher.tick(Instant::now());
@@ -22,7 +22,7 @@ async fn a_silent_session_is_lost_with_all_that_it_holds() {
     assert_eq!(dispatcher.open_poll("w", 1, Instant::now()).unwrap_err().code, Code::UnknownSession);
     drop(connection);
     let state = dispatcher.lock();
-    assert!(state.agenda.is_empty() && state.outlets.is_empty() && state.lines.len() == 0, "{state:?}");
+    assert!(state.timers.is_empty() && state.channels.is_empty() && state.queues.len() == 0, "{state:?}");
 }
 
 #[tokio::test(start_paused = true)]
@@ -36,8 +36,8 @@ async fn every_call_is_a_sign_of_life() {
     let calls: [&dyn Fn(); 5] = [
         &|| drop(poll(&dispatcher, "w", 1)),
         &|| drop(dispatcher.heartbeat("w", None, Instant::now()).unwrap()),
-        &|| dispatcher.heard_about(&token, Instant::now()),
-        &|| dispatcher.seen("w", Instant::now()),
+        &|| dispatcher.touch_task(&token, Instant::now()),
+        &|| dispatcher.touch("w", Instant::now()),
         &|| {
             let again =
                 Register { worker_session_id: Some("w".into()), tokens: texts(&[&token]), ..worker("w", &["pay"]) };
@@ -108,10 +108,10 @@ async fn workers_are_listed_with_their_sessions() {
     dispatcher.register(worker("v", &["ship"]), Instant::now(), || "v2".into()).unwrap();
     let _poll = poll(&dispatcher, "v", 1);
     hand_over(&dispatcher, &shard, "1/a", 1);
-    let held = Held { token: token("1/b", 2), worker_id: "gone".into(), session: "g".into(), stop: false };
+    let held = InFlightTask { token: token("1/b", 2), worker_id: "gone".into(), session: "g".into(), stop: false };
     dispatcher.resign(1);
     let _shard = lead(&dispatcher, 1);
-    dispatcher.adopt(1, vec![held], Instant::now());
+    dispatcher.restore_in_flight(1, vec![held], Instant::now());
     tokio::time::advance(Duration::from_secs(1)).await;
     let workers = dispatcher.workers(Instant::now(), 100_000);
     let seen: Vec<_> = workers.iter().map(|w| (w.worker_id.as_str(), w.online, w.sessions, w.in_flight)).collect();

@@ -35,7 +35,7 @@ async fn a_broken_stream_gives_back_what_was_not_received_and_keeps_the_rest() {
     let token = token("1/c", 3);
     dispatcher.dispatched(1, late, task(&token));
     assert_eq!(shard.lost(), [(token, UncertainReason::Unregistered)]);
-    assert!(dispatcher.is_held(&kept));
+    assert!(dispatcher.is_in_flight(&kept));
     tokio::time::advance(SESSION).await;
     dispatcher.tick(Instant::now());
     assert_eq!(shard.lost(), [(kept, UncertainReason::WorkerLost)]);
@@ -71,7 +71,7 @@ async fn a_session_reconnects_with_what_it_holds() {
     assert_eq!(shard.names(), Vec::<String>::new(), "the old stream's slot is gone");
     second.offer_slots(1);
     assert_eq!(shard.names(), ["1/d"]);
-    assert!(dispatcher.is_held(&a) && dispatcher.is_held(&c));
+    assert!(dispatcher.is_in_flight(&a) && dispatcher.is_in_flight(&c));
 }
 
 #[tokio::test(start_paused = true)]

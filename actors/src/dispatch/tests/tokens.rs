@@ -3,8 +3,8 @@
 use super::*;
 use crate::error::Code;
 
-fn held(token: &Token, worker_id: &str, session: &str) -> Held {
-    Held { token: token.clone(), worker_id: worker_id.into(), session: session.into(), stop: false }
+fn held(token: &Token, worker_id: &str, session: &str) -> InFlightTask {
+    InFlightTask { token: token.clone(), worker_id: worker_id.into(), session: session.into(), stop: false }
 }
 
 fn list(dispatcher: &Dispatcher, session: &str, tokens: &[&Token]) -> Vec<String> {
@@ -47,7 +47,7 @@ async fn what_a_registration_does_not_list_is_taken_back_at_once() {
     assert_eq!(waiting.next(Instant::now()).await.len(), 2);
     register_with(&dispatcher, "w", &session, &[&kept]);
     assert_eq!(shard.lost(), lost(&gone));
-    assert!(dispatcher.is_held(&kept));
+    assert!(dispatcher.is_in_flight(&kept));
 }
 
 #[tokio::test(start_paused = true)]
@@ -87,7 +87,7 @@ async fn after_a_leader_change_only_what_a_live_session_does_not_hold_is_taken_b
     let again = lead(&dispatcher, 1);
     let strange = token("1/4", 4);
     let rows = [&kept, &cut, &strange].map(|token| held(token, "w", "w"));
-    dispatcher.adopt(1, rows.to_vec(), Instant::now());
+    dispatcher.restore_in_flight(1, rows.to_vec(), Instant::now());
     assert_eq!((shard.lost(), again.lost()), (vec![], lost(&strange)), "cut is still within its receipt's time");
     assert_eq!(list(&dispatcher, "w", &[&kept, &over]), texts(&[&over]), "what rows do not name is dead");
     tokio::time::advance(RECEIPT).await;
@@ -102,7 +102,7 @@ async fn a_session_not_heard_of_has_one_session_timeout() {
     let dispatcher = Dispatcher::new(settings());
     let shard = lead(&dispatcher, 1);
     let (silent, heard) = (token("1/a", 1), token("1/b", 2));
-    dispatcher.adopt(1, vec![held(&silent, "w", "s1"), held(&heard, "w", "s2")], Instant::now());
+    dispatcher.restore_in_flight(1, vec![held(&silent, "w", "s1"), held(&heard, "w", "s2")], Instant::now());
     assert_eq!(dispatcher.sessions(), 0);
     tokio::time::advance(SESSION - Duration::from_millis(1)).await;
     dispatcher.tick(Instant::now());
@@ -116,7 +116,7 @@ async fn a_session_not_heard_of_has_one_session_timeout() {
     assert_eq!(dispatcher.open_poll("s2", 1, Instant::now()).unwrap_err().code, Code::UnknownSession);
     register_with(&dispatcher, "w", "s2", &[&heard]);
     let _poll = poll(&dispatcher, "s2", 1);
-    assert!(dispatcher.is_held(&heard) && !dispatcher.is_held(&silent));
+    assert!(dispatcher.is_in_flight(&heard) && !dispatcher.is_in_flight(&silent));
     assert_eq!(dispatcher.heartbeat("s1", Some(&[]), Instant::now()).unwrap_err().code, Code::UnknownSession);
 }
 
@@ -125,7 +125,7 @@ async fn a_session_that_comes_back_by_a_heartbeat_gives_up_what_it_does_not_list
     let dispatcher = Dispatcher::new(settings());
     let shard = lead(&dispatcher, 1);
     let (kept, gone) = (token("1/a", 1), token("1/b", 2));
-    dispatcher.adopt(1, vec![held(&kept, "w", "s"), held(&gone, "w", "s")], Instant::now());
+    dispatcher.restore_in_flight(1, vec![held(&kept, "w", "s"), held(&gone, "w", "s")], Instant::now());
     assert_eq!(list(&dispatcher, "s", &[&kept]), Vec::<String>::new());
     assert_eq!(shard.lost(), [], "written just before the restart, it may be on its way");
     tokio::time::advance(Duration::from_secs(5)).await;
@@ -157,8 +157,8 @@ async fn who_should_stop_is_told_by_the_next_leader_too() {
     dispatcher.resign(1);
     lead(&dispatcher, 1);
     let expected = token("1/b", 2);
-    let rows = vec![Held { stop: true, ..held(&heard, "w", "w") }, Held { stop: true, ..held(&expected, "v", "v") }];
-    dispatcher.adopt(1, rows, Instant::now());
+    let rows = vec![InFlightTask { stop: true, ..held(&heard, "w", "w") }, InFlightTask { stop: true, ..held(&expected, "v", "v") }];
+    dispatcher.restore_in_flight(1, rows, Instant::now());
     assert_eq!(list(&dispatcher, "w", &[&heard]), texts(&[&heard]));
     assert_eq!(list(&dispatcher, "v", &[&expected]), texts(&[&expected]));
 }
@@ -172,7 +172,7 @@ async fn sessions_may_speak_before_the_rows() {
     assert_eq!(list(&dispatcher, "new", &[&own, &foreign, &dead]), Vec::<String>::new(), "rows may name them");
     // The rows name the session before; the worker is the same.
     let rows = vec![held(&own, "w", "old"), held(&gone, "w", "new"), held(&foreign, "v", "theirs")];
-    dispatcher.adopt(1, rows, Instant::now());
+    dispatcher.restore_in_flight(1, rows, Instant::now());
     assert_eq!(shard.lost(), lost(&gone), "its session is here and does not have it");
     assert_eq!(list(&dispatcher, "new", &[&own, &foreign, &dead]), texts(&[&foreign, &dead]));
     tokio::time::advance(SESSION - Duration::from_millis(1)).await;
@@ -191,7 +191,7 @@ async fn a_list_that_changes_all_the_time_does_not_pile_up() {
     for nonce in 0..=u8::MAX {
         list(&dispatcher, "w", &[&token("5/led elsewhere", nonce)]);
     }
-    assert_eq!(dispatcher.lock().held.len(), 1);
+    assert_eq!(dispatcher.lock().in_flight.len(), 1);
     list(&dispatcher, "w", &[]);
     assert_no_hand_over(&dispatcher);
 }

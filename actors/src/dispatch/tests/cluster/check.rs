@@ -29,9 +29,9 @@ impl World {
     fn check_hand_overs(&self, node: usize) {
         let state = self.nodes[node].dispatcher.lock();
         for flight in self.flight.values().filter(|flight| self.is_led_by(shard_of(&flight.token.execution_id), node)) {
-            assert!(state.held.contains_key(&flight.token), "a hand-over that nobody watches: {:?}", flight.token);
+            assert!(state.in_flight.contains_key(&flight.token), "a hand-over that nobody watches: {:?}", flight.token);
         }
-        for (token, hand_over) in &state.held {
+        for (token, hand_over) in &state.in_flight {
             let speaks = hand_over.shard.is_some_and(|shard| self.is_led_by(shard, node));
             let live = self.flight.contains_key(&token.to_string());
             assert!(!speaks || live, "a token that is over was left behind: {token:?}");
@@ -47,8 +47,8 @@ impl World {
         for ready in waiting {
             let reading = self.refills.iter().any(|(at, _, queue)| *at == node && *queue == ready.queue);
             let stalled = SHARDS.iter().any(|shard| {
-                let line = state.lines.find(&ready.queue);
-                let line = line.and_then(|line| state.lines.get_mut(line));
+                let line = state.queues.find(&ready.queue);
+                let line = line.and_then(|line| state.queues.get_mut(line));
                 line.is_some_and(|line| line.window(*shard, |window| window.is_stalled()))
             });
             let idle = state.sessions.all().find(|session| session.idle > 0 && serves(session, &ready.queue));
@@ -57,7 +57,7 @@ impl World {
             assert!(reading || stalled || deposed || idle.is_none(), "{ready:?} waits, {idle:?} is idle");
         }
         for session in state.sessions.all().filter(|session| session.idle > 0) {
-            let elsewhere = session.lines.iter().filter_map(|line| state.lines.queue(*line));
+            let elsewhere = session.queues.iter().filter_map(|line| state.queues.queue(*line));
             let elsewhere = elsewhere.filter_map(|queue| state.demands.oldest(queue)).next();
             assert!(elsewhere.is_none(), "{session:?} is idle and {elsewhere:?} is known to wait");
         }
@@ -71,7 +71,7 @@ impl World {
         }
         let state = self.nodes[home].dispatcher.lock();
         let session = state.sessions.find(&format!("s{worker}")).and_then(|no| state.sessions.get(no));
-        if let Some(outlet) = session.and_then(|session| session.stream).map(|id| &state.outlets[&id]) {
+        if let Some(outlet) = session.and_then(|session| session.stream).map(|id| &state.channels[&id]) {
             let unused = outlet.idle + outlet.reserved + outlet.suspended.unwrap_or(0);
             assert_eq!(unused, self.workers[worker].credit as usize, "slots got lost");
         }
@@ -214,7 +214,7 @@ impl World {
         for node in &self.nodes {
             assert_no_hand_over(&node.dispatcher);
             let state = node.dispatcher.lock();
-            assert!(state.outlets.is_empty() && state.lines.len() == 0 && state.sessions.len() == 0, "{state:?}");
+            assert!(state.channels.is_empty() && state.queues.len() == 0 && state.sessions.len() == 0, "{state:?}");
         }
     }
 }

@@ -33,13 +33,13 @@ impl World {
         self.nodes[node].sinks.insert(shard, sink);
         self.refills.retain(|(at, of, _)| (*at, *of) != (node, shard));
         let rows = self.flight.values().filter(|flight| shard_of(&flight.token.execution_id) == shard);
-        let rows = rows.map(|flight| Held {
+        let rows = rows.map(|flight| InFlightTask {
             token: flight.token.clone(),
             worker_id: format!("w{}", flight.worker),
             session: format!("s{}", flight.worker),
             stop: flight.stop,
         });
-        dispatcher.adopt(shard, rows.collect(), Instant::now());
+        dispatcher.restore_in_flight(shard, rows.collect(), Instant::now());
         for task in TASKS {
             let (rows, more) = self.read_rows(node, shard, &queue(task));
             dispatcher.refilled(shard, &queue(task), rows, more);
@@ -50,12 +50,12 @@ impl World {
     fn gather(&mut self, node: usize, other: usize) {
         let (now, dispatcher) = (Instant::now(), self.nodes[node].dispatcher.clone());
         if !self.post.reaches(node, other) {
-            return dispatcher.doubt(id(other));
+            return dispatcher.mark_unreachable(id(other));
         }
         // What was on its way comes first. Were it to come last, a task that is not in it would be handed over again.
         (0..WORKERS * 64).for_each(|_| self.deliver(other, node));
         let since = now.checked_sub(SESSION).unwrap_or(now);
-        let sessions = self.nodes[other].dispatcher.connected(since);
+        let sessions = self.nodes[other].dispatcher.local_sessions(since);
         self.introduced(other, node, sessions, false, self.nodes[other].known);
     }
 

@@ -130,7 +130,7 @@ impl World {
     fn unanswered(&mut self, number: u64) {
         let Some(asked) = self.post.asked.remove(&number) else { return };
         if asked.result.is_none() {
-            self.nodes[asked.from].dispatcher.fetched_less(id(asked.to), &asked.session);
+            self.nodes[asked.from].dispatcher.clear_peer_demand(id(asked.to), &asked.session);
         }
         drop(asked.slots);
     }
@@ -182,7 +182,7 @@ impl World {
         match what {
             What::Sessions(sessions, said) => self.introduced(from, to, sessions, said, known),
             What::Alive(sessions) => {
-                let unknown = dispatcher.alive(id(from), &sessions, now);
+                let unknown = dispatcher.touch_remote(id(from), &sessions, now);
                 for session in sessions.iter().filter(|session| !unknown.contains(session)) {
                     self.nodes[to].heard[worker_of(session)] = Some(now);
                 }
@@ -190,7 +190,7 @@ impl World {
                     self.send(to, from, What::Unknown(unknown, None));
                 }
             }
-            What::Heartbeat(session, tokens) => match dispatcher.said_elsewhere(id(from), &session, Some(&tokens), now)
+            What::Heartbeat(session, tokens) => match dispatcher.remote_heartbeat(id(from), &session, Some(&tokens), now)
             {
                 Ok(alive) => {
                     self.note_list(to, worker_of(&session), known);
@@ -199,10 +199,10 @@ impl World {
                 Err(_) => self.send(to, from, What::Unknown(vec![session], None)),
             },
             What::Unregister(session) => dispatcher.unregister(&session),
-            What::Demand(demands) => dispatcher.demanded(id(from), demands),
+            What::Demand(demands) => dispatcher.set_peer_demand(id(from), demands),
             What::Fetch(number) => self.fetched(from, to, number),
             What::TakeBack(token, reason) => self.take_back_for(from, to, token, reason),
-            What::Stop(session, token) => dispatcher.stop_here(&session, &token),
+            What::Stop(session, token) => dispatcher.stop_local(&session, &token),
             What::Result(number, token, follow) => self.result_for(from, to, number, &token, follow),
             What::Unknown(sessions, asked) => self.unknown(to, from, &sessions, asked),
             What::Tasks(number, tasks) => self.tasks_came(number, tasks),
@@ -221,7 +221,7 @@ impl World {
         for session in sessions {
             let worker = worker_of(session.worker_session_id.as_deref().unwrap());
             self.note_list(to, worker, known);
-            let cancel = self.nodes[to].dispatcher.introduce(id(from), session, said, Instant::now()).unwrap();
+            let cancel = self.nodes[to].dispatcher.register_remote(id(from), session, said, Instant::now()).unwrap();
             self.check_cancels(to, &cancel);
         }
     }
@@ -250,7 +250,7 @@ impl World {
     fn fetched(&mut self, from: usize, to: usize, number: u64) {
         let Some(asked) = self.post.asked.get(&number) else { return };
         let slots = u32::try_from(asked.slots.len()).unwrap();
-        match self.nodes[to].dispatcher.open_poll_elsewhere(&asked.session, slots, Instant::now()) {
+        match self.nodes[to].dispatcher.open_remote_poll(&asked.session, slots, Instant::now()) {
             Ok(poll) => self.post.serving.push(Serving { node: to, asked: number, poll }),
             Err(Error { code: Code::UnknownSession, .. }) => {
                 let session = asked.session.clone();
@@ -266,7 +266,7 @@ impl World {
         }
         let poll = self.post.asked.get(&number).filter(|asked| !asked.slots.is_empty()).and_then(|asked| {
             let slots = u32::try_from(asked.slots.len()).unwrap();
-            self.nodes[to].dispatcher.open_poll_elsewhere(&asked.session, slots, Instant::now()).ok()
+            self.nodes[to].dispatcher.open_remote_poll(&asked.session, slots, Instant::now()).ok()
         });
         self.decide(to, token, follow);
         match poll {
@@ -298,19 +298,19 @@ impl World {
         let dispatcher = self.nodes[from].dispatcher.clone();
         match result {
             Some(token) => {
-                dispatcher.settled_elsewhere(&token);
+                dispatcher.settled_remotely(&token);
                 let led_here = self.nodes[from].sinks.contains_key(&shard_of(&token.execution_id));
-                assert!(led_here || !dispatcher.is_held(&token), "what is over is kept: {token:?}");
+                assert!(led_here || !dispatcher.is_in_flight(&token), "what is over is kept: {token:?}");
                 self.workers[worker_of(&session)].hand.remove(&token.to_string());
             }
-            None if tasks.len() < slots.len() => dispatcher.fetched_less(id(to), &session),
+            None if tasks.len() < slots.len() => dispatcher.clear_peer_demand(id(to), &session),
             None => {}
         }
         let mut slots = slots.into_iter();
         for task in tasks {
             let slot = slots.next().expect("more came than was asked for");
             assert_eq!(slot.session_id(), session, "a task of one session in a slot of another");
-            dispatcher.came(slot, task);
+            dispatcher.deliver_fetched(slot, task);
         }
         drop(slots);
     }
@@ -320,7 +320,7 @@ impl World {
     pub(super) fn tell_alive(&mut self, node: usize) {
         let now = Instant::now();
         let since = now.checked_sub(Duration::from_secs(7)).unwrap_or(now);
-        let connected = self.nodes[node].dispatcher.connected(since).into_iter();
+        let connected = self.nodes[node].dispatcher.local_sessions(since).into_iter();
         let sessions: Vec<_> = connected.filter_map(|session| session.worker_session_id).collect();
         if !sessions.is_empty() {
             self.send_all(node, || What::Alive(sessions.clone()));

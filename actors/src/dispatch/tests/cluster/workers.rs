@@ -37,7 +37,7 @@ impl World {
 
     fn knows(&self, at: usize, worker: usize) -> bool {
         let state = self.nodes[at].dispatcher.lock();
-        state.sessions.find(&session(worker)).and_then(|no| state.sessions.get(no)).is_some_and(|it| it.is_heard())
+        state.sessions.find(&session(worker)).and_then(|no| state.sessions.get(no)).is_some_and(|it| it.is_online())
     }
 
     /// Its stream breaks; the node may not notice.
@@ -130,7 +130,7 @@ impl World {
         let knew_all = self.workers[worker].hand.values().flatten().all(|said| *said <= knew);
         for token in tokens {
             // A receipt that comes too late is none.
-            let held = self.nodes[home].dispatcher.is_held(&token.parse().unwrap());
+            let held = self.nodes[home].dispatcher.is_in_flight(&token.parse().unwrap());
             self.workers[worker].hand.insert(token.clone(), held.then_some(now));
         }
         if knew_all {
@@ -227,14 +227,14 @@ impl World {
         let text = self.workers[worker].hand.keys().nth(nth).unwrap().clone();
         let token: Token = text.parse().unwrap();
         let dispatcher = self.nodes[at].dispatcher.clone();
-        dispatcher.heard_about(&token, Instant::now());
+        dispatcher.touch_task(&token, Instant::now());
         let Some(leader) = self.leads[&shard_of(&token.execution_id)].0 else { return };
         if leader == at {
             self.decide(at, &token, follow);
             self.workers[worker].hand.remove(&text);
             return;
         }
-        let (session, slots) = match dispatcher.borrow(&token, id(leader)) {
+        let (session, slots) = match dispatcher.lend_slot(&token, id(leader)) {
             Some((session, slot)) => (session.to_string(), vec![slot]),
             None => (session(worker), Vec::new()),
         };

@@ -81,7 +81,7 @@ impl World {
     fn check_slots(&self, worker: usize) {
         let state = self.dispatcher.lock();
         let session = state.sessions.find(&format!("s{worker}")).and_then(|no| state.sessions.get(no));
-        if let Some(outlet) = session.and_then(|session| session.stream).map(|id| &state.outlets[&id]) {
+        if let Some(outlet) = session.and_then(|session| session.stream).map(|id| &state.channels[&id]) {
             let unused = outlet.idle + outlet.reserved + outlet.suspended.unwrap_or(0);
             assert_eq!(unused, self.workers[worker].credit as usize, "slots got lost");
         }
@@ -195,13 +195,13 @@ impl World {
         self.doubted.retain(|unit| !unit.starts_with(&format!("{shard}/")));
         self.shards.insert(shard, lead(&self.dispatcher, shard));
         let rows = self.flight.values().filter(|(_, ready, _)| shard_of(ready) == shard);
-        let rows = rows.map(|(token, _, session)| Held {
+        let rows = rows.map(|(token, _, session)| InFlightTask {
             token: token.clone(),
             worker_id: session.replace('s', "w"),
             session: session.clone(),
             stop: false,
         });
-        self.dispatcher.adopt(shard, rows.collect(), Instant::now());
+        self.dispatcher.restore_in_flight(shard, rows.collect(), Instant::now());
         for task in TASKS {
             let (rows, more) = self.read_rows(shard, &queue(task));
             self.dispatcher.refilled(shard, &queue(task), rows, more);
