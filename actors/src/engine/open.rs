@@ -8,7 +8,7 @@ use ractor::Actor;
 use tokio::sync::{Mutex, watch};
 use tokio::time::Instant;
 
-use super::peer_server::Answering;
+use super::peer_server::PeerServer;
 use super::{Engine, Inner, Running};
 use crate::background;
 use crate::cluster::{Cluster, bootstrap, health_monitor};
@@ -79,7 +79,7 @@ impl<E: Environment> Engine<E> {
         let (checker, incompatible) = (Checker::new(&router, settings.dice), cluster.incompatible.clone());
         let running = Running { router, cluster, replicas: Replicas::default(), supervisor, tasks };
         Ok(Self(Arc::new_cyclic(|engine| {
-            node.answer_with(Arc::new(Answering(engine.clone())));
+            node.answer_with(Arc::new(PeerServer(engine.clone())));
             let (node, running) = (Mutex::new(Some(node)), RwLock::new(Some(Arc::new(running))));
             Inner { node, running, random: settings.dice, checker, identity, ready, incompatible, stale }
         })))

@@ -21,14 +21,14 @@ use crate::peer;
 use crate::shard::Shard;
 
 /// Serves requests until the engine is dropped.
-pub(super) struct Answering<E: Environment>(pub(super) Weak<Inner<E>>);
+pub(super) struct PeerServer<E: Environment>(pub(super) Weak<Inner<E>>);
 
-impl<E: Environment> Answers for Answering<E> {
+impl<E: Environment> Answers for PeerServer<E> {
     fn call(&self, from: NodeId, question: Bytes) -> BoxFuture<'static, Bytes> {
         let engine = self.0.upgrade().map(Engine);
         async move {
-            let answered = async { engine.ok_or_else(shutting_down)?.answer(from, asked(question)?).await };
-            told(answered.await)
+            let answered = async { engine.ok_or_else(shutting_down)?.handle_peer_call(from, decode_question(question)?).await };
+            encode_answer(answered.await)
         }
         .boxed()
     }
@@ -37,25 +37,25 @@ impl<E: Environment> Answers for Answering<E> {
         let engine = self.0.upgrade().map(Engine);
         async move {
             let answered =
-                async { engine.ok_or_else(shutting_down)?.running()?.cluster.handle_non_member(asked(question)?).await };
-            told(answered.await)
+                async { engine.ok_or_else(shutting_down)?.running()?.cluster.handle_non_member(decode_question(question)?).await };
+            encode_answer(answered.await)
         }
         .boxed()
     }
 }
 
-fn asked(question: Bytes) -> Result<question::What> {
+fn decode_question(question: Bytes) -> Result<question::What> {
     let question = Question::decode(question).ok().and_then(|question| question.what);
     question.ok_or_else(|| Error::new(Code::InvalidRequest, "this node does not support the peer request"))
 }
 
-fn told(answer: Result<answer::What>) -> Bytes {
+fn encode_answer(answer: Result<answer::What>) -> Bytes {
     let what = answer.unwrap_or_else(|error| answer::What::Fault(peer::fault(&error)));
     Answer { what: Some(what) }.encode_to_vec().into()
 }
 
 impl<E: Environment> Engine<E> {
-    async fn answer(&self, from: NodeId, question: question::What) -> Result<answer::What> {
+    async fn handle_peer_call(&self, from: NodeId, question: question::What) -> Result<answer::What> {
         let running = self.running()?;
         match question {
             question::What::ReadIndex(question) => read_index(&running, question).await.map(answer::What::ReadIndex),

@@ -13,12 +13,12 @@ use crate::dispatch::Dispatcher;
 use crate::error::Result;
 
 /// The workers and definitions known to this node.
-struct Known<'a, E: Environment> {
+struct NodeRegistry<'a, E: Environment> {
     dispatcher: &'a Dispatcher,
     definitions: &'a Definitions<E>,
 }
 
-impl<E: Environment> Registry for Known<'_, E> {
+impl<E: Environment> Registry for NodeRegistry<'_, E> {
     fn is_served(&self, task: &str, version: &Version) -> bool {
         self.dispatcher.is_served(task, &version.to_string())
     }
@@ -34,7 +34,7 @@ pub(crate) fn registry_warnings<E: Environment>(
     dispatcher: &Dispatcher,
     definitions: &Definitions<E>,
 ) -> Vec<String> {
-    let warnings = document::registry_warnings(definition, &Known { dispatcher, definitions });
+    let warnings = document::registry_warnings(definition, &NodeRegistry { dispatcher, definitions });
     // A compiled definition has no line numbers.
     warnings.iter().map(|warning| format!("{}: {}", warning.path, warning.message)).collect()
 }
