@@ -12,7 +12,7 @@ use orbit_raft::plant::{Plant, planted};
 use orbit_raft::{Environment, Part, Write};
 
 use crate::error::{Error, Result};
-use crate::execution::outbox::{Batch, MESSAGES_MAX};
+use crate::execution::outbox::{MessageBatch, MESSAGES_MAX};
 use crate::failure::of_storage;
 use crate::routing::Router;
 use crate::shard::Shard;
@@ -40,7 +40,7 @@ struct OutboxBatch {
     slot: u16,
     to: Arc<str>,
     keys: Vec<Vec<u8>>,
-    batch: Batch,
+    batch: MessageBatch,
 }
 
 impl<E: Environment> OutboxSender<E> {
@@ -114,7 +114,7 @@ impl<E: Environment> OutboxSender<E> {
                 slot,
                 to: Arc::from(&*message.to),
                 keys: Vec::new(),
-                batch: Batch { source, messages: Vec::new(), parent_trace: None },
+                batch: MessageBatch { source, messages: Vec::new(), parent_trace: None },
             });
             if *message.to != *parcel.to {
                 break;

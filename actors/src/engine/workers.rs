@@ -121,7 +121,7 @@ impl<E: Environment> Engine<E> {
         router.dispatcher.touch_task(&token, Instant::now());
         let id = token.execution_id.clone();
         match router.shard(&id).request(&id, Request::TaskHeartbeat { token, details }).await? {
-            Response::Alive(alive) => Ok(TaskAlive { accepted: alive.accepted, cancel: alive.cancel }),
+            Response::Heartbeat(alive) => Ok(TaskAlive { accepted: alive.accepted, cancel: alive.cancel }),
             _ => Err(unexpected_response()),
         }
     }

@@ -13,8 +13,8 @@ use workflow::plant::{Plant, planted};
 use workflow::state::{Execution, RowChange, RunStatus, Work};
 use workflow::value::{Payload, Value};
 
-use super::commit_batch::{CommitBatch, HandedOver};
-use super::loaded::{Expected, Loaded, StoredBefore, list_row};
+use super::commit_batch::{CommitBatch, PendingDispatch};
+use super::loaded::{ExpectedPosition, LoadedRun, StoredState, list_row};
 use super::{ExecutionActorState, outbox};
 use crate::api::Task;
 use crate::dispatch::flow_control::{TASK_BYTES_MAX, task_bytes};
@@ -43,7 +43,7 @@ impl<E: Environment> ExecutionActorState<E> {
     /// # Errors
     /// The decisions must not be committed. Callers receive the error.
     pub(super) fn close(&mut self, commit: &mut CommitBatch) -> Result<()> {
-        if let Some(error) = commit.broken.take() {
+        if let Some(error) = commit.error.take() {
             return Err(error);
         }
         self.close_run(commit)
@@ -52,11 +52,11 @@ impl<E: Environment> ExecutionActorState<E> {
     /// Builds a part from the current run's decisions so far.
     pub(super) fn close_run(&mut self, commit: &mut CommitBatch) -> Result<()> {
         let mut writes = std::mem::take(&mut commit.extra_writes);
-        writes.extend(commit.marks.drain().map(|(key, number)| put(key, [&[1], &number[..]].concat())));
+        writes.extend(commit.watermarks.drain().map(|(key, number)| put(key, [&[1], &number[..]].concat())));
         let Some(loaded) = self.loaded.as_mut() else {
             // Messages for a missing execution: it must still be absent when they are applied.
             if !writes.is_empty() {
-                commit.parts.push(self.part(1, Expected::Absent, Vec::new(), writes));
+                commit.parts.push(self.part(1, ExpectedPosition::Absent, Vec::new(), writes));
             }
             return Ok(());
         };
@@ -74,14 +74,14 @@ impl<E: Environment> ExecutionActorState<E> {
         }
         let events = std::mem::take(&mut commit.events);
         commit.effects.measurements.push(Measurements::of(&loaded.run, &events));
-        self.rows(commit, &events, &mut writes)?;
+        self.add_row_writes(commit, &events, &mut writes)?;
         self.warn_of_long_history();
         let encoded = events.iter().map(history::encode).collect();
         commit.parts.push(self.part(number, expected, encoded, writes));
         Ok(())
     }
 
-    pub(super) fn part(&self, run: u32, expected: Expected, events: Vec<bytes::Bytes>, writes: Vec<Write>) -> Part {
+    pub(super) fn part(&self, run: u32, expected: ExpectedPosition, events: Vec<bytes::Bytes>, writes: Vec<Write>) -> Part {
         Part {
             kind: PART_EXECUTION,
             execution_id: bytes::Bytes::copy_from_slice(self.id.as_bytes()),
@@ -104,28 +104,28 @@ impl<E: Environment> ExecutionActorState<E> {
     }
 
     /// Adds the state, index and outbox writes that accompany the events.
-    fn rows(&mut self, commit: &mut CommitBatch, events: &[Recorded], writes: &mut Vec<Write>) -> Result<()> {
+    fn add_row_writes(&mut self, commit: &mut CommitBatch, events: &[Recorded], writes: &mut Vec<Write>) -> Result<()> {
         let id = Arc::clone(&self.id);
         let Some(loaded) = self.loaded.as_mut() else { return Ok(()) };
         let changes = loaded.run.take_changes();
         let state = loaded.run.state();
-        let everything = turns_everything(loaded.was, state);
-        let mut before = StoredBefore::new(loaded.rows.clone());
+        let everything = turns_everything(loaded.stored_flags, state);
+        let mut before = StoredState::new(loaded.rows.clone());
         let differences = loaded.index.differences(&id, &mut before, state, &changes, everything);
         for change in &differences {
             // Failpoint: the task stays queued, so the next leader dispatches it again.
             if planted(Plant::SecondToken) && matches!(change, Change::NotReady(..)) {
                 continue;
             }
-            writes.push(index_write(&id, loaded.number, change, |seq| held_row(events, state, seq)));
+            writes.push(index_write(&id, loaded.number, change, |seq| in_flight_row(events, state, seq)));
         }
-        for message in outbox::outgoing(&loaded.run, events, loaded.was.1) {
+        for message in outbox::outgoing(&loaded.run, events, loaded.stored_flags.1) {
             writes.push(table::post(&message.to, table::encode(&message)));
-            commit.effects.posted.push(table::slot(&message.to));
+            commit.effects.outbox_slots.push(table::slot(&message.to));
         }
         note_settled(commit, &loaded.run, &differences);
         note_stopped(commit, &loaded.run, events);
-        watch_for_silence(commit, &loaded.run);
+        watch_heartbeats(commit, &loaded.run);
         loaded.bytes += changes.iter().map(|change| change.value.as_ref().map_or(0, Vec::len)).sum::<usize>();
         writes.extend(changes.into_iter().map(|change| row(&id, loaded.number, change)));
         if loaded.unfinished != loaded.stored_unfinished {
@@ -139,19 +139,19 @@ impl<E: Environment> ExecutionActorState<E> {
         // Even if it had finished before: a redriven run may finish again immediately.
         if state.is_over() && !events.is_empty() {
             let retention_ms = loaded.run.definition().retention_ms.unwrap_or(retention_ms);
-            writes.push(expires(&id, state, retention_ms));
+            writes.push(expiry_write(&id, state, retention_ms));
         }
-        if state.is_over() && !loaded.was.1 {
-            commit.effects.alive -= 1;
-            commit.effects.over = state.head.status != RunStatus::Continued;
+        if state.is_over() && !loaded.stored_flags.1 {
+            commit.effects.active_delta -= 1;
+            commit.effects.finished = state.head.status != RunStatus::Continued;
         }
-        if !state.is_over() && loaded.was.1 {
-            commit.effects.alive += 1;
+        if !state.is_over() && loaded.stored_flags.1 {
+            commit.effects.active_delta += 1;
         }
         commit.effects.changes.extend(differences);
-        loaded.was = (state.head.paused, state.is_over());
-        loaded.expected = Expected::At { run: loaded.number, seq: state.head.seq };
-        for HandedOver { slot, unit, token } in std::mem::take(&mut commit.handed_over) {
+        loaded.stored_flags = (state.head.paused, state.is_over());
+        loaded.expected = ExpectedPosition::At { run: loaded.number, seq: state.head.seq };
+        for PendingDispatch { slot, unit, token } in std::mem::take(&mut commit.dispatches) {
             let task = task(&loaded.run, &unit, &token, self.context.telemetry.tracing.as_ref());
             commit.effects.tasks.extend(task.map(|task| (slot, Box::new(task))));
         }
@@ -176,7 +176,7 @@ fn index_write(id: &str, run: u32, change: &Change, held: impl Fn(u64) -> HeldRo
     }
 }
 
-fn held_row(events: &[Recorded], state: &Execution, seq: u64) -> HeldRow {
+fn in_flight_row(events: &[Recorded], state: &Execution, seq: u64) -> HeldRow {
     let dispatched = events.iter().find(|recorded| recorded.seq == seq).and_then(|recorded| match &recorded.event {
         Event::StepDispatched(event) => Some(event),
         _ => None,
@@ -202,14 +202,14 @@ fn held_row(events: &[Recorded], state: &Execution, seq: u64) -> HeldRow {
 }
 
 /// Updates the list and the search index.
-fn list_writes(id: &str, loaded: &mut Loaded, events: &[Recorded], writes: &mut Vec<Write>) {
+fn list_writes(id: &str, loaded: &mut LoadedRun, events: &[Recorded], writes: &mut Vec<Write>) {
     let place = Place::new(loaded.run.state().head.first_created_at_ms, id);
     let listed = list_row(&loaded.run);
-    if loaded.listed.as_ref() != Some(&listed) {
-        let before = loaded.listed.as_ref().map_or_else(BTreeSet::new, |listed| search_index::rows(listed, &place));
+    if loaded.list_row.as_ref() != Some(&listed) {
+        let before = loaded.list_row.as_ref().map_or_else(BTreeSet::new, |listed| search_index::rows(listed, &place));
         search_index::move_rows(&before, &search_index::rows(&listed, &place), writes);
         writes.push(put(table::list(place.created_at_ms(), id), table::encode(&listed)));
-        loaded.listed = Some(listed);
+        loaded.list_row = Some(listed);
     }
     let created = events.iter().find_map(|recorded| match &recorded.event {
         Event::WorkflowCreated(event) => Some(event),
@@ -225,7 +225,7 @@ fn list_writes(id: &str, loaded: &mut Loaded, events: &[Recorded], writes: &mut 
 }
 
 /// The expiry hint of a finished run.
-fn expires(id: &str, state: &Execution, retention_ms: u64) -> Write {
+fn expiry_write(id: &str, state: &Execution, retention_ms: u64) -> Write {
     let (ended_at_ms, run) = (state.head.updated_at_ms, state.head.run);
     let subject = Subject::Run { id: id.to_owned(), run };
     expiry::hint(ended_at_ms.saturating_add(retention_ms), &subject, ended_at_ms)
@@ -278,10 +278,10 @@ fn note_stopped(commit: &mut CommitBatch, run: &Run, events: &[Recorded]) {
     }
 }
 
-fn watch_for_silence(commit: &mut CommitBatch, run: &Run) {
-    for HandedOver { unit, token, .. } in &commit.handed_over {
+fn watch_heartbeats(commit: &mut CommitBatch, run: &Run) {
+    for PendingDispatch { unit, token, .. } in &commit.dispatches {
         let limit = run.state().unit(unit).and_then(|unit| unit.heartbeat_timeout_ms);
-        commit.effects.watched.extend(limit.map(|ms| (token.clone(), ms)));
+        commit.effects.heartbeat_timeouts.extend(limit.map(|ms| (token.clone(), ms)));
     }
 }
 

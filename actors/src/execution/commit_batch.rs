@@ -18,13 +18,13 @@ use crate::storage::table::Number;
 use crate::telemetry::metrics::Measurements;
 
 /// Maximum inputs per commit batch.
-pub(crate) const ASKS_MAX: usize = 64;
+pub(crate) const INPUTS_MAX: usize = 64;
 /// Approximate maximum bytes of events per commit batch.
 pub(crate) const BYTES_MAX: usize = 1 << 20;
 
 /// A task that is delivered after the commit.
 #[derive(Debug)]
-pub(crate) struct HandedOver {
+pub(crate) struct PendingDispatch {
     pub(crate) slot: Slot,
     pub(crate) unit: Key,
     pub(crate) token: Token,
@@ -39,14 +39,14 @@ pub(crate) struct CommitBatch {
     /// Signal deduplication rows that are not applied yet.
     pub(crate) signals: HashMap<Vec<u8>, SignalRecord>,
     /// Inbox watermarks that are not applied yet: the last message received from each shard.
-    pub(crate) marks: HashMap<Vec<u8>, Number>,
+    pub(crate) watermarks: HashMap<Vec<u8>, Number>,
     /// Finished parts.
     pub(crate) parts: Vec<Part>,
-    pub(crate) answers: Vec<(Reply, Result<Response, Error>)>,
+    pub(crate) responses: Vec<(Reply, Result<Response, Error>)>,
     /// Tasks to deliver.
-    pub(crate) handed_over: Vec<HandedOver>,
+    pub(crate) dispatches: Vec<PendingDispatch>,
     /// Inputs to retry if the commit fails.
-    pub(crate) again: Vec<Input>,
+    pub(crate) retries: Vec<Input>,
     /// Dispatches whose result is in this batch. Their workers need no cancel.
     pub(crate) reported: Vec<Token>,
     /// Released when the batch is finished.
@@ -54,13 +54,13 @@ pub(crate) struct CommitBatch {
     /// Runs begun after the first.
     pub(crate) runs_begun: usize,
     /// Number of inputs handled.
-    pub(crate) asks: usize,
+    pub(crate) inputs: usize,
     /// Approximate size of the events.
     pub(crate) bytes: usize,
     /// Write heartbeat details even without events.
     pub(crate) flush: bool,
     /// Set if the decisions must not be committed.
-    pub(crate) broken: Option<Error>,
+    pub(crate) error: Option<Error>,
     pub(crate) effects: Effects,
     /// The parent of its spans, if it is sampled.
     pub(crate) span: Option<tracing::Span>,
@@ -76,35 +76,35 @@ pub(crate) struct Effects {
     /// Dispatches whose worker should stop.
     pub(crate) stop: Vec<Token>,
     /// Heartbeat timeouts to start, in ms.
-    pub(crate) watched: Vec<(Token, u64)>,
+    pub(crate) heartbeat_timeouts: Vec<(Token, u64)>,
     /// Slots with new outbox messages.
-    pub(crate) posted: Vec<u16>,
+    pub(crate) outbox_slots: Vec<u16>,
     /// Executions started minus executions finished.
-    pub(crate) alive: i64,
+    pub(crate) active_delta: i64,
     /// The execution has finished.
-    pub(crate) over: bool,
+    pub(crate) finished: bool,
     pub(crate) measurements: Vec<Measurements>,
 }
 
 impl std::fmt::Debug for CommitBatch {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.debug_struct("CommitBatch").field("asks", &self.asks).field("bytes", &self.bytes).finish_non_exhaustive()
+        f.debug_struct("CommitBatch").field("asks", &self.inputs).field("bytes", &self.bytes).finish_non_exhaustive()
     }
 }
 
 impl CommitBatch {
     pub(crate) fn is_full(&self) -> bool {
-        self.asks >= ASKS_MAX || self.bytes >= BYTES_MAX
+        self.inputs >= INPUTS_MAX || self.bytes >= BYTES_MAX
     }
 
     /// Queues a response, which is sent after the commit unless that fails.
-    pub(crate) fn answer(&mut self, reply: Option<Reply>, response: Result<Response, Error>) {
-        self.answers.extend(reply.map(|reply| (reply, response)));
+    pub(crate) fn respond(&mut self, reply: Option<Reply>, response: Result<Response, Error>) {
+        self.responses.extend(reply.map(|reply| (reply, response)));
     }
 
     /// Sends all responses, or the error of a failed commit in their place.
     pub(crate) fn send_responses(&mut self, failed: Option<&Error>) {
-        for (reply, response) in self.answers.drain(..) {
+        for (reply, response) in self.responses.drain(..) {
             let _ = reply.send(failed.cloned().map_or(response, Err));
         }
     }

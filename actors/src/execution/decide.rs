@@ -13,8 +13,8 @@ use workflow::key::Key;
 use workflow::state::{RowKind, RunStatus, Status};
 use workflow::value::Payload;
 
-use super::commit_batch::{BYTES_MAX, CommitBatch, HandedOver};
-use super::loaded::{Expected, Loaded};
+use super::commit_batch::{BYTES_MAX, CommitBatch, PendingDispatch};
+use super::loaded::{ExpectedPosition, LoadedRun};
 use super::mailbox::{Input, Reply};
 use super::remove::Removal;
 use super::{ExecutionActorState, Request, Response, close};
@@ -28,25 +28,25 @@ use crate::storage::{Ready, index};
 impl<E: Environment> ExecutionActorState<E> {
     /// Handles one input. Its response is sent after the commit.
     pub(super) fn handle_input(&mut self, input: Input, reply: Option<Reply>, commit: &mut CommitBatch) {
-        commit.again.extend(input.for_retry());
+        commit.retries.extend(input.for_retry());
         if let Err(error) = self.load() {
             tracing::error!(execution = %self.id, %error, "an execution cannot be read");
-            commit.broken = Some(error.clone());
+            commit.error = Some(error.clone());
             // An offer is dropped with its slot, and the dispatcher rereads the queue later.
-            return commit.answer(reply, Err(error));
+            return commit.respond(reply, Err(error));
         }
         match input {
             Input::Request(request) => {
                 let response = self.handle_request(request, commit);
-                commit.answer(reply, response);
+                commit.respond(reply, response);
             }
             Input::Expire { run, ended_at_ms } => {
                 let removed = self.remove(commit, &Removal::Run { run, ended_at_ms });
-                commit.answer(reply, removed.map(Response::Removed));
+                commit.respond(reply, removed.map(Response::Removed));
             }
-            Input::Offer(ready, slot) => self.offered(commit, *ready, slot),
-            Input::Timer(timer) => self.due(commit, &timer),
-            Input::HeartbeatTimeout(token) => self.silent(commit, &token),
+            Input::Offer(ready, slot) => self.handle_offer(commit, *ready, slot),
+            Input::Timer(timer) => self.fire_timer(commit, &timer),
+            Input::HeartbeatTimeout(token) => self.heartbeat_timed_out(commit, &token),
             Input::Proceed => {}
         }
     }
@@ -57,24 +57,24 @@ impl<E: Environment> ExecutionActorState<E> {
             Request::Start(start) => self.start(&start, commit).map(Response::Started),
             Request::Complete { token, output, .. } => {
                 commit.reported.push(token.clone());
-                self.result(commit, &token, Complete { token: &token, output }).map(Response::from)
+                self.handle_result(commit, &token, Complete { token: &token, output }).map(Response::from)
             }
             Request::Fail { token, error, unknown, .. } => {
                 commit.reported.push(token.clone());
-                self.result(commit, &token, Fail { token: &token, error, unknown }).map(Response::from)
+                self.handle_result(commit, &token, Fail { token: &token, error, unknown }).map(Response::from)
             }
-            Request::TaskHeartbeat { token, details } => self.heartbeat(commit, &token, details).map(Response::Alive),
-            Request::Cancel { reason, force } => self.newest(commit, Cancel { reason, force }).map(done),
+            Request::TaskHeartbeat { token, details } => self.heartbeat(commit, &token, details).map(Response::Heartbeat),
+            Request::Cancel { reason, force } => self.load_and_command(commit, Cancel { reason, force }).map(done),
             Request::Signal(signal) => self.signal(*signal, commit).map(Response::Signalled),
-            Request::Pause => self.newest(commit, Pause).map(done),
-            Request::Resume => self.newest(commit, Resume).map(done),
+            Request::Pause => self.load_and_command(commit, Pause).map(done),
+            Request::Resume => self.load_and_command(commit, Resume).map(done),
             Request::Redrive { steps, action, output } => {
-                self.newest(commit, Redrive { steps, action, output }).map(done)
+                self.load_and_command(commit, Redrive { steps, action, output }).map(done)
             }
             Request::Remove => self.remove(commit, &Removal::Execution).map(Response::Removed),
-            Request::Messages(batch) => self.messages(*batch, commit).map(done),
-            Request::TakeBack { token, reason } => {
-                self.take_back(commit, &token, reason);
+            Request::Messages(batch) => self.receive_batch(*batch, commit).map(done),
+            Request::Requeue { token, reason } => {
+                self.requeue(commit, &token, reason);
                 Ok(Response::Done)
             }
         }
@@ -93,7 +93,7 @@ impl<E: Environment> ExecutionActorState<E> {
         let cancelled = cancel.and_then(|cancel| loaded.run.cancel_begun(now_ms, cancel).ok());
         let batch = cancelled.unwrap_or_else(|| loaded.run.proceed(now_ms));
         loaded.unfinished = batch.unfinished;
-        self.follow(commit, batch.events);
+        self.record_events(commit, batch.events);
     }
 
     /// Applies a command to the newest run and records the resulting events.
@@ -102,16 +102,16 @@ impl<E: Environment> ExecutionActorState<E> {
         let loaded = self.loaded.as_mut().ok_or_else(|| not_found(&self.id))?;
         let (answer, batch) = loaded.run.handle(now_ms, command).map_err(|refusal| of_refusal(&refusal))?;
         loaded.unfinished = batch.unfinished;
-        self.follow(commit, batch.events);
+        self.record_events(commit, batch.events);
         Ok(answer)
     }
 
-    fn newest<C: Command>(&mut self, commit: &mut CommitBatch, command: C) -> Result<C::Answer> {
+    fn load_and_command<C: Command>(&mut self, commit: &mut CommitBatch, command: C) -> Result<C::Answer> {
         self.load()?;
         self.command(commit, command)
     }
 
-    fn follow(&mut self, commit: &mut CommitBatch, events: Vec<Recorded>) {
+    fn record_events(&mut self, commit: &mut CommitBatch, events: Vec<Recorded>) {
         let scheduled = scheduled(&events);
         commit.extend(events);
         let Some(loaded) = self.loaded.as_mut().filter(|loaded| !loaded.unfinished) else { return };
@@ -119,14 +119,14 @@ impl<E: Environment> ExecutionActorState<E> {
             return self.next_run(commit);
         }
         for unit in scheduled {
-            self.hand_over_at_once(commit, &unit);
+            self.dispatch_eagerly(commit, &unit);
         }
     }
 
     // ---- workers
 
     /// Handles a task result for the newest run or an older one.
-    fn result<C: Command<Answer = ResultAnswer>>(
+    fn handle_result<C: Command<Answer = ResultAnswer>>(
         &mut self,
         commit: &mut CommitBatch,
         token: &Token,
@@ -149,7 +149,7 @@ impl<E: Environment> ExecutionActorState<E> {
         token: &Token,
         command: C,
     ) -> Result<ResultAnswer> {
-        let Some(mut run) = self.older(token.run)? else {
+        let Some(mut run) = self.read_older_run(token.run)? else {
             return Ok(ResultAnswer { accepted: false, reason: Some("unknown token".to_owned()) });
         };
         let now_ms = self.context.group.now_ms();
@@ -184,8 +184,8 @@ impl<E: Environment> ExecutionActorState<E> {
     }
 
     /// A slot that the dispatcher has reserved for a task of this execution.
-    fn offered(&mut self, commit: &mut CommitBatch, ready: Ready, slot: Slot) {
-        let waits = |loaded: &mut Loaded| {
+    fn handle_offer(&mut self, commit: &mut CommitBatch, ready: Ready, slot: Slot) {
+        let waits = |loaded: &mut LoadedRun| {
             let state = loaded.run.state();
             let place = index::indexed(state, &ready.unit.unit).ready;
             loaded.number == ready.unit.run
@@ -196,7 +196,7 @@ impl<E: Environment> ExecutionActorState<E> {
             // Should the commit fail, the dispatcher has the rows of the queue read again.
             if self.fits(&slot, &ready.unit.unit) {
                 self.count_rewrite(commit, &ready.unit.unit);
-                self.hand_over(commit, &ready.unit.unit, slot);
+                self.dispatch(commit, &ready.unit.unit, slot);
             } else {
                 self.context.dispatcher.enqueue(self.context.shard, ready);
             }
@@ -206,11 +206,11 @@ impl<E: Environment> ExecutionActorState<E> {
     }
 
     /// Dispatches a task in the commit that schedules it, if a slot is free.
-    fn hand_over_at_once(&mut self, commit: &mut CommitBatch, unit: &Key) {
+    fn dispatch_eagerly(&mut self, commit: &mut CommitBatch, unit: &Key) {
         let Some(loaded) = self.loaded.as_ref() else { return };
         let Some((queue, order, _)) = index::indexed(loaded.run.state(), unit).ready else { return };
         if let Some(slot) = self.context.dispatcher.try_take(&queue, &order).filter(|slot| self.fits(slot, unit)) {
-            self.hand_over(commit, unit, slot);
+            self.dispatch(commit, unit, slot);
         }
     }
 
@@ -229,7 +229,7 @@ impl<E: Environment> ExecutionActorState<E> {
         self.loaded.as_ref()?.run.state().unit(unit)?.input.as_ref()
     }
 
-    fn hand_over(&mut self, commit: &mut CommitBatch, unit: &Key, slot: Slot) {
+    fn dispatch(&mut self, commit: &mut CommitBatch, unit: &Key, slot: Slot) {
         let now_ms = self.context.group.now_ms();
         let Some(loaded) = self.loaded.as_mut() else { return };
         let taken = OfferTaken {
@@ -242,18 +242,18 @@ impl<E: Environment> ExecutionActorState<E> {
         let Ok((token, batch)) = loaded.run.handle(now_ms, taken) else { return };
         loaded.unfinished = batch.unfinished;
         commit.extend(batch.events);
-        commit.handed_over.push(HandedOver { slot, unit: unit.clone(), token });
+        commit.dispatches.push(PendingDispatch { slot, unit: unit.clone(), token });
     }
 
-    fn take_back(&mut self, commit: &mut CommitBatch, token: &Token, reason: UncertainReason) {
+    fn requeue(&mut self, commit: &mut CommitBatch, token: &Token, reason: UncertainReason) {
         if self.load().is_ok_and(|loaded| loaded.is_some_and(|loaded| loaded.number == token.run)) {
             // Refused if the attempt has already ended, which needs no action.
             let _ = self.command(commit, Uncertain { token, reason });
         }
     }
 
-    fn silent(&mut self, commit: &mut CommitBatch, token: &Token) {
-        let in_flight = |loaded: &mut Loaded| {
+    fn heartbeat_timed_out(&mut self, commit: &mut CommitBatch, token: &Token) {
+        let in_flight = |loaded: &mut LoadedRun| {
             let unit = loaded.run.hand_over(token).map(|hand_over| hand_over.unit.clone())?;
             let is_held = loaded.run.state().unit(&unit).is_some_and(|unit| unit.token == Some(token.seq));
             (loaded.number == token.run && is_held).then_some(unit)
@@ -267,7 +267,7 @@ impl<E: Environment> ExecutionActorState<E> {
 
     // ---- time
 
-    fn due(&mut self, commit: &mut CommitBatch, timer: &Timer) {
+    fn fire_timer(&mut self, commit: &mut CommitBatch, timer: &Timer) {
         if self.load().is_ok_and(|loaded| loaded.is_none_or(|loaded| loaded.number != timer.unit.run)) {
             return;
         }
@@ -278,10 +278,10 @@ impl<E: Environment> ExecutionActorState<E> {
         let refused = match timer.kind {
             TimerKind::Timer => self.command(commit, TimerDue { timer: unit }).err(),
             TimerKind::Run => self.command(commit, TimeoutDue).err(),
-            TimerKind::Attempt if self.expires(timer, Status::Dispatched) => {
+            TimerKind::Attempt if self.is_current_timer(timer, Status::Dispatched) => {
                 self.command(commit, Expire { unit, expiry: Expiry::Timeout }).err()
             }
-            TimerKind::Queue if self.expires(timer, Status::Scheduled) => {
+            TimerKind::Queue if self.is_current_timer(timer, Status::Scheduled) => {
                 self.command(commit, Expire { unit, expiry: Expiry::Queue }).err()
             }
             TimerKind::Attempt | TimerKind::Queue => None,
@@ -292,7 +292,7 @@ impl<E: Environment> ExecutionActorState<E> {
     }
 
     /// True if the timer belongs to the unit's current attempt.
-    fn expires(&self, timer: &Timer, status: Status) -> bool {
+    fn is_current_timer(&self, timer: &Timer, status: Status) -> bool {
         self.loaded.as_ref().is_some_and(|loaded| {
             let state = loaded.run.state();
             let now = index::indexed(state, &timer.unit.unit).timer;
@@ -310,22 +310,22 @@ impl<E: Environment> ExecutionActorState<E> {
         let state = loaded.run.state();
         let command = Start::next_run(state);
         let definition = Arc::clone(loaded.run.definition());
-        let expected = Expected::At { run: state.head.run, seq: state.head.seq };
+        let expected = ExpectedPosition::At { run: state.head.run, seq: state.head.seq };
         let number = state.head.run + 1;
-        if let Err(error) = self.close_run(commit).and_then(|()| self.know_attributes()) {
-            commit.broken = Some(error);
+        if let Err(error) = self.close_run(commit).and_then(|()| self.load_attributes()) {
+            commit.error = Some(error);
             return;
         }
         let former = self.loaded.take();
-        let (listed, attributes) = former.map_or((None, None), |former| (former.listed, former.attributes));
-        let next = Loaded::new(self.limited(Run::new(definition, &*self.id)), number, expected);
-        self.loaded = Some(Loaded { listed, attributes, ..next });
-        commit.effects.alive += 1;
+        let (listed, attributes) = former.map_or((None, None), |former| (former.list_row, former.attributes));
+        let next = LoadedRun::new(self.with_limits(Run::new(definition, &*self.id)), number, expected);
+        self.loaded = Some(LoadedRun { list_row: listed, attributes, ..next });
+        commit.effects.active_delta += 1;
         // A workflow may continue forever without waiting, so further runs decide in their own commits.
         let begun =
             if commit.runs_begun > 1 { self.begin_only(commit, command) } else { self.command(commit, command) };
         if let Err(error) = begun {
-            commit.broken = Some(error);
+            commit.error = Some(error);
         }
     }
 
@@ -339,7 +339,7 @@ impl<E: Environment> ExecutionActorState<E> {
     }
 
     /// Applies this node's limits to a run.
-    pub(super) fn limited(&self, run: Run) -> Run {
+    pub(super) fn with_limits(&self, run: Run) -> Run {
         run.with_limits(Limits { output_bytes_max: self.context.output_bytes_max, ..Limits::default() })
     }
 
@@ -349,9 +349,9 @@ impl<E: Environment> ExecutionActorState<E> {
     }
 }
 
-impl Loaded {
+impl LoadedRun {
     /// True if no input is expected soon, because no task is in flight.
-    pub(super) fn may_sleep(&self) -> bool {
+    pub(super) fn is_evictable(&self) -> bool {
         self.run.state().is_over() || !self.index.has_held()
     }
 

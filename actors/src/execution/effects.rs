@@ -19,7 +19,7 @@ impl<E: Environment> ExecutionActorState<E> {
         for token in &effects.stop {
             dispatcher.cancel(shard, token);
         }
-        for (token, limit_ms) in effects.watched {
+        for (token, limit_ms) in effects.heartbeat_timeouts {
             self.context.heartbeats.watch(&token, limit_ms, self.context.group.now_ms());
             self.context.timers.wake();
         }
@@ -37,10 +37,10 @@ impl<E: Environment> ExecutionActorState<E> {
         for measurements in effects.measurements {
             self.context.telemetry.metrics.record(measurements);
         }
-        self.context.add_active(effects.alive);
-        self.context.outbox.add(effects.posted);
+        self.context.add_active(effects.active_delta);
+        self.context.outbox.add(effects.outbox_slots);
         self.context.changes.wake(&self.id);
-        if effects.over {
+        if effects.finished {
             self.context.waiters.wake(&self.id);
         }
     }

@@ -12,7 +12,7 @@ use workflow::value::Payload;
 
 use super::ExecutionActorState;
 use super::commit_batch::CommitBatch;
-use super::outbox::{self, Batch};
+use super::outbox::{self, MessageBatch};
 use super::request::Start;
 use super::start::Origin;
 use crate::api::StartExecution;
@@ -21,17 +21,17 @@ use crate::failure::of_storage;
 use crate::storage::table::{self, Number};
 
 impl<E: Environment> ExecutionActorState<E> {
-    pub(super) fn messages(&mut self, batch: Batch, commit: &mut CommitBatch) -> Result<()> {
+    pub(super) fn receive_batch(&mut self, batch: MessageBatch, commit: &mut CommitBatch) -> Result<()> {
         batch.messages.into_iter().try_for_each(|(number, message)| {
             // A split decision must finish first. The remaining messages are resent.
             match self.loaded.as_ref().is_some_and(|loaded| loaded.unfinished) {
                 true => Err(Error::new(Code::NoLeader, "a batch is not finished yet")),
-                false => self.message(batch.source, number, message, batch.parent_trace, commit),
+                false => self.receive_message(batch.source, number, message, batch.parent_trace, commit),
             }
         })
     }
 
-    fn message(
+    fn receive_message(
         &mut self,
         source: u16,
         number: Number,
@@ -40,7 +40,7 @@ impl<E: Environment> ExecutionActorState<E> {
         commit: &mut CommitBatch,
     ) -> Result<()> {
         let key = table::inbox(&self.id, source);
-        let last = match commit.marks.get(&key) {
+        let last = match commit.watermarks.get(&key) {
             Some(last) => Some(*last),
             None => {
                 let row = self.context.group.read(|reader| reader.get(&key)).map_err(of_storage)?;
@@ -55,11 +55,11 @@ impl<E: Environment> ExecutionActorState<E> {
             Some(Body::Start(start)) => self.start_child(&from, start, trace, commit)?,
             Some(Body::Signal(signal)) => self.signal_from(&from, signal, commit)?,
             Some(Body::Stop(stop)) => self.stop_child(&from, &stop, commit)?,
-            Some(Body::Answer(answer)) => self.answered(answer, commit)?,
+            Some(Body::Answer(answer)) => self.receive_answer(answer, commit)?,
             None => return Err(of_storage("unsupported message type")),
         }
         if !planted(Plant::InboxMarkForgotten) {
-            commit.marks.insert(key, number);
+            commit.watermarks.insert(key, number);
         }
         Ok(())
     }
@@ -73,7 +73,7 @@ impl<E: Environment> ExecutionActorState<E> {
         commit: &mut CommitBatch,
     ) -> Result<()> {
         let StartChild { workflow, version, input, parent } = start;
-        let parent = parent_in(parent.unwrap_or_default());
+        let parent = decode_parent(parent.unwrap_or_default());
         let (run, step, attempt) = (parent.run, parent.step.to_string(), parent.attempt);
         let refused = match self.load()? {
             Some(loaded) if loaded.run.state().head.parent.as_ref() == Some(&parent) => return Ok(()),
@@ -98,7 +98,7 @@ impl<E: Environment> ExecutionActorState<E> {
         };
         if let Some(Error { code, message, .. }) = refused {
             let error = unstartable(code.as_str(), &self.id, &message);
-            self.post(outbox::answer(&self.id, from, (run, step, attempt), Err(error)), commit);
+            self.add_to_outbox(outbox::answer(&self.id, from, (run, step, attempt), Err(error)), commit);
         }
         Ok(())
     }
@@ -107,12 +107,12 @@ impl<E: Environment> ExecutionActorState<E> {
         let SendSignal { name, payload: text, run, step, attempt } = signal;
         let command = Signal { name, payload: payload(&text)?, dedup_id: None };
         let refused = match self.load()?.is_some() {
-            false => Some(Error::new(Code::NotFound, outbox::NOT_THERE)),
+            false => Some(Error::new(Code::NotFound, outbox::NO_SUCH_EXECUTION)),
             true => self.command(commit, command).err(),
         };
         let told = |error: Error| Err(undeliverable(error.code.as_str(), &self.id, &error.message));
         let result = refused.map_or(Ok(Payload::null()), told);
-        self.post(outbox::answer(&self.id, from, (run, step, attempt), result), commit);
+        self.add_to_outbox(outbox::answer(&self.id, from, (run, step, attempt), result), commit);
         Ok(())
     }
 
@@ -124,7 +124,7 @@ impl<E: Environment> ExecutionActorState<E> {
         Ok(())
     }
 
-    fn answered(&mut self, answer: Answer, commit: &mut CommitBatch) -> Result<()> {
+    fn receive_answer(&mut self, answer: Answer, commit: &mut CommitBatch) -> Result<()> {
         let Answer { run, step, attempt, result } = answer;
         let result = match result {
             Some(answer::Result::Output(output)) => Ok(payload(&output)?),
@@ -142,14 +142,14 @@ impl<E: Environment> ExecutionActorState<E> {
         Ok(())
     }
 
-    fn post(&self, message: Message, commit: &mut CommitBatch) {
+    fn add_to_outbox(&self, message: Message, commit: &mut CommitBatch) {
         commit.extra_writes.push(table::post(&message.to, table::encode(&message)));
-        commit.effects.posted.push(table::slot(&message.to));
+        commit.effects.outbox_slots.push(table::slot(&message.to));
     }
 }
 
 /// The cancel command, if this is a stop message from the run's parent.
-pub(super) fn stop_of(run: &Run, message: &Message) -> Option<Cancel> {
+pub(super) fn parent_cancel(run: &Run, message: &Message) -> Option<Cancel> {
     match &message.body {
         Some(Body::Stop(stop)) => cancel(run, &message.from, stop),
         _ => None,
@@ -163,7 +163,7 @@ fn cancel(run: &Run, from: &str, stop: &StopChild) -> Option<Cancel> {
     ours.then(|| Cancel { reason: "parent".to_owned(), force: stop.force })
 }
 
-fn parent_in(parent: ParentOf) -> Parent {
+fn decode_parent(parent: ParentOf) -> Parent {
     let ParentOf { execution_id, created_at_ms, run, step, attempt } = parent;
     Parent { execution_id, created_at_ms, run, step: Key::from(step.as_str()), attempt }
 }

@@ -8,7 +8,7 @@ use workflow::command::Run;
 use workflow::definition::Definition;
 
 use super::ExecutionActorState;
-use super::loaded::Loaded;
+use super::loaded::LoadedRun;
 use crate::error::{Code, Error, Result};
 use crate::failure::of_storage;
 use crate::format;
@@ -17,14 +17,14 @@ use crate::storage::table;
 
 impl<E: Environment> ExecutionActorState<E> {
     /// The newest run, read from storage if needed. `None` if the execution does not exist.
-    pub(super) fn load(&mut self) -> Result<Option<&mut Loaded>> {
+    pub(super) fn load(&mut self) -> Result<Option<&mut LoadedRun>> {
         if self.loaded.is_none() {
-            self.loaded = self.wake()?;
+            self.loaded = self.read_newest_run()?;
         }
         Ok(self.loaded.as_mut())
     }
 
-    fn wake(&self) -> Result<Option<Loaded>> {
+    fn read_newest_run(&self) -> Result<Option<LoadedRun>> {
         let position = self.context.group.read(|reader| reader.position(self.id.as_bytes())).map_err(of_storage)?;
         let Some(position) = position else { return Ok(None) };
         let unfinished = table::unfinished(&self.id, position.run);
@@ -33,10 +33,10 @@ impl<E: Environment> ExecutionActorState<E> {
         let definition = self.definition_of(position.run)?;
         let run = Run::asleep(definition, &*self.id, &rows, unfinished).map_err(of_storage)?;
         let run = run.ok_or_else(|| of_storage("the head of the run is missing"))?;
-        Ok(Some(Loaded::stored(self.limited(run), rows, unfinished)))
+        Ok(Some(LoadedRun::stored(self.with_limits(run), rows, unfinished)))
     }
 
-    pub(super) fn older(&self, number: u32) -> Result<Option<Run>> {
+    pub(super) fn read_older_run(&self, number: u32) -> Result<Option<Run>> {
         let rows = RunRows::shared(self.context.group.clone(), Arc::clone(&self.id), number);
         let Ok(definition) = self.definition_of(number) else { return Ok(None) };
         Run::asleep(definition, &*self.id, &rows, false).map_err(of_storage)

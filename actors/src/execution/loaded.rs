@@ -15,14 +15,14 @@ use crate::storage::read::status;
 
 /// The history position that the next commit requires.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Expected {
+pub(crate) enum ExpectedPosition {
     /// There is no such execution.
     Absent,
     /// The history ends at this event.
     At { run: u32, seq: u64 },
 }
 
-impl Expected {
+impl ExpectedPosition {
     pub(crate) fn precondition(self) -> Precondition {
         let check = match self {
             Self::Absent => Check::Absent(Blank {}),
@@ -34,11 +34,11 @@ impl Expected {
 
 /// The newest run of an execution.
 #[derive(Debug)]
-pub(crate) struct Loaded {
+pub(crate) struct LoadedRun {
     pub(crate) run: Run,
     /// Its number, from 1.
     pub(crate) number: u32,
-    pub(crate) expected: Expected,
+    pub(crate) expected: ExpectedPosition,
     /// The last decision was split over commits and is incomplete.
     pub(crate) unfinished: bool,
     /// The stored value of `unfinished`.
@@ -49,20 +49,20 @@ pub(crate) struct Loaded {
     pub(crate) rows: Option<Arc<dyn ReadRows>>,
     pub(crate) index: Index,
     /// The stored `(paused, finished)` flags.
-    pub(crate) was: (bool, bool),
+    pub(crate) stored_flags: (bool, bool),
     /// The stored history has reached the warning threshold.
     pub(crate) was_long: bool,
     /// The execution's stored list row.
-    pub(crate) listed: Option<engine::ListRow>,
+    pub(crate) list_row: Option<engine::ListRow>,
     /// The stored attribute index keys. `None` until loaded.
     pub(crate) attributes: Option<BTreeSet<Vec<u8>>>,
     /// Approximate memory use.
     pub(crate) bytes: usize,
 }
 
-impl Loaded {
+impl LoadedRun {
     /// For a run that is not stored yet.
-    pub(crate) fn new(run: Run, number: u32, expected: Expected) -> Self {
+    pub(crate) fn new(run: Run, number: u32, expected: ExpectedPosition) -> Self {
         Self {
             run,
             number,
@@ -72,9 +72,9 @@ impl Loaded {
             begun: false,
             rows: None,
             index: Index::of_new_run(),
-            was: (false, false),
+            stored_flags: (false, false),
             was_long: false,
-            listed: None,
+            list_row: None,
             attributes: Some(BTreeSet::new()),
             bytes: 0,
         }
@@ -86,15 +86,15 @@ impl Loaded {
         let (number, seq) = (state.head.run, state.head.seq);
         Self {
             number,
-            expected: Expected::At { run: number, seq },
+            expected: ExpectedPosition::At { run: number, seq },
             unfinished,
             stored_unfinished: unfinished,
             begun: false,
             rows: Some(rows),
             index: Index::of_stored_run(state),
-            was: (state.head.paused, state.is_over()),
+            stored_flags: (state.head.paused, state.is_over()),
             was_long: Limits::default().are_near(&state.head),
-            listed: Some(list_row(&run)),
+            list_row: Some(list_row(&run)),
             attributes: None,
             bytes: 0,
             run,
@@ -116,18 +116,18 @@ pub(crate) fn list_row(run: &Run) -> engine::ListRow {
 
 /// The state of a run before the current commit, read lazily.
 #[derive(Debug)]
-pub(crate) struct StoredBefore {
+pub(crate) struct StoredState {
     rows: Option<Arc<dyn ReadRows>>,
     state: Option<Option<Execution>>,
 }
 
-impl StoredBefore {
+impl StoredState {
     pub(crate) fn new(rows: Option<Arc<dyn ReadRows>>) -> Self {
         Self { rows, state: None }
     }
 }
 
-impl index::Before for StoredBefore {
+impl index::Before for StoredState {
     fn state(&mut self) -> Option<&Execution> {
         let rows = self.rows.as_ref()?;
         let read = || {

@@ -54,7 +54,7 @@ impl Input {
     /// A copy to retry after a failed commit, for inputs that no caller would send again.
     pub(crate) fn for_retry(&self) -> Option<Self> {
         match self {
-            Self::Request(request @ Request::TakeBack { .. }) => Some(Self::Request(request.clone())),
+            Self::Request(request @ Request::Requeue { .. }) => Some(Self::Request(request.clone())),
             Self::Timer(timer) => Some(Self::Timer(timer.clone())),
             Self::HeartbeatTimeout(token) => Some(Self::HeartbeatTimeout(token.clone())),
             Self::Proceed => Some(Self::Proceed),
@@ -95,7 +95,7 @@ pub(crate) enum ShardMsg {
     /// This node has gained or lost leadership.
     Leadership(Leadership),
     /// An execution has nothing to do.
-    Rest { id: Arc<str>, handled: u64, bytes: usize, eviction: Eviction },
+    Idle { id: Arc<str>, handled: u64, bytes: usize, eviction: Eviction },
     /// The dispatcher needs more rows of a queue.
     Refill(Queue),
     /// Time to evict idle executions.

@@ -23,8 +23,8 @@ use crate::context::Context;
 use crate::error::{Code, Error};
 use crate::failure::{not_leader, outcome_unknown};
 use commit_batch::CommitBatch;
-use inbox::stop_of;
-use loaded::Loaded;
+use inbox::parent_cancel;
+use loaded::LoadedRun;
 
 mod close;
 mod commit_batch;
@@ -45,11 +45,11 @@ pub(crate) use mailbox::{Envelope, Eviction, Input, ShardMsg};
 pub(crate) use request::{FreeSlots, Request, Response};
 
 /// Heartbeat details are written with the next commit, or after this delay at the latest.
-const FLUSH: Duration = Duration::from_secs(5);
+const FLUSH_DELAY: Duration = Duration::from_secs(5);
 /// Queued requests are rejected after this many consecutive commits that could take no input.
-const WITHOUT_A_PAUSE_MAX: u32 = 200;
+const BUSY_COMMITS_MAX: u32 = 200;
 /// Delay before internal inputs are retried after a failed commit.
-const AGAIN: Duration = Duration::from_secs(1);
+const RETRY_DELAY: Duration = Duration::from_secs(1);
 
 /// A message to an execution actor.
 #[derive(Debug)]
@@ -59,7 +59,7 @@ pub(crate) enum Msg {
     /// The outcome of the in-flight commit.
     Committed(Result<Applied, ProposeError>),
     /// The in-flight commit has timed out, but may still be applied.
-    Late,
+    CommitOverdue,
     /// Heartbeat details are due to be written.
     Flush,
     /// Leadership was lost: stop deciding, report the outcome of the in-flight commit, and exit.
@@ -89,22 +89,22 @@ pub(crate) struct ExecutionActorState<E: Environment> {
     pub(super) shard: ActorRef<ShardMsg>,
     pub(super) term: Term,
     pub(super) id: Arc<str>,
-    pub(super) loaded: Option<Loaded>,
+    pub(super) loaded: Option<LoadedRun>,
     /// Size of the heartbeat details received since they were last written.
     details_bytes: usize,
     waiting: VecDeque<Envelope>,
-    under_way: Option<CommitBatch>,
+    in_flight: Option<CommitBatch>,
     /// The in-flight commit has outlasted the callers' timeout.
-    late: bool,
+    overdue: bool,
     /// Cached start record.
     pub(super) started: Option<orbit_proto::engine::StartRecord>,
     /// Inputs handled since the actor started.
     handled: u64,
     /// Consecutive commits that could take no input.
-    without_a_pause: u32,
+    busy_commits: u32,
     flush: Flush,
     /// Waiting for the shard to become writable.
-    held_back: bool,
+    blocked: bool,
     /// Another node leads its shard.
     resigned: bool,
 }
@@ -136,13 +136,13 @@ impl<E: Environment> Actor for ExecutionActor<E> {
             loaded: None,
             details_bytes: 0,
             waiting: VecDeque::new(),
-            under_way: None,
-            late: false,
+            in_flight: None,
+            overdue: false,
             started: None,
             handled: 0,
-            without_a_pause: 0,
+            busy_commits: 0,
             flush: Flush::No,
-            held_back: false,
+            blocked: false,
             resigned: false,
         })
     }
@@ -163,28 +163,28 @@ impl<E: Environment> Actor for ExecutionActor<E> {
             Msg::Resign => {}
             Msg::Deliver(envelope) => life.waiting.push_back(envelope),
             Msg::Committed(outcome) => life.committed(outcome),
-            Msg::Late => life.tell_late(),
-            Msg::Flush if life.context.is_read_only() => drop(myself.send_after(FLUSH, || Msg::Flush)),
+            Msg::CommitOverdue => life.report_overdue(),
+            Msg::Flush if life.context.is_read_only() => drop(myself.send_after(FLUSH_DELAY, || Msg::Flush)),
             Msg::Flush => life.flush = Flush::Due,
         }
-        if life.late {
-            life.turn_callers_away();
+        if life.overdue {
+            life.reject_waiting();
         }
-        life.go_on(&myself);
+        life.process_queue(&myself);
         Ok(())
     }
 }
 
 impl<E: Environment> ExecutionActorState<E> {
     /// Processes commit batches until one is in flight or the queue is empty.
-    fn go_on(&mut self, myself: &ActorRef<Msg>) {
-        while self.under_way.is_none() {
-            if self.is_held_back() {
+    fn process_queue(&mut self, myself: &ActorRef<Msg>) {
+        while self.in_flight.is_none() {
+            if self.is_blocked() {
                 return;
             }
             let mut commit = CommitBatch { flush: self.flush == Flush::Due, ..CommitBatch::default() };
-            if !self.gather(&mut commit) {
-                return self.rest(myself);
+            if !self.fill_batch(&mut commit) {
+                return self.report_idle(myself);
             }
             if commit.flush {
                 self.flush = Flush::No;
@@ -194,41 +194,41 @@ impl<E: Environment> ExecutionActorState<E> {
                 Ok(()) => {
                     let parts = std::mem::take(&mut commit.parts);
                     self.propose(myself, parts, commit.commit_span());
-                    self.under_way = Some(commit);
+                    self.in_flight = Some(commit);
                 }
-                Err(error) => self.throw_away(commit, &error),
+                Err(error) => self.discard(commit, &error),
             }
         }
     }
 
     /// A split decision cannot continue while the shard is read-only, and no input may overtake it. The shard resumes
     /// it once it is writable.
-    fn is_held_back(&mut self) -> bool {
-        let was = self.held_back;
-        self.held_back = self.loaded.as_ref().is_some_and(|loaded| loaded.unfinished) && self.context.is_read_only();
-        if self.held_back && !was {
-            self.ask_again(vec![Input::Proceed]);
+    fn is_blocked(&mut self) -> bool {
+        let was = self.blocked;
+        self.blocked = self.loaded.as_ref().is_some_and(|loaded| loaded.unfinished) && self.context.is_read_only();
+        if self.blocked && !was {
+            self.retry_later(vec![Input::Proceed]);
         }
-        self.held_back
+        self.blocked
     }
 
     /// Handles queued inputs. Returns false if there is nothing to do.
-    fn gather(&mut self, commit: &mut CommitBatch) -> bool {
+    fn fill_batch(&mut self, commit: &mut CommitBatch) -> bool {
         if self.loaded.as_ref().is_some_and(|loaded| loaded.unfinished) {
             let cancel = self.take_cancel(commit);
-            self.turn_others_away();
+            self.reject_starved();
             self.proceed(commit, cancel);
             return true;
         }
-        self.without_a_pause = 0;
+        self.busy_commits = 0;
         while !commit.is_full() {
             let Some(envelope) = self.waiting.pop_front() else { break };
             let alone = envelope.input.is_removal();
-            if alone && (commit.asks > 0 || commit.flush) {
+            if alone && (commit.inputs > 0 || commit.flush) {
                 self.waiting.push_front(envelope);
                 break;
             }
-            commit.asks += 1;
+            commit.inputs += 1;
             commit.permits.extend(envelope.permit);
             self.decide_span(envelope.span, commit)
                 .in_scope(|| self.handle_input(envelope.input, envelope.reply, commit));
@@ -240,13 +240,13 @@ impl<E: Environment> ExecutionActorState<E> {
                 break;
             }
         }
-        commit.asks > 0 || commit.flush
+        commit.inputs > 0 || commit.flush
     }
 
     /// Rejects queued requests that an execution that never waits would otherwise starve.
-    fn turn_others_away(&mut self) {
-        self.without_a_pause += 1;
-        if self.without_a_pause < WITHOUT_A_PAUSE_MAX {
+    fn reject_starved(&mut self) {
+        self.busy_commits += 1;
+        if self.busy_commits < BUSY_COMMITS_MAX {
             return;
         }
         let (kept, away): (VecDeque<_>, _) = std::mem::take(&mut self.waiting)
@@ -274,23 +274,23 @@ impl<E: Environment> ExecutionActorState<E> {
             // The message stays queued and has no effect when it is handled.
             return self.waiting.iter().find_map(|envelope| match &envelope.input {
                 Input::Request(Request::Messages(batch)) => {
-                    batch.messages.iter().find_map(|(_, message)| stop_of(&loaded.run, message))
+                    batch.messages.iter().find_map(|(_, message)| parent_cancel(&loaded.run, message))
                 }
                 _ => None,
             });
         };
         let envelope = self.waiting.remove(at)?;
-        commit.asks += 1;
+        commit.inputs += 1;
         commit.permits.extend(envelope.permit);
         let Input::Request(Request::Cancel { reason, force }) = envelope.input else { return None };
-        commit.answer(envelope.reply, Ok(Response::Done));
+        commit.respond(envelope.reply, Ok(Response::Done));
         Some(Cancel { reason, force })
     }
 
     fn propose(&self, myself: &ActorRef<Msg>, parts: Vec<Part>, span: Option<tracing::Span>) {
         let (context, term, myself) = (Arc::clone(&self.context), self.term, myself.clone());
         tokio::spawn(async move {
-            let late = || drop(myself.cast(Msg::Late));
+            let late = || drop(myself.cast(Msg::CommitOverdue));
             let outcome = context.group.propose_in(term, parts, late).await;
             drop(span);
             // The actor may have stopped.
@@ -299,31 +299,31 @@ impl<E: Environment> ExecutionActorState<E> {
     }
 
     fn committed(&mut self, outcome: Result<Applied, ProposeError>) {
-        self.late = false;
-        let Some(commit) = self.under_way.take() else { return };
+        self.overdue = false;
+        let Some(commit) = self.in_flight.take() else { return };
         match crate::failure::of_commit(&self.id, outcome) {
             None => {
                 self.log_commit();
                 self.finish(commit, None);
             }
-            Some(error) => self.throw_away(commit, &error),
+            Some(error) => self.discard(commit, &error),
         }
     }
 
     /// Responds with `OUTCOME_UNKNOWN`. The commit's effects still run once it is applied, because no other node
     /// performs them while this one leads.
-    fn tell_late(&mut self) {
-        let Some(commit) = &mut self.under_way else { return };
+    fn report_overdue(&mut self) {
+        let Some(commit) = &mut self.in_flight else { return };
         commit.send_responses(Some(&outcome_unknown(&self.id)));
         commit.permits.clear();
-        self.late = true;
+        self.overdue = true;
         if planted(Plant::LateCommitForgotten) {
-            (self.late, self.under_way, self.loaded) = (false, None, None);
+            (self.overdue, self.in_flight, self.loaded) = (false, None, None);
         }
     }
 
     /// Rejects queued requests while a commit is overdue. Internal inputs stay queued.
-    fn turn_callers_away(&mut self) {
+    fn reject_waiting(&mut self) {
         let waiting = std::mem::take(&mut self.waiting).into_iter();
         let (kept, away): (VecDeque<_>, VecDeque<_>) =
             waiting.partition(|envelope| envelope.input.for_retry().is_some());
@@ -341,22 +341,22 @@ impl<E: Environment> ExecutionActorState<E> {
             Msg::Deliver(envelope) => envelope.reject(not_leader()),
             Msg::Committed(outcome) => {
                 let failed = crate::failure::of_commit(&self.id, outcome);
-                if let Some(mut commit) = self.under_way.take() {
+                if let Some(mut commit) = self.in_flight.take() {
                     commit.send_responses(failed.as_ref());
                 }
             }
-            Msg::Late => self.tell_late(),
+            Msg::CommitOverdue => self.report_overdue(),
             Msg::Flush | Msg::Resign => {}
         }
-        if self.late {
-            self.under_way = None;
+        if self.overdue {
+            self.in_flight = None;
         }
         self.waiting.drain(..).for_each(|envelope| envelope.reject(not_leader()));
-        self.under_way.is_none()
+        self.in_flight.is_none()
     }
 
     /// Discards uncommitted decisions and the resulting state.
-    fn throw_away(&mut self, commit: CommitBatch, error: &Error) {
+    fn discard(&mut self, commit: CommitBatch, error: &Error) {
         self.started = None;
         self.loaded = None;
         self.finish(commit, Some(error));
@@ -366,20 +366,20 @@ impl<E: Environment> ExecutionActorState<E> {
         let _span = failed.is_none().then(|| commit.dispatch_span());
         match failed {
             None => self.do_effects(std::mem::take(&mut commit.effects)),
-            Some(_) => self.ask_again(std::mem::take(&mut commit.again)),
+            Some(_) => self.retry_later(std::mem::take(&mut commit.retries)),
         }
         commit.send_responses(failed);
-        self.handled += commit.asks as u64;
+        self.handled += commit.inputs as u64;
     }
 
     /// Retries inputs that no caller would resend, such as timers and requeues.
-    fn ask_again(&self, again: Vec<Input>) {
+    fn retry_later(&self, again: Vec<Input>) {
         if again.is_empty() {
             return;
         }
         let (shard, id) = (self.shard.clone(), Arc::clone(&self.id));
         tokio::spawn(async move {
-            tokio::time::sleep(AGAIN).await;
+            tokio::time::sleep(RETRY_DELAY).await;
             for input in again {
                 // After a leader change, the next leader recovers the input from storage.
                 let _ = shard.cast(ShardMsg::notify(Arc::clone(&id), input, None));
@@ -388,18 +388,18 @@ impl<E: Environment> ExecutionActorState<E> {
     }
 
     /// Tells the shard that the queue is empty, so that it may evict this actor.
-    fn rest(&mut self, myself: &ActorRef<Msg>) {
+    fn report_idle(&mut self, myself: &ActorRef<Msg>) {
         if self.has_unwritten_details() && self.flush == Flush::No {
             self.flush = Flush::Armed;
-            myself.send_after(FLUSH, || Msg::Flush);
+            myself.send_after(FLUSH_DELAY, || Msg::Flush);
         }
-        let (bytes, sleepy) = self.loaded.as_ref().map_or((0, true), |loaded| (loaded.bytes, loaded.may_sleep()));
+        let (bytes, sleepy) = self.loaded.as_ref().map_or((0, true), |loaded| (loaded.bytes, loaded.is_evictable()));
         let eviction = match self.flush {
             Flush::Armed | Flush::Due => Eviction::Never,
             Flush::No if sleepy => Eviction::Now,
             Flush::No => Eviction::Later,
         };
-        let rest = ShardMsg::Rest { id: Arc::clone(&self.id), handled: self.handled, bytes, eviction };
+        let rest = ShardMsg::Idle { id: Arc::clone(&self.id), handled: self.handled, bytes, eviction };
         // A shard that is gone takes its executions with it.
         let _ = self.shard.cast(rest);
     }

@@ -23,7 +23,7 @@ use crate::storage::search_index::{self, Place};
 use crate::storage::table;
 
 /// Larger ranges use a range delete. This keeps log entries small and range tombstones few.
-const ONE_BY_ONE_MAX: usize = 256;
+const POINT_DELETES_MAX: usize = 256;
 
 /// The scope of a removal.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -57,7 +57,7 @@ impl<E: Environment> ExecutionActorState<E> {
                 true
             }
             Removal::Run { run, ended_at_ms } => {
-                let older = if *run < newest { self.older(*run)? } else { None };
+                let older = if *run < newest { self.read_older_run(*run)? } else { None };
                 if older.is_none_or(|run| run.state().head.updated_at_ms != *ended_at_ms) {
                     return Ok(false);
                 }
@@ -65,31 +65,31 @@ impl<E: Environment> ExecutionActorState<E> {
             }
         };
         let writes = match what {
-            Removal::Run { run, .. } if !is_all => self.rows_of_run(*run)?,
-            _ => self.all_rows()?,
+            Removal::Run { run, .. } if !is_all => self.run_deletes(*run)?,
+            _ => self.all_deletes()?,
         };
         let expected = self.loaded.as_ref().map(|loaded| loaded.expected);
         commit.parts.extend(expected.map(|expected| self.part(newest, expected, Vec::new(), writes)));
         if is_all {
             self.loaded = None;
             self.started = None;
-            commit.effects.over = true;
+            commit.effects.finished = true;
         }
         Ok(true)
     }
 
-    fn rows_of_run(&self, run: u32) -> Result<Vec<Write>> {
+    fn run_deletes(&self, run: u32) -> Result<Vec<Write>> {
         let ranges = [key::events(self.id.as_bytes(), run), table::run_states_of(&self.id, run)];
-        let mut writes = self.context.group.read(|reader| emptied(reader, &ranges))?;
+        let mut writes = self.context.group.read(|reader| range_deletes(reader, &ranges))?;
         writes.push(table::delete(table::run(&self.id, run)));
         Ok(writes)
     }
 
-    fn all_rows(&mut self) -> Result<Vec<Write>> {
-        self.know_attributes()?;
+    fn all_deletes(&mut self) -> Result<Vec<Write>> {
+        self.load_attributes()?;
         let id = &self.id;
         let ranges = [key::all_events(id.as_bytes()), table::run_states(id), table::runs(id), table::signals(id)];
-        let mut writes = self.context.group.read(|reader| emptied(reader, &ranges))?;
+        let mut writes = self.context.group.read(|reader| range_deletes(reader, &ranges))?;
         let Some(loaded) = &self.loaded else { return Ok(writes) };
         let place = Place::new(loaded.run.state().head.first_created_at_ms, id);
         let facets = search_index::rows(&list_row(&loaded.run), &place);
@@ -101,7 +101,7 @@ impl<E: Environment> ExecutionActorState<E> {
     }
 
     /// Loads the attribute index keys of the newest run, unless they are cached.
-    pub(super) fn know_attributes(&mut self) -> Result<()> {
+    pub(super) fn load_attributes(&mut self) -> Result<()> {
         let Some(loaded) = self.loaded.as_mut().filter(|loaded| loaded.attributes.is_none()) else { return Ok(()) };
         let row = table::run(&self.id, loaded.number);
         let row = self.context.group.read(|reader| reader.get(&row)).map_err(of_storage)?;
@@ -115,16 +115,16 @@ impl<E: Environment> ExecutionActorState<E> {
     }
 }
 
-fn emptied(reader: &Reader<'_>, ranges: &[KeyRange]) -> Result<Vec<Write>> {
+fn range_deletes(reader: &Reader<'_>, ranges: &[KeyRange]) -> Result<Vec<Write>> {
     let mut writes = Vec::new();
     for range in ranges {
         let mut keys = Vec::new();
         let scanned = reader.scan(range, |key, _| {
             keys.push(key.to_vec());
-            if keys.len() <= ONE_BY_ONE_MAX { ControlFlow::Continue(()) } else { ControlFlow::Break(()) }
+            if keys.len() <= POINT_DELETES_MAX { ControlFlow::Continue(()) } else { ControlFlow::Break(()) }
         });
         scanned.map_err(of_storage)?;
-        if keys.len() <= ONE_BY_ONE_MAX {
+        if keys.len() <= POINT_DELETES_MAX {
             writes.extend(keys.into_iter().map(table::delete));
         } else {
             let range = RangeOf { from: range.from.clone().into(), to: range.to.clone().into() };

@@ -8,7 +8,7 @@ use workflow::event::{RedriveAction, TaskError, UncertainReason};
 use workflow::key::Key;
 use workflow::value::Payload;
 
-use super::outbox::Batch;
+use super::outbox::MessageBatch;
 use crate::api;
 use crate::error::{Code, Error, Result};
 
@@ -59,9 +59,9 @@ pub(crate) enum Request {
     /// Deletes a finished execution.
     Remove,
     /// Messages of other executions.
-    Messages(Box<Batch>),
+    Messages(Box<MessageBatch>),
     /// A dispatched task did not arrive, or its worker was lost.
-    TakeBack { token: Token, reason: UncertainReason },
+    Requeue { token: Token, reason: UncertainReason },
 }
 
 impl Request {
@@ -72,10 +72,10 @@ impl Request {
     }
 
     /// True if the request can be retried after a lost response.
-    pub(crate) fn may_be_repeated(&self) -> bool {
+    pub(crate) fn is_idempotent(&self) -> bool {
         match self {
             Self::Complete { .. } | Self::Fail { .. } | Self::TaskHeartbeat { .. } => true,
-            Self::Cancel { .. } | Self::Pause | Self::Resume | Self::Messages(_) | Self::TakeBack { .. } => true,
+            Self::Cancel { .. } | Self::Pause | Self::Resume | Self::Messages(_) | Self::Requeue { .. } => true,
             Self::Signal(signal) => signal.dedup_id.is_some() && signal.start.is_none(),
             Self::Start(_) | Self::Redrive { .. } | Self::Remove => false,
         }
@@ -87,7 +87,7 @@ pub(crate) enum Response {
     Started(api::Started),
     /// The response to a task result.
     Result(api::ResultAnswer),
-    Alive(HeartbeatAnswer),
+    Heartbeat(HeartbeatAnswer),
     /// A signal is in the history.
     Signalled(api::Signalled),
     /// True if anything was removed.

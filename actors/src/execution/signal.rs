@@ -34,35 +34,35 @@ impl<E: Environment> ExecutionActorState<E> {
             return Err(of_refusal(&Refusal::unknown_signal(&definition, &signal.name)));
         }
         let created = start.map(|_| false);
-        if let Some(first) = self.first_time(&signal, commit)? {
+        if let Some(first) = self.deduplicate(&signal, commit)? {
             return Ok(Signalled { created, ..first });
         }
         let Signal { name, payload, dedup_id, .. } = signal.clone();
         let Accepted { run, seq } = self.command(commit, SendSignal { name, payload, dedup_id })?;
-        self.remember(&signal, run, seq, commit);
-        Ok(self.taken(&signal, run, seq, created))
+        self.record_signal(&signal, run, seq, commit);
+        Ok(self.signal_response(&signal, run, seq, created))
     }
 
     /// Starts and signals in one commit. The signal precedes the first decision.
     fn start_with(&mut self, start: &Start, signal: Signal, commit: &mut CommitBatch) -> Result<Signalled> {
-        fits(&start.definition, &signal)?;
+        validate_signal(&start.definition, &signal)?;
         self.context.admit_start()?;
         let Signal { name, payload, dedup_id, .. } = signal.clone();
         let carried = vec![CarriedSignal { signal: name, payload, dedup_id }];
         self.begin(start, Origin { carried, parent: None }, commit)?;
         // The event after WorkflowCreated.
         let (run, seq) = (1, 2);
-        self.remember(&signal, run, seq, commit);
-        Ok(self.taken(&signal, run, seq, Some(true)))
+        self.record_signal(&signal, run, seq, commit);
+        Ok(self.signal_response(&signal, run, seq, Some(true)))
     }
 
-    fn taken(&self, signal: &Signal, run: u32, seq: u64, created: Option<bool>) -> Signalled {
+    fn signal_response(&self, signal: &Signal, run: u32, seq: u64, created: Option<bool>) -> Signalled {
         let (execution_id, signal) = (self.id.to_string(), signal.name.clone());
         Signalled { execution_id, run, signal, accepted: true, seq, created }
     }
 
     /// The original response, if this signal is a duplicate.
-    fn first_time(&self, signal: &Signal, commit: &CommitBatch) -> Result<Option<Signalled>> {
+    fn deduplicate(&self, signal: &Signal, commit: &CommitBatch) -> Result<Option<Signalled>> {
         let Some(dedup_id) = &signal.dedup_id else { return Ok(None) };
         let key = table::signal(&self.id, &signal.name, dedup_id);
         let record = match commit.signals.get(&key) {
@@ -79,10 +79,10 @@ impl<E: Environment> ExecutionActorState<E> {
             );
             return Err(Error::new(Code::DedupConflict, message));
         }
-        Ok(Some(self.taken(signal, record.run, record.seq, None)))
+        Ok(Some(self.signal_response(signal, record.run, record.seq, None)))
     }
 
-    fn remember(&self, signal: &Signal, run: u32, seq: u64, commit: &mut CommitBatch) {
+    fn record_signal(&self, signal: &Signal, run: u32, seq: u64, commit: &mut CommitBatch) {
         let Some(dedup_id) = &signal.dedup_id else { return };
         let record = SignalRecord {
             run,
@@ -103,7 +103,7 @@ impl<E: Environment> ExecutionActorState<E> {
 }
 
 /// Validates a signal for an execution that has not started yet.
-fn fits(definition: &Definition, signal: &Signal) -> Result<()> {
+fn validate_signal(definition: &Definition, signal: &Signal) -> Result<()> {
     let refused = match definition.signals.get(&signal.name) {
         None => Refusal::unknown_signal(definition, &signal.name),
         Some(contract) => match contract.check(&signal.payload) {

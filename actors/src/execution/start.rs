@@ -10,7 +10,7 @@ use workflow::value::Payload;
 
 use super::ExecutionActorState;
 use super::commit_batch::CommitBatch;
-use super::loaded::{Expected, Loaded};
+use super::loaded::{ExpectedPosition, LoadedRun};
 use super::request::Start;
 use crate::api::Started;
 use crate::error::{Code, Error, Result};
@@ -28,7 +28,7 @@ pub(super) struct Origin {
 impl<E: Environment> ExecutionActorState<E> {
     pub(super) fn start(&mut self, start: &Start, commit: &mut CommitBatch) -> Result<Started> {
         match self.load()?.map(|loaded| loaded.number) {
-            Some(run) => self.again(start, run, commit),
+            Some(run) => self.duplicate_start(start, run, commit),
             // Child starts skip this admission check, because a parent on another node waits for them.
             None => self.context.admit_start().and_then(|()| self.begin(start, Origin::default(), commit)),
         }
@@ -36,8 +36,8 @@ impl<E: Environment> ExecutionActorState<E> {
 
     pub(super) fn begin(&mut self, start: &Start, origin: Origin, commit: &mut CommitBatch) -> Result<Started> {
         let request = &start.request;
-        let run = self.limited(Run::new(start.definition.clone(), &*self.id));
-        self.loaded = Some(Loaded::new(run, 1, Expected::Absent));
+        let run = self.with_limits(Run::new(start.definition.clone(), &*self.id));
+        self.loaded = Some(LoadedRun::new(run, 1, ExpectedPosition::Absent));
         let command = command::Start {
             priority: request.priority,
             fairness_key: request.fairness_key.clone(),
@@ -50,11 +50,11 @@ impl<E: Environment> ExecutionActorState<E> {
             self.loaded = None;
             return Err(refused);
         }
-        commit.effects.alive += 1;
+        commit.effects.active_delta += 1;
         let first = self.loaded.as_ref().filter(|loaded| loaded.number == 1);
         let input = first.and_then(|loaded| loaded.run.state().head.input.clone());
         // A first run that never waits has already continued as new.
-        let input = input.or_else(|| filled(&start.definition, &request.input)).unwrap_or_default();
+        let input = input.or_else(|| with_defaults(&start.definition, &request.input)).unwrap_or_default();
         let record = engine::StartRecord {
             workflow: start.definition.name.clone(),
             version: start.definition.version.to_string(),
@@ -67,7 +67,7 @@ impl<E: Environment> ExecutionActorState<E> {
     }
 
     /// An identical start succeeds again; a different one is a conflict.
-    fn again(&mut self, start: &Start, run: u32, _: &CommitBatch) -> Result<Started> {
+    fn duplicate_start(&mut self, start: &Start, run: u32, _: &CommitBatch) -> Result<Started> {
         let record = match &self.started {
             Some(record) => record.clone(),
             None => {
@@ -99,12 +99,12 @@ impl<E: Environment> ExecutionActorState<E> {
         let Some(definition) = self.context.definitions.by_hash(&record.definition_hash)? else {
             return Err(of_storage("the definition of the first run is missing"));
         };
-        let same = filled(&definition, &request.input).is_some_and(|input| digest(&input)[..] == record.input_sha256);
+        let same = with_defaults(&definition, &request.input).is_some_and(|input| digest(&input)[..] == record.input_sha256);
         Ok((!same).then_some("input"))
     }
 }
 
-fn filled(definition: &Definition, input: &Payload) -> Option<Payload> {
+fn with_defaults(definition: &Definition, input: &Payload) -> Option<Payload> {
     match &definition.input {
         Some(contract) => contract.accept_input(input.clone()).ok(),
         None => Some(input.clone()),

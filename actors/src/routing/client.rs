@@ -12,7 +12,7 @@ use tokio::time::Instant;
 use super::forward::{Route, forward_to_leader};
 use super::{Router, wire};
 use crate::error::Result;
-use crate::execution::outbox::Batch;
+use crate::execution::outbox::MessageBatch;
 use crate::execution::{Request, Response};
 use crate::peer::RpcError;
 use crate::shard::Shard;
@@ -38,7 +38,7 @@ impl<E: Environment> ShardClient<E> {
     }
 
     /// Delivers messages from an outbox.
-    pub(crate) async fn send_messages(&self, id: &str, batch: Batch) -> Result<()> {
+    pub(crate) async fn send_messages(&self, id: &str, batch: MessageBatch) -> Result<()> {
         // A remote leader does this on receipt.
         if self.local.is_leader() {
             self.await_child_definitions(&batch).await?;

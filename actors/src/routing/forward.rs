@@ -54,7 +54,7 @@ pub(super) async fn forward_to_leader(
         match try_once(route, &request).await {
             Tried::Answered(Err(Error { code: Code::Overloaded, .. })) if unknown => return Err(outcome_unknown(id)),
             Tried::Answered(answer) => return answer,
-            Tried::Unknown if !request.may_be_repeated() => return Err(outcome_unknown(id)),
+            Tried::Unknown if !request.is_idempotent() => return Err(outcome_unknown(id)),
             Tried::Unknown => unknown = true,
             Tried::NotLed => {}
         }
@@ -69,7 +69,7 @@ async fn try_once(route: &impl Route, request: &Request) -> Tried {
     } else {
         let known = *route.leadership().borrow();
         let Some(leader) = another(known, route.me()) else { return Tried::NotLed };
-        let asked = match request.may_be_repeated() {
+        let asked = match request.is_idempotent() {
             true => while_it_leads(route.leadership(), leader, route.ask(leader, request)).await,
             false => route.ask(leader, request).await,
         };

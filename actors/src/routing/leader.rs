@@ -14,7 +14,7 @@ use super::results::with_tasks;
 use super::{ShardClient, wire};
 use crate::definitions::Definitions;
 use crate::error::{Code, Error, Result};
-use crate::execution::outbox::Batch;
+use crate::execution::outbox::MessageBatch;
 use crate::execution::{Envelope, Input, Request, Response};
 use crate::failure::not_leader;
 
@@ -57,7 +57,7 @@ impl<E: Environment> ShardClient<E> {
     async fn submit(&self, id: &str, mut request: Request) -> Result<Response> {
         let mut poll = None;
         match &mut request {
-            Request::TakeBack { .. } => {
+            Request::Requeue { .. } => {
                 return self
                     .local
                     .send(id, Envelope::new(Input::Request(request), None, None))
@@ -77,7 +77,7 @@ impl<E: Environment> ShardClient<E> {
     }
 
     /// Waits until this node has the definitions of the children that the messages start, if they are deployed.
-    pub(super) async fn await_child_definitions(&self, batch: &Batch) -> Result<()> {
+    pub(super) async fn await_child_definitions(&self, batch: &MessageBatch) -> Result<()> {
         for start in child_starts(batch) {
             if self.router.definitions.local(&start.workflow, &start.version)?.is_none() {
                 return self.router.definitions.catch_up().await;
@@ -87,14 +87,14 @@ impl<E: Environment> ShardClient<E> {
     }
 
     /// The trace of the parent, if the batch starts a child. A failed lookup only detaches the child's trace.
-    async fn parent_trace(&self, batch: &Batch) -> Option<TraceId> {
+    async fn parent_trace(&self, batch: &MessageBatch) -> Option<TraceId> {
         self.local.context.telemetry.tracing.as_ref()?;
         let parent = child_starts(batch).find_map(|start| start.parent.as_ref())?;
         self.router.shard(&parent.execution_id).trace_of_parent(parent).await
     }
 }
 
-fn child_starts(batch: &Batch) -> impl Iterator<Item = &StartChild> {
+fn child_starts(batch: &MessageBatch) -> impl Iterator<Item = &StartChild> {
     batch.messages.iter().filter_map(|(_, message)| match &message.body {
         Some(Body::Start(start)) => Some(start),
         _ => None,
@@ -111,7 +111,7 @@ fn may_be_from_memory(answer: &Result<Response>) -> bool {
         Ok(Response::Result(answer)) => !answer.accepted,
         Ok(Response::Removed(removed)) => !removed,
         // A deduplicated signal is already in the history of every future leader.
-        Ok(Response::Signalled(_) | Response::Alive(_) | Response::Done) => false,
+        Ok(Response::Signalled(_) | Response::Heartbeat(_) | Response::Done) => false,
     }
 }
 

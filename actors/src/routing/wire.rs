@@ -12,7 +12,7 @@ use workflow::value::Payload;
 
 use crate::api;
 use crate::error::{Code, Error, Result};
-use crate::execution::outbox::Batch;
+use crate::execution::outbox::MessageBatch;
 use crate::execution::request::{Signal, Start};
 use crate::execution::{FreeSlots, Request, Response};
 use crate::storage::table::Number;
@@ -73,7 +73,7 @@ pub(crate) fn ask(id: &str, request: &Request) -> wire::Ask {
         }),
         Request::Remove => What::Remove(wire::Remove {}),
         Request::Messages(batch) => What::Messages(messages_out(batch)),
-        Request::TakeBack { token, reason } => {
+        Request::Requeue { token, reason } => {
             What::TakeBack(wire::TakeBack { token: token.to_string(), reason: reason.as_str().to_owned() })
         }
     };
@@ -126,7 +126,7 @@ pub(crate) fn ask_in(what: wire::ask::What, id: &str, definitions: &impl Find) -
         },
         What::Remove(_) => Request::Remove,
         What::Messages(messages) => Request::Messages(Box::new(messages_in(messages)?)),
-        What::TakeBack(back) => Request::TakeBack {
+        What::TakeBack(back) => Request::Requeue {
             token: token(&back.token)?,
             reason: word(UncertainReason::ALL, UncertainReason::as_str, &back.reason, "a reason")?,
         },
@@ -171,7 +171,7 @@ fn free_in(free: Option<wire::FreeSlots>) -> Option<FreeSlots> {
     free.map(|free| FreeSlots { session: free.worker_session_id, slots: free.slots })
 }
 
-fn messages_out(batch: &Batch) -> wire::Messages {
+fn messages_out(batch: &MessageBatch) -> wire::Messages {
     let message = |(number, message): &(Number, orbit_proto::engine::Message)| wire::NumberedMessage {
         number: Bytes::copy_from_slice(number),
         message: Some(message.clone()),
@@ -179,14 +179,14 @@ fn messages_out(batch: &Batch) -> wire::Messages {
     wire::Messages { source: u32::from(batch.source), messages: batch.messages.iter().map(message).collect() }
 }
 
-fn messages_in(messages: wire::Messages) -> Result<Batch> {
+fn messages_in(messages: wire::Messages) -> Result<MessageBatch> {
     let message = |one: wire::NumberedMessage| {
         let number: Number = one.number.as_ref().try_into().map_err(|_| malformed("a message"))?;
         Ok((number, one.message.ok_or_else(|| malformed("a message"))?))
     };
     let source = u16::try_from(messages.source).map_err(|_| malformed("a message"))?;
     let messages = messages.messages.into_iter().map(message).collect::<Result<_>>()?;
-    Ok(Batch { source, messages, parent_trace: None })
+    Ok(MessageBatch { source, messages, parent_trace: None })
 }
 
 // ---- responses
@@ -204,7 +204,7 @@ pub(crate) fn response(response: Response) -> wire::AskAnswer {
             reason: answer.reason,
             tasks: answer.tasks.unwrap_or_default().iter().map(task).collect(),
         }),
-        Response::Alive(answer) => {
+        Response::Heartbeat(answer) => {
             What::TaskHeartbeat(worker::TaskHeartbeatResponse { accepted: answer.accepted, cancel: answer.cancel })
         }
         Response::Signalled(signalled) => What::Signalled(wire::Signalled {
@@ -234,7 +234,7 @@ pub(crate) fn response_in(answer: wire::AskAnswer) -> Result<Response> {
             tasks: Some(answer.tasks.into_iter().map(task_in).collect::<Result<_>>()?),
         }),
         What::TaskHeartbeat(alive) => {
-            Response::Alive(HeartbeatAnswer { accepted: alive.accepted, cancel: alive.cancel })
+            Response::Heartbeat(HeartbeatAnswer { accepted: alive.accepted, cancel: alive.cancel })
         }
         What::Signalled(signalled) => Response::Signalled(api::Signalled {
             execution_id: signalled.execution_id,

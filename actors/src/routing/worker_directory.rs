@@ -276,7 +276,7 @@ impl<E: Environment> Peers for Others<E> {
         tokio::spawn(async move {
             let id = token.execution_id.clone();
             // If no leader is reached, the next one refreshes the sessions' tokens.
-            let _ = router.shard(&id).request(&id, Request::TakeBack { token, reason }).await;
+            let _ = router.shard(&id).request(&id, Request::Requeue { token, reason }).await;
         });
     }
 

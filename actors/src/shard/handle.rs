@@ -36,7 +36,7 @@ impl<E: Environment> ShardHandle for Sink<E> {
 
     fn requeue(&self, token: Token, reason: UncertainReason) {
         let id = Arc::from(token.execution_id.as_str());
-        let _ = self.shard.cast(ShardMsg::notify(id, Input::Request(Request::TakeBack { token, reason }), None));
+        let _ = self.shard.cast(ShardMsg::notify(id, Input::Request(Request::Requeue { token, reason }), None));
     }
 
     fn refill(&self, queue: Queue) {

@@ -121,7 +121,7 @@ impl<E: Environment> Actor for ShardActor<E> {
             ShardMsg::Deliver { id, envelope } => state.deliver(&myself, id, envelope).await?,
             ShardMsg::Leadership(Leadership::Leader { term }) => state.lead(&myself, term),
             ShardMsg::Leadership(_) => state.resign(),
-            ShardMsg::Rest { id, handled, bytes, eviction } => state.rests(&id, handled, bytes, eviction),
+            ShardMsg::Idle { id, handled, bytes, eviction } => state.rests(&id, handled, bytes, eviction),
             ShardMsg::Refill(queue) => state.refill(&queue),
             ShardMsg::Sweep => state.sweep(),
         }

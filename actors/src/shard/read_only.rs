@@ -33,7 +33,7 @@ pub(crate) fn fate(input: &Input) -> Fate {
             Request::Start(_) | Request::Signal(_) | Request::Cancel { .. } => Fate::Refused,
             Request::Pause | Request::Resume | Request::Redrive { .. } => Fate::Refused,
             Request::Complete { .. } | Request::Fail { .. } => Fate::Waits,
-            Request::Messages(_) | Request::TakeBack { .. } => Fate::Waits,
+            Request::Messages(_) | Request::Requeue { .. } => Fate::Waits,
         },
         Input::Expire { .. } => Fate::Taken,
         Input::Timer(_) | Input::HeartbeatTimeout(_) | Input::Proceed => Fate::Waits,

@@ -16,14 +16,14 @@ use orbit_proto::engine::Message;
 use crate::id::ShardId;
 use crate::storage::table::Number;
 
-pub(crate) use outgoing::{NOT_THERE, answer, outgoing};
+pub(crate) use outgoing::{NO_SUCH_EXECUTION, answer, outgoing};
 
 /// Maximum messages per batch.
 pub(crate) const MESSAGES_MAX: usize = 64;
 
 /// Messages for one execution, in order.
 #[derive(Clone, Debug)]
-pub(crate) struct Batch {
+pub(crate) struct MessageBatch {
     pub(crate) source: ShardId,
     pub(crate) messages: Vec<(Number, Message)>,
     /// The trace that a child started by this batch joins. The receiving node looks it up.

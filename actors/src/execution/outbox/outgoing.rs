@@ -57,7 +57,7 @@ fn answer_body(run: u32, step: String, attempt: u32, result: Result<Payload, Tas
     Answer { run, step, attempt, result: Some(result) }
 }
 
-pub(crate) const NOT_THERE: &str = "there is no such execution";
+pub(crate) const NO_SUCH_EXECUTION: &str = "there is no such execution";
 
 /// The message for a child or signal attempt that is still in flight.
 fn delivery(run: &Run, event: &StepScheduled) -> Option<(String, Body)> {
@@ -70,7 +70,7 @@ fn delivery(run: &Run, event: &StepScheduled) -> Option<(String, Body)> {
             let to = target.execution.clone();
             if !is_id(&to) {
                 // The target id is invalid, so the sender answers itself.
-                let result = Err(undeliverable(Code::NotFound.as_str(), &to, NOT_THERE));
+                let result = Err(undeliverable(Code::NotFound.as_str(), &to, NO_SUCH_EXECUTION));
                 let body = Body::Answer(answer_body(head.run, step, attempt, result));
                 return Some((run.execution_id().to_owned(), body));
             }
