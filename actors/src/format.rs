@@ -80,7 +80,7 @@ pub fn knows() -> Knows {
 ///
 /// # Errors
 /// `CLUSTER_FORMAT`.
-pub(crate) fn may_decide(rules: u32) -> Result<()> {
+pub(crate) fn check_rules(rules: u32) -> Result<()> {
     if RULES_KNOWN.contains(&rules) {
         return Ok(());
     }
@@ -93,7 +93,7 @@ pub(crate) fn may_decide(rules: u32) -> Result<()> {
 }
 
 /// The reason why a node is incompatible with the cluster, if any. `who` names it in the message.
-pub(crate) fn lacks(who: &str, knows: &Knows, cluster: &ClusterRecord) -> Option<Error> {
+pub(crate) fn incompatibility(who: &str, knows: &Knows, cluster: &ClusterRecord) -> Option<Error> {
     let (format, theirs) = (format_of(cluster), knows.format.max(FIRST));
     let version = if knows.version.is_empty() { "unknown" } else { &knows.version };
     if theirs < format {
@@ -169,14 +169,14 @@ impl Formats {
         Self(Arc::new(watch::Sender::new(FIRST)))
     }
 
-    pub(crate) fn learn(&self, record: &ClusterRecord) {
+    pub(crate) fn update(&self, record: &ClusterRecord) {
         self.0.send_if_modified(|known| {
             let format = format_of(record);
             std::mem::replace(known, format) != format
         });
     }
 
-    pub(crate) fn now(&self) -> u32 {
+    pub(crate) fn current(&self) -> u32 {
         *self.0.borrow()
     }
 
@@ -185,13 +185,13 @@ impl Formats {
     /// # Errors
     /// `CLUSTER_FORMAT`, with what to do.
     pub(crate) fn allows(&self, format: u32) -> Result<()> {
-        if self.now() >= format {
+        if self.current() >= format {
             return Ok(());
         }
         let message = format!(
             "the cluster has format {}, but this operation needs {format}; once every node runs a version that \
              supports it, run: orbit cluster raise",
-            self.now()
+            self.current()
         );
         Err(Error::new(Code::ClusterFormat, message))
     }
@@ -206,7 +206,7 @@ impl Formats {
 
 impl Gate for Formats {
     fn format(&self) -> u32 {
-        self.now()
+        self.current()
     }
 
     fn refusal(&self, _: GroupId, parts: &[Part]) -> Option<String> {
@@ -264,7 +264,7 @@ mod tests {
             assert_eq!(formats.refusal(group, &sets(table)).is_some(), format > FIRST, "table {table}");
         }
         assert!(formats.refusal(group, &sets(35)).unwrap().contains("orbit cluster raise"));
-        formats.learn(&newest(4, &knows()));
+        formats.update(&newest(4, &knows()));
         assert!(TABLES.iter().all(|(table, _)| formats.refusal(group, &sets(*table)).is_none()));
         assert!(formats.refusal(group, &sets(99)).unwrap().contains("no format"));
     }
@@ -272,13 +272,13 @@ mod tests {
     #[test]
     fn a_node_is_taken_only_if_it_knows_format_and_rules() {
         let old = Knows { version: "0.2.0".to_owned(), format: 1, rules: RULES_KNOWN.to_vec() };
-        let message = lacks("node 3", &old, &newest(4, &knows())).unwrap().message;
+        let message = incompatibility("node 3", &old, &newest(4, &knows())).unwrap().message;
         assert!(message.contains("node 3 (version 0.2.0)") && message.contains("version 0.3.0"), "{message}");
-        assert_eq!(lacks("node 3", &knows(), &newest(4, &knows())), None);
-        assert_eq!(lacks("node 3", &old, &of_format(0)), None);
+        assert_eq!(incompatibility("node 3", &knows(), &newest(4, &knows())), None);
+        assert_eq!(incompatibility("node 3", &old, &of_format(0)), None);
         let other = Knows { rules: vec![7], ..knows() };
-        assert!(lacks("node 3", &other, &newest(4, &knows())).unwrap().message.contains("rules 1"));
-        assert_eq!(may_decide(RULES), Ok(()));
-        assert_eq!(may_decide(RULES + 1).unwrap_err().code, Code::ClusterFormat);
+        assert!(incompatibility("node 3", &other, &newest(4, &knows())).unwrap().message.contains("rules 1"));
+        assert_eq!(check_rules(RULES), Ok(()));
+        assert_eq!(check_rules(RULES + 1).unwrap_err().code, Code::ClusterFormat);
     }
 }

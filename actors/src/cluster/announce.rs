@@ -62,7 +62,7 @@ impl<E: Environment> Cluster<E> {
     async fn sync_metadata(&self, confirmed: bool) -> Result<()> {
         let meta = self.meta();
         match bootstrap::read(meta, &self.settings.knows) {
-            Ok(Some(record)) => self.formats.learn(&record),
+            Ok(Some(record)) => self.formats.update(&record),
             Ok(None) => {}
             Err(error) if error.code == Code::ClusterFormat => {
                 // The format was upgraded while this node was down.

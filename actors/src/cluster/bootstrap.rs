@@ -57,7 +57,7 @@ pub(crate) async fn open<E: Environment>(
     };
     // A node that has just joined had no record to validate earlier.
     check_shard_count(settings, &record)?;
-    formats.learn(&record);
+    formats.update(&record);
     if let Some(address) = &create
         && formats.allows(format::CLUSTERS).is_ok()
     {

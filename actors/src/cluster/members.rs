@@ -102,7 +102,7 @@ pub(crate) async fn admit<E: Environment>(
         peers.read_index(meta, None).await?;
         let record = bootstrap::read(meta, knows)?.ok_or_else(|| of_storage("the cluster record is missing"))?;
         let who = format!("the node {:?}", newcomer.name);
-        if let Some(lacks) = format::lacks(&who, &newcomer.knows, &record) {
+        if let Some(lacks) = format::incompatibility(&who, &newcomer.knows, &record) {
             return Err(lacks);
         }
         let (number, check, row) = match plan_join(&nodes(meta)?, meta, newcomer)? {

@@ -63,7 +63,7 @@ impl<E: Environment> Cluster<E> {
         }
         tracing::info!(from, to, since = next.format_since, "cluster format upgraded");
         self.peers.read_index(meta, None).await?;
-        self.formats.learn(&next);
+        self.formats.update(&next);
         Ok(FormatUpgrade { from, to, raised: true })
     }
 
@@ -88,7 +88,7 @@ impl<E: Environment> Cluster<E> {
                 );
                 return Err(Error::new(Code::ClusterFormat, message));
             };
-            if let Some(error) = format::lacks(&who, &supported_formats(standing), next) {
+            if let Some(error) = format::incompatibility(&who, &supported_formats(standing), next) {
                 return Err(error);
             }
         }

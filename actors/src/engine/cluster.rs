@@ -61,7 +61,7 @@ impl<E: Environment> Engine<E> {
     /// # Errors
     /// `NO_LEADER` during shutdown.
     pub fn format(&self) -> Result<u32> {
-        Ok(self.running()?.cluster.formats.now())
+        Ok(self.running()?.cluster.formats.current())
     }
 
     /// Upgrades the cluster to this version's newest format. Every member must be reachable and support it. Idempotent.

@@ -46,7 +46,7 @@ impl<E: Environment> ExecutionActorState<E> {
         let record = self.context.group.read(|reader| reader.get(&table::run(&self.id, run))).map_err(of_storage)?;
         let record = record.ok_or_else(|| of_storage("the record of the run is missing"))?;
         let record: engine::RunRecord = table::decode("runs", &record).map_err(of_storage)?;
-        format::may_decide(record.rules)?;
+        format::check_rules(record.rules)?;
         let definition = self.context.definitions.by_hash(&record.definition_hash)?;
         definition.ok_or_else(|| {
             let what = format!(
