@@ -19,9 +19,9 @@ use tokio::time::Instant;
 
 use crate::disk::{DiskLevel, DiskLimits, DiskSpace, Gauge};
 
-pub(crate) const COUNTS_FOR: Duration = Duration::from_secs(5);
+pub(crate) const REPORT_TTL: Duration = Duration::from_secs(5);
 /// Time after the disk fills up during which another node is expected to take over.
-const GIVE_AWAY_TIME: Duration = Duration::from_secs(3);
+const STEP_DOWN_TIME: Duration = Duration::from_secs(3);
 
 /// Consecutive rounds in which most peers must fail to reach this node. A node that has just started has not been
 /// polled yet.
@@ -55,7 +55,7 @@ impl NodeHealth {
 }
 
 #[derive(Debug)]
-struct Own {
+struct LocalHealth {
     now: NodeHealth,
     gauge: Gauge,
     clock: Ahead,
@@ -66,7 +66,7 @@ struct Own {
 
 #[derive(Debug)]
 struct State {
-    own: Own,
+    own: LocalHealth,
     others: BTreeMap<NodeId, (NodeHealth, Instant)>,
 }
 
@@ -80,7 +80,7 @@ pub(crate) struct ClusterHealth {
 impl ClusterHealth {
     pub(crate) fn new(me: NodeId, limits: DiskLimits) -> Self {
         let gauge = Gauge::new(limits);
-        let own = Own { now: NodeHealth::default(), gauge, clock: Ahead::default(), full_since: None, missed: 0 };
+        let own = LocalHealth { now: NodeHealth::default(), gauge, clock: Ahead::default(), full_since: None, missed: 0 };
         Self { me, state: Arc::new(Mutex::new(State { own, others: BTreeMap::new() })) }
     }
 
@@ -104,7 +104,7 @@ impl ClusterHealth {
     }
 
     /// Returns the previous and the new disk level.
-    pub(crate) fn disk(&self, space: DiskSpace, now: Instant) -> (DiskLevel, DiskLevel) {
+    pub(crate) fn record_disk(&self, space: DiskSpace, now: Instant) -> (DiskLevel, DiskLevel) {
         self.with(|State { own, .. }| {
             let before = own.now.disk;
             let level = own.gauge.measured(space);
@@ -116,7 +116,7 @@ impl ClusterHealth {
     }
 
     /// Returns the previous and the new value of `clock_off`.
-    pub(crate) fn clock(&self, ahead_us: Option<i64>) -> (bool, bool) {
+    pub(crate) fn record_clock(&self, ahead_us: Option<i64>) -> (bool, bool) {
         self.with(|State { own, .. }| {
             let before = own.clock.is_off();
             own.clock.measured(ahead_us);
@@ -131,7 +131,7 @@ impl ClusterHealth {
     }
 
     /// `answered` peers responded to this node, and `by` of them can reach it.
-    pub(crate) fn reached(&self, answered: usize, by: usize) {
+    pub(crate) fn record_reachability(&self, answered: usize, by: usize) {
         self.with(|State { own, .. }| {
             own.missed = if 2 * by < answered { own.missed.saturating_add(1) } else { 0 };
             own.now.unreached = own.missed >= MISSED_MAX;
@@ -140,29 +140,29 @@ impl ClusterHealth {
 
     /// True if an election needs this node's vote, but peers cannot reach it to request one.
     pub(crate) fn is_needed(&self, voters: &BTreeSet<NodeId>, now: Instant) -> bool {
-        self.own().unreached && 2 * self.well_others(voters, now).len() <= voters.len()
+        self.own().unreached && 2 * self.healthy_peers(voters, now).len() <= voters.len()
     }
 
     /// Peers that responded recently.
-    pub(crate) fn heard_lately(&self, now: Instant) -> Vec<NodeId> {
+    pub(crate) fn live_peers(&self, now: Instant) -> Vec<NodeId> {
         self.with(|state| state.others.keys().copied().filter(|node| state.of(*node, self.me, now).is_some()).collect())
     }
 
     /// Records a peer's health report and drops expired ones.
-    pub(crate) fn heard(&self, node: NodeId, condition: NodeHealth, now: Instant) {
+    pub(crate) fn record_peer(&self, node: NodeId, condition: NodeHealth, now: Instant) {
         self.with(|state| {
-            state.others.retain(|_, (_, at)| now.saturating_duration_since(*at) <= COUNTS_FOR);
+            state.others.retain(|_, (_, at)| now.saturating_duration_since(*at) <= REPORT_TTL);
             state.others.insert(node, (condition, now));
         });
     }
 
     /// Voters known to be unhealthy. Nodes without a report are not included.
-    pub(crate) fn unwell(&self, voters: &BTreeSet<NodeId>, now: Instant) -> BTreeSet<NodeId> {
+    pub(crate) fn unhealthy(&self, voters: &BTreeSet<NodeId>, now: Instant) -> BTreeSet<NodeId> {
         self.filter(voters, now, |condition| condition.is_some_and(|condition| !condition.is_healthy()))
     }
 
     /// Live, healthy voters other than this node.
-    pub(crate) fn well_others(&self, voters: &BTreeSet<NodeId>, now: Instant) -> BTreeSet<NodeId> {
+    pub(crate) fn healthy_peers(&self, voters: &BTreeSet<NodeId>, now: Instant) -> BTreeSet<NodeId> {
         let mut well = self.filter(voters, now, |condition| condition.is_some_and(|condition| condition.is_healthy()));
         well.remove(&self.me);
         well
@@ -175,10 +175,10 @@ impl ClusterHealth {
     }
 
     /// Decides whether an execution may start here. Calls `voters` only if needed.
-    pub(crate) fn beginning(&self, voters: impl FnOnce() -> BTreeSet<NodeId>, now: Instant) -> Beginning {
-        let Some(since) = self.with(|state| state.own.full_since) else { return Beginning::Here };
-        let moves = now.saturating_duration_since(since) < GIVE_AWAY_TIME;
-        if moves && !self.well_others(&voters(), now).is_empty() { Beginning::Elsewhere } else { Beginning::Nowhere }
+    pub(crate) fn start_policy(&self, voters: impl FnOnce() -> BTreeSet<NodeId>, now: Instant) -> StartPolicy {
+        let Some(since) = self.with(|state| state.own.full_since) else { return StartPolicy::Accept };
+        let moves = now.saturating_duration_since(since) < STEP_DOWN_TIME;
+        if moves && !self.healthy_peers(&voters(), now).is_empty() { StartPolicy::Redirect } else { StartPolicy::Reject }
     }
 
     fn filter(
@@ -197,18 +197,18 @@ impl State {
             return Some(self.own.now);
         }
         let (condition, at) = self.others.get(&node)?;
-        (now.saturating_duration_since(*at) <= COUNTS_FOR).then_some(*condition)
+        (now.saturating_duration_since(*at) <= REPORT_TTL).then_some(*condition)
     }
 }
 
 /// The handling of a start request on this node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Beginning {
-    Here,
+pub(crate) enum StartPolicy {
+    Accept,
     /// Another node is about to take over.
-    Elsewhere,
+    Redirect,
     /// The disk is full, and nobody takes over.
-    Nowhere,
+    Reject,
 }
 
 #[cfg(test)]
@@ -240,19 +240,19 @@ mod tests {
         let conditions = ClusterHealth::new(NodeId(1), DiskLimits::default());
         let (voters, now) = (set(&[1, 2, 3]), Instant::now());
         let read_only = || conditions.is_read_only(&voters, now);
-        conditions.disk(percent(96), now);
+        conditions.record_disk(percent(96), now);
         assert!(!read_only(), "one of three");
-        conditions.heard(NodeId(4), CRITICAL, now);
+        conditions.record_peer(NodeId(4), CRITICAL, now);
         assert!(!read_only(), "the other one is no voter");
-        conditions.heard(NodeId(2), FULL, now);
+        conditions.record_peer(NodeId(2), FULL, now);
         assert!(!read_only(), "full is not critical");
-        conditions.heard(NodeId(2), CRITICAL, now);
+        conditions.record_peer(NodeId(2), CRITICAL, now);
         assert!(read_only());
         assert!(conditions.is_read_only(&set(&[1]), now), "alone it is the quorum");
         assert!(!conditions.is_read_only(&set(&[1, 3]), now), "of two both are");
         assert!(!conditions.is_read_only(&set(&[]), now));
-        assert!(!conditions.is_read_only(&voters, now + COUNTS_FOR + Duration::from_millis(1)), "not heard any more");
-        conditions.disk(percent(91), now);
+        assert!(!conditions.is_read_only(&voters, now + REPORT_TTL + Duration::from_millis(1)), "not heard any more");
+        conditions.record_disk(percent(91), now);
         assert!(!read_only());
     }
 
@@ -260,23 +260,23 @@ mod tests {
     async fn whoever_is_not_well_does_not_lead_and_whoever_is_silent_is_not_offered_to() {
         let conditions = ClusterHealth::new(NodeId(1), DiskLimits::default());
         let (voters, now) = (set(&[1, 2, 3]), Instant::now());
-        assert_eq!((conditions.unwell(&voters, now), conditions.well_others(&voters, now)), (set(&[]), set(&[])));
-        conditions.heard(NodeId(2), WELL, now);
-        conditions.heard(NodeId(3), NodeHealth { clock_off: true, ..WELL }, now);
-        assert_eq!((conditions.unwell(&voters, now), conditions.well_others(&voters, now)), (set(&[3]), set(&[2])));
-        conditions.heard(NodeId(2), NodeHealth { draining: true, ..WELL }, now);
-        assert_eq!((conditions.unwell(&voters, now), conditions.well_others(&voters, now)), (set(&[2, 3]), set(&[])));
-        assert_eq!(conditions.clock(Some(-700_000)), (false, true));
-        assert_eq!(conditions.unwell(&voters, now), voters);
-        assert_eq!(conditions.clock(Some(450_000)), (true, true));
-        assert_eq!(conditions.clock(Some(100)), (true, false));
+        assert_eq!((conditions.unhealthy(&voters, now), conditions.healthy_peers(&voters, now)), (set(&[]), set(&[])));
+        conditions.record_peer(NodeId(2), WELL, now);
+        conditions.record_peer(NodeId(3), NodeHealth { clock_off: true, ..WELL }, now);
+        assert_eq!((conditions.unhealthy(&voters, now), conditions.healthy_peers(&voters, now)), (set(&[3]), set(&[2])));
+        conditions.record_peer(NodeId(2), NodeHealth { draining: true, ..WELL }, now);
+        assert_eq!((conditions.unhealthy(&voters, now), conditions.healthy_peers(&voters, now)), (set(&[2, 3]), set(&[])));
+        assert_eq!(conditions.record_clock(Some(-700_000)), (false, true));
+        assert_eq!(conditions.unhealthy(&voters, now), voters);
+        assert_eq!(conditions.record_clock(Some(450_000)), (true, true));
+        assert_eq!(conditions.record_clock(Some(100)), (true, false));
     }
 
     #[tokio::test(start_paused = true)]
     async fn a_node_that_most_others_do_not_reach_for_a_while_does_not_lead() {
         let conditions = ClusterHealth::new(NodeId(1), DiskLimits::default());
         let look = |answered, by| {
-            conditions.reached(answered, by);
+            conditions.record_reachability(answered, by);
             conditions.own().unreached
         };
         assert_eq!([(); 3].map(|()| look(2, 0)), [false; 3], "it has just started");
@@ -284,9 +284,9 @@ mod tests {
         assert_eq!([(); 4].map(|()| look(2, 0)), [false, false, false, true]);
         assert!(!conditions.own().is_healthy());
         let (voters, now) = (set(&[1, 2, 3]), Instant::now());
-        conditions.heard(NodeId(2), WELL, now);
+        conditions.record_peer(NodeId(2), WELL, now);
         assert!(conditions.is_needed(&voters, now), "one of three cannot choose by itself");
-        conditions.heard(NodeId(3), WELL, now);
+        conditions.record_peer(NodeId(3), WELL, now);
         assert!(!conditions.is_needed(&voters, now));
         assert!(!look(2, 2));
         assert_eq!([(); 9].map(|()| look(0, 0)), [false; 9], "of a node that reaches nobody this says nothing");
@@ -296,15 +296,15 @@ mod tests {
     async fn a_full_node_hopes_for_another_leader_and_then_says_that_there_is_none() {
         let conditions = ClusterHealth::new(NodeId(1), DiskLimits::default());
         let (voters, now) = (set(&[1, 2, 3]), Instant::now());
-        let later = now + GIVE_AWAY_TIME;
-        conditions.heard(NodeId(2), WELL, now);
-        assert_eq!(conditions.beginning(|| voters.clone(), now), Beginning::Here);
-        assert_eq!(conditions.disk(percent(91), now), (DiskLevel::Ok, DiskLevel::Full));
-        assert_eq!(conditions.beginning(|| voters.clone(), now), Beginning::Elsewhere);
-        assert_eq!(conditions.beginning(|| set(&[1]), now), Beginning::Nowhere, "there is nobody else");
-        conditions.disk(percent(92), later);
-        assert_eq!(conditions.beginning(|| voters.clone(), later), Beginning::Nowhere, "nobody has taken over");
-        conditions.disk(percent(50), later);
-        assert_eq!(conditions.beginning(|| voters.clone(), later), Beginning::Here);
+        let later = now + STEP_DOWN_TIME;
+        conditions.record_peer(NodeId(2), WELL, now);
+        assert_eq!(conditions.start_policy(|| voters.clone(), now), StartPolicy::Accept);
+        assert_eq!(conditions.record_disk(percent(91), now), (DiskLevel::Ok, DiskLevel::Full));
+        assert_eq!(conditions.start_policy(|| voters.clone(), now), StartPolicy::Redirect);
+        assert_eq!(conditions.start_policy(|| set(&[1]), now), StartPolicy::Reject, "there is nobody else");
+        conditions.record_disk(percent(92), later);
+        assert_eq!(conditions.start_policy(|| voters.clone(), later), StartPolicy::Reject, "nobody has taken over");
+        conditions.record_disk(percent(50), later);
+        assert_eq!(conditions.start_policy(|| voters.clone(), later), StartPolicy::Accept);
     }
 }

@@ -40,7 +40,7 @@ pub(crate) async fn measure_disk<E: Environment>(disk: &DiskProbe, conditions: &
         Some(Err(error)) => return tracing::warn!(%error, "failed to read disk usage"),
         None => return,
     };
-    let (before, now) = conditions.disk(space, Instant::now());
+    let (before, now) = conditions.record_disk(space, Instant::now());
     let used_percent = (space.used_ratio() * 1000.0).round() / 10.0;
     let available_mib = space.available_bytes >> 20;
     match now {
@@ -78,7 +78,7 @@ async fn poll_peers<E: Environment>(cluster: &Cluster<E>) -> Vec<StandingAnswer>
         let Ok(Ok(answer::What::Standing(standing))) = tokio::time::timeout(ANSWER_WAIT, asked).await else {
             return None;
         };
-        cluster.peers.conditions.heard(node, decode_health(&standing), Instant::now());
+        cluster.peers.conditions.record_peer(node, decode_health(&standing), Instant::now());
         Some(standing)
     });
     join_all(asked).await.into_iter().flatten().collect()
@@ -92,7 +92,7 @@ fn check_reachability<E: Environment>(cluster: &Cluster<E>, heard: &[StandingAns
     // If the peers have no quorum without this node, it must remain eligible to lead.
     let nodes = cluster.meta().members().len();
     let enough = 2 * heard.len() > nodes;
-    cluster.peers.conditions.reached(if enough { heard.len() } else { 0 }, by);
+    cluster.peers.conditions.record_reachability(if enough { heard.len() } else { 0 }, by);
 }
 
 /// Learns of leaders from status responses. Otherwise a deposed leader that its successor cannot reach would never step
@@ -155,7 +155,7 @@ fn update_cut_off<E: Environment>(cluster: &Cluster<E>, removed: bool) {
 fn check_clock<E: Environment>(clocks: &PeerClocks, cluster: &Cluster<E>) {
     let peers = cluster.meta().members().len().saturating_sub(1);
     let ahead_us = clocks.judge(peers).ahead_us();
-    let (before, now) = cluster.peers.conditions.clock(ahead_us);
+    let (before, now) = cluster.peers.conditions.record_clock(ahead_us);
     let (ahead_ms, limit_ms) = (ahead_us.unwrap_or(0) / 1000, JUMP_MAX.as_millis() as u64);
     match (before, now) {
         (false, true) => tracing::warn!(
@@ -214,7 +214,7 @@ pub(super) fn decode_health(standing: &StandingAnswer) -> NodeHealth {
 impl<E: Environment> Cluster<E> {
     /// Peers that responded recently.
     pub(super) fn reachable_peers(&self) -> Vec<u64> {
-        self.peers.conditions.heard_lately(Instant::now()).into_iter().map(|node| node.0).collect()
+        self.peers.conditions.live_peers(Instant::now()).into_iter().map(|node| node.0).collect()
     }
 
     /// The groups that this node leads, and in which term.

@@ -185,7 +185,7 @@ async fn step_down<E: Environment>(group: &Group<E>, conditions: &ClusterHealth,
     loop {
         let mut others: Vec<_> = group.status().voters.into_iter().filter(|voter| *voter != me).collect();
         // Prefer the healthy voter with the longest log, which takes over soonest.
-        let (matched, unwell) = (group.status().matched, conditions.unwell(&group.status().voters, Instant::now()));
+        let (matched, unwell) = (group.status().matched, conditions.unhealthy(&group.status().voters, Instant::now()));
         others.sort_by_key(|node| (unwell.contains(node), std::cmp::Reverse(matched.get(node).copied())));
         if others.is_empty() {
             return;

@@ -137,7 +137,7 @@ impl<E: Environment> Cluster<E> {
 
     /// Nodes that recently reported being unhealthy.
     pub(super) fn unhealthy(&self, nodes: &Nodes) -> BTreeSet<NodeId> {
-        self.peers.conditions.unwell(&nodes.keys().copied().collect(), Instant::now())
+        self.peers.conditions.unhealthy(&nodes.keys().copied().collect(), Instant::now())
     }
 
     /// Node sets based on recent health reports.

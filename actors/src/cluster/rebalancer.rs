@@ -140,16 +140,16 @@ impl<E: Environment> Rebalancer<E> {
         conditions.own().is_healthy()
             || missed
             || conditions.is_needed(&status.voters, now)
-            || conditions.well_others(&status.voters, now).is_empty()
+            || conditions.healthy_peers(&status.voters, now).is_empty()
     }
 
     /// Tries one healthy voter per call as the new leader, starting with the target leader.
     async fn step_down(&mut self, cluster: &Cluster<E>) {
         let (view, now) = (GroupView::of(self.group.id(), &self.group.status()), Instant::now());
         let voters = view.voters();
-        let mut well = cluster.peers.conditions.well_others(&voters, now);
+        let mut well = cluster.peers.conditions.healthy_peers(&voters, now);
         well.retain(|node| view.has_caught_up(*node));
-        let first = target_leader(view.group, &voters, &cluster.peers.conditions.unwell(&voters, now));
+        let first = target_leader(view.group, &voters, &cluster.peers.conditions.unhealthy(&voters, now));
         let turn = well.iter().position(|node| Some(*node) == first).unwrap_or(0) + self.step_downs;
         let Some(to) = well.iter().nth(turn % well.len().max(1)).copied() else { return };
         self.step_downs = self.step_downs.wrapping_add(1);

@@ -18,7 +18,7 @@ use crate::definitions::Definitions;
 use crate::dispatch::Dispatcher;
 use crate::error::Result;
 use crate::failure;
-use crate::health::{Beginning, ClusterHealth};
+use crate::health::{StartPolicy, ClusterHealth};
 use crate::id::ShardId;
 use crate::random::RandomSource;
 use crate::settings::{Settings, millis};
@@ -149,10 +149,10 @@ impl<E: Environment> Context<E> {
 
     /// Rejects a start, before any change, if this node's disk is full.
     pub(crate) fn admit_start(&self) -> Result<()> {
-        match self.health.beginning(|| self.group.status().voters, Instant::now()) {
-            Beginning::Here => Ok(()),
-            Beginning::Elsewhere => Err(failure::not_leader()),
-            Beginning::Nowhere => Err(failure::disk_full()),
+        match self.health.start_policy(|| self.group.status().voters, Instant::now()) {
+            StartPolicy::Accept => Ok(()),
+            StartPolicy::Redirect => Err(failure::not_leader()),
+            StartPolicy::Reject => Err(failure::disk_full()),
         }
     }
 
