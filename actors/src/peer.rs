@@ -21,7 +21,7 @@ use crate::failure::{of_proposal, of_read, outcome_unknown};
 use crate::health::ClusterHealth;
 
 /// Delay before a retry, unless the leader changes first.
-const AGAIN: Duration = Duration::from_millis(25);
+const RETRY_INTERVAL: Duration = Duration::from_millis(25);
 
 /// Client for calls to other nodes. Clones share its state.
 pub(crate) struct PeerClient<E: Environment> {
@@ -29,14 +29,14 @@ pub(crate) struct PeerClient<E: Environment> {
     /// This node.
     pub(crate) me: NodeId,
     /// Time to keep retrying while there is no leader.
-    patience: Duration,
-    pub(crate) conditions: ClusterHealth,
+    leader_timeout: Duration,
+    pub(crate) health: ClusterHealth,
 }
 
 impl<E: Environment> Clone for PeerClient<E> {
     fn clone(&self) -> Self {
-        let (caller, conditions) = (self.caller.clone(), self.conditions.clone());
-        Self { caller, me: self.me, patience: self.patience, conditions }
+        let (caller, conditions) = (self.caller.clone(), self.health.clone());
+        Self { caller, me: self.me, leader_timeout: self.leader_timeout, health: conditions }
     }
 }
 
@@ -52,7 +52,7 @@ pub(crate) enum RpcError {
     /// The peer returned an error. The call had no effect unless the code is `OUTCOME_UNKNOWN`.
     Fault(Error),
     /// The call was not sent and had no effect.
-    NotAsked,
+    NotSent,
     /// The call was sent and may have taken effect.
     Unknown,
 }
@@ -61,41 +61,41 @@ pub(crate) enum RpcError {
 #[derive(Debug, Default)]
 pub(crate) struct LeaderInfo {
     /// The error with which the execution's actor crashed on the leader.
-    pub(crate) broken: Option<String>,
+    pub(crate) crashed: Option<String>,
 }
 
 impl<E: Environment> PeerClient<E> {
     pub(crate) fn new(caller: Caller<E>, patience: Duration, conditions: ClusterHealth) -> Self {
-        Self { caller, me: conditions.me(), patience, conditions }
+        Self { caller, me: conditions.me(), leader_timeout: patience, health: conditions }
     }
 
-    pub(crate) async fn ask(&self, to: NodeId, what: question::What) -> Result<answer::What, RpcError> {
+    pub(crate) async fn call(&self, to: NodeId, what: question::What) -> Result<answer::What, RpcError> {
         let question = Question { what: Some(what) };
         let bytes = match self.caller.call(to, question.encode_to_vec().into()).await {
             Ok(bytes) => bytes,
-            Err(CallError::NotAsked { .. }) => return Err(RpcError::NotAsked),
+            Err(CallError::NotAsked { .. }) => return Err(RpcError::NotSent),
             Err(CallError::NoAnswer { .. }) => return Err(RpcError::Unknown),
         };
-        match answer(bytes) {
-            Some(answer::What::Fault(fault)) => Err(RpcError::Fault(fault_in(fault))),
+        match decode_answer(bytes) {
+            Some(answer::What::Fault(fault)) => Err(RpcError::Fault(decode_fault(fault))),
             Some(what) => Ok(what),
             None => Err(RpcError::Unknown),
         }
     }
 
     /// Makes an idempotent call to a group's leader, and abandons it if the leader changes.
-    pub(crate) async fn ask_leader(
+    pub(crate) async fn call_leader(
         &self,
         group: &Group<E>,
         leader: NodeId,
         what: question::What,
     ) -> Result<answer::What, RpcError> {
-        while_it_leads(group.leadership(), leader, self.ask(leader, what)).await
+        until_deposed(group.leadership(), leader, self.call(leader, what)).await
     }
 
     /// Waits until the local replica has applied every write acknowledged before this call.
     pub(crate) async fn read_index(&self, group: &Group<E>, execution: Option<&str>) -> Result<LeaderInfo> {
-        let until = Instant::now() + self.patience;
+        let until = Instant::now() + self.leader_timeout;
         loop {
             match group.read_index().await {
                 Ok(_) => return Ok(LeaderInfo::default()),
@@ -107,7 +107,7 @@ impl<E: Environment> PeerClient<E> {
             if let Some(seen) = self.read_index_of_leader(group, execution, until).await? {
                 return Ok(seen);
             }
-            self.another_leader(group, until).await?;
+            self.wait_for_leader(group, until).await?;
         }
     }
 
@@ -125,13 +125,13 @@ impl<E: Environment> PeerClient<E> {
         execution: Option<&str>,
         until: Instant,
     ) -> Result<Option<LeaderInfo>> {
-        let Some(leader) = self.leader(group) else { return Ok(None) };
+        let Some(leader) = self.remote_leader(group) else { return Ok(None) };
         let question = ReadIndex { group: u32::from(group.id().get()), execution_id: execution.map(str::to_owned) };
-        match self.ask_leader(group, leader, question::What::ReadIndex(question)).await {
+        match self.call_leader(group, leader, question::What::ReadIndex(question)).await {
             Ok(answer::What::ReadIndex(answer)) => {
                 let applied = group.wait_for(|now| now.applied.is_some_and(|id| id.index >= answer.index));
                 match tokio::time::timeout_at(until, applied).await {
-                    Ok(Some(_)) => Ok(Some(LeaderInfo { broken: answer.broken })),
+                    Ok(Some(_)) => Ok(Some(LeaderInfo { crashed: answer.broken })),
                     _ => Err(of_read(&ReadError::NoQuorum)),
                 }
             }
@@ -142,49 +142,49 @@ impl<E: Environment> PeerClient<E> {
 
     /// Commits parts through the group's leader. Returns for each part whether its preconditions held.
     pub(crate) async fn propose(&self, group: &Group<E>, id: &str, parts: Vec<Part>) -> Result<Vec<bool>> {
-        let until = Instant::now() + self.patience;
+        let until = Instant::now() + self.leader_timeout;
         loop {
             match group.propose(parts.clone()).await {
                 Ok(applied) => return Ok(applied.outcomes.iter().map(|one| *one == PartOutcome::Applied).collect()),
                 Err(ProposeError::NotLeader { .. }) => {}
                 Err(error) => return Err(of_proposal(id, &error)),
             }
-            if let Some(leader) = self.leader(group) {
+            if let Some(leader) = self.remote_leader(group) {
                 let question = Propose { group: u32::from(group.id().get()), parts: parts.clone() };
-                match self.ask(leader, question::What::Propose(question)).await {
+                match self.call(leader, question::What::Propose(question)).await {
                     Ok(answer::What::Propose(answer)) => return Ok(answer.applied),
                     Ok(_) | Err(RpcError::Unknown) => return Err(outcome_unknown(id)),
                     Err(RpcError::Fault(error)) if error.code != Code::NoLeader => return Err(error),
                     Err(_) => {}
                 }
             }
-            self.another_leader(group, until).await?;
+            self.wait_for_leader(group, until).await?;
         }
     }
 
     /// The group's leader, if it is another node.
-    pub(crate) fn leader(&self, group: &Group<E>) -> Option<NodeId> {
-        another(*group.leadership().borrow(), self.me)
+    pub(crate) fn remote_leader(&self, group: &Group<E>) -> Option<NodeId> {
+        remote_leader(*group.leadership().borrow(), self.me)
     }
 
     /// Waits briefly for a leader change. Returns `NO_LEADER` after the deadline.
-    pub(crate) async fn another_leader(&self, group: &Group<E>, until: Instant) -> Result<()> {
-        another_leader(group.leadership(), until).await
+    pub(crate) async fn wait_for_leader(&self, group: &Group<E>, until: Instant) -> Result<()> {
+        wait_for_leader(group.leadership(), until).await
     }
 
     /// Sets the peer addresses recorded in the cluster's rows.
-    pub(crate) fn reached_at(&self, addresses: BTreeMap<NodeId, PeerAddress>) {
+    pub(crate) fn set_addresses(&self, addresses: BTreeMap<NodeId, PeerAddress>) {
         self.caller.reached_at(addresses);
     }
 
     /// Time to keep retrying while there is no leader.
-    pub(crate) fn patience(&self) -> Duration {
-        self.patience
+    pub(crate) fn leader_timeout(&self) -> Duration {
+        self.leader_timeout
     }
 }
 
 /// The leader, if it is another node.
-pub(crate) fn another(leadership: Leadership, me: NodeId) -> Option<NodeId> {
+pub(crate) fn remote_leader(leadership: Leadership, me: NodeId) -> Option<NodeId> {
     match leadership {
         Leadership::Follower { leader } => leader.filter(|leader| *leader != me),
         Leadership::Leader { .. } | Leadership::Stopped => None,
@@ -192,7 +192,7 @@ pub(crate) fn another(leadership: Leadership, me: NodeId) -> Option<NodeId> {
 }
 
 /// Awaits the leader's response, and abandons it if the leader changes.
-pub(crate) async fn while_it_leads<T>(
+pub(crate) async fn until_deposed<T>(
     mut leadership: watch::Receiver<Leadership>,
     leader: NodeId,
     answer: impl Future<Output = Result<T, RpcError>>,
@@ -205,21 +205,21 @@ pub(crate) async fn while_it_leads<T>(
 }
 
 /// Waits briefly for a leader change. Returns `NO_LEADER` after the deadline.
-pub(crate) async fn another_leader(mut leadership: watch::Receiver<Leadership>, until: Instant) -> Result<()> {
+pub(crate) async fn wait_for_leader(mut leadership: watch::Receiver<Leadership>, until: Instant) -> Result<()> {
     let no_leader = || Error::new(Code::NoLeader, "the shard currently has no leader; retry the request");
     if Instant::now() >= until || *leadership.borrow_and_update() == Leadership::Stopped {
         return Err(no_leader());
     }
     // The caller retries even without a change.
-    let _ = tokio::time::timeout(AGAIN, leadership.changed()).await;
+    let _ = tokio::time::timeout(RETRY_INTERVAL, leadership.changed()).await;
     Ok(())
 }
 
-fn answer(bytes: Bytes) -> Option<answer::What> {
+fn decode_answer(bytes: Bytes) -> Option<answer::What> {
     Answer::decode(bytes).ok()?.what
 }
 
-pub(crate) fn fault(error: &Error) -> Fault {
+pub(crate) fn encode_fault(error: &Error) -> Fault {
     Fault {
         code: error.code.as_str().to_owned(),
         message: error.message.clone(),
@@ -228,7 +228,7 @@ pub(crate) fn fault(error: &Error) -> Fault {
 }
 
 /// Decodes a peer's error. An unknown code from a newer release becomes an internal error.
-pub(crate) fn fault_in(fault: Fault) -> Error {
+pub(crate) fn decode_fault(fault: Fault) -> Error {
     let code = Code::of_wire(&fault.code).unwrap_or(Code::Internal);
     let details = serde_json::from_slice(&fault.details).ok().map(Box::new);
     Error { code, message: fault.message, details }

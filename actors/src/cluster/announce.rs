@@ -77,7 +77,7 @@ impl<E: Environment> Cluster<E> {
         }
         let nodes = members::nodes(meta)?;
         let addresses = nodes.iter().filter(|(node, _)| **node != self.peers.me);
-        self.peers.reached_at(addresses.map(|(node, record)| (*node, PeerAddress(record.address.clone()))).collect());
+        self.peers.set_addresses(addresses.map(|(node, record)| (*node, PeerAddress(record.address.clone()))).collect());
         match self.announcement(&nodes, confirmed) {
             Some(join) => self.announce(&nodes, join).await,
             None => Ok(()),
@@ -129,7 +129,7 @@ impl<E: Environment> Cluster<E> {
         let mut last = Error::new(Code::NoLeader, "no other node is reachable");
         for node in others {
             let what = Membership { what: Some(membership::What::Join(join.clone())) };
-            let asked = self.peers.ask(node, question::What::Membership(what));
+            let asked = self.peers.call(node, question::What::Membership(what));
             match tokio::time::timeout(ANSWER_WAIT, asked).await {
                 Ok(Ok(answer::What::Membership(_))) => return Ok(()),
                 Ok(Err(crate::peer::RpcError::Fault(error))) => last = error,

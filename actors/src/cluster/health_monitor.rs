@@ -22,7 +22,7 @@ const ANSWER_WAIT: Duration = Duration::from_millis(500);
 pub(super) async fn run<E: Environment>(cluster: Arc<Cluster<E>>, disk: DiskProbe, clocks: PeerClocks) {
     loop {
         tokio::time::sleep(INTERVAL).await;
-        let conditions = &cluster.peers.conditions;
+        let conditions = &cluster.peers.health;
         let ((), heard) = tokio::join!(measure_disk::<E>(&disk, conditions), poll_peers(&cluster));
         check_reachability(&cluster, &heard);
         learn_leaders(&cluster, &heard).await;
@@ -74,11 +74,11 @@ async fn poll_peers<E: Environment>(cluster: &Cluster<E>) -> Vec<StandingAnswer>
     let others: BTreeSet<_> =
         meta.members().into_keys().chain(present.into_keys()).filter(|node| *node != me).collect();
     let asked = others.into_iter().map(|node| async move {
-        let asked = cluster.peers.ask(node, question::What::Standing(node::Standing::default()));
+        let asked = cluster.peers.call(node, question::What::Standing(node::Standing::default()));
         let Ok(Ok(answer::What::Standing(standing))) = tokio::time::timeout(ANSWER_WAIT, asked).await else {
             return None;
         };
-        cluster.peers.conditions.record_peer(node, decode_health(&standing), Instant::now());
+        cluster.peers.health.record_peer(node, decode_health(&standing), Instant::now());
         Some(standing)
     });
     join_all(asked).await.into_iter().flatten().collect()
@@ -92,7 +92,7 @@ fn check_reachability<E: Environment>(cluster: &Cluster<E>, heard: &[StandingAns
     // If the peers have no quorum without this node, it must remain eligible to lead.
     let nodes = cluster.meta().members().len();
     let enough = 2 * heard.len() > nodes;
-    cluster.peers.conditions.record_reachability(if enough { heard.len() } else { 0 }, by);
+    cluster.peers.health.record_reachability(if enough { heard.len() } else { 0 }, by);
 }
 
 /// Learns of leaders from status responses. Otherwise a deposed leader that its successor cannot reach would never step
@@ -122,7 +122,7 @@ fn update_cut_off<E: Environment>(cluster: &Cluster<E>, removed: bool) {
     let majorities = cluster.groups().flat_map(|group| group.status().majorities);
     let without = majorities.filter(|voters| !has_quorum(voters, lives));
     let silent: BTreeSet<_> = without.flatten().filter(|node| !lives(node)).map(|node| node.0).collect();
-    let unreached = cluster.peers.conditions.own().unreached;
+    let unreached = cluster.peers.health.own().unreached;
     let cut_off = match (removed, silent.is_empty()) {
         (true, _) => Some(
             "this node was removed from the cluster; stop it, and delete its data before it is started again"
@@ -155,7 +155,7 @@ fn update_cut_off<E: Environment>(cluster: &Cluster<E>, removed: bool) {
 fn check_clock<E: Environment>(clocks: &PeerClocks, cluster: &Cluster<E>) {
     let peers = cluster.meta().members().len().saturating_sub(1);
     let ahead_us = clocks.judge(peers).ahead_us();
-    let (before, now) = cluster.peers.conditions.record_clock(ahead_us);
+    let (before, now) = cluster.peers.health.record_clock(ahead_us);
     let (ahead_ms, limit_ms) = (ahead_us.unwrap_or(0) / 1000, JUMP_MAX.as_millis() as u64);
     match (before, now) {
         (false, true) => tracing::warn!(
@@ -172,7 +172,7 @@ fn check_clock<E: Environment>(clocks: &PeerClocks, cluster: &Cluster<E>) {
 fn update_read_only<E: Environment>(cluster: &Cluster<E>) {
     for shard in cluster.router.local_shards() {
         let voters = shard.context.group.status().voters;
-        let read_only = cluster.peers.conditions.is_read_only(&voters, Instant::now());
+        let read_only = cluster.peers.health.is_read_only(&voters, Instant::now());
         let shard = &shard.context;
         if shard.set_read_only(read_only) {
             match read_only {
@@ -214,7 +214,7 @@ pub(super) fn decode_health(standing: &StandingAnswer) -> NodeHealth {
 impl<E: Environment> Cluster<E> {
     /// Peers that responded recently.
     pub(super) fn reachable_peers(&self) -> Vec<u64> {
-        self.peers.conditions.live_peers(Instant::now()).into_iter().map(|node| node.0).collect()
+        self.peers.health.live_peers(Instant::now()).into_iter().map(|node| node.0).collect()
     }
 
     /// The groups that this node leads, and in which term.
@@ -229,7 +229,7 @@ impl<E: Environment> Cluster<E> {
 
 impl<E: Environment> Cluster<E> {
     pub(super) fn health_of(&self, node: NodeId) -> Option<NodeHealth> {
-        self.peers.conditions.of(node, Instant::now())
+        self.peers.health.of(node, Instant::now())
     }
 }
 

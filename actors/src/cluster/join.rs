@@ -81,7 +81,7 @@ async fn call_seed(transport: &impl Transport, at: &PeerAddress, what: question:
     let not_there = |reason: &str| Error::new(Code::NoLeader, format!("{at} did not respond: {reason}"));
     let answer = transport.introduce(at, question.into()).await.map_err(|error| not_there(&error.to_string()))?;
     match Answer::decode(answer).ok().and_then(|answer| answer.what) {
-        Some(answer::What::Fault(fault)) => Err(peer::fault_in(fault)),
+        Some(answer::What::Fault(fault)) => Err(peer::decode_fault(fault)),
         Some(answer) => Ok(answer),
         None => Err(not_there("incompatible protocol")),
     }
@@ -96,7 +96,7 @@ pub fn respond_before_joining(question: Bytes, name: &str, makes_a_cluster: bool
             makes_a_cluster,
             ..version_status(format::knows())
         }),
-        _ => answer::What::Fault(peer::fault(&Error::new(Code::NoLeader, "this node belongs to no cluster yet"))),
+        _ => answer::What::Fault(peer::encode_fault(&Error::new(Code::NoLeader, "this node belongs to no cluster yet"))),
     };
     Answer { what: Some(what) }.encode_to_vec().into()
 }

@@ -43,7 +43,7 @@ impl<E: Environment> Cluster<E> {
             leads: self.leader_terms(),
             ..version_status(self.settings.knows.clone())
         };
-        health_monitor::encode_health(&self.peers.conditions.own(), standing)
+        health_monitor::encode_health(&self.peers.health.own(), standing)
     }
 
     /// Admits a new node, or records a member's announcement.
@@ -84,7 +84,7 @@ impl<E: Environment> Cluster<E> {
                 continue;
             }
             let lives = node == self.peers.me || {
-                let asked = self.peers.ask(node, question::What::Standing(node::Standing::default()));
+                let asked = self.peers.call(node, question::What::Standing(node::Standing::default()));
                 matches!(tokio::time::timeout(MOVE_WAIT, asked).await, Ok(Ok(_)))
             };
             if lives {
@@ -158,8 +158,8 @@ impl<E: Environment> Cluster<E> {
     /// Implements `Engine::give_leaderships_away`.
     pub(crate) async fn give_leaderships_away(&self, within: Duration) {
         let until = Instant::now() + within;
-        self.peers.conditions.drain();
-        let moved = self.groups().map(|group| step_down(group, &self.peers.conditions, until));
+        self.peers.health.drain();
+        let moved = self.groups().map(|group| step_down(group, &self.peers.health, until));
         futures::future::join_all(moved).await;
     }
 }

@@ -101,7 +101,7 @@ impl<E: Environment> Cluster<E> {
         let counted_on = self.groups().flat_map(|group| group.members().into_keys());
         let all: BTreeSet<_> = members::present(nodes).into_keys().chain(counted_on).collect();
         let asked = all.into_iter().filter(|node| *node != me).map(|node| async move {
-            let asked = self.peers.ask(node, question::What::Groups(node::Groups {}));
+            let asked = self.peers.call(node, question::What::Groups(node::Groups {}));
             (node, tokio::time::timeout(MOVE_WAIT, asked).await)
         });
         let mut answers = vec![(me, self.groups_led())];
@@ -137,7 +137,7 @@ impl<E: Environment> Cluster<E> {
 
     /// Nodes that recently reported being unhealthy.
     pub(super) fn unhealthy(&self, nodes: &Nodes) -> BTreeSet<NodeId> {
-        self.peers.conditions.unhealthy(&nodes.keys().copied().collect(), Instant::now())
+        self.peers.health.unhealthy(&nodes.keys().copied().collect(), Instant::now())
     }
 
     /// Node sets based on recent health reports.
@@ -153,7 +153,7 @@ impl<E: Environment> Cluster<E> {
     /// The given nodes that respond right now. Health reports may be stale.
     pub(super) async fn probe(&self, nodes: impl Iterator<Item = NodeId>) -> BTreeSet<NodeId> {
         let asked = nodes.map(|node| async move {
-            let asked = self.peers.ask(node, question::What::Standing(node::Standing::default()));
+            let asked = self.peers.call(node, question::What::Standing(node::Standing::default()));
             let lives = node == self.peers.me || matches!(tokio::time::timeout(MOVE_WAIT, asked).await, Ok(Ok(_)));
             lives.then_some(node)
         });

@@ -61,7 +61,7 @@ impl<E: Environment> Rebalancer<E> {
         self.group.stand_for_election(stands);
         // Includes an elected leader that still waits for peers to confirm its clock.
         let chosen = self.group.status().leader == Some(cluster.peers.me);
-        let (conditions, now) = (&cluster.peers.conditions, Instant::now());
+        let (conditions, now) = (&cluster.peers.health, Instant::now());
         let leads_on = || conditions.own().is_healthy() || conditions.is_needed(&self.group.status().voters, now);
         if chosen && now >= self.transfer_at && !leads_on() {
             self.step_down(cluster).await;
@@ -130,7 +130,7 @@ impl<E: Environment> Rebalancer<E> {
     }
 
     fn stands_for_election(&mut self, cluster: &Cluster<E>) -> bool {
-        let (conditions, status, now) = (&cluster.peers.conditions, self.group.status(), Instant::now());
+        let (conditions, status, now) = (&cluster.peers.health, self.group.status(), Instant::now());
         let lives = |leader| leader == cluster.peers.me || conditions.of(leader, now).is_some();
         self.leaderless_since = match status.leader.is_some_and(lives) {
             true => None,
@@ -147,9 +147,9 @@ impl<E: Environment> Rebalancer<E> {
     async fn step_down(&mut self, cluster: &Cluster<E>) {
         let (view, now) = (GroupView::of(self.group.id(), &self.group.status()), Instant::now());
         let voters = view.voters();
-        let mut well = cluster.peers.conditions.healthy_peers(&voters, now);
+        let mut well = cluster.peers.health.healthy_peers(&voters, now);
         well.retain(|node| view.has_caught_up(*node));
-        let first = target_leader(view.group, &voters, &cluster.peers.conditions.unhealthy(&voters, now));
+        let first = target_leader(view.group, &voters, &cluster.peers.health.unhealthy(&voters, now));
         let turn = well.iter().position(|node| Some(*node) == first).unwrap_or(0) + self.step_downs;
         let Some(to) = well.iter().nth(turn % well.len().max(1)).copied() else { return };
         self.step_downs = self.step_downs.wrapping_add(1);
@@ -171,7 +171,7 @@ impl<E: Environment> Rebalancer<E> {
 
     async fn transfer_if_healthy(&mut self, cluster: &Cluster<E>, to: NodeId) {
         let question = question::What::Standing(node::Standing::default());
-        let answer = tokio::time::timeout(ANSWER_WAIT, cluster.peers.ask(to, question)).await;
+        let answer = tokio::time::timeout(ANSWER_WAIT, cluster.peers.call(to, question)).await;
         if let Ok(Ok(answer::What::Standing(standing))) = answer
             && health_monitor::decode_health(&standing).is_healthy()
         {

@@ -89,15 +89,15 @@ impl<E: Environment> Cluster<E> {
             }
         };
         let question = node::Transfer { group: u32::from(group.id().get()), to, hold_ms: millis(hold) };
-        let until = Instant::now() + self.peers.patience();
+        let until = Instant::now() + self.peers.leader_timeout();
         loop {
             if matches!(*group.leadership().borrow(), Leadership::Leader { .. }) {
                 match self.transfer_as_leader(&group, question).await {
                     Err(error) if error.code == Code::NoLeader => {}
                     from => return from.map(|from| transferred(&question, from)),
                 }
-            } else if let Some(leader) = self.peers.leader(&group) {
-                match self.peers.ask(leader, question::What::Transfer(question)).await {
+            } else if let Some(leader) = self.peers.remote_leader(&group) {
+                match self.peers.call(leader, question::What::Transfer(question)).await {
                     Ok(answer::What::Done(_)) => return Ok(transferred(&question, leader)),
                     Ok(_) => return Err(unexpected_response()),
                     Err(RpcError::Fault(error)) if error.code != Code::NoLeader => return Err(error),
@@ -108,7 +108,7 @@ impl<E: Environment> Cluster<E> {
                     Err(_) => {}
                 }
             }
-            self.peers.another_leader(&group, until).await?;
+            self.peers.wait_for_leader(&group, until).await?;
         }
     }
 }
@@ -131,7 +131,7 @@ impl<E: Environment> Cluster<E> {
 
     /// Records a hold for a leadership that this node has or is about to get.
     fn hold_leadership(&self, group: &Group<E>, question: node::Transfer) -> Result<()> {
-        if !self.peers.conditions.own().is_healthy() {
+        if !self.peers.health.own().is_healthy() {
             let me = self.peers.me;
             return refused(format!(
                 "node {me} is unhealthy or leaving and cannot become leader; `orbit cluster` shows its disk and clock"
@@ -157,7 +157,7 @@ impl<E: Environment> Cluster<E> {
         if to == me {
             return self.hold_leadership(group, question).map(|()| me);
         }
-        let asked = self.peers.ask(to, question::What::Transfer(question));
+        let asked = self.peers.call(to, question::What::Transfer(question));
         match tokio::time::timeout(MOVE_WAIT, asked).await {
             Ok(Ok(answer::What::Done(_))) => {}
             Ok(Err(RpcError::Fault(error))) => return Err(error),

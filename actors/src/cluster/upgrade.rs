@@ -75,7 +75,7 @@ impl<E: Environment> Cluster<E> {
         let present = nodes.iter().filter(|(_, record)| record.left_at_ms.is_none()).map(|(node, _)| *node);
         let all: std::collections::BTreeSet<NodeId> = members.chain(present).collect();
         let asked = all.iter().filter(|node| **node != self.peers.me).map(|node| async {
-            let asked = self.peers.ask(*node, question::What::Standing(Standing::default()));
+            let asked = self.peers.call(*node, question::What::Standing(Standing::default()));
             (*node, tokio::time::timeout(MOVE_WAIT, asked).await)
         });
         for (node, answer) in futures::future::join_all(asked).await {

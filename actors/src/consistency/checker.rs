@@ -260,7 +260,7 @@ impl<E: Environment> Checker<E> {
         let hash = loop {
             let peers = self.router()?.peers.clone();
             let question = HashReplica { group: u32::from(group), mark: mark.to_bytes() };
-            let ask = peers.ask(node, question::What::HashReplica(question));
+            let ask = peers.call(node, question::What::HashReplica(question));
             let answered = match tokio::time::timeout(WATCH_WAIT, ask).await {
                 Ok(answered) => answered.map_err(|error| skip_reason(&error)).and_then(replica),
                 Err(_) => Err("it does not answer".to_owned()),
@@ -296,7 +296,7 @@ async fn watch<E: Environment>(
     mark: &Mark,
 ) -> PeerReplica {
     let question = WatchReplica { group: u32::from(group.id().get()), mark: mark.to_bytes() };
-    let ask = router.peers.ask(node, question::What::WatchReplica(question));
+    let ask = router.peers.call(node, question::What::WatchReplica(question));
     let not_compared = match tokio::time::timeout(WATCH_WAIT, ask).await {
         Ok(Ok(_)) => None,
         Ok(Err(error)) => Some(skip_reason(&error)),
@@ -309,7 +309,7 @@ fn skip_reason(error: &RpcError) -> String {
     match error {
         RpcError::Fault(error) if error.code == Code::InvalidRequest => "it is of an older release".to_owned(),
         RpcError::Fault(error) => error.message.clone(),
-        RpcError::NotAsked | RpcError::Unknown => "it does not answer".to_owned(),
+        RpcError::NotSent | RpcError::Unknown => "it does not answer".to_owned(),
     }
 }
 

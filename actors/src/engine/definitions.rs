@@ -17,7 +17,7 @@ impl<E: Environment> Engine<E> {
     pub async fn deploy(&self, source: &str, format: Format) -> Result<Vec<RegisteredWorkflow>> {
         let router = self.router()?;
         let voters = router.definitions.meta().status().voters;
-        if router.peers.conditions.is_read_only(&voters, Instant::now()) {
+        if router.peers.health.is_read_only(&voters, Instant::now()) {
             return Err(read_only());
         }
         let warn = |definition: &workflow::definition::Definition| {

@@ -104,7 +104,7 @@ fn build_router<E: Environment>(
         definitions: Definitions::new(groups.meta, peers.clone()),
         remote_sessions: Arc::clone(&workers) as _,
         telemetry,
-        health: peers.conditions.clone(),
+        health: peers.health.clone(),
     };
     // Shard ids are `u16`.
     let count = groups.shards.len() as u16;

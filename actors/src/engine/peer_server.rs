@@ -50,7 +50,7 @@ fn decode_question(question: Bytes) -> Result<question::What> {
 }
 
 fn encode_answer(answer: Result<answer::What>) -> Bytes {
-    let what = answer.unwrap_or_else(|error| answer::What::Fault(peer::fault(&error)));
+    let what = answer.unwrap_or_else(|error| answer::What::Fault(peer::encode_fault(&error)));
     Answer { what: Some(what) }.encode_to_vec().into()
 }
 

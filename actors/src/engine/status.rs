@@ -22,7 +22,7 @@ impl<E: Environment> Engine<E> {
 
     /// The health of this node, including its disk and clock.
     pub fn health(&self) -> NodeHealth {
-        self.router().map_or_else(|_| NodeHealth::default(), |router| router.peers.conditions.own())
+        self.router().map_or_else(|_| NodeHealth::default(), |router| router.peers.health.own())
     }
 
     /// The reason why this node cannot serve requests, such as a lost quorum or its removal from the cluster.

@@ -32,7 +32,7 @@ impl<E: Environment> ShardClient<E> {
             &ExecutionRoute { shard: self, id },
             id,
             request,
-            Instant::now() + self.router.peers.patience(),
+            Instant::now() + self.router.peers.leader_timeout(),
         )
         .await
     }
@@ -100,6 +100,6 @@ impl<E: Environment> Route for ExecutionRoute<'_, E> {
     }
 
     async fn ask(&self, node: NodeId, request: &Request) -> Result<answer::What, RpcError> {
-        self.shard.router.peers.ask(node, question::What::Ask(wire::ask(self.id, request))).await
+        self.shard.router.peers.call(node, question::What::Ask(wire::ask(self.id, request))).await
     }
 }

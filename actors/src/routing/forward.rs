@@ -13,7 +13,7 @@ use super::wire;
 use crate::error::{Code, Error, Result};
 use crate::execution::{Request, Response};
 use crate::failure::outcome_unknown;
-use crate::peer::{RpcError, another, another_leader, while_it_leads};
+use crate::peer::{RpcError, remote_leader, wait_for_leader, until_deposed};
 
 /// Access to a shard's leader, local or remote.
 pub(super) trait Route: Sync {
@@ -58,7 +58,7 @@ pub(super) async fn forward_to_leader(
             Tried::Unknown => unknown = true,
             Tried::NotLed => {}
         }
-        let waited = another_leader(route.leadership(), until).await;
+        let waited = wait_for_leader(route.leadership(), until).await;
         waited.map_err(|no_leader| if unknown { outcome_unknown(id) } else { no_leader })?;
     }
 }
@@ -68,15 +68,15 @@ async fn try_once(route: &impl Route, request: &Request) -> Tried {
         route.here(request.clone()).await
     } else {
         let known = *route.leadership().borrow();
-        let Some(leader) = another(known, route.me()) else { return Tried::NotLed };
+        let Some(leader) = remote_leader(known, route.me()) else { return Tried::NotLed };
         let asked = match request.is_idempotent() {
-            true => while_it_leads(route.leadership(), leader, route.ask(leader, request)).await,
+            true => until_deposed(route.leadership(), leader, route.ask(leader, request)).await,
             false => route.ask(leader, request).await,
         };
         match asked {
             Ok(answer::What::Ask(answer)) => wire::response_in(answer),
             Ok(_) | Err(RpcError::Unknown) => return Tried::Unknown,
-            Err(RpcError::NotAsked) => return Tried::NotLed,
+            Err(RpcError::NotSent) => return Tried::NotLed,
             Err(RpcError::Fault(error)) => Err(error),
         }
     };
@@ -205,7 +205,7 @@ mod tests {
                 Fate::Lost => Err(RpcError::Unknown),
                 Fate::Refused => Err(RpcError::Fault(not_leader())),
                 Fate::Full => Err(RpcError::Fault(Error::new(Code::Overloaded, "later"))),
-                Fate::Away => Err(RpcError::NotAsked),
+                Fate::Away => Err(RpcError::NotSent),
                 Fate::Silent => std::future::pending().await,
             }
         }

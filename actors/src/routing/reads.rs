@@ -53,7 +53,7 @@ impl<E: Environment> ShardClient<E> {
         let mut stored = read::load_for_show(self.group(), id, run)?;
         stored.definition = self.router.definitions.by_hash(&stored.record.definition_hash)?;
         let mut state = read::show(id, &stored, || read::units_total(self.group(), id, stored.run))?;
-        let crash = leader.broken.or_else(|| self.crash_message(id));
+        let crash = leader.crashed.or_else(|| self.crash_message(id));
         if let Some(message) = crash.filter(|_| !stored.state.is_over()) {
             state.internal_error = Some(ErrorSummary { code: Code::Internal.as_str().to_owned(), message });
         }

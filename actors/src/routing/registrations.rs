@@ -28,7 +28,7 @@ impl<E: Environment> Router<E> {
     pub(crate) async fn store_registration(&self, session: &str, request: Register) {
         let row = table::encode(&wire::register(Register { tokens: Vec::new(), ..request }));
         let voters = self.definitions.meta().status().voters;
-        if !self.peers.conditions.is_read_only(&voters, Instant::now()) {
+        if !self.peers.health.is_read_only(&voters, Instant::now()) {
             let write = self.write_registrations(vec![table::put(table::registration(session), row)]);
             let _ = tokio::time::timeout(STORE_TIMEOUT, write).await;
         }

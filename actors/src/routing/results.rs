@@ -30,7 +30,7 @@ impl<E: Environment> Router<E> {
         self.dispatcher.touch_task(&token, Instant::now());
         let id = token.execution_id.clone();
         let shard = self.shard(&id);
-        match self.peers.leader(shard.group()) {
+        match self.peers.remote_leader(shard.group()) {
             Some(node) if !shard.local.is_leader() => self.forward_result(node, token, (session, slots), request).await,
             _ => {
                 let mut poll = open_poll(&self.dispatcher, session.as_deref(), slots)?;

@@ -38,8 +38,8 @@ impl<E: Environment> ShardClient<E> {
             return happened_here(&self.local, id, &wanted, until).await;
         }
         let (peers, group) = (&self.router.peers, self.group());
-        let Some(leader) = peers.leader(group) else {
-            return peers.another_leader(group, until).await;
+        let Some(leader) = peers.remote_leader(group) else {
+            return peers.wait_for_leader(group, until).await;
         };
         let until = until.min(Instant::now() + AT_ANOTHER_MAX);
         let left = until.saturating_duration_since(Instant::now());
@@ -53,12 +53,12 @@ impl<E: Environment> ShardClient<E> {
             },
             timeout_ms: millis(left),
         };
-        let asked = peers.ask_leader(group, leader, question::What::Await(question));
+        let asked = peers.call_leader(group, leader, question::What::Await(question));
         match tokio::time::timeout_at(until, asked).await {
             Ok(Ok(_)) | Err(_) => Ok(()),
             Ok(Err(RpcError::Fault(error))) if error.code != Code::NoLeader => Err(error),
             // The leader may have changed.
-            Ok(Err(_)) => peers.another_leader(group, until).await,
+            Ok(Err(_)) => peers.wait_for_leader(group, until).await,
         }
     }
 

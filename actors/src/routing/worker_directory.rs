@@ -78,7 +78,7 @@ impl<E: Environment> WorkerDirectory<E> {
 
     async fn ask(&self, node: NodeId, what: workers::What) -> Result<node::WorkersAnswer, RpcError> {
         let question = question::What::Workers(node::Workers { what: Some(what) });
-        match self.peers.ask(node, question).await? {
+        match self.peers.call(node, question).await? {
             answer::What::Workers(answer) => Ok(answer),
             _ => Err(RpcError::Unknown),
         }
@@ -153,7 +153,7 @@ impl<E: Environment> WorkerDirectory<E> {
     /// The sessions of all nodes with their idle slots, and the nodes that did not respond.
     pub(super) async fn all_sessions(&self) -> (Vec<Register>, Vec<u64>) {
         let (mut sessions, mut unreachable) = (self.local_sessions(), Vec::new());
-        for (node, answer) in self.ask_all(&workers::What::Holdings(node::Holdings {}), self.peers.patience()).await {
+        for (node, answer) in self.ask_all(&workers::What::Holdings(node::Holdings {}), self.peers.leader_timeout()).await {
             match answer {
                 Some(answer) => sessions.extend(answer.sessions.into_iter().map(wire::register_in)),
                 None => unreachable.push(node.0),
