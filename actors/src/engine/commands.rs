@@ -14,7 +14,7 @@ use crate::execution::request::{Signal, Start};
 use crate::execution::{Request, Response};
 use crate::failure::unexpected_response;
 use crate::id::{valid_id, valid_new_id};
-use crate::routing::wait::Wanted;
+use crate::routing::wait::WaitCondition;
 use crate::storage::read;
 
 impl<E: Environment> Engine<E> {
@@ -90,7 +90,7 @@ impl<E: Environment> Engine<E> {
                 return Ok(answer(id, query, value));
             }
             // At the time-out it is evaluated once more.
-            shard.wait_for(&key, Wanted::Change(seen), until).await?;
+            shard.wait_for(&key, WaitCondition::Change(seen), until).await?;
         }
     }
 }

@@ -17,7 +17,7 @@ use crate::execution::{Request, Response};
 use crate::failure::unexpected_response;
 use crate::id::valid_new_id;
 use crate::routing::Router;
-use crate::routing::wait::Wanted;
+use crate::routing::wait::WaitCondition;
 use crate::storage::read::Page;
 
 impl<E: Environment> Engine<E> {
@@ -151,7 +151,7 @@ impl<E: Environment> Engine<E> {
                 return Ok(state);
             }
             // At the time-out the state is read once more.
-            shard.wait_for(&key, Wanted::End, until).await?;
+            shard.wait_for(&key, WaitCondition::End, until).await?;
         }
     }
 

@@ -68,8 +68,8 @@ impl<E: Environment> Engine<E> {
         let mut tasks = vec![
             tokio::spawn(tick(router.dispatcher.clone())),
             tokio::spawn(become_ready(router.local_shards().to_vec(), identity.node, ready.clone())),
-            tokio::spawn(Arc::clone(&router.workers).tell()),
-            tokio::spawn(Arc::clone(&router.workers).tell_demand()),
+            tokio::spawn(Arc::clone(&router.workers).broadcast_liveness()),
+            tokio::spawn(Arc::clone(&router.workers).broadcast_demand()),
         ];
         tasks.extend(cluster.spawn(clocks));
         tasks.extend(background::spawn(&router, &settings));

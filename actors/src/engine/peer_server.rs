@@ -67,7 +67,7 @@ impl<E: Environment> Engine<E> {
                 let shard = running.router.shard(&question.execution_id);
                 shard.handle_forwarded_wait(question).await.map(|()| answer::What::Done(Done {}))
             }
-            question::What::Workers(question) => running.router.answer_about_workers(from, question).await,
+            question::What::Workers(question) => running.router.handle_workers_call(from, question).await,
             question::What::WatchReplica(WatchReplica { group: number, mark }) => {
                 running.replicas.watch(&group(&running, number)?, &mark).map(answer::What::Replica)
             }

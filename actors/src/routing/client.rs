@@ -83,7 +83,7 @@ struct ExecutionRoute<'r, E: Environment> {
 }
 
 impl<E: Environment> Route for ExecutionRoute<'_, E> {
-    fn leads_here(&self) -> bool {
+    fn is_leader(&self) -> bool {
         self.shard.local.is_leader()
     }
 
@@ -95,11 +95,11 @@ impl<E: Environment> Route for ExecutionRoute<'_, E> {
         self.shard.group().leadership()
     }
 
-    async fn here(&self, request: Request) -> Result<Response> {
+    async fn handle_locally(&self, request: Request) -> Result<Response> {
         self.shard.handle_as_leader(self.id, request).await
     }
 
-    async fn ask(&self, node: NodeId, request: &Request) -> Result<answer::What, RpcError> {
-        self.shard.router.peers.call(node, question::What::Ask(wire::ask(self.id, request))).await
+    async fn call(&self, node: NodeId, request: &Request) -> Result<answer::What, RpcError> {
+        self.shard.router.peers.call(node, question::What::Ask(wire::encode_request(self.id, request))).await
     }
 }

@@ -18,7 +18,7 @@ use crate::peer::{RpcError, remote_leader, wait_for_leader, until_deposed};
 /// Access to a shard's leader, local or remote.
 pub(super) trait Route: Sync {
     /// True if this node is the leader and has started serving.
-    fn leads_here(&self) -> bool;
+    fn is_leader(&self) -> bool;
 
     /// This node.
     fn me(&self) -> NodeId;
@@ -27,17 +27,17 @@ pub(super) trait Route: Sync {
     fn leadership(&self) -> watch::Receiver<Leadership>;
 
     /// Handles the request on this node, or returns `NO_LEADER` on a follower.
-    fn here(&self, request: Request) -> impl Future<Output = Result<Response>> + Send;
+    fn handle_locally(&self, request: Request) -> impl Future<Output = Result<Response>> + Send;
 
     /// Calls a peer, which does not forward the request.
-    fn ask(&self, node: NodeId, request: &Request) -> impl Future<Output = Result<answer::What, RpcError>> + Send;
+    fn call(&self, node: NodeId, request: &Request) -> impl Future<Output = Result<answer::What, RpcError>> + Send;
 }
 
 /// The outcome of one attempt.
-enum Tried {
+enum Attempt {
     Answered(Result<Response>),
     /// The request had no effect; another node may be the leader.
-    NotLed,
+    NoLeader,
     /// The request was sent and may have been applied.
     Unknown,
 }
@@ -52,38 +52,38 @@ pub(super) async fn forward_to_leader(
     let mut unknown = false;
     loop {
         match try_once(route, &request).await {
-            Tried::Answered(Err(Error { code: Code::Overloaded, .. })) if unknown => return Err(outcome_unknown(id)),
-            Tried::Answered(answer) => return answer,
-            Tried::Unknown if !request.is_idempotent() => return Err(outcome_unknown(id)),
-            Tried::Unknown => unknown = true,
-            Tried::NotLed => {}
+            Attempt::Answered(Err(Error { code: Code::Overloaded, .. })) if unknown => return Err(outcome_unknown(id)),
+            Attempt::Answered(answer) => return answer,
+            Attempt::Unknown if !request.is_idempotent() => return Err(outcome_unknown(id)),
+            Attempt::Unknown => unknown = true,
+            Attempt::NoLeader => {}
         }
         let waited = wait_for_leader(route.leadership(), until).await;
         waited.map_err(|no_leader| if unknown { outcome_unknown(id) } else { no_leader })?;
     }
 }
 
-async fn try_once(route: &impl Route, request: &Request) -> Tried {
-    let answer = if route.leads_here() {
-        route.here(request.clone()).await
+async fn try_once(route: &impl Route, request: &Request) -> Attempt {
+    let answer = if route.is_leader() {
+        route.handle_locally(request.clone()).await
     } else {
         let known = *route.leadership().borrow();
-        let Some(leader) = remote_leader(known, route.me()) else { return Tried::NotLed };
+        let Some(leader) = remote_leader(known, route.me()) else { return Attempt::NoLeader };
         let asked = match request.is_idempotent() {
-            true => until_deposed(route.leadership(), leader, route.ask(leader, request)).await,
-            false => route.ask(leader, request).await,
+            true => until_deposed(route.leadership(), leader, route.call(leader, request)).await,
+            false => route.call(leader, request).await,
         };
         match asked {
-            Ok(answer::What::Ask(answer)) => wire::response_in(answer),
-            Ok(_) | Err(RpcError::Unknown) => return Tried::Unknown,
-            Err(RpcError::NotSent) => return Tried::NotLed,
+            Ok(answer::What::Ask(answer)) => wire::decode_response(answer),
+            Ok(_) | Err(RpcError::Unknown) => return Attempt::Unknown,
+            Err(RpcError::NotSent) => return Attempt::NoLeader,
             Err(RpcError::Fault(error)) => Err(error),
         }
     };
     match answer {
-        Err(Error { code: Code::NoLeader, .. }) => Tried::NotLed,
-        Err(Error { code: Code::OutcomeUnknown, .. }) => Tried::Unknown,
-        answer => Tried::Answered(answer),
+        Err(Error { code: Code::NoLeader, .. }) => Attempt::NoLeader,
+        Err(Error { code: Code::OutcomeUnknown, .. }) => Attempt::Unknown,
+        answer => Attempt::Answered(answer),
     }
 }
 
@@ -179,7 +179,7 @@ mod tests {
     }
 
     impl Route for FakeCluster {
-        fn leads_here(&self) -> bool {
+        fn is_leader(&self) -> bool {
             self.leads_here
         }
 
@@ -191,7 +191,7 @@ mod tests {
             self.leadership.subscribe()
         }
 
-        async fn here(&self, _: Request) -> Result<Response> {
+        async fn handle_locally(&self, _: Request) -> Result<Response> {
             match self.fate(ME) {
                 Fate::Done => Ok(Response::Done),
                 Fate::Lost => Err(outcome_unknown("x")),
@@ -199,9 +199,9 @@ mod tests {
             }
         }
 
-        async fn ask(&self, node: NodeId, _: &Request) -> Result<answer::What, RpcError> {
+        async fn call(&self, node: NodeId, _: &Request) -> Result<answer::What, RpcError> {
             match self.fate(node) {
-                Fate::Done => Ok(answer::What::Ask(wire::response(Response::Done))),
+                Fate::Done => Ok(answer::What::Ask(wire::encode_response(Response::Done))),
                 Fate::Lost => Err(RpcError::Unknown),
                 Fate::Refused => Err(RpcError::Fault(not_leader())),
                 Fate::Full => Err(RpcError::Fault(Error::new(Code::Overloaded, "later"))),

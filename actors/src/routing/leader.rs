@@ -24,18 +24,18 @@ impl<E: Environment> ShardClient<E> {
         let node::Ask { execution_id: id, what } = forwarded;
         let what = what.ok_or_else(|| Error::new(Code::InvalidRequest, "the request is empty"))?;
         let definitions = &self.router.definitions;
-        let request = match wire::ask_in(what.clone(), &id, definitions) {
+        let request = match wire::decode_request(what.clone(), &id, definitions) {
             // It was deployed a moment ago, through another node.
             Err(error) if error.code == Code::WorkflowNotFound => {
                 definitions.catch_up().await?;
-                wire::ask_in(what, &id, definitions)?
+                wire::decode_request(what, &id, definitions)?
             }
             request => request?,
         };
         if let Request::Messages(batch) = &request {
             self.await_child_definitions(batch).await?;
         }
-        self.handle_as_leader(&id, request).await.map(wire::response)
+        self.handle_as_leader(&id, request).await.map(wire::encode_response)
     }
 
     /// Handles a request, or returns `NO_LEADER` on a follower.
@@ -115,7 +115,7 @@ fn may_be_from_memory(answer: &Result<Response>) -> bool {
     }
 }
 
-impl<E: Environment> wire::Find for Definitions<E> {
+impl<E: Environment> wire::DefinitionLookup for Definitions<E> {
     fn find(&self, hash: &str) -> Result<Arc<Definition>> {
         let missing =
             || Error::new(Code::WorkflowNotFound, "the definition has not reached this node yet; retry the request");

@@ -19,7 +19,7 @@ use crate::storage::rows::RunRows;
 use crate::storage::{read, table};
 
 /// Maximum evaluations of a query that races with commits.
-const EVALUATED_MAX: usize = 100;
+const ATTEMPTS_MAX: usize = 100;
 
 impl<E: Environment> ShardClient<E> {
     /// Evaluates a query as of one commit. Rows are read lazily, so the result is valid only if the history position
@@ -27,7 +27,7 @@ impl<E: Environment> ShardClient<E> {
     pub(crate) async fn query(&self, id: &Arc<str>, query: &str) -> Result<(Value, Position)> {
         let group = self.up_to_date().await?;
         let position = || group.read(|reader| reader.position(id.as_bytes())).map_err(of_storage);
-        for _ in 0..EVALUATED_MAX {
+        for _ in 0..ATTEMPTS_MAX {
             let before = position()?;
             let value = evaluate(&self.local, id, query);
             if position()? == before {

@@ -26,7 +26,7 @@ const DELETIONS_MAX: usize = 20_000;
 
 impl<E: Environment> Router<E> {
     pub(crate) async fn store_registration(&self, session: &str, request: Register) {
-        let row = table::encode(&wire::register(Register { tokens: Vec::new(), ..request }));
+        let row = table::encode(&wire::encode_register(Register { tokens: Vec::new(), ..request }));
         let voters = self.definitions.meta().status().voters;
         if !self.peers.health.is_read_only(&voters, Instant::now()) {
             let write = self.write_registrations(vec![table::put(table::registration(session), row)]);

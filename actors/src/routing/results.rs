@@ -34,7 +34,7 @@ impl<E: Environment> Router<E> {
             Some(node) if !shard.local.is_leader() => self.forward_result(node, token, (session, slots), request).await,
             _ => {
                 let mut poll = open_poll(&self.dispatcher, session.as_deref(), slots)?;
-                let answer = of_result(shard.request(&id, request(token, None)).await?)?;
+                let answer = expect_result(shard.request(&id, request(token, None)).await?)?;
                 Ok(with_tasks(answer, poll.as_mut()).await)
             }
         }
@@ -59,11 +59,11 @@ impl<E: Environment> Router<E> {
             (None, Some((session, _))) => Some(FreeSlots { session: session.to_string(), slots: 1 }),
             (None, None) => None,
         };
-        let answer = of_result(self.shard(&id).request(&id, request(token.clone(), free)).await?)?;
+        let answer = expect_result(self.shard(&id).request(&id, request(token.clone(), free)).await?)?;
         self.dispatcher.settled_remotely(&token);
         if let Some((_, slot)) = lent {
             let tasks = answer.tasks.unwrap_or_default();
-            self.workers.hand_out(tasks, vec![slot]);
+            self.workers.deliver(tasks, vec![slot]);
             return Ok(ResultAnswer { tasks: None, ..answer });
         }
         let Some(session) = wanted else { return Ok(ResultAnswer { tasks: None, ..answer }) };
@@ -78,7 +78,7 @@ impl<E: Environment> Router<E> {
     }
 }
 
-fn of_result(response: Response) -> Result<ResultAnswer> {
+fn expect_result(response: Response) -> Result<ResultAnswer> {
     match response {
         Response::Result(answer) => Ok(answer),
         _ => Err(unexpected_response()),

@@ -21,10 +21,10 @@ use crate::storage::read;
 pub(crate) type Position = Option<store::Position>;
 
 /// Maximum duration of one forwarded wait.
-const AT_ANOTHER_MAX: Duration = Duration::from_secs(30);
+const REMOTE_WAIT_MAX: Duration = Duration::from_secs(30);
 
 #[derive(Clone, Debug)]
-pub(crate) enum Wanted {
+pub(crate) enum WaitCondition {
     /// The execution has ended.
     End,
     /// Its history position differs from this one.
@@ -33,21 +33,21 @@ pub(crate) enum Wanted {
 
 impl<E: Environment> ShardClient<E> {
     /// Waits until the condition holds, the deadline passes or the leader changes. The caller must check again.
-    pub(crate) async fn wait_for(&self, id: &Arc<str>, wanted: Wanted, until: Instant) -> Result<()> {
+    pub(crate) async fn wait_for(&self, id: &Arc<str>, wanted: WaitCondition, until: Instant) -> Result<()> {
         if self.local.is_leader() {
-            return happened_here(&self.local, id, &wanted, until).await;
+            return wait_as_leader(&self.local, id, &wanted, until).await;
         }
         let (peers, group) = (&self.router.peers, self.group());
         let Some(leader) = peers.remote_leader(group) else {
             return peers.wait_for_leader(group, until).await;
         };
-        let until = until.min(Instant::now() + AT_ANOTHER_MAX);
+        let until = until.min(Instant::now() + REMOTE_WAIT_MAX);
         let left = until.saturating_duration_since(Instant::now());
         let question = node::Await {
             execution_id: id.to_string(),
             seen: match wanted {
-                Wanted::End => None,
-                Wanted::Change(position) => Some(position.map_or_else(node::Position::default, |position| {
+                WaitCondition::End => None,
+                WaitCondition::Change(position) => Some(position.map_or_else(node::Position::default, |position| {
                     node::Position { run: position.run, seq: position.seq }
                 })),
             },
@@ -68,23 +68,23 @@ impl<E: Environment> ShardClient<E> {
             return Err(not_leader());
         }
         let wanted = match question.seen {
-            None => Wanted::End,
-            Some(node::Position { run: 0, .. }) => Wanted::Change(None),
-            Some(node::Position { run, seq }) => Wanted::Change(Some(store::Position { run, seq })),
+            None => WaitCondition::End,
+            Some(node::Position { run: 0, .. }) => WaitCondition::Change(None),
+            Some(node::Position { run, seq }) => WaitCondition::Change(Some(store::Position { run, seq })),
         };
-        let wait = Duration::from_millis(question.timeout_ms).min(AT_ANOTHER_MAX);
-        happened_here(&self.local, &Arc::from(question.execution_id), &wanted, Instant::now() + wait).await
+        let wait = Duration::from_millis(question.timeout_ms).min(REMOTE_WAIT_MAX);
+        wait_as_leader(&self.local, &Arc::from(question.execution_id), &wanted, Instant::now() + wait).await
     }
 }
 
-async fn happened_here<E: Environment>(shard: &Shard<E>, id: &Arc<str>, wanted: &Wanted, until: Instant) -> Result<()> {
+async fn wait_as_leader<E: Environment>(shard: &Shard<E>, id: &Arc<str>, wanted: &WaitCondition, until: Instant) -> Result<()> {
     let context = &shard.context;
-    let waiters = if matches!(wanted, Wanted::End) { &context.waiters } else { &context.changes };
+    let waiters = if matches!(wanted, WaitCondition::End) { &context.waiters } else { &context.changes };
     let mut waiter = waiters.wait(id);
     // Check after subscribing, so that no change is missed.
     let has_happened = match wanted {
-        Wanted::End => is_over(&context.group, id)?,
-        Wanted::Change(seen) => position(&context.group, id)? != *seen,
+        WaitCondition::End => is_over(&context.group, id)?,
+        WaitCondition::Change(seen) => position(&context.group, id)? != *seen,
     };
     if !has_happened && shard.is_leader() {
         let _ = tokio::time::timeout_at(until, waiter.woken()).await;

@@ -36,12 +36,12 @@ fn token(text: &str) -> Result<Token> {
 
 // ---- requests
 
-pub(crate) fn ask(id: &str, request: &Request) -> wire::Ask {
+pub(crate) fn encode_request(id: &str, request: &Request) -> wire::Ask {
     use wire::ask::What;
     let what = match request {
-        Request::Start(start) => What::Start(start_out(start)),
+        Request::Start(start) => What::Start(encode_start(start)),
         Request::Complete { token, output, free } => {
-            What::Complete(wire::Complete { token: token.to_string(), output: json(output), free: free_out(free) })
+            What::Complete(wire::Complete { token: token.to_string(), output: json(output), free: encode_slots(free) })
         }
         Request::Fail { token, error, unknown, free } => What::Fail(wire::Fail {
             token: token.to_string(),
@@ -50,7 +50,7 @@ pub(crate) fn ask(id: &str, request: &Request) -> wire::Ask {
             retryable: error.retryable,
             unknown: *unknown,
             details: error.details.as_ref().map(json),
-            free: free_out(free),
+            free: encode_slots(free),
         }),
         Request::TaskHeartbeat { token, details } => {
             let details = details.as_ref().map(json);
@@ -61,7 +61,7 @@ pub(crate) fn ask(id: &str, request: &Request) -> wire::Ask {
             name: signal.name.clone(),
             payload: json(&signal.payload),
             dedup_id: signal.dedup_id.clone(),
-            start: signal.start.as_ref().map(start_out),
+            start: signal.start.as_ref().map(encode_start),
         }),
         Request::Pause => What::Pause(wire::Pause {}),
         Request::Resume => What::Resume(wire::Resume {}),
@@ -72,7 +72,7 @@ pub(crate) fn ask(id: &str, request: &Request) -> wire::Ask {
             output: output.as_ref().map(json),
         }),
         Request::Remove => What::Remove(wire::Remove {}),
-        Request::Messages(batch) => What::Messages(messages_out(batch)),
+        Request::Messages(batch) => What::Messages(encode_messages(batch)),
         Request::Requeue { token, reason } => {
             What::TakeBack(wire::TakeBack { token: token.to_string(), reason: reason.as_str().to_owned() })
         }
@@ -81,19 +81,19 @@ pub(crate) fn ask(id: &str, request: &Request) -> wire::Ask {
 }
 
 /// Finds the definition that a start was resolved to.
-pub(crate) trait Find {
+pub(crate) trait DefinitionLookup {
     /// The definition with this hash.
     fn find(&self, hash: &str) -> Result<Arc<Definition>>;
 }
 
-pub(crate) fn ask_in(what: wire::ask::What, id: &str, definitions: &impl Find) -> Result<Request> {
+pub(crate) fn decode_request(what: wire::ask::What, id: &str, definitions: &impl DefinitionLookup) -> Result<Request> {
     use wire::ask::What;
     Ok(match what {
-        What::Start(start) => Request::Start(Box::new(start_in(start, id, definitions)?)),
+        What::Start(start) => Request::Start(Box::new(decode_start(start, id, definitions)?)),
         What::Complete(complete) => Request::Complete {
             token: token(&complete.token)?,
             output: payload(&complete.output)?,
-            free: free_in(complete.free),
+            free: decode_slots(complete.free),
         },
         What::Fail(fail) => Request::Fail {
             token: token(&fail.token)?,
@@ -104,7 +104,7 @@ pub(crate) fn ask_in(what: wire::ask::What, id: &str, definitions: &impl Find) -
                 details: fail.details.as_ref().map(payload).transpose()?,
             },
             unknown: fail.unknown,
-            free: free_in(fail.free),
+            free: decode_slots(fail.free),
         },
         What::TaskHeartbeat(alive) => Request::TaskHeartbeat {
             token: token(&alive.token)?,
@@ -115,29 +115,29 @@ pub(crate) fn ask_in(what: wire::ask::What, id: &str, definitions: &impl Find) -
             name: signal.name,
             payload: payload(&signal.payload)?,
             dedup_id: signal.dedup_id,
-            start: signal.start.map(|start| start_in(start, id, definitions)).transpose()?,
+            start: signal.start.map(|start| decode_start(start, id, definitions)).transpose()?,
         })),
         What::Pause(_) => Request::Pause,
         What::Resume(_) => Request::Resume,
         What::Redrive(redrive) => Request::Redrive {
             steps: redrive.has_steps.then(|| redrive.steps.iter().map(|step| Key::from(step.as_str())).collect()),
-            action: word(RedriveAction::ALL, RedriveAction::as_str, &redrive.action, "an action")?,
+            action: parse_enum(RedriveAction::ALL, RedriveAction::as_str, &redrive.action, "an action")?,
             output: redrive.output.as_ref().map(payload).transpose()?,
         },
         What::Remove(_) => Request::Remove,
-        What::Messages(messages) => Request::Messages(Box::new(messages_in(messages)?)),
+        What::Messages(messages) => Request::Messages(Box::new(decode_messages(messages)?)),
         What::TakeBack(back) => Request::Requeue {
             token: token(&back.token)?,
-            reason: word(UncertainReason::ALL, UncertainReason::as_str, &back.reason, "a reason")?,
+            reason: parse_enum(UncertainReason::ALL, UncertainReason::as_str, &back.reason, "a reason")?,
         },
     })
 }
 
-fn word<T: Copy>(all: &[T], text: impl Fn(T) -> &'static str, wanted: &str, what: &str) -> Result<T> {
+fn parse_enum<T: Copy>(all: &[T], text: impl Fn(T) -> &'static str, wanted: &str, what: &str) -> Result<T> {
     all.iter().copied().find(|one| text(*one) == wanted).ok_or_else(|| malformed(what))
 }
 
-fn start_out(start: &Start) -> wire::Start {
+fn encode_start(start: &Start) -> wire::Start {
     let request = &start.request;
     wire::Start {
         workflow: request.workflow.clone(),
@@ -150,7 +150,7 @@ fn start_out(start: &Start) -> wire::Start {
     }
 }
 
-fn start_in(start: wire::Start, id: &str, definitions: &impl Find) -> Result<Start> {
+fn decode_start(start: wire::Start, id: &str, definitions: &impl DefinitionLookup) -> Result<Start> {
     let request = api::StartExecution {
         workflow: start.workflow,
         version: start.version,
@@ -163,15 +163,15 @@ fn start_in(start: wire::Start, id: &str, definitions: &impl Find) -> Result<Sta
     Ok(Start { request, definition: definitions.find(&start.definition_hash)? })
 }
 
-fn free_out(free: &Option<FreeSlots>) -> Option<wire::FreeSlots> {
+fn encode_slots(free: &Option<FreeSlots>) -> Option<wire::FreeSlots> {
     free.as_ref().map(|free| wire::FreeSlots { worker_session_id: free.session.clone(), slots: free.slots })
 }
 
-fn free_in(free: Option<wire::FreeSlots>) -> Option<FreeSlots> {
+fn decode_slots(free: Option<wire::FreeSlots>) -> Option<FreeSlots> {
     free.map(|free| FreeSlots { session: free.worker_session_id, slots: free.slots })
 }
 
-fn messages_out(batch: &MessageBatch) -> wire::Messages {
+fn encode_messages(batch: &MessageBatch) -> wire::Messages {
     let message = |(number, message): &(Number, orbit_proto::engine::Message)| wire::NumberedMessage {
         number: Bytes::copy_from_slice(number),
         message: Some(message.clone()),
@@ -179,7 +179,7 @@ fn messages_out(batch: &MessageBatch) -> wire::Messages {
     wire::Messages { source: u32::from(batch.source), messages: batch.messages.iter().map(message).collect() }
 }
 
-fn messages_in(messages: wire::Messages) -> Result<MessageBatch> {
+fn decode_messages(messages: wire::Messages) -> Result<MessageBatch> {
     let message = |one: wire::NumberedMessage| {
         let number: Number = one.number.as_ref().try_into().map_err(|_| malformed("a message"))?;
         Ok((number, one.message.ok_or_else(|| malformed("a message"))?))
@@ -191,7 +191,7 @@ fn messages_in(messages: wire::Messages) -> Result<MessageBatch> {
 
 // ---- responses
 
-pub(crate) fn response(response: Response) -> wire::AskAnswer {
+pub(crate) fn encode_response(response: Response) -> wire::AskAnswer {
     use wire::ask_answer::What;
     let what = match response {
         Response::Started(started) => What::Started(wire::Started {
@@ -220,7 +220,7 @@ pub(crate) fn response(response: Response) -> wire::AskAnswer {
     wire::AskAnswer { what: Some(what) }
 }
 
-pub(crate) fn response_in(answer: wire::AskAnswer) -> Result<Response> {
+pub(crate) fn decode_response(answer: wire::AskAnswer) -> Result<Response> {
     use wire::ask_answer::What;
     Ok(match answer.what.ok_or_else(|| malformed("a response"))? {
         What::Started(started) => Response::Started(api::Started {
@@ -231,7 +231,7 @@ pub(crate) fn response_in(answer: wire::AskAnswer) -> Result<Response> {
         What::Result(answer) => Response::Result(api::ResultAnswer {
             accepted: answer.accepted,
             reason: answer.reason,
-            tasks: Some(answer.tasks.into_iter().map(task_in).collect::<Result<_>>()?),
+            tasks: Some(answer.tasks.into_iter().map(decode_task).collect::<Result<_>>()?),
         }),
         What::TaskHeartbeat(alive) => {
             Response::Heartbeat(HeartbeatAnswer { accepted: alive.accepted, cancel: alive.cancel })
@@ -274,7 +274,7 @@ pub fn task(task: &api::Task) -> worker::Task {
     }
 }
 
-pub(crate) fn task_in(task: worker::Task) -> Result<api::Task> {
+pub(crate) fn decode_task(task: worker::Task) -> Result<api::Task> {
     Ok(api::Task {
         input: payload(&task.input)?,
         last_heartbeat_details: task.last_heartbeat_details.as_ref().map(payload).transpose()?,
@@ -314,7 +314,7 @@ pub fn register_in(request: worker::RegisterRequest) -> api::Register {
 }
 
 /// Encodes a registration for a peer.
-pub(crate) fn register(request: api::Register) -> worker::RegisterRequest {
+pub(crate) fn encode_register(request: api::Register) -> worker::RegisterRequest {
     let contract = |contract: api::TaskVersion| worker::TaskContract {
         task_name: contract.task_name,
         contract_version: contract.contract_version,

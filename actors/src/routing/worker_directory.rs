@@ -27,16 +27,16 @@ use crate::peer::{PeerClient, RpcError};
 use crate::storage::Order;
 
 /// Interval between broadcasts of live sessions.
-const TELL_EVERY: Duration = Duration::from_secs(2);
+const LIVENESS_INTERVAL: Duration = Duration::from_secs(2);
 /// Interval between repeated demand broadcasts.
-const DEMAND_EVERY: Duration = Duration::from_millis(50);
+const DEMAND_INTERVAL: Duration = Duration::from_millis(50);
 /// Minimum pause between demand broadcasts.
 const DEMAND_PAUSE: Duration = Duration::from_millis(2);
 /// Time that a new leader waits for the tokens of a peer's sessions.
-const HOLDINGS_WAIT: Duration = Duration::from_millis(300);
+const REFRESH_TIMEOUT: Duration = Duration::from_millis(300);
 /// Time that a worker's call waits for its broadcast to peers.
-const HEARD_WAIT: Duration = Duration::from_millis(500);
-const SESSIONS_TOGETHER: usize = 100;
+const BROADCAST_TIMEOUT: Duration = Duration::from_millis(500);
+const SESSIONS_PER_CALL: usize = 100;
 /// Maximum queues per demand broadcast. The rest follow once these are served.
 const QUEUES_MAX: usize = 1_000;
 
@@ -69,14 +69,14 @@ impl<E: Environment> WorkerDirectory<E> {
         // The router is created only once.
         let _ = self.router.set(router);
         // A weak reference avoids a cycle with the dispatcher.
-        self.dispatcher.set_peers(Arc::new(Others(Arc::downgrade(self))));
+        self.dispatcher.set_peers(Arc::new(DirectoryPeers(Arc::downgrade(self))));
     }
 
-    fn others(&self) -> Vec<NodeId> {
+    fn peer_ids(&self) -> Vec<NodeId> {
         self.meta.members().into_keys().filter(|node| *node != self.peers.me).collect()
     }
 
-    async fn ask(&self, node: NodeId, what: workers::What) -> Result<node::WorkersAnswer, RpcError> {
+    async fn call(&self, node: NodeId, what: workers::What) -> Result<node::WorkersAnswer, RpcError> {
         let question = question::What::Workers(node::Workers { what: Some(what) });
         match self.peers.call(node, question).await? {
             answer::What::Workers(answer) => Ok(answer),
@@ -85,9 +85,9 @@ impl<E: Environment> WorkerDirectory<E> {
     }
 
     /// Calls all peers. Responses later than `wait` are ignored.
-    async fn ask_all(&self, what: &workers::What, wait: Duration) -> Vec<(NodeId, Option<node::WorkersAnswer>)> {
-        let asked = self.others().into_iter().map(|node| async move {
-            let answer = tokio::time::timeout(wait, self.ask(node, what.clone())).await;
+    async fn broadcast(&self, what: &workers::What, wait: Duration) -> Vec<(NodeId, Option<node::WorkersAnswer>)> {
+        let asked = self.peer_ids().into_iter().map(|node| async move {
+            let answer = tokio::time::timeout(wait, self.call(node, what.clone())).await;
             (node, answer.ok().and_then(Result::ok))
         });
         join_all(asked).await
@@ -95,8 +95,8 @@ impl<E: Environment> WorkerDirectory<E> {
 
     /// Broadcasts a local registration. Returns the tokens to cancel.
     pub(crate) async fn registered(&self, request: Register) -> Vec<String> {
-        let sessions = node::Sessions { sessions: vec![wire::register(request)], as_the_worker_says: true };
-        let answers = self.ask_all(&workers::What::Sessions(sessions), HEARD_WAIT).await;
+        let sessions = node::Sessions { sessions: vec![wire::encode_register(request)], as_the_worker_says: true };
+        let answers = self.broadcast(&workers::What::Sessions(sessions), BROADCAST_TIMEOUT).await;
         answers.into_iter().filter_map(|(_, answer)| answer).flat_map(|answer| answer.cancel).collect()
     }
 
@@ -104,12 +104,12 @@ impl<E: Environment> WorkerDirectory<E> {
     pub(crate) async fn heartbeat(&self, session: &str, tokens: &[String]) -> Vec<String> {
         let tokens = Some(worker::Tokens { tokens: tokens.to_vec() });
         let said = worker::HeartbeatRequest { worker_session_id: session.to_owned(), tokens };
-        let answers = self.ask_all(&workers::What::Heartbeat(said), HEARD_WAIT).await;
+        let answers = self.broadcast(&workers::What::Heartbeat(said), BROADCAST_TIMEOUT).await;
         let mut cancel = BTreeSet::new();
         for (node, answer) in answers {
             let Some(answer) = answer else { continue };
             if !answer.unknown.is_empty() {
-                self.introduce(node, &answer.unknown).await;
+                self.send_sessions(node, &answer.unknown).await;
             }
             cancel.extend(answer.cancel);
         }
@@ -119,32 +119,32 @@ impl<E: Environment> WorkerDirectory<E> {
     /// Broadcasts the end of a session.
     pub(crate) async fn unregistered(&self, session: &str) {
         let left = worker::UnregisterRequest { worker_session_id: session.to_owned() };
-        self.ask_all(&workers::What::Unregister(left), HEARD_WAIT).await;
+        self.broadcast(&workers::What::Unregister(left), BROADCAST_TIMEOUT).await;
     }
 
     /// Sends a peer the sessions that it does not know.
-    async fn introduce(&self, node: NodeId, names: &[String]) {
+    async fn send_sessions(&self, node: NodeId, names: &[String]) {
         let known: Vec<_> = names.iter().filter_map(|name| self.dispatcher.registration(name)).collect();
-        for some in known.chunks(SESSIONS_TOGETHER) {
-            let sessions = some.iter().cloned().map(wire::register).collect();
+        for some in known.chunks(SESSIONS_PER_CALL) {
+            let sessions = some.iter().cloned().map(wire::encode_register).collect();
             let sessions = node::Sessions { sessions, as_the_worker_says: false };
             // After a failure, the sessions are resent later.
-            let _ = self.ask(node, workers::What::Sessions(sessions)).await;
+            let _ = self.call(node, workers::What::Sessions(sessions)).await;
         }
     }
 
     /// Fetches the tokens of all peers' sessions, from which a new leader detects lost dispatches. Concurrent callers
     /// share a refresh if it started after their call.
-    async fn gather(&self) {
+    async fn refresh_sessions(&self) {
         let asked_at = Instant::now();
         let mut gathered = self.gathered.lock().await;
         if gathered.is_some_and(|began| began >= asked_at) {
             return;
         }
         *gathered = Some(Instant::now());
-        for (node, answer) in self.ask_all(&workers::What::Holdings(node::Holdings {}), HOLDINGS_WAIT).await {
+        for (node, answer) in self.broadcast(&workers::What::Holdings(node::Holdings {}), REFRESH_TIMEOUT).await {
             match answer {
-                Some(answer) => self.take_in(node, answer.sessions, false).map(drop).unwrap_or_default(),
+                Some(answer) => self.import_sessions(node, answer.sessions, false).map(drop).unwrap_or_default(),
                 None => self.dispatcher.mark_unreachable(node),
             }
         }
@@ -153,7 +153,7 @@ impl<E: Environment> WorkerDirectory<E> {
     /// The sessions of all nodes with their idle slots, and the nodes that did not respond.
     pub(super) async fn all_sessions(&self) -> (Vec<Register>, Vec<u64>) {
         let (mut sessions, mut unreachable) = (self.local_sessions(), Vec::new());
-        for (node, answer) in self.ask_all(&workers::What::Holdings(node::Holdings {}), self.peers.leader_timeout()).await {
+        for (node, answer) in self.broadcast(&workers::What::Holdings(node::Holdings {}), self.peers.leader_timeout()).await {
             match answer {
                 Some(answer) => sessions.extend(answer.sessions.into_iter().map(wire::register_in)),
                 None => unreachable.push(node.0),
@@ -167,7 +167,7 @@ impl<E: Environment> WorkerDirectory<E> {
         self.dispatcher.local_sessions(now.checked_sub(self.dispatcher.session_timeout()).unwrap_or(now))
     }
 
-    fn take_in(&self, from: NodeId, sessions: Vec<worker::RegisterRequest>, said: bool) -> Result<Vec<String>> {
+    fn import_sessions(&self, from: NodeId, sessions: Vec<worker::RegisterRequest>, said: bool) -> Result<Vec<String>> {
         let mut cancel = Vec::new();
         for session in sessions {
             cancel.extend(self.dispatcher.register_remote(from, wire::register_in(session), said, Instant::now())?);
@@ -176,31 +176,31 @@ impl<E: Environment> WorkerDirectory<E> {
     }
 
     /// Broadcasts the live local sessions until the node stops.
-    pub(crate) async fn tell(self: Arc<Self>) {
+    pub(crate) async fn broadcast_liveness(self: Arc<Self>) {
         loop {
-            tokio::time::sleep(TELL_EVERY).await;
+            tokio::time::sleep(LIVENESS_INTERVAL).await;
             let now = Instant::now();
-            let since = now.checked_sub(self.dispatcher.heartbeat_interval() + TELL_EVERY).unwrap_or(now);
+            let since = now.checked_sub(self.dispatcher.heartbeat_interval() + LIVENESS_INTERVAL).unwrap_or(now);
             let sessions = self.dispatcher.local_sessions(since).into_iter().filter_map(|session| session.worker_session_id);
             let worker_session_ids: Vec<_> = sessions.collect();
             if worker_session_ids.is_empty() {
                 continue;
             }
             let alive = workers::What::Alive(node::Alive { worker_session_ids });
-            for (node, answer) in self.ask_all(&alive, TELL_EVERY).await {
+            for (node, answer) in self.broadcast(&alive, LIVENESS_INTERVAL).await {
                 if let Some(answer) = answer.filter(|answer| !answer.unknown.is_empty()) {
-                    self.introduce(node, &answer.unknown).await;
+                    self.send_sessions(node, &answer.unknown).await;
                 }
             }
         }
     }
 
     /// Broadcasts local demand until the node stops.
-    pub(crate) async fn tell_demand(self: Arc<Self>) {
+    pub(crate) async fn broadcast_demand(self: Arc<Self>) {
         let mut told = false;
         loop {
             if told {
-                let _ = tokio::time::timeout(DEMAND_EVERY, self.demand.notified()).await;
+                let _ = tokio::time::timeout(DEMAND_INTERVAL, self.demand.notified()).await;
             } else {
                 self.demand.notified().await;
             }
@@ -211,8 +211,8 @@ impl<E: Environment> WorkerDirectory<E> {
                 continue;
             }
             told = !demand.is_empty();
-            let queues = demand.into_iter().map(demand_out).collect();
-            self.ask_all(&workers::What::Demand(node::Demand { queues }), DEMAND_EVERY).await;
+            let queues = demand.into_iter().map(encode_demand).collect();
+            self.broadcast(&workers::What::Demand(node::Demand { queues }), DEMAND_INTERVAL).await;
             tokio::time::sleep(DEMAND_PAUSE).await;
         }
     }
@@ -222,23 +222,23 @@ impl<E: Environment> WorkerDirectory<E> {
             let slots = u32::try_from(slots.len()).unwrap_or(u32::MAX);
             workers::What::Fetch(node::Fetch { worker_session_id: session.to_string(), slots })
         };
-        let mut answer = self.ask(node, fetch()).await;
+        let mut answer = self.call(node, fetch()).await;
         if let Ok(first) = &answer
             && !first.unknown.is_empty()
         {
-            self.introduce(node, &first.unknown).await;
-            answer = self.ask(node, fetch()).await;
+            self.send_sessions(node, &first.unknown).await;
+            answer = self.call(node, fetch()).await;
         }
         let tasks = answer.map(|answer| answer.tasks).unwrap_or_default();
         if tasks.len() < slots.len() {
             self.dispatcher.clear_peer_demand(node, &session);
         }
-        let tasks = tasks.into_iter().filter_map(|task| wire::task_in(task).ok()).collect();
-        self.hand_out(tasks, slots);
+        let tasks = tasks.into_iter().filter_map(|task| wire::decode_task(task).ok()).collect();
+        self.deliver(tasks, slots);
     }
 
     /// Delivers tasks that a peer dispatched to a local session. Unused slots become idle again.
-    pub(super) fn hand_out(&self, tasks: Vec<api::Task>, slots: Vec<Slot>) {
+    pub(super) fn deliver(&self, tasks: Vec<api::Task>, slots: Vec<Slot>) {
         let mut slots = slots.into_iter();
         for task in tasks {
             match slots.next() {
@@ -252,20 +252,20 @@ impl<E: Environment> WorkerDirectory<E> {
 
 impl<E: Environment> RemoteSessions for WorkerDirectory<E> {
     fn refresh(&self) -> BoxFuture<'_, ()> {
-        Box::pin(self.gather())
+        Box::pin(self.refresh_sessions())
     }
 }
 
 /// Adapts the directory to the dispatcher's [`Peers`] trait.
-struct Others<E: Environment>(Weak<WorkerDirectory<E>>);
+struct DirectoryPeers<E: Environment>(Weak<WorkerDirectory<E>>);
 
-impl<E: Environment> fmt::Debug for Others<E> {
+impl<E: Environment> fmt::Debug for DirectoryPeers<E> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str("Others")
     }
 }
 
-impl<E: Environment> Peers for Others<E> {
+impl<E: Environment> Peers for DirectoryPeers<E> {
     fn fetch(&self, node: NodeId, session: Arc<str>, slots: Vec<Slot>) {
         let Some(workers) = self.0.upgrade() else { return };
         tokio::spawn(async move { workers.fetch(node, session, slots).await });
@@ -285,7 +285,7 @@ impl<E: Environment> Peers for Others<E> {
         tokio::spawn(async move {
             let stop = node::StopTask { worker_session_id: session.to_string(), token: token.to_string() };
             // Heartbeat responses repeat the cancellation.
-            let _ = workers.ask(home, workers::What::StopTask(stop)).await;
+            let _ = workers.call(home, workers::What::StopTask(stop)).await;
         });
     }
 
@@ -296,7 +296,7 @@ impl<E: Environment> Peers for Others<E> {
     }
 }
 
-fn demand_out(demand: Demand) -> node::QueueDemand {
+fn encode_demand(demand: Demand) -> node::QueueDemand {
     node::QueueDemand {
         task: demand.queue.task,
         version: demand.queue.version,
@@ -308,7 +308,7 @@ fn demand_out(demand: Demand) -> node::QueueDemand {
     }
 }
 
-fn demand_in(demand: node::QueueDemand) -> Demand {
+fn decode_demand(demand: node::QueueDemand) -> Demand {
     Demand {
         queue: Queue { task: demand.task, version: demand.version, language: demand.language },
         count: demand.count,
@@ -349,7 +349,7 @@ impl<E: Environment> Router<E> {
         sure
     }
 
-    pub(crate) async fn answer_about_workers(
+    pub(crate) async fn handle_workers_call(
         self: &Arc<Self>,
         from: NodeId,
         question: node::Workers,
@@ -359,7 +359,7 @@ impl<E: Environment> Router<E> {
         let unknown = |session: String| node::WorkersAnswer { unknown: vec![session], ..Default::default() };
         let answer = match question.what {
             Some(workers::What::Sessions(told)) => {
-                let cancel = self.workers.take_in(from, told.sessions, told.as_the_worker_says)?;
+                let cancel = self.workers.import_sessions(from, told.sessions, told.as_the_worker_says)?;
                 let cancel = self.confirm_dead_tokens(cancel).await;
                 node::WorkersAnswer { cancel, ..nothing }
             }
@@ -392,11 +392,11 @@ impl<E: Environment> Router<E> {
                 }
             }
             Some(workers::What::Demand(demand)) => {
-                dispatcher.set_peer_demand(from, demand.queues.into_iter().map(demand_in).collect());
+                dispatcher.set_peer_demand(from, demand.queues.into_iter().map(decode_demand).collect());
                 nothing
             }
             Some(workers::What::Holdings(_)) => {
-                let sessions = self.workers.local_sessions().into_iter().map(wire::register).collect();
+                let sessions = self.workers.local_sessions().into_iter().map(wire::encode_register).collect();
                 node::WorkersAnswer { sessions, ..nothing }
             }
             Some(workers::What::StopTask(stop)) => {
