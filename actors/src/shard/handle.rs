@@ -14,20 +14,20 @@ use crate::execution::{Input, Request, ShardMsg};
 use crate::id::shard_of;
 use crate::storage::Ready;
 
-pub(crate) struct Sink<E: Environment> {
+pub(crate) struct ActorHandle<E: Environment> {
     pub(crate) shard: ActorRef<ShardMsg>,
     pub(crate) context: Arc<Context<E>>,
     /// Total number of shards.
     pub(crate) shards: u16,
 }
 
-impl<E: Environment> fmt::Debug for Sink<E> {
+impl<E: Environment> fmt::Debug for ActorHandle<E> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("Sink").field("shard", &self.context.shard).finish_non_exhaustive()
     }
 }
 
-impl<E: Environment> ShardHandle for Sink<E> {
+impl<E: Environment> ShardHandle for ActorHandle<E> {
     fn offer(&self, ready: Ready, slot: Slot) {
         let id = Arc::clone(&ready.unit.execution_id);
         // If the shard actor has stopped, dropping the message frees the slot.

@@ -17,7 +17,7 @@ use crate::context::Context;
 use crate::error::{Code, Error};
 use crate::execution::{Envelope, Eviction, ExecutionActor, ExecutionArgs, Input, Msg, ShardMsg};
 use crate::failure::not_leader;
-use residents::Alive;
+use residents::Residents;
 
 mod handle;
 mod read_only;
@@ -30,9 +30,9 @@ mod timer_loop;
 pub(crate) use replica::Shard;
 
 /// Interval between checks for idle executions.
-const SWEEP: Duration = Duration::from_secs(1);
+const SWEEP_INTERVAL: Duration = Duration::from_secs(1);
 /// Time that a new leader waits for missing definitions.
-const CURRENT_WAIT: Duration = Duration::from_millis(300);
+const CATCH_UP_TIMEOUT: Duration = Duration::from_millis(300);
 /// Queued inputs per execution, beyond which new work is rejected.
 const WAITING_MAX: u64 = 1_000;
 
@@ -50,28 +50,28 @@ pub(crate) struct ShardArgs<E: Environment> {
     pub(crate) context: Arc<Context<E>>,
     /// True while this node leads the shard.
     pub(crate) leads: watch::Sender<bool>,
-    pub(crate) alive_max: usize,
-    pub(crate) alive_bytes_max: usize,
+    pub(crate) resident_max: usize,
+    pub(crate) resident_bytes_max: usize,
 }
 
 #[derive(Debug)]
 pub(crate) struct ShardState<E: Environment> {
     context: Arc<Context<E>>,
     leads: watch::Sender<bool>,
-    leading: Option<Leading>,
-    alive_max: usize,
-    alive_bytes_max: usize,
+    leading: Option<LeaderState>,
+    resident_max: usize,
+    resident_bytes_max: usize,
     watcher: JoinHandle<()>,
 }
 
 #[derive(Debug)]
-struct Leading {
+struct LeaderState {
     term: Term,
-    alive: Alive,
+    residents: Residents,
     timers: JoinHandle<()>,
 }
 
-impl Drop for Leading {
+impl Drop for LeaderState {
     fn drop(&mut self) {
         self.timers.abort();
     }
@@ -93,7 +93,7 @@ impl<E: Environment> Actor for ShardActor<E> {
         myself: ActorRef<ShardMsg>,
         birth: ShardArgs<E>,
     ) -> Result<ShardState<E>, ActorProcessingErr> {
-        let ShardArgs { context, leads, alive_max, alive_bytes_max } = birth;
+        let ShardArgs { context, leads, resident_max: alive_max, resident_bytes_max: alive_bytes_max } = birth;
         let (mut leadership, prepared) = (context.group.leadership(), Arc::clone(&context));
         let shard = myself.clone();
         let watcher = tokio::spawn(async move {
@@ -107,8 +107,8 @@ impl<E: Environment> Actor for ShardActor<E> {
                 }
             }
         });
-        myself.send_interval(SWEEP, || ShardMsg::Sweep);
-        Ok(ShardState { context, leads, leading: None, alive_max, alive_bytes_max, watcher })
+        myself.send_interval(SWEEP_INTERVAL, || ShardMsg::Sweep);
+        Ok(ShardState { context, leads, leading: None, resident_max: alive_max, resident_bytes_max: alive_bytes_max, watcher })
     }
 
     async fn handle(
@@ -121,11 +121,11 @@ impl<E: Environment> Actor for ShardActor<E> {
             ShardMsg::Deliver { id, envelope } => state.deliver(&myself, id, envelope).await?,
             ShardMsg::Leadership(Leadership::Leader { term }) => state.lead(&myself, term),
             ShardMsg::Leadership(_) => state.resign(),
-            ShardMsg::Idle { id, handled, bytes, eviction } => state.rests(&id, handled, bytes, eviction),
+            ShardMsg::Idle { id, handled, bytes, eviction } => state.mark_idle(&id, handled, bytes, eviction),
             ShardMsg::Refill(queue) => state.refill(&queue),
             ShardMsg::Sweep => state.sweep(),
         }
-        state.context.set_resident(state.leading.as_ref().map_or(0, |leading| leading.alive.len()));
+        state.context.set_resident(state.leading.as_ref().map_or(0, |leading| leading.residents.len()));
         Ok(())
     }
 
@@ -152,7 +152,7 @@ impl<E: Environment> Actor for ShardActor<E> {
 async fn prepare<E: Environment>(context: &Context<E>) {
     // The dispatcher may still be in an earlier term, and would treat tasks dispatched by later leaders as dead.
     context.dispatcher.resign(context.shard);
-    let current = tokio::time::timeout(CURRENT_WAIT, context.definitions.catch_up());
+    let current = tokio::time::timeout(CATCH_UP_TIMEOUT, context.definitions.catch_up());
     let (current, ()) = tokio::join!(current, context.remote_sessions.refresh());
     if !matches!(current, Ok(Ok(()))) {
         tracing::debug!(shard = context.shard, "this node may not have all definitions yet");
@@ -171,7 +171,7 @@ impl<E: Environment> ShardState<E> {
             return Ok(());
         };
         let (id, envelope) = match self.context.is_read_only() {
-            true => match read_only::deal(&self.context, myself, id, envelope) {
+            true => match read_only::apply_policy(&self.context, myself, id, envelope) {
                 Some(taken) => taken,
                 None => return Ok(()),
             },
@@ -185,12 +185,12 @@ impl<E: Environment> ShardState<E> {
             envelope.reject(Error::new(Code::Internal, message));
             return Ok(());
         }
-        if envelope.input.may_be_shed() && leading.alive.waiting(&id) >= WAITING_MAX {
+        if envelope.input.may_be_shed() && leading.residents.waiting(&id) >= WAITING_MAX {
             envelope
                 .reject(Error::new(Code::Overloaded, "too many requests are queued for this execution; retry later"));
             return Ok(());
         }
-        if !leading.alive.contains(&id) {
+        if !leading.residents.contains(&id) {
             let birth = ExecutionArgs {
                 context: Arc::clone(&self.context),
                 shard: myself.clone(),
@@ -199,9 +199,9 @@ impl<E: Environment> ShardState<E> {
             };
             let (actor, _) =
                 Actor::spawn_linked(None, ExecutionActor::<E>::default(), birth, myself.get_cell()).await?;
-            leading.alive.insert(Arc::clone(&id), actor);
+            leading.residents.insert(Arc::clone(&id), actor);
         }
-        leading.alive.send(&id, Msg::Deliver(envelope));
+        leading.residents.send(&id, Msg::Deliver(envelope));
         Ok(())
     }
 
@@ -211,16 +211,16 @@ impl<E: Environment> ShardState<E> {
         }
         self.resign();
         let timers = tokio::spawn(timer_loop::run(Arc::clone(&self.context), myself.clone()));
-        self.leading = Some(Leading { term, alive: Alive::default(), timers });
+        self.leading = Some(LeaderState { term, residents: Residents::default(), timers });
         tracing::info!(shard = self.context.shard, %term, "this node leads the shard");
         self.context.telemetry.metrics.count_leader_changes(self.context.shard, 1);
-        self.derive(myself);
+        self.recover(myself);
         self.leads.send_replace(true);
     }
 
     /// Recovers the previous leader's pending work.
-    fn derive(&self, myself: &ActorRef<ShardMsg>) {
-        if let Err(error) = recovery::derive(&self.context, myself) {
+    fn recover(&self, myself: &ActorRef<ShardMsg>) {
+        if let Err(error) = recovery::recover(&self.context, myself) {
             tracing::error!(shard = self.context.shard, %error, "the new leader failed to recover pending work");
         }
     }
@@ -228,7 +228,7 @@ impl<E: Environment> ShardState<E> {
     fn resign(&mut self) {
         self.leads.send_replace(false);
         let Some(mut leading) = self.leading.take() else { return };
-        leading.alive.resign();
+        leading.residents.resign();
         self.context.dispatcher.resign(self.context.shard);
         self.context.heartbeats.clear();
         self.context.crashed.clear();
@@ -248,22 +248,22 @@ impl<E: Environment> ShardState<E> {
         }
     }
 
-    fn rests(&mut self, id: &Arc<str>, handled: u64, bytes: usize, eviction: Eviction) {
+    fn mark_idle(&mut self, id: &Arc<str>, handled: u64, bytes: usize, eviction: Eviction) {
         if let Some(leading) = self.leading.as_mut() {
-            leading.alive.rests(id, handled, bytes, eviction);
-            leading.alive.shrink(self.alive_max, self.alive_bytes_max);
+            leading.residents.mark_idle(id, handled, bytes, eviction);
+            leading.residents.shrink(self.resident_max, self.resident_bytes_max);
         }
     }
 
     fn sweep(&mut self) {
         if let Some(leading) = self.leading.as_mut() {
-            leading.alive.sweep();
+            leading.residents.sweep();
         }
     }
 
     fn failed(&mut self, actor: &ractor::ActorId, error: &str) {
         let Some(leading) = self.leading.as_mut() else { return };
-        let Some(id) = leading.alive.remove_failed(actor) else { return };
+        let Some(id) = leading.residents.remove_failed(actor) else { return };
         tracing::error!(execution = %id, error, "INTERNAL: an execution crashed and was stopped");
         self.context.crashed.insert(id, error.to_owned());
     }

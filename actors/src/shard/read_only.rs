@@ -19,41 +19,41 @@ use crate::execution::{Envelope, Input, Request, ShardMsg};
 use crate::failure;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Fate {
-    Taken,
-    Refused,
-    Waits,
-    Dropped,
+pub(crate) enum ReadOnlyPolicy {
+    Accept,
+    Reject,
+    Defer,
+    Discard,
 }
 
-pub(crate) fn fate(input: &Input) -> Fate {
+pub(crate) fn policy_for(input: &Input) -> ReadOnlyPolicy {
     match input {
         Input::Request(request) => match request {
-            Request::Remove | Request::TaskHeartbeat { .. } => Fate::Taken,
-            Request::Start(_) | Request::Signal(_) | Request::Cancel { .. } => Fate::Refused,
-            Request::Pause | Request::Resume | Request::Redrive { .. } => Fate::Refused,
-            Request::Complete { .. } | Request::Fail { .. } => Fate::Waits,
-            Request::Messages(_) | Request::Requeue { .. } => Fate::Waits,
+            Request::Remove | Request::TaskHeartbeat { .. } => ReadOnlyPolicy::Accept,
+            Request::Start(_) | Request::Signal(_) | Request::Cancel { .. } => ReadOnlyPolicy::Reject,
+            Request::Pause | Request::Resume | Request::Redrive { .. } => ReadOnlyPolicy::Reject,
+            Request::Complete { .. } | Request::Fail { .. } => ReadOnlyPolicy::Defer,
+            Request::Messages(_) | Request::Requeue { .. } => ReadOnlyPolicy::Defer,
         },
-        Input::Expire { .. } => Fate::Taken,
-        Input::Timer(_) | Input::HeartbeatTimeout(_) | Input::Proceed => Fate::Waits,
-        Input::Offer(..) => Fate::Dropped,
+        Input::Expire { .. } => ReadOnlyPolicy::Accept,
+        Input::Timer(_) | Input::HeartbeatTimeout(_) | Input::Proceed => ReadOnlyPolicy::Defer,
+        Input::Offer(..) => ReadOnlyPolicy::Discard,
     }
 }
 
 /// Applies the read-only policy. Returns the input if it is accepted.
-pub(super) fn deal<E: Environment>(
+pub(super) fn apply_policy<E: Environment>(
     context: &Arc<Context<E>>,
     shard: &ActorRef<ShardMsg>,
     id: Arc<str>,
     envelope: Envelope,
 ) -> Option<(Arc<str>, Envelope)> {
-    match fate(&envelope.input) {
-        Fate::Taken => return Some((id, envelope)),
-        Fate::Refused => envelope.reject(failure::read_only()),
+    match policy_for(&envelope.input) {
+        ReadOnlyPolicy::Accept => return Some((id, envelope)),
+        ReadOnlyPolicy::Reject => envelope.reject(failure::read_only()),
         // This frees the slot, and the queue is reread shortly.
-        Fate::Dropped => {}
-        Fate::Waits => {
+        ReadOnlyPolicy::Discard => {}
+        ReadOnlyPolicy::Defer => {
             let (context, shard) = (Arc::clone(context), shard.clone());
             tokio::spawn(async move {
                 let mut leadership = context.group.leadership();

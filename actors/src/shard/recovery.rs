@@ -14,7 +14,7 @@ use workflow::command::Token;
 use workflow::event::Queue;
 use workflow::state::Execution;
 
-use super::handle::Sink;
+use super::handle::ActorHandle;
 use crate::context::Context;
 use crate::dispatch::InFlightTask;
 use crate::error::Result;
@@ -28,21 +28,21 @@ const WINDOW: usize = 1_000;
 
 /// Restores in-flight tasks and queues to the dispatcher, restarts the timers, and resumes split decisions. Runs once
 /// per term.
-pub(crate) fn derive<E: Environment>(context: &Arc<Context<E>>, shard: &ActorRef<ShardMsg>) -> Result<()> {
-    let sink = Sink { shard: shard.clone(), context: Arc::clone(context), shards: context.shards };
+pub(crate) fn recover<E: Environment>(context: &Arc<Context<E>>, shard: &ActorRef<ShardMsg>) -> Result<()> {
+    let sink = ActorHandle { shard: shard.clone(), context: Arc::clone(context), shards: context.shards };
     context.dispatcher.lead(context.shard, Arc::new(sink));
     if !planted(Plant::HandOversForgotten) {
-        adopt(context)?;
+        restore_in_flight(context)?;
     }
     for queue in crate::storage::read::queues(&context.group)? {
         refill(context, &queue)?;
     }
     context.timers.restart();
-    proceed(context, shard)?;
-    count(context)
+    resume_unfinished(context, shard)?;
+    count_active(context)
 }
 
-fn adopt<E: Environment>(context: &Context<E>) -> Result<()> {
+fn restore_in_flight<E: Environment>(context: &Context<E>) -> Result<()> {
     let rows = context.group.read(|reader| reader.range(&table::all_held(), usize::MAX)).map_err(of_storage)?;
     let now_ms = context.group.now_ms();
     let mut held = Vec::with_capacity(rows.len());
@@ -87,7 +87,7 @@ pub(crate) fn refill<E: Environment>(context: &Context<E>, queue: &Queue) -> Res
     Ok(())
 }
 
-fn proceed<E: Environment>(context: &Context<E>, shard: &ActorRef<ShardMsg>) -> Result<()> {
+fn resume_unfinished<E: Environment>(context: &Context<E>, shard: &ActorRef<ShardMsg>) -> Result<()> {
     let range: KeyRange = table::all_unfinished();
     let rows = context.group.read(|reader| reader.range(&range, usize::MAX)).map_err(of_storage)?;
     for id in rows.iter().filter_map(|(key, _)| table::unfinished_id(key)) {
@@ -98,7 +98,7 @@ fn proceed<E: Environment>(context: &Context<E>, shard: &ActorRef<ShardMsg>) -> 
 }
 
 /// Counts unfinished executions. Uses the list while the search index of an older release is being backfilled.
-fn count<E: Environment>(context: &Context<E>) -> Result<()> {
+fn count_active<E: Environment>(context: &Context<E>) -> Result<()> {
     let alive = context.group.read(|reader| {
         if reader.get(&search_index::complete()).map_err(of_storage)?.is_none() {
             return count_listed(reader);

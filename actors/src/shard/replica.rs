@@ -6,7 +6,7 @@ use orbit_raft::Environment;
 use ractor::ActorRef;
 use tokio::sync::{OwnedSemaphorePermit, oneshot, watch};
 
-use super::read_only::{Fate, fate};
+use super::read_only::{ReadOnlyPolicy, policy_for};
 use crate::context::Context;
 use crate::error::{Code, Error, Result};
 use crate::execution::{Envelope, Input, Request, Response, ShardMsg};
@@ -21,8 +21,8 @@ pub(crate) struct Shard<E: Environment> {
     pub(crate) actor: watch::Sender<Option<ActorRef<ShardMsg>>>,
     /// True while this node leads the shard.
     pub(crate) leads: watch::Sender<bool>,
-    pub(crate) alive_max: usize,
-    pub(crate) alive_bytes_max: usize,
+    pub(crate) resident_max: usize,
+    pub(crate) resident_bytes_max: usize,
 }
 
 impl<E: Environment> Shard<E> {
@@ -31,8 +31,8 @@ impl<E: Environment> Shard<E> {
             context: Arc::new(context),
             actor: watch::Sender::new(None),
             leads: watch::Sender::new(false),
-            alive_max: settings.alive_max,
-            alive_bytes_max: settings.alive_bytes_max,
+            resident_max: settings.alive_max,
+            resident_bytes_max: settings.alive_bytes_max,
         }
     }
 
@@ -59,11 +59,11 @@ impl<E: Environment> Shard<E> {
         }
         let input = Input::Request(request);
         if self.context.is_read_only() {
-            match fate(&input) {
-                Fate::Refused => return Err(failure::read_only()),
+            match policy_for(&input) {
+                ReadOnlyPolicy::Reject => return Err(failure::read_only()),
                 // Wait before taking a permit, because deletions need one.
-                Fate::Waits => self.until_writable().await?,
-                Fate::Taken | Fate::Dropped => {}
+                ReadOnlyPolicy::Defer => self.until_writable().await?,
+                ReadOnlyPolicy::Accept | ReadOnlyPolicy::Discard => {}
             }
         }
         let permits = Arc::clone(&self.context.permits);

@@ -14,53 +14,53 @@ use ractor::{ActorId, ActorRef};
 use crate::execution::{Eviction, Msg};
 
 /// Sweeps before an idle execution is evicted.
-const SWEEPS: u64 = 5;
+const IDLE_SWEEPS: u64 = 5;
 
 #[derive(Debug)]
-struct Awake {
+struct Resident {
     actor: ActorRef<Msg>,
     sent: u64,
     handled: u64,
     bytes: usize,
     /// Key in `Residents::idle`, while idle.
-    resting: Option<u64>,
+    idle_key: Option<u64>,
 }
 
 #[derive(Debug, Default)]
-pub(crate) struct Alive {
-    awake: HashMap<Arc<str>, Awake>,
+pub(crate) struct Residents {
+    by_id: HashMap<Arc<str>, Resident>,
     ids: HashMap<ActorId, Arc<str>>,
     /// Idle executions, oldest first, with the sweep in which they became idle.
-    resting: BTreeMap<u64, (u64, Arc<str>)>,
+    idle: BTreeMap<u64, (u64, Arc<str>)>,
     bytes: usize,
     next: u64,
     sweeps: u64,
 }
 
-impl Alive {
+impl Residents {
     pub(crate) fn contains(&self, id: &str) -> bool {
-        self.awake.contains_key(id)
+        self.by_id.contains_key(id)
     }
 
     pub(crate) fn len(&self) -> usize {
-        self.awake.len()
+        self.by_id.len()
     }
 
     pub(crate) fn insert(&mut self, id: Arc<str>, actor: ActorRef<Msg>) {
         self.ids.insert(actor.get_id(), Arc::clone(&id));
-        self.awake.insert(id, Awake { actor, sent: 0, handled: 0, bytes: 0, resting: None });
+        self.by_id.insert(id, Resident { actor, sent: 0, handled: 0, bytes: 0, idle_key: None });
     }
 
     /// The number of unhandled inputs of an execution.
     pub(crate) fn waiting(&self, id: &str) -> u64 {
-        self.awake.get(id).map_or(0, |awake| awake.sent - awake.handled)
+        self.by_id.get(id).map_or(0, |awake| awake.sent - awake.handled)
     }
 
     pub(crate) fn send(&mut self, id: &str, msg: Msg) {
-        let Some(awake) = self.awake.get_mut(id) else { return };
+        let Some(awake) = self.by_id.get_mut(id) else { return };
         awake.sent += 1;
-        if let Some(place) = awake.resting.take() {
-            self.resting.remove(&place);
+        if let Some(place) = awake.idle_key.take() {
+            self.idle.remove(&place);
         }
         // An actor is removed here before it stops, unless it crashed. Then the reply is dropped, and the caller gets
         // `OUTCOME_UNKNOWN`.
@@ -68,8 +68,8 @@ impl Alive {
     }
 
     /// An execution says that nothing waits. It may be wrong by now.
-    pub(crate) fn rests(&mut self, id: &Arc<str>, handled: u64, bytes: usize, eviction: Eviction) {
-        let Some(awake) = self.awake.get_mut(id) else { return };
+    pub(crate) fn mark_idle(&mut self, id: &Arc<str>, handled: u64, bytes: usize, eviction: Eviction) {
+        let Some(awake) = self.by_id.get_mut(id) else { return };
         awake.handled = awake.handled.max(handled);
         self.bytes = self.bytes + bytes - awake.bytes;
         awake.bytes = bytes;
@@ -77,48 +77,48 @@ impl Alive {
             return;
         }
         if eviction == Eviction::Now {
-            return self.sleep(id);
+            return self.evict(id);
         }
-        if awake.resting.is_none() {
+        if awake.idle_key.is_none() {
             self.next += 1;
-            awake.resting = Some(self.next);
-            self.resting.insert(self.next, (self.sweeps, Arc::clone(id)));
+            awake.idle_key = Some(self.next);
+            self.idle.insert(self.next, (self.sweeps, Arc::clone(id)));
         }
     }
 
     /// Evicts the oldest idle executions until the limits are met.
     pub(crate) fn shrink(&mut self, count_max: usize, bytes_max: usize) {
-        while self.awake.len() > count_max || self.bytes > bytes_max {
-            let Some((_, (_, id))) = self.resting.first_key_value() else { return };
+        while self.by_id.len() > count_max || self.bytes > bytes_max {
+            let Some((_, (_, id))) = self.idle.first_key_value() else { return };
             let id = Arc::clone(id);
-            self.sleep(&id);
+            self.evict(&id);
         }
     }
 
     /// Evicts executions that have been idle for too long.
     pub(crate) fn sweep(&mut self) {
         self.sweeps += 1;
-        while let Some((_, (since, id))) = self.resting.first_key_value() {
-            if self.sweeps - since < SWEEPS {
+        while let Some((_, (since, id))) = self.idle.first_key_value() {
+            if self.sweeps - since < IDLE_SWEEPS {
                 return;
             }
             let id = Arc::clone(id);
-            self.sleep(&id);
+            self.evict(&id);
         }
     }
 
-    fn sleep(&mut self, id: &str) {
+    fn evict(&mut self, id: &str) {
         if let Some(awake) = self.remove(id) {
             awake.actor.stop(None);
         }
     }
 
-    fn remove(&mut self, id: &str) -> Option<Awake> {
-        let awake = self.awake.remove(id)?;
+    fn remove(&mut self, id: &str) -> Option<Resident> {
+        let awake = self.by_id.remove(id)?;
         self.ids.remove(&awake.actor.get_id());
         self.bytes -= awake.bytes;
-        if let Some(place) = awake.resting {
-            self.resting.remove(&place);
+        if let Some(place) = awake.idle_key {
+            self.idle.remove(&place);
         }
         Some(awake)
     }
@@ -132,7 +132,7 @@ impl Alive {
 
     /// Tells all executions to stop after leadership was lost.
     pub(crate) fn resign(&mut self) {
-        for awake in std::mem::take(self).awake.into_values() {
+        for awake in std::mem::take(self).by_id.into_values() {
             // The actor may have stopped.
             let _ = awake.actor.cast(Msg::Resign);
         }

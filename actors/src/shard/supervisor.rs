@@ -20,22 +20,22 @@ impl<E> Default for Supervisor<E> {
 }
 
 #[derive(Debug)]
-pub(crate) struct Supervised<E: Environment> {
+pub(crate) struct SupervisorState<E: Environment> {
     shards: Vec<Arc<Shard<E>>>,
     by_actor: HashMap<ActorId, ShardId>,
 }
 
 impl<E: Environment> Actor for Supervisor<E> {
     type Msg = ();
-    type State = Supervised<E>;
+    type State = SupervisorState<E>;
     type Arguments = Vec<Arc<Shard<E>>>;
 
     async fn pre_start(
         &self,
         myself: ActorRef<()>,
         shards: Vec<Arc<Shard<E>>>,
-    ) -> Result<Supervised<E>, ActorProcessingErr> {
-        let mut supervised = Supervised { shards: shards.clone(), by_actor: HashMap::new() };
+    ) -> Result<SupervisorState<E>, ActorProcessingErr> {
+        let mut supervised = SupervisorState { shards: shards.clone(), by_actor: HashMap::new() };
         for shard in &shards {
             supervised.start(&myself, shard).await?;
         }
@@ -46,7 +46,7 @@ impl<E: Environment> Actor for Supervisor<E> {
         &self,
         myself: ActorRef<()>,
         event: SupervisionEvent,
-        state: &mut Supervised<E>,
+        state: &mut SupervisorState<E>,
     ) -> Result<(), ActorProcessingErr> {
         if let SupervisionEvent::ActorFailed(actor, error) = event
             && let Some(shard) = state.by_actor.remove(&actor.get_id())
@@ -60,13 +60,13 @@ impl<E: Environment> Actor for Supervisor<E> {
     }
 }
 
-impl<E: Environment> Supervised<E> {
+impl<E: Environment> SupervisorState<E> {
     async fn start(&mut self, myself: &ActorRef<()>, shard: &Arc<Shard<E>>) -> Result<(), ActorProcessingErr> {
         let birth = ShardArgs {
             context: Arc::clone(&shard.context),
             leads: shard.leads.clone(),
-            alive_max: shard.alive_max,
-            alive_bytes_max: shard.alive_bytes_max,
+            resident_max: shard.resident_max,
+            resident_bytes_max: shard.resident_bytes_max,
         };
         let (actor, _) = Actor::spawn_linked(None, ShardActor::<E>::default(), birth, myself.get_cell()).await?;
         self.by_actor.insert(actor.get_id(), shard.context.shard);

@@ -10,7 +10,7 @@ use crate::context::Context;
 use crate::execution::{Input, ShardMsg};
 
 /// The log clock is checked at least this often.
-const LONGEST: Duration = Duration::from_secs(60);
+const SLEEP_MAX: Duration = Duration::from_secs(60);
 
 /// Sends due timers to the shard actor until aborted.
 pub(crate) async fn run<E: Environment>(context: Arc<Context<E>>, shard: ActorRef<ShardMsg>) {
@@ -34,7 +34,7 @@ pub(crate) async fn run<E: Environment>(context: Arc<Context<E>>, shard: ActorRe
             }
         }
         let next_ms = timers.next_ms().into_iter().chain(context.heartbeats.next_ms()).min();
-        let sleep = next_ms.map_or(LONGEST, |next| Duration::from_millis(next.saturating_sub(context.group.now_ms())));
+        let sleep = next_ms.map_or(SLEEP_MAX, |next| Duration::from_millis(next.saturating_sub(context.group.now_ms())));
         if sleep.is_zero() {
             // Timers are due but no permit is free: wait for one.
             if timers.permits.available_permits() == 0 && timers.permits.acquire().await.is_err() {
@@ -43,6 +43,6 @@ pub(crate) async fn run<E: Environment>(context: Arc<Context<E>>, shard: ActorRe
             continue;
         }
         // A notification sent before this wait is not lost.
-        let _ = tokio::time::timeout(sleep.min(LONGEST), timers.changed.notified()).await;
+        let _ = tokio::time::timeout(sleep.min(SLEEP_MAX), timers.changed.notified()).await;
     }
 }
