@@ -16,7 +16,7 @@ use crate::execution::outbox::{MessageBatch, MESSAGES_MAX};
 use crate::failure::of_storage;
 use crate::routing::Router;
 use crate::shard::Shard;
-use crate::storage::table::{self, Number};
+use crate::storage::table::{self, MessageNumber};
 
 /// Approximate maximum bytes per batch.
 const BYTES_MAX: usize = 1 << 20;
@@ -108,7 +108,7 @@ impl<E: Environment> OutboxSender<E> {
         let mut parcel: Option<OutboxBatch> = None;
         for (key, value) in rows {
             let message: Message = table::decode("messages", &value).map_err(of_storage)?;
-            let number: Number = table::outbox_parts(&key).ok_or_else(damaged)?.1;
+            let number: MessageNumber = table::outbox_parts(&key).ok_or_else(damaged)?.1;
             let source = self.source.context.shard;
             let parcel = parcel.get_or_insert_with(|| OutboxBatch {
                 slot,

@@ -21,7 +21,7 @@ use crate::failure::{of_proposal, of_storage};
 use crate::shard::Shard;
 use crate::storage::expiry::{self, Subject};
 use crate::storage::read::{self, attribute_rows};
-use crate::storage::search_index::{self, Place};
+use crate::storage::search_index::{self, ListPosition};
 use crate::storage::table;
 
 /// Expiry hints handled at a time.
@@ -135,7 +135,7 @@ async fn expire<E: Environment>(shard: &Arc<Shard<E>>, key: &Bytes, value: &Byte
 /// Builds the search index of the shard, unless it is complete.
 async fn backfill_indexes<E: Environment>(shard: &Arc<Shard<E>>) -> Result<()> {
     let group = &shard.context.group;
-    if group.read(|reader| reader.get(&search_index::complete())).map_err(of_storage)?.is_some() {
+    if group.read(|reader| reader.get(&search_index::complete_marker())).map_err(of_storage)?.is_some() {
         return Ok(());
     }
     let mut range = table::whole_list();
@@ -155,7 +155,7 @@ async fn backfill_indexes<E: Environment>(shard: &Arc<Shard<E>>) -> Result<()> {
         tokio::time::sleep(PAUSE).await;
     }
     let part =
-        Part { kind: PART_RETENTION, writes: vec![table::put(search_index::complete(), vec![1])], ..Part::default() };
+        Part { kind: PART_RETENTION, writes: vec![table::put(search_index::complete_marker(), vec![1])], ..Part::default() };
     group.propose(vec![part]).await.map(drop).map_err(|error| of_proposal("", &error))
 }
 
@@ -163,7 +163,7 @@ async fn backfill_indexes<E: Environment>(shard: &Arc<Shard<E>>) -> Result<()> {
 fn backfill_part(reader: &Reader<'_>, key: &Bytes, value: &Bytes, retention_ms: u64) -> Result<Part> {
     let damaged = || of_storage("a list index key is corrupt");
     let (created_at_ms, id) = table::list_parts(key).ok_or_else(damaged)?;
-    let place = Place::new(created_at_ms, id);
+    let place = ListPosition::new(created_at_ms, id);
     let listed: ListRow = table::decode("list", value).map_err(of_storage)?;
     let record = reader.get(&table::run(id, listed.run)).map_err(of_storage)?;
     let record: RunRecord = match record {

@@ -30,8 +30,8 @@ use crate::id::shard_of;
 use crate::peer::RpcError;
 use crate::random::RandomSource;
 use crate::routing::{Router, ShardClient};
-use crate::storage::awaited::Awaited;
-use crate::storage::table::Number;
+use crate::storage::awaited::WaitingUnit;
+use crate::storage::table::MessageNumber;
 
 /// Timeout for a call to a peer.
 const WATCH_WAIT: Duration = Duration::from_secs(2);
@@ -152,7 +152,7 @@ impl<E: Environment> Checker<E> {
     }
 
     /// The inbox watermarks of all slots for one source shard.
-    async fn watermarks_of(&self, source: u16) -> Result<BTreeMap<u16, Number>> {
+    async fn watermarks_of(&self, source: u16) -> Result<BTreeMap<u16, MessageNumber>> {
         let (count, mut marks) = (self.router()?.shard_count(), BTreeMap::new());
         for number in 0..count {
             marks.extend(self.shard_at(number)?.inbox_numbers(source).await?);
@@ -204,16 +204,16 @@ impl<E: Environment> Checker<E> {
     }
 
     /// Checks that waiting units will get an answer: see [`crate::storage::awaited`].
-    async fn check_awaited(&self, awaited: &[Awaited], findings: &mut Findings) -> Result<()> {
+    async fn check_awaited(&self, awaited: &[WaitingUnit], findings: &mut Findings) -> Result<()> {
         let count = self.router()?.shard_count();
-        let mut by_shard: BTreeMap<u16, Vec<Awaited>> = BTreeMap::new();
+        let mut by_shard: BTreeMap<u16, Vec<WaitingUnit>> = BTreeMap::new();
         for one in awaited {
-            by_shard.entry(shard_of(&one.other, count)).or_default().push(one.clone());
+            by_shard.entry(shard_of(&one.target, count)).or_default().push(one.clone());
         }
         for (number, suspects) in by_shard {
             for one in self.shard_at(number)?.unanswered(suspects).await? {
                 if self.router()?.shard(&one.id).still_waits(&one).await? {
-                    let found = format!("attempt {} waits for {}, which knows nothing of it", one.attempt, one.other);
+                    let found = format!("attempt {} waits for {}, which knows nothing of it", one.attempt, one.target);
                     let expected = "a child that runs, or an answer on its way";
                     findings.add(Rule::Awaited, Scope::run(&one.id, one.run), &one.unit, found, expected);
                 }

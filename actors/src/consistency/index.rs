@@ -17,8 +17,8 @@ use super::{Scope, Findings, Rule};
 use crate::error::Result;
 use crate::failure::of_storage;
 use crate::storage::read::{attribute_rows, status};
-use crate::storage::rows::SomeRows;
-use crate::storage::search_index::{self, Place};
+use crate::storage::rows::RowSubset;
+use crate::storage::search_index::{self, ListPosition};
 use crate::storage::table::{self, Timer, TimerKind};
 use crate::storage::{UnitRef, index};
 
@@ -179,7 +179,7 @@ impl Indexes {
 
 /// True if the shard's search index is complete.
 fn is_searchable(reader: &Reader<'_>) -> Result<bool> {
-    Ok(reader.get(&search_index::complete()).map_err(of_storage)?.is_some())
+    Ok(reader.get(&search_index::complete_marker()).map_err(of_storage)?.is_some())
 }
 
 fn name(table: usize) -> &'static str {
@@ -190,7 +190,7 @@ fn range(table: usize) -> KeyRange {
     match table {
         READY => table::all_ready(),
         TIMERS => table::all_timers(),
-        IN_FLIGHT => table::all_held(),
+        IN_FLIGHT => table::all_in_flight(),
         LIST => table::whole_list(),
         _ => search_index::everything(),
     }
@@ -200,7 +200,7 @@ fn execution_of(table: usize, key: &[u8]) -> Option<String> {
     match table {
         READY => table::ready_parts(key).map(|(_, _, unit)| unit.execution_id.to_string()),
         TIMERS => Timer::from_key(key).map(|timer| timer.unit.execution_id.to_string()),
-        IN_FLIGHT => table::held_id(key).map(str::to_owned),
+        IN_FLIGHT => table::in_flight_id(key).map(str::to_owned),
         LIST => table::list_parts(key).map(|(_, id)| id.to_owned()),
         _ => search_index::execution_of(key),
     }
@@ -210,9 +210,9 @@ fn execution_of(table: usize, key: &[u8]) -> Option<String> {
 fn expected_keys(reader: &Reader<'_>, id: &str) -> Result<BTreeSet<Vec<u8>>> {
     // Unreadable rows are reported by another check.
     let Ok(Some(position)) = reader.position(id.as_bytes()) else { return Ok(BTreeSet::new()) };
-    let mut rows = SomeRows::default();
+    let mut rows = RowSubset::default();
     for kind in [RowKind::Head, RowKind::Unit, RowKind::Timer, RowKind::Closing, RowKind::HandOver] {
-        rows.take_many(reader, id, position.run, kind, &[], None, usize::MAX, usize::MAX).map_err(of_storage)?;
+        rows.load_many(reader, id, position.run, kind, &[], None, usize::MAX, usize::MAX).map_err(of_storage)?;
     }
     let rows: Arc<dyn ReadRows> = Arc::new(rows);
     let record = reader.get(&table::run(id, position.run)).map_err(of_storage)?.unwrap_or_default();
@@ -228,13 +228,13 @@ fn expected_rows(id: &Arc<str>, state: &Execution, record: &RunRecord, searchabl
     let mut rows = Vec::new();
     let mut push = |table, key, value| rows.push(ExpectedRow { table, key, value });
     for (key, _) in state.units.iter() {
-        let indexed = index::indexed(state, key);
+        let indexed = index::unit_entries(state, key);
         if let Some((queue, order, attempt)) = indexed.ready {
             push(READY, table::ready(&queue, &order, &unit_ref(key)), Value::Attempt(attempt));
         }
-        if let Some(seq) = indexed.held {
+        if let Some(seq) = indexed.in_flight {
             let token = state.hand_overs.get(&seq).map(|hand_over| hand_over.token.clone()).unwrap_or_default();
-            push(IN_FLIGHT, table::held(id, run, seq), Value::Dispatch(key.to_string(), token));
+            push(IN_FLIGHT, table::in_flight(id, run, seq), Value::Dispatch(key.to_string(), token));
         }
         if let Some((due_ms, kind)) = indexed.timer {
             push(TIMERS, Timer { due_ms, kind, unit: unit_ref(key) }.key(), Value::Any);
@@ -248,7 +248,7 @@ fn expected_rows(id: &Arc<str>, state: &Execution, record: &RunRecord, searchabl
     if let Some(due_ms) = index::run_timeout(state) {
         push(TIMERS, Timer { due_ms, kind: TimerKind::Run, unit: unit_ref(&Key::root()) }.key(), Value::Any);
     }
-    let place = Place::new(state.head.first_created_at_ms, id);
+    let place = ListPosition::new(state.head.first_created_at_ms, id);
     let listed = ListRow {
         run,
         status: status(state).into(),
@@ -266,7 +266,7 @@ fn expected_rows(id: &Arc<str>, state: &Execution, record: &RunRecord, searchabl
 impl Value {
     /// The found and expected values, if they differ.
     fn difference(&self, row: &[u8]) -> Option<(String, String)> {
-        let unreadable = |error: table::Unreadable| Some((error.to_string(), "a row that can be read".to_owned()));
+        let unreadable = |error: table::UnreadableRow| Some((error.to_string(), "a row that can be read".to_owned()));
         match self {
             Self::Any => None,
             Self::Attempt(attempt) => match table::decode::<ReadyRow>("queues", row) {

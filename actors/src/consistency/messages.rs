@@ -17,7 +17,7 @@ use super::{Scope, Findings, Rule};
 use crate::error::Result;
 use crate::failure::of_storage;
 use crate::storage::read;
-use crate::storage::table::{self, Number};
+use crate::storage::table::{self, MessageNumber};
 
 /// Maximum messages per batch: see `background::outbox_sender`.
 const BATCH_MAX: usize = crate::execution::outbox::MESSAGES_MAX;
@@ -28,15 +28,15 @@ const LINGERING_MAX: usize = 100_000;
 #[derive(Debug, Default)]
 pub(crate) struct MessageCheck {
     /// The receivers' watermarks for this shard, by slot, read before the snapshot.
-    pub(crate) watermarks: BTreeMap<u16, Number>,
+    pub(crate) watermarks: BTreeMap<u16, MessageNumber>,
     /// Keys of delivered messages, which must be deleted soon.
     pub(crate) lingering: Vec<Vec<u8>>,
     /// The highest watermark of each sender, and its slot.
-    pub(crate) received: BTreeMap<u16, (Number, u16)>,
+    pub(crate) received: BTreeMap<u16, (MessageNumber, u16)>,
 }
 
 /// The entry that numbered a message.
-pub(crate) fn index_of(number: &Number) -> u64 {
+pub(crate) fn index_of(number: &MessageNumber) -> u64 {
     number.first_chunk::<8>().map_or(0, |index| u64::from_be_bytes(*index))
 }
 

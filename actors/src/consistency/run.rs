@@ -17,8 +17,8 @@ use crate::definitions::Definitions;
 use crate::error::Result;
 use crate::failure::of_storage;
 use crate::history;
-use crate::storage::awaited::{self, Awaited};
-use crate::storage::rows::SomeRows;
+use crate::storage::awaited::{self, WaitingUnit};
+use crate::storage::rows::RowSubset;
 use crate::storage::table;
 
 /// Maximum differing rows reported per run.
@@ -44,7 +44,7 @@ pub(super) struct RunCheck {
     pub(super) state: Option<(Execution, RunRecord)>,
     pub(super) events: u64,
     /// Its units that wait for another execution.
-    pub(super) awaited: Vec<Awaited>,
+    pub(super) awaited: Vec<WaitingUnit>,
 }
 
 /// Checks a run. `seq` is the stored history position, given only for the newest run.
@@ -146,9 +146,9 @@ fn compare(
     folded: &Execution,
     findings: &mut Findings,
 ) -> Result<()> {
-    let mut rows = SomeRows::default();
+    let mut rows = RowSubset::default();
     for kind in FOLDED {
-        rows.take_many(reader, id, run, kind, &[], None, usize::MAX, usize::MAX).map_err(of_storage)?;
+        rows.load_many(reader, id, run, kind, &[], None, usize::MAX, usize::MAX).map_err(of_storage)?;
     }
     let rows: Arc<dyn ReadRows> = Arc::new(rows);
     let stored = match Execution::asleep(&rows) {

@@ -16,8 +16,8 @@ use crate::definitions::Definitions;
 use crate::error::Result;
 use crate::failure::of_storage;
 use crate::id::shard_of;
-use crate::storage::awaited::Awaited;
-use crate::storage::table::{self, Number};
+use crate::storage::awaited::WaitingUnit;
+use crate::storage::table::{self, MessageNumber};
 
 /// Maximum executions per chunk.
 const EXECUTIONS: usize = 32;
@@ -43,7 +43,7 @@ pub(crate) struct Scan {
     indexes: Indexes,
     pub(crate) findings: Findings,
     /// Units that wait for another execution. The caller checks and clears them after each chunk.
-    pub(crate) awaited: Vec<Awaited>,
+    pub(crate) awaited: Vec<WaitingUnit>,
     pub(crate) messages: MessageCheck,
     /// Counted so far.
     pub(crate) executions: u64,
@@ -69,7 +69,7 @@ impl Scan {
     }
 
     /// Sets the receivers' watermarks, which must be read before the snapshot.
-    pub(crate) fn with_watermarks(self, marks: BTreeMap<u16, Number>) -> Self {
+    pub(crate) fn with_watermarks(self, marks: BTreeMap<u16, MessageNumber>) -> Self {
         Self { messages: MessageCheck { watermarks: marks, ..self.messages }, ..self }
     }
 

@@ -33,7 +33,7 @@ use workflow::event::{Queue, UncertainReason};
 
 use crate::api;
 use crate::id::ShardId;
-use crate::storage::task_order::Place;
+use crate::storage::task_order::QueuePosition;
 use crate::storage::{Order, Ready, UnitRef};
 use state::{Message, State};
 
@@ -167,7 +167,7 @@ impl Dispatcher {
         self.with(|state| {
             if state.shards.contains_key(&shard) {
                 state.queues.open(&ready.queue);
-                let (place, window_max) = (ready.place(), state.settings.window_max);
+                let (place, window_max) = (ready.position(), state.settings.window_max);
                 state.window_of(&ready.queue, shard, |window| window.enqueue(place, ready.attempt, window_max));
             }
         });
@@ -175,7 +175,7 @@ impl Dispatcher {
 
     /// Removes a unit from its queue.
     pub(crate) fn withdraw(&self, shard: ShardId, queue: &Queue, order: &Order, unit: &UnitRef) {
-        let place = Place { order: *order, unit: unit.clone() };
+        let place = QueuePosition { order: *order, unit: unit.clone() };
         self.with(|state| {
             let window_max = state.settings.window_max;
             state.window_of(queue, shard, |window| window.withdraw(&place, window_max));

@@ -9,7 +9,7 @@ use super::session::SessionNo;
 use super::window::{Front, Window};
 use crate::id::ShardId;
 use crate::storage::Order;
-use crate::storage::task_order::Place;
+use crate::storage::task_order::QueuePosition;
 
 /// Identifies a queue. Reused after the queue is removed.
 pub(super) type QueueId = usize;
@@ -18,7 +18,7 @@ pub(super) type QueueId = usize;
 pub(super) struct TaskQueue {
     windows: BTreeMap<ShardId, Window>,
     /// The front of each window. Unread rows block newer tasks of every shard.
-    fronts: BTreeSet<(Place, Front, ShardId)>,
+    fronts: BTreeSet<(QueuePosition, Front, ShardId)>,
     /// Sessions that may have an idle slot. A busy one is removed lazily and returns with its next idle slot, so a
     /// session with many queues does not update them all for each task.
     maybe_idle: BTreeSet<SessionNo>,
@@ -53,7 +53,7 @@ impl TaskQueue {
     }
 
     /// The oldest unit, if it can be dispatched now.
-    pub(super) fn head(&self) -> Option<(&Place, ShardId)> {
+    pub(super) fn head(&self) -> Option<(&QueuePosition, ShardId)> {
         let (place, front, shard) = self.fronts.first()?;
         (*front == Front::Unit).then_some((place, *shard))
     }

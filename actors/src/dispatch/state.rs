@@ -16,7 +16,7 @@ use super::session::{WorkerChannel, ChannelId, SessionNo, Sessions};
 use super::window::Window;
 use super::{DispatcherSettings, Peers, ShardHandle};
 use crate::id::ShardId;
-use crate::storage::task_order::Place;
+use crate::storage::task_order::QueuePosition;
 use crate::storage::{Order, Ready};
 
 /// Delay before a window is read again after an offer was dropped without an outcome.
@@ -77,7 +77,7 @@ pub(super) struct Reservation {
 pub(super) struct Offer {
     pub(super) shard: ShardId,
     pub(super) queue: Queue,
-    pub(super) place: Place,
+    pub(super) place: QueuePosition,
     /// Distinguishes offers of the same unit.
     pub(super) number: u64,
 }

@@ -12,7 +12,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use crate::storage::Ready;
-use crate::storage::task_order::Place;
+use crate::storage::task_order::QueuePosition;
 
 /// The kind of a window's first entry.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -26,24 +26,24 @@ pub(super) enum Front {
 #[derive(Debug, Default)]
 pub(super) struct Window {
     /// Waiting units and their attempt numbers.
-    ready: BTreeMap<Place, u32>,
+    ready: BTreeMap<QueuePosition, u32>,
     /// Lower bound of the units that are only on disk.
-    rest: Option<Place>,
+    rest: Option<QueuePosition>,
     /// A refill request is outstanding.
     refilling: bool,
     /// All refilled rows are already offered, so another refill is useless until an offer settles.
     stalled: bool,
     /// The oldest unit skipped since the last refill request.
-    missed: Option<Place>,
+    missed: Option<QueuePosition>,
     /// Units removed since the refill request. Rows read earlier must not restore them.
-    removed: BTreeSet<Place>,
+    removed: BTreeSet<QueuePosition>,
     /// Popped units whose rows still exist, with their offer numbers. The number is needed because a unit can be
     /// enqueued and popped again before its first slot is released.
-    offered: BTreeMap<Place, u64>,
+    offered: BTreeMap<QueuePosition, u64>,
 }
 
 impl Window {
-    pub(super) fn front(&self) -> Option<(Place, Front)> {
+    pub(super) fn front(&self) -> Option<(QueuePosition, Front)> {
         let unit = self.ready.first_key_value().map(|(place, _)| (place.clone(), Front::Unit));
         unit.or_else(|| self.rest.clone().map(|place| (place, Front::OnDisk)))
     }
@@ -67,7 +67,7 @@ impl Window {
         self.ready.len()
     }
 
-    pub(super) fn enqueue(&mut self, place: Place, attempt: u32, window_max: usize) {
+    pub(super) fn enqueue(&mut self, place: QueuePosition, attempt: u32, window_max: usize) {
         self.removed.remove(&place);
         self.offered.remove(&place);
         self.stalled = false;
@@ -80,28 +80,28 @@ impl Window {
     }
 
     /// Removes a unit, whether waiting, offered or on disk.
-    pub(super) fn withdraw(&mut self, place: &Place, window_max: usize) {
+    pub(super) fn withdraw(&mut self, place: &QueuePosition, window_max: usize) {
         self.ready.remove(place);
         self.offered.remove(place);
         self.note_removed(place, window_max);
     }
 
     /// Takes the oldest unit for the offer with this number.
-    pub(super) fn pop(&mut self, offer: u64) -> Option<(Place, u32)> {
+    pub(super) fn pop(&mut self, offer: u64) -> Option<(QueuePosition, u32)> {
         let (place, attempt) = self.ready.pop_first()?;
         self.offered.insert(place.clone(), offer);
         Some((place, attempt))
     }
 
     /// Records that a popped unit's dispatch is committed, which deleted its row.
-    pub(super) fn committed(&mut self, place: &Place, window_max: usize) {
+    pub(super) fn committed(&mut self, place: &QueuePosition, window_max: usize) {
         if self.offered.remove(place).is_some() {
             self.note_removed(place, window_max);
         }
     }
 
     /// Ends an unused offer. Returns true if no outcome was reported, so the rows must be read again.
-    pub(super) fn abandon_offer(&mut self, place: &Place, offer: u64) -> bool {
+    pub(super) fn abandon_offer(&mut self, place: &QueuePosition, offer: u64) -> bool {
         self.stalled = false;
         let silent = self.offered.get(place) == Some(&offer);
         if silent {
@@ -113,8 +113,8 @@ impl Window {
     /// Discards the cached units, so that the rows are read again.
     pub(super) fn invalidate(&mut self) {
         self.ready.clear();
-        self.rest = Some(Place::first());
-        self.miss(Place::first());
+        self.rest = Some(QueuePosition::first());
+        self.miss(QueuePosition::first());
         self.stalled = false;
     }
 
@@ -132,11 +132,11 @@ impl Window {
     /// Loads the oldest rows. `more` is true if further rows follow.
     pub(super) fn refilled(&mut self, rows: Vec<Ready>, more: bool, window_max: usize) {
         let behind = more.then(|| {
-            let last = rows.iter().map(Ready::place).max();
-            last.or_else(|| self.rest.clone()).unwrap_or_else(Place::first)
+            let last = rows.iter().map(Ready::position).max();
+            last.or_else(|| self.rest.clone()).unwrap_or_else(QueuePosition::first)
         });
         for row in rows {
-            let place = row.place();
+            let place = row.position();
             if !self.removed.contains(&place) && !self.offered.contains_key(&place) {
                 self.ready.insert(place, row.attempt);
             }
@@ -160,12 +160,12 @@ impl Window {
         }
     }
 
-    fn miss(&mut self, place: Place) {
+    fn miss(&mut self, place: QueuePosition) {
         let oldest = self.missed.take().map_or_else(|| place.clone(), |missed| missed.min(place.clone()));
         self.missed = Some(oldest);
     }
 
-    fn note_removed(&mut self, place: &Place, window_max: usize) {
+    fn note_removed(&mut self, place: &QueuePosition, window_max: usize) {
         self.stalled = false;
         // A stale row only costs an offer that the shard refuses.
         if self.refilling && self.removed.len() < window_max {

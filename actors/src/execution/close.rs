@@ -21,8 +21,8 @@ use crate::dispatch::flow_control::{TASK_BYTES_MAX, task_bytes};
 use crate::error::Result;
 use crate::history;
 use crate::storage::expiry::{self, Subject};
-use crate::storage::index::{Change, turns_everything};
-use crate::storage::search_index::{self, Place};
+use crate::storage::index::{Change, needs_full_diff};
+use crate::storage::search_index::{self, ListPosition};
 use crate::storage::table::{self, delete, put};
 use crate::telemetry::Tracing;
 use crate::telemetry::metrics::Measurements;
@@ -109,7 +109,7 @@ impl<E: Environment> ExecutionActorState<E> {
         let Some(loaded) = self.loaded.as_mut() else { return Ok(()) };
         let changes = loaded.run.take_changes();
         let state = loaded.run.state();
-        let everything = turns_everything(loaded.stored_flags, state);
+        let everything = needs_full_diff(loaded.stored_flags, state);
         let mut before = StoredState::new(loaded.rows.clone());
         let differences = loaded.index.differences(&id, &mut before, state, &changes, everything);
         for change in &differences {
@@ -120,7 +120,7 @@ impl<E: Environment> ExecutionActorState<E> {
             writes.push(index_write(&id, loaded.number, change, |seq| in_flight_row(events, state, seq)));
         }
         for message in outbox::outgoing(&loaded.run, events, loaded.stored_flags.1) {
-            writes.push(table::post(&message.to, table::encode(&message)));
+            writes.push(table::put_message(&message.to, table::encode(&message)));
             commit.effects.outbox_slots.push(table::slot(&message.to));
         }
         note_settled(commit, &loaded.run, &differences);
@@ -169,8 +169,8 @@ fn index_write(id: &str, run: u32, change: &Change, held: impl Fn(u64) -> HeldRo
             put(table::ready(&ready.queue, &ready.order, &ready.unit), table::encode(&row))
         }
         Change::NotReady(queue, order, unit) => delete(table::ready(queue, order, unit)),
-        Change::Held(_, seq) => put(table::held(id, run, *seq), table::encode(&held(*seq))),
-        Change::NotHeld(_, seq) => delete(table::held(id, run, *seq)),
+        Change::InFlight(_, seq) => put(table::in_flight(id, run, *seq), table::encode(&held(*seq))),
+        Change::NotInFlight(_, seq) => delete(table::in_flight(id, run, *seq)),
         Change::Timer(timer) => put(timer.key(), vec![1]),
         Change::NoTimer(timer) => delete(timer.key()),
     }
@@ -203,7 +203,7 @@ fn in_flight_row(events: &[Recorded], state: &Execution, seq: u64) -> HeldRow {
 
 /// Updates the list and the search index.
 fn list_writes(id: &str, loaded: &mut LoadedRun, events: &[Recorded], writes: &mut Vec<Write>) {
-    let place = Place::new(loaded.run.state().head.first_created_at_ms, id);
+    let place = ListPosition::new(loaded.run.state().head.first_created_at_ms, id);
     let listed = list_row(&loaded.run);
     if loaded.list_row.as_ref() != Some(&listed) {
         let before = loaded.list_row.as_ref().map_or_else(BTreeSet::new, |listed| search_index::rows(listed, &place));
@@ -258,7 +258,7 @@ fn record_write(run: &Run, created: &WorkflowCreated) -> Write {
 /// Collects dispatches that are no longer in flight.
 fn note_settled(commit: &mut CommitBatch, run: &Run, differences: &[Change]) {
     for change in differences {
-        let Change::NotHeld(_, seq) = change else { continue };
+        let Change::NotInFlight(_, seq) = change else { continue };
         let token = run.state().hand_overs.get(seq).and_then(|hand_over| hand_over.token.parse::<Token>().ok());
         if let Some(token) = token {
             let tell = !commit.reported.contains(&token);

@@ -14,7 +14,7 @@ use super::mailbox::{Input, Reply};
 use crate::dispatch::Slot;
 use crate::error::Error;
 use crate::storage::index::Change;
-use crate::storage::table::Number;
+use crate::storage::table::MessageNumber;
 use crate::telemetry::metrics::Measurements;
 
 /// Maximum inputs per commit batch.
@@ -39,7 +39,7 @@ pub(crate) struct CommitBatch {
     /// Signal deduplication rows that are not applied yet.
     pub(crate) signals: HashMap<Vec<u8>, SignalRecord>,
     /// Inbox watermarks that are not applied yet: the last message received from each shard.
-    pub(crate) watermarks: HashMap<Vec<u8>, Number>,
+    pub(crate) watermarks: HashMap<Vec<u8>, MessageNumber>,
     /// Finished parts.
     pub(crate) parts: Vec<Part>,
     pub(crate) responses: Vec<(Reply, Result<Response, Error>)>,

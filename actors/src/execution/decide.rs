@@ -187,7 +187,7 @@ impl<E: Environment> ExecutionActorState<E> {
     fn handle_offer(&mut self, commit: &mut CommitBatch, ready: Ready, slot: Slot) {
         let waits = |loaded: &mut LoadedRun| {
             let state = loaded.run.state();
-            let place = index::indexed(state, &ready.unit.unit).ready;
+            let place = index::unit_entries(state, &ready.unit.unit).ready;
             loaded.number == ready.unit.run
                 && place.is_some_and(|(queue, order, _)| queue == ready.queue && order == ready.order)
         };
@@ -208,7 +208,7 @@ impl<E: Environment> ExecutionActorState<E> {
     /// Dispatches a task in the commit that schedules it, if a slot is free.
     fn dispatch_eagerly(&mut self, commit: &mut CommitBatch, unit: &Key) {
         let Some(loaded) = self.loaded.as_ref() else { return };
-        let Some((queue, order, _)) = index::indexed(loaded.run.state(), unit).ready else { return };
+        let Some((queue, order, _)) = index::unit_entries(loaded.run.state(), unit).ready else { return };
         if let Some(slot) = self.context.dispatcher.try_take(&queue, &order).filter(|slot| self.fits(slot, unit)) {
             self.dispatch(commit, unit, slot);
         }
@@ -295,7 +295,7 @@ impl<E: Environment> ExecutionActorState<E> {
     fn is_current_timer(&self, timer: &Timer, status: Status) -> bool {
         self.loaded.as_ref().is_some_and(|loaded| {
             let state = loaded.run.state();
-            let now = index::indexed(state, &timer.unit.unit).timer;
+            let now = index::unit_entries(state, &timer.unit.unit).timer;
             state.unit(&timer.unit.unit).is_some_and(|unit| unit.status == status)
                 && now == Some((timer.due_ms, timer.kind))
         })
@@ -352,7 +352,7 @@ impl<E: Environment> ExecutionActorState<E> {
 impl LoadedRun {
     /// True if no input is expected soon, because no task is in flight.
     pub(super) fn is_evictable(&self) -> bool {
-        self.run.state().is_over() || !self.index.has_held()
+        self.run.state().is_over() || !self.index.has_in_flight()
     }
 
     /// A row read error during a decision, which must then be discarded.

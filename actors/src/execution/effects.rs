@@ -31,7 +31,7 @@ impl<E: Environment> ExecutionActorState<E> {
                 Change::Ready(ready) => dispatcher.enqueue(shard, ready),
                 Change::NotReady(queue, order, unit) => dispatcher.withdraw(shard, &queue, &order, &unit),
                 Change::Timer(timer) => self.context.timers.arm(timer),
-                Change::Held(..) | Change::NotHeld(..) | Change::NoTimer(_) => {}
+                Change::InFlight(..) | Change::NotInFlight(..) | Change::NoTimer(_) => {}
             }
         }
         for measurements in effects.measurements {

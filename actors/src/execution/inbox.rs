@@ -18,7 +18,7 @@ use super::start::Origin;
 use crate::api::StartExecution;
 use crate::error::{Code, Error, Result};
 use crate::failure::of_storage;
-use crate::storage::table::{self, Number};
+use crate::storage::table::{self, MessageNumber};
 
 impl<E: Environment> ExecutionActorState<E> {
     pub(super) fn receive_batch(&mut self, batch: MessageBatch, commit: &mut CommitBatch) -> Result<()> {
@@ -34,7 +34,7 @@ impl<E: Environment> ExecutionActorState<E> {
     fn receive_message(
         &mut self,
         source: u16,
-        number: Number,
+        number: MessageNumber,
         message: Message,
         trace: Option<TraceId>,
         commit: &mut CommitBatch,
@@ -44,7 +44,7 @@ impl<E: Environment> ExecutionActorState<E> {
             Some(last) => Some(*last),
             None => {
                 let row = self.context.group.read(|reader| reader.get(&key)).map_err(of_storage)?;
-                row.as_deref().and_then(|row| row.get(1..)).and_then(|row| Number::try_from(row).ok())
+                row.as_deref().and_then(|row| row.get(1..)).and_then(|row| MessageNumber::try_from(row).ok())
             }
         };
         if last.is_some_and(|last| number <= last) {
@@ -143,7 +143,7 @@ impl<E: Environment> ExecutionActorState<E> {
     }
 
     fn add_to_outbox(&self, message: Message, commit: &mut CommitBatch) {
-        commit.extra_writes.push(table::post(&message.to, table::encode(&message)));
+        commit.extra_writes.push(table::put_message(&message.to, table::encode(&message)));
         commit.effects.outbox_slots.push(table::slot(&message.to));
     }
 }

@@ -127,7 +127,7 @@ impl StoredState {
     }
 }
 
-impl index::Before for StoredState {
+impl index::PreviousState for StoredState {
     fn state(&mut self) -> Option<&Execution> {
         let rows = self.rows.as_ref()?;
         let read = || {

@@ -19,7 +19,7 @@ use super::loaded::list_row;
 use crate::error::{Code, Error, Result};
 use crate::failure::of_storage;
 use crate::storage::read::attribute_rows;
-use crate::storage::search_index::{self, Place};
+use crate::storage::search_index::{self, ListPosition};
 use crate::storage::table;
 
 /// Larger ranges use a range delete. This keeps log entries small and range tombstones few.
@@ -91,7 +91,7 @@ impl<E: Environment> ExecutionActorState<E> {
         let ranges = [key::all_events(id.as_bytes()), table::run_states(id), table::runs(id), table::signals(id)];
         let mut writes = self.context.group.read(|reader| range_deletes(reader, &ranges))?;
         let Some(loaded) = &self.loaded else { return Ok(writes) };
-        let place = Place::new(loaded.run.state().head.first_created_at_ms, id);
+        let place = ListPosition::new(loaded.run.state().head.first_created_at_ms, id);
         let facets = search_index::rows(&list_row(&loaded.run), &place);
         writes.extend(facets.into_iter().chain(loaded.attributes.clone().unwrap_or_default()).map(table::delete));
         writes.push(table::delete(table::list(place.created_at_ms(), id)));
@@ -109,7 +109,7 @@ impl<E: Environment> ExecutionActorState<E> {
             Some(row) => table::decode("runs", &row).map_err(of_storage)?,
             None => RunRecord::default(),
         };
-        let place = Place::new(loaded.run.state().head.first_created_at_ms, &self.id);
+        let place = ListPosition::new(loaded.run.state().head.first_created_at_ms, &self.id);
         loaded.attributes = Some(attribute_rows(&record.attributes, &place)?);
         Ok(())
     }

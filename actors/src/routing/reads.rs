@@ -22,11 +22,11 @@ use crate::failure::of_storage;
 use crate::history;
 use crate::id::ShardId;
 use crate::peer::LeaderInfo;
-use crate::storage::awaited::Awaited;
+use crate::storage::awaited::WaitingUnit;
 use crate::storage::batch;
 use crate::storage::read::{self, Page};
 use crate::storage::rows::RunRows;
-use crate::storage::table::{self, Number};
+use crate::storage::table::{self, MessageNumber};
 use crate::telemetry::trace::ids::RunIds;
 
 impl<E: Environment> ShardClient<E> {
@@ -156,16 +156,16 @@ impl<E: Environment> ShardClient<E> {
     }
 
     /// The last message received from the shard `source`, by slot.
-    pub(crate) async fn inbox_numbers(&self, source: ShardId) -> Result<BTreeMap<u16, Number>> {
+    pub(crate) async fn inbox_numbers(&self, source: ShardId) -> Result<BTreeMap<u16, MessageNumber>> {
         self.up_to_date().await?.read(|reader| read::inbox_numbers(reader, source))
     }
 
     /// The waiting units that no execution of this shard will answer.
-    pub(crate) async fn unanswered(&self, units: Vec<Awaited>) -> Result<Vec<Awaited>> {
-        self.up_to_date().await?.read(|reader| try_filter(units, |unit| Ok(!unit.is_known_there(reader)?)))
+    pub(crate) async fn unanswered(&self, units: Vec<WaitingUnit>) -> Result<Vec<WaitingUnit>> {
+        self.up_to_date().await?.read(|reader| try_filter(units, |unit| Ok(!unit.target_will_answer(reader)?)))
     }
 
-    pub(crate) async fn still_waits(&self, unit: &Awaited) -> Result<bool> {
+    pub(crate) async fn still_waits(&self, unit: &WaitingUnit) -> Result<bool> {
         self.up_to_date().await?.read(|reader| unit.still_waits(reader))
     }
 

@@ -15,7 +15,7 @@ use crate::error::{Code, Error, Result};
 use crate::execution::outbox::MessageBatch;
 use crate::execution::request::{Signal, Start};
 use crate::execution::{FreeSlots, Request, Response};
-use crate::storage::table::Number;
+use crate::storage::table::MessageNumber;
 
 fn malformed(what: &str) -> Error {
     Error::new(Code::Internal, format!("another node sent {what} that this one does not understand"))
@@ -172,7 +172,7 @@ fn decode_slots(free: Option<wire::FreeSlots>) -> Option<FreeSlots> {
 }
 
 fn encode_messages(batch: &MessageBatch) -> wire::Messages {
-    let message = |(number, message): &(Number, orbit_proto::engine::Message)| wire::NumberedMessage {
+    let message = |(number, message): &(MessageNumber, orbit_proto::engine::Message)| wire::NumberedMessage {
         number: Bytes::copy_from_slice(number),
         message: Some(message.clone()),
     };
@@ -181,7 +181,7 @@ fn encode_messages(batch: &MessageBatch) -> wire::Messages {
 
 fn decode_messages(messages: wire::Messages) -> Result<MessageBatch> {
     let message = |one: wire::NumberedMessage| {
-        let number: Number = one.number.as_ref().try_into().map_err(|_| malformed("a message"))?;
+        let number: MessageNumber = one.number.as_ref().try_into().map_err(|_| malformed("a message"))?;
         Ok((number, one.message.ok_or_else(|| malformed("a message"))?))
     };
     let source = u16::try_from(messages.source).map_err(|_| malformed("a message"))?;

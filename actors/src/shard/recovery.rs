@@ -43,7 +43,7 @@ pub(crate) fn recover<E: Environment>(context: &Arc<Context<E>>, shard: &ActorRe
 }
 
 fn restore_in_flight<E: Environment>(context: &Context<E>) -> Result<()> {
-    let rows = context.group.read(|reader| reader.range(&table::all_held(), usize::MAX)).map_err(of_storage)?;
+    let rows = context.group.read(|reader| reader.range(&table::all_in_flight(), usize::MAX)).map_err(of_storage)?;
     let now_ms = context.group.now_ms();
     let mut held = Vec::with_capacity(rows.len());
     for (_, value) in rows {
@@ -100,12 +100,12 @@ fn resume_unfinished<E: Environment>(context: &Context<E>, shard: &ActorRef<Shar
 /// Counts unfinished executions. Uses the list while the search index of an older release is being backfilled.
 fn count_active<E: Environment>(context: &Context<E>) -> Result<()> {
     let alive = context.group.read(|reader| {
-        if reader.get(&search_index::complete()).map_err(of_storage)?.is_none() {
+        if reader.get(&search_index::complete_marker()).map_err(of_storage)?.is_none() {
             return count_listed(reader);
         }
         let mut alive = 0;
         for status in [Status::Running, Status::Paused] {
-            let scanned = reader.scan(&KeyRange::prefix(&search_index::standings_of(status, None)), |_, _| {
+            let scanned = reader.scan(&KeyRange::prefix(&search_index::status_prefix(status, None)), |_, _| {
                 alive += 1;
                 ControlFlow::Continue(())
             });

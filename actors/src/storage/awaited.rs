@@ -22,25 +22,25 @@ use orbit_proto::engine::message::Body;
 use orbit_raft::state_store::read::Reader;
 use workflow::state::{Execution, ReadRows, RowKind, RunStatus, Status, Work};
 
-use super::rows::SomeRows;
+use super::rows::RowSubset;
 use super::table;
 use crate::error::Result;
 use crate::failure::of_storage;
 
 /// A unit that waits for another execution.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Awaited {
+pub(crate) struct WaitingUnit {
     /// The waiting execution.
     pub(crate) id: Arc<str>,
     pub(crate) run: u32,
     pub(crate) unit: String,
     pub(crate) attempt: u32,
     /// The execution that it waits for.
-    pub(crate) other: String,
+    pub(crate) target: String,
 }
 
 /// Step 1: the units of a run that wait for another execution and whose request has left the outbox.
-pub(crate) fn of(reader: &Reader<'_>, id: &Arc<str>, run: u32, state: &Execution) -> Result<Vec<Awaited>> {
+pub(crate) fn of(reader: &Reader<'_>, id: &Arc<str>, run: u32, state: &Execution) -> Result<Vec<WaitingUnit>> {
     let mut awaited = Vec::new();
     if state.is_over() {
         return Ok(awaited);
@@ -51,17 +51,17 @@ pub(crate) fn of(reader: &Reader<'_>, id: &Arc<str>, run: u32, state: &Execution
             Some(Work::Signal(target)) => target.execution.clone(),
             Some(Work::Task(_)) | None => continue,
         };
-        let one = Awaited { id: Arc::clone(id), run, unit: key.to_string(), attempt: unit.attempt, other };
-        if !one.is_sent_by(reader)? && !one.is_answered_by(reader)? {
+        let one = WaitingUnit { id: Arc::clone(id), run, unit: key.to_string(), attempt: unit.attempt, target: other };
+        if !one.request_in_outbox(reader)? && !one.answer_in_outbox(reader)? {
             awaited.push(one);
         }
     }
     Ok(awaited)
 }
 
-impl Awaited {
-    fn is_sent_by(&self, reader: &Reader<'_>) -> Result<bool> {
-        any_message(reader, &self.other, |message| {
+impl WaitingUnit {
+    fn request_in_outbox(&self, reader: &Reader<'_>) -> Result<bool> {
+        any_message(reader, &self.target, |message| {
             let same = |run, step: &str, attempt| (run, step, attempt) == (self.run, &*self.unit, self.attempt);
             message.from == *self.id
                 && match &message.body {
@@ -74,7 +74,7 @@ impl Awaited {
         })
     }
 
-    fn is_answered_by(&self, reader: &Reader<'_>) -> Result<bool> {
+    fn answer_in_outbox(&self, reader: &Reader<'_>) -> Result<bool> {
         any_message(reader, &self.id, |message| match &message.body {
             Some(Body::Answer(answer)) => {
                 (&*message.to, answer.run, &*answer.step, answer.attempt)
@@ -85,11 +85,11 @@ impl Awaited {
     }
 
     /// Step 2, on the target's shard: true if the target will answer or its answer is in the outbox.
-    pub(crate) fn is_known_there(&self, reader: &Reader<'_>) -> Result<bool> {
-        let Some(position) = reader.position(self.other.as_bytes()).map_err(of_storage)? else {
-            return self.is_answered_by(reader);
+    pub(crate) fn target_will_answer(&self, reader: &Reader<'_>) -> Result<bool> {
+        let Some(position) = reader.position(self.target.as_bytes()).map_err(of_storage)? else {
+            return self.answer_in_outbox(reader);
         };
-        let state = state(reader, &self.other, position.run, None)?;
+        let state = state(reader, &self.target, position.run, None)?;
         // The next run of one that continues may begin in a commit of its own.
         let goes_on = |state: &Execution| !state.is_over() || state.head.status == RunStatus::Continued;
         let ours = state.filter(goes_on).and_then(|state| state.head.parent);
@@ -97,7 +97,7 @@ impl Awaited {
             (&*parent.execution_id, parent.run, &*parent.step, parent.attempt)
                 == (&*self.id, self.run, &*self.unit, self.attempt)
         });
-        Ok(ours || self.is_answered_by(reader)?)
+        Ok(ours || self.answer_in_outbox(reader)?)
     }
 
     /// Step 3, on the waiting execution's shard: true if the unit still waits.
@@ -117,10 +117,10 @@ impl Awaited {
 
 /// Head and one unit of a run.
 fn state(reader: &Reader<'_>, id: &str, run: u32, unit: Option<&str>) -> Result<Option<Execution>> {
-    let mut rows = SomeRows::default();
-    rows.take_one(reader, id, run, RowKind::Head, &[]).map_err(of_storage)?;
+    let mut rows = RowSubset::default();
+    rows.load_one(reader, id, run, RowKind::Head, &[]).map_err(of_storage)?;
     if let Some(unit) = unit {
-        rows.take_one(reader, id, run, RowKind::Unit, unit.as_bytes()).map_err(of_storage)?;
+        rows.load_one(reader, id, run, RowKind::Unit, unit.as_bytes()).map_err(of_storage)?;
     }
     let rows: Arc<dyn ReadRows> = Arc::new(rows);
     // Unreadable rows are reported by another check.

@@ -9,7 +9,7 @@ use orbit_proto::store::precondition::Check;
 use orbit_proto::store::{Precondition, RowEquals};
 use orbit_raft::{Environment, Group, Part};
 
-use super::read::status_word;
+use super::read::parse_status;
 use super::{expiry, table};
 use crate::api::{BatchAction, BatchFault, BatchState, ListExecutions};
 use crate::error::{Code, Error, Result};
@@ -117,7 +117,7 @@ pub(crate) fn stored_filter(filter: &ListExecutions, created_at_ms: u64) -> Batc
 pub(crate) fn filter(record: &BatchRecord, limit: usize) -> ListExecutions {
     let filter = record.filter.clone().unwrap_or_default();
     ListExecutions {
-        status: filter.status.as_deref().and_then(status_word),
+        status: filter.status.as_deref().and_then(parse_status),
         workflow: filter.workflow,
         version: filter.version,
         since_ms: filter.since_ms,

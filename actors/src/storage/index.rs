@@ -14,25 +14,25 @@ use super::table::{Timer, TimerKind};
 use super::{Order, Ready, UnitRef};
 
 /// The priority of an execution that was started without one.
-pub(crate) const PRIORITY: u8 = 3;
+pub(crate) const DEFAULT_PRIORITY: u8 = 3;
 
 /// The index entries of one unit.
 #[derive(Clone, Debug, Default, PartialEq)]
-pub(crate) struct Indexed {
+pub(crate) struct UnitEntries {
     /// It waits in this queue.
     pub(crate) ready: Option<(Queue, Order, u32)>,
     /// Its attempt will time out, in the queue or with a worker.
     pub(crate) timer: Option<(u64, TimerKind)>,
     /// The sequence number of its in-flight dispatch.
-    pub(crate) held: Option<Seq>,
+    pub(crate) in_flight: Option<Seq>,
 }
 
 /// A cache of one run's index entries.
 #[derive(Debug, Default)]
 pub(crate) struct Index {
     /// The cache has existed since the run began, so a miss means that there is no entry.
-    whole: bool,
-    units: HashMap<Key, Indexed>,
+    complete: bool,
+    units: HashMap<Key, UnitEntries>,
     timers: HashMap<Key, u64>,
     timers_known: BTreeSet<Key>,
     run_timeout: Option<u64>,
@@ -46,9 +46,9 @@ pub(crate) enum Change {
     /// A task waits no longer.
     NotReady(Queue, Order, UnitRef),
     /// A task was dispatched.
-    Held(Key, Seq),
+    InFlight(Key, Seq),
     /// A dispatch has ended.
-    NotHeld(Key, Seq),
+    NotInFlight(Key, Seq),
     /// A timer was added.
     Timer(Timer),
     /// A timer was removed.
@@ -56,7 +56,7 @@ pub(crate) enum Change {
 }
 
 /// The state of a run before a commit, if it was stored.
-pub(crate) trait Before {
+pub(crate) trait PreviousState {
     /// The state as it is stored.
     fn state(&mut self) -> Option<&Execution>;
 }
@@ -64,7 +64,7 @@ pub(crate) trait Before {
 impl Index {
     /// For a run that is not stored yet.
     pub(crate) fn of_new_run() -> Self {
-        Self { whole: true, ..Self::default() }
+        Self { complete: true, ..Self::default() }
     }
 
     /// For a run loaded from storage.
@@ -73,15 +73,15 @@ impl Index {
     }
 
     /// True if any cached unit is in flight.
-    pub(crate) fn has_held(&self) -> bool {
-        self.units.values().any(|unit| unit.held.is_some())
+    pub(crate) fn has_in_flight(&self) -> bool {
+        self.units.values().any(|unit| unit.in_flight.is_some())
     }
 
     /// The index changes for the row `changes` that led to `after`.
     pub(crate) fn differences(
         &mut self,
         id: &Arc<str>,
-        before: &mut impl Before,
+        before: &mut impl PreviousState,
         after: &Execution,
         changes: &[RowChange],
         everything: bool,
@@ -91,7 +91,7 @@ impl Index {
         let unit_ref = |unit: &Key| UnitRef { execution_id: Arc::clone(id), run: after.head.run, unit: unit.clone() };
         for key in units {
             let was = self.unit_before(before, &key);
-            let now = indexed(after, &key);
+            let now = unit_entries(after, &key);
             if was != now {
                 compare(&was, &now, &unit_ref(&key), &mut out);
             }
@@ -112,7 +112,7 @@ impl Index {
     /// The units and timers whose entries may have changed.
     fn touched(
         &self,
-        before: &mut impl Before,
+        before: &mut impl PreviousState,
         after: &Execution,
         changes: &[RowChange],
         everything: bool,
@@ -132,7 +132,7 @@ impl Index {
             units.extend(after.units.iter().map(|(key, _)| key.clone()));
             timers.extend(self.timers.keys().cloned());
             timers.extend(after.timers.iter().map(|(key, _)| key.clone()));
-            if let Some(before) = before.state().filter(|_| !self.whole) {
+            if let Some(before) = before.state().filter(|_| !self.complete) {
                 units.extend(before.units.iter().map(|(key, _)| key.clone()));
                 timers.extend(before.timers.iter().map(|(key, _)| key.clone()));
             }
@@ -140,24 +140,24 @@ impl Index {
         (units, timers)
     }
 
-    fn unit_before(&self, before: &mut impl Before, key: &Key) -> Indexed {
+    fn unit_before(&self, before: &mut impl PreviousState, key: &Key) -> UnitEntries {
         match self.units.get(key) {
             Some(known) => known.clone(),
-            None if self.whole => Indexed::default(),
-            None => before.state().map_or_else(Indexed::default, |state| indexed(state, key)),
+            None if self.complete => UnitEntries::default(),
+            None => before.state().map_or_else(UnitEntries::default, |state| unit_entries(state, key)),
         }
     }
 
-    fn timer_before(&self, before: &mut impl Before, name: &Key) -> Option<u64> {
-        if self.whole || self.timers_known.contains(name) {
+    fn timer_before(&self, before: &mut impl PreviousState, name: &Key) -> Option<u64> {
+        if self.complete || self.timers_known.contains(name) {
             return self.timers.get(name).copied();
         }
         before.state().and_then(|state| timer(state, name))
     }
 
-    fn remember(&mut self, key: Key, now: Indexed) {
+    fn remember(&mut self, key: Key, now: UnitEntries) {
         // A complete cache needs no negative entries.
-        if self.whole && now == Indexed::default() {
+        if self.complete && now == UnitEntries::default() {
             self.units.remove(&key);
         } else {
             self.units.insert(key, now);
@@ -169,44 +169,44 @@ impl Index {
             Some(due) => drop(self.timers.insert(name.clone(), due)),
             None => drop(self.timers.remove(&name)),
         }
-        if !self.whole {
+        if !self.complete {
             self.timers_known.insert(name);
         }
     }
 }
 
 /// True if the run was paused, resumed, finished or reopened, which affects all its entries.
-pub(crate) fn turns_everything(before: (bool, bool), after: &Execution) -> bool {
+pub(crate) fn needs_full_diff(before: (bool, bool), after: &Execution) -> bool {
     before != (after.head.paused, after.is_over())
 }
 
-fn rests(state: &Execution) -> bool {
+fn is_inactive(state: &Execution) -> bool {
     state.head.paused || state.is_over()
 }
 
 /// The index entries that a unit must have.
-pub(crate) fn indexed(state: &Execution, key: &Key) -> Indexed {
+pub(crate) fn unit_entries(state: &Execution, key: &Key) -> UnitEntries {
     let Some(unit) = state.unit(key).filter(|unit| unit.is_task() && !state.is_over()) else {
-        return Indexed::default();
+        return UnitEntries::default();
     };
     match unit.status {
         Status::Scheduled if !state.head.paused && state.closing(key).is_none() => {
             let due = unit.queue_timeout_ms.map(|ms| unit.at_ms.saturating_add(ms));
-            Indexed { ready: waiting(state, unit), timer: due.map(|due| (due, TimerKind::Queue)), held: None }
+            UnitEntries { ready: queue_entry(state, unit), timer: due.map(|due| (due, TimerKind::Queue)), in_flight: None }
         }
         Status::Dispatched => {
             let due = unit.timeout_ms.map(|ms| unit.at_ms.saturating_add(ms)).filter(|_| !state.head.paused);
-            Indexed { ready: None, timer: due.map(|due| (due, TimerKind::Attempt)), held: unit.token }
+            UnitEntries { ready: None, timer: due.map(|due| (due, TimerKind::Attempt)), in_flight: unit.token }
         }
-        _ => Indexed::default(),
+        _ => UnitEntries::default(),
     }
 }
 
 /// The queue, order and attempt of a ready task.
-pub(crate) fn waiting(state: &Execution, unit: &Unit) -> Option<(Queue, Order, u32)> {
+pub(crate) fn queue_entry(state: &Execution, unit: &Unit) -> Option<(Queue, Order, u32)> {
     let Some(Work::Task(queue)) = &unit.work else { return None };
     let order = Order {
-        priority: state.head.priority.unwrap_or(PRIORITY),
+        priority: state.head.priority.unwrap_or(DEFAULT_PRIORITY),
         turn: 0,
         ready_at_ms: unit.queued_at_ms,
         seq: unit.since,
@@ -216,15 +216,15 @@ pub(crate) fn waiting(state: &Execution, unit: &Unit) -> Option<(Queue, Order, u
 
 /// The due time of a workflow timer, if it is active.
 pub(crate) fn timer(state: &Execution, name: &Key) -> Option<u64> {
-    state.timers.get(name).and_then(|timer| timer.fire_at_ms).filter(|_| !rests(state))
+    state.timers.get(name).and_then(|timer| timer.fire_at_ms).filter(|_| !is_inactive(state))
 }
 
 /// The due time of the run timeout, if it is active.
 pub(crate) fn run_timeout(state: &Execution) -> Option<u64> {
-    state.head.timeout_at_ms.filter(|_| !rests(state) && state.closing(ROOT).is_none())
+    state.head.timeout_at_ms.filter(|_| !is_inactive(state) && state.closing(ROOT).is_none())
 }
 
-fn compare(was: &Indexed, now: &Indexed, unit: &UnitRef, out: &mut Vec<Change>) {
+fn compare(was: &UnitEntries, now: &UnitEntries, unit: &UnitRef, out: &mut Vec<Change>) {
     if was.ready != now.ready {
         if let Some((queue, order, _)) = was.ready.clone() {
             out.push(Change::NotReady(queue, order, unit.clone()));
@@ -233,9 +233,9 @@ fn compare(was: &Indexed, now: &Indexed, unit: &UnitRef, out: &mut Vec<Change>) 
             out.push(Change::Ready(Ready { queue, order, unit: unit.clone(), attempt }));
         }
     }
-    if was.held != now.held {
-        out.extend(was.held.map(|seq| Change::NotHeld(unit.unit.clone(), seq)));
-        out.extend(now.held.map(|seq| Change::Held(unit.unit.clone(), seq)));
+    if was.in_flight != now.in_flight {
+        out.extend(was.in_flight.map(|seq| Change::NotInFlight(unit.unit.clone(), seq)));
+        out.extend(now.in_flight.map(|seq| Change::InFlight(unit.unit.clone(), seq)));
     }
     if was.timer != now.timer {
         let timer = |(due_ms, kind)| Timer { due_ms, kind, unit: unit.clone() };

@@ -82,13 +82,13 @@ impl<E: Environment> ReadRows for RunRows<E> {
 
 /// An in-memory copy of some rows of a run, for display.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct SomeRows {
+pub(crate) struct RowSubset {
     rows: BTreeMap<(RowKind, Vec<u8>), Vec<u8>>,
     failure: Failure,
 }
 
-impl SomeRows {
-    pub(crate) fn take_one(
+impl RowSubset {
+    pub(crate) fn load_one(
         &mut self,
         reader: &Reader<'_>,
         id: &str,
@@ -105,7 +105,7 @@ impl SomeRows {
     /// Loads rows of one kind with keys that start with `prefix` and follow `after`, up to `limit` rows or `bytes_max`
     /// bytes. Returns true if there are more.
     #[allow(clippy::too_many_arguments)] // what, from where, how many
-    pub(crate) fn take_many(
+    pub(crate) fn load_many(
         &mut self,
         reader: &Reader<'_>,
         id: &str,
@@ -141,7 +141,7 @@ impl SomeRows {
     }
 }
 
-impl ReadRows for SomeRows {
+impl ReadRows for RowSubset {
     fn get(&self, kind: RowKind, key: &[u8]) -> Result<Option<Vec<u8>>, RowError> {
         Ok(self.rows.get(&(kind, key.to_vec())).cloned())
     }

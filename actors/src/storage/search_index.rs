@@ -21,10 +21,10 @@ use orbit_raft::state_store::key::ordered;
 use sha2::{Digest, Sha256};
 use workflow::value::Value;
 
-use super::table::{self, FACET};
+use super::table::{self, SEARCH};
 
 const COMPLETE: u8 = 0;
-const STANDING: u8 = 1;
+const STATUS: u8 = 1;
 const ATTENTION: u8 = 2;
 const ATTRIBUTE: u8 = 3;
 
@@ -33,14 +33,14 @@ const VALUE_BYTES_MAX: usize = 200;
 
 /// An execution's position in every range: newest first, then by id.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) struct Place {
+pub(crate) struct ListPosition {
     /// The creation time, inverted to sort in list order.
     pub(crate) newest_first: u64,
     /// The execution.
     pub(crate) id: String,
 }
 
-impl Place {
+impl ListPosition {
     pub(crate) fn new(created_at_ms: u64, id: &str) -> Self {
         Self { newest_first: !created_at_ms, id: id.to_owned() }
     }
@@ -65,7 +65,7 @@ impl Place {
 pub(crate) type Prefix = Vec<u8>;
 
 /// Restricts a range to keys after a position and between two creation times.
-pub(crate) fn within(prefix: &[u8], after: Option<&Place>, since_ms: Option<u64>, until_ms: Option<u64>) -> KeyRange {
+pub(crate) fn within(prefix: &[u8], after: Option<&ListPosition>, since_ms: Option<u64>, until_ms: Option<u64>) -> KeyRange {
     let mut range = KeyRange::prefix(prefix);
     let at = |created_at_ms: u64| [prefix, &(!created_at_ms).to_be_bytes()].concat();
     if let Some(after) = after {
@@ -84,20 +84,20 @@ pub(crate) fn within(prefix: &[u8], after: Option<&Place>, since_ms: Option<u64>
 }
 
 /// All executions of a status, workflow and version.
-pub(crate) fn standing(status: Status, workflow: &str, version: &str) -> Prefix {
-    let parts = [&[STANDING, status as u8][..], workflow.as_bytes(), &[0], version.as_bytes(), &[0]];
-    ordered(FACET, &parts.concat())
+pub(crate) fn by_status(status: Status, workflow: &str, version: &str) -> Prefix {
+    let parts = [&[STATUS, status as u8][..], workflow.as_bytes(), &[0], version.as_bytes(), &[0]];
+    ordered(SEARCH, &parts.concat())
 }
 
 /// The prefix for a status and optionally a workflow, for skip-scans.
-pub(crate) fn standings_of(status: Status, workflow: Option<&str>) -> Prefix {
+pub(crate) fn status_prefix(status: Status, workflow: Option<&str>) -> Prefix {
     let workflow = workflow.map_or_else(Vec::new, |workflow| [workflow.as_bytes(), &[0]].concat());
-    ordered(FACET, &[&[STANDING, status as u8][..], &workflow].concat())
+    ordered(SEARCH, &[&[STATUS, status as u8][..], &workflow].concat())
 }
 
 /// Status, workflow, version and prefix length of a [`by_status`] key.
-pub(crate) fn standing_parts(key: &[u8]) -> Option<(Status, &str, &str, usize)> {
-    let start = ordered(FACET, &[STANDING]).len();
+pub(crate) fn status_parts(key: &[u8]) -> Option<(Status, &str, &str, usize)> {
+    let start = ordered(SEARCH, &[STATUS]).len();
     let (&[status], rest) = key.get(start..)?.split_first_chunk::<1>()?;
     let (workflow, rest) = table::text(rest)?;
     let (version, rest) = table::text(rest)?;
@@ -107,7 +107,7 @@ pub(crate) fn standing_parts(key: &[u8]) -> Option<(Status, &str, &str, usize)> 
 
 /// All executions in which something waits for an operator.
 pub(crate) fn attention() -> Prefix {
-    ordered(FACET, &[ATTENTION])
+    ordered(SEARCH, &[ATTENTION])
 }
 
 /// All executions whose attribute has a value.
@@ -133,7 +133,7 @@ fn attribute_of(name: &str, kind: u8, text: &str) -> Prefix {
     };
     // At most 200 bytes.
     let len = (value.len() as u16).to_be_bytes();
-    ordered(FACET, &[&[ATTRIBUTE], name.as_bytes(), &[0, kind], &len, value].concat())
+    ordered(SEARCH, &[&[ATTRIBUTE], name.as_bytes(), &[0, kind], &len, value].concat())
 }
 
 /// All executions whose attribute looks like this text: as a string, a number, a boolean, or a time.
@@ -151,19 +151,19 @@ pub(crate) fn attribute_like(name: &str, text: &str) -> Vec<Prefix> {
 }
 
 /// The key of a position in a range.
-pub(crate) fn key(prefix: &[u8], place: &Place) -> Vec<u8> {
+pub(crate) fn key(prefix: &[u8], place: &ListPosition) -> Vec<u8> {
     [prefix, &place.bytes()].concat()
 }
 
 /// The status and attention keys of an execution.
-pub(crate) fn rows(listed: &ListRow, place: &Place) -> BTreeSet<Vec<u8>> {
-    let standing = standing(listed.status(), &listed.workflow, &listed.version);
+pub(crate) fn rows(listed: &ListRow, place: &ListPosition) -> BTreeSet<Vec<u8>> {
+    let standing = by_status(listed.status(), &listed.workflow, &listed.version);
     let attention = (listed.attention > 0).then(attention);
     std::iter::once(standing).chain(attention).map(|prefix| key(&prefix, place)).collect()
 }
 
 /// The rows of its attributes.
-pub(crate) fn attribute_rows(attributes: &BTreeMap<String, Value>, place: &Place) -> BTreeSet<Vec<u8>> {
+pub(crate) fn attribute_rows(attributes: &BTreeMap<String, Value>, place: &ListPosition) -> BTreeSet<Vec<u8>> {
     let prefixes = attributes.iter().filter_map(|(name, value)| attribute(name, value));
     prefixes.map(|prefix| key(&prefix, place)).collect()
 }
@@ -176,10 +176,10 @@ pub(crate) fn move_rows(before: &BTreeSet<Vec<u8>>, after: &BTreeSet<Vec<u8>>, w
 
 /// The execution of a key of [`everything`].
 pub(crate) fn execution_of(row: &[u8]) -> Option<String> {
-    let start = ordered(FACET, &[]).len();
+    let start = ordered(SEARCH, &[]).len();
     let (&kind, rest) = row.get(start..)?.split_first()?;
     let prefix = match kind {
-        STANDING => standing_parts(row)?.3,
+        STATUS => status_parts(row)?.3,
         ATTENTION => start + 1,
         ATTRIBUTE => {
             let (_, rest) = table::text(rest)?;
@@ -188,15 +188,15 @@ pub(crate) fn execution_of(row: &[u8]) -> Option<String> {
         }
         _ => return None,
     };
-    Place::of_key(row, prefix).map(|place| place.id)
+    ListPosition::of_key(row, prefix).map(|place| place.id)
 }
 
 /// The key that marks all executions of the shard as indexed.
-pub(crate) fn complete() -> Vec<u8> {
-    ordered(FACET, &[COMPLETE])
+pub(crate) fn complete_marker() -> Vec<u8> {
+    ordered(SEARCH, &[COMPLETE])
 }
 
 /// All rows of all executions.
 pub(crate) fn everything() -> KeyRange {
-    KeyRange { from: ordered(FACET, &[STANDING]), to: ordered(FACET, &[ATTRIBUTE + 1]) }
+    KeyRange { from: ordered(SEARCH, &[STATUS]), to: ordered(SEARCH, &[ATTRIBUTE + 1]) }
 }

@@ -66,12 +66,12 @@ const START: Table = table(5);
 const LIST: Table = table(6);
 const READY: Table = table(7);
 const TIMER: Table = table(8);
-const HELD: Table = table(9);
+const IN_FLIGHT: Table = table(9);
 const UNFINISHED: Table = table(10);
 const OUTBOX: Table = table(11);
 const INBOX: Table = table(12);
 const SIGNAL: Table = table(13);
-pub(crate) const FACET: Table = table(14);
+pub(crate) const SEARCH: Table = table(14);
 pub(crate) const EXPIRY: Table = table(15);
 const BATCH: Table = table(16);
 
@@ -81,7 +81,7 @@ const FORMAT: u8 = 1;
 /// A stored row that this release cannot decode.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("a row of the {table} is damaged or was written by a newer release: {reason}")]
-pub(crate) struct Unreadable {
+pub(crate) struct UnreadableRow {
     table: &'static str,
     reason: String,
 }
@@ -97,11 +97,11 @@ pub(crate) fn encode(row: &impl Message) -> Bytes {
 }
 
 /// Reads what [`encode`] wrote.
-pub(crate) fn decode<M: Message + Default>(table: &'static str, value: &[u8]) -> Result<M, Unreadable> {
+pub(crate) fn decode<M: Message + Default>(table: &'static str, value: &[u8]) -> Result<M, UnreadableRow> {
     match value.split_first() {
-        Some((&FORMAT, row)) => M::decode(row).map_err(|error| Unreadable { table, reason: error.to_string() }),
-        Some((format, _)) => Err(Unreadable { table, reason: format!("its format is {format}") }),
-        None => Err(Unreadable { table, reason: "it is empty".to_owned() }),
+        Some((&FORMAT, row)) => M::decode(row).map_err(|error| UnreadableRow { table, reason: error.to_string() }),
+        Some((format, _)) => Err(UnreadableRow { table, reason: format!("its format is {format}") }),
+        None => Err(UnreadableRow { table, reason: "it is empty".to_owned() }),
     }
 }
 
@@ -116,7 +116,7 @@ pub(crate) fn slot(id: &str) -> u16 {
 }
 
 /// A message of the outbox: its number comes from the log.
-pub(crate) fn post(to: &str, value: Bytes) -> Write {
+pub(crate) fn put_message(to: &str, value: Bytes) -> Write {
     let key = ordered(OUTBOX, &slot_of(to.as_bytes()).to_be_bytes());
     Write { op: Some(write::Op::Put(Put { key: key.into(), value, numbered: true })) }
 }
@@ -132,7 +132,7 @@ pub(crate) fn outbox() -> KeyRange {
 }
 
 /// Slot and number of a message.
-pub(crate) fn outbox_parts(key: &[u8]) -> Option<(u16, Number)> {
+pub(crate) fn outbox_parts(key: &[u8]) -> Option<(u16, MessageNumber)> {
     let rest = key.get(ordered(OUTBOX, &[]).len()..)?;
     let (slot, number) = rest.split_first_chunk::<2>()?;
     Some((u16::from_be_bytes(*slot), number.try_into().ok()?))
@@ -155,7 +155,7 @@ pub(crate) fn inbox_parts(key: &[u8]) -> Option<(u16, ShardId)> {
 }
 
 /// A message's position in the log of its source shard. Increases monotonically.
-pub(crate) type Number = [u8; 12];
+pub(crate) type MessageNumber = [u8; 12];
 
 /// Removes a row.
 pub(crate) fn delete(key: Vec<u8>) -> Write {
@@ -378,19 +378,19 @@ pub(crate) fn all_timers() -> KeyRange {
 }
 
 /// An in-flight task.
-pub(crate) fn held(id: &str, run: u32, seq: u64) -> Vec<u8> {
+pub(crate) fn in_flight(id: &str, run: u32, seq: u64) -> Vec<u8> {
     let mut rest = run.to_be_bytes().to_vec();
     rest.extend(seq.to_be_bytes());
-    hashed(HELD, id.as_bytes(), &rest)
+    hashed(IN_FLIGHT, id.as_bytes(), &rest)
 }
 
 /// The execution of an [`in_flight`] key.
-pub(crate) fn held_id(key: &[u8]) -> Option<&str> {
+pub(crate) fn in_flight_id(key: &[u8]) -> Option<&str> {
     Some(text(key.get(5..)?)?.0)
 }
 
-pub(crate) fn all_held() -> KeyRange {
-    KeyRange::prefix(&ordered(HELD, &[]))
+pub(crate) fn all_in_flight() -> KeyRange {
+    KeyRange::prefix(&ordered(IN_FLIGHT, &[]))
 }
 
 /// Marks a run whose last decision was split over commits and is incomplete.
@@ -462,7 +462,7 @@ mod tests {
         assert!(definitions(Some("pay")).contains(&definition("pay", "1.0.0")));
         assert!(!definitions(Some("pay")).contains(&definition("pay.x", "1.0.0")));
         assert_eq!(run_state("a", 1, RowKind::Unit, b"k").len(), run_state_prefix_len("a") + 1);
-        assert!(all_held().contains(&held("a", 1, 2)) && all_unfinished().contains(&unfinished("a", 1)));
+        assert!(all_in_flight().contains(&in_flight("a", 1, 2)) && all_unfinished().contains(&unfinished("a", 1)));
     }
 
     #[test]

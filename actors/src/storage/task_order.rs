@@ -36,19 +36,19 @@ pub(crate) struct Ready {
 }
 
 impl Ready {
-    pub(crate) fn place(&self) -> Place {
-        Place { order: self.order, unit: self.unit.clone() }
+    pub(crate) fn position(&self) -> QueuePosition {
+        QueuePosition { order: self.order, unit: self.unit.clone() }
     }
 }
 
 /// A unit's unique position in a queue.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub(crate) struct Place {
+pub(crate) struct QueuePosition {
     pub(crate) order: Order,
     pub(crate) unit: UnitRef,
 }
 
-impl Place {
+impl QueuePosition {
     /// The lowest position.
     pub(crate) fn first() -> Self {
         let unit = UnitRef { execution_id: Arc::from(""), run: 0, unit: Key::root() };

@@ -171,8 +171,8 @@ impl World {
     fn check_order(&self, before: &[Ready]) {
         let after = self.waiting();
         for offer in self.offers.iter().filter(|offer| offer.fresh) {
-            let (queue, place) = (&offer.ready.queue, offer.ready.place());
-            let older = |old: &&Ready| old.queue == *queue && old.place() < place && before.contains(old);
+            let (queue, place) = (&offer.ready.queue, offer.ready.position());
+            let older = |old: &&Ready| old.queue == *queue && old.position() < place && before.contains(old);
             assert_eq!(after.iter().find(older), None, "jumped by {:?}", offer.ready);
         }
     }

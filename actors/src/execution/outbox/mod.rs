@@ -14,7 +14,7 @@ mod outgoing;
 use orbit_proto::engine::Message;
 
 use crate::id::ShardId;
-use crate::storage::table::Number;
+use crate::storage::table::MessageNumber;
 
 pub(crate) use outgoing::{NO_SUCH_EXECUTION, answer, outgoing};
 
@@ -25,7 +25,7 @@ pub(crate) const MESSAGES_MAX: usize = 64;
 #[derive(Clone, Debug)]
 pub(crate) struct MessageBatch {
     pub(crate) source: ShardId,
-    pub(crate) messages: Vec<(Number, Message)>,
+    pub(crate) messages: Vec<(MessageNumber, Message)>,
     /// The trace that a child started by this batch joins. The receiving node looks it up.
     pub(crate) parent_trace: Option<opentelemetry::TraceId>,
 }

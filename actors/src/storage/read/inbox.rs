@@ -8,10 +8,10 @@ use orbit_raft::state_store::read::Reader;
 use crate::error::Result;
 use crate::failure::of_storage;
 use crate::id::ShardId;
-use crate::storage::table::{self, Number};
+use crate::storage::table::{self, MessageNumber};
 
 /// The last message from the shard `source`, by slot.
-pub(crate) fn inbox_numbers(reader: &Reader<'_>, source: ShardId) -> Result<BTreeMap<u16, Number>> {
+pub(crate) fn inbox_numbers(reader: &Reader<'_>, source: ShardId) -> Result<BTreeMap<u16, MessageNumber>> {
     let mut numbers = BTreeMap::new();
     let scanned = reader.scan(&table::all_inbox(), |key, value| {
         if let (Some((slot, from)), Some(number)) = (table::inbox_parts(key), decode_inbox_number(value))
@@ -24,6 +24,6 @@ pub(crate) fn inbox_numbers(reader: &Reader<'_>, source: ShardId) -> Result<BTre
     scanned.map(|()| numbers).map_err(of_storage)
 }
 
-pub(crate) fn decode_inbox_number(value: &[u8]) -> Option<Number> {
+pub(crate) fn decode_inbox_number(value: &[u8]) -> Option<MessageNumber> {
     value.strip_prefix(&[1]).and_then(|number| number.try_into().ok())
 }

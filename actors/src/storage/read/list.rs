@@ -7,10 +7,10 @@ use orbit_raft::{Environment, Group};
 use xxhash_rust::xxh3::xxh3_64;
 
 use super::ANSWER_BYTES_MAX;
-use super::search::{self, Found};
+use super::search::{self, SearchResult};
 use crate::api::{ListExecutions, Summary};
 use crate::error::{Code, Error, Result};
-use crate::storage::search_index::{self, Place};
+use crate::storage::search_index::{self, ListPosition};
 
 /// Maximum cursor length: the header and the longest id, in hexadecimal.
 const CURSOR_MAX: usize = 2 * (16 + 1_000);
@@ -25,7 +25,7 @@ fn digest(filter: &ListExecutions) -> u64 {
     xxh3_64(text.as_bytes())
 }
 
-pub(crate) fn write_cursor(place: &Place, filter: &ListExecutions) -> String {
+pub(crate) fn write_cursor(place: &ListPosition, filter: &ListExecutions) -> String {
     use std::fmt::Write;
     let mut text = String::new();
     let bytes = [&place.newest_first.to_be_bytes()[..], &digest(filter).to_be_bytes(), place.id.as_bytes()].concat();
@@ -36,7 +36,7 @@ pub(crate) fn write_cursor(place: &Place, filter: &ListExecutions) -> String {
     text
 }
 
-pub(crate) fn read_cursor(filter: &ListExecutions) -> Result<Option<Place>> {
+pub(crate) fn read_cursor(filter: &ListExecutions) -> Result<Option<ListPosition>> {
     let Some(text) = &filter.cursor else { return Ok(None) };
     let refused = || Error::new(Code::InvalidRequest, "invalid cursor for this list; start again without one");
     let hex = |pair: &[u8]| u8::from_str_radix(std::str::from_utf8(pair).ok()?, 16).ok();
@@ -51,7 +51,7 @@ pub(crate) fn read_cursor(filter: &ListExecutions) -> Result<Option<Place>> {
         return Err(Error::new(Code::InvalidRequest, message));
     }
     let id = std::str::from_utf8(id).ok().filter(|id| !id.contains('\0')).ok_or_else(refused)?;
-    Ok(Some(Place { newest_first: u64::from_be_bytes(*newest_first), id: id.to_owned() }))
+    Ok(Some(ListPosition { newest_first: u64::from_be_bytes(*newest_first), id: id.to_owned() }))
 }
 
 /// Searches one shard. With a scope, it searches each of those workflows.
@@ -59,19 +59,19 @@ fn find<E: Environment>(
     group: &Group<E>,
     filter: &ListExecutions,
     scope: Option<&[String]>,
-    after: Option<&Place>,
-) -> Result<Found> {
+    after: Option<&ListPosition>,
+) -> Result<SearchResult> {
     let search = |filter: &ListExecutions, rows_max| group.read(|reader| search::find(reader, filter, after, rows_max));
-    let Some(scope) = scope else { return search(filter, search::LOOKED_AT_MAX) };
+    let Some(scope) = scope else { return search(filter, search::SCANNED_MAX) };
     let names: Vec<_> =
         scope.iter().filter(|name| filter.workflow.as_ref().is_none_or(|wanted| wanted == *name)).collect();
-    let rows_max = (search::LOOKED_AT_MAX / names.len().max(1)).max(ROWS_PER_WORKFLOW_MIN);
-    let mut all = Found { hits: Vec::new(), upto: None };
+    let rows_max = (search::SCANNED_MAX / names.len().max(1)).max(ROWS_PER_WORKFLOW_MIN);
+    let mut all = SearchResult { hits: Vec::new(), upto: None };
     for name in names {
         let filter = ListExecutions { workflow: Some(name.clone()), ..filter.clone() };
-        let Found { hits, mut upto } = search(&filter, rows_max)?;
+        let SearchResult { hits, mut upto } = search(&filter, rows_max)?;
         // The search may have stopped outside the scope. The cursor omits that id, unless it could then not advance.
-        let advances = |upto: &Place| after.is_none_or(|after| after.newest_first < upto.newest_first);
+        let advances = |upto: &ListPosition| after.is_none_or(|after| after.newest_first < upto.newest_first);
         upto.iter_mut().filter(|upto| hits.last() != Some(upto) && advances(upto)).for_each(|upto| upto.id.clear());
         all.upto = all.upto.into_iter().chain(upto).min();
         all.hits.extend(hits);
@@ -87,7 +87,7 @@ pub(crate) fn page<'g, E: Environment>(
     summarize: impl Fn(&str) -> Result<Summary>,
 ) -> Result<(Vec<Summary>, Option<String>)> {
     let after = read_cursor(filter)?;
-    let (mut hits, mut upto) = (Vec::new(), None::<Place>);
+    let (mut hits, mut upto) = (Vec::new(), None::<ListPosition>);
     for group in groups {
         let found = find(group, filter, scope, after.as_ref())?;
         hits.extend(found.hits);
@@ -102,7 +102,7 @@ pub(crate) fn page<'g, E: Environment>(
         hits.retain(|hit| hit <= upto);
     }
     let (mut summaries, mut bytes) = (Vec::new(), 0);
-    let mut told: Option<Place> = None;
+    let mut told: Option<ListPosition> = None;
     for hit in hits {
         if summaries.len() >= filter.limit || bytes >= BYTES_MAX {
             upto = told;
@@ -110,7 +110,7 @@ pub(crate) fn page<'g, E: Environment>(
         }
         match summarize(&hit.id) {
             // It may have changed since it was found.
-            Ok(summary) if still_fits(filter, &summary) => {
+            Ok(summary) if still_matches(filter, &summary) => {
                 bytes += size(&summary);
                 summaries.push(summary);
             }
@@ -124,7 +124,7 @@ pub(crate) fn page<'g, E: Environment>(
 }
 
 /// Rechecks the mutable fields against the filter.
-fn still_fits(filter: &ListExecutions, summary: &Summary) -> bool {
+fn still_matches(filter: &ListExecutions, summary: &Summary) -> bool {
     // Another run may have other attributes.
     let has = |(name, text): (&String, &String)| {
         let is = summary.attributes.get(name).and_then(|value| search_index::attribute(name, value));
@@ -165,7 +165,7 @@ mod tests {
     #[test]
     fn a_cursor_is_good_for_its_own_list_only() {
         let filter = ListExecutions { workflow: Some("pay".to_owned()), limit: 10, ..ListExecutions::default() };
-        let place = Place { newest_first: !7, id: "a:b".to_owned() };
+        let place = ListPosition { newest_first: !7, id: "a:b".to_owned() };
         let text = write_cursor(&place, &filter);
         let with = |text: &str| ListExecutions { cursor: Some(text.to_owned()), ..filter.clone() };
         assert_eq!(read_cursor(&with(&text)).unwrap(), Some(place));

@@ -13,7 +13,7 @@ pub(crate) use list::{count, page};
 pub(crate) use queues::{QueueBacklog, backlogs, queues};
 pub(crate) use state::{
     Page, attribute_rows, ended_runs, load, load_for_show, not_found, payload_of, run_number, runs, show, status,
-    status_word, summary, units, units_total,
+    parse_status, summary, units, units_total,
 };
 
 /// Maximum response size. Clients refuse more than 4 MiB.

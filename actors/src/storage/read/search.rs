@@ -8,15 +8,15 @@ use orbit_raft::disk::KeyRange;
 use orbit_raft::state_store::read::Reader;
 
 use super::attribute_rows;
-use super::state::word;
+use super::state::status_name;
 use crate::api::ListExecutions;
 use crate::error::{Error, Result};
 use crate::failure::of_storage;
-use crate::storage::search_index::{self, Place, Prefix};
+use crate::storage::search_index::{self, ListPosition, Prefix};
 use crate::storage::table;
 
 /// Maximum rows scanned per page and shard.
-pub(super) const LOOKED_AT_MAX: usize = 10_000;
+pub(super) const SCANNED_MAX: usize = 10_000;
 /// Rows counted per candidate to find the most selective.
 const PROBED_MAX: usize = 1_000;
 /// Maximum ranges to merge. Beyond it, the whole list is scanned.
@@ -26,20 +26,20 @@ const CHUNK: usize = 256;
 
 /// One shard's contribution to a page.
 #[derive(Debug)]
-pub(super) struct Found {
+pub(super) struct SearchResult {
     /// Matches, in order.
-    pub(super) hits: Vec<Place>,
+    pub(super) hits: Vec<ListPosition>,
     /// The last position scanned, if more may follow.
-    pub(super) upto: Option<Place>,
+    pub(super) upto: Option<ListPosition>,
 }
 
 /// The filter condition that an index range guarantees.
 #[derive(Clone, Debug, PartialEq, Eq)]
-enum Covers {
+enum Coverage {
     Nothing,
     /// The search index is not complete yet.
-    NothingYet,
-    Standing,
+    Unindexed,
+    Status,
     Attention,
     Attribute(String),
 }
@@ -47,7 +47,7 @@ enum Covers {
 /// Ranges that together contain all matches.
 #[derive(Debug)]
 struct Candidate {
-    covers: Covers,
+    covers: Coverage,
     prefixes: Vec<Prefix>,
 }
 
@@ -55,12 +55,12 @@ struct Candidate {
 pub(super) fn find(
     reader: &Reader<'_>,
     filter: &ListExecutions,
-    after: Option<&Place>,
+    after: Option<&ListPosition>,
     rows_max: usize,
-) -> Result<Found> {
+) -> Result<SearchResult> {
     let candidate = narrowest(reader, filter, after)?;
-    let mut merged = Merged::new(filter, after, &candidate.prefixes);
-    let mut found = Found { hits: Vec::new(), upto: None };
+    let mut merged = MergedRanges::new(filter, after, &candidate.prefixes);
+    let mut found = SearchResult { hits: Vec::new(), upto: None };
     let mut last = None;
     for looked_at in 0.. {
         let Some(place) = merged.next(reader)? else { break };
@@ -68,7 +68,7 @@ pub(super) fn find(
             found.upto = last;
             break;
         }
-        if fits(reader, filter, &candidate.covers, &place)? {
+        if matches_filter(reader, filter, &candidate.covers, &place)? {
             found.hits.push(place.clone());
         }
         last = Some(place);
@@ -76,19 +76,19 @@ pub(super) fn find(
     Ok(found)
 }
 
-pub(super) fn row_fits(filter: &ListExecutions, row: &ListRow) -> bool {
-    filter.status.is_none_or(|wanted| wanted == word(row.status()))
+pub(super) fn row_matches(filter: &ListExecutions, row: &ListRow) -> bool {
+    filter.status.is_none_or(|wanted| wanted == status_name(row.status()))
         && filter.workflow.as_ref().is_none_or(|wanted| *wanted == row.workflow)
         && filter.version.as_ref().is_none_or(|wanted| *wanted == row.version)
         && (!filter.attention || row.attention > 0)
 }
 
-fn fits(reader: &Reader<'_>, filter: &ListExecutions, covers: &Covers, place: &Place) -> Result<bool> {
-    if *covers == Covers::NothingYet {
-        return fits_without_rows(reader, filter, place);
+fn matches_filter(reader: &Reader<'_>, filter: &ListExecutions, covers: &Coverage, place: &ListPosition) -> Result<bool> {
+    if *covers == Coverage::Unindexed {
+        return matches_unindexed(reader, filter, place);
     }
     for (name, text) in &filter.attributes {
-        if *covers == Covers::Attribute(name.clone()) {
+        if *covers == Coverage::Attribute(name.clone()) {
             continue;
         }
         let mut has = false;
@@ -100,22 +100,22 @@ fn fits(reader: &Reader<'_>, filter: &ListExecutions, covers: &Covers, place: &P
         }
     }
     let of_standing = filter.status.is_some() || filter.workflow.is_some() || filter.version.is_some();
-    let settled = (!of_standing || *covers == Covers::Standing) && (!filter.attention || *covers == Covers::Attention);
+    let settled = (!of_standing || *covers == Coverage::Status) && (!filter.attention || *covers == Coverage::Attention);
     if settled {
         return Ok(true);
     }
-    Ok(row_fits(filter, &listed(reader, place)?))
+    Ok(row_matches(filter, &listed(reader, place)?))
 }
 
-fn listed(reader: &Reader<'_>, place: &Place) -> Result<ListRow> {
+fn listed(reader: &Reader<'_>, place: &ListPosition) -> Result<ListRow> {
     let row = reader.get(&table::list(place.created_at_ms(), &place.id)).map_err(of_storage)?;
     let row = row.ok_or_else(|| of_storage(format!("{} is indexed but has no list row", place.id)))?;
     table::decode("list", &row).map_err(of_storage)
 }
 
-fn fits_without_rows(reader: &Reader<'_>, filter: &ListExecutions, place: &Place) -> Result<bool> {
+fn matches_unindexed(reader: &Reader<'_>, filter: &ListExecutions, place: &ListPosition) -> Result<bool> {
     let row = listed(reader, place)?;
-    if !row_fits(filter, &row) {
+    if !row_matches(filter, &row) {
         return Ok(false);
     }
     let record = reader.get(&table::run(&place.id, row.run)).map_err(of_storage)?;
@@ -128,27 +128,27 @@ fn fits_without_rows(reader: &Reader<'_>, filter: &ListExecutions, place: &Place
     Ok(filter.attributes.iter().all(has))
 }
 
-fn narrowest(reader: &Reader<'_>, filter: &ListExecutions, after: Option<&Place>) -> Result<Candidate> {
-    let whole = Candidate { covers: Covers::Nothing, prefixes: vec![table::list_prefix()] };
-    if reader.get(&search_index::complete()).map_err(of_storage)?.is_none() {
+fn narrowest(reader: &Reader<'_>, filter: &ListExecutions, after: Option<&ListPosition>) -> Result<Candidate> {
+    let whole = Candidate { covers: Coverage::Nothing, prefixes: vec![table::list_prefix()] };
+    if reader.get(&search_index::complete_marker()).map_err(of_storage)?.is_none() {
         // Data from an older release is still being backfilled.
-        return Ok(Candidate { covers: Covers::NothingYet, ..whole });
+        return Ok(Candidate { covers: Coverage::Unindexed, ..whole });
     }
     let attributes = filter.attributes.iter().map(|(name, text)| Candidate {
-        covers: Covers::Attribute(name.clone()),
+        covers: Coverage::Attribute(name.clone()),
         prefixes: search_index::attribute_like(name, text),
     });
     let mut candidates: Vec<Candidate> = attributes.collect();
     if filter.attention {
-        candidates.push(Candidate { covers: Covers::Attention, prefixes: vec![search_index::attention()] });
+        candidates.push(Candidate { covers: Coverage::Attention, prefixes: vec![search_index::attention()] });
     }
-    candidates.extend(standing(reader, filter)?);
+    candidates.extend(status_candidate(reader, filter)?);
     if candidates.len() <= 1 {
         return Ok(candidates.pop().unwrap_or(whole));
     }
     let mut best: Option<(usize, Candidate)> = None;
     for candidate in candidates {
-        let mut merged = Merged::new(filter, after, &candidate.prefixes);
+        let mut merged = MergedRanges::new(filter, after, &candidate.prefixes);
         let most = best.as_ref().map_or(PROBED_MAX, |(count, _)| *count);
         let mut count = 0;
         while count < most && merged.next(reader)?.is_some() {
@@ -162,23 +162,23 @@ fn narrowest(reader: &Reader<'_>, filter: &ListExecutions, after: Option<&Place>
 }
 
 /// The matching status ranges. `None` without a status, workflow or version filter, or if there are too many.
-fn standing(reader: &Reader<'_>, filter: &ListExecutions) -> Result<Option<Candidate>> {
+fn status_candidate(reader: &Reader<'_>, filter: &ListExecutions) -> Result<Option<Candidate>> {
     if filter.status.is_none() && filter.workflow.is_none() && filter.version.is_none() {
         return Ok(None);
     }
     let mut prefixes = Vec::new();
-    let statuses = STATUSES.into_iter().filter(|status| filter.status.is_none_or(|wanted| wanted == word(*status)));
+    let statuses = STATUSES.into_iter().filter(|status| filter.status.is_none_or(|wanted| wanted == status_name(*status)));
     for status in statuses {
         if let (Some(workflow), Some(version)) = (&filter.workflow, &filter.version) {
-            prefixes.push(search_index::standing(status, workflow, version));
+            prefixes.push(search_index::by_status(status, workflow, version));
             continue;
         }
-        let mut range = KeyRange::prefix(&search_index::standings_of(status, filter.workflow.as_deref()));
+        let mut range = KeyRange::prefix(&search_index::status_prefix(status, filter.workflow.as_deref()));
         // Skip-scan from one workflow version to the next.
         while range.from < range.to {
             let first = reader.range(&range, 1).map_err(of_storage)?;
             let Some((key, _)) = first.first() else { break };
-            let (_, _, version, prefix) = search_index::standing_parts(key).ok_or_else(damaged)?;
+            let (_, _, version, prefix) = search_index::status_parts(key).ok_or_else(damaged)?;
             if filter.version.as_deref().is_none_or(|wanted| wanted == version) {
                 prefixes.push(key[..prefix].to_vec());
             }
@@ -188,7 +188,7 @@ fn standing(reader: &Reader<'_>, filter: &ListExecutions) -> Result<Option<Candi
             range.from = KeyRange::prefix(&key[..prefix]).to;
         }
     }
-    Ok(Some(Candidate { covers: Covers::Standing, prefixes }))
+    Ok(Some(Candidate { covers: Coverage::Status, prefixes }))
 }
 
 const STATUSES: [Status; 7] = [
@@ -202,18 +202,18 @@ const STATUSES: [Status; 7] = [
 ];
 
 /// Several ranges as one, in the order of the list.
-struct Merged {
+struct MergedRanges {
     sources: Vec<Source>,
 }
 
 struct Source {
     range: KeyRange,
     prefix: usize,
-    next: VecDeque<Place>,
+    next: VecDeque<ListPosition>,
 }
 
-impl Merged {
-    fn new(filter: &ListExecutions, after: Option<&Place>, prefixes: &[Prefix]) -> Self {
+impl MergedRanges {
+    fn new(filter: &ListExecutions, after: Option<&ListPosition>, prefixes: &[Prefix]) -> Self {
         let source = |prefix: &Prefix| Source {
             range: search_index::within(prefix, after, filter.since_ms, filter.until_ms),
             prefix: prefix.len(),
@@ -222,7 +222,7 @@ impl Merged {
         Self { sources: prefixes.iter().map(source).collect() }
     }
 
-    fn next(&mut self, reader: &Reader<'_>) -> Result<Option<Place>> {
+    fn next(&mut self, reader: &Reader<'_>) -> Result<Option<ListPosition>> {
         for source in &mut self.sources {
             source.fill(reader)?;
         }
@@ -244,7 +244,7 @@ impl Source {
         }
         let (mut last, mut bad) = (None, false);
         let scanned = reader.scan(&self.range, |key, _| {
-            match Place::of_key(key, self.prefix) {
+            match ListPosition::of_key(key, self.prefix) {
                 Some(place) => self.next.push_back(place),
                 None => bad = true,
             }

@@ -18,8 +18,8 @@ use super::ANSWER_BYTES_MAX;
 use crate::api::{ErrorSummary, ExecutionState, RunSummary, StatusWord, Summary, UnitPage, UnitState};
 use crate::error::{Code, Error, Result};
 use crate::failure::of_storage;
-use crate::storage::rows::SomeRows;
-use crate::storage::search_index::{self, Place};
+use crate::storage::rows::RowSubset;
+use crate::storage::search_index::{self, ListPosition};
 use crate::storage::table;
 
 /// Maximum units per response.
@@ -29,13 +29,13 @@ const UNIT_BYTES_MAX: usize = ANSWER_BYTES_MAX / 3;
 /// Maximum entries in `waiting_for`.
 const WAITING_MAX: usize = 20;
 /// Maximum units scanned beyond the first page for unresolved or failed ones.
-const LOOKED_AT_MAX: usize = 50_000;
+const SCANNED_MAX: usize = 50_000;
 /// Maximum unresolved or failed units added to the first page.
 const URGENT_MAX: usize = 200;
 
 /// A snapshot of a run: its record, its head and some of its units.
 #[derive(Debug)]
-pub(crate) struct Seen {
+pub(crate) struct RunView {
     pub(crate) run: u32,
     pub(crate) record: RunRecord,
     pub(crate) state: Execution,
@@ -61,14 +61,14 @@ pub(crate) struct Page<'a> {
 
 /// Reads a run for display, by default the newest: the first page of units, plus the first unresolved or failed units
 /// beyond it.
-pub(crate) fn load_for_show<E: Environment>(group: &Group<E>, id: &str, run: Option<u32>) -> Result<Seen> {
+pub(crate) fn load_for_show<E: Environment>(group: &Group<E>, id: &str, run: Option<u32>) -> Result<RunView> {
     let seen = load(group, id, run, Some(Page::default()))?;
     if !seen.more {
         return Ok(seen);
     }
     let mut state = seen.state;
     let (mut after, mut looked_at, mut urgent) = (last_unit(&state), 0, 0);
-    while let Some(last) = after.take().filter(|_| looked_at < LOOKED_AT_MAX && urgent < URGENT_MAX) {
+    while let Some(last) = after.take().filter(|_| looked_at < SCANNED_MAX && urgent < URGENT_MAX) {
         let page = Page { prefix: "", after: Some(&last) };
         let next = load(group, id, Some(seen.run), Some(page))?;
         after = last_unit(&next.state).filter(|_| next.more);
@@ -85,7 +85,7 @@ pub(crate) fn load_for_show<E: Environment>(group: &Group<E>, id: &str, run: Opt
             }
         }
     }
-    Ok(Seen { state, ..seen })
+    Ok(RunView { state, ..seen })
 }
 
 fn last_unit(state: &Execution) -> Option<String> {
@@ -98,35 +98,35 @@ pub(crate) fn load<E: Environment>(
     id: &str,
     run: Option<u32>,
     page: Option<Page<'_>>,
-) -> Result<Seen> {
+) -> Result<RunView> {
     let read = group.read(|reader| {
         let Some(position) = reader.position(id.as_bytes())? else { return Ok(None) };
         let run = run.unwrap_or(position.run);
         let Some(record) = reader.get(&table::run(id, run))? else { return Ok(None) };
-        let mut rows = SomeRows::default();
-        rows.take_one(reader, id, run, RowKind::Head, &[])?;
+        let mut rows = RowSubset::default();
+        rows.load_one(reader, id, run, RowKind::Head, &[])?;
         let mut more = false;
         if let Some(Page { prefix, after }) = page {
             let (prefix, after) = (prefix.as_bytes(), after.map(str::as_bytes));
-            more = rows.take_many(reader, id, run, RowKind::Unit, prefix, after, UNITS_MAX, UNIT_BYTES_MAX)?;
-            rows.take_many(reader, id, run, RowKind::Timer, &[], None, UNITS_MAX, UNIT_BYTES_MAX)?;
+            more = rows.load_many(reader, id, run, RowKind::Unit, prefix, after, UNITS_MAX, UNIT_BYTES_MAX)?;
+            rows.load_many(reader, id, run, RowKind::Timer, &[], None, UNITS_MAX, UNIT_BYTES_MAX)?;
         }
         Ok(Some((run, record, rows, more)))
     });
     let read: std::result::Result<_, orbit_raft::state_store::Error> = read;
     let (run, record, mut rows, more) = read.map_err(of_storage)?.ok_or_else(|| not_found(id, run))?;
-    let units = asleep(rows.clone())?;
+    let units = state_from_rows(rows.clone())?;
     let tokens: Vec<u64> = units.units.iter().filter_map(|(_, unit)| unit.token).collect();
     let taken = group.read(|reader| {
-        tokens.iter().try_for_each(|seq| rows.take_one(reader, id, run, RowKind::HandOver, &seq.to_be_bytes()))
+        tokens.iter().try_for_each(|seq| rows.load_one(reader, id, run, RowKind::HandOver, &seq.to_be_bytes()))
     });
     taken.map_err(of_storage)?;
-    let state = asleep(rows)?;
+    let state = state_from_rows(rows)?;
     let record = table::decode("runs", &record).map_err(of_storage)?;
-    Ok(Seen { run, record, state, definition: None, more })
+    Ok(RunView { run, record, state, definition: None, more })
 }
 
-fn asleep(rows: SomeRows) -> Result<Execution> {
+fn state_from_rows(rows: RowSubset) -> Result<Execution> {
     let rows: Arc<dyn ReadRows> = Arc::new(rows);
     let state = Execution::asleep(&rows).map_err(of_storage)?;
     let state = state.ok_or_else(|| of_storage("the head of the run is missing"))?;
@@ -136,7 +136,7 @@ fn asleep(rows: SomeRows) -> Result<Execution> {
 }
 
 /// The API name of a status.
-pub(crate) fn word(status: StoredStatus) -> StatusWord {
+pub(crate) fn status_name(status: StoredStatus) -> StatusWord {
     match status {
         StoredStatus::Unspecified | StoredStatus::Running => "RUNNING",
         StoredStatus::Paused => "PAUSED",
@@ -149,15 +149,15 @@ pub(crate) fn word(status: StoredStatus) -> StatusWord {
 }
 
 /// The canonical name of a status, ignoring case.
-pub(crate) fn status_word(text: &str) -> Option<StatusWord> {
-    let all = (1..).map_while(|number| StoredStatus::try_from(number).ok()).map(word);
+pub(crate) fn parse_status(text: &str) -> Option<StatusWord> {
+    let all = (1..).map_while(|number| StoredStatus::try_from(number).ok()).map(status_name);
     let mut known = all.filter(|word| word.eq_ignore_ascii_case(text));
     known.next()
 }
 
 /// A run in a list.
-pub(crate) fn summary(id: &str, seen: &Seen) -> Result<Summary> {
-    let Seen { run, record, state, .. } = seen;
+pub(crate) fn summary(id: &str, seen: &RunView) -> Result<Summary> {
+    let RunView { run, record, state, .. } = seen;
     let head = &state.head;
     let attributes = match record.attributes.is_empty() {
         true => BTreeMap::new(),
@@ -169,7 +169,7 @@ pub(crate) fn summary(id: &str, seen: &Seen) -> Result<Summary> {
         workflow: record.workflow.clone(),
         version: record.version.clone(),
         definition_hash: record.definition_hash.clone(),
-        status: word(status(state)),
+        status: status_name(status(state)),
         attention: head.attention,
         created_at_ms: head.created_at_ms,
         updated_at_ms: head.updated_at_ms,
@@ -193,7 +193,7 @@ fn error_of(state: &Execution) -> Option<&workflow::event::TaskError> {
 }
 
 /// The state of a run.
-pub(crate) fn show(id: &str, seen: &Seen, units_total: impl FnOnce() -> Result<u64>) -> Result<ExecutionState> {
+pub(crate) fn show(id: &str, seen: &RunView, units_total: impl FnOnce() -> Result<u64>) -> Result<ExecutionState> {
     let state = &seen.state;
     let units = unit_states(seen);
     let units_omitted = match seen.more {
@@ -235,24 +235,24 @@ fn waiting_for(units: &BTreeMap<String, UnitState>) -> Vec<String> {
 }
 
 /// A page of units.
-pub(crate) fn units(seen: &Seen) -> UnitPage {
+pub(crate) fn units(seen: &RunView) -> UnitPage {
     let units = unit_states(seen);
     let next_cursor = units.keys().next_back().cloned().filter(|_| seen.more);
     UnitPage { units, next_cursor }
 }
 
-fn unit_states(seen: &Seen) -> BTreeMap<String, UnitState> {
+fn unit_states(seen: &RunView) -> BTreeMap<String, UnitState> {
     let units = seen.state.units.iter();
     units.map(|(key, unit)| (key.to_string(), unit_state(seen, key, unit))).collect()
 }
 
-fn unit_state(seen: &Seen, key: &str, unit: &Unit) -> UnitState {
+fn unit_state(seen: &RunView, key: &str, unit: &Unit) -> UnitState {
     let state = &seen.state;
     let awaits = unit.status == Status::Open && seen.definition.as_ref().is_some_and(|of| of.awaits(key));
     let dispatched = unit.status == Status::Dispatched;
     let hand_over = unit.token.and_then(|seq| state.hand_overs.get(&seq)).filter(|_| dispatched);
     UnitState {
-        status: if awaits { "WAITING" } else { unit_word(unit) },
+        status: if awaits { "WAITING" } else { unit_status_name(unit) },
         attempt: unit.attempt,
         output: unit.output.clone(),
         // A unit that an operator resolved still stores its obsolete error.
@@ -276,7 +276,7 @@ fn deadline(state: &Execution, key: &str, unit: &Unit) -> Option<u64> {
     of_attempt.into_iter().chain(timer.and_then(|timer| timer.fire_at_ms)).min()
 }
 
-fn unit_word(unit: &Unit) -> StatusWord {
+fn unit_status_name(unit: &Unit) -> StatusWord {
     match unit.status {
         Status::Pending | Status::Redriven | Status::Resolving | Status::Failing => "PENDING",
         Status::Waiting => "WAITING",
@@ -308,8 +308,8 @@ pub(crate) fn runs<E: Environment>(group: &Group<E>, id: &str) -> Result<Vec<Run
     let heads = group.read(|reader| {
         let rows = reader.range(&table::runs(id), usize::MAX)?;
         let head = |run| {
-            let mut some = SomeRows::default();
-            some.take_one(reader, id, run, RowKind::Head, &[]).map(|()| (run, some))
+            let mut some = RowSubset::default();
+            some.load_one(reader, id, run, RowKind::Head, &[]).map(|()| (run, some))
         };
         rows.iter().filter_map(|(key, _)| table::run_of(key)).map(head).collect()
     });
@@ -320,10 +320,10 @@ pub(crate) fn runs<E: Environment>(group: &Group<E>, id: &str) -> Result<Vec<Run
     }
     let mut runs = Vec::with_capacity(heads.len());
     for (run, some) in heads {
-        let state = asleep(some)?;
+        let state = state_from_rows(some)?;
         runs.push(RunSummary {
             run,
-            status: word(status(&state)),
+            status: status_name(status(&state)),
             created_at_ms: state.head.created_at_ms,
             finished_at_ms: state.is_over().then_some(state.head.updated_at_ms),
         });
@@ -336,9 +336,9 @@ pub(crate) fn ended_runs(reader: &Reader<'_>, id: &str) -> Result<Vec<(u32, u64)
     let rows = reader.range(&table::runs(id), usize::MAX).map_err(of_storage)?;
     let mut ended = Vec::new();
     for run in rows.iter().filter_map(|(key, _)| table::run_of(key)) {
-        let mut some = SomeRows::default();
-        some.take_one(reader, id, run, RowKind::Head, &[]).map_err(of_storage)?;
-        let state = asleep(some)?;
+        let mut some = RowSubset::default();
+        some.load_one(reader, id, run, RowKind::Head, &[]).map_err(of_storage)?;
+        let state = state_from_rows(some)?;
         ended.extend(state.is_over().then_some((run, state.head.updated_at_ms)));
     }
     Ok(ended)
@@ -383,7 +383,7 @@ pub(crate) fn status(state: &Execution) -> engine::Status {
 }
 
 /// The rows of the attributes that a run was created with.
-pub(crate) fn attribute_rows(record: &Bytes, place: &Place) -> Result<BTreeSet<Vec<u8>>> {
+pub(crate) fn attribute_rows(record: &Bytes, place: &ListPosition) -> Result<BTreeSet<Vec<u8>>> {
     let attributes = if record.is_empty() { BTreeMap::new() } else { attributes(record)? };
     Ok(search_index::attribute_rows(&attributes, place))
 }

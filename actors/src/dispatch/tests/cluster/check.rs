@@ -13,8 +13,8 @@ impl World {
             self.offers.iter().filter(|offer| offer.fresh && self.is_led_by(shard_of_ready(&offer.ready), offer.node))
         {
             let after = self.waiting_at(offer.node);
-            let (queue, place) = (&offer.ready.queue, offer.ready.place());
-            let older = |old: &&Ready| old.queue == *queue && old.place() < place && before[offer.node].contains(old);
+            let (queue, place) = (&offer.ready.queue, offer.ready.position());
+            let older = |old: &&Ready| old.queue == *queue && old.position() < place && before[offer.node].contains(old);
             assert_eq!(after.iter().find(older), None, "jumped by {:?}", offer.ready);
         }
     }

@@ -173,7 +173,7 @@ impl World {
         let wanted =
             |ready: &&Ready| shard_of_ready(ready) == shard && ready.queue == *queue && !self.is_offered(node, ready);
         let mut rows: Vec<_> = self.rows.values().filter(wanted).cloned().collect();
-        rows.sort_by_key(Ready::place);
+        rows.sort_by_key(Ready::position);
         let more = rows.len() > READ;
         rows.truncate(READ);
         (rows, more)

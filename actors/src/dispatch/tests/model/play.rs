@@ -168,7 +168,7 @@ impl World {
     pub(super) fn read_rows(&self, shard: ShardId, queue: &Queue) -> (Vec<Ready>, bool) {
         let wanted = |ready: &&Ready| shard_of(ready) == shard && ready.queue == *queue && !self.is_offered(ready);
         let mut rows: Vec<_> = self.rows.values().filter(wanted).cloned().collect();
-        rows.sort_by_key(Ready::place);
+        rows.sort_by_key(Ready::position);
         let more = rows.len() > READ;
         rows.truncate(READ);
         (rows, more)
