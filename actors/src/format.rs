@@ -18,7 +18,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 use orbit_proto::engine::ClusterRecord;
 use orbit_proto::store::write::Op;
-use orbit_raft::{Gate, GroupId, Knows, Part};
+use orbit_raft::{FormatGate, GroupId, SupportedFormats, Part};
 use prost::Message;
 use tokio::sync::watch;
 use workflow::decide::RULES;
@@ -72,8 +72,8 @@ const FENCED: u8 = 2;
 
 /// The version, format and rules of this binary, as sent to peers and stored in its node row.
 #[must_use]
-pub fn knows() -> Knows {
-    Knows { version: env!("CARGO_PKG_VERSION").to_owned(), format: NEWEST, rules: RULES_KNOWN.to_vec() }
+pub fn knows() -> SupportedFormats {
+    SupportedFormats { version: env!("CARGO_PKG_VERSION").to_owned(), format: NEWEST, rules: RULES_KNOWN.to_vec() }
 }
 
 /// Checks that this binary supports a run's rules version.
@@ -93,7 +93,7 @@ pub(crate) fn check_rules(rules: u32) -> Result<()> {
 }
 
 /// The reason why a node is incompatible with the cluster, if any. `who` names it in the message.
-pub(crate) fn incompatibility(who: &str, knows: &Knows, cluster: &ClusterRecord) -> Option<Error> {
+pub(crate) fn incompatibility(who: &str, knows: &SupportedFormats, cluster: &ClusterRecord) -> Option<Error> {
     let (format, theirs) = (format_of(cluster), knows.format.max(FIRST));
     let version = if knows.version.is_empty() { "unknown" } else { &knows.version };
     if theirs < format {
@@ -114,7 +114,7 @@ pub(crate) fn incompatibility(who: &str, knows: &Knows, cluster: &ClusterRecord)
 }
 
 /// The record of a new or upgraded cluster, with the newest format in `knows`.
-pub(crate) fn newest(shards: u32, knows: &Knows) -> ClusterRecord {
+pub(crate) fn newest(shards: u32, knows: &SupportedFormats) -> ClusterRecord {
     let since = SINCE.get(knows.format as usize - 1).copied().unwrap_or(&knows.version);
     ClusterRecord { shards, format: knows.format, format_since: since.to_owned() }
 }
@@ -142,7 +142,7 @@ pub(crate) fn encode(record: &ClusterRecord) -> Bytes {
 ///
 /// # Errors
 /// `CLUSTER_FORMAT` for an unsupported format, `STORAGE_ERROR` otherwise.
-fn decode(row: &[u8], knows: &Knows) -> Result<ClusterRecord> {
+fn decode(row: &[u8], knows: &SupportedFormats) -> Result<ClusterRecord> {
     let record = match row.split_first() {
         Some((&(PLAIN | FENCED), record)) => ClusterRecord::decode(record).map_err(of_storage)?,
         _ => return Err(of_storage("the cluster record is corrupt, or was written by a much newer version")),
@@ -204,7 +204,7 @@ impl Formats {
     }
 }
 
-impl Gate for Formats {
+impl FormatGate for Formats {
     fn format(&self) -> u32 {
         self.current()
     }
@@ -220,7 +220,7 @@ impl Gate for Formats {
 }
 
 /// The record of the cluster in this replica.
-pub(crate) fn stored(row: Option<Bytes>, knows: &Knows) -> Result<Option<ClusterRecord>> {
+pub(crate) fn stored(row: Option<Bytes>, knows: &SupportedFormats) -> Result<Option<ClusterRecord>> {
     row.map(|row| decode(&row, knows)).transpose()
 }
 
@@ -271,12 +271,12 @@ mod tests {
 
     #[test]
     fn a_node_is_taken_only_if_it_knows_format_and_rules() {
-        let old = Knows { version: "0.2.0".to_owned(), format: 1, rules: RULES_KNOWN.to_vec() };
+        let old = SupportedFormats { version: "0.2.0".to_owned(), format: 1, rules: RULES_KNOWN.to_vec() };
         let message = incompatibility("node 3", &old, &newest(4, &knows())).unwrap().message;
         assert!(message.contains("node 3 (version 0.2.0)") && message.contains("version 0.3.0"), "{message}");
         assert_eq!(incompatibility("node 3", &knows(), &newest(4, &knows())), None);
         assert_eq!(incompatibility("node 3", &old, &of_format(0)), None);
-        let other = Knows { rules: vec![7], ..knows() };
+        let other = SupportedFormats { rules: vec![7], ..knows() };
         assert!(incompatibility("node 3", &other, &newest(4, &knows())).unwrap().message.contains("rules 1"));
         assert_eq!(check_rules(RULES), Ok(()));
         assert_eq!(check_rules(RULES + 1).unwrap_err().code, Code::ClusterFormat);

@@ -14,7 +14,7 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
 use orbit_raft::NodeId;
-use orbit_raft::clock::Ahead;
+use orbit_raft::clock::ClockSkew;
 use tokio::time::Instant;
 
 use crate::disk::{DiskLevel, DiskLimits, DiskSpace, Gauge};
@@ -58,7 +58,7 @@ impl NodeHealth {
 struct LocalHealth {
     now: NodeHealth,
     gauge: Gauge,
-    clock: Ahead,
+    clock: ClockSkew,
     full_since: Option<Instant>,
     /// Consecutive rounds in which most peers could not reach this node.
     missed: u32,
@@ -80,7 +80,7 @@ pub(crate) struct ClusterHealth {
 impl ClusterHealth {
     pub(crate) fn new(me: NodeId, limits: DiskLimits) -> Self {
         let gauge = Gauge::new(limits);
-        let own = LocalHealth { now: NodeHealth::default(), gauge, clock: Ahead::default(), full_since: None, missed: 0 };
+        let own = LocalHealth { now: NodeHealth::default(), gauge, clock: ClockSkew::default(), full_since: None, missed: 0 };
         Self { me, state: Arc::new(Mutex::new(State { own, others: BTreeMap::new() })) }
     }
 

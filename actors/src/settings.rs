@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use orbit_raft::{Knows, PeerAddress};
+use orbit_raft::{SupportedFormats, PeerAddress};
 
 use crate::disk::{DiskLimits, DiskProbe};
 use crate::format;
@@ -41,7 +41,7 @@ pub struct Settings {
     pub address: Option<PeerAddress>,
     /// The supported format and rules, which the replication settings also announce to peers. Other values simulate
     /// another version.
-    pub knows: Knows,
+    pub knows: SupportedFormats,
     /// Measures the data disk.
     pub disk: DiskProbe,
     /// Disk usage thresholds.

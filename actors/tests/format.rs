@@ -5,7 +5,7 @@ use orbit_actors::engine::{FormatUpgrade, UpgradeMode};
 use orbit_actors::error::Code;
 use orbit_actors::format::{NEWEST, knows};
 use orbit_raft::network::GrpcTransport;
-use orbit_raft::{Knows, PeerAddress};
+use orbit_raft::{SupportedFormats, PeerAddress};
 use uuid::Uuid;
 
 use crate::support::nodes::Cluster;
@@ -18,8 +18,8 @@ steps: [{id: nap, sleep: "1h"}]
 "#;
 
 /// The version after this one.
-fn next() -> Knows {
-    Knows { version: "9.1.0".to_owned(), format: NEWEST + 1, ..knows() }
+fn next() -> SupportedFormats {
+    SupportedFormats { version: "9.1.0".to_owned(), format: NEWEST + 1, ..knows() }
 }
 
 async fn refused(cluster: &Cluster, at: u64) -> String {
@@ -37,7 +37,7 @@ async fn all_know(cluster: &Cluster, formats: [u32; 3]) {
     .await;
 }
 
-async fn restart(cluster: &mut Cluster, number: u64, knows: Knows) {
+async fn restart(cluster: &mut Cluster, number: u64, knows: SupportedFormats) {
     let address = cluster.address(number);
     cluster.stop(number).await;
     cluster.settings.knows = knows;

@@ -18,7 +18,7 @@ use crate::support::{eventually, settings, within};
 struct Newcomer {
     name: &'static str,
     incarnation: Uuid,
-    knows: orbit_raft::Knows,
+    knows: orbit_raft::SupportedFormats,
 }
 
 impl Newcomer {

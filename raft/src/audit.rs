@@ -15,7 +15,7 @@ use crate::disk::{Disk, StateDisk};
 use crate::log_store::GroupLog;
 use crate::node::Error;
 use crate::state_store::read::Reader;
-use crate::state_store::{self, Moment, key};
+use crate::state_store::{self, BarrierSnapshot, key};
 
 /// Bytes of log entries read at a time.
 const CHUNK_BYTES: usize = 1 << 20;
@@ -33,7 +33,7 @@ pub struct LostWrite {
 /// Lost writes of one replica, at most one per execution.
 pub(crate) async fn lost_writes<L: Disk, S: StateDisk>(
     log: &GroupLog<L>,
-    moment: &Moment<S>,
+    moment: &BarrierSnapshot<S>,
 ) -> Result<Vec<LostWrite>, Error> {
     let mut audit = Audit { next: 0, end: moment.at().index + 1, suspects: BTreeMap::new() };
     while audit.next < audit.end {

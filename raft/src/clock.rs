@@ -41,7 +41,7 @@ use crate::types::{GroupId, NodeId};
 /// The greatest jump of the wall clock that is believed at once.
 pub const JUMP_MAX: Duration = Duration::from_millis(500);
 /// How long a greater jump must stand.
-pub const STANDING: Duration = Duration::from_secs(60);
+pub const JUMP_CONFIRM_AFTER: Duration = Duration::from_secs(60);
 
 /// Both clocks of a machine at one moment.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -54,7 +54,7 @@ pub struct Reading {
 
 /// What the peers say of the wall clock of this node.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Witness {
+pub enum PeerClockVerdict {
     /// There are no peers.
     Alone,
     /// There are some, and too few of them were heard lately.
@@ -73,7 +73,7 @@ pub enum Witness {
     },
 }
 
-impl Witness {
+impl PeerClockVerdict {
     /// By how much the wall clock of this node is ahead of the median of all, its own among them, in microseconds;
     /// unknown unless enough peers were heard. Of two in the middle it is the one nearer to the own clock, so that one
     /// wrong clock of three is never taken for two.
@@ -87,27 +87,27 @@ impl Witness {
     /// By how much the one or two clocks in the middle of the others are ahead of this one, in microseconds.
     fn middle_us(&self) -> Option<(i128, i128)> {
         match *self {
-            Witness::Alone | Witness::Silent => None,
-            Witness::Other { us } => Some((us, us)),
-            Witness::Median { low_us, high_us } => Some((low_us, high_us)),
+            PeerClockVerdict::Alone | PeerClockVerdict::Silent => None,
+            PeerClockVerdict::Other { us } => Some((us, us)),
+            PeerClockVerdict::Median { low_us, high_us } => Some((low_us, high_us)),
         }
     }
 }
 
 /// A clock that was too far off is good again below this: it does not go to and fro around one bound.
-const GOOD_AGAIN: Duration = Duration::from_millis(400);
+const SKEW_RECOVERED: Duration = Duration::from_millis(400);
 
 /// Whether the wall clock of this node is off: more than [`JUMP_MAX`] from the median of the peers.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
-pub struct Ahead {
+pub struct ClockSkew {
     us: Option<i64>,
     off: bool,
 }
 
-impl Ahead {
+impl ClockSkew {
     /// What was measured now. Where nothing is known the clock counts as good: nobody says otherwise.
     pub fn measured(&mut self, us: Option<i64>) {
-        let bound = if self.off { GOOD_AGAIN } else { JUMP_MAX };
+        let bound = if self.off { SKEW_RECOVERED } else { JUMP_MAX };
         self.off = us.is_some_and(|us| u128::from(us.unsigned_abs()) > bound.as_micros());
         self.us = us;
     }
@@ -157,12 +157,12 @@ pub struct LogClock {
     believed: Reading,
     /// Since the start of the process no reading of the wall clock was believed.
     fresh: bool,
-    doubted: Option<Doubted>,
+    doubted: Option<UnconfirmedJump>,
 }
 
 /// A jump that is not believed yet.
 #[derive(Debug, Clone, Copy)]
-struct Doubted {
+struct UnconfirmedJump {
     since: Duration,
     /// Wall minus monotonic clock, which stays the same while a jump stands.
     offset_us: i128,
@@ -178,7 +178,7 @@ impl LogClock {
 
     /// The time of an entry proposed now, in milliseconds since 1970; no later entry gets a smaller one. The peers are
     /// asked only after a jump.
-    pub fn now_ms(&mut self, now: Reading, peers: impl FnOnce() -> Witness) -> u64 {
+    pub fn now_ms(&mut self, now: Reading, peers: impl FnOnce() -> PeerClockVerdict) -> u64 {
         let wall = self.wall_us(now, peers);
         let elapsed = micros(now.monotonic.saturating_sub(self.last_read));
         self.last_us = wall.max(self.last_us.saturating_add(elapsed / 2));
@@ -214,7 +214,7 @@ impl LogClock {
         self.believed.wall + now.monotonic.saturating_sub(self.believed.monotonic)
     }
 
-    fn wall_us(&mut self, now: Reading, peers: impl FnOnce() -> Witness) -> u64 {
+    fn wall_us(&mut self, now: Reading, peers: impl FnOnce() -> PeerClockVerdict) -> u64 {
         let expected = self.expected(now);
         let usual = now.wall.abs_diff(expected) <= JUMP_MAX || planted(Plant::WallBelieved);
         let peers = if usual { None } else { Some(peers()) };
@@ -230,11 +230,11 @@ impl LogClock {
         }
     }
 
-    fn confirmed(&mut self, now: Reading, peers: Witness) -> bool {
+    fn confirmed(&mut self, now: Reading, peers: PeerClockVerdict) -> bool {
         let near = |us: i128| us.unsigned_abs() <= JUMP_MAX.as_micros();
         // How long it stands is counted in any case: the last peer may leave.
         let stands = self.stands(now);
-        if peers == Witness::Alone {
+        if peers == PeerClockVerdict::Alone {
             return self.fresh || stands;
         }
         // One clock among the others: one that stays wrong must not speak against every correction. After a start there
@@ -248,9 +248,9 @@ impl LogClock {
     fn stands(&mut self, now: Reading) -> bool {
         let offset_us = i128::from(micros(now.wall)) - i128::from(micros(now.monotonic));
         let same = self.doubted.filter(|d| d.offset_us.abs_diff(offset_us) <= JUMP_MAX.as_micros());
-        let doubted = same.unwrap_or(Doubted { since: now.monotonic, offset_us });
+        let doubted = same.unwrap_or(UnconfirmedJump { since: now.monotonic, offset_us });
         self.doubted = Some(doubted);
-        now.monotonic.saturating_sub(doubted.since) >= STANDING
+        now.monotonic.saturating_sub(doubted.since) >= JUMP_CONFIRM_AFTER
     }
 }
 
@@ -259,13 +259,13 @@ const LOG_AHEAD_MAX: Duration = Duration::from_secs(5);
 
 /// The best guess of the time while nobody confirms the clock of a node that has just started, in microseconds; never
 /// before `log`.
-fn guess_us(log: Duration, wall: Duration, peers: Witness) -> u64 {
+fn guess_us(log: Duration, wall: Duration, peers: PeerClockVerdict) -> u64 {
     let log_us = micros(log);
     let Some(ahead_us) = peers.ahead_us() else { return log_us };
     let own_us = micros(wall);
     let others_us = own_us.saturating_add_signed(ahead_us.saturating_neg());
     let guess_us = match peers {
-        Witness::Other { .. } => {
+        PeerClockVerdict::Other { .. } => {
             // The later one of two may be wrong by an hour, whose timers would all fire. But time does not go back.
             let earlier_us = own_us.min(others_us);
             let possible = earlier_us.saturating_add(micros(LOG_AHEAD_MAX)) >= log_us;
@@ -298,12 +298,12 @@ const UNKNOWN: usize = usize::MAX;
 struct Time {
     log: LogClock,
     /// Against the wall clock of this node.
-    ahead: Ahead,
+    ahead: ClockSkew,
 }
 
 impl GroupClock {
     pub(crate) fn new(group: GroupId, me: NodeId, clocks: PeerClocks, last_ms: u64) -> Self {
-        let time = Time { log: LogClock::new(clocks.read(), last_ms), ahead: Ahead::default() };
+        let time = Time { log: LogClock::new(clocks.read(), last_ms), ahead: ClockSkew::default() };
         GroupClock { group, me, clocks, peers: AtomicUsize::new(UNKNOWN), time: Mutex::new(time) }
     }
 
@@ -324,8 +324,8 @@ impl GroupClock {
         self.with(|time, now| {
             let now_ms = time.log.now_ms(now, || match peers {
                 // A node that learns the group does not know yet who belongs to it: others do.
-                UNKNOWN => Witness::Silent,
-                peers => self.clocks.witness(now, peers),
+                UNKNOWN => PeerClockVerdict::Silent,
+                peers => self.clocks.verdict(now, peers),
             });
             let settled = time.log.is_settled();
             if settled {
@@ -336,7 +336,7 @@ impl GroupClock {
     }
 
     /// Says it when the time of the group leaves the wall clock, by which people expect their timers, and comes back.
-    fn compare(&self, ahead: &mut Ahead, now_ms: u64, now: Reading) {
+    fn compare(&self, ahead: &mut ClockSkew, now_ms: u64, now: Reading) {
         let before = ahead.is_off();
         let ahead_ms = now_ms.cast_signed() - (micros(now.wall) / 1000).cast_signed();
         ahead.measured(Some(ahead_ms.saturating_mul(1000)));
@@ -372,15 +372,15 @@ pub(crate) const SETTLE_MAX: Duration = Duration::from_secs(5);
 /// it goes on by the time of the log, so that a clock nobody agrees with holds nothing up. It waits once in the life of
 /// a process.
 #[derive(Debug)]
-pub(crate) struct Settling {
+pub(crate) struct ClockWait {
     clock: Arc<GroupClock>,
     chosen_at: Option<Duration>,
     over: bool,
 }
 
-impl Settling {
+impl ClockWait {
     pub(crate) fn new(clock: Arc<GroupClock>) -> Self {
-        Settling { clock, chosen_at: None, over: false }
+        ClockWait { clock, chosen_at: None, over: false }
     }
 
     /// Whether one that is chosen may begin now.

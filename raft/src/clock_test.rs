@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use proptest::prelude::*;
 
-use crate::clock::{Ahead, Clock, GroupClock, JUMP_MAX, LogClock, Reading, STANDING, Settling, Witness};
+use crate::clock::{ClockSkew, Clock, GroupClock, JUMP_MAX, LogClock, Reading, JUMP_CONFIRM_AFTER, ClockWait, PeerClockVerdict};
 use crate::peer_clocks::PeerClocks;
 use crate::types::{GroupId, NodeId};
 
@@ -20,32 +20,32 @@ fn at(wall_ms: u64, monotonic_ms: u64) -> Reading {
 /// A clock that has believed the wall already, alone as it was then.
 fn begun(now: Reading, last_ms: u64) -> LogClock {
     let mut clock = LogClock::new(now, last_ms);
-    clock.now_ms(now, || Witness::Alone);
+    clock.now_ms(now, || PeerClockVerdict::Alone);
     clock
 }
 
 #[test]
 fn it_follows_the_wall() {
     let mut clock = begun(at(WALL, 10), 0);
-    assert_eq!(clock.now_ms(at(WALL + 5, 15), || Witness::Alone), WALL + 5);
-    assert_eq!(clock.now_ms(at(WALL + 1000, 1010), || Witness::Alone), WALL + 1000);
+    assert_eq!(clock.now_ms(at(WALL + 5, 15), || PeerClockVerdict::Alone), WALL + 5);
+    assert_eq!(clock.now_ms(at(WALL + 1000, 1010), || PeerClockVerdict::Alone), WALL + 1000);
 }
 
 #[test]
 fn ahead_of_the_wall_it_goes_at_half_speed_until_the_wall_has_caught_up() {
     let mut clock = begun(at(WALL, 0), WALL + 1000);
-    assert_eq!(clock.now_ms(at(WALL + 100, 100), || Witness::Alone), WALL + 1050);
-    assert_eq!(clock.now_ms(at(WALL + 1000, 1000), || Witness::Alone), WALL + 1500);
-    assert_eq!(clock.now_ms(at(WALL + 2000, 2000), || Witness::Alone), WALL + 2000);
-    assert_eq!(clock.now_ms(at(WALL + 2100, 2100), || Witness::Alone), WALL + 2100);
+    assert_eq!(clock.now_ms(at(WALL + 100, 100), || PeerClockVerdict::Alone), WALL + 1050);
+    assert_eq!(clock.now_ms(at(WALL + 1000, 1000), || PeerClockVerdict::Alone), WALL + 1500);
+    assert_eq!(clock.now_ms(at(WALL + 2000, 2000), || PeerClockVerdict::Alone), WALL + 2000);
+    assert_eq!(clock.now_ms(at(WALL + 2100, 2100), || PeerClockVerdict::Alone), WALL + 2100);
 }
 
 #[test]
 fn a_small_step_of_the_wall_is_followed_at_once() {
     let mut clock = begun(at(WALL, 0), 0);
-    assert_eq!(clock.now_ms(at(WALL + 500, 0), || Witness::Alone), WALL + 500);
+    assert_eq!(clock.now_ms(at(WALL + 500, 0), || PeerClockVerdict::Alone), WALL + 500);
     assert_eq!(
-        clock.now_ms(at(WALL + 100, 100), || Witness::Alone),
+        clock.now_ms(at(WALL + 100, 100), || PeerClockVerdict::Alone),
         WALL + 550,
         "back by half a second: at half speed"
     );
@@ -59,10 +59,10 @@ fn a_jump_of_the_wall_is_followed_after_it_has_stood_for_a_minute() {
         let jumped = |ms: u64| at((WALL + ms).checked_add_signed(jump).unwrap(), ms);
         for second in 1..=60 {
             let ms = second * 1000;
-            assert_eq!(clock.now_ms(jumped(ms), || Witness::Alone), WALL + ms, "not believed yet");
+            assert_eq!(clock.now_ms(jumped(ms), || PeerClockVerdict::Alone), WALL + ms, "not believed yet");
             assert!(clock.doubts_wall());
         }
-        let believed = clock.now_ms(jumped(61_000), || Witness::Alone);
+        let believed = clock.now_ms(jumped(61_000), || PeerClockVerdict::Alone);
         let expected = if jump > 0 { WALL + 61_000 + 3_600_000 } else { WALL + 60_000 + 500 };
         assert_eq!(believed, expected);
         assert!(!clock.doubts_wall());
@@ -72,7 +72,7 @@ fn a_jump_of_the_wall_is_followed_after_it_has_stood_for_a_minute() {
 #[test]
 fn among_peers_a_jump_is_followed_when_their_median_confirms_it_and_only_then() {
     const HOUR: i64 = 3_600_000;
-    let off = |low_ms: i64, high_ms: i64| Witness::Median {
+    let off = |low_ms: i64, high_ms: i64| PeerClockVerdict::Median {
         low_us: i128::from(low_ms) * 1000,
         high_us: i128::from(high_ms) * 1000,
     };
@@ -81,7 +81,7 @@ fn among_peers_a_jump_is_followed_when_their_median_confirms_it_and_only_then() 
         let mut clock = begun(at(WALL, 0), 0);
         // However long it stands: the peers still have the old time, or are not heard.
         let behind = off((-jump).min(-jump.signum() * 501), (-jump).max(-jump.signum() * 501));
-        for (second, peers) in (1..600).zip([off(-jump, -jump), behind, Witness::Silent].iter().cycle()) {
+        for (second, peers) in (1..600).zip([off(-jump, -jump), behind, PeerClockVerdict::Silent].iter().cycle()) {
             assert_eq!(clock.now_ms(jumped(second * 1000), || *peers), WALL + second * 1000, "{peers:?}");
             assert!(clock.doubts_wall());
         }
@@ -96,7 +96,7 @@ fn among_peers_a_jump_is_followed_when_their_median_confirms_it_and_only_then() 
 /// as one peer always disagreed, its shards stayed three seconds behind until the slow clock was set, too.
 #[test]
 fn one_clock_that_stays_wrong_does_not_speak_against_a_correction_for_ever() {
-    let one_agrees = Witness::Median { low_us: -3_600_000_000, high_us: 0 };
+    let one_agrees = PeerClockVerdict::Median { low_us: -3_600_000_000, high_us: 0 };
     let mut clock = begun(at(WALL - 3_000, 0), 0);
     let right = |second: u64| at(WALL + second * 1000, second * 1000);
     for second in 1..=60 {
@@ -134,35 +134,35 @@ fn the_median_of_the_peers_judges_a_jump_by_what_was_measured_before_it() {
     let clock = SetClock::default();
     clock.set(WALL, 1000);
     let peers = PeerClocks::new(clock.clone());
-    let witness = |members| peers.witness(clock.read(), members);
-    assert_eq!((witness(0), witness(2)), (Witness::Alone, Witness::Silent));
+    let witness = |members| peers.verdict(clock.read(), members);
+    assert_eq!((witness(0), witness(2)), (PeerClockVerdict::Alone, PeerClockVerdict::Silent));
     let sent = clock.read();
     clock.set(WALL + 100, 1100);
-    peers.heard(NodeId(2), sent, (WALL + 50) * 1000);
-    assert_eq!(witness(2), Witness::Other { us: 0 }, "one of two peers and this node: a majority");
-    assert_eq!(witness(4), Witness::Silent, "of five they are none");
-    peers.heard(NodeId(3), sent, (WALL + 50 + 7) * 1000);
-    assert_eq!(witness(2), Witness::Median { low_us: 0, high_us: 7_000 });
-    peers.heard(NodeId(4), sent, (WALL + 50 + 9_000) * 1000);
-    assert_eq!(witness(4), Witness::Median { low_us: 7_000, high_us: 7_000 }, "one that is far off does not count");
+    peers.record(NodeId(2), sent, (WALL + 50) * 1000);
+    assert_eq!(witness(2), PeerClockVerdict::Other { us: 0 }, "one of two peers and this node: a majority");
+    assert_eq!(witness(4), PeerClockVerdict::Silent, "of five they are none");
+    peers.record(NodeId(3), sent, (WALL + 50 + 7) * 1000);
+    assert_eq!(witness(2), PeerClockVerdict::Median { low_us: 0, high_us: 7_000 });
+    peers.record(NodeId(4), sent, (WALL + 50 + 9_000) * 1000);
+    assert_eq!(witness(4), PeerClockVerdict::Median { low_us: 7_000, high_us: 7_000 }, "one that is far off does not count");
 
     clock.set(WALL + 3_600_200, 1200);
-    assert_eq!(witness(4), Witness::Median { low_us: -3_599_993_000, high_us: -3_599_993_000 });
+    assert_eq!(witness(4), PeerClockVerdict::Median { low_us: -3_599_993_000, high_us: -3_599_993_000 });
     // An answer that took long says too little, and after half a minute none counts any more.
-    peers.heard(NodeId(5), at(WALL, 600), WALL * 1000);
-    assert_eq!(witness(4), Witness::Median { low_us: -3_599_993_000, high_us: -3_599_993_000 });
+    peers.record(NodeId(5), at(WALL, 600), WALL * 1000);
+    assert_eq!(witness(4), PeerClockVerdict::Median { low_us: -3_599_993_000, high_us: -3_599_993_000 });
     clock.set(WALL + 40_000, 41_000);
-    assert_eq!(witness(4), Witness::Silent);
+    assert_eq!(witness(4), PeerClockVerdict::Silent);
 }
 
 #[test]
 fn a_jump_that_is_taken_back_leaves_no_trace() {
     let mut clock = begun(at(WALL, 0), 0);
-    assert_eq!(clock.now_ms(at(WALL + 3_600_000, 1000), || Witness::Alone), WALL + 1000);
-    assert_eq!(clock.now_ms(at(WALL + 59_000, 59_000), || Witness::Alone), WALL + 59_000);
+    assert_eq!(clock.now_ms(at(WALL + 3_600_000, 1000), || PeerClockVerdict::Alone), WALL + 1000);
+    assert_eq!(clock.now_ms(at(WALL + 59_000, 59_000), || PeerClockVerdict::Alone), WALL + 59_000);
     // A second jump begins its own minute.
-    assert_eq!(clock.now_ms(at(WALL + 3_660_000, 60_000), || Witness::Alone), WALL + 60_000);
-    assert_eq!(clock.now_ms(at(WALL + 3_719_000, 119_000), || Witness::Alone), WALL + 119_000);
+    assert_eq!(clock.now_ms(at(WALL + 3_660_000, 60_000), || PeerClockVerdict::Alone), WALL + 60_000);
+    assert_eq!(clock.now_ms(at(WALL + 3_719_000, 119_000), || PeerClockVerdict::Alone), WALL + 119_000);
     assert!(clock.doubts_wall());
 }
 
@@ -170,29 +170,29 @@ fn a_jump_that_is_taken_back_leaves_no_trace() {
 fn a_wall_that_keeps_jumping_is_never_believed() {
     let mut clock = begun(at(WALL, 0), 0);
     for second in 1..300 {
-        assert_eq!(clock.now_ms(at(WALL + second * 10_000, second * 1000), || Witness::Alone), WALL + second * 1000);
+        assert_eq!(clock.now_ms(at(WALL + second * 10_000, second * 1000), || PeerClockVerdict::Alone), WALL + second * 1000);
     }
 }
 
 #[test]
 fn a_new_start_without_peers_believes_the_wall() {
     let mut clock = LogClock::new(at(WALL + 3_600_000, 7), WALL);
-    assert_eq!(clock.now_ms(at(WALL + 3_600_001, 8), || Witness::Alone), WALL + 3_600_001);
+    assert_eq!(clock.now_ms(at(WALL + 3_600_001, 8), || PeerClockVerdict::Alone), WALL + 3_600_001);
 }
 
 #[test]
 fn a_new_start_among_peers_goes_on_from_the_log_until_they_confirm_the_wall() {
     const HOUR: u64 = 3_600_000;
-    let median = |us: i128| Witness::Median { low_us: us, high_us: us };
+    let median = |us: i128| PeerClockVerdict::Median { low_us: us, high_us: us };
     // Its clock is an hour ahead of theirs.
     let mut clock = LogClock::new(at(WALL + HOUR, 0), WALL);
-    assert_eq!(clock.now_ms(at(WALL + HOUR + 100, 100), || Witness::Silent), WALL + 100);
+    assert_eq!(clock.now_ms(at(WALL + HOUR + 100, 100), || PeerClockVerdict::Silent), WALL + 100);
     assert_eq!(clock.now_ms(at(WALL + HOUR + 200, 200), || median(-3_600_000_000)), WALL + 200);
     // What others have led to meanwhile is where it goes on from.
     clock.observe(at(WALL + HOUR + 300, 300), WALL + 60_000);
-    assert_eq!(clock.now_ms(at(WALL + HOUR + 400, 400), || Witness::Silent), WALL + 60_100);
+    assert_eq!(clock.now_ms(at(WALL + HOUR + 400, 400), || PeerClockVerdict::Silent), WALL + 60_100);
     // However long it stands.
-    assert_eq!(clock.now_ms(at(WALL + 2 * HOUR, HOUR), || Witness::Silent), WALL + 60_000 + HOUR - 300);
+    assert_eq!(clock.now_ms(at(WALL + 2 * HOUR, HOUR), || PeerClockVerdict::Silent), WALL + 60_000 + HOUR - 300);
 
     // All were off for an hour, and their clocks agree.
     let mut clock = LogClock::new(at(WALL + HOUR, 0), WALL);
@@ -205,9 +205,9 @@ fn a_new_start_among_peers_goes_on_from_the_log_until_they_confirm_the_wall() {
 /// until that clock was set.
 #[test]
 fn a_new_start_believes_the_wall_when_one_of_two_peers_agrees_with_it() {
-    let one_agrees = Witness::Median { low_us: 3_000, high_us: 3_600_000_000 };
+    let one_agrees = PeerClockVerdict::Median { low_us: 3_000, high_us: 3_600_000_000 };
     let mut clock = LogClock::new(at(WALL + 60_000, 0), WALL);
-    assert_eq!(clock.now_ms(at(WALL + 60_100, 100), || Witness::Silent), WALL + 100);
+    assert_eq!(clock.now_ms(at(WALL + 60_100, 100), || PeerClockVerdict::Silent), WALL + 100);
     assert!(!clock.is_settled());
     assert_eq!(clock.now_ms(at(WALL + 60_200, 200), || one_agrees), WALL + 60_200);
     assert!(clock.is_settled());
@@ -224,7 +224,7 @@ fn of_two_clocks_that_differ_a_new_start_takes_the_earlier_one_that_is_not_befor
         let wall = |ms: u64| at((WALL + OFF + ms).checked_add_signed(own_ms).unwrap(), ms);
         let ahead_us = i128::from(other_ms - own_ms) * 1000;
         let mut clock = LogClock::new(wall(0), WALL);
-        let now_ms = clock.now_ms(wall(100), || Witness::Other { us: ahead_us });
+        let now_ms = clock.now_ms(wall(100), || PeerClockVerdict::Other { us: ahead_us });
         assert!(!clock.is_settled());
         now_ms - WALL - 100
     };
@@ -240,7 +240,7 @@ fn of_two_clocks_that_differ_a_new_start_takes_the_earlier_one_that_is_not_befor
 #[test]
 fn of_three_clocks_a_new_start_takes_the_median_when_its_own_is_wrong() {
     let mut clock = LogClock::new(at(WALL + 1_000, 0), WALL);
-    let others = Witness::Median { low_us: 7_000_000, high_us: 7_000_300 };
+    let others = PeerClockVerdict::Median { low_us: 7_000_000, high_us: 7_000_300 };
     assert_eq!(clock.now_ms(at(WALL + 1_100, 100), || others), WALL + 8_100);
     assert!(!clock.is_settled());
 }
@@ -261,9 +261,9 @@ fn the_clocks_of_a_quorum_of_the_voters_are_enough() {
     let peers = PeerClocks::new(clock.clone());
     let [shard, learner] = [group_of([1, 2, 3], peers.clone()), group_of([2, 3, 4], peers.clone())];
     assert_eq!((shard.now_ms(), learner.now_ms()), (WALL, WALL));
-    peers.heard(NodeId(5), clock.read(), (WALL + 60_000) * 1000);
+    peers.record(NodeId(5), clock.read(), (WALL + 60_000) * 1000);
     assert_eq!((shard.now_ms(), learner.now_ms()), (WALL + 60_000, WALL), "two clocks: of three, and of four");
-    peers.heard(NodeId(6), clock.read(), (WALL + 60_000) * 1000);
+    peers.record(NodeId(6), clock.read(), (WALL + 60_000) * 1000);
     assert_eq!(learner.now_ms(), WALL + 60_000);
     // One that decides alone needs nobody; one that learns from a single voter is not alone.
     let peers = PeerClocks::new(clock);
@@ -278,7 +278,7 @@ fn the_clock_of_a_node_that_is_gone_does_not_count() {
     clock.set(WALL, 0);
     let peers = PeerClocks::new(clock.clone());
     for (node, wall) in [(2, WALL), (3, WALL + 3_600_000), (4, WALL + 3_600_000)] {
-        peers.heard(NodeId(node), clock.read(), wall * 1000);
+        peers.record(NodeId(node), clock.read(), wall * 1000);
     }
     assert_eq!(peers.judge(2).ahead_us(), Some(-3_600_000_000));
     peers.forget(NodeId(3));
@@ -294,13 +294,13 @@ fn whoever_is_chosen_after_a_start_leads_once_others_agree_with_its_clock_or_aft
     let begun = || {
         let peers = PeerClocks::new(clock.clone());
         let group = Arc::new(group_of([1, 2, 3], peers.clone()));
-        (peers, group.clone(), Settling::new(group))
+        (peers, group.clone(), ClockWait::new(group))
     };
     let (peers, group, mut settling) = begun();
     clock.set(wall(100), 100);
     assert!(!settling.is_over());
     clock.set(wall(200), 200);
-    assert!(peers.heard(NodeId(2), clock.read(), wall(200) * 1000));
+    assert!(peers.record(NodeId(2), clock.read(), wall(200) * 1000));
     assert!(settling.is_over());
     assert_eq!(group.now_ms(), wall(200), "whatever begins now begins by the wall");
 
@@ -309,7 +309,7 @@ fn whoever_is_chosen_after_a_start_leads_once_others_agree_with_its_clock_or_aft
     let (peers, group, mut settling) = begun();
     clock.set(wall(60_000), 60_000);
     assert!(!settling.is_over(), "counted from when it is chosen");
-    peers.heard(NodeId(2), clock.read(), wall(0) * 1000);
+    peers.record(NodeId(2), clock.read(), wall(0) * 1000);
     clock.set(wall(64_999), 64_999);
     assert!(!settling.is_over());
     clock.set(wall(65_000), 65_000);
@@ -320,15 +320,15 @@ fn whoever_is_chosen_after_a_start_leads_once_others_agree_with_its_clock_or_aft
 #[test]
 fn a_clock_is_off_where_the_median_of_all_is_far_from_it() {
     const HOUR: i128 = 3_600_000_000;
-    let ahead = |low_us, high_us| Witness::Median { low_us, high_us }.ahead_us();
-    assert_eq!((Witness::Alone.ahead_us(), Witness::Silent.ahead_us()), (None, None));
+    let ahead = |low_us, high_us| PeerClockVerdict::Median { low_us, high_us }.ahead_us();
+    assert_eq!((PeerClockVerdict::Alone.ahead_us(), PeerClockVerdict::Silent.ahead_us()), (None, None));
     assert_eq!(ahead(-HOUR, -HOUR), Some(3_600_000_000), "it is an hour ahead of both others");
     assert_eq!(ahead(0, HOUR), Some(0), "another one is an hour ahead");
     assert_eq!(ahead(-HOUR, HOUR), Some(0), "of three that all differ the middle one is right");
     assert_eq!(ahead(HOUR, 2 * HOUR), Some(-3_600_000_000));
     assert_eq!(ahead(-3_000, -2_000), Some(2_000));
 
-    let mut clock = Ahead::default();
+    let mut clock = ClockSkew::default();
     for (us, off) in [(Some(500_000), false), (Some(-500_001), true), (Some(400_001), true), (Some(400_000), false)] {
         clock.measured(us);
         assert_eq!((clock.us(), clock.is_off()), (us, off));
@@ -343,16 +343,16 @@ fn a_clock_is_off_where_the_median_of_all_is_far_from_it() {
 fn sleep_counts() {
     // The monotonic clock goes on while the machine sleeps, so there is no jump to doubt.
     let mut clock = begun(at(WALL, 0), 0);
-    assert_eq!(clock.now_ms(at(WALL + 28_800_000, 28_800_000), || Witness::Alone), WALL + 28_800_000);
+    assert_eq!(clock.now_ms(at(WALL + 28_800_000, 28_800_000), || PeerClockVerdict::Alone), WALL + 28_800_000);
 }
 
 #[test]
 fn what_was_applied_here_is_never_undercut() {
     let mut clock = begun(at(WALL, 0), 0);
     clock.observe(at(WALL, 0), WALL + 700);
-    assert_eq!(clock.now_ms(at(WALL + 100, 100), || Witness::Alone), WALL + 750);
+    assert_eq!(clock.now_ms(at(WALL + 100, 100), || PeerClockVerdict::Alone), WALL + 750);
     clock.observe(at(WALL + 100, 100), WALL + 10);
-    assert_eq!(clock.now_ms(at(WALL + 100, 100), || Witness::Alone), WALL + 750);
+    assert_eq!(clock.now_ms(at(WALL + 100, 100), || PeerClockVerdict::Alone), WALL + 750);
 }
 
 proptest! {
@@ -362,12 +362,12 @@ proptest! {
     ) {
         let (mut monotonic, mut offset) = (0, 0_i64);
         let mut clock = begun(at(WALL, 0), 0);
-        let mut last = clock.now_ms(at(WALL, 0), || Witness::Alone);
+        let mut last = clock.now_ms(at(WALL, 0), || PeerClockVerdict::Alone);
         for (elapsed, jump, jumps) in steps {
             monotonic += elapsed;
             offset += if jumps == 1 { jump } else { 0 };
             let wall = (WALL + monotonic).saturating_add_signed(offset);
-            let now = clock.now_ms(at(wall, monotonic), || Witness::Alone);
+            let now = clock.now_ms(at(wall, monotonic), || PeerClockVerdict::Alone);
             prop_assert!(now + 1 >= last + elapsed / 2, "{elapsed} ms moved it from {last} to {now}");
             last = now;
         }
@@ -376,13 +376,13 @@ proptest! {
     #[test]
     fn once_the_wall_is_left_alone_the_log_comes_to_it(jump in -5_000_000_i64..5_000_000) {
         let mut clock = begun(at(WALL, 0), 0);
-        clock.now_ms(at(WALL + 1000, 1000), || Witness::Alone);
-        let standing = u64::try_from(STANDING.as_millis()).unwrap();
+        clock.now_ms(at(WALL + 1000, 1000), || PeerClockVerdict::Alone);
+        let standing = u64::try_from(JUMP_CONFIRM_AFTER.as_millis()).unwrap();
         let mut now = 0;
         let mut wall = 0;
         for second in 2..15_000_u64 {
             wall = (WALL + second * 1000).saturating_add_signed(jump);
-            now = clock.now_ms(at(wall, second * 1000), || Witness::Alone);
+            now = clock.now_ms(at(wall, second * 1000), || PeerClockVerdict::Alone);
             if now == wall && second * 1000 > standing { break; }
         }
         prop_assert!(now.abs_diff(wall) <= u64::try_from(JUMP_MAX.as_millis()).unwrap());

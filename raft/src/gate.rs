@@ -13,7 +13,7 @@ use crate::types::GroupId;
 
 /// What a binary knows; told to every peer in the greeting.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
-pub struct Knows {
+pub struct SupportedFormats {
     /// Its version.
     pub version: String,
     /// The newest format of a cluster that it knows.
@@ -23,7 +23,7 @@ pub struct Knows {
 }
 
 /// Says what may be written.
-pub trait Gate: Send + Sync + 'static {
+pub trait FormatGate: Send + Sync + 'static {
     /// The format of the cluster, as far as this node knows.
     fn format(&self) -> u32;
 
@@ -33,17 +33,17 @@ pub trait Gate: Send + Sync + 'static {
 
 /// The gate of a node, once the layers above have set it; before that everything may pass.
 #[derive(Clone, Default)]
-pub(crate) struct Gated(Arc<OnceLock<Arc<dyn Gate>>>);
+pub(crate) struct FormatGateCell(Arc<OnceLock<Arc<dyn FormatGate>>>);
 
-impl std::fmt::Debug for Gated {
+impl std::fmt::Debug for FormatGateCell {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         f.debug_tuple("Gated").field(&self.0.get().map(|gate| gate.format())).finish()
     }
 }
 
-impl Gated {
+impl FormatGateCell {
     /// Sets it, once in the life of a node.
-    pub(crate) fn set(&self, gate: Arc<dyn Gate>) {
+    pub(crate) fn set(&self, gate: Arc<dyn FormatGate>) {
         // A second one is a mistake of the caller, and the first one stands.
         let set = self.0.set(gate);
         debug_assert!(set.is_ok(), "the gate of a node is set once");

@@ -57,9 +57,9 @@ fn entry() -> store::Entry {
 
 #[test]
 fn keys_of_the_log() {
-    assert_eq!(hex(log_key::mark(GROUP, log_key::Mark::Vote)), "01020001");
-    assert_eq!(hex(log_key::mark(GROUP, log_key::Mark::Committed)), "01020002");
-    assert_eq!(hex(log_key::mark(GROUP, log_key::Mark::Purged)), "01020003");
+    assert_eq!(hex(log_key::meta(GROUP, log_key::MetaKey::Vote)), "01020001");
+    assert_eq!(hex(log_key::meta(GROUP, log_key::MetaKey::Committed)), "01020002");
+    assert_eq!(hex(log_key::meta(GROUP, log_key::MetaKey::Purged)), "01020003");
     assert_eq!(hex(log_key::entry(GROUP, 300)), "010201000000000000012c");
     let KeyRange { from, to } = log_key::all_entries(GROUP);
     assert_eq!((hex(from), hex(to)), ("010201".into(), "010202".into()));

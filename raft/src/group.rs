@@ -16,7 +16,7 @@ use orbit_proto::store;
 use tokio::sync::watch;
 
 use crate::audit::{self, LostWrite};
-use crate::clock::{GroupClock, Settling};
+use crate::clock::{GroupClock, ClockWait};
 use crate::consensus::{RaftVote, Types, log_id_public};
 use crate::disk::{FatalHook, StateDisk};
 use crate::log_reader::{self, LogEntry};
@@ -25,7 +25,7 @@ use crate::node::{self, Environment};
 use crate::propose::{Applied, Proposals, ProposeError};
 use crate::read_index::{ReadError, Reads};
 use crate::state_store::read::Reader;
-use crate::state_store::{self, Durable, Mark, Marks, Moment, StateHash, StateMachine, TooManyMarks, Watched};
+use crate::state_store::{self, DurableIndex, LogBarrier, Barriers, BarrierSnapshot, StateHash, StateMachine, TooManyBarriers, BarrierWatch};
 use crate::telemetry::Instruments;
 use crate::transfer;
 use crate::types::{GroupId, LogId, NodeId, PeerAddress, Term};
@@ -110,8 +110,8 @@ pub(crate) struct Inner<E: Environment> {
     pub(crate) raft: Raft<E>,
     pub(crate) log: GroupLog<E::LogDisk>,
     pub(crate) state: E::StateDisk,
-    pub(crate) marks: Arc<Marks<E::StateDisk>>,
-    pub(crate) durable: Durable,
+    pub(crate) marks: Arc<Barriers<E::StateDisk>>,
+    pub(crate) durable: DurableIndex,
     pub(crate) clock: Arc<GroupClock>,
     pub(crate) proposals: Proposals,
     pub(crate) reads: Reads,
@@ -200,12 +200,12 @@ impl<E: Environment> Group<E> {
     }
 
     /// Writes that the retained log holds and that the state at `moment` lacks.
-    pub async fn lost_writes(&self, moment: &Moment<E::StateDisk>) -> Result<Vec<LostWrite>, node::Error> {
+    pub async fn lost_writes(&self, moment: &BarrierSnapshot<E::StateDisk>) -> Result<Vec<LostWrite>, node::Error> {
         audit::lost_writes(&self.0.log, moment).await
     }
 
     /// Begins to watch for a mark. Propose [`Mark::part`] once it is watched for wherever it should be.
-    pub fn watch(&self, mark: &Mark) -> Result<Watched<E::StateDisk>, TooManyMarks> {
+    pub fn watch(&self, mark: &LogBarrier) -> Result<BarrierWatch<E::StateDisk>, TooManyBarriers> {
         self.0.marks.watch(mark)
     }
 
@@ -284,7 +284,7 @@ impl<E: Environment> Group<E> {
     /// Asks another voter to lead, and waits for a moment until it does; [`Group::leadership`] shows whether it does.
     /// What is proposed meanwhile waits for it, so that its outcome is known: it goes on here, or was not done.
     pub async fn transfer_leadership(&self, to: NodeId) -> Result<(), MembershipError> {
-        let held_up = self.0.proposals.hold_up::<E::Runtime>(self.0.transfer_time).await;
+        let held_up = self.0.proposals.pause::<E::Runtime>(self.0.transfer_time).await;
         transfer::start(self, to, self.0.transfer_time).await?;
         let mut leadership = self.leadership();
         let moved = async { drop(leadership.wait_for(|now| !matches!(now, Leadership::Leader { .. })).await) };
@@ -449,7 +449,7 @@ const SETTLE_LOOK: Duration = Duration::from_millis(20);
 
 /// Keeps a watch of the leadership until the group stops. One that was chosen leads once its clock is settled.
 pub(crate) fn watch_leadership<E: Environment>(raft: &Raft<E>, clock: Arc<GroupClock>) -> watch::Receiver<Leadership> {
-    let (mut metrics, mut settling) = (raft.metrics(), Settling::new(clock));
+    let (mut metrics, mut settling) = (raft.metrics(), ClockWait::new(clock));
     let (sender, receiver) = watch::channel(Leadership::Follower { leader: None });
     drop(<E::Runtime as openraft::AsyncRuntime>::spawn(async move {
         loop {

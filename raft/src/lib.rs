@@ -71,7 +71,7 @@ mod suite_test;
 
 pub use audit::LostWrite;
 pub use consensus::{Runtime, Unreadable};
-pub use gate::{Gate, Knows};
+pub use gate::{FormatGate, SupportedFormats};
 pub use group::{Group, GroupStatus, Leadership, MembershipError};
 pub use identity::{Identity, Storage};
 pub use log_reader::LogEntry;
@@ -81,6 +81,6 @@ pub use peer_clocks::PeerClocks;
 pub use production::Production;
 pub use propose::{Applied, ProposeError};
 pub use read_index::ReadError;
-pub use runtime::{GridRuntime, PlainRuntime};
+pub use runtime::{CoalescingRuntime, PlainRuntime};
 pub use settings::Settings;
 pub use types::{GroupId, LogId, NodeId, PeerAddress, Term};

@@ -32,32 +32,32 @@ const CATCH_UP: Duration = Duration::from_secs(5);
 
 /// The snapshots of a group on their way to members.
 #[derive(Debug, Default)]
-pub(crate) struct Sending {
-    begun: Mutex<Begun>,
+pub(crate) struct SnapshotTransfers {
+    begun: Mutex<Pins>,
     /// One of them needs the log no more.
     ended: Notify,
 }
 
 #[derive(Debug, Default)]
-struct Begun {
+struct Pins {
     count: u64,
     /// By the number of the transfer: the first entry that its receiver will lack.
     needs: BTreeMap<u64, u64>,
 }
 
-impl Sending {
-    fn lock(&self) -> MutexGuard<'_, Begun> {
+impl SnapshotTransfers {
+    fn lock(&self) -> MutexGuard<'_, Pins> {
         // Every change below is complete before the guard goes.
         self.begun.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// A snapshot is on its way until what this returns is dropped; `next` is the first entry that is not in it.
-    pub(crate) fn begin(self: &Arc<Self>, next: u64) -> Kept {
+    pub(crate) fn begin(self: &Arc<Self>, next: u64) -> LogPin {
         let mut begun = self.lock();
         begun.count += 1;
         let number = begun.count;
         begun.needs.insert(number, next);
-        Kept { sending: Arc::clone(self), number }
+        LogPin { sending: Arc::clone(self), number }
     }
 
     /// The first entry that somebody will need.
@@ -68,12 +68,12 @@ impl Sending {
 
 /// Keeps the log behind a snapshot.
 #[derive(Debug)]
-pub(crate) struct Kept {
-    sending: Arc<Sending>,
+pub(crate) struct LogPin {
+    sending: Arc<SnapshotTransfers>,
     number: u64,
 }
 
-impl Kept {
+impl LogPin {
     /// The snapshot is installed: the log stays until the member had time to begin with it.
     pub(crate) fn catch_up<RT: Runtime>(self) {
         drop(RT::spawn(async move {
@@ -83,7 +83,7 @@ impl Kept {
     }
 }
 
-impl Drop for Kept {
+impl Drop for LogPin {
     fn drop(&mut self) {
         self.sending.lock().needs.remove(&self.number);
         self.sending.ended.notify_one();
@@ -91,9 +91,9 @@ impl Drop for Kept {
 }
 
 /// Keeps the log of a group as short as the settings want it.
-pub(crate) struct Keeper<E: Environment> {
+pub(crate) struct LogRetention<E: Environment> {
     log: GroupLog<E::LogDisk>,
-    sending: Arc<Sending>,
+    sending: Arc<SnapshotTransfers>,
     settings: Settings,
     /// Up to where a snapshot was asked for, exclusive.
     snapshot_asked: u64,
@@ -101,9 +101,9 @@ pub(crate) struct Keeper<E: Environment> {
     purge_asked: u64,
 }
 
-impl<E: Environment> Keeper<E> {
-    pub(crate) fn new(log: GroupLog<E::LogDisk>, sending: Arc<Sending>, settings: Settings) -> Self {
-        Keeper { log, sending, settings, snapshot_asked: 0, purge_asked: 0 }
+impl<E: Environment> LogRetention<E> {
+    pub(crate) fn new(log: GroupLog<E::LogDisk>, sending: Arc<SnapshotTransfers>, settings: Settings) -> Self {
+        LogRetention { log, sending, settings, snapshot_asked: 0, purge_asked: 0 }
     }
 
     /// Looks after a group until it has stopped, or nobody has it any more.
@@ -115,7 +115,7 @@ impl<E: Environment> Keeper<E> {
             loop {
                 let behind = |last: Option<RaftLogId>| last.map_or(0, |last| last.index + 1);
                 let Some(group) = group.upgrade() else { return };
-                let looked = self.look(&group, behind(applied.get()), behind(snapshot.get())).await;
+                let looked = self.enforce(&group, behind(applied.get()), behind(snapshot.get())).await;
                 drop(group);
                 if looked.is_err() {
                     return;
@@ -131,7 +131,7 @@ impl<E: Environment> Keeper<E> {
     }
 
     /// `applied` is behind the last entry that is, `snapshot` behind the last one in what the library calls a snapshot.
-    async fn look(&mut self, group: &Group<E>, applied: u64, snapshot: u64) -> Result<(), MembershipError> {
+    async fn enforce(&mut self, group: &Group<E>, applied: u64, snapshot: u64) -> Result<(), MembershipError> {
         let durable = snapshot.min(group.durable_next());
         let since = durable.max(self.snapshot_asked);
         if since < applied && self.log.size_bytes(since, applied) >= self.settings.snapshot_every_bytes {
@@ -185,8 +185,8 @@ mod tests {
     #[test]
     fn what_follows_on_a_snapshot_under_way_stays() {
         let all = Settings { log_kept: 0, purge_batch: 1, ..settings() };
-        let sending = Arc::<Sending>::default();
-        let end = |sending: &Sending| purge_end(&all, 10, 300, 300, sending.first_needed());
+        let sending = Arc::<SnapshotTransfers>::default();
+        let end = |sending: &SnapshotTransfers| purge_end(&all, 10, 300, 300, sending.first_needed());
         assert_eq!(end(&sending), 300);
         let (sooner, later) = (sending.begin(40), sending.begin(200));
         assert_eq!(end(&sending), 40);

@@ -14,21 +14,21 @@ use tokio::sync::watch;
 use crate::clock::{Clock, GroupClock};
 use crate::consensus::{Runtime, log_id_in};
 use crate::disk::{Disk, FatalHook, StateDisk};
-use crate::gate::{Gate, Gated};
+use crate::gate::{FormatGate, FormatGateCell};
 use crate::group::{self, Group, Inner, Raft};
 use crate::heartbeat;
 use crate::identity::Identity;
-use crate::log_kept::{Keeper, Sending};
+use crate::log_kept::{LogRetention, SnapshotTransfers};
 use crate::log_store::{self, GroupLog, Inconsistent, Log, check};
 use crate::network::{
-    Acquaintance, Answers, Caller, Clients, PROTOCOL, PeerServer, Peers, Roster, StoredRoster, Transport,
+    Handshake, CallHandler, Caller, Clients, PROTOCOL, PeerServer, Peers, PeerIdentities, StoredPeerIdentities, Transport,
 };
 use crate::peer_clocks::PeerClocks;
 use crate::propose::Proposer;
 use crate::read_index::Reads;
 use crate::settings::Settings;
 use crate::state_store::read::Reader;
-use crate::state_store::{self, Durable, Marks, StateMachine};
+use crate::state_store::{self, DurableIndex, Barriers, StateMachine};
 use crate::telemetry::Instruments;
 use crate::types::GroupId;
 
@@ -126,7 +126,7 @@ pub struct RaftNode<E: Environment> {
     peers: Arc<Peers<E::Transport>>,
     server: Arc<PeerServer<E>>,
     clocks: PeerClocks,
-    gate: Gated,
+    gate: FormatGateCell,
     stale: watch::Sender<Option<String>>,
     fatal: FatalHook,
     groups: Arc<Mutex<BTreeMap<GroupId, Group<E>>>>,
@@ -173,10 +173,10 @@ impl<E: Environment> RaftNode<E> {
             process: settings.start.process.as_bytes().to_vec().into(),
             processes_before: settings.start.before.iter().map(|process| process.as_bytes().to_vec().into()).collect(),
         };
-        let (clocks, gate) = (PeerClocks::new(clock), Gated::default());
-        let roster: Arc<dyn Roster> = Arc::new(StoredRoster::load(state.clone())?);
+        let (clocks, gate) = (PeerClocks::new(clock), FormatGateCell::default());
+        let roster: Arc<dyn PeerIdentities> = Arc::new(StoredPeerIdentities::load(state.clone())?);
         let stale = watch::Sender::new(None);
-        let acquaintance = Acquaintance {
+        let acquaintance = Handshake {
             hello: hello.clone(),
             roster: Arc::downgrade(&roster),
             gate: gate.clone(),
@@ -222,13 +222,13 @@ impl<E: Environment> RaftNode<E> {
     }
 
     /// From now on the layers above answer what other nodes call.
-    pub fn answer_with(&self, answers: Arc<dyn Answers>) {
-        self.server.answer_with(answers);
+    pub fn set_call_handler(&self, answers: Arc<dyn CallHandler>) {
+        self.server.set_call_handler(answers);
     }
 
     /// From now on this says what may be written, and whom this node speaks with. To be set once, before the groups
     /// are opened.
-    pub fn guard_with(&self, gate: Arc<dyn Gate>) {
+    pub fn set_format_gate(&self, gate: Arc<dyn FormatGate>) {
         self.gate.set(gate);
     }
 
@@ -268,8 +268,8 @@ impl<E: Environment> RaftNode<E> {
         let machine = machine.with_instruments(self.instruments.clone());
         let marks = machine.marks();
         let durable = machine.durable();
-        let sending = Arc::<Sending>::default();
-        let keeper = Keeper::<E>::new(log.clone(), Arc::clone(&sending), self.settings.clone());
+        let sending = Arc::<SnapshotTransfers>::default();
+        let keeper = LogRetention::<E>::new(log.clone(), Arc::clone(&sending), self.settings.clone());
         let clients = Clients { group: id, peers: Arc::clone(&self.peers), sending, _disk: PhantomData };
         let config = Arc::new(self.settings.consensus()?);
         let raft = Raft::<E>::new(self.identity.node, config, clients, log.clone(), machine).await;
@@ -288,8 +288,8 @@ impl<E: Environment> RaftNode<E> {
         raft: Raft<E>,
         log: GroupLog<E::LogDisk>,
         clock: Arc<GroupClock>,
-        marks: Arc<Marks<E::StateDisk>>,
-        durable: Durable,
+        marks: Arc<Barriers<E::StateDisk>>,
+        durable: DurableIndex,
     ) -> Group<E> {
         let leadership = group::watch_leadership::<E>(&raft, Arc::clone(&clock));
         let proposer = Proposer {

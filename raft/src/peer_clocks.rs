@@ -13,7 +13,7 @@ use std::fmt;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
-use crate::clock::{Clock, Reading, Witness, micros};
+use crate::clock::{Clock, Reading, PeerClockVerdict, micros};
 use crate::types::NodeId;
 
 /// How often a peer is asked.
@@ -30,11 +30,11 @@ const ROUND_TRIP_MAX: Duration = Duration::from_millis(500);
 #[derive(Clone)]
 pub struct PeerClocks {
     clock: Arc<dyn Clock>,
-    measured: Arc<Mutex<BTreeMap<NodeId, Measured>>>,
+    measured: Arc<Mutex<BTreeMap<NodeId, Measurement>>>,
 }
 
 #[derive(Debug, Clone, Copy)]
-struct Measured {
+struct Measurement {
     at: Duration,
     /// Wall clock of the peer minus monotonic clock of this node.
     ahead_us: i128,
@@ -53,8 +53,8 @@ impl PeerClocks {
 
     /// What the peers say of the wall clock of this node as it reads now. `peers` is how many there are.
     #[must_use]
-    pub fn judge(&self, peers: usize) -> Witness {
-        self.witness(self.read(), peers)
+    pub fn judge(&self, peers: usize) -> PeerClockVerdict {
+        self.verdict(self.read(), peers)
     }
 
     /// The own clocks now.
@@ -63,7 +63,7 @@ impl PeerClocks {
     }
 
     /// A peer that was asked at `sent` has answered. Whether that says enough.
-    pub(crate) fn heard(&self, peer: NodeId, sent: Reading, wall_us: u64) -> bool {
+    pub(crate) fn record(&self, peer: NodeId, sent: Reading, wall_us: u64) -> bool {
         let now = self.clock.read();
         let round_trip = now.monotonic.saturating_sub(sent.monotonic);
         if round_trip > ROUND_TRIP_MAX {
@@ -72,7 +72,7 @@ impl PeerClocks {
         let middle = sent.monotonic + round_trip / 2;
         let ahead_us = i128::from(wall_us) - i128::from(micros(middle));
         let mut measured = self.measured.lock().unwrap_or_else(PoisonError::into_inner);
-        measured.insert(peer, Measured { at: now.monotonic, ahead_us });
+        measured.insert(peer, Measurement { at: now.monotonic, ahead_us });
         true
     }
 
@@ -83,20 +83,20 @@ impl PeerClocks {
 
     /// What the peers say of the wall clock as it reads now. `peers` is how many there are; unless this node and those
     /// who were heard lately are a majority, they say nothing.
-    pub(crate) fn witness(&self, now: Reading, peers: usize) -> Witness {
+    pub(crate) fn verdict(&self, now: Reading, peers: usize) -> PeerClockVerdict {
         let own_us = i128::from(micros(now.wall)) - i128::from(micros(now.monotonic));
         let measured = self.measured.lock().unwrap_or_else(PoisonError::into_inner);
         let fresh = measured.values().filter(|m| now.monotonic.saturating_sub(m.at) <= COUNTS_FOR);
         let mut off_us: Vec<i128> = fresh.map(|m| m.ahead_us - own_us).collect();
         if 2 * (off_us.len() + 1) <= peers + 1 {
-            return Witness::Silent;
+            return PeerClockVerdict::Silent;
         }
         off_us.sort_unstable();
         match off_us[..] {
-            [] => Witness::Alone,
-            [us] => Witness::Other { us },
+            [] => PeerClockVerdict::Alone,
+            [us] => PeerClockVerdict::Other { us },
             // Of an even number there are two in the middle, and both must agree.
-            _ => Witness::Median { low_us: off_us[(off_us.len() - 1) / 2], high_us: off_us[off_us.len() / 2] },
+            _ => PeerClockVerdict::Median { low_us: off_us[(off_us.len() - 1) / 2], high_us: off_us[off_us.len() / 2] },
         }
     }
 }

@@ -26,22 +26,22 @@ pub(crate) enum Phase {
 /// Lasts as long as the phase.
 #[derive(Debug)]
 #[must_use]
-pub(crate) struct During(#[cfg_attr(not(feature = "phase"), allow(dead_code))] Phase);
+pub(crate) struct PhaseGuard(#[cfg_attr(not(feature = "phase"), allow(dead_code))] Phase);
 
-impl During {
+impl PhaseGuard {
     /// Ends it.
     pub(crate) fn end(self) {}
 }
 
 /// Begins a phase.
-pub(crate) fn enter(phase: Phase) -> During {
+pub(crate) fn enter(phase: Phase) -> PhaseGuard {
     #[cfg(feature = "phase")]
     file::mark(phase, true);
-    During(phase)
+    PhaseGuard(phase)
 }
 
 #[cfg(feature = "phase")]
-impl Drop for During {
+impl Drop for PhaseGuard {
     fn drop(&mut self) {
         file::mark(self.0, false);
     }

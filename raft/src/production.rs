@@ -3,7 +3,7 @@
 use std::future::Future;
 use std::thread;
 
-use crate::runtime::GridRuntime;
+use crate::runtime::CoalescingRuntime;
 
 use crate::clock::SystemClock;
 use crate::disk::RocksDisk;
@@ -15,7 +15,7 @@ use crate::node::Environment;
 pub struct Production;
 
 impl Environment for Production {
-    type Runtime = GridRuntime;
+    type Runtime = CoalescingRuntime;
     type LogDisk = RocksDisk;
     type StateDisk = RocksDisk;
     type Transport = GrpcTransport;

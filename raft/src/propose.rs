@@ -25,7 +25,7 @@ use tokio::sync::{mpsc, oneshot, watch};
 use crate::clock::GroupClock;
 use crate::consensus::{Committed, OneshotReceiver, Proposal, Reply, Runtime, WriteResult, log_id_public};
 use crate::disk::StateDisk;
-use crate::gate::Gated;
+use crate::gate::FormatGateCell;
 use crate::group::{Leadership, RaftOf};
 use crate::settings::Settings;
 use crate::state_store::part::{encode_entry, validate};
@@ -84,13 +84,13 @@ type Outcome = Result<Applied, ProposeError>;
 
 /// Who proposed something. If it is dropped unanswered, the proposer learns that the outcome is unknown.
 #[derive(Debug)]
-struct Proposed {
+struct Responder {
     reply: oneshot::Sender<Outcome>,
     /// It has waited as long as it wants to for something to be appended.
     late: Arc<AtomicBool>,
 }
 
-impl Proposed {
+impl Responder {
     fn is_late(&self) -> bool {
         self.reply.is_closed() || self.late.load(Ordering::Relaxed)
     }
@@ -103,26 +103,26 @@ impl Proposed {
 
 /// A proposal in the queue.
 #[derive(Debug)]
-struct Waiting {
+struct QueuedProposal {
     term: Option<Term>,
     parts: Vec<store::Part>,
     size_bytes: usize,
-    reply: Proposed,
+    reply: Responder,
 }
 
 /// Where proposals of a group go.
 #[derive(Debug, Clone)]
 pub(crate) struct Proposals {
-    queue: mpsc::Sender<Waiting>,
+    queue: mpsc::Sender<QueuedProposal>,
     entry_bytes_max: usize,
     group: GroupId,
-    gate: Gated,
-    flow: Arc<Flow>,
+    gate: FormatGateCell,
+    flow: Arc<FlowControl>,
 }
 
 /// Whether proposals become entries just now. They wait in the queue while somebody holds them up.
 #[derive(Debug, Default)]
-struct Flow {
+struct FlowControl {
     /// How many hold them up.
     held_up: watch::Sender<usize>,
     /// Entries under way.
@@ -131,9 +131,9 @@ struct Flow {
 
 /// Nothing new is proposed until it is dropped.
 #[derive(Debug)]
-pub(crate) struct HeldUp(Arc<Flow>);
+pub(crate) struct PauseGuard(Arc<FlowControl>);
 
-impl Drop for HeldUp {
+impl Drop for PauseGuard {
     fn drop(&mut self) {
         self.0.held_up.send_modify(|holders| *holders -= 1);
     }
@@ -141,9 +141,9 @@ impl Drop for HeldUp {
 
 impl Proposals {
     /// Makes no more entries, and waits until those under way have come to their end, or for so long.
-    pub(crate) async fn hold_up<RT: Runtime>(&self, at_most: Duration) -> HeldUp {
+    pub(crate) async fn pause<RT: Runtime>(&self, at_most: Duration) -> PauseGuard {
         self.flow.held_up.send_modify(|holders| *holders += 1);
-        let held_up = HeldUp(Arc::clone(&self.flow));
+        let held_up = PauseGuard(Arc::clone(&self.flow));
         let mut under_way = self.flow.under_way.subscribe();
         // Those that do not end in time have an unknown outcome, as they would have had otherwise.
         let ended = async { drop(under_way.wait_for(|entries| *entries == 0).await) };
@@ -197,7 +197,7 @@ impl Proposals {
         }
         let (reply, outcome) = oneshot::channel();
         let late = Arc::<AtomicBool>::default();
-        let waiting = Waiting { term, parts, size_bytes, reply: Proposed { reply, late: Arc::clone(&late) } };
+        let waiting = QueuedProposal { term, parts, size_bytes, reply: Responder { reply, late: Arc::clone(&late) } };
         match RT::timeout(deadline, self.queue.send(waiting)).await {
             Ok(Ok(())) => Ok((outcome, late)),
             Ok(Err(_)) => Err(ProposeError::Stopped),
@@ -213,20 +213,20 @@ pub(crate) struct Proposer<RT: Runtime, D: StateDisk> {
     pub(crate) leadership: watch::Receiver<Leadership>,
     pub(crate) settings: Settings,
     pub(crate) group: GroupId,
-    pub(crate) gate: Gated,
+    pub(crate) gate: FormatGateCell,
 }
 
 /// An entry and those who wait for it.
-struct Round {
+struct ProposalBatch {
     term: Term,
     proposal: Proposal,
     /// How many of the parts belong to each proposer, in order.
-    proposers: Vec<(usize, Proposed)>,
+    proposers: Vec<(usize, Responder)>,
 }
 
 /// An entry under way.
-struct UnderWay<RT: Runtime> {
-    round: Round,
+struct InFlightBatch<RT: Runtime> {
+    round: ProposalBatch,
     result: OneshotReceiver<RT, WriteResult<RT>>,
 }
 
@@ -241,9 +241,9 @@ impl<RT: Runtime, D: StateDisk> Proposer<RT, D> {
         Proposals { queue, entry_bytes_max, group, gate, flow }
     }
 
-    async fn run(self, mut queue: mpsc::Receiver<Waiting>, flow: Arc<Flow>) {
+    async fn run(self, mut queue: mpsc::Receiver<QueuedProposal>, flow: Arc<FlowControl>) {
         let mut under_way = FuturesUnordered::new();
-        let mut held: Option<Waiting> = None;
+        let mut held: Option<QueuedProposal> = None;
         let mut held_up = flow.held_up.subscribe();
         loop {
             flow.under_way.send_if_modified(|entries| std::mem::replace(entries, under_way.len()) != under_way.len());
@@ -269,7 +269,7 @@ impl<RT: Runtime, D: StateDisk> Proposer<RT, D> {
     }
 
     /// Takes what waits into a round, up to the bounds of an entry. What does not fit any more is held for the next.
-    fn gather(&self, first: Waiting, held: &mut Option<Waiting>, queue: &mut mpsc::Receiver<Waiting>) -> Vec<Waiting> {
+    fn gather(&self, first: QueuedProposal, held: &mut Option<QueuedProposal>, queue: &mut mpsc::Receiver<QueuedProposal>) -> Vec<QueuedProposal> {
         let (mut parts, mut size_bytes) = (first.parts.len(), first.size_bytes);
         let mut round = vec![first];
         while parts < self.settings.entry_parts_max {
@@ -285,7 +285,7 @@ impl<RT: Runtime, D: StateDisk> Proposer<RT, D> {
         round
     }
 
-    async fn begin(&self, round: Vec<Waiting>) -> Option<UnderWay<RT>> {
+    async fn begin(&self, round: Vec<QueuedProposal>) -> Option<InFlightBatch<RT>> {
         let leadership = *self.leadership.borrow();
         let led = match leadership {
             Leadership::Leader { term } => Ok(term),
@@ -311,23 +311,23 @@ impl<RT: Runtime, D: StateDisk> Proposer<RT, D> {
             parts.extend(waiting.parts);
         }
         let proposal = Proposal(encode_entry(self.clock.now_ms(), parts));
-        self.submit(Round { term, proposal, proposers }).await
+        self.submit(ProposalBatch { term, proposal, proposers }).await
     }
 
     /// Submits once more an entry that was refused before it was appended, with a new time.
-    async fn again(&self, round: Round) -> Option<UnderWay<RT>> {
+    async fn again(&self, round: ProposalBatch) -> Option<InFlightBatch<RT>> {
         RT::sleep(self.settings.heartbeat / 4).await;
         // What was encoded here a moment ago can be decoded.
         let parts = store::Entry::decode(round.proposal.0).ok()?.parts;
         let proposal = Proposal(encode_entry(self.clock.now_ms(), parts));
-        self.submit(Round { proposal, ..round }).await
+        self.submit(ProposalBatch { proposal, ..round }).await
     }
 
-    async fn submit(&self, round: Round) -> Option<UnderWay<RT>> {
+    async fn submit(&self, round: ProposalBatch) -> Option<InFlightBatch<RT>> {
         let (responder, result) = OneshotResponder::new_pair();
         let leader = Committed::new(round.term.0);
         match self.raft.write(round.proposal.clone()).with_leader(leader).responder(responder).await {
-            Ok(()) => Some(UnderWay { round, result }),
+            Ok(()) => Some(InFlightBatch { round, result }),
             Err(_) => {
                 round.fail(&ProposeError::Stopped);
                 None
@@ -336,7 +336,7 @@ impl<RT: Runtime, D: StateDisk> Proposer<RT, D> {
     }
 }
 
-impl Round {
+impl ProposalBatch {
     /// Tells the proposers what applying the entry at `log_id` came to.
     ///
     /// After a change of the leader that may be an entry of the next one: it has the place of this one, which is
@@ -361,20 +361,20 @@ impl Round {
     }
 }
 
-async fn next(held: &mut Option<Waiting>, queue: &mut mpsc::Receiver<Waiting>) -> Option<Waiting> {
+async fn next(held: &mut Option<QueuedProposal>, queue: &mut mpsc::Receiver<QueuedProposal>) -> Option<QueuedProposal> {
     match held.take() {
         Some(waiting) => Some(waiting),
         None => queue.recv().await,
     }
 }
 
-fn answer_all(round: Vec<Waiting>, error: &ProposeError) {
+fn answer_all(round: Vec<QueuedProposal>, error: &ProposeError) {
     round.into_iter().for_each(|waiting| waiting.reply.answer(Err(error.clone())));
 }
 
 /// Waits for the result of an entry and tells it to its proposers. Returns the round if it must be submitted again.
-async fn finish<RT: Runtime>(entry: UnderWay<RT>) -> Option<Round> {
-    let UnderWay { round, result } = entry;
+async fn finish<RT: Runtime>(entry: InFlightBatch<RT>) -> Option<ProposalBatch> {
+    let InFlightBatch { round, result } = entry;
     match result.await {
         Ok(Ok(response)) => round.end(log_id_public(&response.log_id), response.data),
         // Only the lease has run out: this node still leads and nothing was appended, so it is no reason to turn to
@@ -400,9 +400,9 @@ mod tests {
     /// Two proposers with two parts and one, in an entry of term 3, and what they hear.
     fn heard(term: u64, outcomes: usize) -> Vec<Result<usize, ProposeError>> {
         let (replies, heard): (Vec<_>, Vec<_>) = (0..2).map(|_| oneshot::channel()).unzip();
-        let proposed = |reply| Proposed { reply, late: Arc::default() };
+        let proposed = |reply| Responder { reply, late: Arc::default() };
         let proposers = [2, 1].into_iter().zip(replies.into_iter().map(proposed)).collect();
-        let round = Round { term: Term(3), proposal: Proposal(bytes::Bytes::new()), proposers };
+        let round = ProposalBatch { term: Term(3), proposal: Proposal(bytes::Bytes::new()), proposers };
         round.end(LogId { term, index: 190 }, Reply { time_ms: 1, outcomes: vec![PartOutcome::Applied; outcomes] });
         heard.into_iter().map(|mut one| one.try_recv().unwrap().map(|applied| applied.outcomes.len())).collect()
     }

@@ -13,33 +13,33 @@ use openraft::{AsyncRuntime, OptionalSend, TokioRuntime};
 
 /// Between two moments at which waits end. Groups still look at three different phases, so that when a node is lost not
 /// all groups of another one campaign at once.
-const GRID: Duration = Duration::from_millis(20);
+const INTERVAL: Duration = Duration::from_millis(20);
 
 /// Tokio as it is. For simulations: a grid begins when the process does, which no seed decides.
 pub type PlainRuntime = TokioRuntime;
 
-type Moment = <TokioRuntime as AsyncRuntime>::Instant;
+type TokioInstant = <TokioRuntime as AsyncRuntime>::Instant;
 
-static FIRST_LINE: LazyLock<Moment> = LazyLock::new(Moment::now);
+static ORIGIN: LazyLock<TokioInstant> = LazyLock::new(TokioInstant::now);
 
 /// The first line of the grid at or after a moment; the moment itself, if it is nearer than two lines are apart.
-fn line(deadline: Moment, now: Moment, first: Moment) -> Moment {
-    if deadline < now + GRID || deadline < first {
+fn coalesce(deadline: TokioInstant, now: TokioInstant, first: TokioInstant) -> TokioInstant {
+    if deadline < now + INTERVAL || deadline < first {
         return deadline;
     }
-    let lines = (deadline - first).as_micros().div_ceil(GRID.as_micros());
-    first + GRID * u32::try_from(lines).unwrap_or(u32::MAX)
+    let lines = (deadline - first).as_micros().div_ceil(INTERVAL.as_micros());
+    first + INTERVAL * u32::try_from(lines).unwrap_or(u32::MAX)
 }
 
 /// See the [module](self).
 #[derive(Debug)]
-pub struct GridRuntime(TokioRuntime);
+pub struct CoalescingRuntime(TokioRuntime);
 
-impl AsyncRuntime for GridRuntime {
+impl AsyncRuntime for CoalescingRuntime {
     type JoinError = <TokioRuntime as AsyncRuntime>::JoinError;
     type JoinHandle<T: OptionalSend + 'static> = <TokioRuntime as AsyncRuntime>::JoinHandle<T>;
     type Sleep = <TokioRuntime as AsyncRuntime>::Sleep;
-    type Instant = Moment;
+    type Instant = TokioInstant;
     type TimeoutError = <TokioRuntime as AsyncRuntime>::TimeoutError;
     type Timeout<R, T: Future<Output = R> + OptionalSend> = <TokioRuntime as AsyncRuntime>::Timeout<R, T>;
     type ThreadLocalRng = <TokioRuntime as AsyncRuntime>::ThreadLocalRng;
@@ -60,15 +60,15 @@ impl AsyncRuntime for GridRuntime {
         TokioRuntime::sleep(duration)
     }
 
-    fn sleep_until(deadline: Moment) -> Self::Sleep {
-        TokioRuntime::sleep_until(line(deadline, Moment::now(), *FIRST_LINE))
+    fn sleep_until(deadline: TokioInstant) -> Self::Sleep {
+        TokioRuntime::sleep_until(coalesce(deadline, TokioInstant::now(), *ORIGIN))
     }
 
     fn timeout<R, F: Future<Output = R> + OptionalSend>(duration: Duration, future: F) -> Self::Timeout<R, F> {
         TokioRuntime::timeout(duration, future)
     }
 
-    fn timeout_at<R, F: Future<Output = R> + OptionalSend>(deadline: Moment, future: F) -> Self::Timeout<R, F> {
+    fn timeout_at<R, F: Future<Output = R> + OptionalSend>(deadline: TokioInstant, future: F) -> Self::Timeout<R, F> {
         TokioRuntime::timeout_at(deadline, future)
     }
 
@@ -95,15 +95,15 @@ mod tests {
 
     #[test]
     fn long_waits_end_at_lines_and_short_ones_when_they_are_over() {
-        let now = Moment::now();
+        let now = TokioInstant::now();
         let ms = |ms| now + Duration::from_millis(ms);
-        assert_eq!([60, 61, 79, 80, 81].map(|after| line(ms(after), now, now)), [60, 80, 80, 80, 100].map(ms));
-        assert_eq!([0, 1, 19].map(|after| line(ms(after), now, now)), [0, 1, 19].map(ms));
-        assert_eq!(line(ms(50), now, ms(60)), ms(50), "before there was a grid");
+        assert_eq!([60, 61, 79, 80, 81].map(|after| coalesce(ms(after), now, now)), [60, 80, 80, 80, 100].map(ms));
+        assert_eq!([0, 1, 19].map(|after| coalesce(ms(after), now, now)), [0, 1, 19].map(ms));
+        assert_eq!(coalesce(ms(50), now, ms(60)), ms(50), "before there was a grid");
     }
 
     #[test]
     fn it_is_tokio() {
-        openraft_rt::testing::Suite::<GridRuntime>::test_all();
+        openraft_rt::testing::Suite::<CoalescingRuntime>::test_all();
     }
 }

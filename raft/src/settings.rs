@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use openraft::{Config, ConfigError, SnapshotPolicy};
 
-use crate::gate::Knows;
+use crate::gate::SupportedFormats;
 use crate::identity::Start;
 
 /// The settings of all groups of a node. The defaults fit nodes in one data centre.
@@ -40,7 +40,7 @@ pub struct Settings {
     /// How many proposals may wait in a group.
     pub proposals_waiting_max: usize,
     /// What the node tells its peers that it knows.
-    pub knows: Knows,
+    pub knows: SupportedFormats,
     /// Which start of the node this is.
     pub start: Start,
 }
@@ -62,7 +62,7 @@ impl Default for Settings {
             entry_bytes_max: 8 << 20,
             entries_under_way_max: 4,
             proposals_waiting_max: 4_096,
-            knows: Knows::default(),
+            knows: SupportedFormats::default(),
             start: Start::default(),
         }
     }

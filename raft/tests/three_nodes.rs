@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use orbit_raft::state_store::read::Reader;
-use orbit_raft::state_store::{Hashing, Mark};
+use orbit_raft::state_store::{Hashing, LogBarrier};
 use orbit_raft::{NodeId, ProposeError, ReadError, Settings};
 use tempfile::TempDir;
 use tokio::net::TcpListener;
@@ -287,7 +287,7 @@ async fn all_that_watch_for_a_mark_hold_the_state_behind_one_entry() {
         })
         .collect();
     for round in 0..20 {
-        let mark = Mark::new(Uuid::from_u128(round));
+        let mark = LogBarrier::new(Uuid::from_u128(round));
         let watched: Vec<_> = cluster.nodes.values().map(|node| node.group.watch(&mark).unwrap()).collect();
         leader.propose(vec![mark.part()]).await.unwrap();
         let mut seen = Vec::new();
@@ -313,7 +313,7 @@ async fn all_that_watch_for_a_mark_hold_the_state_behind_one_entry() {
         assert!(writer.await.unwrap_err().is_cancelled());
     }
     // What is no longer watched for makes room.
-    let marks = (100..110).map(|number| Mark::new(Uuid::from_u128(number)));
+    let marks = (100..110).map(|number| LogBarrier::new(Uuid::from_u128(number)));
     assert!(marks.clone().all(|mark| leader.watch(&mark).is_ok()));
     let watched: Vec<_> = marks.map(|mark| leader.watch(&mark)).collect();
     assert_eq!(watched.iter().filter(|watched| watched.is_err()).count(), 6);

@@ -15,7 +15,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use orbit_proto::engine::NodeRecord;
 use orbit_proto::node::{Join, Membership, answer, membership, question};
-use orbit_raft::{Environment, Group, Knows, NodeId, PeerAddress};
+use orbit_raft::{Environment, Group, SupportedFormats, NodeId, PeerAddress};
 use tokio::time::Instant;
 
 use super::members::{self, Nodes};
@@ -94,7 +94,7 @@ impl<E: Environment> Cluster<E> {
         let own = settings.address.as_ref().map(|own| own.0.clone());
         let address = own.or_else(|| row.map(|row| row.address.clone()));
         let address = address.or_else(|| Some(self.meta().members().get(&me)?.0.clone()))?;
-        let Knows { version, format, rules } = settings.knows.clone();
+        let SupportedFormats { version, format, rules } = settings.knows.clone();
         let said = NodeRecord {
             name: settings.node_name.clone(),
             address,

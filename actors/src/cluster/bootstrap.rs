@@ -6,7 +6,7 @@ use std::sync::Arc;
 use orbit_proto::engine::{ClusterRecord, NodeRecord};
 use orbit_proto::store::Precondition;
 use orbit_proto::store::precondition::Check;
-use orbit_raft::{Environment, Group, GroupId, Knows, Leadership, NodeId, Part, PeerAddress, RaftNode};
+use orbit_raft::{Environment, Group, GroupId, SupportedFormats, Leadership, NodeId, Part, PeerAddress, RaftNode};
 
 use crate::error::{Code, Error, Result};
 use crate::failure::{of_proposal, of_read, of_storage};
@@ -41,7 +41,7 @@ pub(crate) async fn open<E: Environment>(
         let message = format!("a cluster must have 1 to {SHARDS_MAX} shards, not {}", settings.shards);
         return Err(Error::new(Code::InvalidRequest, message));
     }
-    node.guard_with(Arc::new(formats.clone()));
+    node.set_format_gate(Arc::new(formats.clone()));
     validate_data(node, settings)?;
     let meta = open_group(node, META).await?;
     // After a crash, the rows may exist only now that the log has been replayed.
@@ -164,7 +164,7 @@ async fn register_first_node<E: Environment>(
     if meta.read(|reader| reader.get(&key)).map_err(of_storage)?.is_some() {
         return Ok(());
     }
-    let Knows { version, format, rules } = settings.knows.clone();
+    let SupportedFormats { version, format, rules } = settings.knows.clone();
     let record = NodeRecord {
         name: settings.node_name.clone(),
         address: address.to_string(),
@@ -185,7 +185,7 @@ async fn register_first_node<E: Environment>(
 }
 
 /// Waits until the cluster record has been replicated to this node.
-async fn wait_for_record<E: Environment>(meta: &Group<E>, knows: &Knows) -> Result<ClusterRecord> {
+async fn wait_for_record<E: Environment>(meta: &Group<E>, knows: &SupportedFormats) -> Result<ClusterRecord> {
     loop {
         if let Some(record) = read(meta, knows)? {
             return Ok(record);
@@ -197,6 +197,6 @@ async fn wait_for_record<E: Environment>(meta: &Group<E>, knows: &Knows) -> Resu
 }
 
 /// The cluster record in this replica. Fails if its format is unsupported.
-pub(crate) fn read<E: Environment>(meta: &Group<E>, knows: &Knows) -> Result<Option<ClusterRecord>> {
+pub(crate) fn read<E: Environment>(meta: &Group<E>, knows: &SupportedFormats) -> Result<Option<ClusterRecord>> {
     format::stored(meta.read(|reader| reader.get(&table::cluster())).map_err(of_storage)?, knows)
 }

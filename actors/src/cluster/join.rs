@@ -3,7 +3,7 @@
 use bytes::Bytes;
 use orbit_proto::node::{self, Answer, Question, answer, membership, question};
 use orbit_raft::network::Transport;
-use orbit_raft::{Knows, NodeId, PeerAddress};
+use orbit_raft::{SupportedFormats, NodeId, PeerAddress};
 use prost::Message;
 use uuid::Uuid;
 
@@ -60,10 +60,10 @@ pub async fn join(
     name: &str,
     address: &PeerAddress,
     incarnation: Uuid,
-    knows: Knows,
+    knows: SupportedFormats,
 ) -> Result<JoinResponse> {
     let incarnation = Bytes::copy_from_slice(incarnation.as_bytes());
-    let Knows { version, format, rules } = knows;
+    let SupportedFormats { version, format, rules } = knows;
     let (name, address) = (name.to_owned(), address.to_string());
     let join = node::Join { name, address, incarnation, version, format, rules, ..node::Join::default() };
     let asked = question::What::Membership(node::Membership { what: Some(membership::What::Join(join)) });
@@ -102,7 +102,7 @@ pub fn respond_before_joining(question: Bytes, name: &str, makes_a_cluster: bool
 }
 
 /// A status with this binary's version, format and rules.
-pub(super) fn version_status(knows: Knows) -> node::StandingAnswer {
-    let Knows { version, format, rules } = knows;
+pub(super) fn version_status(knows: SupportedFormats) -> node::StandingAnswer {
+    let SupportedFormats { version, format, rules } = knows;
     node::StandingAnswer { version, format, rules, ..node::StandingAnswer::default() }
 }

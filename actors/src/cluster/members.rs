@@ -6,7 +6,7 @@ use bytes::Bytes;
 use orbit_proto::engine::NodeRecord;
 use orbit_proto::store::precondition::Check;
 use orbit_proto::store::{Precondition, RowEquals};
-use orbit_raft::{Environment, Group, Knows, NodeId, Part};
+use orbit_raft::{Environment, Group, SupportedFormats, NodeId, Part};
 use xxhash_rust::xxh3::xxh3_64;
 
 use super::bootstrap;
@@ -34,7 +34,7 @@ pub(crate) struct JoinRequest {
     pub(crate) name: String,
     pub(crate) address: String,
     pub(crate) incarnation: Bytes,
-    pub(crate) knows: Knows,
+    pub(crate) knows: SupportedFormats,
     /// The node id, if a member is updating its row.
     pub(crate) number: Option<NodeId>,
 }
@@ -96,7 +96,7 @@ pub(crate) async fn admit<E: Environment>(
     peers: &PeerClient<E>,
     meta: &Group<E>,
     newcomer: &JoinRequest,
-    knows: &Knows,
+    knows: &SupportedFormats,
 ) -> Result<NodeId> {
     for _ in 0..TRIES {
         peers.read_index(meta, None).await?;

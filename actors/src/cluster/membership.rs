@@ -6,7 +6,7 @@ use bytes::Bytes;
 use orbit_proto::engine::NodeRecord;
 use orbit_proto::node::{self, answer, membership, question};
 use orbit_raft::plant::{Plant, planted};
-use orbit_raft::{Environment, Group, Knows, Leadership, NodeId};
+use orbit_raft::{Environment, Group, SupportedFormats, Leadership, NodeId};
 use tokio::time::Instant;
 
 use super::join::version_status;
@@ -56,7 +56,7 @@ impl<E: Environment> Cluster<E> {
             name: join.name,
             address: join.address,
             incarnation: join.incarnation,
-            knows: Knows { version: join.version, format: join.format, rules: join.rules },
+            knows: SupportedFormats { version: join.version, format: join.format, rules: join.rules },
             number: join.node_id.map(NodeId),
         };
         self.check_name_unused(&newcomer).await?;
@@ -138,7 +138,7 @@ impl<E: Environment> Cluster<E> {
 
     /// The summary of this node when it has no row.
     fn own_summary(&self, leads: u64) -> NodeSummary {
-        let (me, Knows { version, format, .. }) = (self.peers.me, self.settings.knows.clone());
+        let (me, SupportedFormats { version, format, .. }) = (self.peers.me, self.settings.knows.clone());
         let address = self.meta().members().get(&me).cloned();
         NodeSummary {
             id: me.0,

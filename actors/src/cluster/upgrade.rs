@@ -5,7 +5,7 @@ use orbit_proto::node::{Standing, StandingAnswer, answer, question};
 use orbit_proto::store::precondition::Check;
 use orbit_proto::store::{Precondition, RowEquals};
 use orbit_raft::plant::{Plant, planted};
-use orbit_raft::{Environment, Knows, NodeId, Part};
+use orbit_raft::{Environment, SupportedFormats, NodeId, Part};
 
 use super::members::{self, Nodes};
 use super::membership::MOVE_WAIT;
@@ -96,8 +96,8 @@ impl<E: Environment> Cluster<E> {
     }
 }
 
-fn supported_formats(standing: StandingAnswer) -> Knows {
-    Knows { version: standing.version, format: standing.format, rules: standing.rules }
+fn supported_formats(standing: StandingAnswer) -> SupportedFormats {
+    SupportedFormats { version: standing.version, format: standing.format, rules: standing.rules }
 }
 
 /// The upgrade write, conditional on the cluster record and the node list that were checked.

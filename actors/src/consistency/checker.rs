@@ -15,7 +15,7 @@ use std::time::Duration;
 use futures::future::join_all;
 use orbit_proto::engine::NodeRecord;
 use orbit_proto::node::{HashReplica, ReplicaAnswer, WatchReplica, answer, question};
-use orbit_raft::state_store::{Mark, Moment};
+use orbit_raft::state_store::{LogBarrier, BarrierSnapshot};
 use orbit_raft::{Environment, Group, NodeId};
 use tokio::time::Instant;
 use uuid::Uuid;
@@ -102,7 +102,7 @@ impl<E: Environment> Checker<E> {
     async fn check_shard(&self, shard: (u16, u16), nodes: &BTreeMap<NodeId, NodeRecord>) -> Result<ShardCheck> {
         let (number, _) = shard;
         let marks = self.watermarks_of(number).await?;
-        let mark = Mark::new(Uuid::from_bytes((self.random.0)()));
+        let mark = LogBarrier::new(Uuid::from_bytes((self.random.0)()));
         let (moment, others) = self.take_snapshot(number, &mark, nodes).await?;
         let mut walk = Scan::new(shard).with_watermarks(marks);
         while self.scan_chunk(&moment, &mut walk).await? {
@@ -164,9 +164,9 @@ impl<E: Environment> Checker<E> {
     async fn take_snapshot(
         &self,
         number: u16,
-        mark: &Mark,
+        mark: &LogBarrier,
         nodes: &BTreeMap<NodeId, NodeRecord>,
-    ) -> Result<(Moment<E::StateDisk>, Vec<PeerReplica>)> {
+    ) -> Result<(BarrierSnapshot<E::StateDisk>, Vec<PeerReplica>)> {
         let router = self.router()?;
         let group = &router.shard_at(number).replica_to_scan();
         let watched = group.watch(mark).map_err(|error| Error::new(Code::Overloaded, error.to_string()))?;
@@ -184,7 +184,7 @@ impl<E: Environment> Checker<E> {
     }
 
     /// Scans one chunk and runs its cross-shard checks. Returns true if there is more.
-    async fn scan_chunk(&self, moment: &Moment<E::StateDisk>, walk: &mut Scan) -> Result<bool> {
+    async fn scan_chunk(&self, moment: &BarrierSnapshot<E::StateDisk>, walk: &mut Scan) -> Result<bool> {
         let definitions = self.router()?.definitions.clone();
         let mut so_far = std::mem::replace(walk, Scan::new((0, 1)));
         let (so_far, more) = moment
@@ -251,7 +251,7 @@ impl<E: Environment> Checker<E> {
     }
 
     /// Polls a peer for its replica's hash until it is ready or the peer stops making progress.
-    async fn fetch_hash(&self, other: PeerReplica, (group, mark): (u16, &Mark), index: u64) -> Result<ReplicaHash> {
+    async fn fetch_hash(&self, other: PeerReplica, (group, mark): (u16, &LogBarrier), index: u64) -> Result<ReplicaHash> {
         let PeerReplica { node, name, not_compared } = other;
         if let Some(why) = not_compared {
             return Ok(ReplicaHash { node, name, hash: Err(why) });
@@ -293,7 +293,7 @@ async fn watch<E: Environment>(
     node: NodeId,
     record: &NodeRecord,
     group: &Group<E>,
-    mark: &Mark,
+    mark: &LogBarrier,
 ) -> PeerReplica {
     let question = WatchReplica { group: u32::from(group.id().get()), mark: mark.to_bytes() };
     let ask = router.peers.call(node, question::What::WatchReplica(question));

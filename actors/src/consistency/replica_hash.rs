@@ -9,7 +9,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use orbit_proto::node::ReplicaAnswer;
 use orbit_raft::disk::StateDisk;
-use orbit_raft::state_store::{Hashing, Mark, Moment, Watched};
+use orbit_raft::state_store::{Hashing, LogBarrier, BarrierSnapshot, BarrierWatch};
 use orbit_raft::{Environment, Group};
 use tokio::sync::watch;
 use tokio::task::JoinHandle;
@@ -51,7 +51,7 @@ struct HashProgress {
 impl Replicas {
     /// Starts a task that waits for a barrier and hashes the replica there.
     pub(crate) fn watch<E: Environment>(&self, group: &Group<E>, mark: &[u8]) -> Result<ReplicaAnswer> {
-        let mark = Mark::from_bytes(mark).ok_or_else(|| Error::new(Code::InvalidRequest, "that is no mark"))?;
+        let mark = LogBarrier::from_bytes(mark).ok_or_else(|| Error::new(Code::InvalidRequest, "that is no mark"))?;
         let overloaded = || Error::new(Code::Overloaded, "too many replica checks are running; retry later");
         let mut known = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         if known.len() >= BARRIERS_MAX {
@@ -94,7 +94,7 @@ fn applied<E: Environment>(group: &Group<E>) -> u64 {
     group.status().applied.map_or(0, |id| id.index)
 }
 
-async fn hold_and_hash<D: StateDisk>(watched: Watched<D>, told: watch::Sender<HashProgress>) {
+async fn hold_and_hash<D: StateDisk>(watched: BarrierWatch<D>, told: watch::Sender<HashProgress>) {
     let Ok(Some(moment)) = tokio::time::timeout(BARRIER_WAIT, watched.taken()).await else { return };
     told.send_modify(|hashed| hashed.index = Some(moment.at().index));
     match hash(&moment).await {
@@ -104,7 +104,7 @@ async fn hold_and_hash<D: StateDisk>(watched: Watched<D>, told: watch::Sender<Ha
 }
 
 /// The row count and hash of a snapshot, read in chunks.
-pub(super) async fn hash<D: StateDisk>(moment: &Moment<D>) -> Result<(u64, u128)> {
+pub(super) async fn hash<D: StateDisk>(moment: &BarrierSnapshot<D>) -> Result<(u64, u128)> {
     let mut hashing = Hashing::default();
     loop {
         let piece = moment.read(move |reader| {

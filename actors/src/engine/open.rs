@@ -79,7 +79,7 @@ impl<E: Environment> Engine<E> {
         let (checker, incompatible) = (Checker::new(&router, settings.dice), cluster.incompatible.clone());
         let running = Running { router, cluster, replicas: Replicas::default(), supervisor, tasks };
         Ok(Self(Arc::new_cyclic(|engine| {
-            node.answer_with(Arc::new(PeerServer(engine.clone())));
+            node.set_call_handler(Arc::new(PeerServer(engine.clone())));
             let (node, running) = (Mutex::new(Some(node)), RwLock::new(Some(Arc::new(running))));
             Inner { node, running, random: settings.dice, checker, identity, ready, incompatible, stale }
         })))

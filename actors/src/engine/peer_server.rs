@@ -9,7 +9,7 @@ use orbit_proto::node::{
     Answer, Done, HashReplica, Propose, ProposeAnswer, Question, ReadIndex, ReadIndexAnswer, StandingAnswer,
     WatchReplica, answer, question,
 };
-use orbit_raft::network::Answers;
+use orbit_raft::network::CallHandler;
 use orbit_raft::state_store::PartOutcome;
 use orbit_raft::{Environment, Group, NodeId};
 use prost::Message;
@@ -23,7 +23,7 @@ use crate::shard::Shard;
 /// Serves requests until the engine is dropped.
 pub(super) struct PeerServer<E: Environment>(pub(super) Weak<Inner<E>>);
 
-impl<E: Environment> Answers for PeerServer<E> {
+impl<E: Environment> CallHandler for PeerServer<E> {
     fn call(&self, from: NodeId, question: Bytes) -> BoxFuture<'static, Bytes> {
         let engine = self.0.upgrade().map(Engine);
         async move {

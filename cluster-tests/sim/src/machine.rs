@@ -21,7 +21,7 @@ use orbit_node::gateway::{Lifecycle, Service, grpc, http};
 use orbit_raft::disk::{FatalHook, MemoryDisk};
 use orbit_raft::identity::Start;
 use orbit_raft::network::serve_stream;
-use orbit_raft::{GroupStatus, Identity, Knows, LogId, NodeId, Parts, PeerAddress, RaftNode};
+use orbit_raft::{GroupStatus, Identity, SupportedFormats, LogId, NodeId, Parts, PeerAddress, RaftNode};
 use tokio::sync::{Notify, watch};
 use tokio::time::{sleep, timeout};
 use tokio_util::sync::CancellationToken;
@@ -132,10 +132,10 @@ impl Machine {
     }
 
     /// What its version knows.
-    fn knows(&self) -> Knows {
+    fn knows(&self) -> SupportedFormats {
         let knows = format::knows();
         match self.newer.load(Ordering::Relaxed) {
-            true => Knows { version: "99.0.0".to_owned(), format: knows.format + 1, ..knows },
+            true => SupportedFormats { version: "99.0.0".to_owned(), format: knows.format + 1, ..knows },
             false => knows,
         }
     }

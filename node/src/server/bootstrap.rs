@@ -20,7 +20,7 @@ use axum::{Json, Router};
 use orbit_actors::engine::membership::{self, JoinResponse, SeedStatus};
 use orbit_actors::error::{Code, Error};
 use orbit_actors::format;
-use orbit_raft::network::{GrpcNewcomer, GrpcTransport};
+use orbit_raft::network::{GrpcBootstrapService, GrpcTransport};
 use orbit_raft::{Identity, NodeId, PeerAddress};
 use serde::{Deserialize, Serialize};
 use serde_json::json;
@@ -99,7 +99,7 @@ impl Bootstrap {
     pub(super) fn peer_router(&self) -> Router {
         let (name, makes) = (self.name.clone(), Arc::clone(&self.makes_a_cluster));
         let answer = move |question| membership::respond_before_joining(question, &name, makes.load(Ordering::SeqCst));
-        Routes::new(GrpcNewcomer::service(answer)).prepare().into_axum_router()
+        Routes::new(GrpcBootstrapService::service(answer)).prepare().into_axum_router()
     }
 
     /// Routes of the HTTP port.

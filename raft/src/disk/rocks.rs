@@ -143,7 +143,7 @@ fn write_batch(batch: &Batch) -> WriteBatch {
 }
 
 /// Does what waits for the disk where that keeps no thread of the runtime.
-pub(super) async fn apart<R: Send + 'static>(
+pub(super) async fn spawn_blocking<R: Send + 'static>(
     what: &'static str,
     job: impl FnOnce() -> Result<R, Error> + Send + 'static,
 ) -> Result<R, Error> {
@@ -219,15 +219,15 @@ impl View for RocksDisk {
 }
 
 /// The database as of one moment.
-pub(super) struct Moment<'a>(rocksdb::Snapshot<'a>);
+pub(super) struct SnapshotView<'a>(rocksdb::Snapshot<'a>);
 
-impl<'a> Moment<'a> {
+impl<'a> SnapshotView<'a> {
     pub(super) fn of(disk: &'a RocksDisk) -> Self {
-        Moment(disk.inner.db.snapshot())
+        SnapshotView(disk.inner.db.snapshot())
     }
 }
 
-impl View for Moment<'_> {
+impl View for SnapshotView<'_> {
     fn get(&self, key: &[u8]) -> Result<Option<Bytes>, Error> {
         got(self.0.get_pinned(key))
     }
@@ -275,7 +275,7 @@ impl StateDisk for RocksDisk {
     const IMAGE_FORMAT: u32 = 1;
 
     fn read<R>(&self, reader: impl FnOnce(&dyn View) -> R) -> R {
-        reader(&Moment::of(self))
+        reader(&SnapshotView::of(self))
     }
 
     fn write_replayable(&self, batch: Batch) -> Result<(), Error> {
@@ -286,7 +286,7 @@ impl StateDisk for RocksDisk {
 
     async fn make_durable(&self) -> Result<(), Error> {
         let disk = self.clone();
-        apart("syncing the store", move || disk.sync_blocking()).await
+        spawn_blocking("syncing the store", move || disk.sync_blocking()).await
     }
 
     async fn hold(&self) -> Result<RocksHeld, Error> {
@@ -299,7 +299,7 @@ impl StateDisk for RocksDisk {
 
     async fn receive(&self) -> Result<SstWriter, Error> {
         let disk = self.clone();
-        apart("receiving a snapshot", move || SstWriter::create(disk.scratch())).await
+        spawn_blocking("receiving a snapshot", move || SstWriter::create(disk.scratch())).await
     }
 
     async fn install(&self, range: KeyRange, body: SstFile) -> Result<(), Error> {
@@ -308,6 +308,6 @@ impl StateDisk for RocksDisk {
             let _exclusive = disk.inner.ingestion.write().unwrap_or_else(PoisonError::into_inner);
             body.ingest_into(disk.db(), &range)
         };
-        apart("installing a snapshot", ingest).await
+        spawn_blocking("installing a snapshot", ingest).await
     }
 }

@@ -8,7 +8,7 @@ use std::thread;
 
 use tokio::sync::oneshot;
 
-use super::rocks::Moment;
+use super::rocks::SnapshotView;
 use super::{Error, HeldRows, RocksDisk, View};
 
 type Job = Box<dyn FnOnce(&dyn View) + Send>;
@@ -25,7 +25,7 @@ impl RocksHeld {
         let (jobs, waiting) = mpsc::channel::<Job>();
         let (held, is_held) = oneshot::channel();
         let hold = move || {
-            let moment = Moment::of(&disk);
+            let moment = SnapshotView::of(&disk);
             // A receiver that is gone no longer wants the rows.
             if held.send(()).is_ok() {
                 waiting.into_iter().for_each(|job| job(&moment));

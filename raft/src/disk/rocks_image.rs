@@ -12,7 +12,7 @@ use tokio::runtime::Handle;
 use uuid::Uuid;
 use xxhash_rust::xxh3::Xxh3;
 
-use super::rocks::apart;
+use super::rocks::spawn_blocking;
 use super::rocks_held::RocksHeld;
 use super::{Error, FrozenRows, HeldRows, ImageBody, ImageWriter, KeyRange, RocksDisk, View};
 
@@ -144,7 +144,7 @@ impl ImageBody for SstFile {
             File::open(path).map_err(failed)?.read_exact_at(&mut piece, offset).map_err(failed)?;
             Ok(piece.into())
         };
-        apart("reading a snapshot", read).await
+        spawn_blocking("reading a snapshot", read).await
     }
 }
 
@@ -186,7 +186,7 @@ impl ImageWriter for SstWriter {
 
     async fn append(mut self, piece: Bytes) -> Result<SstWriter, Error> {
         let write = move || self.write(&piece).map(|()| self).map_err(|e| Error::failed("receiving a snapshot", e));
-        apart("receiving a snapshot", write).await
+        spawn_blocking("receiving a snapshot", write).await
     }
 
     async fn finish(mut self) -> Result<SstFile, Error> {
@@ -195,6 +195,6 @@ impl ImageWriter for SstWriter {
             self.into.xxh3 = self.hash.digest128();
             Ok(self.into)
         };
-        apart("receiving a snapshot", finish).await
+        spawn_blocking("receiving a snapshot", finish).await
     }
 }

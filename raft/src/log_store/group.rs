@@ -6,10 +6,10 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use orbit_proto::store;
 use tokio::sync::{oneshot, watch};
 
-use super::key::{self, Mark};
+use super::key::{self, MetaKey};
 use super::sizes::Sizes;
 use super::tail::Tail;
-use super::writer::{Request, Saved, WriterHandle};
+use super::writer::{Request, SyncCallback, WriterHandle};
 use super::{Error, key::decode};
 use crate::consensus::{
     RaftEntry, RaftLogId, RaftVote, entry_bytes, entry_in, entry_out, log_id_in, log_id_out, vote_in, vote_out,
@@ -39,12 +39,12 @@ struct Shared {
 impl<D: Disk> GroupLog<D> {
     pub(super) fn load(group: GroupId, disk: D, writer: WriterHandle) -> Result<Self, Error> {
         let log_id = |mark| -> Result<Option<RaftLogId>, Error> {
-            let value = disk.get(&key::mark(group, mark))?;
+            let value = disk.get(&key::meta(group, mark))?;
             Ok(value.map(|v| decode::<store::LogId>("log id", v)).transpose()?.map(log_id_in))
         };
-        let vote = disk.get(&key::mark(group, Mark::Vote))?;
+        let vote = disk.get(&key::meta(group, MetaKey::Vote))?;
         let vote = vote.map(|v| decode::<store::Vote>("vote", v)).transpose()?.map(vote_in);
-        let (committed, purged) = (log_id(Mark::Committed)?, log_id(Mark::Purged)?);
+        let (committed, purged) = (log_id(MetaKey::Committed)?, log_id(MetaKey::Purged)?);
         let last = match disk.last(&key::all_entries(group))? {
             Some((key, value)) => Some(entry_in(key::index_of(&key)?, decode("log entry", value)?)?.log_id),
             None => None,
@@ -87,7 +87,7 @@ impl<D: Disk> GroupLog<D> {
     }
 
     /// Appends entries: readable when this returns, on stable storage when `saved` is called.
-    pub(crate) async fn append(&self, entries: Vec<RaftEntry>, saved: Saved) -> Result<(), Error> {
+    pub(crate) async fn append(&self, entries: Vec<RaftEntry>, saved: SyncCallback) -> Result<(), Error> {
         let mut batch = Batch::default();
         for entry in &entries {
             batch.put(key::entry(self.group, entry.log_id.index), key::encode(&entry_out(entry)));
@@ -102,7 +102,7 @@ impl<D: Disk> GroupLog<D> {
             write
         };
         let (shared, progress) = (Arc::clone(&self.shared), self.saved.clone());
-        let saved: Saved = Box::new(move || {
+        let saved: SyncCallback = Box::new(move || {
             shared.lock().unwrap_or_else(PoisonError::into_inner).tail.saved(write);
             progress.send_replace(write);
             saved();
@@ -113,7 +113,7 @@ impl<D: Disk> GroupLog<D> {
     /// Saves the vote; it is on stable storage when this returns.
     pub(crate) async fn save_vote(&self, vote: RaftVote) -> Result<(), Error> {
         let mut batch = Batch::default();
-        batch.put(key::mark(self.group, Mark::Vote), key::encode(&vote_out(&vote)));
+        batch.put(key::meta(self.group, MetaKey::Vote), key::encode(&vote_out(&vote)));
         self.save(batch).await?;
         self.lock().vote = Some(vote);
         Ok(())
@@ -126,7 +126,7 @@ impl<D: Disk> GroupLog<D> {
             let mut shared = self.lock();
             let Some(committed) = committed.filter(|_| committed > shared.committed) else { return Ok(()) };
             shared.committed = Some(committed);
-            batch.put(key::mark(self.group, Mark::Committed), key::encode(&log_id_out(&committed)));
+            batch.put(key::meta(self.group, MetaKey::Committed), key::encode(&log_id_out(&committed)));
         }
         Ok(self.writer.submit(Request { batch, saved: None }).await?)
     }
@@ -158,7 +158,7 @@ impl<D: Disk> GroupLog<D> {
             }
             let first = shared.tail.purged().map_or(0, |id| id.index + 1);
             batch.delete_range(key::entries(self.group, first, upto.index + 1));
-            batch.put(key::mark(self.group, Mark::Purged), key::encode(&log_id_out(&upto)));
+            batch.put(key::meta(self.group, MetaKey::Purged), key::encode(&log_id_out(&upto)));
             shared.tail.purge(upto);
             shared.sizes.purge_before(upto.index + 1);
         }
@@ -168,7 +168,7 @@ impl<D: Disk> GroupLog<D> {
     async fn save(&self, batch: Batch) -> Result<(), Error> {
         let (tx, rx) = oneshot::channel();
         // Who asked may be gone; then nobody needs to know.
-        let saved: Saved = Box::new(move || tx.send(()).unwrap_or_default());
+        let saved: SyncCallback = Box::new(move || tx.send(()).unwrap_or_default());
         self.writer.submit(Request { batch, saved: Some(saved) }).await?;
         rx.await.map_err(|_| Error::Disk(crate::disk::Error::Closed))
     }
@@ -191,7 +191,7 @@ impl<D: Disk> GroupLog<D> {
         // Purged entries stay on disk until the writer gets to them.
         let from = from.max(self.purged().map_or(0, |id| id.index + 1));
         let (disk_end, newest) = self.lock().tail.read(from, to);
-        let mut room = Room(bytes_max);
+        let mut room = ByteBudget(bytes_max);
         if from >= disk_end {
             return Ok(newest.into_iter().take_while(|entry| room.takes(entry)).collect());
         }
@@ -214,7 +214,7 @@ impl<D: Disk> GroupLog<D> {
         }
     }
 
-    fn read_disk(&self, range: &KeyRange, room: &mut Room) -> Result<Vec<RaftEntry>, Error> {
+    fn read_disk(&self, range: &KeyRange, room: &mut ByteBudget) -> Result<Vec<RaftEntry>, Error> {
         let mut entries = Vec::new();
         let mut outcome = Ok(());
         self.disk.scan(range, &mut |key, value| {
@@ -236,9 +236,9 @@ impl<D: Disk> GroupLog<D> {
 }
 
 /// How many bytes a read may still return, about.
-struct Room(usize);
+struct ByteBudget(usize);
 
-impl Room {
+impl ByteBudget {
     /// Whether an entry is still returned: it is while anything is left, whatever its size. After the first that is
     /// not, none is.
     fn takes(&mut self, entry: &RaftEntry) -> bool {

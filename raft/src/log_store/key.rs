@@ -20,13 +20,13 @@ pub(crate) const FORMAT: u8 = 1;
 
 /// What a group keeps beside its entries.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Mark {
+pub(crate) enum MetaKey {
     Vote = 1,
     Committed = 2,
     Purged = 3,
 }
 
-pub(crate) fn mark(group: GroupId, mark: Mark) -> Vec<u8> {
+pub(crate) fn meta(group: GroupId, mark: MetaKey) -> Vec<u8> {
     let mut key = group.get().to_be_bytes().to_vec();
     key.extend([0, mark as u8]);
     key

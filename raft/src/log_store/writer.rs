@@ -15,7 +15,7 @@ use std::fmt;
 use tokio::sync::mpsc;
 
 use crate::disk::{Batch, Disk, Error, FatalHook};
-use crate::phase::{self, During, Phase};
+use crate::phase::{self, PhaseGuard, Phase};
 use crate::plant::{Plant, planted};
 use crate::telemetry::Instruments;
 
@@ -27,12 +27,12 @@ const ROUND_REQUESTS: usize = 4096;
 const ROUND_BYTES: usize = 16 << 20;
 
 /// What to call when a request is on stable storage. It is never called if that fails.
-pub(crate) type Saved = Box<dyn FnOnce() + Send>;
+pub(crate) type SyncCallback = Box<dyn FnOnce() + Send>;
 
 pub(crate) struct Request {
     pub(crate) batch: Batch,
     /// Called after the sync; `None` if nobody needs to know, which then needs no sync either.
-    pub(crate) saved: Option<Saved>,
+    pub(crate) saved: Option<SyncCallback>,
 }
 
 impl fmt::Debug for Request {
@@ -78,7 +78,7 @@ impl<D: Disk> Writer<D> {
 
     async fn round(&mut self, first: Request) -> Result<(), Error> {
         let mut batch = first.batch;
-        let mut saved: Vec<Saved> = first.saved.into_iter().collect();
+        let mut saved: Vec<SyncCallback> = first.saved.into_iter().collect();
         for _ in 1..ROUND_REQUESTS {
             if batch.size_bytes() >= ROUND_BYTES {
                 break;
@@ -99,7 +99,7 @@ impl<D: Disk> Writer<D> {
             self.disk.sync().await?;
             self.instruments.fsync.record(start.elapsed().as_secs_f64(), &[]);
         }
-        unsynced.into_iter().for_each(During::end);
+        unsynced.into_iter().for_each(PhaseGuard::end);
         for tell in saved {
             tell();
         }

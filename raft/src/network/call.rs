@@ -24,7 +24,7 @@ const NO_GROUP: GroupId = match GroupId::new(0) {
 };
 
 /// Answers the questions of other nodes.
-pub trait Answers: Send + Sync + 'static {
+pub trait CallHandler: Send + Sync + 'static {
     /// Answers a member of the cluster.
     fn call(&self, from: NodeId, question: Bytes) -> BoxFuture<'static, Bytes>;
 

@@ -21,12 +21,12 @@ use orbit_proto::peer::{FrameKind, SnapshotChunk, SnapshotOpening, snapshot_repl
 use orbit_proto::store;
 use tokio::sync::mpsc;
 
-use super::link::{Answer, PeerLink};
+use super::link::{ResponseReceiver, PeerLink};
 use super::peers::{Peers, Traffic};
 use super::{Error, Transport, wire};
 use crate::consensus::{Committed, RaftEntry, RaftLogId, RaftVote, Runtime, Types, entry_bytes, vote_in, vote_out};
 use crate::disk::{ImageBody, StateDisk};
-use crate::log_kept::Sending;
+use crate::log_kept::SnapshotTransfers;
 use crate::plant::{Plant, planted};
 use crate::state_store::SnapshotData;
 use crate::types::{GroupId, NodeId, PeerAddress};
@@ -50,7 +50,7 @@ const CHUNKS_AHEAD: usize = 4;
 pub(crate) struct Clients<T, D> {
     pub(crate) group: GroupId,
     pub(crate) peers: Arc<Peers<T>>,
-    pub(crate) sending: Arc<Sending>,
+    pub(crate) sending: Arc<SnapshotTransfers>,
     pub(crate) _disk: std::marker::PhantomData<fn() -> D>,
 }
 
@@ -95,7 +95,7 @@ pub(crate) struct Client<T, D> {
     link: PeerLink,
     backoff_max: Duration,
     peers: Arc<Peers<T>>,
-    sending: Arc<Sending>,
+    sending: Arc<SnapshotTransfers>,
     _disk: std::marker::PhantomData<fn() -> D>,
 }
 
@@ -131,7 +131,7 @@ impl<T: Transport, D: StateDisk> Client<T, D> {
     }
 
     /// Sends an append, in several frames if it is large, and returns what awaits the answers.
-    async fn start_append<RT: Runtime>(&self, request: AppendEntriesRequest<Types<RT>>) -> Result<Appending, Error> {
+    async fn start_append<RT: Runtime>(&self, request: AppendEntriesRequest<Types<RT>>) -> Result<PendingAppend, Error> {
         let AppendEntriesRequest { vote, mut prev_log_id, entries, leader_commit } = request;
         let first_prev = prev_log_id;
         let mut answers = VecDeque::new();
@@ -143,7 +143,7 @@ impl<T: Transport, D: StateDisk> Client<T, D> {
             answers.push_back((last, self.link.ask(self.group, FrameKind::Append, body).await?));
             (prev_log_id, rest) = (last, later);
             if rest.is_empty() {
-                return Ok(Appending { prev: first_prev, answers });
+                return Ok(PendingAppend { prev: first_prev, answers });
             }
         }
     }
@@ -161,12 +161,12 @@ fn fitting(entries: &[RaftEntry]) -> usize {
 }
 
 /// An append under way.
-struct Appending {
+struct PendingAppend {
     prev: Option<RaftLogId>,
-    answers: VecDeque<(Option<RaftLogId>, Answer)>,
+    answers: VecDeque<(Option<RaftLogId>, ResponseReceiver)>,
 }
 
-impl Appending {
+impl PendingAppend {
     /// The outcome of the whole: that of the first frame that did not go through, or of the last one. May be dropped
     /// and called again.
     async fn outcome<RT: Runtime>(&mut self) -> Result<StreamAppendResult<Types<RT>>, Error> {
@@ -197,7 +197,7 @@ impl Appending {
 struct Pipeline<'a, RT: Runtime, T, D, S> {
     client: &'a Client<T, D>,
     input: Option<S>,
-    under_way: VecDeque<(Appending, RT::Instant)>,
+    under_way: VecDeque<(PendingAppend, RT::Instant)>,
 }
 
 type AppendItem<RT> = Result<StreamAppendResult<Types<RT>>, RPCError<Types<RT>>>;
@@ -251,7 +251,7 @@ async fn next_of<S: Stream + Unpin>(input: &mut Option<S>) -> Option<S::Item> {
     }
 }
 
-async fn front<RT: Runtime>(under_way: &mut VecDeque<(Appending, RT::Instant)>) -> Result<AppendItem<RT>, Duration> {
+async fn front<RT: Runtime>(under_way: &mut VecDeque<(PendingAppend, RT::Instant)>) -> Result<AppendItem<RT>, Duration> {
     let Some((appending, deadline)) = under_way.front_mut() else { return std::future::pending().await };
     match RT::timeout_at(*deadline, appending.outcome::<RT>()).await {
         Ok(outcome) => Ok(outcome.map_err(|e| rpc_error(&e))),

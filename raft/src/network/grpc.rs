@@ -154,18 +154,18 @@ impl<E: Environment> PeerService for GrpcPeerService<E> {
 }
 
 /// Answers for a node that belongs to no cluster yet: nothing but introductions.
-pub struct GrpcNewcomer(Arc<dyn Fn(Bytes) -> Bytes + Send + Sync>);
+pub struct GrpcBootstrapService(Arc<dyn Fn(Bytes) -> Bytes + Send + Sync>);
 
-impl std::fmt::Debug for GrpcNewcomer {
+impl std::fmt::Debug for GrpcBootstrapService {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         f.write_str("GrpcNewcomer")
     }
 }
 
-impl GrpcNewcomer {
+impl GrpcBootstrapService {
     /// The service, to be added to a server.
     pub fn service(answer: impl Fn(Bytes) -> Bytes + Send + Sync + 'static) -> PeerServiceServer<Self> {
-        PeerServiceServer::new(GrpcNewcomer(Arc::new(answer)))
+        PeerServiceServer::new(GrpcBootstrapService(Arc::new(answer)))
     }
 }
 
@@ -174,7 +174,7 @@ fn no_cluster() -> Status {
 }
 
 #[tonic::async_trait]
-impl PeerService for GrpcNewcomer {
+impl PeerService for GrpcBootstrapService {
     type ExchangeStream = Outgoing;
 
     async fn exchange(&self, _: Request<Streaming<FrameBatch>>) -> Result<Response<Outgoing>, Status> {

@@ -10,10 +10,10 @@ use orbit_proto::peer::{ClockReply, Frame, FrameBatch, FrameKind, Hello};
 use prost::Message;
 use tokio::sync::{mpsc, oneshot, watch};
 
-use super::{Error, Incoming, Pipe, Roster, Transport, yield_once};
+use super::{Error, Incoming, Pipe, PeerIdentities, Transport, yield_once};
 use crate::clock::Reading;
 use crate::consensus::Runtime;
-use crate::gate::Gated;
+use crate::gate::FormatGateCell;
 use crate::peer_clocks::{ASK_EVERY, ASK_FIRST_EVERY, PeerClocks};
 use crate::types::{GroupId, NodeId, PeerAddress};
 
@@ -28,13 +28,13 @@ const CONNECT_TIMEOUT: Duration = Duration::from_secs(2);
 /// How long to wait before connecting again.
 const RECONNECT_AFTER: Duration = Duration::from_millis(50);
 /// A connection on which answers are due and nothing comes for two of these is given up.
-const SILENCE: Duration = Duration::from_secs(1);
+const LIVENESS_INTERVAL: Duration = Duration::from_secs(1);
 
 /// The answer to a question, once it comes.
-pub(super) type Answer = oneshot::Receiver<Result<Bytes, Error>>;
+pub(super) type ResponseReceiver = oneshot::Receiver<Result<Bytes, Error>>;
 
 #[derive(Debug)]
-struct Question {
+struct Request {
     group: GroupId,
     kind: FrameKind,
     body: Bytes,
@@ -45,14 +45,14 @@ struct Question {
 /// clone.
 #[derive(Debug, Clone)]
 pub(super) struct PeerLink {
-    questions: mpsc::Sender<Question>,
+    questions: mpsc::Sender<Request>,
 }
 
 impl PeerLink {
     pub(super) fn start<RT: Runtime, T: Transport>(
         transport: Arc<T>,
         address: watch::Receiver<PeerAddress>,
-        acquaintance: Acquaintance,
+        acquaintance: Handshake,
     ) -> Self {
         let (questions, waiting) = mpsc::channel(QUEUE);
         let link = Link { transport, address, acquaintance, refused: None };
@@ -61,9 +61,9 @@ impl PeerLink {
     }
 
     /// Sends a question. Questions of a group are sent in the order of these calls.
-    pub(super) async fn ask(&self, group: GroupId, kind: FrameKind, body: Bytes) -> Result<Answer, Error> {
+    pub(super) async fn ask(&self, group: GroupId, kind: FrameKind, body: Bytes) -> Result<ResponseReceiver, Error> {
         let (reply, answer) = oneshot::channel();
-        let question = Question { group, kind, body, reply };
+        let question = Request { group, kind, body, reply };
         self.questions.send(question).await.map_err(|_| Error::Interrupted)?;
         Ok(answer)
     }
@@ -71,13 +71,13 @@ impl PeerLink {
 
 /// What it takes to get to know a peer.
 #[derive(Clone)]
-pub(crate) struct Acquaintance {
+pub(crate) struct Handshake {
     /// What is said to it.
     pub(crate) hello: Hello,
     /// Who it was before. Gone once the node stops.
-    pub(crate) roster: Weak<dyn Roster>,
+    pub(crate) roster: Weak<dyn PeerIdentities>,
     /// Whether it knows enough.
-    pub(crate) gate: Gated,
+    pub(crate) gate: FormatGateCell,
     pub(crate) clocks: PeerClocks,
     /// Set to why this node must not go on with its data, once a peer says so.
     pub(crate) stale: watch::Sender<Option<String>>,
@@ -87,22 +87,22 @@ struct Link<T> {
     transport: Arc<T>,
     /// Where the peer is reached; it may move.
     address: watch::Receiver<PeerAddress>,
-    acquaintance: Acquaintance,
+    acquaintance: Handshake,
     /// Why it was not spoken with the last time.
     refused: Option<String>,
 }
 
 impl<T: Transport> Link<T> {
-    async fn run<RT: Runtime>(mut self, mut waiting: mpsc::Receiver<Question>) {
+    async fn run<RT: Runtime>(mut self, mut waiting: mpsc::Receiver<Request>) {
         while let Some(first) = waiting.recv().await {
             match self.connect::<RT>().await {
                 Ok(pipe) => {
                     self.refused = None;
                     let connection = Connection::new(pipe, self.peer_clock());
-                    connection.carry::<RT>(first, &mut waiting, &mut self.address).await;
+                    connection.run::<RT>(first, &mut waiting, &mut self.address).await;
                 }
                 Err(error) => {
-                    self.note(&error);
+                    self.log_failure(&error);
                     if let Error::Refused(_) = error {
                         let peer = NodeId(self.acquaintance.hello.target_node_id);
                         self.acquaintance.clocks.forget(peer);
@@ -120,7 +120,7 @@ impl<T: Transport> Link<T> {
     }
 
     /// Logs a handshake failure once per reason.
-    fn note(&mut self, error: &Error) {
+    fn log_failure(&mut self, error: &Error) {
         let (node, address) = (self.acquaintance.hello.target_node_id, self.address.borrow().clone());
         match error {
             Error::Refused(_) | Error::Stale(_) | Error::Protocol(_)
@@ -159,13 +159,13 @@ impl<T: Transport> Link<T> {
     }
 
     fn peer_clock(&self) -> PeerClock {
-        let Acquaintance { hello, clocks, .. } = &self.acquaintance;
+        let Handshake { hello, clocks, .. } = &self.acquaintance;
         PeerClock { clocks: clocks.clone(), peer: NodeId(hello.target_node_id), asked: None, known: false }
     }
 
     fn accept(&self, answer: Bytes) -> Result<(), Error> {
         let theirs = Hello::decode(answer).map_err(|e| Error::Protocol(e.to_string()))?;
-        let Acquaintance { hello, roster, gate, .. } = &self.acquaintance;
+        let Handshake { hello, roster, gate, .. } = &self.acquaintance;
         if theirs.cluster != hello.cluster {
             return Err(Error::Refused("it belongs to another cluster".into()));
         }
@@ -208,17 +208,17 @@ impl Connection {
     }
 
     /// Carries questions and answers until the connection ends. Whoever still waits then, learns that.
-    async fn carry<RT: Runtime>(
+    async fn run<RT: Runtime>(
         mut self,
-        first: Question,
-        waiting: &mut mpsc::Receiver<Question>,
+        first: Request,
+        waiting: &mut mpsc::Receiver<Request>,
         address: &mut watch::Receiver<PeerAddress>,
     ) {
         self.ask_clock();
         self.take(first, waiting);
         let outgoing = self.outgoing.clone();
         let mut ask_clock = Box::pin(RT::sleep(ASK_FIRST_EVERY));
-        let mut silence = Box::pin(RT::sleep(SILENCE));
+        let mut silence = Box::pin(RT::sleep(LIVENESS_INTERVAL));
         loop {
             // Never wait for room to send without listening: the peer may be waiting for us to take its answers.
             tokio::select! {
@@ -255,7 +255,7 @@ impl Connection {
                         // Some answers take long; that of a clock does not.
                         self.ask_clock();
                     }
-                    silence = Box::pin(RT::sleep(SILENCE));
+                    silence = Box::pin(RT::sleep(LIVENESS_INTERVAL));
                 },
             }
         }
@@ -270,7 +270,7 @@ impl Connection {
     }
 
     /// Takes a question and those that wait behind it into the next message.
-    fn take(&mut self, first: Question, waiting: &mut mpsc::Receiver<Question>) {
+    fn take(&mut self, first: Request, waiting: &mut mpsc::Receiver<Request>) {
         let (mut next, mut size_bytes) = (Some(first), 0);
         while let Some(question) = next {
             size_bytes += question.body.len();
@@ -289,7 +289,7 @@ impl Connection {
             if let Some((_, sent)) = self.clock.asked.take_if(|(seq, _)| *seq == frame.seq) {
                 // A peer that does not know the question refuses it.
                 if let (FrameKind::Reply, Ok(reply)) = (frame.kind(), ClockReply::decode(frame.body)) {
-                    self.clock.known |= self.clock.clocks.heard(self.clock.peer, sent, reply.wall_us);
+                    self.clock.known |= self.clock.clocks.record(self.clock.peer, sent, reply.wall_us);
                 }
                 continue;
             }

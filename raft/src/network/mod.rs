@@ -38,12 +38,12 @@ use futures::stream::BoxStream;
 use orbit_proto::peer;
 use tokio::sync::mpsc;
 
-pub use call::{Answers, CallError, Caller};
+pub use call::{CallHandler, CallError, Caller};
 pub(crate) use client::Clients;
-pub use grpc::{GrpcNewcomer, GrpcPeerService, GrpcTransport};
-pub(crate) use link::Acquaintance;
+pub use grpc::{GrpcBootstrapService, GrpcPeerService, GrpcTransport};
+pub(crate) use link::Handshake;
 pub(crate) use peers::Peers;
-pub(crate) use roster::{Roster, StoredRoster};
+pub(crate) use roster::{PeerIdentities, StoredPeerIdentities};
 pub use server::PeerServer;
 pub use stream::{StreamTransport, serve_stream};
 

@@ -7,7 +7,7 @@ use orbit_proto::peer::Hello;
 use tokio::sync::watch;
 
 use super::Transport;
-use super::link::{Acquaintance, PeerLink};
+use super::link::{Handshake, PeerLink};
 use crate::consensus::Runtime;
 use crate::types::{NodeId, PeerAddress};
 
@@ -25,14 +25,14 @@ type Links = BTreeMap<(NodeId, Traffic), (watch::Sender<PeerAddress>, PeerLink)>
 /// The links of a node to its peers, shared by its groups.
 pub(crate) struct Peers<T> {
     transport: Arc<T>,
-    acquaintance: Acquaintance,
+    acquaintance: Handshake,
     links: Mutex<Links>,
     /// Where the layers above say that peers are reached. It goes before what the groups remember.
     book: Mutex<BTreeMap<NodeId, PeerAddress>>,
 }
 
 impl<T: Transport> Peers<T> {
-    pub(crate) fn new(transport: T, acquaintance: Acquaintance) -> Self {
+    pub(crate) fn new(transport: T, acquaintance: Handshake) -> Self {
         Peers { transport: Arc::new(transport), acquaintance, links: Mutex::default(), book: Mutex::default() }
     }
 
@@ -57,7 +57,7 @@ impl<T: Transport> Peers<T> {
             return link.clone();
         }
         let (known, address) = watch::channel(address);
-        let acquaintance = Acquaintance { hello: self.hello_to(target), ..self.acquaintance.clone() };
+        let acquaintance = Handshake { hello: self.hello_to(target), ..self.acquaintance.clone() };
         let link = PeerLink::start::<RT, T>(Arc::clone(&self.transport), address, acquaintance);
         links.insert((target, traffic), (known, link.clone()));
         link

@@ -20,21 +20,21 @@ use crate::disk::{Batch, Disk};
 use crate::state_store::key;
 
 /// Says whether a peer is who it was.
-pub(crate) trait Roster: Send + Sync {
+pub(crate) trait PeerIdentities: Send + Sync {
     /// Refuses another incarnation than the one known, and an older start; learns what is new.
     fn admit(&self, hello: &Hello) -> Result<(), Error>;
 }
 
 /// What is known of a peer.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
-struct Known {
+struct PeerIdentity {
     incarnation: Bytes,
     /// How often it was started; 0: it has not said so yet.
     starts: u64,
     process: Bytes,
 }
 
-impl Known {
+impl PeerIdentity {
     fn of(hello: &Hello) -> Self {
         let Hello { incarnation, starts, process, .. } = hello.clone();
         Self { incarnation, starts, process }
@@ -68,28 +68,28 @@ impl Known {
 }
 
 /// A roster beside the state of the node, in rows of the node itself.
-pub(crate) struct StoredRoster<D> {
+pub(crate) struct StoredPeerIdentities<D> {
     disk: D,
-    known: Mutex<BTreeMap<u64, Known>>,
+    known: Mutex<BTreeMap<u64, PeerIdentity>>,
 }
 
-impl<D: Disk> StoredRoster<D> {
+impl<D: Disk> StoredPeerIdentities<D> {
     pub(crate) fn load(disk: D) -> Result<Self, crate::disk::Error> {
         let mut known = BTreeMap::new();
         disk.scan(&key::peers(), &mut |key, row| {
             if let Some(node) = key.last_chunk::<8>() {
-                known.insert(u64::from_be_bytes(*node), Known::of_row(row));
+                known.insert(u64::from_be_bytes(*node), PeerIdentity::of_row(row));
             }
             ControlFlow::Continue(())
         })?;
-        Ok(StoredRoster { disk, known: Mutex::new(known) })
+        Ok(StoredPeerIdentities { disk, known: Mutex::new(known) })
     }
 }
 
-impl<D: Disk> Roster for StoredRoster<D> {
+impl<D: Disk> PeerIdentities for StoredPeerIdentities<D> {
     fn admit(&self, hello: &Hello) -> Result<(), Error> {
         let mut known = self.known.lock().unwrap_or_else(PoisonError::into_inner);
-        let (node, now) = (hello.node_id, Known::of(hello));
+        let (node, now) = (hello.node_id, PeerIdentity::of(hello));
         match known.get(&node) {
             Some(before) if before.incarnation != now.incarnation => {
                 return Err(Error::Refused(format!(
@@ -131,12 +131,12 @@ mod tests {
     #[test]
     fn a_peer_is_known_by_its_data_and_by_how_often_it_was_started() {
         let disk = MemoryDisk::default();
-        let roster = StoredRoster::load(disk.clone()).unwrap();
-        let admits = |roster: &StoredRoster<MemoryDisk>, hello: Hello| roster.admit(&hello);
+        let roster = StoredPeerIdentities::load(disk.clone()).unwrap();
+        let admits = |roster: &StoredPeerIdentities<MemoryDisk>, hello: Hello| roster.admit(&hello);
         assert!(admits(&roster, hello(1, 0, 0)).is_ok(), "it does not count");
         assert!(admits(&roster, hello(1, 4, 7)).is_ok());
         // Also after a start of this node.
-        for roster in [roster, StoredRoster::load(disk).unwrap()] {
+        for roster in [roster, StoredPeerIdentities::load(disk).unwrap()] {
             assert!(admits(&roster, hello(1, 4, 7)).is_ok(), "the same process, again");
             assert!(matches!(admits(&roster, hello(1, 4, 8)), Err(Error::Stale(_))), "a second one");
             assert!(matches!(admits(&roster, hello(1, 3, 7)), Err(Error::Stale(_))), "an older copy");
@@ -147,7 +147,7 @@ mod tests {
     /// It was refused once, and taken for good when it was started again.
     #[test]
     fn an_older_copy_is_known_however_often_it_is_started() {
-        let roster = StoredRoster::load(MemoryDisk::default()).unwrap();
+        let roster = StoredPeerIdentities::load(MemoryDisk::default()).unwrap();
         let before = |processes: &[u8]| processes.iter().map(|byte| Bytes::from(vec![*byte; 16])).collect();
         let hello =
             |starts, process, known: &[u8]| Hello { processes_before: before(known), ..hello(1, starts, process) };
@@ -160,9 +160,9 @@ mod tests {
 
     #[test]
     fn rows_of_older_versions_are_read() {
-        let old = Known::of_row(&[&[1][..], &[9; 16]].concat());
-        assert_eq!(old, Known { incarnation: Bytes::from(vec![9; 16]), ..Known::default() });
-        let new = Known::of(&hello(1, 258, 2));
-        assert_eq!(Known::of_row(&new.to_row()), new);
+        let old = PeerIdentity::of_row(&[&[1][..], &[9; 16]].concat());
+        assert_eq!(old, PeerIdentity { incarnation: Bytes::from(vec![9; 16]), ..PeerIdentity::default() });
+        let new = PeerIdentity::of(&hello(1, 258, 2));
+        assert_eq!(PeerIdentity::of_row(&new.to_row()), new);
     }
 }

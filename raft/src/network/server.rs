@@ -14,11 +14,11 @@ use prost::Message;
 use tokio::sync::{Semaphore, mpsc, watch};
 
 use super::append::answer_appends;
-use super::told::Told;
-use super::{Answers, Error, Incoming, PROTOCOL, Roster, wire, yield_once};
+use super::told::LogThrottle;
+use super::{CallHandler, Error, Incoming, PROTOCOL, PeerIdentities, wire, yield_once};
 use crate::consensus::{vote_in, vote_out};
 use crate::disk::{ImageBody, ImageWriter, StateDisk};
-use crate::gate::Gated;
+use crate::gate::FormatGateCell;
 use crate::group::Raft;
 use crate::node::Environment;
 use crate::peer_clocks::PeerClocks;
@@ -42,12 +42,12 @@ const GREETING_TIMEOUT: Duration = Duration::from_secs(5);
 pub struct PeerServer<E: Environment> {
     hello: Hello,
     clocks: PeerClocks,
-    gate: Gated,
+    gate: FormatGateCell,
     /// Which strangers were named in the log lately.
-    told: Told,
+    told: LogThrottle,
     /// What connections reach through this. A server may outlive its node, held by connections that have not noticed
     /// yet, so the node takes it away when it stops.
-    open: RwLock<Option<Open<E>>>,
+    open: RwLock<Option<ServerState<E>>>,
     /// Ends all connections when it is dropped or set.
     closing: watch::Sender<bool>,
     /// How often each peer was started when it greeted last. Connections of an earlier start end: the process may still
@@ -55,12 +55,12 @@ pub struct PeerServer<E: Environment> {
     starts: watch::Sender<BTreeMap<NodeId, u64>>,
 }
 
-struct Open<E: Environment> {
-    groups: BTreeMap<GroupId, Port<E>>,
+struct ServerState<E: Environment> {
+    groups: BTreeMap<GroupId, GroupHandle<E>>,
     /// The layers above, once they answer.
-    answers: Option<Arc<dyn Answers>>,
+    answers: Option<Arc<dyn CallHandler>>,
     state: E::StateDisk,
-    roster: Arc<dyn Roster>,
+    roster: Arc<dyn PeerIdentities>,
 }
 
 impl<E: Environment> std::fmt::Debug for PeerServer<E> {
@@ -70,14 +70,14 @@ impl<E: Environment> std::fmt::Debug for PeerServer<E> {
 }
 
 /// The way to one group.
-type Port<E> = Raft<E>;
+type GroupHandle<E> = Raft<E>;
 
 pub(super) fn refused(frame: &Frame, why: impl ToString) -> Frame {
     Frame { kind: FrameKind::Refused.into(), body: Bytes::from(why.to_string()), ..*frame }
 }
 
 /// The answer to whoever is not let in.
-fn turned_away(greeting: &Frame, why: &Error) -> Frame {
+fn handshake_refusal(greeting: &Frame, why: &Error) -> Frame {
     let kind = if matches!(why, Error::Stale(_)) { FrameKind::Stale } else { FrameKind::Refused };
     Frame { kind: kind.into(), ..refused(greeting, why) }
 }
@@ -90,36 +90,36 @@ impl<E: Environment> PeerServer<E> {
     pub(crate) fn new(
         hello: Hello,
         state: E::StateDisk,
-        roster: Arc<dyn Roster>,
-        gate: Gated,
+        roster: Arc<dyn PeerIdentities>,
+        gate: FormatGateCell,
         clocks: PeerClocks,
     ) -> Self {
-        let open = RwLock::new(Some(Open { groups: BTreeMap::new(), answers: None, state, roster }));
-        let (told, closing, starts) = (Told::default(), watch::Sender::new(false), watch::Sender::default());
+        let open = RwLock::new(Some(ServerState { groups: BTreeMap::new(), answers: None, state, roster }));
+        let (told, closing, starts) = (LogThrottle::default(), watch::Sender::new(false), watch::Sender::default());
         PeerServer { hello, clocks, gate, told, open, closing, starts }
     }
 
-    pub(crate) fn add(&self, group: GroupId, port: Port<E>) {
+    pub(crate) fn add(&self, group: GroupId, port: GroupHandle<E>) {
         if let Some(open) = self.open.write().unwrap_or_else(PoisonError::into_inner).as_mut() {
             open.groups.insert(group, port);
         }
     }
 
     /// From now on the layers above answer.
-    pub(crate) fn answer_with(&self, answers: Arc<dyn Answers>) {
+    pub(crate) fn set_call_handler(&self, answers: Arc<dyn CallHandler>) {
         if let Some(open) = self.open.write().unwrap_or_else(PoisonError::into_inner).as_mut() {
             open.answers = Some(answers);
         }
     }
 
-    fn answers(&self) -> Result<Arc<dyn Answers>, Error> {
+    fn call_handler(&self) -> Result<Arc<dyn CallHandler>, Error> {
         let early = || Error::Refused("this node is starting".into());
         self.with_open(|open| open.answers.clone().ok_or_else(early))
     }
 
     /// Answers a node that has not greeted.
     pub(crate) async fn introduce(&self, question: Bytes) -> Result<Bytes, Error> {
-        Ok(self.answers()?.introduce(question).await)
+        Ok(self.call_handler()?.introduce(question).await)
     }
 
     /// Answers nothing any more and lets go of everything.
@@ -128,12 +128,12 @@ impl<E: Environment> PeerServer<E> {
         self.closing.send_replace(true);
     }
 
-    fn with_open<R>(&self, use_it: impl FnOnce(&Open<E>) -> Result<R, Error>) -> Result<R, Error> {
+    fn with_open<R>(&self, use_it: impl FnOnce(&ServerState<E>) -> Result<R, Error>) -> Result<R, Error> {
         let open = self.open.read().unwrap_or_else(PoisonError::into_inner);
         use_it(open.as_ref().ok_or_else(|| Error::Refused("this node is stopping".into()))?)
     }
 
-    fn port(&self, group: u32) -> Result<(GroupId, Port<E>), Error> {
+    fn group_handle(&self, group: u32) -> Result<(GroupId, GroupHandle<E>), Error> {
         let id = u16::try_from(group).ok().and_then(GroupId::new);
         let id = id.ok_or_else(|| Error::Protocol(format!("{group} is no group")))?;
         self.with_open(|open| match open.groups.get(&id) {
@@ -159,8 +159,8 @@ impl<E: Environment> PeerServer<E> {
     }
 
     /// Names a stranger in the log, who may come again as often as it likes.
-    fn say(&self, error: &Error) {
-        if self.told.is_news(&error.to_string(), self.clocks.read().monotonic) {
+    fn log_refusal(&self, error: &Error) {
+        if self.told.allow(&error.to_string(), self.clocks.read().monotonic) {
             tracing::warn!(%error, "a connection from another node is refused; logged at most once a minute");
         }
     }
@@ -180,8 +180,8 @@ impl<E: Environment> PeerServer<E> {
         let theirs = wire::read::<Hello>(hello.body.clone()).unwrap_or_default();
         let peer = NodeId(theirs.node_id);
         if let Err(error) = admitted {
-            self.say(&error);
-            let _ = replies.send(turned_away(&hello, &error)).await;
+            self.log_refusal(&error);
+            let _ = replies.send(handshake_refusal(&hello, &error)).await;
             return;
         }
         self.starts.send_if_modified(|known| {
@@ -243,7 +243,7 @@ impl<E: Environment> PeerServer<E> {
         self.admit(&opening.hello.ok_or_else(missing)?)?;
         let header = opening.header.ok_or_else(missing)?;
         let vote = vote_in(opening.vote.ok_or_else(missing)?);
-        let (_, port) = self.port(header.group)?;
+        let (_, port) = self.group_handle(header.group)?;
         if header.format != E::StateDisk::IMAGE_FORMAT || header.cluster != self.hello.cluster {
             return Err(Error::Refused(format!("this node does not take snapshots of format {}", header.format)));
         }
@@ -323,7 +323,7 @@ impl<E: Environment> Session<E> {
 
     /// Appends of a group go through one inbox, which keeps their order.
     fn append(&mut self, frame: Frame) -> Result<(), Error> {
-        let (group, port) = self.server.port(frame.group)?;
+        let (group, port) = self.server.group_handle(frame.group)?;
         let replies = &self.replies;
         let inbox = self.inboxes.entry(group).or_insert_with(|| {
             let (inbox, frames) = mpsc::channel(INBOX);
@@ -337,7 +337,7 @@ impl<E: Environment> Session<E> {
     }
 
     fn call(&self, frame: Frame) -> Result<(), Error> {
-        let answers = self.server.answers()?;
+        let answers = self.server.call_handler()?;
         let permit = Arc::clone(&self.calls).try_acquire_owned();
         let permit = permit.map_err(|_| Error::Refused("this node has too many pending requests".into()))?;
         let (peer, replies) = (self.peer, self.replies.clone());
@@ -352,7 +352,7 @@ impl<E: Environment> Session<E> {
     }
 
     fn spawn(&self, frame: Frame) -> Result<(), Error> {
-        let (_, port) = self.server.port(frame.group)?;
+        let (_, port) = self.server.group_handle(frame.group)?;
         let permit = Arc::clone(&self.tasks).try_acquire_owned();
         let permit = permit.map_err(|_| Error::Refused("this node has too many pending requests".into()))?;
         let (me, replies) = (NodeId(self.server.hello.node_id), self.replies.clone());
@@ -369,7 +369,7 @@ impl<E: Environment> Session<E> {
     }
 }
 
-async fn answer<E: Environment>(me: NodeId, port: &Port<E>, frame: Frame) -> Result<Bytes, Error> {
+async fn answer<E: Environment>(me: NodeId, port: &GroupHandle<E>, frame: Frame) -> Result<Bytes, Error> {
     let stopped = |e: &dyn std::fmt::Display| Error::Refused(e.to_string());
     match frame.kind() {
         FrameKind::Vote => {

@@ -11,9 +11,9 @@ use crate::consensus::RaftLogId;
 
 /// Goes forward only. A clone is the same.
 #[derive(Debug, Clone, Default)]
-pub(crate) struct Durable(Arc<AtomicU64>);
+pub(crate) struct DurableIndex(Arc<AtomicU64>);
 
-impl Durable {
+impl DurableIndex {
     /// Everything up to an entry is durable from now on.
     pub(super) fn reached(&self, last: Option<RaftLogId>) {
         self.0.fetch_max(last.map_or(0, |last| last.index + 1), Ordering::AcqRel);

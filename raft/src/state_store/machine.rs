@@ -10,9 +10,9 @@ use openraft::storage::{EntryResponder, RaftStateMachine, Snapshot};
 use openraft::{EntryPayload, OptionalSend, RaftSnapshotBuilder};
 use orbit_proto::store;
 
-use super::durable::Durable;
-use super::mark::Marks;
-use super::part::Round;
+use super::durable::DurableIndex;
+use super::mark::Barriers;
+use super::part::ApplyBatch;
 use super::read::Reader;
 use super::{Error, key};
 use crate::clock::GroupClock;
@@ -38,8 +38,8 @@ pub(crate) struct StateMachine<D: StateDisk> {
     disk: D,
     clock: Arc<GroupClock>,
     fatal: FatalHook,
-    marks: Arc<Marks<D>>,
-    durable: Durable,
+    marks: Arc<Barriers<D>>,
+    durable: DurableIndex,
     applied: store::Applied,
     instruments: Instruments,
 }
@@ -108,7 +108,7 @@ impl<D: StateDisk> StateMachine<D> {
     pub(crate) fn load(group: GroupId, disk: D, clock: Arc<GroupClock>, fatal: FatalHook) -> Result<Self, Error> {
         let applied = disk.read(|view| Reader::new(group, view).record())?;
         note_voters(&clock, &applied);
-        let durable = Durable::default();
+        let durable = DurableIndex::default();
         durable.reached(applied.log_id.map(log_id_in));
         let instruments = Instruments::default();
         Ok(StateMachine { group, disk, clock, fatal, marks: Arc::default(), durable, applied, instruments })
@@ -119,12 +119,12 @@ impl<D: StateDisk> StateMachine<D> {
     }
 
     /// How far it is durable, from now on.
-    pub(crate) fn durable(&self) -> Durable {
+    pub(crate) fn durable(&self) -> DurableIndex {
         self.durable.clone()
     }
 
     /// The marks that are watched for.
-    pub(crate) fn marks(&self) -> Arc<Marks<D>> {
+    pub(crate) fn marks(&self) -> Arc<Barriers<D>> {
         Arc::clone(&self.marks)
     }
 
@@ -155,7 +155,7 @@ impl<D: StateDisk> StateMachine<D> {
         let span = || tracing::debug_span!(target: SPAN_TARGET, parent: None, "apply", orbit.raft.group = group);
         let _span = self.instruments.sample().then(span);
         let disk = self.disk.clone();
-        let mut round = Round::new(self.group, &disk);
+        let mut round = ApplyBatch::new(self.group, &disk);
         let mut applied = self.applied.clone();
         let mut replies = Vec::with_capacity(entries.len());
         for entry in entries {
@@ -278,7 +278,7 @@ pub(crate) struct Builder<D> {
     group: GroupId,
     disk: D,
     fatal: FatalHook,
-    durable: Durable,
+    durable: DurableIndex,
 }
 
 impl<RT: Runtime, D: StateDisk> RaftSnapshotBuilder<Types<RT>> for Builder<D> {

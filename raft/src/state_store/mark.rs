@@ -27,23 +27,23 @@ use crate::disk::{HeldRows, StateDisk};
 use crate::types::{GroupId, LogId};
 
 /// What applying does not look at: it tells a reader of a log whose part it is.
-const PART_MARK: u32 = 8;
+const PART_BARRIER: u32 = 8;
 /// Marks that are watched for at a time, per group. Each may come to hold the rows of a moment.
 const WATCHED_MAX: usize = 4;
 
 /// The name of a mark.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
-pub struct Mark(Bytes);
+pub struct LogBarrier(Bytes);
 
-impl Mark {
+impl LogBarrier {
     /// The mark that a number names; it must be one that nobody used before.
     pub fn new(number: Uuid) -> Self {
-        Mark(number.hyphenated().to_string().into())
+        LogBarrier(number.hyphenated().to_string().into())
     }
 
     /// Reads what [`Mark::to_bytes`] gave; `None` if it is no name of a mark.
     pub fn from_bytes(bytes: &[u8]) -> Option<Self> {
-        Uuid::try_parse_ascii(bytes).ok().map(Mark::new)
+        Uuid::try_parse_ascii(bytes).ok().map(LogBarrier::new)
     }
 
     /// To be told to another node.
@@ -53,46 +53,46 @@ impl Mark {
 
     /// The part to propose: it stands where the name of an execution stands, and writes nothing.
     pub fn part(&self) -> store::Part {
-        store::Part { kind: PART_MARK, execution_id: self.0.clone(), ..store::Part::default() }
+        store::Part { kind: PART_BARRIER, execution_id: self.0.clone(), ..store::Part::default() }
     }
 }
 
 /// Too many marks are watched for in this group.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 #[error("too many checks of this group are running; retry later")]
-pub struct TooManyMarks;
+pub struct TooManyBarriers;
 
 /// The marks that are watched for in one group.
-pub(crate) struct Marks<D: StateDisk> {
-    watched: Mutex<BTreeMap<Bytes, oneshot::Sender<Moment<D>>>>,
+pub(crate) struct Barriers<D: StateDisk> {
+    watched: Mutex<BTreeMap<Bytes, oneshot::Sender<BarrierSnapshot<D>>>>,
     /// How many these are, so that nothing is looked through while there is none.
     count: AtomicUsize,
 }
 
-impl<D: StateDisk> Default for Marks<D> {
+impl<D: StateDisk> Default for Barriers<D> {
     fn default() -> Self {
-        Marks { watched: Mutex::default(), count: AtomicUsize::new(0) }
+        Barriers { watched: Mutex::default(), count: AtomicUsize::new(0) }
     }
 }
 
-impl<D: StateDisk> Marks<D> {
-    fn lock(&self) -> MutexGuard<'_, BTreeMap<Bytes, oneshot::Sender<Moment<D>>>> {
+impl<D: StateDisk> Barriers<D> {
+    fn lock(&self) -> MutexGuard<'_, BTreeMap<Bytes, oneshot::Sender<BarrierSnapshot<D>>>> {
         // Every change below is complete before the guard goes.
         self.watched.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    pub(crate) fn watch(self: &Arc<Self>, mark: &Mark) -> Result<Watched<D>, TooManyMarks> {
+    pub(crate) fn watch(self: &Arc<Self>, mark: &LogBarrier) -> Result<BarrierWatch<D>, TooManyBarriers> {
         let (sender, taken) = oneshot::channel();
         let mut watched = self.lock();
         if watched.len() >= WATCHED_MAX {
-            return Err(TooManyMarks);
+            return Err(TooManyBarriers);
         }
         watched.insert(mark.0.clone(), sender);
         self.count.store(watched.len(), Ordering::Release);
-        Ok(Watched { marks: Arc::clone(self), mark: mark.clone(), taken })
+        Ok(BarrierWatch { marks: Arc::clone(self), mark: mark.clone(), taken })
     }
 
-    fn take(&self, mark: &Bytes) -> Option<oneshot::Sender<Moment<D>>> {
+    fn take(&self, mark: &Bytes) -> Option<oneshot::Sender<BarrierSnapshot<D>>> {
         let mut watched = self.lock();
         let sender = watched.remove(mark);
         self.count.store(watched.len(), Ordering::Release);
@@ -115,7 +115,7 @@ impl<D: StateDisk> Marks<D> {
         let (Some(sender), Some(at)) = (self.take(mark), at) else { return };
         match disk.hold().await {
             // Somebody who has given up meanwhile no longer wants it.
-            Ok(held) => drop(sender.send(Moment { group, at, held })),
+            Ok(held) => drop(sender.send(BarrierSnapshot { group, at, held })),
             // Whoever waits learns that there is nothing; applying goes on.
             Err(error) => tracing::warn!(%group, %error, "failed to snapshot the state for a check"),
         }
@@ -123,46 +123,46 @@ impl<D: StateDisk> Marks<D> {
 }
 
 /// A mark that is watched for, until it is dropped.
-pub struct Watched<D: StateDisk> {
-    marks: Arc<Marks<D>>,
-    mark: Mark,
-    taken: oneshot::Receiver<Moment<D>>,
+pub struct BarrierWatch<D: StateDisk> {
+    marks: Arc<Barriers<D>>,
+    mark: LogBarrier,
+    taken: oneshot::Receiver<BarrierSnapshot<D>>,
 }
 
-impl<D: StateDisk> fmt::Debug for Watched<D> {
+impl<D: StateDisk> fmt::Debug for BarrierWatch<D> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("Watched").field("mark", &self.mark).finish_non_exhaustive()
     }
 }
 
-impl<D: StateDisk> Watched<D> {
+impl<D: StateDisk> BarrierWatch<D> {
     /// Waits until the entry with the mark is applied here: for ever, if it never is. `None`: the rows could not be
     /// held.
-    pub async fn taken(mut self) -> Option<Moment<D>> {
+    pub async fn taken(mut self) -> Option<BarrierSnapshot<D>> {
         (&mut self.taken).await.ok()
     }
 }
 
-impl<D: StateDisk> Drop for Watched<D> {
+impl<D: StateDisk> Drop for BarrierWatch<D> {
     fn drop(&mut self) {
         drop(self.marks.take(&self.mark.0));
     }
 }
 
 /// The rows of a group as they were right behind an entry. Dropping it lets go.
-pub struct Moment<D: StateDisk> {
+pub struct BarrierSnapshot<D: StateDisk> {
     group: GroupId,
     at: LogId,
     held: D::Held,
 }
 
-impl<D: StateDisk> fmt::Debug for Moment<D> {
+impl<D: StateDisk> fmt::Debug for BarrierSnapshot<D> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("Moment").field("group", &self.group).field("at", &self.at).finish_non_exhaustive()
     }
 }
 
-impl<D: StateDisk> Moment<D> {
+impl<D: StateDisk> BarrierSnapshot<D> {
     /// The last entry that is in it.
     pub fn at(&self) -> LogId {
         self.at

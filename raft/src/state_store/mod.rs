@@ -22,11 +22,11 @@ mod mark;
 pub mod part;
 pub mod read;
 
-pub(crate) use durable::Durable;
+pub(crate) use durable::DurableIndex;
 pub use hash::{Hashing, StateHash};
 pub(crate) use machine::{SnapshotData, StateMachine, machine_meta};
-pub(crate) use mark::Marks;
-pub use mark::{Mark, Moment, TooManyMarks, Watched};
+pub(crate) use mark::Barriers;
+pub use mark::{LogBarrier, BarrierSnapshot, TooManyBarriers, BarrierWatch};
 pub use part::{Malformed, PartOutcome};
 
 use crate::consensus::Unreadable;

@@ -86,7 +86,7 @@ fn validate_write(write: &store::Write) -> Result<(), Malformed> {
 }
 
 /// Entries being applied together: their writes, and how the rows look with these writes on top.
-pub(crate) struct Round<'a> {
+pub(crate) struct ApplyBatch<'a> {
     group: GroupId,
     view: &'a dyn View,
     batch: Batch,
@@ -98,9 +98,9 @@ pub(crate) struct Round<'a> {
     number: (u64, u32),
 }
 
-impl<'a> Round<'a> {
+impl<'a> ApplyBatch<'a> {
     pub(crate) fn new(group: GroupId, view: &'a dyn View) -> Self {
-        Round { group, view, batch: Batch::default(), rows: BTreeMap::new(), ranges: Vec::new(), number: (0, 0) }
+        ApplyBatch { group, view, batch: Batch::default(), rows: BTreeMap::new(), ranges: Vec::new(), number: (0, 0) }
     }
 
     pub(crate) fn into_batch(self) -> Batch {
