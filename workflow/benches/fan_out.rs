@@ -12,7 +12,7 @@ use std::time::{Duration, Instant};
 
 use criterion::{BenchmarkId, Criterion, Throughput};
 use serde_json::{Value as Json, json};
-use workflow::command::{Batch, Cancel, Command, Complete, OfferTaken, Run, SendSignal, Start, Token};
+use workflow::command::{Batch, Cancel, Command, Complete, DispatchTask, Run, SendSignal, Start, Token};
 use workflow::definition::Definition;
 use workflow::document::{self, Format};
 use workflow::event::Event;
@@ -156,7 +156,7 @@ impl Line {
 
     fn hand_over(&mut self) -> Option<Token> {
         let unit = self.ready.pop_front()?;
-        Some(self.give(OfferTaken { unit: &unit, worker_id: "w", worker_session: "s", nonce: [1; 8] }))
+        Some(self.give(DispatchTask { unit: &unit, worker_id: "w", worker_session: "s", nonce: [1; 8] }))
     }
 
     /// Hands over everything that is ready, then completes it, until nothing more comes.

@@ -40,7 +40,7 @@ mod worker;
 mod world;
 
 pub use file::{Case, parse, parse_for};
-pub use report::{Difference, Moment, Report, duration};
+pub use report::{Difference, TimelineEvent, Report, duration};
 
 use world::World;
 

@@ -9,10 +9,10 @@
 
 use std::sync::Arc;
 
-use crate::decide::{Agenda, Facts, Limits, Work};
+use crate::decide::{WorkQueue, Facts, Limits, DecisionCost};
 use crate::definition::Definition;
 use crate::event::{Event, Recorded, Seq};
-use crate::state::{self, Execution, HandOver, ReadRows, RowChange, RowError, RowKind, Table};
+use crate::state::{self, Execution, Dispatch, ReadRows, RowChange, RowError, RowKind, Table};
 use crate::value::Payload;
 
 mod answered;
@@ -30,11 +30,11 @@ mod timer;
 mod token;
 mod uncertain;
 
-pub use answered::{Answered, end_of_child, undeliverable, unstartable};
+pub use answered::{DeliveryResult, end_of_child, undeliverable, unstartable};
 pub use cancel::Cancel;
 pub use complete::Complete;
 pub use fail::Fail;
-pub use hand_over::OfferTaken;
+pub use hand_over::DispatchTask;
 pub use heartbeat::{Heartbeat, HeartbeatAnswer};
 pub use pause::{Pause, Resume};
 pub use redrive::Redrive;
@@ -61,7 +61,7 @@ pub struct Run {
     results: Table<FirstResult, Seq>,
     /// What the worker last said about the attempt of a unit; a side row, no part of the fold.
     heartbeats: Table<Payload>,
-    agenda: Agenda,
+    agenda: WorkQueue,
     limits: Limits,
 }
 
@@ -153,7 +153,7 @@ pub trait Command {
     ///
     /// # Errors
     /// [`Refusal`]: nothing was written.
-    fn decide(self, turn: &mut Turn<'_>) -> Result<Self::Answer, Refusal>;
+    fn decide(self, turn: &mut CommandContext<'_>) -> Result<Self::Answer, Refusal>;
 }
 
 /// Events that are committed together.
@@ -167,7 +167,7 @@ pub struct Batch {
 
 /// One command's turn: what it may look at and write.
 #[derive(Debug)]
-pub struct Turn<'r> {
+pub struct CommandContext<'r> {
     run: &'r mut Run,
     now_ms: u64,
     events: Vec<Recorded>,
@@ -184,7 +184,7 @@ impl Run {
             state: Execution::default(),
             results: Table::default(),
             heartbeats: Table::default(),
-            agenda: Agenda::default(),
+            agenda: WorkQueue::default(),
             limits: Limits::default(),
         }
     }
@@ -207,7 +207,7 @@ impl Run {
         let mut run = Self { state, results, ..Self::new(definition, execution_id) };
         if unfinished {
             let now_ms = run.state.head.updated_at_ms;
-            let mut agenda = Agenda::default();
+            let mut agenda = WorkQueue::default();
             agenda.add_everything(&run.facts(now_ms));
             run.agenda = agenda;
         }
@@ -277,10 +277,10 @@ impl Run {
         self.turn(at_ms).settle()
     }
 
-    fn turn(&mut self, at_ms: u64) -> Turn<'_> {
+    fn turn(&mut self, at_ms: u64) -> CommandContext<'_> {
         // Time never goes back, whatever the caller says.
         let now_ms = at_ms.max(self.state.head.updated_at_ms);
-        Turn { run: self, now_ms, events: Vec::new(), bytes: 0 }
+        CommandContext { run: self, now_ms, events: Vec::new(), bytes: 0 }
     }
 
     /// The pinned definition.
@@ -340,19 +340,19 @@ impl Run {
 
     /// What deciding has cost since this run was made or woken.
     #[must_use]
-    pub fn work(&self) -> Work {
+    pub fn work(&self) -> DecisionCost {
         self.agenda.work()
     }
 
     /// The hand-over that `token` names, if it names one of this run.
     #[must_use]
-    pub fn hand_over(&self, token: &Token) -> Option<&HandOver> {
+    pub fn dispatch_of(&self, token: &Token) -> Option<&Dispatch> {
         let hand_over = self.state.hand_overs.get(&token.seq)?;
         (hand_over.token == token.to_string()).then_some(hand_over)
     }
 }
 
-impl Turn<'_> {
+impl CommandContext<'_> {
     pub(crate) fn state(&self) -> &Execution {
         &self.run.state
     }
@@ -373,7 +373,7 @@ impl Turn<'_> {
         self.events.push(recorded);
     }
 
-    fn facts_and_agenda(&mut self) -> (Facts<'_>, &mut Agenda) {
+    fn facts_and_agenda(&mut self) -> (Facts<'_>, &mut WorkQueue) {
         let Run { definition, execution_id, state, agenda, limits, .. } = &mut *self.run;
         (Facts { definition, state, execution_id, now_ms: self.now_ms, limits: *limits }, agenda)
     }

@@ -51,7 +51,7 @@ mod wait;
 mod waiting;
 mod watching;
 
-pub use agenda::{Agenda, Work};
+pub use agenda::{WorkQueue, DecisionCost};
 pub(crate) use block::violation;
 pub use facts::Facts;
 pub(crate) use facts::Role;
@@ -97,13 +97,13 @@ const CHUNK_BYTES_MAX: usize = 1 << 20;
 pub(crate) struct Next(Box<Event>);
 
 /// What a rule says: an outcome, or the event that stops the walk.
-pub(crate) type Walked<T = ()> = Result<T, Next>;
+pub(crate) type WalkResult<T = ()> = Result<T, Next>;
 
 /// How a block, step or unit ends: with an output, or with an error (none: it was cancelled or timed out).
 pub(crate) type Outcome = Result<Option<Payload>, Option<TaskError>>;
 
 /// Stops the walk with `event`.
-pub(crate) fn next<T>(event: impl Into<Event>) -> Walked<T> {
+pub(crate) fn next<T>(event: impl Into<Event>) -> WalkResult<T> {
     Err(Next(Box::new(event.into())))
 }
 
@@ -126,7 +126,7 @@ impl<'a> std::ops::Deref for Walk<'a> {
 #[must_use]
 pub fn next_event(definition: &Definition, state: &Execution, execution_id: &str, now_ms: u64) -> Option<Event> {
     let facts = Facts { definition, state, execution_id, now_ms, limits: Limits::default() };
-    let mut agenda = Agenda::default();
+    let mut agenda = WorkQueue::default();
     agenda.add_everything(&facts);
     agenda.next(facts)
 }

@@ -35,7 +35,7 @@ pub use crate::event::CODES as OWN_CODES;
 pub use build::NormalFormError;
 pub(crate) use data::Data;
 pub use fault::{FAULTS_MAX, Fault, Faults, Warning};
-pub(crate) use fault::{Found, nearest};
+pub(crate) use fault::{FaultCollector, nearest};
 pub use grammar::BUILT_IN_TASKS;
 pub(crate) use marked::join;
 pub use registered::{Registry, registry_warnings};
@@ -82,10 +82,10 @@ pub fn compile(source: &str, format: Format) -> Result<Vec<Compiled>, Faults> {
     let documents = read(source, format)?;
     if documents.len() * source.len() > SOURCE_COPIES_BYTES_MAX {
         let message = format!("{} documents are too many for a source of this size; split it", documents.len());
-        return Err(Fault::new(marked::Place { line: 1, column: 1 }, "", message).into());
+        return Err(Fault::new(marked::SourcePosition { line: 1, column: 1 }, "", message).into());
     }
     let mut compiled = Vec::new();
-    let mut faults = Found::default();
+    let mut faults = FaultCollector::default();
     for document in &documents {
         match compile_one(document, source) {
             Ok(one) => compiled.push(one),
@@ -100,7 +100,7 @@ pub fn compile(source: &str, format: Format) -> Result<Vec<Compiled>, Faults> {
 
 /// Reads a source as far as its notation goes; what its documents mean is not looked at.
 fn read(source: &str, format: Format) -> Result<Vec<marked::Marked>, Faults> {
-    let start = marked::Place { line: 1, column: 1 };
+    let start = marked::SourcePosition { line: 1, column: 1 };
     if source.len() > SOURCE_BYTES_MAX {
         let message = format!("{} bytes; a source has at most {SOURCE_BYTES_MAX}", source.len());
         return Err(Fault::new(start, "", message).into());
@@ -120,19 +120,19 @@ fn read(source: &str, format: Format) -> Result<Vec<marked::Marked>, Faults> {
 }
 
 /// Where the first NUL or other control character stands that neither notation allows.
-fn control_character(source: &str) -> Option<marked::Place> {
+fn control_character(source: &str) -> Option<marked::SourcePosition> {
     let is_bad = |c: char| c < ' ' && !matches!(c, '\t' | '\n' | '\r');
     let at = source.find(is_bad)?;
     let before = &source[..at];
     let line = before.matches('\n').count() + 1;
     let column = before.rsplit('\n').next().map_or(0, |line| line.chars().count()) + 1;
-    Some(marked::Place {
+    Some(marked::SourcePosition {
         line: u32::try_from(line).unwrap_or(u32::MAX),
         column: u32::try_from(column).unwrap_or(u32::MAX),
     })
 }
 
-fn compile_one(document: &marked::Marked, source: &str) -> Result<Compiled, Found> {
+fn compile_one(document: &marked::Marked, source: &str) -> Result<Compiled, FaultCollector> {
     let mut report = check::Report::default();
     let checked = check::check(document, &mut report);
     let (Some(checked), true) = (checked, report.faults.is_empty()) else { return Err(report.faults) };

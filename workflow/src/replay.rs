@@ -6,7 +6,7 @@
 //!
 //! What came from outside is taken as it stands; that a worker answered something else, no replay can know.
 
-use crate::decide::{self, Agenda, Facts, Limits, RULES};
+use crate::decide::{self, WorkQueue, Facts, Limits, RULES};
 use crate::definition::Definition;
 use crate::event::{Event, Recorded, Seq};
 use crate::state::Execution;
@@ -82,7 +82,7 @@ pub fn replay(definition: &Definition, execution_id: &str, history: &[Recorded])
         return Err(Error::Definition { recorded, given });
     }
     let mut state = Execution::default();
-    let mut again = Again { definition, execution_id, agenda: Agenda::default(), since: 0 };
+    let mut again = Replayer { definition, execution_id, agenda: WorkQueue::default(), since: 0 };
     let mut replayed = Replayed::default();
     for (expected, recorded) in (1..).zip(history) {
         if recorded.seq != expected {
@@ -107,15 +107,15 @@ pub fn replay(definition: &Definition, execution_id: &str, history: &[Recorded])
 const UNITS_PER_EVENT: usize = 64;
 
 /// Decides event after event of one history.
-struct Again<'a> {
+struct Replayer<'a> {
     definition: &'a Definition,
     execution_id: &'a str,
-    agenda: Agenda,
+    agenda: WorkQueue,
     /// Events since the last walk.
     since: usize,
 }
 
-impl<'a> Again<'a> {
+impl<'a> Replayer<'a> {
     fn next(&mut self, state: &Execution, now_ms: u64) -> Option<Event> {
         self.since += 1;
         let by_agenda = self.agenda.next(self.facts(state, now_ms));

@@ -26,7 +26,7 @@ pub use difference::Difference;
 pub use rows::{ReadRows, RowChange, RowError, RowKind, StoredRow};
 pub(crate) use rows::{changes, table};
 pub use table::{Lookup, Source, Table};
-pub use unit::{FanOut, Status, Taken, Unit, Work};
+pub use unit::{FanOut, Status, ConsumedSignal, Unit, Work};
 
 /// The state of one run.
 #[derive(Clone, Debug, Default, PartialEq)]
@@ -48,7 +48,7 @@ pub struct Execution {
     /// Handlers that have started.
     pub handlers: Table<Handler>,
     /// Hand-overs by the place of their StepDispatched.
-    pub hand_overs: Table<HandOver, Seq>,
+    pub hand_overs: Table<Dispatch, Seq>,
     /// Signals that nobody took, by the place of their SignalReceived.
     pub signals: Table<Signal, Seq>,
 }
@@ -234,7 +234,7 @@ pub struct Handler {
 
 /// One hand-over of one attempt.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct HandOver {
+pub struct Dispatch {
     /// The unit.
     pub unit: Key,
     /// The attempt.

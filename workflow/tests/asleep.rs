@@ -3,7 +3,7 @@
 use std::path::Path;
 use std::sync::Arc;
 
-use workflow::command::{Complete, OfferTaken, Run, SendSignal, Start, TimerDue};
+use workflow::command::{Complete, DispatchTask, Run, SendSignal, Start, TimerDue};
 use workflow::definition::Definition;
 use workflow::document::{self, Format};
 use workflow::state::{ReadRows, RowError, RowKind};
@@ -46,7 +46,7 @@ steps:
     started(&definition, &format!("{{\"n\": {n}}}"), &shelf);
     shelf.take_reads();
     let mut run = woken(&definition, &shelf);
-    let offer = OfferTaken { unit: "all[7]", worker_id: "w", worker_session: "s", nonce: [1; 8] };
+    let offer = DispatchTask { unit: "all[7]", worker_id: "w", worker_session: "s", nonce: [1; 8] };
     let (token, _) = run.handle(1, offer).unwrap();
     shelf.store(run.take_changes());
     let mut run = woken(&definition, &shelf);
@@ -84,7 +84,7 @@ fn cost_of_turn(
 
 /// A worker takes a task and does it.
 fn done(run: &mut Run, unit: &str) {
-    let offer = OfferTaken { unit, worker_id: "w", worker_session: "s", nonce: [1; 8] };
+    let offer = DispatchTask { unit, worker_id: "w", worker_session: "s", nonce: [1; 8] };
     let (token, _) = run.handle(1, offer).unwrap();
     run.handle(2, Complete { token: &token, output: Payload::parse("7").unwrap() }).unwrap();
 }
@@ -175,7 +175,7 @@ steps:
     let shelf = Arc::new(Shelf::default());
     started(&definition, "{}", &shelf);
     let mut run = woken(&definition, &shelf);
-    let offer = OfferTaken { unit: "all[0]", worker_id: "w", worker_session: "s", nonce: [1; 8] };
+    let offer = DispatchTask { unit: "all[0]", worker_id: "w", worker_session: "s", nonce: [1; 8] };
     let (token, _) = run.handle(1, offer).unwrap();
     run.handle(2, Complete { token: &token, output: Payload::parse("[1.10]").unwrap() }).unwrap();
     run.handle(3, workflow::command::Cancel { reason: "enough".into(), force: false }).unwrap();

@@ -11,7 +11,7 @@ use std::sync::Arc;
 
 use serde_json::Value as Json;
 use workflow::command::{
-    Answered, Cancel, CarriedSignal, Complete, Expire, Expiry, Fail, OfferTaken, Pause, Redrive, Resume, Run,
+    DeliveryResult, Cancel, CarriedSignal, Complete, Expire, Expiry, Fail, DispatchTask, Pause, Redrive, Resume, Run,
     SendSignal, Start, TimeoutDue, TimerDue, Token, Uncertain,
 };
 use workflow::definition::Definition;
@@ -301,7 +301,7 @@ impl Replayed {
         match line["command"].as_str().unwrap() {
             "start" => self.handle(at, start(line)),
             "dispatch" => {
-                let offer = OfferTaken { unit: &step, worker_id: "w", worker_session: "s", nonce: [7; 8] };
+                let offer = DispatchTask { unit: &step, worker_id: "w", worker_session: "s", nonce: [7; 8] };
                 self.handle(at, offer)
             }
             "complete" => {
@@ -332,7 +332,7 @@ impl Replayed {
                     None => Ok(payload(&line["output"])),
                 };
                 let attempt = line["attempt"].as_u64().unwrap() as u32;
-                self.handle(at, Answered { unit: &step, attempt, result })
+                self.handle(at, DeliveryResult { unit: &step, attempt, result })
             }
             "timer" => self.handle(at, TimerDue { timer: &step }),
             "workflow_timeout" => self.handle(at, TimeoutDue),

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use workflow::command::{Batch, Cancel, Complete, OfferTaken, Redrive, Run, Start, Token};
+use workflow::command::{Batch, Cancel, Complete, DispatchTask, Redrive, Run, Start, Token};
 use workflow::decide::Limits;
 use workflow::document::{self, Format};
 use workflow::event::{Event, Recorded, RedriveAction};
@@ -29,7 +29,7 @@ fn take(run: &mut Run, mut batch: Batch, history: &mut Vec<Recorded>) {
 }
 
 fn hand_over(run: &mut Run, unit: &str, history: &mut Vec<Recorded>) -> Token {
-    let offer = OfferTaken { unit, worker_id: "w", worker_session: "s", nonce: [1; 8] };
+    let offer = DispatchTask { unit, worker_id: "w", worker_session: "s", nonce: [1; 8] };
     let (token, batch) = run.handle(0, offer).unwrap();
     take(run, batch, history);
     token

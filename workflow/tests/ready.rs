@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use workflow::command::{Complete, Fail, OfferTaken, Run, SendSignal, Start, TimerDue, Token, Uncertain};
+use workflow::command::{Complete, Fail, DispatchTask, Run, SendSignal, Start, TimerDue, Token, Uncertain};
 use workflow::definition::Definition;
 use workflow::document::{self, Format};
 use workflow::event::{Parent, TaskError, UncertainReason};
@@ -19,7 +19,7 @@ fn payload(text: &str) -> Payload {
 }
 
 fn hand_over(run: &mut Run, at_ms: u64) -> Token {
-    let offer = OfferTaken { unit: "pay", worker_id: "w", worker_session: "s", nonce: [at_ms as u8; 8] };
+    let offer = DispatchTask { unit: "pay", worker_id: "w", worker_session: "s", nonce: [at_ms as u8; 8] };
     run.handle(at_ms, offer).unwrap().0
 }
 

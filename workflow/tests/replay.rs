@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use workflow::command::{Complete, OfferTaken, Run, Start};
+use workflow::command::{Complete, DispatchTask, Run, Start};
 use workflow::definition::Definition;
 use workflow::document::{self, Format};
 use workflow::event::{Event, Recorded};
@@ -23,7 +23,7 @@ fn history() -> (Arc<Definition>, Vec<Recorded>) {
     let mut history = run.handle(0, Start::with_input(Payload::parse("{}").unwrap())).unwrap().1.events;
     for element in 0..ELEMENTS {
         let unit = &format!("all[{element}]");
-        let offer = OfferTaken { unit, worker_id: "w", worker_session: "s", nonce: [1; 8] };
+        let offer = DispatchTask { unit, worker_id: "w", worker_session: "s", nonce: [1; 8] };
         let (token, batch) = run.handle(1, offer).unwrap();
         history.extend(batch.events);
         history.extend(run.handle(2, Complete { token: &token, output: Payload::null() }).unwrap().1.events);

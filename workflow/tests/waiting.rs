@@ -4,7 +4,7 @@
 use std::sync::Arc;
 
 use workflow::command::{Batch, Run, SendSignal, Start};
-use workflow::decide::Work;
+use workflow::decide::DecisionCost;
 use workflow::document::{self, Format};
 use workflow::event::{Event, Recorded};
 use workflow::state::ReadRows;
@@ -41,13 +41,13 @@ impl Play {
     }
 
     /// Sends a signal; what that has cost.
-    fn send(&mut self, name: &str, payload: &str) -> Work {
+    fn send(&mut self, name: &str, payload: &str) -> DecisionCost {
         let before = self.run.work();
         let signal = SendSignal { name: name.into(), payload: Payload::parse(payload).unwrap(), dedup_id: None };
         let (_, batch) = self.run.handle(0, signal).unwrap();
         self.take(batch);
         let after = self.run.work();
-        Work { visited: after.visited - before.visited, asked: after.asked - before.asked }
+        DecisionCost { visited: after.visited - before.visited, asked: after.asked - before.asked }
     }
 
     fn taken(&self) -> Vec<(String, u64)> {
@@ -79,7 +79,7 @@ fn many_waits(n: usize, more: &str) -> String {
 fn a_signal_costs_the_same_however_many_wait_for_it() {
     let cost = |n: usize| {
         let mut play = Play::start(&many_waits(n, ""));
-        let costs: Vec<Work> = (0..5).map(|_| play.send("s", "{}")).collect();
+        let costs: Vec<DecisionCost> = (0..5).map(|_| play.send("s", "{}")).collect();
         let taken: Vec<String> = play.taken().into_iter().map(|(wait, _)| wait).collect();
         assert_eq!(taken, ["all[0]", "all[1]", "all[2]", "all[3]", "all[4]"], "the one opened first");
         costs

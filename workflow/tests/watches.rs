@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use workflow::command::{Complete, OfferTaken, Run, Start};
+use workflow::command::{Complete, DispatchTask, Run, Start};
 use workflow::document::{self, Format};
 use workflow::value::Payload;
 
@@ -10,7 +10,7 @@ fn ends_when_a_is_done(document: &str) -> Vec<String> {
     let definition = document::compile(document, Format::Yaml).unwrap().remove(0).definition;
     let mut run = Run::new(Arc::new(definition), "x");
     run.handle(0, Start::with_input(Payload::parse("{}").unwrap())).unwrap();
-    let offer = OfferTaken { unit: "a", worker_id: "w", worker_session: "s", nonce: [1; 8] };
+    let offer = DispatchTask { unit: "a", worker_id: "w", worker_session: "s", nonce: [1; 8] };
     let (token, _) = run.handle(0, offer).unwrap();
     let (_, batch) = run.handle(0, Complete { token: &token, output: Payload::null() }).unwrap();
     batch.events.iter().map(|recorded| recorded.event.to_string()).collect()

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use orbit_raft::Environment;
 use workflow::command::{
-    Cancel, Command, Complete, Expire, Expiry, Fail, Heartbeat, HeartbeatAnswer, OfferTaken, Pause, Redrive,
+    Cancel, Command, Complete, Expire, Expiry, Fail, Heartbeat, HeartbeatAnswer, DispatchTask, Pause, Redrive,
     ResultAnswer, Resume, Run, Start, TimeoutDue, TimerDue, Token, Uncertain,
 };
 use workflow::decide::Limits;
@@ -132,7 +132,7 @@ impl<E: Environment> ExecutionActorState<E> {
         token: &Token,
         command: C,
     ) -> Result<ResultAnswer> {
-        if let Some(dispatch) = self.loaded.as_ref().and_then(|loaded| loaded.run.hand_over(token)) {
+        if let Some(dispatch) = self.loaded.as_ref().and_then(|loaded| loaded.run.dispatch_of(token)) {
             self.count_rewrite(commit, &dispatch.unit);
         }
         match self.load()?.map(|loaded| loaded.number) {
@@ -232,7 +232,7 @@ impl<E: Environment> ExecutionActorState<E> {
     fn dispatch(&mut self, commit: &mut CommitBatch, unit: &Key, slot: Slot) {
         let now_ms = self.context.group.now_ms();
         let Some(loaded) = self.loaded.as_mut() else { return };
-        let taken = OfferTaken {
+        let taken = DispatchTask {
             unit,
             worker_id: slot.worker_id(),
             worker_session: slot.session_id(),
@@ -254,7 +254,7 @@ impl<E: Environment> ExecutionActorState<E> {
 
     fn heartbeat_timed_out(&mut self, commit: &mut CommitBatch, token: &Token) {
         let in_flight = |loaded: &mut LoadedRun| {
-            let unit = loaded.run.hand_over(token).map(|hand_over| hand_over.unit.clone())?;
+            let unit = loaded.run.dispatch_of(token).map(|hand_over| hand_over.unit.clone())?;
             let is_held = loaded.run.state().unit(&unit).is_some_and(|unit| unit.token == Some(token.seq));
             (loaded.number == token.run && is_held).then_some(unit)
         };

@@ -5,7 +5,7 @@ use orbit_proto::engine::message::Body;
 use orbit_proto::engine::{Answer, Message, ParentOf, SendSignal, StartChild, StopChild, answer};
 use orbit_raft::Environment;
 use orbit_raft::plant::{Plant, planted};
-use workflow::command::{Answered, Cancel, Run, SendSignal as Signal, undeliverable, unstartable};
+use workflow::command::{DeliveryResult, Cancel, Run, SendSignal as Signal, undeliverable, unstartable};
 use workflow::event::{Parent, TaskError};
 use workflow::key::Key;
 use workflow::value::Payload;
@@ -137,7 +137,7 @@ impl<E: Environment> ExecutionActorState<E> {
         };
         if self.load()?.is_some_and(|loaded| loaded.number == run) {
             // Refused without effect if the unit no longer waits.
-            let _ = self.command(commit, Answered { unit: &step, attempt, result });
+            let _ = self.command(commit, DeliveryResult { unit: &step, attempt, result });
         }
         Ok(())
     }

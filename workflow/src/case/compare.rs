@@ -1,8 +1,8 @@
 //! What was expected, beside what came.
 
 use super::file::{Case, Expect};
-use super::live::Live;
-use super::report::{Difference, Moment, Report, duration};
+use super::live::LiveRun;
+use super::report::{Difference, TimelineEvent, Report, duration};
 use super::script::MAIN;
 use super::waiting::waiting_for;
 use super::world::World;
@@ -51,7 +51,7 @@ pub(super) fn compare(case: &Case, mut world: World<'_>) -> Report {
 }
 
 /// When the run ended: results of what was given up may still come in after that.
-fn ended_at_ms(live: &Live) -> Option<u64> {
+fn ended_at_ms(live: &LiveRun) -> Option<u64> {
     let is_end = |event: &Event| {
         matches!(
             event,
@@ -66,7 +66,7 @@ fn ended_at_ms(live: &Live) -> Option<u64> {
     end.filter(|_| live.run.state().is_over()).map(|recorded| recorded.timestamp_ms)
 }
 
-fn compare_end(expect: &Expect, live: &Live, cut: bool, differences: &mut Vec<Difference>) {
+fn compare_end(expect: &Expect, live: &LiveRun, cut: bool, differences: &mut Vec<Difference>) {
     let head = &live.run.state().head;
     let error = head.error.as_ref();
     let said = error.map(|error| match error.message.as_str() {
@@ -95,7 +95,7 @@ fn compare_end(expect: &Expect, live: &Live, cut: bool, differences: &mut Vec<Di
     }
 }
 
-fn compare_history(expect: &Expect, live: &Live, differences: &mut Vec<Difference>) {
+fn compare_history(expect: &Expect, live: &LiveRun, differences: &mut Vec<Difference>) {
     let last_ms = live.history.last().map_or(0, |recorded| recorded.timestamp_ms);
     if let Some(by) = expect.ends_by.filter(|by| last_ms > by.0) {
         differences.push(Difference::new("ends_by", format!("{} or earlier", duration(by.0)), duration(last_ms)));
@@ -146,9 +146,9 @@ fn compare_events(expect: &Expect, history: &[Recorded], differences: &mut Vec<D
     }
 }
 
-fn compare_lines(expect: &Expect, timeline: &[Moment], differences: &mut Vec<Difference>) {
-    let ours = |moment: &&Moment| expect.of_lines.as_ref().is_none_or(|id| *id == moment.execution_id);
-    let lines: Vec<&Moment> = timeline.iter().filter(ours).collect();
+fn compare_lines(expect: &Expect, timeline: &[TimelineEvent], differences: &mut Vec<Difference>) {
+    let ours = |moment: &&TimelineEvent| expect.of_lines.as_ref().is_none_or(|id| *id == moment.execution_id);
+    let lines: Vec<&TimelineEvent> = timeline.iter().filter(ours).collect();
     let mut from = 0;
     for wanted in &expect.includes {
         match lines[from..].iter().position(|moment| fits(&moment.line, wanted)) {
@@ -186,7 +186,7 @@ fn fits(line: &str, wanted: &str) -> bool {
 }
 
 /// Lines about the same step and of the same type, those after `from` first; else those of either.
-fn nearest(lines: &[&Moment], from: usize, wanted: &str) -> Vec<Moment> {
+fn nearest(lines: &[&TimelineEvent], from: usize, wanted: &str) -> Vec<TimelineEvent> {
     let mut words = wanted.split(' ');
     let (kind, step) = (words.next().unwrap_or_default(), words.next());
     let likeness = |line: &str| {

@@ -2,16 +2,16 @@
 
 use std::rc::Rc;
 
-use super::live::{At, Cause, Live, Offer, Shipment};
-use super::outbox::Parcel;
+use super::live::{RunIndex, Cause, LiveRun, Offer, MessageId};
+use super::outbox::OutboxMessage;
 use super::report::Difference;
-use super::world::{Act, World};
+use super::world::{Action, World};
 use crate::key::{self, Key};
 use crate::state::{Status, Unit, Work};
 
 impl World<'_> {
     /// Arms what the state asks for and is not armed yet; what has ended passes its end on.
-    pub(super) fn effects(&mut self, at: At) {
+    pub(super) fn effects(&mut self, at: RunIndex) {
         if self.lives[at.0].run.state().is_over() {
             return self.after_end(at);
         }
@@ -37,13 +37,13 @@ impl World<'_> {
         }
     }
 
-    fn put(&mut self, due: &mut Vec<(u64, Act)>) {
+    fn put(&mut self, due: &mut Vec<(u64, Action)>) {
         for (at_ms, act) in due.drain(..) {
             self.at(at_ms, act);
         }
     }
 
-    fn serve(&mut self, at: At, key: &Key, unit: &Unit, paused: bool) {
+    fn serve(&mut self, at: RunIndex, key: &Key, unit: &Unit, paused: bool) {
         if unit.status == Status::Scheduled && unit.is_task() && !paused {
             self.offer(at, key, unit);
         }
@@ -57,27 +57,27 @@ impl World<'_> {
         }
     }
 
-    pub(super) fn arm(&mut self, at: At, cause: Cause, at_ms: u64) {
+    pub(super) fn arm(&mut self, at: RunIndex, cause: Cause, at_ms: u64) {
         let mut due = Vec::new();
         arm(&mut self.lives[at.0], at, cause, at_ms, &mut due);
         self.put(&mut due);
     }
 
     /// A ready task; `pickup` is how long it waits in the queue.
-    fn offer(&mut self, at: At, key: &Key, unit: &Unit) {
+    fn offer(&mut self, at: RunIndex, key: &Key, unit: &Unit) {
         let offer = self.lives[at.0].offer(key, unit);
         if !self.lives[at.0].armed.insert(Cause::Offer(offer.clone())) {
             return;
         }
         let Some(pickup_ms) = self.pickup(at, &offer, unit) else { return };
-        self.at(self.now_ms.saturating_add(pickup_ms), Act::HandOver { at, offer: offer.clone() });
+        self.at(self.now_ms.saturating_add(pickup_ms), Action::Dispatch { at, offer: offer.clone() });
         if let Some(ms) = unit.queue_timeout_ms {
             self.arm(at, Cause::Queue(offer), unit.at_ms.saturating_add(ms));
         }
     }
 
     /// How long the mocked worker lets it wait. What it does is chosen once, also when a pause comes between.
-    fn pickup(&mut self, at: At, offer: &Offer, unit: &Unit) -> Option<u64> {
+    fn pickup(&mut self, at: RunIndex, offer: &Offer, unit: &Unit) -> Option<u64> {
         if let Some(chosen) = self.lives[at.0].chosen.get(offer) {
             return Some(chosen.pickup_ms());
         }
@@ -95,29 +95,29 @@ impl World<'_> {
     }
 
     /// A child or signal, once per attempt; a child that is to be stopped is told so, once.
-    pub(super) fn ship(&mut self, at: At, key: &Key, unit: &Unit) {
-        let Some(parcel) = Parcel::of(key, unit) else { return };
+    pub(super) fn ship(&mut self, at: RunIndex, key: &Key, unit: &Unit) {
+        let Some(parcel) = OutboxMessage::of(key, unit) else { return };
         let live = &mut self.lives[at.0];
-        let first = live.shipped.insert(Shipment::Delivery(key.clone(), unit.attempt));
+        let first = live.shipped.insert(MessageId::Delivery(key.clone(), unit.attempt));
         let state = live.run.state();
         let stopped = !key::is_undo(key) && state.outermost_closing(key).is_some() && !state.is_over();
         let child = match &unit.work {
             Some(Work::Child(child)) if stopped => Some(child.id.clone()),
             _ => None,
         };
-        let child = child.filter(|_| live.shipped.insert(Shipment::Stop(key.clone(), unit.attempt)));
+        let child = child.filter(|_| live.shipped.insert(MessageId::Stop(key.clone(), unit.attempt)));
         if first {
-            self.at(self.now_ms, Act::Deliver { at, parcel });
+            self.at(self.now_ms, Action::Deliver { at, parcel });
         }
         if let Some(child) = child {
-            self.at(self.now_ms, Act::StopChild { at, key: key.clone(), child, force: false });
+            self.at(self.now_ms, Action::StopChild { at, key: key.clone(), child, force: false });
         }
     }
 }
 
 /// Once per cause.
-fn arm(live: &mut Live, at: At, cause: Cause, at_ms: u64, due: &mut Vec<(u64, Act)>) {
+fn arm(live: &mut LiveRun, at: RunIndex, cause: Cause, at_ms: u64, due: &mut Vec<(u64, Action)>) {
     if live.armed.insert(cause.clone()) {
-        due.push((at_ms, Act::Due { at, cause }));
+        due.push((at_ms, Action::Due { at, cause }));
     }
 }

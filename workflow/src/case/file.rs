@@ -9,7 +9,7 @@ use super::names::Names;
 use super::scalar::{Moments, Ms, OneOrMany, Output, Times, When, present};
 use super::wording;
 use crate::definition::Definition;
-use crate::document::{Data, Fault, Faults, Format, Found};
+use crate::document::{Data, Fault, Faults, Format, FaultCollector};
 use crate::event::UncertainReason;
 use crate::value::Value;
 
@@ -120,7 +120,7 @@ fn yes() -> bool {
 
 /// What the caller must be told.
 #[derive(Clone, Debug, Default)]
-pub(super) struct Told {
+pub(super) struct ExpectedReply {
     pub(super) refused: Option<String>,
     pub(super) answer: Option<Value>,
 }
@@ -296,7 +296,7 @@ pub fn parse_for(source: &str, definitions: &[Arc<Definition>]) -> Result<Vec<Ca
 
 fn read(source: &str, names: Option<&Names<'_>>) -> Result<Vec<Case>, Faults> {
     let files = Data::read(source, Format::Yaml)?;
-    let mut faults = Found::default();
+    let mut faults = FaultCollector::default();
     let mut cases = Vec::new();
     for file in &files {
         let json = file.to_json();

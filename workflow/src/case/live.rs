@@ -3,8 +3,8 @@
 use std::collections::{BTreeSet, HashMap, HashSet};
 use std::rc::Rc;
 
-use super::worker::Chosen;
-use super::world::Act;
+use super::worker::MockResult;
+use super::world::Action;
 use crate::command::Run;
 use crate::event::{Event, Recorded, Seq};
 use crate::key::Key;
@@ -12,7 +12,7 @@ use crate::state::{Status, Unit};
 
 /// Index of a run in the world.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub(super) struct At(pub(super) usize);
+pub(super) struct RunIndex(pub(super) usize);
 
 /// A task that waits in its queue: this very time.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
@@ -43,7 +43,7 @@ pub(super) enum Cause {
 
 /// What leaves a run once.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
-pub(super) enum Shipment {
+pub(super) enum MessageId {
     /// A child or signal.
     Delivery(Key, u32),
     /// The order to a child to stop.
@@ -53,17 +53,17 @@ pub(super) enum Shipment {
 }
 
 #[derive(Debug)]
-pub(super) struct Live {
+pub(super) struct LiveRun {
     pub(super) run: Run,
     pub(super) history: Vec<Recorded>,
     /// Sizes of the batches of the first command.
     pub(super) first_batches: Option<Vec<usize>>,
     pub(super) armed: HashSet<Cause>,
-    pub(super) shipped: HashSet<Shipment>,
+    pub(super) shipped: HashSet<MessageId>,
     /// What mocked workers will do with offers that are open.
-    pub(super) chosen: HashMap<Offer, Rc<Chosen>>,
+    pub(super) chosen: HashMap<Offer, Rc<MockResult>>,
     /// What waits for the run to be resumed.
-    pub(super) deferred: Vec<Act>,
+    pub(super) deferred: Vec<Action>,
     /// Units that events since the last look were about.
     touched: BTreeSet<Key>,
     /// Timers that have begun since the last look.
@@ -77,7 +77,7 @@ pub(super) struct Live {
     hand_overs: HashMap<Key, u32>,
 }
 
-impl Live {
+impl LiveRun {
     pub(super) fn new(run: Run) -> Self {
         Self {
             run,

@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use super::file::{Case, Expect};
 use crate::definition::Definition;
-use crate::document::{BUILT_IN_TASKS, Data, FAULTS_MAX, Found, join, nearest};
+use crate::document::{BUILT_IN_TASKS, Data, FAULTS_MAX, FaultCollector, join, nearest};
 use crate::event::Event;
 use crate::key::{self, COMPENSATE, DEADLINE, GRACE};
 use crate::state::RunStatus;
@@ -29,7 +29,7 @@ pub(super) struct Names<'d> {
 }
 
 /// What is wrong with a name, and the one that was probably meant.
-type Slip = (String, Option<String>);
+type NameError = (String, Option<String>);
 
 impl<'d> Names<'d> {
     pub(super) fn of(definitions: &'d [Arc<Definition>]) -> Self {
@@ -52,8 +52,8 @@ impl<'d> Names<'d> {
     }
 
     /// Faults of case `index` of `file`. A name that is to be refused may be any.
-    pub(super) fn check(&self, file: &Data, index: usize, case: &Case, faults: &mut Found) {
-        let mut at_value = |pointer: String, slip: Option<Slip>| {
+    pub(super) fn check(&self, file: &Data, index: usize, case: &Case, faults: &mut FaultCollector) {
+        let mut at_value = |pointer: String, slip: Option<NameError>| {
             if let Some((message, meant)) = slip {
                 faults.push(file.fault(&pointer, message).suggest(meant));
             }
@@ -89,8 +89,8 @@ impl<'d> Names<'d> {
     }
 
     /// Names that are the names of members.
-    fn check_members(&self, file: &Data, at: &str, case: &Case, faults: &mut Found) {
-        let mut at_name = |around: String, name: &str, slip: Option<Slip>| {
+    fn check_members(&self, file: &Data, at: &str, case: &Case, faults: &mut FaultCollector) {
+        let mut at_name = |around: String, name: &str, slip: Option<NameError>| {
             if let Some((message, meant)) = slip {
                 faults.push(file.fault_at_name(&join(&around, name), message).suggest(meant));
             }
@@ -110,20 +110,20 @@ impl<'d> Names<'d> {
         }
     }
 
-    fn task(&self, name: &str) -> Option<Slip> {
+    fn task(&self, name: &str) -> Option<NameError> {
         self.unknown(name, &self.tasks, |name| format!("the workflow uses no task {name}"))
     }
 
-    fn signal(&self, name: &str) -> Option<Slip> {
+    fn signal(&self, name: &str) -> Option<NameError> {
         self.unknown(name, &self.signals, |name| format!("the workflow declares no signal {name}"))
     }
 
-    fn workflow(&self, name: &str) -> Option<Slip> {
+    fn workflow(&self, name: &str) -> Option<NameError> {
         self.unknown(name, &self.workflows, |name| format!("no document beside the cases is called {name}"))
     }
 
     /// A step by its key: the id in its last segment counts.
-    fn step(&self, key: &str) -> Option<Slip> {
+    fn step(&self, key: &str) -> Option<NameError> {
         if key.is_empty() || key == WORKFLOW {
             return None;
         }
@@ -145,7 +145,7 @@ impl<'d> Names<'d> {
     }
 
     /// A line of the timeline, or its beginning.
-    fn line(&self, line: &str) -> Option<Slip> {
+    fn line(&self, line: &str) -> Option<NameError> {
         let mut words = line.split(' ');
         let kind = words.next().unwrap_or_default();
         let slip = if !Event::TYPES.contains(&kind) {
@@ -167,7 +167,7 @@ impl<'d> Names<'d> {
         Some((message, meant.map(|meant| line.replacen(word, &meant, 1))))
     }
 
-    fn status(&self, word: &str) -> Option<Slip> {
+    fn status(&self, word: &str) -> Option<NameError> {
         let known = BTreeSet::from(RunStatus::ALL.map(RunStatus::as_str));
         let message = |word: &str| format!("no execution is ever {word}; {} are", listed(&known));
         self.unknown(&word.to_lowercase(), &known, message)
@@ -175,7 +175,7 @@ impl<'d> Names<'d> {
 
     /// A name that is not among the known ones. Looking for the one that was meant is spared once there is enough to
     /// mend.
-    fn unknown(&self, name: &str, known: &BTreeSet<&str>, message: impl Fn(&str) -> String) -> Option<Slip> {
+    fn unknown(&self, name: &str, known: &BTreeSet<&str>, message: impl Fn(&str) -> String) -> Option<NameError> {
         if known.contains(name) {
             return None;
         }

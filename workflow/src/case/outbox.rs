@@ -2,10 +2,10 @@
 
 use std::sync::Arc;
 
-use super::live::{At, Shipment};
+use super::live::{RunIndex, MessageId};
 use super::report::Difference;
-use super::world::{Act, World};
-use crate::command::{Answered, Cancel, Start, end_of_child, undeliverable, unstartable};
+use super::world::{Action, World};
+use crate::command::{DeliveryResult, Cancel, Start, end_of_child, undeliverable, unstartable};
 use crate::event::{Parent, TaskError};
 use crate::key::Key;
 use crate::state::{RunStatus, Unit, Work};
@@ -13,14 +13,14 @@ use crate::value::{Payload, Value};
 
 /// What leaves a run.
 #[derive(Clone, Debug)]
-pub(super) struct Parcel {
+pub(super) struct OutboxMessage {
     key: Key,
     attempt: u32,
     work: Work,
     input: Payload,
 }
 
-impl Parcel {
+impl OutboxMessage {
     pub(super) fn of(key: &Key, unit: &Unit) -> Option<Self> {
         let work = unit.work.clone().filter(|work| !matches!(work, Work::Task(_)))?;
         let input = unit.input.clone().unwrap_or_default();
@@ -29,14 +29,14 @@ impl Parcel {
 }
 
 impl World<'_> {
-    pub(super) fn deliver(&mut self, at: At, parcel: Parcel) {
-        let Parcel { key, attempt, work, input } = parcel;
+    pub(super) fn deliver(&mut self, at: RunIndex, parcel: OutboxMessage) {
+        let OutboxMessage { key, attempt, work, input } = parcel;
         match work {
             Work::Signal(target) => {
                 let input = if input.is_null() { Payload::from(Value::map::<&str>([])) } else { input };
                 let result = match self.signal(&target.execution, &target.name, input, None) {
                     Ok(_) => Ok(Payload::null()),
-                    Err(refused) => Err(undeliverable(refused.code, &target.execution, &refused.why)),
+                    Err(refused) => Err(undeliverable(refused.code, &target.execution, &refused.message)),
                 };
                 self.answer(at, &key, attempt, result);
             }
@@ -58,7 +58,7 @@ impl World<'_> {
                     return self.stop(Difference::new(format!("the child of {key}"), wanted, "none"));
                 };
                 if let Err(refused) = self.start(&child.id, &definition, input, Some(parent)) {
-                    self.answer(at, &key, attempt, Err(unstartable(refused.code, &child.id, &refused.why)));
+                    self.answer(at, &key, attempt, Err(unstartable(refused.code, &child.id, &refused.message)));
                 }
             }
             Work::Task(_) => {}
@@ -75,13 +75,13 @@ impl World<'_> {
         found.cloned()
     }
 
-    pub(super) fn answer(&mut self, at: At, key: &Key, attempt: u32, result: Result<Payload, TaskError>) {
+    pub(super) fn answer(&mut self, at: RunIndex, key: &Key, attempt: u32, result: Result<Payload, TaskError>) {
         // An answer that nobody waits for any more is refused, and nothing follows.
-        let _ = self.give(at, Answered { unit: key, attempt, result });
+        let _ = self.give(at, DeliveryResult { unit: key, attempt, result });
         self.effects(at);
     }
 
-    pub(super) fn stop_child(&mut self, at: At, key: &Key, child: &str, force: bool) {
+    pub(super) fn stop_child(&mut self, at: RunIndex, key: &Key, child: &str, force: bool) {
         let ours = self.lives[at.0].run.execution_id().to_owned();
         let Some(newest) = self.newest(child) else { return };
         let parent = &self.lives[newest.0].run.state().head.parent;
@@ -91,10 +91,10 @@ impl World<'_> {
     }
 
     /// Passes an end on, once: the next run, children that a force left behind, the parent.
-    pub(super) fn after_end(&mut self, at: At) {
+    pub(super) fn after_end(&mut self, at: RunIndex) {
         let live = &mut self.lives[at.0];
         let ends = live.run.state().head.ends;
-        if !live.shipped.insert(Shipment::End(ends)) {
+        if !live.shipped.insert(MessageId::End(ends)) {
             return;
         }
         if live.run.state().head.status == RunStatus::Continued {
@@ -107,7 +107,7 @@ impl World<'_> {
             match &unit.work {
                 Some(Work::Child(child)) => {
                     let child = child.id.clone();
-                    self.at(self.now_ms, Act::StopChild { at, key, child, force: true });
+                    self.at(self.now_ms, Action::StopChild { at, key, child, force: true });
                 }
                 Some(Work::Signal(_)) => self.ship(at, &key, &unit),
                 _ => {}
@@ -116,17 +116,17 @@ impl World<'_> {
         self.tell_parent(at);
     }
 
-    fn tell_parent(&mut self, at: At) {
+    fn tell_parent(&mut self, at: RunIndex) {
         let Some((parent, result)) = end_of_child(&self.lives[at.0].run) else { return };
         let Parent { execution_id, run: number, step, attempt, .. } = parent;
         let index = (number as usize).saturating_sub(1);
         if let Some(parent) = self.runs.get(&execution_id).and_then(|runs| runs.get(index)).copied() {
-            self.at(self.now_ms, Act::TellParent { at: parent, key: step, attempt, result });
+            self.at(self.now_ms, Action::TellParent { at: parent, key: step, attempt, result });
         }
     }
 
     /// The next run, and those after it that end as soon as they begin.
-    fn next_runs(&mut self, at: At) {
+    fn next_runs(&mut self, at: RunIndex) {
         self.continued.push_back(at);
         if self.continued.len() > 1 {
             // Somebody further out starts them, one after the other.
@@ -141,7 +141,7 @@ impl World<'_> {
     }
 
     /// Created, unconsumed signals, started: one commit (L10).
-    fn next_run(&mut self, at: At) {
+    fn next_run(&mut self, at: RunIndex) {
         let run = &self.lives[at.0].run;
         let command = Start::next_run(run.state());
         let (definition, id) = (Arc::clone(run.definition()), run.execution_id().to_owned());

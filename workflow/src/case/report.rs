@@ -18,7 +18,7 @@ pub struct Report {
     /// What may be meant otherwise though nothing says so.
     pub notes: Vec<String>,
     /// Every event of every execution, in the order in which it was written.
-    pub timeline: Vec<Moment>,
+    pub timeline: Vec<TimelineEvent>,
     /// Events of the last run of the execution that is looked at.
     pub events: usize,
     /// When that run ended, ms from the beginning of the case; while it runs, the last moment that was looked at.
@@ -35,7 +35,7 @@ impl Report {
 
 /// An event of the timeline.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Moment {
+pub struct TimelineEvent {
     /// Since the case began, ms.
     pub at_ms: u64,
     /// Whose event it is.
@@ -85,7 +85,7 @@ pub fn duration(ms: u64) -> String {
     if text.is_empty() { "0s".to_owned() } else { text }
 }
 
-impl fmt::Display for Moment {
+impl fmt::Display for TimelineEvent {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let Self { at_ms, execution_id, line, .. } = self;
         write!(f, "{:>9}.{:03}s {execution_id} {line}", at_ms / 1_000, at_ms % 1_000)
@@ -102,7 +102,7 @@ pub struct Difference {
     /// What came instead.
     pub came: String,
     /// The lines of the timeline that are nearest to it.
-    pub near: Vec<Moment>,
+    pub near: Vec<TimelineEvent>,
 }
 
 impl Difference {
@@ -110,7 +110,7 @@ impl Difference {
         Self { what: what.into(), expected: expected.into(), came: came.into(), near: Vec::new() }
     }
 
-    pub(super) fn near(mut self, near: Vec<Moment>) -> Self {
+    pub(super) fn near(mut self, near: Vec<TimelineEvent>) -> Self {
         self.near = near;
         self
     }

@@ -1,7 +1,7 @@
 //! What callers do, at which time, and what they must be told.
 
-use super::file::{CancelStep, Case, PlainStep, QueryStep, RedriveStep, SignalStep, StartStep, Told};
-use super::refused::Refused;
+use super::file::{CancelStep, Case, PlainStep, QueryStep, RedriveStep, SignalStep, StartStep, ExpectedReply};
+use super::refused::Rejection;
 use super::report::{self, Difference};
 use super::scalar::Ms;
 use super::world::World;
@@ -18,12 +18,12 @@ pub(super) const MAIN: &str = "x";
 #[derive(Clone, Debug)]
 pub(super) struct Step {
     pub(super) at_ms: u64,
-    told: Told,
-    what: What,
+    told: ExpectedReply,
+    what: CallerAction,
 }
 
 #[derive(Clone, Debug)]
-enum What {
+enum CallerAction {
     Start(StartStep),
     Signal(SignalStep),
     Cancel(CancelStep),
@@ -37,27 +37,27 @@ impl Step {
     /// The script of a case, in the order in which things of the same moment happen.
     pub(super) fn of(case: &Case) -> Vec<Self> {
         let mut steps = Vec::new();
-        let mut add = |at: Ms, told: Told, what: What| steps.push(Self { at_ms: at.0, told, what });
+        let mut add = |at: Ms, told: ExpectedReply, what: CallerAction| steps.push(Self { at_ms: at.0, told, what });
         for step in case.all_starts() {
-            add(step.at, step.told(), What::Start(step));
+            add(step.at, step.told(), CallerAction::Start(step));
         }
         for step in &case.signals {
-            add(step.at, step.told(), What::Signal(step.clone()));
+            add(step.at, step.told(), CallerAction::Signal(step.clone()));
         }
         for step in &case.cancel.0 {
-            add(step.at, step.told(), What::Cancel(step.clone()));
+            add(step.at, step.told(), CallerAction::Cancel(step.clone()));
         }
         for step in &case.pause.0 {
-            add(step.at, step.told(), What::Pause(step.clone()));
+            add(step.at, step.told(), CallerAction::Pause(step.clone()));
         }
         for step in &case.resume.0 {
-            add(step.at, step.told(), What::Resume(step.clone()));
+            add(step.at, step.told(), CallerAction::Resume(step.clone()));
         }
         for step in &case.redrive {
-            add(step.at, step.told(), What::Redrive(step.clone()));
+            add(step.at, step.told(), CallerAction::Redrive(step.clone()));
         }
         for step in &case.queries {
-            add(step.at, Told::default(), What::Query(step.clone()));
+            add(step.at, ExpectedReply::default(), CallerAction::Query(step.clone()));
         }
         steps
     }
@@ -65,20 +65,20 @@ impl Step {
     /// For messages.
     fn name(&self) -> String {
         let what = match &self.what {
-            What::Start(step) => format!("start {}", step.id),
-            What::Signal(step) => format!("signal {}", step.name),
-            What::Cancel(_) => "cancel".to_owned(),
-            What::Pause(_) => "pause".to_owned(),
-            What::Resume(_) => "resume".to_owned(),
-            What::Redrive(_) => "redrive".to_owned(),
-            What::Query(step) => format!("query {}", step.name),
+            CallerAction::Start(step) => format!("start {}", step.id),
+            CallerAction::Signal(step) => format!("signal {}", step.name),
+            CallerAction::Cancel(_) => "cancel".to_owned(),
+            CallerAction::Pause(_) => "pause".to_owned(),
+            CallerAction::Resume(_) => "resume".to_owned(),
+            CallerAction::Redrive(_) => "redrive".to_owned(),
+            CallerAction::Query(step) => format!("query {}", step.name),
         };
         format!("{what} at {}", report::duration(self.at_ms))
     }
 
     /// Whether a refusal that the case says nothing about is a difference: signals and cancels may come too late.
     fn must_succeed(&self, refused: Option<&str>) -> bool {
-        !matches!(self.what, What::Signal(_) | What::Cancel(_)) || refused != Some("EXECUTION_FINISHED")
+        !matches!(self.what, CallerAction::Signal(_) | CallerAction::Cancel(_)) || refused != Some("EXECUTION_FINISHED")
     }
 }
 
@@ -98,21 +98,21 @@ impl World<'_> {
     pub(super) fn play(&mut self, index: usize) {
         let step = self.script[index].clone();
         let answer = match &step.what {
-            What::Start(start) => self.start_by_name(start),
-            What::Signal(signal) => self.send(signal),
-            What::Cancel(cancel) => {
+            CallerAction::Start(start) => self.start_by_name(start),
+            CallerAction::Signal(signal) => self.send(signal),
+            CallerAction::Cancel(cancel) => {
                 let command = Cancel { reason: "test".to_owned(), force: cancel.force };
                 self.tell(target(cancel.to.as_ref()), command).map(|()| Value::Null)
             }
-            What::Pause(pause) => self.tell(target(pause.to.as_ref()), Pause).map(|()| Value::Null),
-            What::Resume(resume) => self.tell(target(resume.to.as_ref()), Resume).map(|()| Value::Null),
-            What::Redrive(redrive) => self.redrive(redrive),
-            What::Query(query) => return self.query(&step, query),
+            CallerAction::Pause(pause) => self.tell(target(pause.to.as_ref()), Pause).map(|()| Value::Null),
+            CallerAction::Resume(resume) => self.tell(target(resume.to.as_ref()), Resume).map(|()| Value::Null),
+            CallerAction::Redrive(redrive) => self.redrive(redrive),
+            CallerAction::Query(query) => return self.query(&step, query),
         };
         self.compare_answer(&step, answer);
     }
 
-    fn compare_answer(&mut self, step: &Step, answer: Result<Value, Refused>) {
+    fn compare_answer(&mut self, step: &Step, answer: Result<Value, Rejection>) {
         let refused = answer.as_ref().err().map(|refused| refused.code);
         let came = match &answer {
             Ok(answer) if answer.is_null() => "accepted".to_owned(),
@@ -121,7 +121,7 @@ impl World<'_> {
         };
         let expected = step.told.refused.as_deref();
         if refused != expected && (expected.is_some() || step.must_succeed(refused)) {
-            self.start_refused |= matches!(step.what, What::Start(_)) && refused.is_some();
+            self.start_refused |= matches!(step.what, CallerAction::Start(_)) && refused.is_some();
             let expected = expected.map_or("accepted".to_owned(), |code| format!("refused {code}"));
             self.differences.push(Difference::new(step.name(), expected, came));
         } else if let Some(expected) = &step.told.answer
@@ -131,25 +131,25 @@ impl World<'_> {
         }
     }
 
-    fn start_by_name(&mut self, step: &StartStep) -> Result<Value, Refused> {
+    fn start_by_name(&mut self, step: &StartStep) -> Result<Value, Rejection> {
         let definition = match &step.workflow {
             Some(name) => self.definition(name, None),
             None => self.definitions.first().cloned(),
         };
         let definition = definition.ok_or_else(|| {
             let known: Vec<_> = self.definitions.iter().map(|definition| definition.name.as_str()).collect();
-            Refused::because("WORKFLOW_NOT_FOUND", format!("the documents here are {}", known.join(", ")))
+            Rejection::because("WORKFLOW_NOT_FOUND", format!("the documents here are {}", known.join(", ")))
         })?;
         self.start(&step.id, &definition, payload(step.input.as_ref()), None).map(|()| Value::Null)
     }
 
-    fn send(&mut self, step: &SignalStep) -> Result<Value, Refused> {
+    fn send(&mut self, step: &SignalStep) -> Result<Value, Rejection> {
         let to = target(step.to.as_ref());
         let accepted = self.signal(to, &step.name, payload(step.payload.as_ref()), step.dedup_id.as_deref())?;
         Ok(Value::map([("run", Value::from(accepted.run)), ("seq", Value::from(accepted.seq))]))
     }
 
-    fn redrive(&mut self, step: &RedriveStep) -> Result<Value, Refused> {
+    fn redrive(&mut self, step: &RedriveStep) -> Result<Value, Rejection> {
         let steps = step.steps.as_ref();
         let command = Redrive {
             steps: steps.map(|steps| steps.iter().map(|key| Key::from(key.as_str())).collect()),

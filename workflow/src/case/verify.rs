@@ -1,6 +1,6 @@
 //! What must hold of every run at any moment, whatever the document says.
 
-use super::live::Live;
+use super::live::LiveRun;
 use super::report::{self, Difference};
 use crate::decide;
 use crate::state::Execution;
@@ -9,12 +9,12 @@ use crate::state::Execution;
 /// history is long.
 const EVENTS_MAX: usize = 300;
 
-pub(super) fn is_worth_it(live: &Live) -> bool {
+pub(super) fn is_worth_it(live: &LiveRun) -> bool {
     live.history.len() <= EVENTS_MAX || live.history.len().is_multiple_of(97)
 }
 
 /// History is the truth: folding it gives the state, nothing more follows from that, and it is sound.
-pub(super) fn fault(live: &Live, now_ms: u64) -> Option<Difference> {
+pub(super) fn fault(live: &LiveRun, now_ms: u64) -> Option<Difference> {
     let (run, state) = (&live.run, live.run.state());
     let fault = |expected: &str, came: String| {
         let what = format!("the engine, {} at {}", run.execution_id(), report::duration(now_ms));

@@ -1,6 +1,6 @@
 //! What a run that is not over waits for.
 
-use super::live::Live;
+use super::live::LiveRun;
 use crate::definition::Kind;
 use crate::key::{self, Key};
 use crate::state::{Status, Unit, Work};
@@ -10,12 +10,12 @@ const SHOWN_MAX: usize = 5;
 
 /// `prepare~1.offers.fast (its mock never answers)`, in the order in which they began; empty: nothing.
 /// `until` tells that the case stopped looking, rather than that nothing more would have happened.
-pub(super) fn waiting_for(live: &Live, until: bool) -> String {
+pub(super) fn waiting_for(live: &LiveRun, until: bool) -> String {
     let state = live.run.state();
     let mut units: Vec<_> = state.units.iter().filter(|(_, unit)| !unit.status.is_resolved()).collect();
     units.sort_by_key(|(_, unit)| unit.since);
     let mut named: Vec<_> =
-        units.into_iter().filter_map(|(key, unit)| Some(format!("{key} ({})", why(live, key, unit, until)?))).collect();
+        units.into_iter().filter_map(|(key, unit)| Some(format!("{key} ({})", wait_reason(live, key, unit, until)?))).collect();
     if live.is_paused() {
         named.insert(0, "a resume (it is paused)".to_owned());
     }
@@ -28,7 +28,7 @@ pub(super) fn waiting_for(live: &Live, until: bool) -> String {
 }
 
 /// Why it is not resolved; `None`: it waits for others that are named themselves.
-fn why(live: &Live, key: &Key, unit: &Unit, until: bool) -> Option<String> {
+fn wait_reason(live: &LiveRun, key: &Key, unit: &Unit, until: bool) -> Option<String> {
     Some(match unit.status {
         Status::Suspended => {
             let code = unit.error.as_ref().map_or("", |error| error.code.as_str());
@@ -48,7 +48,7 @@ fn why(live: &Live, key: &Key, unit: &Unit, until: bool) -> Option<String> {
 }
 
 /// The signals that an open wait takes.
-fn awaited(live: &Live, key: &Key, unit: &Unit) -> Option<String> {
+fn awaited(live: &LiveRun, key: &Key, unit: &Unit) -> Option<String> {
     let segment = key::last_segment(key);
     let step = live.run.definition().step_named(segment.id)?;
     let Kind::Await(wait) = &step.kind else { return None };

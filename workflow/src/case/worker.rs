@@ -4,11 +4,11 @@ use std::collections::{BTreeMap, HashMap};
 use std::rc::Rc;
 
 use super::file::{MockError, Outcome};
-use super::live::{At, Cause, Offer};
+use super::live::{RunIndex, Cause, Offer};
 use super::report::Difference;
 use super::scalar::{Ms, OneOrMany};
-use super::world::{Act, World};
-use crate::command::{Complete, Expire, Expiry, Fail, OfferTaken, Token, Uncertain};
+use super::world::{Action, World};
+use crate::command::{Complete, Expire, Expiry, Fail, DispatchTask, Token, Uncertain};
 use crate::event::{TaskError, UncertainReason};
 use crate::key::Key;
 use crate::state::{Unit, Work};
@@ -19,12 +19,12 @@ const AFTER: Ms = Ms(10);
 
 /// What will happen to one hand-over.
 #[derive(Debug)]
-pub(super) struct Chosen {
+pub(super) struct MockResult {
     outcome: Outcome,
     output: Payload,
 }
 
-impl Chosen {
+impl MockResult {
     pub(super) fn pickup_ms(&self) -> u64 {
         self.outcome.pickup.unwrap_or_default().0
     }
@@ -55,7 +55,7 @@ impl<'c> Mocks<'c> {
     ///
     /// # Errors
     /// An expression of the case failed.
-    pub(super) fn choose(&mut self, key: &Key, unit: &Unit) -> Result<Chosen, String> {
+    pub(super) fn choose(&mut self, key: &Key, unit: &Unit) -> Result<MockResult, String> {
         let Some(Work::Task(queue)) = &unit.work else { return Err("no task".to_owned()) };
         let task = &queue.task;
         let calls = self.calls.entry(task.clone()).or_default();
@@ -83,12 +83,12 @@ impl<'c> Mocks<'c> {
                 Some(output) => Payload::from(output.0.evaluate(&scope).map_err(|error| error.message)?),
                 None => nothing(),
             };
-            return Ok(Chosen { outcome: outcome.clone(), output });
+            return Ok(MockResult { outcome: outcome.clone(), output });
         }
         if !rules.is_empty() {
             self.unmatched.entry(task.clone()).or_insert((call, 0)).1 += 1;
         }
-        Ok(Chosen { outcome: Outcome::default(), output: nothing() })
+        Ok(MockResult { outcome: Outcome::default(), output: nothing() })
     }
 
     /// What a list of outcomes left open.
@@ -112,7 +112,7 @@ fn nothing() -> Payload {
 
 impl World<'_> {
     /// A worker takes an offer, if it is still open.
-    pub(super) fn hand_over(&mut self, at: At, offer: &Offer) {
+    pub(super) fn hand_over(&mut self, at: RunIndex, offer: &Offer) {
         let live = &mut self.lives[at.0];
         if live.is_paused() {
             live.armed.remove(&Cause::Offer(offer.clone()));
@@ -121,7 +121,7 @@ impl World<'_> {
         let open = live.is_open(offer);
         let Some(chosen) = live.chosen.remove(offer).filter(|_| open) else { return };
         // The same for every hand-over: nothing here is secret.
-        let taken = OfferTaken { unit: &offer.key, worker_id: "worker", worker_session: "session", nonce: [0; 8] };
+        let taken = DispatchTask { unit: &offer.key, worker_id: "worker", worker_session: "session", nonce: [0; 8] };
         let Ok(token) = self.give(at, taken) else { return };
         let key = &offer.key;
         if let Some(unit) = self.lives[at.0].unit(key).cloned() {
@@ -135,14 +135,14 @@ impl World<'_> {
     }
 
     /// Puts all that the worker will do into the queue.
-    fn foresee(&mut self, at: At, key: &Key, unit: &Unit, token: &Token, chosen: &Rc<Chosen>) {
+    fn foresee(&mut self, at: RunIndex, key: &Key, unit: &Unit, token: &Token, chosen: &Rc<MockResult>) {
         let (outcome, now_ms) = (&chosen.outcome, self.now_ms);
         if let (true, Some(ms)) = (outcome.silent, unit.heartbeat_timeout_ms) {
             self.arm(at, Cause::Heartbeat(key.clone(), token.seq), now_ms.saturating_add(ms));
         }
         if let Some(Ms(ms)) = outcome.lost {
             let reason = outcome.reason.unwrap_or(UncertainReason::WorkerLost);
-            self.at(now_ms.saturating_add(ms), Act::Lose { at, token: token.clone(), reason });
+            self.at(now_ms.saturating_add(ms), Action::Lose { at, token: token.clone(), reason });
         }
         if !chosen.answers() {
             return;
@@ -152,15 +152,15 @@ impl World<'_> {
         for index in 0..outcome.sent.map_or(1, |times| u64::from(times.0)) {
             let at_ms = first_ms.saturating_add(index.saturating_mul(again_ms));
             let (key, token, chosen) = (key.clone(), token.clone(), Rc::clone(chosen));
-            self.at(at_ms, Act::Report { at, key, token, chosen });
+            self.at(at_ms, Action::Report { at, key, token, chosen });
         }
     }
 
     /// A hand-over is given up; what was lost during a pause is noticed on resume (L10).
-    pub(super) fn lose(&mut self, at: At, token: Token, reason: UncertainReason) {
+    pub(super) fn lose(&mut self, at: RunIndex, token: Token, reason: UncertainReason) {
         let live = &mut self.lives[at.0];
         if live.is_paused() {
-            live.deferred.push(Act::Lose { at, token, reason });
+            live.deferred.push(Action::Lose { at, token, reason });
             return;
         }
         // Refused when it is not in flight any more: then there is nothing to give up.
@@ -169,7 +169,7 @@ impl World<'_> {
     }
 
     /// The worker's result. Whether it still counts is the engine's business.
-    pub(super) fn report(&mut self, at: At, key: Key, token: Token, chosen: Rc<Chosen>) {
+    pub(super) fn report(&mut self, at: RunIndex, key: Key, token: Token, chosen: Rc<MockResult>) {
         match &chosen.outcome.error {
             None => drop(self.give(at, Complete { token: &token, output: chosen.output.clone() })),
             Some(error) => match own_clock(&error.code) {
@@ -179,7 +179,7 @@ impl World<'_> {
                         return;
                     }
                     if live.is_paused() {
-                        live.deferred.push(Act::Report { at, key, token, chosen });
+                        live.deferred.push(Action::Report { at, key, token, chosen });
                         return;
                     }
                     drop(self.give(at, Expire { unit: &key, expiry }));
@@ -190,7 +190,7 @@ impl World<'_> {
         self.effects(at);
     }
 
-    fn report_failure(&mut self, at: At, key: &Key, token: &Token, error: &MockError) {
+    fn report_failure(&mut self, at: RunIndex, key: &Key, token: &Token, error: &MockError) {
         let fail = Fail {
             token,
             error: TaskError {

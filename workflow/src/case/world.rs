@@ -6,13 +6,13 @@ use std::sync::Arc;
 
 use super::Checks;
 use super::file::Case;
-use super::live::{At, Cause, Live, Offer};
-use super::outbox::Parcel;
-use super::refused::Refused;
-use super::report::{self, Difference, Moment};
+use super::live::{RunIndex, Cause, LiveRun, Offer};
+use super::outbox::OutboxMessage;
+use super::refused::Rejection;
+use super::report::{self, Difference, TimelineEvent};
 use super::script::Step;
 use super::verify;
-use super::worker::{Chosen, Mocks};
+use super::worker::{MockResult, Mocks};
 use crate::command::{Accepted, Command, Expire, Expiry, Refusal, Run, SendSignal, Start, TimeoutDue, TimerDue, Token};
 use crate::definition::Definition;
 use crate::event::{Parent, TaskError, UncertainReason};
@@ -32,23 +32,23 @@ const UNTIL_MS: u64 = 10_000_000_000_000;
 
 /// What will happen.
 #[derive(Clone, Debug)]
-pub(super) enum Act {
+pub(super) enum Action {
     /// A caller does something: index into the script.
     Caller(usize),
     /// Time is up for something.
-    Due { at: At, cause: Cause },
+    Due { at: RunIndex, cause: Cause },
     /// A worker takes an offer.
-    HandOver { at: At, offer: Offer },
+    Dispatch { at: RunIndex, offer: Offer },
     /// A worker answers.
-    Report { at: At, key: Key, token: Token, chosen: Rc<Chosen> },
+    Report { at: RunIndex, key: Key, token: Token, chosen: Rc<MockResult> },
     /// A hand-over is given up.
-    Lose { at: At, token: Token, reason: UncertainReason },
+    Lose { at: RunIndex, token: Token, reason: UncertainReason },
     /// A child is started, a signal sent.
-    Deliver { at: At, parcel: Parcel },
+    Deliver { at: RunIndex, parcel: OutboxMessage },
     /// A child is told to stop.
-    StopChild { at: At, key: Key, child: String, force: bool },
+    StopChild { at: RunIndex, key: Key, child: String, force: bool },
     /// A parent is told how its child ended.
-    TellParent { at: At, key: Key, attempt: u32, result: Result<Payload, TaskError> },
+    TellParent { at: RunIndex, key: Key, attempt: u32, result: Result<Payload, TaskError> },
 }
 
 pub(super) struct World<'c> {
@@ -56,12 +56,12 @@ pub(super) struct World<'c> {
     pub(super) script: Vec<Step>,
     pub(super) mocks: Mocks<'c>,
     pub(super) now_ms: u64,
-    queue: BTreeMap<(u64, usize), Act>,
+    queue: BTreeMap<(u64, usize), Action>,
     inserted: usize,
-    pub(super) lives: Vec<Live>,
+    pub(super) lives: Vec<LiveRun>,
     /// The runs of each execution, oldest first.
-    pub(super) runs: BTreeMap<String, Vec<At>>,
-    pub(super) timeline: Vec<Moment>,
+    pub(super) runs: BTreeMap<String, Vec<RunIndex>>,
+    pub(super) timeline: Vec<TimelineEvent>,
     /// Inputs of all hand-overs by task.
     pub(super) calls: BTreeMap<String, Vec<Value>>,
     /// What callers were told otherwise than expected.
@@ -74,7 +74,7 @@ pub(super) struct World<'c> {
     /// The case stopped looking before nothing more could happen.
     pub(super) cut: bool,
     /// Runs whose next one is to be started.
-    pub(super) continued: VecDeque<At>,
+    pub(super) continued: VecDeque<RunIndex>,
     /// The case cannot go on.
     pub(super) stopped: bool,
 }
@@ -102,13 +102,13 @@ impl<'c> World<'c> {
             stopped: false,
         };
         for index in 0..world.script.len() {
-            world.at(world.script[index].at_ms, Act::Caller(index));
+            world.at(world.script[index].at_ms, Action::Caller(index));
         }
         world
     }
 
     /// Puts something into the queue; what is overdue happens now, after all that is due now already.
-    pub(super) fn at(&mut self, at_ms: u64, act: Act) {
+    pub(super) fn at(&mut self, at_ms: u64, act: Action) {
         self.inserted += 1;
         self.queue.insert((at_ms.max(self.now_ms), self.inserted), act);
     }
@@ -142,20 +142,20 @@ impl<'c> World<'c> {
         }
     }
 
-    fn act(&mut self, act: Act) {
+    fn act(&mut self, act: Action) {
         match act {
-            Act::Caller(index) => self.play(index),
-            Act::Due { at, cause } => self.due(at, cause),
-            Act::HandOver { at, offer } => self.hand_over(at, &offer),
-            Act::Report { at, key, token, chosen } => self.report(at, key, token, chosen),
-            Act::Lose { at, token, reason } => self.lose(at, token, reason),
-            Act::Deliver { at, parcel } => self.deliver(at, parcel),
-            Act::StopChild { at, key, child, force } => self.stop_child(at, &key, &child, force),
-            Act::TellParent { at, key, attempt, result } => self.answer(at, &key, attempt, result),
+            Action::Caller(index) => self.play(index),
+            Action::Due { at, cause } => self.due(at, cause),
+            Action::Dispatch { at, offer } => self.hand_over(at, &offer),
+            Action::Report { at, key, token, chosen } => self.report(at, key, token, chosen),
+            Action::Lose { at, token, reason } => self.lose(at, token, reason),
+            Action::Deliver { at, parcel } => self.deliver(at, parcel),
+            Action::StopChild { at, key, child, force } => self.stop_child(at, &key, &child, force),
+            Action::TellParent { at, key, attempt, result } => self.answer(at, &key, attempt, result),
         }
     }
 
-    fn due(&mut self, at: At, cause: Cause) {
+    fn due(&mut self, at: RunIndex, cause: Cause) {
         let live = &mut self.lives[at.0];
         if live.is_paused() {
             // What was due meanwhile is due on resume (L10): it is armed again then.
@@ -183,7 +183,7 @@ impl<'c> World<'c> {
     // ---- commands
 
     /// Gives a command to a run and takes all that follows from it.
-    pub(super) fn give<C: Command>(&mut self, at: At, command: C) -> Result<C::Answer, Refusal> {
+    pub(super) fn give<C: Command>(&mut self, at: RunIndex, command: C) -> Result<C::Answer, Refusal> {
         let now_ms = self.now_ms;
         let (answer, mut batch) = self.lives[at.0].run.handle(now_ms, command)?;
         let mut sizes = Vec::new();
@@ -192,7 +192,7 @@ impl<'c> World<'c> {
             for recorded in batch.events {
                 let (line, values) = (recorded.event.to_string(), report::values(&recorded.event));
                 let execution_id = self.lives[at.0].run.execution_id().to_owned();
-                self.timeline.push(Moment { at_ms: now_ms, execution_id, line, values });
+                self.timeline.push(TimelineEvent { at_ms: now_ms, execution_id, line, values });
                 self.lives[at.0].note(recorded);
             }
             if !batch.unfinished {
@@ -218,7 +218,7 @@ impl<'c> World<'c> {
         Ok(answer)
     }
 
-    pub(super) fn newest(&self, id: &str) -> Option<At> {
+    pub(super) fn newest(&self, id: &str) -> Option<RunIndex> {
         self.runs.get(id)?.last().copied()
     }
 
@@ -229,7 +229,7 @@ impl<'c> World<'c> {
         definition: &Arc<Definition>,
         input: Payload,
         parent: Option<Parent>,
-    ) -> Result<(), Refused> {
+    ) -> Result<(), Rejection> {
         if self.runs.contains_key(id) {
             return Err("EXECUTION_EXISTS".into());
         }
@@ -244,19 +244,19 @@ impl<'c> World<'c> {
         Ok(())
     }
 
-    pub(super) fn add_run(&mut self, definition: &Arc<Definition>, id: &str) -> At {
-        self.lives.push(Live::new(Run::new(Arc::clone(definition), id)));
+    pub(super) fn add_run(&mut self, definition: &Arc<Definition>, id: &str) -> RunIndex {
+        self.lives.push(LiveRun::new(Run::new(Arc::clone(definition), id)));
         if self.lives.len() > RUNS_MAX {
             let came = format!("{RUNS_MAX} runs and no end in sight");
             self.stop(Difference::new("the end", "executions that end by themselves, or `until`", came));
         }
-        At(self.lives.len() - 1)
+        RunIndex(self.lives.len() - 1)
     }
 
     /// Gives a command to the newest run of an execution.
-    pub(super) fn tell<C: Command>(&mut self, id: &str, command: C) -> Result<C::Answer, Refused> {
+    pub(super) fn tell<C: Command>(&mut self, id: &str, command: C) -> Result<C::Answer, Rejection> {
         let at = self.newest(id).ok_or("NOT_FOUND")?;
-        let answer = self.give(at, command).map_err(Refused::from);
+        let answer = self.give(at, command).map_err(Rejection::from);
         self.effects(at);
         answer
     }
@@ -268,7 +268,7 @@ impl<'c> World<'c> {
         name: &str,
         payload: Payload,
         dedup_id: Option<&str>,
-    ) -> Result<Accepted, Refused> {
+    ) -> Result<Accepted, Rejection> {
         let at = self.newest(id).ok_or("NOT_FOUND")?;
         let row = dedup_id.map(|dedup_id| (id.to_owned(), name.to_owned(), dedup_id.to_owned()));
         let declared = self.lives[at.0].run.definition().signals.contains_key(name);

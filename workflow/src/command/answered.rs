@@ -1,6 +1,6 @@
 //! A child or the receiver of a signal answers, once per attempt (L8).
 
-use super::{Command, Refusal, Run, Turn};
+use super::{Command, Refusal, Run, CommandContext};
 use crate::event::{Parent, StepAttemptUncertain, StepSucceeded, TaskError, UncertainReason};
 use crate::key::Key;
 use crate::state::{RunStatus, Status};
@@ -52,7 +52,7 @@ fn told_by(code: &str, execution: &str, message: &str) -> TaskError {
 
 /// What became of a delivery.
 #[derive(Debug)]
-pub struct Answered<'a> {
+pub struct DeliveryResult<'a> {
     /// The unit.
     pub unit: &'a str,
     /// The attempt that was delivered.
@@ -61,10 +61,10 @@ pub struct Answered<'a> {
     pub result: Result<Payload, TaskError>,
 }
 
-impl Command for Answered<'_> {
+impl Command for DeliveryResult<'_> {
     type Answer = ();
 
-    fn decide(self, turn: &mut Turn<'_>) -> Result<(), Refusal> {
+    fn decide(self, turn: &mut CommandContext<'_>) -> Result<(), Refusal> {
         let waits = turn.unit(self.unit).is_some_and(|unit| {
             unit.attempt == self.attempt && unit.status == Status::Scheduled && !unit.is_task() && unit.work.is_some()
         });

@@ -1,6 +1,6 @@
 //! Somebody asks to cancel (L10).
 
-use super::{Command, Refusal, Turn};
+use super::{Command, Refusal, CommandContext};
 use crate::event::{CancelRequested, CloseReason, WorkflowResumed};
 use crate::key::ROOT;
 use crate::state::RunStatus;
@@ -17,7 +17,7 @@ pub struct Cancel {
 impl Command for Cancel {
     type Answer = ();
 
-    fn decide(self, turn: &mut Turn<'_>) -> Result<(), Refusal> {
+    fn decide(self, turn: &mut CommandContext<'_>) -> Result<(), Refusal> {
         let state = turn.state();
         match state.head.status {
             RunStatus::Running => {}

@@ -4,7 +4,7 @@
 //! asked last. Afterwards, and while the unit itself closes, it is stale: noted in the history, changing nothing (L5).
 
 use super::result::digest;
-use super::{Command, Refusal, ResultAnswer, Token, Turn};
+use super::{Command, Refusal, ResultAnswer, Token, CommandContext};
 use crate::event::{ResultKind, StepSucceeded, TaskError};
 use crate::key::Key;
 use crate::state::{Unit, Work};
@@ -22,14 +22,14 @@ pub struct Complete<'a> {
 impl Command for Complete<'_> {
     type Answer = ResultAnswer;
 
-    fn decide(self, turn: &mut Turn<'_>) -> Result<ResultAnswer, Refusal> {
+    fn decide(self, turn: &mut CommandContext<'_>) -> Result<ResultAnswer, Refusal> {
         let digest = digest("complete", &[self.output.as_str()]);
         let Self { token, output } = self;
         Ok(turn.first_result(token, digest, |turn, key, attempt| turn.completed(key, token, attempt, output)))
     }
 }
 
-impl Turn<'_> {
+impl CommandContext<'_> {
     fn completed(&mut self, key: &Key, token: &Token, attempt: u32, output: Payload) -> ResultAnswer {
         let Some(unit) = self.unit(key) else { return ResultAnswer::refused("unknown token") };
         if unit.is_resolved() || self.state().closing(key).is_some() {

@@ -3,7 +3,7 @@
 //! A failure counts only for the token in flight; a later one is stale (L5, I16).
 
 use super::result::digest;
-use super::{Command, Refusal, ResultAnswer, Token, Turn};
+use super::{Command, Refusal, ResultAnswer, Token, CommandContext};
 use crate::event::{ResultKind, TaskError, is_own_code};
 use crate::state::{Unit, Work};
 use crate::value::Payload;
@@ -22,9 +22,9 @@ pub struct Fail<'a> {
 impl Command for Fail<'_> {
     type Answer = ResultAnswer;
 
-    fn decide(self, turn: &mut Turn<'_>) -> Result<ResultAnswer, Refusal> {
+    fn decide(self, turn: &mut CommandContext<'_>) -> Result<ResultAnswer, Refusal> {
         let Self { token, error, unknown } = self;
-        let unit = turn.run.hand_over(token).and_then(|hand_over| turn.unit(&hand_over.unit));
+        let unit = turn.run.dispatch_of(token).and_then(|hand_over| turn.unit(&hand_over.unit));
         if is_own_code(&error.code) && !unit.is_some_and(is_built_in) {
             return Err(Refusal::ReservedCode(error.code));
         }

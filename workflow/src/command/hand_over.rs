@@ -1,6 +1,6 @@
 //! A worker takes a scheduled task.
 
-use super::{Command, Refusal, Token, Turn};
+use super::{Command, Refusal, Token, CommandContext};
 use crate::event::StepDispatched;
 use crate::key::Key;
 use crate::plant::{Plant, planted};
@@ -8,7 +8,7 @@ use crate::state::Status;
 
 /// A slot of a worker takes a ready unit.
 #[derive(Debug)]
-pub struct OfferTaken<'a> {
+pub struct DispatchTask<'a> {
     /// The unit.
     pub unit: &'a str,
     /// Who takes it.
@@ -19,10 +19,10 @@ pub struct OfferTaken<'a> {
     pub nonce: [u8; 8],
 }
 
-impl Command for OfferTaken<'_> {
+impl Command for DispatchTask<'_> {
     type Answer = Token;
 
-    fn decide(self, turn: &mut Turn<'_>) -> Result<Token, Refusal> {
+    fn decide(self, turn: &mut CommandContext<'_>) -> Result<Token, Refusal> {
         let state = turn.state();
         let is_free =
             |status| status == Status::Scheduled || planted(Plant::SecondToken) && status == Status::Dispatched;

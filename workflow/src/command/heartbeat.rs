@@ -1,6 +1,6 @@
 //! A worker says that it is still at a task. No event: only the last details are kept, beside the history (L12).
 
-use super::{Command, Refusal, Token, Turn};
+use super::{Command, Refusal, Token, CommandContext};
 use crate::value::Payload;
 
 /// A sign of life about one hand-over.
@@ -24,8 +24,8 @@ pub struct HeartbeatAnswer {
 impl Command for Heartbeat<'_> {
     type Answer = HeartbeatAnswer;
 
-    fn decide(self, turn: &mut Turn<'_>) -> Result<HeartbeatAnswer, Refusal> {
-        let Some(key) = turn.run.hand_over(self.token).map(|hand_over| hand_over.unit.clone()) else {
+    fn decide(self, turn: &mut CommandContext<'_>) -> Result<HeartbeatAnswer, Refusal> {
+        let Some(key) = turn.run.dispatch_of(self.token).map(|hand_over| hand_over.unit.clone()) else {
             return Ok(HeartbeatAnswer { accepted: false, cancel: true });
         };
         let state = turn.state();

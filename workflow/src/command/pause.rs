@@ -1,6 +1,6 @@
 //! Nothing is decided or handed over for a while (L10).
 
-use super::{Command, Refusal, Turn};
+use super::{Command, Refusal, CommandContext};
 use crate::event::{WorkflowPaused, WorkflowResumed};
 
 /// Results and signals are taken, nothing follows from them.
@@ -10,7 +10,7 @@ pub struct Pause;
 impl Command for Pause {
     type Answer = ();
 
-    fn decide(self, turn: &mut Turn<'_>) -> Result<(), Refusal> {
+    fn decide(self, turn: &mut CommandContext<'_>) -> Result<(), Refusal> {
         if turn.state().is_over() {
             return Err(Refusal::Finished);
         }
@@ -28,7 +28,7 @@ pub struct Resume;
 impl Command for Resume {
     type Answer = ();
 
-    fn decide(self, turn: &mut Turn<'_>) -> Result<(), Refusal> {
+    fn decide(self, turn: &mut CommandContext<'_>) -> Result<(), Refusal> {
         if turn.state().head.paused {
             turn.emit(WorkflowResumed {});
         }

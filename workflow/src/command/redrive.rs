@@ -3,7 +3,7 @@
 
 use std::collections::HashSet;
 
-use super::{Command, Refusal, Turn};
+use super::{Command, Refusal, CommandContext};
 use crate::event::{RedriveAction, WorkflowRedriven};
 use crate::key::{self, COMPENSATE, Key, ROOT};
 use crate::plant::{Plant, planted};
@@ -24,7 +24,7 @@ pub struct Redrive {
 impl Command for Redrive {
     type Answer = ();
 
-    fn decide(self, turn: &mut Turn<'_>) -> Result<(), Refusal> {
+    fn decide(self, turn: &mut CommandContext<'_>) -> Result<(), Refusal> {
         let state = turn.state();
         if state.head.status == RunStatus::Running {
             return self.move_suspended(turn);
@@ -64,7 +64,7 @@ impl Command for Redrive {
 }
 
 impl Redrive {
-    fn move_suspended(self, turn: &mut Turn<'_>) -> Result<(), Refusal> {
+    fn move_suspended(self, turn: &mut CommandContext<'_>) -> Result<(), Refusal> {
         let state = turn.state();
         let mut steps = self
             .steps

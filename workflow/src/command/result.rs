@@ -3,7 +3,7 @@
 use serde::{Deserialize, Serialize};
 use sha2::{Digest, Sha256};
 
-use super::{Token, Turn};
+use super::{Token, CommandContext};
 use crate::event::{
     ResultKind, StaleResultIgnored, StepAttemptFailed, StepAttemptUncertain, TaskError, UncertainReason,
 };
@@ -47,7 +47,7 @@ pub(super) fn digest(kind: &str, parts: &[&str]) -> [u8; 32] {
     hash.finalize().into()
 }
 
-impl Turn<'_> {
+impl CommandContext<'_> {
     /// The answer to a result of `token`: as the first time, or what `take` makes of it now.
     pub(super) fn first_result(
         &mut self,
@@ -57,11 +57,11 @@ impl Turn<'_> {
     ) -> ResultAnswer {
         if let Some(first) = self.run.results.get(&token.seq)
             && first.digest == digest
-            && self.run.hand_over(token).is_some()
+            && self.run.dispatch_of(token).is_some()
         {
             return first.answer.clone();
         }
-        let Some(hand_over) = self.run.hand_over(token) else { return ResultAnswer::refused("unknown token") };
+        let Some(hand_over) = self.run.dispatch_of(token) else { return ResultAnswer::refused("unknown token") };
         let (unit, attempt) = (hand_over.unit.clone(), hand_over.attempt);
         let answer = if self.state().is_over() {
             ResultAnswer::refused("the execution is over")

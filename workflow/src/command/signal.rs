@@ -1,6 +1,6 @@
 //! A signal comes in (L7). Its dedup row outlives runs and is kept by the shard, not here.
 
-use super::{Command, Refusal, Turn};
+use super::{Command, Refusal, CommandContext};
 use crate::event::{CloseReason, Seq, SignalReceived};
 use crate::key::ROOT;
 use crate::value::Payload;
@@ -31,7 +31,7 @@ pub struct Accepted {
 impl Command for SendSignal {
     type Answer = Accepted;
 
-    fn decide(self, turn: &mut Turn<'_>) -> Result<Accepted, Refusal> {
+    fn decide(self, turn: &mut CommandContext<'_>) -> Result<Accepted, Refusal> {
         let Some(contract) = turn.definition().signals.get(&self.name) else {
             return Err(Refusal::unknown_signal(turn.definition(), &self.name));
         };

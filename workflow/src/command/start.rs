@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use super::{Cancel, Command, Refusal, Turn};
+use super::{Cancel, Command, Refusal, CommandContext};
 use crate::contract::ValueFault;
 use crate::decide::{RULES, StartScope};
 use crate::definition::AttributeKind;
@@ -89,7 +89,7 @@ impl Start {
     }
 
     /// What attributes see.
-    fn scope<'a>(&'a self, turn: &'a Turn<'_>, input: &Payload) -> StartScope<'a> {
+    fn scope<'a>(&'a self, turn: &'a CommandContext<'_>, input: &Payload) -> StartScope<'a> {
         StartScope {
             input: input.value(),
             execution_id: &turn.run.execution_id,
@@ -105,7 +105,7 @@ impl Start {
 impl Command for Start {
     type Answer = ();
 
-    fn decide(self, turn: &mut Turn<'_>) -> Result<(), Refusal> {
+    fn decide(self, turn: &mut CommandContext<'_>) -> Result<(), Refusal> {
         let definition = turn.run.definition.clone();
         let input = match &definition.input {
             Some(contract) => contract.accept_input(self.input.clone()).map_err(Refusal::InvalidInput)?,

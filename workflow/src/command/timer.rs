@@ -1,6 +1,6 @@
 //! Time passes: timers of the history, time-outs of attempts, the time-out of the run.
 
-use super::{Command, Refusal, Turn};
+use super::{Command, Refusal, CommandContext};
 use crate::event::{TaskError, TimerFired, WorkflowTimeoutReached};
 use crate::key::{Key, ROOT};
 use crate::state::Status;
@@ -15,7 +15,7 @@ pub struct TimerDue<'a> {
 impl Command for TimerDue<'_> {
     type Answer = ();
 
-    fn decide(self, turn: &mut Turn<'_>) -> Result<(), Refusal> {
+    fn decide(self, turn: &mut CommandContext<'_>) -> Result<(), Refusal> {
         let state = turn.state();
         let due = state.timers.get(self.timer).and_then(|timer| timer.fire_at_ms).is_some_and(|at| at <= turn.now_ms);
         if state.head.paused || state.is_over() || !due {
@@ -33,7 +33,7 @@ pub struct TimeoutDue;
 impl Command for TimeoutDue {
     type Answer = ();
 
-    fn decide(self, turn: &mut Turn<'_>) -> Result<(), Refusal> {
+    fn decide(self, turn: &mut CommandContext<'_>) -> Result<(), Refusal> {
         let state = turn.state();
         let due = state.head.timeout_at_ms.is_some_and(|at| at <= turn.now_ms);
         if state.head.paused || state.is_over() || state.closing(ROOT).is_some() || !due {
@@ -68,7 +68,7 @@ pub struct Expire<'a> {
 impl Command for Expire<'_> {
     type Answer = ();
 
-    fn decide(self, turn: &mut Turn<'_>) -> Result<(), Refusal> {
+    fn decide(self, turn: &mut CommandContext<'_>) -> Result<(), Refusal> {
         let state = turn.state();
         let (status, code) = match self.expiry {
             Expiry::Timeout => (Status::Dispatched, "TIMEOUT"),

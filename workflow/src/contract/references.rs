@@ -8,15 +8,15 @@ use serde_json::Value as Json;
 use super::schema::each;
 
 /// Parts by the name that they give themselves.
-type Named<'a> = HashMap<&'a str, &'a Json>;
+type NamedSchemas<'a> = HashMap<&'a str, &'a Json>;
 
 /// The references of one schema. Names are gathered once, when the first is asked for: a schema may refer by name as
 /// often as it likes.
 pub(super) struct References<'a> {
     root: &'a Json,
-    ids: OnceCell<Named<'a>>,
+    ids: OnceCell<NamedSchemas<'a>>,
     /// By the part that they are searched in.
-    anchors: RefCell<HashMap<*const Json, Named<'a>>>,
+    anchors: RefCell<HashMap<*const Json, NamedSchemas<'a>>>,
 }
 
 impl<'a> References<'a> {
@@ -53,7 +53,7 @@ impl<'a> References<'a> {
         !self.ids().is_empty()
     }
 
-    fn ids(&self) -> &Named<'a> {
+    fn ids(&self) -> &NamedSchemas<'a> {
         self.ids.get_or_init(|| named(self.root, "$id"))
     }
 
@@ -69,7 +69,7 @@ impl<'a> References<'a> {
 }
 
 /// The parts of `base` to which `keyword` gives a name; the first of each.
-fn named<'a>(base: &'a Json, keyword: &str) -> Named<'a> {
+fn named<'a>(base: &'a Json, keyword: &str) -> NamedSchemas<'a> {
     let mut found = HashMap::new();
     each(base, &mut |_, part| {
         if let Some(name) = part.get(keyword).and_then(Json::as_str) {

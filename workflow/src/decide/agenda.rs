@@ -2,27 +2,27 @@
 
 use std::collections::{BTreeMap, HashMap};
 
-use super::close::Settling;
-use super::place::{Node, Place};
-use super::undo::Undoing;
-use super::waiting::Waiting;
-use super::watching::Watching;
-use super::{Facts, Next, Role, Walk, Walked};
+use super::close::CloseProgress;
+use super::place::{Node, WalkPosition};
+use super::undo::UndoProgress;
+use super::waiting::SignalMatcher;
+use super::watching::WatchIndex;
+use super::{Facts, Next, Role, Walk, WalkResult};
 use crate::event::{Event, Recorded};
 use crate::key::{self, COMPENSATE, DEADLINE, GRACE, Key};
 use crate::state::{Execution, Status};
 
 /// Nodes to be visited. Volatile: dropped with the actor, and empty at every fixpoint.
 #[derive(Debug, Default)]
-pub struct Agenda {
-    nodes: BTreeMap<Place, Node>,
+pub struct WorkQueue {
+    nodes: BTreeMap<WalkPosition, Node>,
     memo: Memo,
     visited: u64,
 }
 
 /// What deciding has cost so far, in steps that do not depend on the machine.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct Work {
+pub struct DecisionCost {
     /// Nodes that were visited.
     pub visited: u64,
     /// How often a wait was asked about a signal.
@@ -33,13 +33,13 @@ pub struct Work {
 /// again from the state when it is missing.
 #[derive(Debug, Default)]
 pub(crate) struct Memo {
-    pub settling: HashMap<Key, Settling>,
-    pub undoing: HashMap<Key, Undoing>,
-    pub waiting: Waiting,
-    pub watching: Watching,
+    pub settling: HashMap<Key, CloseProgress>,
+    pub undoing: HashMap<Key, UndoProgress>,
+    pub waiting: SignalMatcher,
+    pub watching: WatchIndex,
 }
 
-impl Agenda {
+impl WorkQueue {
     /// The next event, or none at the fixpoint. The caller appends it to the state and [notes](Self::note) it.
     pub fn next(&mut self, facts: Facts<'_>) -> Option<Event> {
         let head = &facts.state.head;
@@ -72,8 +72,8 @@ impl Agenda {
 
     /// What it has cost so far.
     #[must_use]
-    pub fn work(&self) -> Work {
-        Work { visited: self.visited, asked: self.memo.waiting.asked() }
+    pub fn work(&self) -> DecisionCost {
+        DecisionCost { visited: self.visited, asked: self.memo.waiting.asked() }
     }
 
     /// Puts everything on the agenda that `recorded` can reach; `facts` already contains it.
@@ -198,7 +198,7 @@ impl Memo {
         if let Event::TimerFired(e) = event
             && e.step.starts_with(GRACE)
         {
-            self.settling.values_mut().for_each(Settling::touch_all);
+            self.settling.values_mut().for_each(CloseProgress::touch_all);
         }
         let Some(step) = event.step() else { return };
         let undone = match event {
@@ -230,7 +230,7 @@ impl Memo {
 
 impl Walk<'_> {
     /// What `node` has to say; perhaps which node to look at next.
-    fn visit(&mut self, node: &Node) -> Walked<Option<Node>> {
+    fn visit(&mut self, node: &Node) -> WalkResult<Option<Node>> {
         match node {
             Node::Root => self.visit_root(),
             Node::Unit(key) => self.visit_unit(key),

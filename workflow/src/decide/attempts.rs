@@ -2,7 +2,7 @@
 
 use super::block::violation;
 use super::scope::StepScope;
-use super::{Facts, Walk, Walked, next};
+use super::{Facts, Walk, WalkResult, next};
 use crate::definition::{Compensate, DurationSpec, Kind, Retry, SignalSpec, Step, Task, UndoAction};
 use crate::document::BUILT_IN_TASKS;
 use crate::event::{Child, Queue, SignalTarget, StepAttemptFailed, StepScheduled, TaskError};
@@ -61,7 +61,7 @@ pub(super) enum Attempts {
 
 impl Walk<'_> {
     /// A task, child or signal as a step.
-    pub(super) fn acting(&mut self, key: &Key, step: &Step) -> Walked {
+    pub(super) fn acting(&mut self, key: &Key, step: &Step) -> WalkResult {
         let Some(action) = Action::of_step(step) else { return Ok(()) };
         match self.unit(key).filter(|unit| unit.idempotency_key.is_some()) {
             None => match self.first_schedule(key, action, &self.scope(key)) {
@@ -82,7 +82,7 @@ impl Walk<'_> {
         unit: &Unit,
         action: Action<'_>,
         retry: Option<&Retry>,
-    ) -> Walked<Attempts> {
+    ) -> WalkResult<Attempts> {
         match unit.status {
             // The same attempt again; but enough is enough (L5).
             Status::Uncertain if unit.lost >= HAND_OVERS_MAX => next(StepAttemptFailed {

@@ -4,7 +4,7 @@
 //! resolved and so say nothing any more, how it ends.
 
 use super::events::{closing_failed, closing_well};
-use super::{Facts, Outcome, Walk, Walked, next};
+use super::{Facts, Outcome, Walk, WalkResult, next};
 use crate::definition::Block;
 use crate::event::{CloseReason, TaskError};
 use crate::key::{self, Key, ROOT};
@@ -13,7 +13,7 @@ use crate::value::Payload;
 
 impl Walk<'_> {
     /// How the block instance at `path` ends, if it does.
-    pub(super) fn block(&mut self, path: &str) -> Walked<Option<Outcome>> {
+    pub(super) fn block(&mut self, path: &str) -> WalkResult<Option<Outcome>> {
         if self.state.closing(path).is_some() {
             return self.settle(path);
         }
@@ -36,7 +36,7 @@ impl Walk<'_> {
     }
 
     /// An unhandled failure closes the block (L5), `done_when` closes it (L6): before anything else of it starts (L3).
-    fn early_end(&self, path: &str, block: &Block) -> Walked {
+    fn early_end(&self, path: &str, block: &Block) -> WalkResult {
         if let Some(failed) = self.state.progress(path).and_then(|progress| progress.failed.as_ref()) {
             let error = self.unit(failed).and_then(|unit| unit.error.clone());
             return next(super::events::closing_badly(path, CloseReason::Failed, error));

@@ -13,7 +13,7 @@
 use std::collections::{BTreeMap, HashMap, VecDeque};
 
 use super::events::timer;
-use super::{Facts, Outcome, Role, Walk, Walked, next};
+use super::{Facts, Outcome, Role, Walk, WalkResult, next};
 use crate::event::{Seq, StepAttemptUncertain, StepCancelled, UncertainReason};
 use crate::key::{self, GRACE, Key, ROOT};
 use crate::plant::{Plant, planted};
@@ -24,7 +24,7 @@ const GRACE_MS: u64 = 30_000;
 
 /// What one closing found below itself.
 #[derive(Debug, Default)]
-pub(crate) struct Settling {
+pub(crate) struct CloseProgress {
     /// Open units to look at, by their first event.
     open: BTreeMap<Seq, Key>,
     /// Units that are waited for and said nothing at the last look.
@@ -46,7 +46,7 @@ enum Stop {
     Waiting,
 }
 
-impl Settling {
+impl CloseProgress {
     fn of(facts: &Facts<'_>, top: &str) -> Self {
         let mut settling = Self::default();
         for (key, unit) in facts.state.units.under(top).filter(|(_, unit)| !unit.is_resolved()) {
@@ -89,14 +89,14 @@ impl Settling {
 
 impl Walk<'_> {
     /// Brings what closes at `top` towards its end; how it ends, once it has.
-    pub(super) fn settle(&mut self, top: &str) -> Walked<Option<Outcome>> {
-        let mut settling = self.memo.settling.remove(top).unwrap_or_else(|| Settling::of(&self.facts, top));
+    pub(super) fn settle(&mut self, top: &str) -> WalkResult<Option<Outcome>> {
+        let mut settling = self.memo.settling.remove(top).unwrap_or_else(|| CloseProgress::of(&self.facts, top));
         let settled = self.settle_with(top, &mut settling);
         self.memo.settling.insert(Key::from(top), settling);
         settled
     }
 
-    fn settle_with(&mut self, top: &str, settling: &mut Settling) -> Walked<Option<Outcome>> {
+    fn settle_with(&mut self, top: &str, settling: &mut CloseProgress) -> WalkResult<Option<Outcome>> {
         let Some(closing) = self.facts.state.closings.get(top) else { return Ok(None) };
         let waiting = self.stop(top, settling)?;
         if self.undos_below(settling)? || waiting {
@@ -112,7 +112,7 @@ impl Walk<'_> {
 
     /// Waiting, scheduled, retrying units and those that cannot be undone are cancelled; true while others are waited
     /// for.
-    fn stop(&self, top: &str, settling: &mut Settling) -> Walked<bool> {
+    fn stop(&self, top: &str, settling: &mut CloseProgress) -> WalkResult<bool> {
         while let Some((seq, key)) = settling.open.first_key_value() {
             let (seq, key) = (*seq, key.clone());
             match self.stop_unit(top, &key)? {
@@ -126,7 +126,7 @@ impl Walk<'_> {
         Ok(!settling.waiting.is_empty())
     }
 
-    fn stop_unit(&self, top: &str, key: &Key) -> Walked<Stop> {
+    fn stop_unit(&self, top: &str, key: &Key) -> WalkResult<Stop> {
         let Some(unit) = self.unit(key).filter(|unit| !unit.is_resolved()) else { return Ok(Stop::Gone) };
         if unit.is_in_flight() && matches!(unit.work, Some(Work::Child(_))) && !planted(Plant::OrphanChild) {
             // Cancelled by the runtime, and waited for: no orphan, ever.
@@ -148,7 +148,7 @@ impl Walk<'_> {
     }
 
     /// An undo that runs below is finished first; true while one does.
-    fn undos_below(&mut self, settling: &mut Settling) -> Walked<bool> {
+    fn undos_below(&mut self, settling: &mut CloseProgress) -> WalkResult<bool> {
         while let Some((seq, key)) = settling.undos.first_key_value() {
             let (seq, key) = (*seq, key.clone());
             if !self.undo(&key)? {
@@ -159,7 +159,7 @@ impl Walk<'_> {
         Ok(!settling.undoing.is_empty())
     }
 
-    fn cancel_rest(&self, top: &str, settling: &mut Settling) -> Walked {
+    fn cancel_rest(&self, top: &str, settling: &mut CloseProgress) -> WalkResult {
         let state: &Execution = self.facts.state;
         let rest = settling.rest.get_or_insert_with(|| {
             let open = state.units.under(top).filter(|(key, unit)| !unit.is_resolved() && &***key != top);

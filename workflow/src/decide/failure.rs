@@ -1,24 +1,24 @@
 //! A unit has definitely failed: retries used up, or none would help (L5).
 
 use super::events::closing_failed;
-use super::{Facts, Role, Walk, Walked, next};
+use super::{Facts, Role, Walk, WalkResult, next};
 use crate::definition::{OnFailure, Step};
 use crate::event::{StepFailed, StepSuspended, TaskError};
 use crate::key::{self, Key};
 
 impl Walk<'_> {
     /// What `on_failure` says of it.
-    pub(super) fn unit_fails<T>(&mut self, key: &str, error: &TaskError) -> Walked<T> {
+    pub(super) fn unit_fails<T>(&mut self, key: &str, error: &TaskError) -> WalkResult<T> {
         let then = self.step(key).map_or(OnFailure::Fail, |step| self.rule(key, step, error));
         self.unit_ends_badly(key, error, then)
     }
 
     /// An operator gave it up: `on_failure` is not asked again (L16).
-    pub(super) fn unit_fails_by_hand<T>(&mut self, key: &str, error: &TaskError) -> Walked<T> {
+    pub(super) fn unit_fails_by_hand<T>(&mut self, key: &str, error: &TaskError) -> WalkResult<T> {
         self.unit_ends_badly(key, error, OnFailure::Fail)
     }
 
-    fn unit_ends_badly<T>(&mut self, key: &str, error: &TaskError, then: OnFailure) -> Walked<T> {
+    fn unit_ends_badly<T>(&mut self, key: &str, error: &TaskError, then: OnFailure) -> WalkResult<T> {
         let (step, error) = (Key::from(key), error.clone());
         if then == OnFailure::Suspend {
             return next(StepSuspended { step, error });

@@ -3,7 +3,7 @@
 
 use super::events::{closing_failed, closing_well, succeeded};
 use super::place::Node;
-use super::{CHUNK_BYTES_MAX, Facts, Walk, Walked, next};
+use super::{CHUNK_BYTES_MAX, Facts, Walk, WalkResult, next};
 use crate::definition::{ForEach, Step};
 use crate::event::{CloseReason, StepFanOut, TaskError};
 use crate::key::{self, Key};
@@ -18,7 +18,7 @@ const CONCURRENCY_MAX: i64 = 10_000;
 
 impl Walk<'_> {
     /// The fan-out and what is said before its elements; the element that is to start next, if there is a free place.
-    pub(super) fn for_each(&mut self, key: &Key, step: &Step, for_each: &ForEach) -> Walked<Option<Node>> {
+    pub(super) fn for_each(&mut self, key: &Key, step: &Step, for_each: &ForEach) -> WalkResult<Option<Node>> {
         let unit = self.unit(key);
         match unit.and_then(|unit| unit.fan_out.as_ref().filter(|fan_out| unit.opened && !fan_out.more)) {
             None => self.fan_out(key, for_each, unit),
@@ -26,7 +26,7 @@ impl Walk<'_> {
         }
     }
 
-    fn fan_out<T>(&mut self, key: &Key, for_each: &ForEach, unit: Option<&Unit>) -> Walked<T> {
+    fn fan_out<T>(&mut self, key: &Key, for_each: &ForEach, unit: Option<&Unit>) -> WalkResult<T> {
         let have = unit.and_then(|unit| unit.fan_out.as_ref()).map(|fan_out| fan_out.total as usize);
         match self.fan_out_event(key, for_each, have) {
             Ok(event) => next(event),
@@ -34,7 +34,7 @@ impl Walk<'_> {
         }
     }
 
-    fn elements(&mut self, key: &Key, step: &Step, for_each: &ForEach, fan_out: &FanOut) -> Walked<Option<Node>> {
+    fn elements(&mut self, key: &Key, step: &Step, for_each: &ForEach, fan_out: &FanOut) -> WalkResult<Option<Node>> {
         let total = fan_out.total as usize;
         if fan_out.failed > fan_out.max_failures {
             return next(closing_failed(key, self.first_failure(key, fan_out)));

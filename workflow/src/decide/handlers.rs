@@ -1,13 +1,13 @@
 //! Handlers: blocks beside the steps, one per signal, and blocks at the end (L9).
 
 use super::events::closing_badly;
-use super::{Outcome, Walk, Walked, next};
+use super::{Outcome, Walk, WalkResult, next};
 use crate::event::{CloseReason, Failure, HandlerFinished, HandlerStarted};
 use crate::key::{Key, ROOT};
 
 impl Walk<'_> {
     /// A signal with a handler starts an instance of it, unless the root is closing.
-    pub(super) fn start_event_handlers(&mut self) -> Walked {
+    pub(super) fn start_event_handlers(&mut self) -> WalkResult {
         let facts = self.facts;
         let seq = self.memo.waiting.oldest_of(&facts, facts.definition.handlers.event.keys());
         let Some((seq, signal)) = seq.and_then(|seq| Some((seq, facts.state.signals.get(&seq)?))) else {
@@ -18,7 +18,7 @@ impl Walk<'_> {
     }
 
     /// A bad end of the root closes running event handlers; a good end waits for them.
-    pub(super) fn visit_event_handler(&mut self, handler: &str) -> Walked {
+    pub(super) fn visit_event_handler(&mut self, handler: &str) -> WalkResult {
         if self.state.handlers.get(handler).is_none_or(|row| row.done) {
             return Ok(());
         }
@@ -31,7 +31,7 @@ impl Walk<'_> {
         self.handler(handler)
     }
 
-    fn handler(&mut self, handler: &str) -> Walked {
+    fn handler(&mut self, handler: &str) -> WalkResult {
         match self.block(handler)? {
             Some(Ok(result)) => next(HandlerFinished { step: Key::from(handler), result, error: None }),
             Some(Err(error)) => next(HandlerFinished { step: Key::from(handler), result: None, error }),
@@ -40,7 +40,7 @@ impl Walk<'_> {
     }
 
     /// `failure`, `cancel` or `timeout`, then `exit`. True when they are over.
-    pub(super) fn end_handlers(&mut self, reason: CloseReason, outcome: &Outcome) -> Walked<bool> {
+    pub(super) fn end_handlers(&mut self, reason: CloseReason, outcome: &Outcome) -> WalkResult<bool> {
         let handlers = &self.definition.handlers;
         let by_reason = match reason {
             CloseReason::Failed => handlers.failure.as_ref().map(|_| "failure"),

@@ -19,7 +19,7 @@ pub(crate) enum Node {
 /// The place of a node: comparing places is comparing moments of one walk. Per segment of the key: position in its
 /// block, element + 1, iteration, attempt; so what is around comes before what is inside.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) struct Place(Vec<u64>);
+pub(crate) struct WalkPosition(Vec<u64>);
 
 /// Event handlers come after everything in the root.
 const EVENT_HANDLERS: u64 = u64::MAX - 1;
@@ -41,8 +41,8 @@ impl Node {
     }
 
     /// Its place; `None` when the definition has no such step.
-    pub(crate) fn place(&self, definition: &Definition) -> Option<Place> {
-        Some(Place(match self {
+    pub(crate) fn place(&self, definition: &Definition) -> Option<WalkPosition> {
+        Some(WalkPosition(match self {
             Self::Root => Vec::new(),
             Self::End => vec![END],
             Self::EventHandler(handler) => vec![EVENT_HANDLERS, signal_seq(handler)],

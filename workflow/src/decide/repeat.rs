@@ -1,7 +1,7 @@
 //! `repeat`: do-until; units `x#1`, `x#2`… (L6).
 
 use super::events::{closing_failed, opened, succeeded, timer};
-use super::{Walk, Walked, next};
+use super::{Walk, WalkResult, next};
 use crate::definition::{Repeat, Step};
 use crate::event::TaskError;
 use crate::key::Key;
@@ -13,7 +13,7 @@ const ITERATIONS: u32 = 1_000;
 
 impl Walk<'_> {
     /// The repeat around the iterations.
-    pub(super) fn repeat(&mut self, key: &Key, step: &Step, repeat: &Repeat) -> Walked {
+    pub(super) fn repeat(&mut self, key: &Key, step: &Step, repeat: &Repeat) -> WalkResult {
         match self.unit(key).map(|unit| unit.status) {
             None | Some(Status::Redriven) => next(opened(key, 1)),
             Some(Status::Suspended) => Ok(()),
@@ -21,7 +21,7 @@ impl Walk<'_> {
         }
     }
 
-    fn iterations(&mut self, around: &Key, step: &Step, repeat: &Repeat) -> Walked {
+    fn iterations(&mut self, around: &Key, step: &Step, repeat: &Repeat) -> WalkResult {
         let finished = self.unit(around).and_then(|unit| unit.iteration).unwrap_or(0);
         let number = finished + 1;
         let key = iteration_key(around, number);
@@ -43,7 +43,7 @@ impl Walk<'_> {
     }
 
     /// After iteration `finished`: enough, too many, or a pause before the next one.
-    fn between(&self, around: &Key, finished: u32, repeat: &Repeat) -> Walked {
+    fn between(&self, around: &Key, finished: u32, repeat: &Repeat) -> WalkResult {
         let last = iteration_key(around, finished);
         let output = self.unit(&last).and_then(|unit| unit.output.clone()).unwrap_or_else(Payload::null);
         match self.condition(&repeat.until, &self.iteration_scope(&last, &output)) {

@@ -1,6 +1,6 @@
 //! Trying again (L3).
 
-use super::{Walk, Walked, next};
+use super::{Walk, WalkResult, next};
 use crate::definition::Retry;
 use crate::event::{RetryScheduled, TaskError};
 use crate::key::{self, Key};
@@ -17,7 +17,7 @@ const RETRY_AFTER_MS_MAX: u64 = 3_600_000;
 
 impl Walk<'_> {
     /// Schedules the next attempt of unit `key`, if its error and its budget allow one.
-    pub(super) fn retry(&mut self, key: &Key, error: &TaskError, retry: Option<&Retry>, is_task: bool) -> Walked {
+    pub(super) fn retry(&mut self, key: &Key, error: &TaskError, retry: Option<&Retry>, is_task: bool) -> WalkResult {
         let Some(unit) = self.unit(key) else { return Ok(()) };
         let attempts = match retry {
             Some(retry) => retry.max_attempts.unwrap_or(ATTEMPTS),

@@ -2,7 +2,7 @@
 
 use super::events::{closing_badly, closing_failed};
 use super::place::Node;
-use super::{Outcome, Walk, Walked, next};
+use super::{Outcome, Walk, WalkResult, next};
 use crate::event::{
     CloseReason, Event, TaskError, WorkflowCancelled, WorkflowCompleted, WorkflowContinuedAsNew, WorkflowFailed,
     WorkflowTimedOut,
@@ -12,7 +12,7 @@ use crate::value::Payload;
 
 impl Walk<'_> {
     /// Force, time-out and cancel, event handlers to start, then the root block.
-    pub(super) fn visit_root(&mut self) -> Walked<Option<Node>> {
+    pub(super) fn visit_root(&mut self) -> WalkResult<Option<Node>> {
         let head = &self.state.head;
         if head.force {
             // Ends now, whatever is closing (L10, L16).
@@ -40,7 +40,7 @@ impl Walk<'_> {
     }
 
     /// End handlers, then the terminal event.
-    pub(super) fn visit_end(&mut self) -> Walked {
+    pub(super) fn visit_end(&mut self) -> WalkResult {
         let Some(outcome) = self.block(ROOT)? else { return Ok(()) };
         if self.state.head.handlers_running > 0 {
             return Ok(());

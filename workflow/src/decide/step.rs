@@ -2,7 +2,7 @@
 
 use super::events::{closing_badly, closing_failed, closing_well, opened, succeeded, timer};
 use super::place::Node;
-use super::{Facts, Walk, Walked, next};
+use super::{Facts, Walk, WalkResult, next};
 use crate::definition::{Deadline, DurationSpec, Kind, OnExpiry, Step};
 use crate::event::{CloseReason, SkipReason, StepSkipped, TaskError};
 use crate::expression::Template;
@@ -23,7 +23,7 @@ pub(super) use or_fail;
 
 impl Walk<'_> {
     /// A step, or an element of a `for`, if the walk gets there at all.
-    pub(super) fn visit_unit(&mut self, key: &Key) -> Walked<Option<Node>> {
+    pub(super) fn visit_unit(&mut self, key: &Key) -> WalkResult<Option<Node>> {
         let Some(step) = self.step(key) else { return Ok(None) };
         if !self.is_reached(key) {
             return Ok(None);
@@ -37,7 +37,7 @@ impl Walk<'_> {
         self.walk_step(key, step)
     }
 
-    fn walk_step(&mut self, key: &Key, step: &Step) -> Walked<Option<Node>> {
+    fn walk_step(&mut self, key: &Key, step: &Step) -> WalkResult<Option<Node>> {
         let unit = self.unit(key);
         if unit.is_some_and(Unit::is_resolved) || unit.is_none() && !self.dependencies_let_go(key, step) {
             return Ok(None);
@@ -91,7 +91,7 @@ impl Walk<'_> {
     }
 
     /// An operator's word on a unit (L10), or what is left of one that closes. True: nothing else may be done to it.
-    pub(super) fn gate(&mut self, key: &Key, step: &Step) -> Walked<bool> {
+    pub(super) fn gate(&mut self, key: &Key, step: &Step) -> WalkResult<bool> {
         let unit = self.unit(key);
         if let Some(unit) = unit.filter(|unit| unit.status == Status::Resolving) {
             return next(succeeded(key, unit.attempt, Some(unit.output.clone().unwrap_or_else(Payload::null))));
@@ -128,7 +128,7 @@ impl Walk<'_> {
     }
 
     /// Starts the deadline, or closes the step when it has passed (L6).
-    fn deadline(&mut self, key: &Key, name: &str, step: &Step, spec: &Deadline) -> Walked {
+    fn deadline(&mut self, key: &Key, name: &str, step: &Step, spec: &Deadline) -> WalkResult {
         if self.state.timer_fired(name) {
             return next(self.past_deadline(key, step, spec));
         }
@@ -154,7 +154,7 @@ impl Walk<'_> {
     }
 
     /// An element, iteration's repeat or plain step: `repeat` → `retry` → body.
-    pub(super) fn walk_unit(&mut self, key: &Key, step: &Step) -> Walked {
+    pub(super) fn walk_unit(&mut self, key: &Key, step: &Step) -> WalkResult {
         // A plain step has passed the gate already; passing it twice says the same.
         if self.gate(key, step)? {
             return Ok(());
@@ -166,7 +166,7 @@ impl Walk<'_> {
     }
 
     /// The body itself, of a step, an element or an iteration.
-    pub(super) fn body(&mut self, key: &Key, step: &Step) -> Walked {
+    pub(super) fn body(&mut self, key: &Key, step: &Step) -> WalkResult {
         let unit = self.unit(key);
         if unit.is_some_and(|unit| unit.status == Status::Suspended) {
             return Ok(());
@@ -187,7 +187,7 @@ impl Walk<'_> {
         }
     }
 
-    fn fail_step(&mut self, key: &Key, code: &str, message: Option<&Template>, details: Option<&Template>) -> Walked {
+    fn fail_step(&mut self, key: &Key, code: &str, message: Option<&Template>, details: Option<&Template>) -> WalkResult {
         let scope = self.scope(key);
         let message = or_fail!(self, key, message.map(|message| self.value(message, &scope)).transpose());
         let details = or_fail!(self, key, details.map(|details| self.payload(details, &scope)).transpose());
@@ -199,7 +199,7 @@ impl Walk<'_> {
         self.unit_fails(key, &TaskError { code: code.to_owned(), message, retryable: false, details })
     }
 
-    fn sleep(&mut self, key: &Key, spec: &DurationSpec) -> Walked {
+    fn sleep(&mut self, key: &Key, spec: &DurationSpec) -> WalkResult {
         if self.unit(key).is_none() {
             let ms = or_fail!(self, key, self.duration(spec, &self.scope(key)));
             return next(timer(key.clone(), self.now_ms.saturating_add(ms)));
@@ -207,7 +207,7 @@ impl Walk<'_> {
         self.wake(key)
     }
 
-    fn sleep_until(&mut self, key: &Key, when: &Template) -> Walked {
+    fn sleep_until(&mut self, key: &Key, when: &Template) -> WalkResult {
         if self.unit(key).is_none() {
             let value = or_fail!(self, key, self.value(when, &self.scope(key)));
             let at = match &value {
@@ -223,12 +223,12 @@ impl Walk<'_> {
         self.wake(key)
     }
 
-    fn wake(&self, key: &Key) -> Walked {
+    fn wake(&self, key: &Key) -> WalkResult {
         if self.state.timer_fired(key) { next(succeeded(key, 1, Some(Payload::null()))) } else { Ok(()) }
     }
 
     /// A block as a step: opens, ends, is retried with fresh units.
-    fn block_step(&mut self, key: &Key, step: &Step) -> Walked {
+    fn block_step(&mut self, key: &Key, step: &Step) -> WalkResult {
         let unit = match self.unit(key) {
             None => return next(opened(key, 1)),
             Some(unit) => unit,
@@ -254,7 +254,7 @@ impl Walk<'_> {
         }
     }
 
-    fn continue_as_new(&mut self, key: &Key, input: &Template) -> Walked {
+    fn continue_as_new(&mut self, key: &Key, input: &Template) -> WalkResult {
         let input = or_fail!(self, key, self.payload(input, &self.scope(key)));
         let input = match &self.definition.input {
             Some(contract) => contract

@@ -3,9 +3,9 @@
 use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
 
 use super::attempts::{Action, Attempts};
-use super::close::Settling;
+use super::close::CloseProgress;
 use super::events::succeeded;
-use super::{CHUNK_BYTES_MAX, Facts, Walk, Walked, next};
+use super::{CHUNK_BYTES_MAX, Facts, Walk, WalkResult, next};
 use crate::definition::Compensate;
 use crate::event::{CompensationCompleted, CompensationFailed, CompensationStarted, StepSuspended, TaskError};
 use crate::key::{self, COMPENSATE, Key};
@@ -14,7 +14,7 @@ use crate::value::{Payload, Value};
 
 /// What is left of one undo list. Each event of an undo costs the same however long the list is.
 #[derive(Debug)]
-pub(crate) struct Undoing {
+pub(crate) struct UndoProgress {
     left: BTreeMap<usize, Item>,
     place: HashMap<Key, usize>,
     /// Places whose undo changed since they were looked at.
@@ -45,7 +45,7 @@ impl Item {
     }
 }
 
-impl Undoing {
+impl UndoProgress {
     fn of(facts: &Facts<'_>, top: &str, steps: &[Key]) -> Self {
         let left: BTreeMap<usize, Item> = steps
             .iter()
@@ -110,7 +110,7 @@ impl Undoing {
 
 impl Walk<'_> {
     /// Writes the list of what is undone, in pieces if it is long.
-    pub(super) fn begin_undo(&self, top: &str, closing: &Closing, settling: &mut Settling) -> Walked {
+    pub(super) fn begin_undo(&self, top: &str, closing: &Closing, settling: &mut CloseProgress) -> WalkResult {
         let list = self.state.undo_lists.get(top);
         if list.is_some_and(|list| !list.more) {
             return Ok(());
@@ -134,17 +134,17 @@ impl Walk<'_> {
     }
 
     /// True when nothing of the undo of `top` is left to do.
-    pub(super) fn undo(&mut self, top: &str) -> Walked<bool> {
+    pub(super) fn undo(&mut self, top: &str) -> WalkResult<bool> {
         let state = self.facts.state;
         let Some(list) = state.undo_lists.get(top).filter(|list| !list.done) else { return Ok(true) };
         let facts = self.facts;
-        let mut undoing = self.memo.undoing.remove(top).unwrap_or_else(|| Undoing::of(&facts, top, &list.steps));
+        let mut undoing = self.memo.undoing.remove(top).unwrap_or_else(|| UndoProgress::of(&facts, top, &list.steps));
         let undone = self.undo_with(top, &mut undoing, list.more);
         self.memo.undoing.insert(Key::from(top), undoing);
         undone
     }
 
-    fn undo_with(&mut self, top: &str, undoing: &mut Undoing, more: bool) -> Walked<bool> {
+    fn undo_with(&mut self, top: &str, undoing: &mut UndoProgress, more: bool) -> WalkResult<bool> {
         while let Some(place) = undoing.changed.pop_first() {
             if undoing.left.get(&place).is_none_or(|item| self.is_undone(&item.key)) {
                 undoing.remove(place);
@@ -165,7 +165,7 @@ impl Walk<'_> {
         Ok(false)
     }
 
-    fn undo_unit(&mut self, undone: &Key) -> Walked {
+    fn undo_unit(&mut self, undone: &Key) -> WalkResult {
         let Some(compensate) = self.compensation(undone) else { return Ok(()) };
         let key = Key::from(format!("{COMPENSATE}{}", &**undone));
         let unit = self.unit(&key);
@@ -194,7 +194,7 @@ impl Walk<'_> {
 }
 
 /// A failed undo is recorded, or waits for an operator (L9).
-fn undo_fails(key: &Key, undone: &Key, error: TaskError, compensate: &Compensate) -> Walked {
+fn undo_fails(key: &Key, undone: &Key, error: TaskError, compensate: &Compensate) -> WalkResult {
     if compensate.suspend_on_failure {
         return next(StepSuspended { step: key.clone(), error });
     }

@@ -2,16 +2,16 @@
 
 use super::events::{opened, succeeded, timer};
 use super::step::or_fail;
-use super::{Walk, Walked, next};
+use super::{Walk, WalkResult, next};
 use crate::definition::{Await, OnExpiry};
 use crate::event::{SignalConsumed, TaskError};
 use crate::key::Key;
-use crate::state::{Taken, Unit};
+use crate::state::{ConsumedSignal, Unit};
 use crate::value::{Payload, Value};
 
 impl Walk<'_> {
     /// A wait for signals.
-    pub(super) fn wait(&mut self, key: &Key, wait: &Await) -> Walked {
+    pub(super) fn wait(&mut self, key: &Key, wait: &Await) -> WalkResult {
         let Some(unit) = self.unit(key) else { return next(opened(key, 1)) };
         if let Some(last) = unit.taken.last() {
             match &wait.until {
@@ -39,7 +39,7 @@ impl Walk<'_> {
         Ok(())
     }
 
-    fn wait_timed_out(&mut self, key: &Key, unit: &Unit, wait: &Await) -> Walked {
+    fn wait_timed_out(&mut self, key: &Key, unit: &Unit, wait: &Await) -> WalkResult {
         if wait.on_timeout == OnExpiry::Continue {
             let output = if wait.until.is_some() { taken(unit, wait) } else { Payload::null() };
             return next(succeeded(key, 1, Some(output)));
@@ -55,10 +55,10 @@ pub(super) fn taken(unit: &Unit, wait: &Await) -> Payload {
     Payload::from(&Value::list(unit.taken.iter().map(|taken| taken_one(taken, wait).value())))
 }
 
-fn taken_one(taken: &Taken, wait: &Await) -> Payload {
+fn taken_one(taken: &ConsumedSignal, wait: &Await) -> Payload {
     if wait.several { Payload::from(&taken_value(taken)) } else { taken.payload.clone() }
 }
 
-fn taken_value(taken: &Taken) -> Value {
+fn taken_value(taken: &ConsumedSignal) -> Value {
     Value::map([("signal", Value::from(taken.signal.as_str())), ("payload", taken.payload.value())])
 }

@@ -21,7 +21,7 @@ use crate::state::{Signal, Status};
 
 /// What is known of open waits and of signals that nobody took.
 #[derive(Debug, Default)]
-pub(crate) struct Waiting {
+pub(crate) struct SignalMatcher {
     /// The state did not come from a fixpoint: any wait may want any signal.
     unknown: bool,
     waits: Option<Waits>,
@@ -66,7 +66,7 @@ impl<'a> Facts<'a> {
     }
 }
 
-impl Waiting {
+impl SignalMatcher {
     /// Nothing is known any more.
     pub(super) fn forget(&mut self) {
         *self = Self { unknown: true, asked: self.asked, ..Self::default() };

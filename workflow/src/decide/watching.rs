@@ -12,11 +12,11 @@ use crate::state::Status;
 
 /// Open units of the steps that watch. Volatile: worked out from the state where it is missing.
 #[derive(Debug, Default)]
-pub(crate) struct Watching {
+pub(crate) struct WatchIndex {
     open: Option<BTreeSet<Key>>,
 }
 
-impl Watching {
+impl WatchIndex {
     /// Takes note of an event; gives the open units whose conditions may have changed by it.
     pub(super) fn note(&mut self, facts: &Facts<'_>, event: &Event) -> Vec<Key> {
         let watchers = &facts.definition.watchers;
@@ -80,7 +80,7 @@ fn open_watchers(facts: &Facts<'_>) -> BTreeSet<Key> {
 }
 
 /// Steps that are looked for, and what may hold one.
-struct Wanted<'a> {
+struct StepFilter<'a> {
     ids: BTreeSet<&'a str>,
     holders: BTreeSet<StepIndex>,
 }
@@ -89,7 +89,7 @@ impl<'a> Facts<'a> {
     /// The keys of all open units of these steps, wherever they lie. What is open lies in what is open, so only that is
     /// read: of a `repeat` the current iteration, not all that came before; of a `for` everything below it.
     pub(super) fn open_units_of(&self, is_one: impl Fn(&Step) -> bool) -> Vec<Key> {
-        let mut wanted = Wanted { ids: BTreeSet::new(), holders: BTreeSet::new() };
+        let mut wanted = StepFilter { ids: BTreeSet::new(), holders: BTreeSet::new() };
         let mut tops = BTreeSet::new();
         for (index, step) in (0..).map(StepIndex).zip(&self.definition.steps).filter(|(_, step)| is_one(step)) {
             wanted.ids.insert(&step.id);
@@ -120,7 +120,7 @@ impl<'a> Facts<'a> {
         handlers.filter(|(_, handler)| !handler.done).map(|(path, _)| &**path)
     }
 
-    fn open_below(&self, key: Key, index: StepIndex, wanted: &Wanted<'_>, found: &mut Vec<Key>) {
+    fn open_below(&self, key: Key, index: StepIndex, wanted: &StepFilter<'_>, found: &mut Vec<Key>) {
         let Some(unit) = self.unit(&key).filter(|unit| unit.status == Status::Open) else { return };
         let role = self.role(&key);
         if role == Role::For {

@@ -20,28 +20,28 @@ pub(super) mod signals;
 pub(super) mod tasks;
 pub(super) mod uses;
 
-use super::fault::{FAULTS_MAX, Fault, Found, Warning};
-use super::marked::{Marked, Place};
+use super::fault::{FAULTS_MAX, Fault, FaultCollector, Warning};
+use super::marked::{Marked, SourcePosition};
 use super::outline::Outline;
 
 /// What the rules have found.
 #[derive(Default)]
 pub(super) struct Report {
-    pub(super) faults: Found,
+    pub(super) faults: FaultCollector,
     pub(super) warnings: Vec<Warning>,
     /// Whether the document names the version of its normal form, as a stored one does: it counts in ms.
     pub(super) is_normal_form: bool,
 }
 
 impl Report {
-    pub(super) fn fault(&mut self, place: Place, path: impl Into<String>, message: impl Into<String>) {
+    pub(super) fn fault(&mut self, place: SourcePosition, path: impl Into<String>, message: impl Into<String>) {
         self.faults.push(Fault::new(place, path, message));
     }
 
     /// A fault with the name that was probably meant; looking for one is spared once there is enough to mend.
     pub(super) fn misnamed<'a>(
         &mut self,
-        place: Place,
+        place: SourcePosition,
         path: &str,
         message: String,
         written: &str,
@@ -51,7 +51,7 @@ impl Report {
         self.faults.push(Fault::new(place, path, message).suggest(suggestion));
     }
 
-    pub(super) fn warn(&mut self, place: Place, path: &str, message: String) {
+    pub(super) fn warn(&mut self, place: SourcePosition, path: &str, message: String) {
         if !self.has_warned_enough() {
             self.warnings.push(Warning::new(place, path, message));
         }
@@ -64,14 +64,14 @@ impl Report {
 }
 
 /// A document in which nothing is wrong, as far as the normal form needs it.
-pub(super) struct Checked<'a> {
+pub(super) struct CheckedDocument<'a> {
     pub(super) outline: Outline<'a>,
     pub(super) graph: graph::Graph,
     pub(super) ir_version: ir_version::IrVersion,
 }
 
 /// Checks one document. The result is of use only when nothing was reported.
-pub(super) fn check<'a>(document: &'a Marked, report: &mut Report) -> Option<Checked<'a>> {
+pub(super) fn check<'a>(document: &'a Marked, report: &mut Report) -> Option<CheckedDocument<'a>> {
     report.is_normal_form = document.get("ir_version").is_some();
     shape::check(document, &super::grammar::DOCUMENT, "", report);
     let outline = Outline::of(document);
@@ -89,5 +89,5 @@ pub(super) fn check<'a>(document: &'a Marked, report: &mut Report) -> Option<Che
     let uses = uses::check(&outline, report);
     let graph = graph::check(&outline, &uses, report);
     advice::check(&outline, &uses, report);
-    Some(Checked { outline, graph, ir_version })
+    Some(CheckedDocument { outline, graph, ir_version })
 }

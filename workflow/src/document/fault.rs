@@ -4,7 +4,7 @@ use std::fmt;
 
 use serde::Serialize;
 
-use super::marked::Place;
+use super::marked::SourcePosition;
 
 /// Faults that are told; the rest is counted, so that a hostile document cannot make an endless answer.
 pub const FAULTS_MAX: usize = 100;
@@ -32,7 +32,7 @@ pub struct Fault {
 }
 
 impl Fault {
-    pub(super) fn new(place: Place, path: impl Into<String>, message: impl Into<String>) -> Fault {
+    pub(super) fn new(place: SourcePosition, path: impl Into<String>, message: impl Into<String>) -> Fault {
         let (message, path) = (bounded(message.into()), bounded(path.into()));
         Fault { message, line: place.line, column: place.column, path, suggestion: None }
     }
@@ -59,13 +59,13 @@ impl fmt::Display for Fault {
 
 /// Faults as they are found.
 #[derive(Debug, Default)]
-pub(crate) struct Found {
+pub(crate) struct FaultCollector {
     list: Vec<Fault>,
     /// Further ones that are only counted.
     more: usize,
 }
 
-impl Found {
+impl FaultCollector {
     pub(crate) fn push(&mut self, fault: Fault) {
         if self.is_full() {
             self.more += 1;
@@ -74,7 +74,7 @@ impl Found {
         }
     }
 
-    pub(crate) fn append(&mut self, found: Found) {
+    pub(crate) fn append(&mut self, found: FaultCollector) {
         self.more += found.more;
         found.list.into_iter().for_each(|fault| self.push(fault));
     }
@@ -94,9 +94,9 @@ impl Found {
     }
 }
 
-impl From<Fault> for Found {
-    fn from(fault: Fault) -> Found {
-        Found { list: vec![fault], more: 0 }
+impl From<Fault> for FaultCollector {
+    fn from(fault: Fault) -> FaultCollector {
+        FaultCollector { list: vec![fault], more: 0 }
     }
 }
 
@@ -117,7 +117,7 @@ pub struct Faults {
 
 impl Faults {
     /// `None` when there are no faults.
-    pub(crate) fn of(Found { mut list, more }: Found) -> Option<Faults> {
+    pub(crate) fn of(FaultCollector { mut list, more }: FaultCollector) -> Option<Faults> {
         if list.is_empty() {
             return None;
         }
@@ -125,7 +125,7 @@ impl Faults {
         list.dedup();
         if list.len() > FAULTS_MAX {
             let more = list.len() - FAULTS_MAX + more;
-            let place = Place { line: list[FAULTS_MAX].line, column: list[FAULTS_MAX].column };
+            let place = SourcePosition { line: list[FAULTS_MAX].line, column: list[FAULTS_MAX].column };
             list.truncate(FAULTS_MAX);
             list.push(Fault::new(place, "", format!("{more} more errors from here on")));
         }
@@ -173,7 +173,7 @@ pub struct Warning {
 }
 
 impl Warning {
-    pub(super) fn new(place: Place, path: impl Into<String>, message: impl Into<String>) -> Warning {
+    pub(super) fn new(place: SourcePosition, path: impl Into<String>, message: impl Into<String>) -> Warning {
         let (message, path) = (bounded(message.into()), bounded(path.into()));
         Warning { message, line: place.line, column: place.column, path }
     }

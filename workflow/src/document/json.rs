@@ -6,12 +6,12 @@
 use std::collections::HashSet;
 
 use super::fault::Fault;
-use super::marked::{Entry, Marked, NESTING_MAX, Place, Tree, integer, join, number};
+use super::marked::{Entry, Marked, NESTING_MAX, SourcePosition, Tree, integer, join, number};
 use super::yaml::shortened;
 
 /// Reads the one value that `source` holds.
 pub(super) fn read(source: &str) -> Result<Marked, Fault> {
-    let mut reader = Reader { rest: source, place: Place { line: 1, column: 1 }, path: Vec::new() };
+    let mut reader = Reader { rest: source, place: SourcePosition { line: 1, column: 1 }, path: Vec::new() };
     reader.space();
     let value = reader.value()?;
     reader.space();
@@ -23,7 +23,7 @@ pub(super) fn read(source: &str) -> Result<Marked, Fault> {
 
 struct Reader<'a> {
     rest: &'a str,
-    place: Place,
+    place: SourcePosition,
     /// Keys and indexes that lead to what is being read.
     path: Vec<String>,
 }
@@ -38,7 +38,7 @@ impl Reader<'_> {
         let next = characters.next()?;
         self.rest = characters.as_str();
         if next == '\n' {
-            self.place = Place { line: self.place.line.saturating_add(1), column: 1 };
+            self.place = SourcePosition { line: self.place.line.saturating_add(1), column: 1 };
         } else {
             self.place = self.place.moved(1);
         }
@@ -55,7 +55,7 @@ impl Reader<'_> {
         self.fault_at(self.place, message)
     }
 
-    fn fault_at(&self, place: Place, message: impl Into<String>) -> Fault {
+    fn fault_at(&self, place: SourcePosition, message: impl Into<String>) -> Fault {
         let path = self.path.iter().fold(String::new(), |path, segment| join(&path, segment));
         Fault::new(place, path, message)
     }
@@ -82,7 +82,7 @@ impl Reader<'_> {
         }
     }
 
-    fn enter(&mut self, place: Place) -> Result<(), Fault> {
+    fn enter(&mut self, place: SourcePosition) -> Result<(), Fault> {
         self.next();
         if self.path.len() >= NESTING_MAX {
             self.path.clear();
@@ -92,7 +92,7 @@ impl Reader<'_> {
         Ok(())
     }
 
-    fn list(&mut self, place: Place) -> Result<Marked, Fault> {
+    fn list(&mut self, place: SourcePosition) -> Result<Marked, Fault> {
         self.enter(place)?;
         let mut items = Vec::new();
         if self.peek() == Some(']') {
@@ -115,7 +115,7 @@ impl Reader<'_> {
         Ok(Marked::new(Tree::List(items), place))
     }
 
-    fn map(&mut self, place: Place) -> Result<Marked, Fault> {
+    fn map(&mut self, place: SourcePosition) -> Result<Marked, Fault> {
         self.enter(place)?;
         let mut entries: Vec<Entry> = Vec::new();
         let mut keys = HashSet::new();
@@ -199,7 +199,7 @@ impl Reader<'_> {
     }
 
     /// What follows `\u`: four hex digits, or two such escapes for one character beyond U+FFFF.
-    fn unicode(&mut self, place: Place) -> Result<char, Fault> {
+    fn unicode(&mut self, place: SourcePosition) -> Result<char, Fault> {
         let first = self.hex(place)?;
         let code = if (0xd800..0xdc00).contains(&first) && self.rest.starts_with("\\u") {
             self.next();
@@ -215,7 +215,7 @@ impl Reader<'_> {
         char::from_u32(code).ok_or_else(|| self.fault_at(place, "invalid JSON: an unpaired surrogate"))
     }
 
-    fn hex(&mut self, place: Place) -> Result<u32, Fault> {
+    fn hex(&mut self, place: SourcePosition) -> Result<u32, Fault> {
         let mut code = 0;
         for _ in 0..4 {
             let digit = self.next().and_then(|digit| digit.to_digit(16));
@@ -224,7 +224,7 @@ impl Reader<'_> {
         Ok(code)
     }
 
-    fn number(&mut self, place: Place) -> Result<Marked, Fault> {
+    fn number(&mut self, place: SourcePosition) -> Result<Marked, Fault> {
         let end =
             self.rest.find(|c: char| !matches!(c, '0'..='9' | '-' | '+' | '.' | 'e' | 'E')).unwrap_or(self.rest.len());
         let written = &self.rest[..end];
@@ -242,7 +242,7 @@ impl Reader<'_> {
         Ok(Marked::new(tree, place))
     }
 
-    fn word(&mut self, place: Place) -> Result<Marked, Fault> {
+    fn word(&mut self, place: SourcePosition) -> Result<Marked, Fault> {
         let end = self.rest.find(|c: char| !c.is_ascii_alphanumeric()).unwrap_or(self.rest.len());
         let tree = match &self.rest[..end] {
             "null" => Tree::Null,

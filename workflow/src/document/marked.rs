@@ -2,18 +2,18 @@
 
 /// Where something stands in the source; line and column count from 1, columns in characters.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
-pub struct Place {
+pub struct SourcePosition {
     /// From 1.
     pub line: u32,
     /// From 1, in characters.
     pub column: u32,
 }
 
-impl Place {
+impl SourcePosition {
     /// The place `characters` further on the same line.
     #[must_use]
-    pub fn moved(self, characters: u32) -> Place {
-        Place { line: self.line, column: self.column.saturating_add(characters) }
+    pub fn moved(self, characters: u32) -> SourcePosition {
+        SourcePosition { line: self.line, column: self.column.saturating_add(characters) }
     }
 }
 
@@ -21,10 +21,10 @@ impl Place {
 #[derive(Clone, Debug, PartialEq)]
 pub(super) struct Marked {
     pub(super) tree: Tree,
-    pub(super) place: Place,
+    pub(super) place: SourcePosition,
     /// Where the first character of a text stands, when the source shows the text as it is on one line: then a place
     /// inside the text is a place in the source.
-    pub(super) inside: Option<Place>,
+    pub(super) inside: Option<SourcePosition>,
 }
 
 /// JSON's values. Numbers are exact: integers up to 2^53 and doubles that are not whole; the readers refuse others.
@@ -44,7 +44,7 @@ pub(super) enum Tree {
 #[derive(Clone, Debug, PartialEq)]
 pub(super) struct Entry {
     pub(super) key: String,
-    pub(super) key_place: Place,
+    pub(super) key_place: SourcePosition,
     pub(super) value: Marked,
 }
 
@@ -55,7 +55,7 @@ pub(super) const INTEGER_MAX: i64 = 1 << 53;
 pub(super) const NESTING_MAX: usize = 100;
 
 impl Marked {
-    pub(super) fn new(tree: Tree, place: Place) -> Marked {
+    pub(super) fn new(tree: Tree, place: SourcePosition) -> Marked {
         Marked { tree, place, inside: None }
     }
 
@@ -118,7 +118,7 @@ impl Marked {
     }
 
     /// The place of the name under which `pointer` finds something; the nearest place around it when there is none.
-    pub(super) fn key_place_of(&self, pointer: &str) -> Place {
+    pub(super) fn key_place_of(&self, pointer: &str) -> SourcePosition {
         let Some((around, name)) = pointer.rsplit_once('/') else { return self.place };
         let name = name.replace("~1", "/").replace("~0", "~");
         let entry = self.at(around).entries().iter().find(|entry| entry.key == name);
@@ -126,7 +126,7 @@ impl Marked {
     }
 
     /// The place of what a JSON pointer names below this value; the nearest one that exists.
-    pub(super) fn place_of(&self, pointer: &str) -> Place {
+    pub(super) fn place_of(&self, pointer: &str) -> SourcePosition {
         self.at(pointer).place
     }
 

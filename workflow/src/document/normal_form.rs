@@ -6,7 +6,7 @@
 
 use serde_json::{Map, Value as Json};
 
-use super::check::Checked;
+use super::check::CheckedDocument;
 use super::grammar::{DOCUMENT, FAILURE_RULE, Field, STEP, Shape};
 use super::marked::{Marked, Tree, join};
 use super::text::duration_ms;
@@ -15,7 +15,7 @@ use super::text::duration_ms;
 const REPLACED: [&str; 3] = ["after", "depends_on", "steps"];
 
 /// Writes a document in which no rule has found a fault.
-pub(super) fn write(checked: &Checked<'_>) -> Json {
+pub(super) fn write(checked: &CheckedDocument<'_>) -> Json {
     let writer = Writer { checked };
     let Shape::Object(fields) = DOCUMENT else { return Json::Null };
     let document = checked.outline.document;
@@ -46,7 +46,7 @@ pub(super) fn is_default_failure(node: Option<&Marked>) -> bool {
 }
 
 struct Writer<'c, 'a> {
-    checked: &'c Checked<'a>,
+    checked: &'c CheckedDocument<'a>,
 }
 
 impl Writer<'_, '_> {

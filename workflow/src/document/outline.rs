@@ -27,7 +27,7 @@ pub(super) struct StepNode<'a> {
 }
 
 pub(super) struct BlockNode<'a> {
-    pub(super) home: Home<'a>,
+    pub(super) home: BlockOwner<'a>,
     /// What holds `steps`, `result`, `done_when`; a handler has only steps, so nothing.
     pub(super) node: Option<&'a Marked>,
     pub(super) path: String,
@@ -38,7 +38,7 @@ pub(super) struct BlockNode<'a> {
 
 /// What a block belongs to.
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub(super) enum Home<'a> {
+pub(super) enum BlockOwner<'a> {
     Root,
     Step(usize),
     Handler,
@@ -99,16 +99,16 @@ impl Kind {
 impl<'a> Outline<'a> {
     pub(super) fn of(document: &'a Marked) -> Outline<'a> {
         let mut outline = Outline { document, steps: Vec::new(), blocks: Vec::new(), by_id: HashMap::new() };
-        outline.block(Home::Root, Some(document), document.get("steps"), "", "/steps", 0);
+        outline.block(BlockOwner::Root, Some(document), document.get("steps"), "", "/steps", 0);
         for entry in document.get("handlers").into_iter().flat_map(Marked::entries) {
             let path = join("/handlers", &entry.key);
             if entry.key == "event" {
                 for handler in entry.value.entries().iter().filter(|handler| !handler.key.starts_with("x-")) {
                     let path = join(&path, &handler.key);
-                    outline.block(Home::EventHandler(&handler.key), None, Some(&handler.value), &path, &path, 0);
+                    outline.block(BlockOwner::EventHandler(&handler.key), None, Some(&handler.value), &path, &path, 0);
                 }
             } else if matches!(entry.key.as_str(), "failure" | "cancel" | "timeout" | "exit") {
-                outline.block(Home::Handler, None, Some(&entry.value), &path, &path, 0);
+                outline.block(BlockOwner::Handler, None, Some(&entry.value), &path, &path, 0);
             }
         }
         outline
@@ -116,7 +116,7 @@ impl<'a> Outline<'a> {
 
     fn block(
         &mut self,
-        home: Home<'a>,
+        home: BlockOwner<'a>,
         node: Option<&'a Marked>,
         steps: Option<&'a Marked>,
         path: &str,
@@ -136,7 +136,7 @@ impl<'a> Outline<'a> {
             if let Some(inner) = node.get("steps") {
                 let path = self.steps[index].path.clone();
                 let inner =
-                    self.block(Home::Step(index), Some(node), Some(inner), &path, &join(&path, "steps"), depth + 1);
+                    self.block(BlockOwner::Step(index), Some(node), Some(inner), &path, &join(&path, "steps"), depth + 1);
                 self.steps[index].inner = Some(inner);
             }
         }
@@ -156,18 +156,18 @@ impl<'a> Outline<'a> {
     }
 
     /// The step called `id` that an expression standing in `block` can see, or where it is hidden.
-    pub(super) fn seen_from(&self, block: usize, id: &str) -> Sight {
-        let Some(&target) = self.by_id.get(id) else { return Sight::Unknown };
+    pub(super) fn seen_from(&self, block: usize, id: &str) -> Visibility {
+        let Some(&target) = self.by_id.get(id) else { return Visibility::Unknown };
         let mut at = block;
         loop {
             if self.steps[target].block == at {
-                return Sight::Visible(target);
+                return Visibility::Visible(target);
             }
             at = match self.blocks[at].home {
-                Home::Step(owner) => self.steps[owner].block,
+                BlockOwner::Step(owner) => self.steps[owner].block,
                 // Handlers see the steps of the workflow itself; it is the first block.
-                Home::Handler | Home::EventHandler(_) => 0,
-                Home::Root => return Sight::Hidden(target),
+                BlockOwner::Handler | BlockOwner::EventHandler(_) => 0,
+                BlockOwner::Root => return Visibility::Hidden(target),
             };
         }
     }
@@ -177,12 +177,12 @@ impl<'a> Outline<'a> {
         self.steps
             .iter()
             .map(|step| step.id)
-            .filter(move |id| !id.is_empty() && matches!(self.seen_from(block, id), Sight::Visible(_)))
+            .filter(move |id| !id.is_empty() && matches!(self.seen_from(block, id), Visibility::Visible(_)))
     }
 }
 
 /// How a step looks from somewhere.
-pub(super) enum Sight {
+pub(super) enum Visibility {
     Visible(usize),
     /// It exists, inside a block or handler that is closed from here.
     Hidden(usize),

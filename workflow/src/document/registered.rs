@@ -4,7 +4,7 @@ use semver::Version;
 
 use super::fault::Warning;
 use super::grammar::BUILT_IN_TASKS;
-use super::marked::{Place, join};
+use super::marked::{SourcePosition, join};
 use crate::definition::{Definition, Kind};
 
 /// What a server knows beside the document.
@@ -26,7 +26,7 @@ pub fn registry_warnings(definition: &Definition, registry: &dyn Registry) -> Ve
     for (name, task) in &definition.tasks {
         if !registry.is_served(name, &task.version) && !BUILT_IN_TASKS.contains(&name.as_str()) {
             let message = format!("no worker serves the task {name} {}", task.version);
-            warnings.push(Warning::new(Place::default(), join("/tasks", name), message));
+            warnings.push(Warning::new(SourcePosition::default(), join("/tasks", name), message));
         }
     }
     for step in definition.steps.iter().filter(|step| step.compensate.is_none()) {
@@ -40,7 +40,7 @@ pub fn registry_warnings(definition: &Definition, registry: &dyn Registry) -> Ve
                  nothing undoes it when this workflow fails later",
                 step.id
             );
-            warnings.push(Warning::new(Place::default(), join("/steps", &step.id), message));
+            warnings.push(Warning::new(SourcePosition::default(), join("/steps", &step.id), message));
         }
     }
     warnings

@@ -39,13 +39,13 @@ enum Side {
 
 /// What a condition reads that changes elsewhere.
 #[derive(Default)]
-struct Seen {
+struct Dependencies {
     /// The number of events.
     counts: bool,
     steps: BTreeSet<String>,
 }
 
-impl Seen {
+impl Dependencies {
     fn watches(&self) -> bool {
         self.counts || !self.steps.is_empty()
     }
@@ -92,12 +92,12 @@ impl Watcher<'_> {
         if self.root_ids.contains(top.id.as_str()) { Side::Root } else { Side::Handler }
     }
 
-    fn seen(&self, condition: Option<&Expression>, side: Side) -> Seen {
-        let Some(names) = condition.map(Expression::references) else { return Seen::default() };
+    fn seen(&self, condition: Option<&Expression>, side: Side) -> Dependencies {
+        let Some(names) = condition.map(Expression::references) else { return Dependencies::default() };
         // `execution` as a whole shows the number of events too.
         let whole = names.variables.contains_key("execution") && names.execution_fields.is_empty();
         let of_the_root = |id: &&String| side == Side::Handler && self.root_ids.contains(id.as_str());
-        Seen {
+        Dependencies {
             counts: whole || names.execution_fields.contains("history_events"),
             steps: names.steps.keys().filter(of_the_root).cloned().collect(),
         }

@@ -9,7 +9,7 @@ use std::collections::{HashMap, HashSet};
 use saphyr_parser::{Event, Parser, ScalarStyle, Span, StrInput, Tag};
 
 use super::fault::Fault;
-use super::marked::{Entry, Marked, NESTING_MAX, Place, Tree, integer, number};
+use super::marked::{Entry, Marked, NESTING_MAX, SourcePosition, Tree, integer, number};
 
 /// What aliases may add to a source in all, counted as bytes of text and 64 for each value.
 const ALIAS_BYTES_MAX: usize = 1 << 20;
@@ -46,14 +46,14 @@ struct Reader<'a> {
 
 /// A list or an object that is being read.
 struct Container {
-    place: Place,
+    place: SourcePosition,
     anchor: usize,
     content: Content,
 }
 
 enum Content {
     List(Vec<Marked>),
-    Map { entries: Vec<Entry>, keys: HashSet<String>, key: Option<(String, Place)> },
+    Map { entries: Vec<Entry>, keys: HashSet<String>, key: Option<(String, SourcePosition)> },
 }
 
 impl<'a> Reader<'a> {
@@ -89,7 +89,7 @@ impl<'a> Reader<'a> {
         matches!(self.open.last(), Some(Container { content: Content::Map { key: None, .. }, .. }))
     }
 
-    fn begin(&mut self, place: Place, anchor: usize, content: Content) -> Result<(), Fault> {
+    fn begin(&mut self, place: SourcePosition, anchor: usize, content: Content) -> Result<(), Fault> {
         if self.wants_key() {
             return Err(Fault::new(place, self.path(), "a key must be a string, not a list or an object"));
         }
@@ -128,7 +128,7 @@ impl<'a> Reader<'a> {
         self.key(text, style, place)
     }
 
-    fn key(&mut self, text: &str, style: ScalarStyle, place: Place) -> Result<(), Fault> {
+    fn key(&mut self, text: &str, style: ScalarStyle, place: SourcePosition) -> Result<(), Fault> {
         if style == ScalarStyle::Plain && text == "<<" {
             let message =
                 "merge keys (`<<`) are not part of YAML 1.2; repeat the fields or use an alias for a whole value";
@@ -171,7 +171,7 @@ impl<'a> Reader<'a> {
         Ok(())
     }
 
-    fn alias(&mut self, anchor: usize, place: Place) -> Result<(), Fault> {
+    fn alias(&mut self, anchor: usize, place: SourcePosition) -> Result<(), Fault> {
         let Some((value, bytes)) = self.anchors.get(&anchor) else {
             return Err(Fault::new(place, self.path(), "this alias refers to a value that contains it"));
         };
@@ -189,7 +189,7 @@ impl<'a> Reader<'a> {
         self.put(Marked { place, inside: None, ..value }, 0)
     }
 
-    fn charge(&mut self, bytes: usize, place: Place) -> Result<(), Fault> {
+    fn charge(&mut self, bytes: usize, place: SourcePosition) -> Result<(), Fault> {
         match self.alias_bytes_left.checked_sub(bytes) {
             Some(left) => {
                 self.alias_bytes_left = left;
@@ -222,7 +222,7 @@ impl<'a> Reader<'a> {
     }
 
     /// Where the text itself begins, when the source shows it letter by letter.
-    fn inside(&mut self, text: &str, style: ScalarStyle, span: &Span) -> Option<Place> {
+    fn inside(&mut self, text: &str, style: ScalarStyle, span: &Span) -> Option<SourcePosition> {
         let quotes = match style {
             ScalarStyle::Plain => 0,
             ScalarStyle::SingleQuoted | ScalarStyle::DoubleQuoted => 1,
@@ -292,7 +292,7 @@ fn core(text: &str) -> Result<Tree, &'static str> {
     }
 }
 
-fn collection_tag(tag: Option<&Tag>, wanted: &str, place: Place) -> Result<(), Fault> {
+fn collection_tag(tag: Option<&Tag>, wanted: &str, place: SourcePosition) -> Result<(), Fault> {
     match tag {
         Some(tag) if !(tag.is_yaml_core_schema() && tag.suffix == wanted) => {
             Err(Fault::new(place, "", format!("the tag {tag} is not supported")))
@@ -302,7 +302,7 @@ fn collection_tag(tag: Option<&Tag>, wanted: &str, place: Place) -> Result<(), F
 }
 
 /// The type that a tag of the core schema names.
-fn scalar_tag(tag: Option<&Tag>, place: Place) -> Result<Option<&'static str>, Fault> {
+fn scalar_tag(tag: Option<&Tag>, place: SourcePosition) -> Result<Option<&'static str>, Fault> {
     let Some(tag) = tag else { return Ok(None) };
     // The tag `!` alone says "a text".
     if tag.handle.is_empty() && tag.suffix == "!" {
@@ -335,8 +335,8 @@ fn depth_of(value: &Marked) -> usize {
     }
 }
 
-fn place(span: &Span) -> Place {
-    Place { line: to_u32(span.start.line()), column: to_u32(span.start.col()).saturating_add(1) }
+fn place(span: &Span) -> SourcePosition {
+    SourcePosition { line: to_u32(span.start.line()), column: to_u32(span.start.col()).saturating_add(1) }
 }
 
 fn to_u32(number: usize) -> u32 {
@@ -346,7 +346,7 @@ fn to_u32(number: usize) -> u32 {
 /// A scanner's error, in words that help.
 fn scan_fault(source: &str, error: &saphyr_parser::ScanError) -> Fault {
     let mark = error.marker();
-    let place = Place { line: to_u32(mark.line()), column: to_u32(mark.col()).saturating_add(1) };
+    let place = SourcePosition { line: to_u32(mark.line()), column: to_u32(mark.col()).saturating_add(1) };
     // The scanner notices a tab only when it stumbles over what follows: look at its line and the ones just before.
     let lines: Vec<&str> = source.lines().take(mark.line()).collect();
     for index in mark.line().saturating_sub(2)..lines.len() {
@@ -355,7 +355,7 @@ fn scan_fault(source: &str, error: &saphyr_parser::ScanError) -> Fault {
         if let Some(column) = indent.find('\t')
             && !is_in_block_scalar(&lines[..index], column)
         {
-            let place = Place { line: to_u32(index + 1), column: to_u32(column + 1) };
+            let place = SourcePosition { line: to_u32(index + 1), column: to_u32(column + 1) };
             return Fault::new(place, "", "a tab indents this line; YAML is indented with spaces");
         }
     }

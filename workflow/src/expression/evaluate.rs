@@ -431,5 +431,5 @@ fn width(value: &Value, levels: usize) -> usize {
 /// What leaves an evaluation.
 pub(super) fn result(evaluator: &mut Evaluator<'_, '_>, node: &Node) -> Result<Value, EvalError> {
     let operand = evaluator.evaluate(node)?;
-    leave::leave(&operand.into_value(&mut evaluator.meter)?)
+    leave::normalize(&operand.into_value(&mut evaluator.meter)?)
 }

@@ -8,7 +8,7 @@ use super::meter::{BYTES_MAX, too_big};
 use crate::value::{DEPTH_MAX, Value, whole};
 
 /// The value as it leaves an expression. What needs no change is shared, not copied.
-pub(super) fn leave(value: &Value) -> Result<Value, EvalError> {
+pub(super) fn normalize(value: &Value) -> Result<Value, EvalError> {
     size(value)?;
     Ok(normal(value).unwrap_or_else(|| value.clone()))
 }
@@ -115,7 +115,7 @@ mod tests {
     #[test]
     fn what_needs_no_change_is_shared() {
         let value = Value::from_json(r#"{"a":[1,2.5],"b":[1.0,"x"]}"#).unwrap();
-        let left = leave(&value).unwrap();
+        let left = normalize(&value).unwrap();
         assert_eq!(left.to_json(), r#"{"a":[1,2.5],"b":[1,"x"]}"#);
         assert!(matches!(left.get("b").unwrap().index(0), Some(Value::Int(1))));
         let (Value::List(before), Value::List(after)) = (value.get("a").unwrap(), left.get("a").unwrap()) else {
@@ -126,12 +126,12 @@ mod tests {
 
     #[test]
     fn refuses_what_cannot_be_stored() {
-        assert!(leave(&Value::Double(f64::INFINITY)).is_err());
-        assert!(leave(&Value::list([Value::Double(f64::NAN)])).is_err());
+        assert!(normalize(&Value::Double(f64::INFINITY)).is_err());
+        assert!(normalize(&Value::list([Value::Double(f64::NAN)])).is_err());
         let nested = |depth: usize| (0..depth).fold(Value::Null, |inner, _| Value::list([inner]));
-        assert!(Value::from_json(&leave(&nested(DEPTH_MAX)).unwrap().to_json()).is_ok());
-        assert!(leave(&nested(DEPTH_MAX + 1)).is_err());
+        assert!(Value::from_json(&normalize(&nested(DEPTH_MAX)).unwrap().to_json()).is_ok());
+        assert!(normalize(&nested(DEPTH_MAX + 1)).is_err());
         let doubled = (0..60).fold(Value::from("x"), |inner, _| Value::list([inner.clone(), inner]));
-        assert!(leave(&doubled).is_err());
+        assert!(normalize(&doubled).is_err());
     }
 }

@@ -7,7 +7,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use super::leave::leave;
+use super::leave::normalize;
 use super::meter::{BYTES_MAX, too_big};
 use super::{CompileError, EvalError, Expression, Scope, literal};
 use crate::value::Value;
@@ -21,13 +21,13 @@ struct Compiled {
     source: serde_json::Value,
     part: Part,
     /// The expressions, in document order.
-    expressions: Vec<Placed>,
+    expressions: Vec<LocatedExpression>,
     constant: Option<Value>,
 }
 
 /// An expression and where it stands.
 #[derive(Debug)]
-struct Placed {
+struct LocatedExpression {
     /// The text that holds it.
     pointer: String,
     /// Characters before it in the text.
@@ -117,7 +117,7 @@ impl Template {
         match &self.0.part {
             Part::Constant(value) => Ok(value.clone()),
             Part::Typed(expression) => expression.evaluate(scope),
-            part => leave(&part.evaluate(scope)?),
+            part => normalize(&part.evaluate(scope)?),
         }
     }
 
@@ -171,7 +171,7 @@ fn spliced(pieces: &[Piece], scope: &dyn Scope) -> Result<Value, EvalError> {
 #[derive(Default)]
 struct Compiler {
     pointer: String,
-    expressions: Vec<Placed>,
+    expressions: Vec<LocatedExpression>,
     faults: Vec<TemplateFault>,
 }
 
@@ -228,7 +228,7 @@ impl Compiler {
                 RawPiece::Expression { source, offset } => match Expression::compile(source) {
                     Ok(expression) => {
                         let (pointer, placed) = (self.pointer.clone(), expression.clone());
-                        self.expressions.push(Placed { pointer, offset, expression: placed });
+                        self.expressions.push(LocatedExpression { pointer, offset, expression: placed });
                         Some(Piece::Expression(expression))
                     }
                     Err(fault) => {

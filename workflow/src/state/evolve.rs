@@ -1,6 +1,6 @@
 //! State ← event. Total: no definition, no failure; an event about a unit that does not exist changes nothing.
 
-use super::{Closing, Execution, HandOver, Handler, RunStatus, Signal, Status, Taken, Undo, UndoOutcome, Unit, Work};
+use super::{Closing, Execution, Dispatch, Handler, RunStatus, Signal, Status, ConsumedSignal, Undo, UndoOutcome, Unit, Work};
 use crate::event::{
     CompensationStarted, Event, Recorded, Seq, StepFanOut, StepScheduled, TaskError, UncertainReason, WorkflowCreated,
 };
@@ -10,7 +10,7 @@ use crate::value::Payload;
 
 /// Where and when the event stands that is being applied.
 #[derive(Clone, Copy)]
-pub(super) struct At {
+pub(super) struct EventPosition {
     pub seq: Seq,
     pub now_ms: u64,
 }
@@ -18,7 +18,7 @@ pub(super) struct At {
 impl Execution {
     /// Applies one event of the history.
     pub fn evolve(&mut self, recorded: &Recorded) {
-        let at = At { seq: recorded.seq, now_ms: recorded.timestamp_ms };
+        let at = EventPosition { seq: recorded.seq, now_ms: recorded.timestamp_ms };
         self.head.seq = at.seq;
         self.head.updated_at_ms = at.now_ms;
         self.head.history_bytes += recorded.event.weight() as u64;
@@ -42,14 +42,14 @@ impl Execution {
         }
     }
 
-    fn evolve_step(&mut self, event: &Event, at: At) {
+    fn evolve_step(&mut self, event: &Event, at: EventPosition) {
         match event {
             Event::StepOpened(e) => self.opened(&e.step, e.attempt, at),
             Event::StepFanOut(e) => self.fan_out(e, at),
             Event::StepScheduled(e) => self.scheduled(e, at),
             Event::StepSkipped(e) => self.resolve(&e.step, Status::Skipped, at),
             Event::StepDispatched(e) => {
-                let hand_over = HandOver {
+                let hand_over = Dispatch {
                     unit: e.step.clone(),
                     attempt: e.attempt,
                     token: e.token.clone(),
@@ -80,7 +80,7 @@ impl Execution {
         }
     }
 
-    fn evolve_rest(&mut self, event: &Event, at: At) {
+    fn evolve_rest(&mut self, event: &Event, at: EventPosition) {
         match event {
             Event::StepClosing(e) => {
                 let closing =
@@ -126,7 +126,7 @@ impl Execution {
         }
     }
 
-    fn created(&mut self, e: &WorkflowCreated, at: At) {
+    fn created(&mut self, e: &WorkflowCreated, at: EventPosition) {
         self.head.input = Some(e.input.clone());
         self.head.run = e.run;
         self.head.ends = 1;
@@ -157,7 +157,7 @@ impl Execution {
     // ---- units
 
     /// Makes the unit at `key` if it is not there, and counts it where it belongs.
-    pub(super) fn make_unit(&mut self, key: &Key, at: At) {
+    pub(super) fn make_unit(&mut self, key: &Key, at: EventPosition) {
         if self.units.contains(&**key) {
             return;
         }
@@ -221,7 +221,7 @@ impl Execution {
         }
     }
 
-    fn resolve(&mut self, key: &Key, status: Status, at: At) {
+    fn resolve(&mut self, key: &Key, status: Status, at: EventPosition) {
         self.make_unit(key, at);
         if status != Status::Succeeded && self.unit(key).is_some_and(Unit::is_in_flight) {
             // Given up while with a worker: it may have happened (L5).
@@ -241,7 +241,7 @@ impl Execution {
         self.stop_timer(&format!("{GRACE}{key}", key = &**key));
     }
 
-    fn opened(&mut self, key: &Key, attempt: u32, at: At) {
+    fn opened(&mut self, key: &Key, attempt: u32, at: EventPosition) {
         self.forget_fired(key);
         self.make_unit(key, at);
         self.set_status(key, Status::Open);
@@ -252,7 +252,7 @@ impl Execution {
         });
     }
 
-    fn fan_out(&mut self, e: &StepFanOut, at: At) {
+    fn fan_out(&mut self, e: &StepFanOut, at: EventPosition) {
         self.make_unit(&e.step, at);
         self.set_status(&e.step, Status::Open);
         let mut first = 0;
@@ -270,7 +270,7 @@ impl Execution {
         }
     }
 
-    fn scheduled(&mut self, e: &StepScheduled, at: At) {
+    fn scheduled(&mut self, e: &StepScheduled, at: EventPosition) {
         self.forget_fired(&e.step);
         self.stop_timer(&e.step);
         self.make_unit(&e.step, at);
@@ -303,7 +303,7 @@ impl Execution {
         });
     }
 
-    fn dispatched(&mut self, hand_over: HandOver, at: At) {
+    fn dispatched(&mut self, hand_over: Dispatch, at: EventPosition) {
         let key = hand_over.unit.clone();
         if !self.units.contains(&*key) {
             return;
@@ -316,7 +316,7 @@ impl Execution {
         self.hand_overs.insert(at.seq, hand_over);
     }
 
-    fn succeeded(&mut self, key: &Key, attempt: u32, output: Option<&Payload>, at: At) {
+    fn succeeded(&mut self, key: &Key, attempt: u32, output: Option<&Payload>, at: EventPosition) {
         self.make_unit(key, at);
         self.with_unit(key, |unit| {
             unit.output = output.cloned();
@@ -335,7 +335,7 @@ impl Execution {
         }
     }
 
-    fn failed(&mut self, key: &Key, error: &TaskError, handled: bool, at: At) {
+    fn failed(&mut self, key: &Key, error: &TaskError, handled: bool, at: EventPosition) {
         self.resolve(key, Status::Failed, at);
         self.with_unit(key, |unit| {
             unit.error = Some(error.clone());
@@ -414,7 +414,7 @@ impl Execution {
         }
     }
 
-    fn timer_started(&mut self, name: &Key, fire_at_ms: u64, at: At) {
+    fn timer_started(&mut self, name: &Key, fire_at_ms: u64, at: EventPosition) {
         self.start_timer(name, fire_at_ms);
         if name.starts_with(DEADLINE) || name.starts_with(GRACE) {
             return;
@@ -432,12 +432,12 @@ impl Execution {
 
     fn consumed(&mut self, wait: &Key, signal_seq: Seq) {
         let Some(signal) = self.signals.remove(&signal_seq) else { return };
-        let taken = Taken { signal: signal.signal, payload: signal.payload };
+        let taken = ConsumedSignal { signal: signal.signal, payload: signal.payload };
         self.head.unconsumed_signals -= 1;
         self.with_unit(wait, |unit| unit.taken.push(taken));
     }
 
-    fn undo_started(&mut self, e: &CompensationStarted, at: At) {
+    fn undo_started(&mut self, e: &CompensationStarted, at: EventPosition) {
         let list = self.undo_lists.entry(&e.step, || super::UndoList { since: at.seq, ..Default::default() });
         list.steps.extend(e.steps.iter().cloned());
         list.more = e.more;
@@ -462,7 +462,7 @@ impl Execution {
         self.with_unit(&unit, |unit| unit.token = None);
     }
 
-    fn handler_started(&mut self, name: &Key, event: Option<Payload>, failure: Option<crate::event::Failure>, at: At) {
+    fn handler_started(&mut self, name: &Key, event: Option<Payload>, failure: Option<crate::event::Failure>, at: EventPosition) {
         self.handlers.insert(name.clone(), Handler { event, failure, since: at.seq, ..Handler::default() });
         // The start of an event handler takes its signal.
         let Some((signal, seq)) = name.strip_prefix("on:event:").and_then(|rest| rest.split_once('@')) else { return };

@@ -1,13 +1,13 @@
 //! An operator moves units: closings are taken back, deadlines and the time-out start over, attempts count on with a
 //! fresh budget (L10). The event names everything that moves, so that no definition is needed.
 
-use super::evolve::At;
+use super::evolve::EventPosition;
 use super::{Execution, Progress, RunStatus, Status};
 use crate::event::{RedriveAction, WorkflowRedriven};
 use crate::key::{DEADLINE, GRACE, Key, ROOT};
 
 impl Execution {
-    pub(super) fn redriven(&mut self, e: &WorkflowRedriven, at: At) {
+    pub(super) fn redriven(&mut self, e: &WorkflowRedriven, at: EventPosition) {
         if matches!(self.head.status, RunStatus::Failed | RunStatus::TimedOut) {
             self.take_back_the_end(at);
         }
@@ -26,7 +26,7 @@ impl Execution {
         self.recount();
     }
 
-    fn take_back_the_end(&mut self, at: At) {
+    fn take_back_the_end(&mut self, at: EventPosition) {
         let head = &mut self.head;
         if let Some(timeout_at) = head.timeout_at_ms {
             head.timeout_at_ms = Some(at.now_ms + timeout_at.saturating_sub(head.created_at_ms));

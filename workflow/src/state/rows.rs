@@ -148,12 +148,12 @@ fn decode<V: DeserializeOwned>(bytes: &[u8]) -> Result<V, RowError> {
 
 /// One kind of rows in a store.
 #[derive(Debug)]
-struct Stored {
+struct StoredRows {
     kind: RowKind,
     rows: Arc<dyn ReadRows>,
 }
 
-impl<V: DeserializeOwned, K: RowKey> Source<V, K> for Stored {
+impl<V: DeserializeOwned, K: RowKey> Source<V, K> for StoredRows {
     fn load(&self, key: &K) -> Option<V> {
         let row = self.rows.get(self.kind, &key.to_bytes()).and_then(|row| row.map(|row| decode(&row)).transpose());
         row.unwrap_or_else(|error| {
@@ -177,9 +177,9 @@ impl<V: DeserializeOwned, K: RowKey> Source<V, K> for Stored {
 
 /// The signals that nobody took: 0.1 left those there that were taken, and marked them.
 #[derive(Debug)]
-struct Untaken(Stored);
+struct PendingSignals(StoredRows);
 
-impl Source<Signal, Seq> for Untaken {
+impl Source<Signal, Seq> for PendingSignals {
     fn load(&self, key: &Seq) -> Option<Signal> {
         self.0.load(key).filter(|signal: &Signal| signal.taken_by.is_none())
     }
@@ -197,7 +197,7 @@ where
     V: DeserializeOwned,
     K: RowKey + Ord + std::hash::Hash + Clone,
 {
-    Table::stored(Arc::new(Stored { kind, rows: Arc::clone(rows) }))
+    Table::stored(Arc::new(StoredRows { kind, rows: Arc::clone(rows) }))
 }
 
 /// The changed rows of one table.
@@ -229,7 +229,7 @@ impl Execution {
             undos: table(RowKind::Undo, rows),
             handlers: table(RowKind::Handler, rows),
             hand_overs: table(RowKind::HandOver, rows),
-            signals: Table::stored(Arc::new(Untaken(Stored { kind: RowKind::Signal, rows: Arc::clone(rows) }))),
+            signals: Table::stored(Arc::new(PendingSignals(StoredRows { kind: RowKind::Signal, rows: Arc::clone(rows) }))),
         }))
     }
 

@@ -121,12 +121,12 @@ pub struct Unit {
     /// Progress of the open instance of a block.
     pub progress: Progress,
     /// Signals that a wait took.
-    pub taken: Vec<Taken>,
+    pub taken: Vec<ConsumedSignal>,
 }
 
 /// A signal that a wait took.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-pub struct Taken {
+pub struct ConsumedSignal {
     /// Its name.
     pub signal: String,
     /// Its payload.

@@ -25,9 +25,9 @@ impl PayloadError {
 ///
 /// Two payloads are equal when their texts are; compare [`Payload::value`]s to compare what they say.
 #[derive(Clone)]
-pub struct Payload(Arc<Kept>);
+pub struct Payload(Arc<PayloadInner>);
 
-struct Kept {
+struct PayloadInner {
     text: Box<str>,
     /// The text read, once somebody has asked for [`Payload::shared_value`].
     value: OnceLock<Value>,
@@ -49,7 +49,7 @@ impl Hash for Payload {
 
 impl Payload {
     fn keep(text: &str) -> Self {
-        Payload(Arc::new(Kept { text: Box::from(text), value: OnceLock::new() }))
+        Payload(Arc::new(PayloadInner { text: Box::from(text), value: OnceLock::new() }))
     }
 
     /// Keeps a text after reading it once; white space around the value goes, white space inside it stays.

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use workflow::case::{self, Checks, Report};
 use workflow::command::{
-    Batch, Command, Complete, Expire, Expiry, Fail, OfferTaken, Refusal, ResultAnswer, Run, Start, TimerDue, Token,
+    Batch, Command, Complete, Expire, Expiry, Fail, DispatchTask, Refusal, ResultAnswer, Run, Start, TimerDue, Token,
 };
 use workflow::definition::Definition;
 use workflow::document::{self, Compiled, Format};
@@ -108,7 +108,7 @@ impl Driven {
 
     pub fn hand_over(&mut self, unit: &str) -> Token {
         let nonce = [7; 8];
-        self.tell(OfferTaken { unit, worker_id: "w", worker_session: "s", nonce }).unwrap()
+        self.tell(DispatchTask { unit, worker_id: "w", worker_session: "s", nonce }).unwrap()
     }
 
     pub fn complete(&mut self, token: &Token, output: &str) -> ResultAnswer {

@@ -1,7 +1,7 @@
 //! L1: the table of attributes, the attempts without `retry`, and the order of attributes around a body.
 
 use serde_json::Value as Json;
-use workflow::command::Answered;
+use workflow::command::DeliveryResult;
 use workflow::document::{self, Format};
 use workflow::event::TaskError;
 
@@ -105,7 +105,7 @@ fn without_retry_a_task_has_three_attempts_and_everything_else_one() {
     shows(child, "expect: {status: failed, error: E, of_lines: x, count: {StepScheduled: 1, StepAttemptFailed: 1}}");
     let mut signal = Driven::start("steps: [{id: x, signal: {execution: e, name: n}}]\n");
     let lost = Err(TaskError::transient("SIGNAL_BUFFER_FULL", ""));
-    signal.tell(Answered { unit: "x", attempt: 1, result: lost }).unwrap();
+    signal.tell(DeliveryResult { unit: "x", attempt: 1, result: lost }).unwrap();
     assert_eq!(
         signal.lines()[3..],
         [

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use workflow::case::{self, Checks};
 use workflow::command::{
-    Cancel, Command, Complete, Expire, Expiry, Fail, OfferTaken, Redrive, Refusal, ResultAnswer, Run, SendSignal,
+    Cancel, Command, Complete, Expire, Expiry, Fail, DispatchTask, Redrive, Refusal, ResultAnswer, Run, SendSignal,
     Start, TimerDue, Token, Uncertain,
 };
 use workflow::definition::Definition;
@@ -110,7 +110,7 @@ impl Play {
     }
 
     pub fn hand_over(&mut self, unit: &str) -> Token {
-        self.tell(OfferTaken { unit, worker_id: "w", worker_session: "s", nonce: [7; 8] }).unwrap()
+        self.tell(DispatchTask { unit, worker_id: "w", worker_session: "s", nonce: [7; 8] }).unwrap()
     }
 
     pub fn complete(&mut self, token: &Token, output: &str) -> ResultAnswer {

@@ -1,6 +1,6 @@
 //! Runs, cancel, time-out, pause, redrive (L10).
 
-use workflow::command::{Heartbeat, OfferTaken, Pause, Refusal, Resume, Run, Start, TimeoutDue, TimerDue};
+use workflow::command::{Heartbeat, DispatchTask, Pause, Refusal, Resume, Run, Start, TimeoutDue, TimerDue};
 use workflow::event::{Parent, RedriveAction};
 use workflow::key::Key;
 use workflow::state::Execution;
@@ -107,7 +107,7 @@ steps:
     play.signal("s", "{}").unwrap();
     play.now_ms += 5_000;
     assert_eq!(play.tell(TimerDue { timer: "nap" }), Err(Refusal::NotDue));
-    let offer = OfferTaken { unit: "ready", worker_id: "w", worker_session: "s", nonce: [1; 8] };
+    let offer = DispatchTask { unit: "ready", worker_id: "w", worker_session: "s", nonce: [1; 8] };
     assert_eq!(play.tell(offer), Err(Refusal::NotReady));
     assert_eq!(play.since(paused), ["StepSucceeded a", "SignalReceived s"]);
     let resumed = play.history.len();

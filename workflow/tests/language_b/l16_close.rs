@@ -1,6 +1,6 @@
 //! Fine print of closing: force, grace, side by side, timers, time-outs (L16).
 
-use workflow::command::{OfferTaken, Pause, Refusal, Resume};
+use workflow::command::{DispatchTask, Pause, Refusal, Resume};
 use workflow::event::RedriveAction;
 
 use super::help::{Play, shows};
@@ -167,7 +167,7 @@ fn what_itself_closes_leaves_the_queue_and_its_timers_at_its_closing() {
         compensate: {task: t.undo, input: {}}}]";
     let mut play = Play::start(steps);
     play.fire("deadline:a");
-    let offer = OfferTaken { unit: "a", worker_id: "w", worker_session: "s", nonce: [1; 8] };
+    let offer = DispatchTask { unit: "a", worker_id: "w", worker_session: "s", nonce: [1; 8] };
     assert_eq!(play.tell(offer), Err(Refusal::NotReady));
     let mut play = Play::start(steps);
     let token = play.hand_over("a");

@@ -1,6 +1,6 @@
 //! Closing: its reasons, what is written, what stops, what is waited for (L6).
 
-use workflow::command::{Answered, Heartbeat, OfferTaken, Refusal, TimeoutDue};
+use workflow::command::{DeliveryResult, Heartbeat, DispatchTask, Refusal, TimeoutDue};
 use workflow::event::TaskError;
 
 use super::help::{Play, shows};
@@ -164,7 +164,7 @@ steps:
     let mut play = Play::start(steps);
     let (a, first) = (play.hand_over("a"), play.hand_over("many[0]"));
     play.cancel(false).unwrap();
-    let taken = OfferTaken { unit: "queued", worker_id: "w", worker_session: "s", nonce: [1; 8] };
+    let taken = DispatchTask { unit: "queued", worker_id: "w", worker_session: "s", nonce: [1; 8] };
     assert_eq!(play.tell(taken), Err(Refusal::NotReady));
     play.complete(&a, "1");
     play.complete(&first, "1");
@@ -183,7 +183,7 @@ fn a_child_is_in_flight_from_its_step_scheduled_and_waited_for_without_an_undo()
     play.cancel(false).unwrap();
     assert_eq!(play.since(3), ["CancelRequested", "StepClosing (workflow) cancelled"]);
     let gone = Err(TaskError::permanent("CHILD_CANCELLED", ""));
-    play.tell(Answered { unit: "a", attempt: 1, result: gone }).unwrap();
+    play.tell(DeliveryResult { unit: "a", attempt: 1, result: gone }).unwrap();
     assert_eq!(
         play.since(5),
         ["StepAttemptFailed a CHILD_CANCELLED", "StepCancelled a", "WorkflowCancelled compensation=none"]

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use workflow::command::{Answered, Cancel, Run, Start, TimeoutDue, end_of_child};
+use workflow::command::{DeliveryResult, Cancel, Run, Start, TimeoutDue, end_of_child};
 use workflow::document::{self, Format};
 use workflow::event::{Parent, TaskError};
 use workflow::key::Key;
@@ -41,7 +41,7 @@ fn the_id_of_a_child_names_later_runs_and_attempts() {
     let mut play = Play::begin(&steps, start);
     assert_eq!(child(&play)["id"], "x.a:r2");
     let error = TaskError::permanent("NO", "");
-    play.tell(Answered { unit: "a", attempt: 1, result: Err(error) }).unwrap();
+    play.tell(DeliveryResult { unit: "a", attempt: 1, result: Err(error) }).unwrap();
     play.fire("a");
     assert_eq!(child(&play)["id"], "x.a:r2:a2");
 }
@@ -51,7 +51,7 @@ fn a_failed_child_is_started_again_only_with_a_written_retry() {
     for (retry, again) in [("", false), (", retry: {max_attempts: 2}", true)] {
         let mut play = Play::start(&parent(&format!("{{id: a, workflow: {{name: kid}}{retry}}}")));
         let error = TaskError::permanent("NO", "");
-        play.tell(Answered { unit: "a", attempt: 1, result: Err(error) }).unwrap();
+        play.tell(DeliveryResult { unit: "a", attempt: 1, result: Err(error) }).unwrap();
         let last = if again { "RetryScheduled a next=2" } else { "WorkflowFailed NO compensation=none" };
         assert_eq!(play.lines().last().unwrap(), last);
     }
@@ -63,7 +63,7 @@ fn a_closing_parent_waits_until_its_children_have_ended() {
     play.cancel(false).unwrap();
     for (unit, result) in [("a[0]", Err(TaskError::permanent("CHILD_CANCELLED", ""))), ("a[1]", Ok(json("1")))] {
         assert!(!play.run.state().is_over(), "{unit} has not ended");
-        play.tell(Answered { unit, attempt: 1, result }).unwrap();
+        play.tell(DeliveryResult { unit, attempt: 1, result }).unwrap();
     }
     assert_eq!(play.lines().last().unwrap(), "WorkflowCancelled compensation=none");
 }
@@ -105,7 +105,7 @@ fn a_child_that_was_cancelled_or_timed_out_fails_its_unit_with_a_code_of_its_own
         }
         let (told, result) = end_of_child(&child).expect("it is over");
         assert_eq!((&*told.execution_id, &*told.step, told.attempt), ("x", "a", 1));
-        play.tell(Answered { unit: "a", attempt: 1, result }).unwrap();
+        play.tell(DeliveryResult { unit: "a", attempt: 1, result }).unwrap();
         let failed = play.last_of("StepFailed");
         assert_eq!(failed["error"]["code"], code);
         assert_eq!(failed["error"]["details"]["child_execution_id"], "x.a");

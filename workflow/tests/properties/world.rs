@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use serde_json::Value as Json;
 use workflow::command::{
-    Answered, Batch, Cancel, Complete, Expire, Expiry, Fail, Heartbeat, HeartbeatAnswer, OfferTaken, Pause, Redrive,
+    DeliveryResult, Batch, Cancel, Complete, Expire, Expiry, Fail, Heartbeat, HeartbeatAnswer, DispatchTask, Pause, Redrive,
     Refusal, ResultAnswer, Resume, Run, SendSignal, Start, TimeoutDue, TimerDue, Token, Uncertain,
 };
 use workflow::definition::Definition;
@@ -142,7 +142,7 @@ pub fn give(run: &mut Run, at: u64, order: &Order) -> Result<(Reply, Batch), Ref
     match order.clone() {
         Order::Start(input) => nothing(run.handle(at, Start::with_input(input))),
         Order::HandOver(unit) => {
-            let offer = OfferTaken { unit: &unit, worker_id: "w", worker_session: "s", nonce: [7; 8] };
+            let offer = DispatchTask { unit: &unit, worker_id: "w", worker_session: "s", nonce: [7; 8] };
             run.handle(at, offer).map(|(token, batch)| (Reply::Token(token), batch))
         }
         Order::Complete(token, output) => {
@@ -154,7 +154,7 @@ pub fn give(run: &mut Run, at: u64, order: &Order) -> Result<(Reply, Batch), Ref
         }
         Order::Uncertain(token, reason) => nothing(run.handle(at, Uncertain { token: &token, reason })),
         Order::Expire(unit, expiry) => nothing(run.handle(at, Expire { unit: &unit, expiry })),
-        Order::Answer(unit, attempt, result) => nothing(run.handle(at, Answered { unit: &unit, attempt, result })),
+        Order::Answer(unit, attempt, result) => nothing(run.handle(at, DeliveryResult { unit: &unit, attempt, result })),
         Order::Timer(timer) => nothing(run.handle(at, TimerDue { timer: &timer })),
         Order::Timeout => nothing(run.handle(at, TimeoutDue)),
         Order::Heartbeat(token) => {

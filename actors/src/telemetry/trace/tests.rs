@@ -7,7 +7,7 @@ use opentelemetry::SpanId;
 use opentelemetry_sdk::trace::SpanData;
 use random_documents::Tape;
 use workflow::command::{
-    Answered, Cancel, Command, Complete, Fail, OfferTaken, Redrive, Run, SendSignal, Start, TimerDue, Token, Uncertain,
+    DeliveryResult, Cancel, Command, Complete, Fail, DispatchTask, Redrive, Run, SendSignal, Start, TimerDue, Token, Uncertain,
 };
 use workflow::document::{self, Format};
 use workflow::event::{Event, Recorded, RedriveAction, TaskError, UncertainReason};
@@ -78,11 +78,11 @@ impl Case {
                     Some(token) if roll < 93 => self.send(0, Fail { token, error, unknown: false }),
                     Some(token) => self.send(0, Uncertain { token, reason: UncertainReason::WorkerLost }),
                     None if unit.is_task() => {
-                        self.send(0, OfferTaken { unit: &key, worker_id: "w", worker_session: "s", nonce: [1; 8] });
+                        self.send(0, DispatchTask { unit: &key, worker_id: "w", worker_session: "s", nonce: [1; 8] });
                     }
                     None => {
                         let result = if roll < 75 { Ok(output) } else { Err(error) };
-                        self.send(0, Answered { unit: &key, attempt: unit.attempt, result });
+                        self.send(0, DeliveryResult { unit: &key, attempt: unit.attempt, result });
                     }
                 }
             }

@@ -3,7 +3,7 @@
 use super::Report;
 use super::uses::{Use, Uses};
 use crate::document::marked::join;
-use crate::document::outline::{Home, Kind, Outline, StepNode};
+use crate::document::outline::{BlockOwner, Kind, Outline, StepNode};
 
 pub(super) fn check(outline: &Outline<'_>, uses: &Uses, report: &mut Report) {
     for taken in &uses.unguarded {
@@ -41,9 +41,9 @@ fn waits_without_end(outline: &Outline<'_>, step: &StepNode<'_>) -> bool {
     let mut at = step;
     while at.node.get("deadline").is_none() {
         match outline.blocks[at.block].home {
-            Home::Step(owner) => at = &outline.steps[owner],
-            Home::Handler => return !wait.entries().is_empty(),
-            Home::Root | Home::EventHandler(_) => return false,
+            BlockOwner::Step(owner) => at = &outline.steps[owner],
+            BlockOwner::Handler => return !wait.entries().is_empty(),
+            BlockOwner::Root | BlockOwner::EventHandler(_) => return false,
         }
     }
     false
@@ -62,11 +62,11 @@ fn guarded(outline: &Outline<'_>, uses: &Uses, taken: &Use, when: Option<&str>) 
             }
         }
         match outline.blocks[block].home {
-            Home::Step(owner) => {
+            BlockOwner::Step(owner) => {
                 by = Some(owner);
                 block = outline.steps[owner].block;
             }
-            Home::Root | Home::Handler | Home::EventHandler(_) => return false,
+            BlockOwner::Root | BlockOwner::Handler | BlockOwner::EventHandler(_) => return false,
         }
     }
 }

@@ -6,7 +6,7 @@ use std::collections::BTreeSet;
 use super::Report;
 use super::uses::{Orders, Use, Uses};
 use crate::document::marked::{Marked, join};
-use crate::document::outline::{Home, Kind, Outline};
+use crate::document::outline::{BlockOwner, Kind, Outline};
 
 pub(in crate::document) struct Graph {
     /// For each step the steps of its block that it waits for.
@@ -73,12 +73,12 @@ fn waits(outline: &Outline<'_>, named: &Use) -> Option<(usize, usize)> {
     let (mut block, mut by) = (named.block, named.by);
     while outline.steps[named.target].block != block {
         match outline.blocks[block].home {
-            Home::Step(owner) => {
+            BlockOwner::Step(owner) => {
                 by = Some(owner);
                 block = outline.steps[owner].block;
             }
             // A handler names what is long over or goes its own way.
-            Home::Root | Home::Handler | Home::EventHandler(_) => return None,
+            BlockOwner::Root | BlockOwner::Handler | BlockOwner::EventHandler(_) => return None,
         }
     }
     Some((by?, named.target))

@@ -4,7 +4,7 @@ use super::Report;
 use crate::document::fault::Fault;
 use crate::document::grammar::STEP;
 use crate::document::marked::join;
-use crate::document::outline::{Home, Kind, Outline, StepNode};
+use crate::document::outline::{BlockOwner, Kind, Outline, StepNode};
 
 /// Fields that every step may have.
 const ALWAYS: [&str; 4] = ["id", "when", "after", "depends_on"];
@@ -24,7 +24,7 @@ pub(super) fn check(outline: &Outline<'_>, report: &mut Report) {
                 report.fault(step.node.place, &step.path, message);
             }
         }
-        let root = outline.blocks[step.block].home == Home::Root;
+        let root = outline.blocks[step.block].home == BlockOwner::Root;
         if step.kind == Some(Kind::ContinueAsNew) && !root {
             let message = "`continue_as_new` is only allowed in the workflow's top-level steps";
             report.fault(step.node.place, &step.path, message);

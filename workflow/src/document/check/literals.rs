@@ -2,7 +2,7 @@
 
 use super::Report;
 use crate::document::marked::{Marked, Tree};
-use crate::document::outline::{Outline, Sight};
+use crate::document::outline::{Outline, Visibility};
 use crate::expression::Expression;
 
 /// Warns of a text without `${` that stands where `${…}` would be evaluated. `block` is the one in whose sight it is.
@@ -24,7 +24,7 @@ fn names_something(outline: &Outline<'_>, block: Option<usize>, text: &str) -> b
     if let Some(rest) = text.strip_prefix("steps.") {
         let id = name(rest);
         return rest[id.len()..].starts_with('.')
-            && block.is_some_and(|block| matches!(outline.seen_from(block, &id), Sight::Visible(_)));
+            && block.is_some_and(|block| matches!(outline.seen_from(block, &id), Visibility::Visible(_)));
     }
     let Some(property) = text.strip_prefix("input.").map(name) else { return false };
     let declared = outline.document.get("input").and_then(|schema| schema.get("properties"));

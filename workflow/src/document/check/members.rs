@@ -5,7 +5,7 @@ use super::Report;
 use super::uses::place_inside;
 use crate::document::fault::{Fault, nearest};
 use crate::document::marked::{Marked, Tree};
-use crate::document::outline::{Kind, Outline, Sight};
+use crate::document::outline::{Kind, Outline, Visibility};
 use crate::expression::References;
 
 /// Members of a step (L2).
@@ -45,7 +45,7 @@ pub(super) fn declared_input(document: &Marked) -> Option<Vec<&str>> {
 }
 
 /// An expression that begins `start` characters into the text of `node`, and from where it looks.
-pub(super) struct Written<'c> {
+pub(super) struct ExpressionSource<'c> {
     pub(super) names: &'c References,
     pub(super) node: &'c Marked,
     pub(super) start: usize,
@@ -54,8 +54,8 @@ pub(super) struct Written<'c> {
     pub(super) block: Option<usize>,
 }
 
-pub(super) fn check(outline: &Outline<'_>, input: Option<&[&str]>, written: &Written<'_>, report: &mut Report) {
-    let Written { names, node, start, path, block } = *written;
+pub(super) fn check(outline: &Outline<'_>, input: Option<&[&str]>, written: &ExpressionSource<'_>, report: &mut Report) {
+    let ExpressionSource { names, node, start, path, block } = *written;
     let place = |offset: &usize| place_inside(node, start + offset);
     for ((_, member), offset) in &names.step_members {
         if !STEP_MEMBERS.contains(&member.as_str()) {
@@ -72,10 +72,10 @@ pub(super) fn check(outline: &Outline<'_>, input: Option<&[&str]>, written: &Wri
     for (member, offset) in &names.input_members {
         let Some(declared) = input.filter(|declared| !declared.contains(&member.as_str())) else { continue };
         let message = format!("`input` declares no `{member}`, so this reads null");
-        report.warn(place(offset), path, meant(message, member, declared));
+        report.warn(place(offset), path, with_suggestion(message, member, declared));
     }
     for (id, offset) in &names.output_members {
-        let Some(Sight::Visible(target)) = block.map(|block| outline.seen_from(block, id)) else { continue };
+        let Some(Visibility::Visible(target)) = block.map(|block| outline.seen_from(block, id)) else { continue };
         let target = &outline.steps[target];
         if target.kind == Some(Kind::Steps) && target.node.get("result").is_none() {
             let message = format!("the block `{id}` has no `result`, so its output is null: give it one");
@@ -85,7 +85,7 @@ pub(super) fn check(outline: &Outline<'_>, input: Option<&[&str]>, written: &Wri
     for (status, offset) in &names.statuses {
         if !STATUSES.contains(&status.as_str()) {
             let message = format!("no step ever has the status `{status}`; there are {}", STATUSES.join(", "));
-            report.warn(place(offset), path, meant(message, status, &STATUSES));
+            report.warn(place(offset), path, with_suggestion(message, status, &STATUSES));
         }
     }
 }
@@ -99,7 +99,7 @@ fn likely(member: &str, known: &[&'static str]) -> Option<&'static str> {
     }
 }
 
-fn meant(message: String, written: &str, known: &[&str]) -> String {
+fn with_suggestion(message: String, written: &str, known: &[&str]) -> String {
     match nearest(written, known.iter().copied()) {
         Some(name) => format!("{message} (did you mean `{name}`?)"),
         None => message,

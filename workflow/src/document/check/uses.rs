@@ -8,8 +8,8 @@ use std::collections::BTreeSet;
 use super::scope::{EXECUTION_FIELDS, Variables};
 use super::{Report, literals, members};
 use crate::document::fault::bounded;
-use crate::document::marked::{Marked, Place, Tree, join};
-use crate::document::outline::{BlockNode, Home, Outline, Sight};
+use crate::document::marked::{Marked, SourcePosition, Tree, join};
+use crate::document::outline::{BlockNode, BlockOwner, Outline, Visibility};
 use crate::expression::{Expression, References, Template};
 
 /// A step named by an expression.
@@ -20,7 +20,7 @@ pub(in crate::document) struct Use {
     /// The step of that block that it belongs to; none: the block itself (`result`).
     pub(in crate::document) by: Option<usize>,
     pub(in crate::document) target: usize,
-    pub(in crate::document) place: Place,
+    pub(in crate::document) place: SourcePosition,
     pub(in crate::document) path: String,
     pub(in crate::document) orders: Orders,
 }
@@ -42,7 +42,7 @@ pub(in crate::document) struct Uses {
     /// Steps that the `when` of a step looks at, as (step, named step).
     pub(in crate::document) guards: BTreeSet<(usize, usize)>,
     /// Steps whose undo takes `output` and not `idempotency_key`, and where it says so.
-    pub(in crate::document) output_only_undo: Vec<(usize, Place, String)>,
+    pub(in crate::document) output_only_undo: Vec<(usize, SourcePosition, String)>,
 }
 
 pub(super) fn check(outline: &Outline<'_>, report: &mut Report) -> Uses {
@@ -51,10 +51,10 @@ pub(super) fn check(outline: &Outline<'_>, report: &mut Report) -> Uses {
     for index in 0..outline.blocks.len() {
         let home = outline.blocks[index].home;
         let more: &[&str] = match home {
-            Home::Step(_) => continue,
-            Home::Root => &[],
-            Home::Handler => &["failure"],
-            Home::EventHandler(_) => &["event"],
+            BlockOwner::Step(_) => continue,
+            BlockOwner::Root => &[],
+            BlockOwner::Handler => &["failure"],
+            BlockOwner::EventHandler(_) => &["event"],
         };
         checker.block(index, &Variables::everywhere().with(more));
     }
@@ -72,7 +72,7 @@ struct Checker<'c, 'a> {
 
 /// Where an expression stands.
 #[derive(Clone, Copy)]
-struct At<'v, 'a> {
+struct ExpressionSite<'v, 'a> {
     /// `None`: no steps are in sight (attributes).
     block: Option<usize>,
     by: Option<usize>,
@@ -84,14 +84,14 @@ impl<'a> Checker<'_, 'a> {
     /// Queries and attributes: `result` and `done_when` are looked at with the root block.
     fn document(&mut self) {
         let variables = Variables::everywhere();
-        let queries = At { block: Some(0), by: None, orders: Orders::No, variables: &variables };
+        let queries = ExpressionSite { block: Some(0), by: None, orders: Orders::No, variables: &variables };
         let document = self.outline.document;
         for entry in document.get("queries").into_iter().flat_map(Marked::entries) {
             self.expression(Some(&entry.value), &join("/queries", &entry.key), queries);
         }
         for entry in document.get("attributes").into_iter().flat_map(Marked::entries) {
             let path = join(&join("/attributes", &entry.key), "value");
-            self.expression(entry.value.get("value"), &path, At { block: None, ..queries });
+            self.expression(entry.value.get("value"), &path, ExpressionSite { block: None, ..queries });
         }
     }
 
@@ -102,9 +102,9 @@ impl<'a> Checker<'_, 'a> {
             self.step(step, variables);
         }
         if let Some(node) = block.node {
-            let at = At { block: Some(index), by: None, orders: Orders::Yes, variables };
+            let at = ExpressionSite { block: Some(index), by: None, orders: Orders::Yes, variables };
             self.template(node.get("result"), &join(&block.path, "result"), at);
-            let at = At { orders: Orders::No, ..at };
+            let at = ExpressionSite { orders: Orders::No, ..at };
             self.expression(node.get("done_when"), &join(&block.path, "done_when"), at);
         }
     }
@@ -114,19 +114,19 @@ impl<'a> Checker<'_, 'a> {
         let step = &outline.steps[index];
         let (node, path) = (step.node, step.path.as_str());
         let field = |name: &str| join(path, name);
-        let at = At { block: Some(step.block), by: Some(index), orders: Orders::Yes, variables: outer };
+        let at = ExpressionSite { block: Some(step.block), by: Some(index), orders: Orders::Yes, variables: outer };
         if let Some(references) = self.expression(node.get("when"), &field("when"), at) {
             for id in references.steps.keys() {
-                if let Sight::Visible(named) = outline.seen_from(step.block, id) {
+                if let Visibility::Visible(named) = outline.seen_from(step.block, id) {
                     self.uses.guards.insert((index, named));
                 }
             }
         }
         self.template(node.get("deadline"), &field("deadline"), at);
         let looped = self.for_each(node.get("for"), &field("for"), at);
-        let at = At { variables: &looped, ..at };
+        let at = ExpressionSite { variables: &looped, ..at };
         let repeated = self.repeat(node.get("repeat"), &field("repeat"), at);
-        let at = At { variables: &repeated, ..at };
+        let at = ExpressionSite { variables: &repeated, ..at };
         self.retry(node.get("retry"), &field("retry"), at);
         self.body(node, path, at);
         if let Some(inner) = step.inner {
@@ -136,35 +136,35 @@ impl<'a> Checker<'_, 'a> {
         self.undo(index, node.get("compensate"), &field("compensate"), at);
     }
 
-    fn for_each(&mut self, node: Option<&'a Marked>, path: &str, at: At<'_, 'a>) -> Variables<'a> {
+    fn for_each(&mut self, node: Option<&'a Marked>, path: &str, at: ExpressionSite<'_, 'a>) -> Variables<'a> {
         let Some(node) = node else { return at.variables.clone() };
         self.expression(node.get("each"), &join(path, "each"), at);
         self.template(node.get("concurrency"), &join(path, "concurrency"), at);
         self.template(node.get("max_failures"), &join(path, "max_failures"), at);
         let asked = at.variables.with(&["succeeded", "failed", "total", "last"]);
-        let done = At { orders: Orders::No, variables: &asked, ..at };
+        let done = ExpressionSite { orders: Orders::No, variables: &asked, ..at };
         self.expression(node.get("done_when"), &join(path, "done_when"), done);
         let variable = node.get("as").and_then(Marked::text).unwrap_or("item");
         at.variables.with(&[variable, "index"])
     }
 
-    fn repeat(&mut self, node: Option<&Marked>, path: &str, at: At<'_, 'a>) -> Variables<'a> {
+    fn repeat(&mut self, node: Option<&Marked>, path: &str, at: ExpressionSite<'_, 'a>) -> Variables<'a> {
         let Some(node) = node else { return at.variables.clone() };
         self.template(node.get("delay"), &join(path, "delay"), at);
         self.template(node.get("max_delay"), &join(path, "max_delay"), at);
         let inside = at.variables.with(&["iteration", "previous"]);
         let asked = inside.with(&["output"]);
-        self.expression(node.get("until"), &join(path, "until"), At { variables: &asked, ..at });
+        self.expression(node.get("until"), &join(path, "until"), ExpressionSite { variables: &asked, ..at });
         inside
     }
 
-    fn retry(&mut self, node: Option<&Marked>, path: &str, at: At<'_, 'a>) {
+    fn retry(&mut self, node: Option<&Marked>, path: &str, at: ExpressionSite<'_, 'a>) {
         for field in ["initial_delay", "max_delay"] {
             self.template(node.and_then(|node| node.get(field)), &join(path, field), at);
         }
     }
 
-    fn body(&mut self, node: &'a Marked, path: &str, at: At<'_, 'a>) {
+    fn body(&mut self, node: &'a Marked, path: &str, at: ExpressionSite<'_, 'a>) {
         for field in ["task", "input", "timeout", "queue_timeout", "heartbeat_timeout", "sleep", "sleep_until"] {
             self.template(node.get(field), &join(path, field), at);
         }
@@ -184,25 +184,25 @@ impl<'a> Checker<'_, 'a> {
             let path = join(path, "await");
             self.template(wait.get("timeout"), &join(&path, "timeout"), at);
             let taking = at.variables.with(&["signal", "payload"]);
-            self.expression(wait.get("where"), &join(&path, "where"), At { variables: &taking, ..at });
+            self.expression(wait.get("where"), &join(&path, "where"), ExpressionSite { variables: &taking, ..at });
             let counting = at.variables.with(&["count", "last"]);
-            self.expression(wait.get("until"), &join(&path, "until"), At { variables: &counting, ..at });
+            self.expression(wait.get("until"), &join(&path, "until"), ExpressionSite { variables: &counting, ..at });
         }
     }
 
-    fn failure_rules(&mut self, node: Option<&Marked>, path: &str, at: At<'_, 'a>) {
+    fn failure_rules(&mut self, node: Option<&Marked>, path: &str, at: ExpressionSite<'_, 'a>) {
         let failed = at.variables.with(&["error"]);
         for (index, rule) in node.map_or(&[][..], Marked::items).iter().enumerate() {
             let path = join(&join(path, index), "when");
-            self.expression(rule.get("when"), &path, At { variables: &failed, ..at });
+            self.expression(rule.get("when"), &path, ExpressionSite { variables: &failed, ..at });
         }
     }
 
     /// Looked at when something is undone: it waits for nobody, and may name its own step.
-    fn undo(&mut self, step: usize, node: Option<&Marked>, path: &str, at: At<'_, 'a>) {
+    fn undo(&mut self, step: usize, node: Option<&Marked>, path: &str, at: ExpressionSite<'_, 'a>) {
         let Some(node) = node else { return };
         let undoing = at.variables.with(&["output", "unknown", "idempotency_key"]);
-        let at = At { orders: Orders::No, variables: &undoing, ..at };
+        let at = ExpressionSite { orders: Orders::No, variables: &undoing, ..at };
         for field in ["task", "timeout", "queue_timeout", "heartbeat_timeout"] {
             self.template(node.get(field), &join(path, field), at);
         }
@@ -223,7 +223,7 @@ impl<'a> Checker<'_, 'a> {
     }
 
     /// Bare CEL.
-    fn expression(&mut self, node: Option<&Marked>, path: &str, at: At<'_, 'a>) -> Option<References> {
+    fn expression(&mut self, node: Option<&Marked>, path: &str, at: ExpressionSite<'_, 'a>) -> Option<References> {
         let node = node?;
         let text = node.text()?;
         match Expression::compile(text) {
@@ -241,7 +241,7 @@ impl<'a> Checker<'_, 'a> {
     }
 
     /// `${…}` in any text of a JSON value.
-    fn template(&mut self, node: Option<&Marked>, path: &str, at: At<'_, 'a>) -> References {
+    fn template(&mut self, node: Option<&Marked>, path: &str, at: ExpressionSite<'_, 'a>) -> References {
         let mut all = References::default();
         let Some(node) = node else { return all };
         match &node.tree {
@@ -262,7 +262,7 @@ impl<'a> Checker<'_, 'a> {
         all
     }
 
-    fn spliced(&mut self, text: &str, node: &Marked, path: &str, at: At<'_, 'a>, all: &mut References) {
+    fn spliced(&mut self, text: &str, node: &Marked, path: &str, at: ExpressionSite<'_, 'a>, all: &mut References) {
         match Template::text(text) {
             Ok(template) => {
                 for (offset, expression) in template.offsets() {
@@ -279,7 +279,7 @@ impl<'a> Checker<'_, 'a> {
     }
 
     /// Names of one expression that begins `start` characters into the text of `node`.
-    fn references(&mut self, names: &References, node: &Marked, start: usize, path: &str, at: At<'_, 'a>) {
+    fn references(&mut self, names: &References, node: &Marked, start: usize, path: &str, at: ExpressionSite<'_, 'a>) {
         for (name, offset) in &names.variables {
             if name != "steps" && !at.variables.contains(name) {
                 self.unknown_name(name, place_inside(node, start + offset), path, at);
@@ -289,7 +289,7 @@ impl<'a> Checker<'_, 'a> {
             let message = format!("`execution` has no `{field}`");
             self.report.misnamed(place_inside(node, start), path, message, field, EXECUTION_FIELDS);
         }
-        let written = members::Written { names, node, start, path, block: at.block };
+        let written = members::ExpressionSource { names, node, start, path, block: at.block };
         members::check(self.outline, self.input.as_deref(), &written, self.report);
         for (id, offset) in &names.steps {
             let place = place_inside(node, start + offset);
@@ -303,17 +303,17 @@ impl<'a> Checker<'_, 'a> {
         }
     }
 
-    fn target(&mut self, id: &str, place: Place, path: &str, at: At<'_, 'a>) -> Option<usize> {
+    fn target(&mut self, id: &str, place: SourcePosition, path: &str, at: ExpressionSite<'_, 'a>) -> Option<usize> {
         let Some(block) = at.block else {
             self.report.fault(place, path, "steps cannot be referenced here: this is evaluated before any starts");
             return None;
         };
         match self.outline.seen_from(block, id) {
-            Sight::Visible(target) => Some(target),
-            Sight::Hidden(target) => {
+            Visibility::Visible(target) => Some(target),
+            Visibility::Hidden(target) => {
                 let home = self.outline.blocks[self.outline.steps[target].block].home;
                 let message = match home {
-                    Home::Step(owner) => {
+                    BlockOwner::Step(owner) => {
                         let owner = self.outline.steps[owner].id;
                         format!("the step `{id}` is inside the block `{owner}`; expose it through the block's `result`")
                     }
@@ -322,7 +322,7 @@ impl<'a> Checker<'_, 'a> {
                 self.report.fault(place, path, message);
                 None
             }
-            Sight::Unknown => {
+            Visibility::Unknown => {
                 let outline = self.outline;
                 self.report.misnamed(place, path, format!("unknown step `{id}`"), id, outline.visible(block));
                 None
@@ -330,8 +330,8 @@ impl<'a> Checker<'_, 'a> {
         }
     }
 
-    fn unknown_name(&mut self, name: &str, place: Place, path: &str, at: At<'_, 'a>) {
-        let is_step = at.block.is_some_and(|block| matches!(self.outline.seen_from(block, name), Sight::Visible(_)));
+    fn unknown_name(&mut self, name: &str, place: SourcePosition, path: &str, at: ExpressionSite<'_, 'a>) {
+        let is_step = at.block.is_some_and(|block| matches!(self.outline.seen_from(block, name), Visibility::Visible(_)));
         if is_step {
             let message = format!("unknown name `{name}`");
             let suggestion = format!("steps.{name}");
@@ -358,7 +358,7 @@ fn add(all: &mut References, more: References) {
 }
 
 /// The place `offset` characters into a text, or of the text as a whole when the source does not show it on one line.
-pub(super) fn place_inside(node: &Marked, offset: usize) -> Place {
+pub(super) fn place_inside(node: &Marked, offset: usize) -> SourcePosition {
     match node.inside {
         Some(first) => first.moved(u32::try_from(offset).unwrap_or(u32::MAX)),
         None => node.place,

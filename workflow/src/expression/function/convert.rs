@@ -2,7 +2,7 @@
 
 use super::{text_in, wrong};
 use crate::expression::EvalError;
-use crate::expression::leave::{leave, size as json_size};
+use crate::expression::leave::{normalize, size as json_size};
 use crate::expression::meter::{BYTES_MAX, Meter};
 use crate::expression::scope::Operand;
 use crate::value::Value;
@@ -46,7 +46,7 @@ pub(super) fn to_json(arguments: &[Value], meter: &mut Meter) -> Result<Value, E
     let measured = json_size(value);
     meter.bytes(*measured.as_ref().unwrap_or(&BYTES_MAX))?;
     measured?;
-    Ok(Value::from(leave(value)?.to_json()))
+    Ok(Value::from(normalize(value)?.to_json()))
 }
 
 /// From decimal digits, or a number without its fraction.
