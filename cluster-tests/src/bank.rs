@@ -5,7 +5,7 @@
 
 use std::collections::BTreeMap;
 
-use crate::history::HandOver;
+use crate::history::TaskToken;
 use crate::ledger::{Outcome, Received};
 use crate::{Fault, Faults, History};
 
@@ -15,7 +15,7 @@ pub fn check(tasks: &BTreeMap<String, Received>, histories: &BTreeMap<String, Hi
     let mut booked: BTreeMap<String, BTreeMap<&str, i64>> = BTreeMap::new();
     for (token, task) in tasks {
         let done = matches!(task.result, Some(Outcome::Success(_)));
-        if let (true, Some(amount), Some(named)) = (done, task.input["amount"].as_i64(), HandOver::of(token)) {
+        if let (true, Some(amount), Some(named)) = (done, task.input["amount"].as_i64(), TaskToken::of(token)) {
             let transfer = named.execution_id.split('.').next().unwrap_or_default().to_owned();
             booked.entry(transfer).or_default().insert(&task.idempotency_key, amount);
         }

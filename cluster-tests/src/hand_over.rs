@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use crate::history::HandOver;
+use crate::history::TaskToken;
 use crate::{Event, Fault, Faults, History};
 
 /// What a unit has come to so far.
@@ -78,8 +78,8 @@ fn dispatched(history: &History, event: &Event, unit: &mut Unit<'_>, faults: &mu
     if unit.scheduled.take() != Some(event.attempt()) {
         faults.add("I26", format!("attempt {} of {step} is handed over at {seq}, not scheduled", event.attempt()));
     }
-    let named = HandOver::of(event.text("token"));
-    let own = HandOver { execution_id: history.execution_id.clone(), run: history.run, seq };
+    let named = TaskToken::of(event.text("token"));
+    let own = TaskToken { execution_id: history.execution_id.clone(), run: history.run, seq };
     if named != Some(own) {
         faults.add("I26", format!("the token of {step} at {seq} names {named:?}"));
     }

@@ -95,7 +95,7 @@ impl History {
 
 /// What a token says of itself (`format 1 | run u32 | seq u64 | 8 random bytes | execution id`, base64url).
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct HandOver {
+pub struct TaskToken {
     /// The execution.
     pub execution_id: String,
     /// Its run.
@@ -104,7 +104,7 @@ pub struct HandOver {
     pub seq: u64,
 }
 
-impl HandOver {
+impl TaskToken {
     /// Reads a token, with its random part or without. `None`: it is none.
     #[must_use]
     pub fn of(token: &str) -> Option<Self> {
@@ -157,9 +157,9 @@ mod tests {
 
     #[test]
     fn a_token_says_which_hand_over_it_is() {
-        let read = HandOver::of("AQAAAAEAAAAAAAAABQkJCQkJCQkJeA");
-        assert_eq!(read, Some(HandOver { execution_id: "x".into(), run: 1, seq: 5 }));
-        assert_eq!(HandOver::of("AQAA"), None);
-        assert_eq!(HandOver::of(&written::token(7)).map(|hand_over| hand_over.seq), Some(7));
+        let read = TaskToken::of("AQAAAAEAAAAAAAAABQkJCQkJCQkJeA");
+        assert_eq!(read, Some(TaskToken { execution_id: "x".into(), run: 1, seq: 5 }));
+        assert_eq!(TaskToken::of("AQAA"), None);
+        assert_eq!(TaskToken::of(&written::token(7)).map(|hand_over| hand_over.seq), Some(7));
     }
 }

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde_json::Value;
 
-use crate::history::HandOver;
+use crate::history::TaskToken;
 use crate::{Event, Fault, Faults, History, bank, family, post, runs, signal};
 
 /// A start that was acknowledged.
@@ -72,7 +72,7 @@ impl Ledger {
     pub fn answered(&mut self, token: &str, accepted: bool) {
         let Some(task) = self.tasks.get_mut(token) else { return };
         if task.answered.is_some_and(|before| before != accepted) {
-            let execution_id = HandOver::of(token).map_or_else(String::new, |of| of.execution_id);
+            let execution_id = TaskToken::of(token).map_or_else(String::new, |of| of.execution_id);
             let what = format!("the result of {} was answered {accepted} after {}", task.unit, !accepted);
             self.contradictions.push(Fault { invariant: "I17", execution_id, what });
         }
@@ -106,7 +106,7 @@ impl Ledger {
         found.extend(self.told_again());
         let mut keys: BTreeMap<&str, (String, &str)> = BTreeMap::new();
         for (token, task) in &self.tasks {
-            let Some(named) = HandOver::of(token) else {
+            let Some(named) = TaskToken::of(token) else {
                 let what = format!("a task has the token {token}, which is none");
                 found.push(Fault { invariant: "I26", execution_id: String::new(), what });
                 continue;
@@ -130,7 +130,7 @@ impl Ledger {
         let mut attempts: BTreeMap<_, Vec<_>> = BTreeMap::new();
         for (token, task) in &self.tasks {
             // A token that is none is found elsewhere.
-            let Some(named) = HandOver::of(token) else { continue };
+            let Some(named) = TaskToken::of(token) else { continue };
             let attempt = (named.execution_id, named.run, task.unit.as_str(), task.attempt);
             attempts.entry(attempt).or_default().push((named.seq, task.redelivery));
         }
@@ -188,7 +188,7 @@ impl Start {
 }
 
 impl Received {
-    fn check(&self, named: &HandOver, history: Option<&History>) -> Vec<Fault> {
+    fn check(&self, named: &TaskToken, history: Option<&History>) -> Vec<Fault> {
         let mut faults = Faults::of(&named.execution_id);
         let unit = &self.unit;
         let Some(history) = history else {
@@ -224,7 +224,7 @@ impl Received {
     }
 
     /// An accepted result is in the history, once, and is this one.
-    fn counts(&self, named: &HandOver, of_unit: &[&Event], faults: &mut Faults<'_>) {
+    fn counts(&self, named: &TaskToken, of_unit: &[&Event], faults: &mut Faults<'_>) {
         let after = of_unit.iter().filter(|event| event.seq() > named.seq);
         let unit = &self.unit;
         match &self.result {

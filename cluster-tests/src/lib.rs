@@ -91,11 +91,11 @@ impl<'a> Faults<'a> {
 /// Everything that one history alone shows. `compensated` are the steps of its document that say how they are undone.
 #[must_use]
 pub fn all(history: &History, compensated: &[&str]) -> Vec<Fault> {
-    [whatever_it_does(history), undo::check(history, compensated)].concat()
+    [check_generic(history), undo::check(history, compensated)].concat()
 }
 
 /// What of it holds for documents of any kind.
 #[must_use]
-pub fn whatever_it_does(history: &History) -> Vec<Fault> {
+pub fn check_generic(history: &History) -> Vec<Fault> {
     [order::check(history), hand_over::check(history), timer::check(history), patience::check(history)].concat()
 }

@@ -11,7 +11,7 @@ use crate::{Event, Fault, Faults, History, runs};
 
 /// A signal that a step sent.
 #[derive(Debug)]
-struct Letter<'a> {
+struct SentSignal<'a> {
     to: &'a str,
     /// Its name and payload.
     what: String,
@@ -20,7 +20,7 @@ struct Letter<'a> {
 }
 
 /// What a receiver was sent, by sender, in the order of sending.
-type Senders<'a> = BTreeMap<&'a str, Vec<Letter<'a>>>;
+type Senders<'a> = BTreeMap<&'a str, Vec<SentSignal<'a>>>;
 
 /// All senders and receivers among these histories by [`runs::key`].
 #[must_use]
@@ -42,14 +42,14 @@ pub fn check(histories: &BTreeMap<String, History>) -> Vec<Fault> {
 }
 
 /// All that a run sends, in its order.
-fn sent(run: &History) -> Vec<Letter<'_>> {
+fn sent(run: &History) -> Vec<SentSignal<'_>> {
     let (mut letters, mut payloads) = (Vec::new(), BTreeMap::new());
     for call in run.of_kind("StepScheduled") {
         let Some(to) = call.0["signal"]["execution"].as_str() else { continue };
         // Further attempts do not repeat it.
         let payload = payloads.entry(call.step()).or_insert(&call.0["input"]);
         let what = what(call.0["signal"]["name"].as_str().unwrap_or_default(), payload);
-        letters.push(Letter { to, what, arrived: arrived(run, call) });
+        letters.push(SentSignal { to, what, arrived: arrived(run, call) });
     }
     letters
 }

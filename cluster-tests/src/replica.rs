@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use crate::{Fault, Faults};
 
 /// The place of an entry: the term of the leader that appended it, and its index.
-pub type Place = (u64, u64);
+pub type LogPosition = (u64, u64);
 
 /// Where a replica stands at a moment.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -25,13 +25,13 @@ pub struct Replica {
     pub last: Option<u64>,
     /// The last entry that is committed, as far as it was told: perhaps before it has the entry itself, and anew by
     /// each leader.
-    pub committed: Option<Place>,
+    pub committed: Option<LogPosition>,
     /// The last one that it has applied.
-    pub applied: Option<Place>,
+    pub applied: Option<LogPosition>,
     /// The last one in its snapshot.
-    pub snapshot: Option<Place>,
+    pub snapshot: Option<LogPosition>,
     /// The last one that it has removed from its log.
-    pub purged: Option<Place>,
+    pub purged: Option<LogPosition>,
 }
 
 /// All that was seen of the replicas of a cluster. It grows with the committed entries that it meets.
@@ -84,7 +84,7 @@ fn goes_on(before: &Replica, now: &Replica, faults: &mut Faults<'_>) {
 }
 
 fn in_order(now: &Replica, faults: &mut Faults<'_>) {
-    let index = |place: Option<Place>| place.map(|(_, index)| index);
+    let index = |place: Option<LogPosition>| place.map(|(_, index)| index);
     let marks = [index(now.purged), index(now.snapshot), index(now.applied), now.last];
     if !marks.is_sorted() {
         faults.add("I5", format!("purged, snapshot, applied and last are {marks:?}"));

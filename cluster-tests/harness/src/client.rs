@@ -76,7 +76,7 @@ impl Request {
 
 /// The way to the nodes.
 #[derive(Debug)]
-enum Way {
+enum Transport {
     /// The network of the machine.
     Machine(reqwest::Client),
     /// Another one, and how long an answer may take.
@@ -84,7 +84,7 @@ enum Way {
 }
 
 /// What came of a call.
-enum Said {
+enum CallResult {
     Answer(u16, Bytes),
     /// Nobody heard it.
     NoConnection(String),
@@ -95,7 +95,7 @@ enum Said {
 #[derive(Debug)]
 pub struct Client {
     recorder: Arc<Recorder>,
-    way: Way,
+    way: Transport,
     /// `None` while an operation is under way, and after one whose outcome is unknown: it may still be going on.
     process: Option<u64>,
 }
@@ -118,13 +118,13 @@ impl Client {
     pub fn patient(recorder: &Arc<Recorder>, answer_time_max: Duration) -> Result<Self, Error> {
         let http = reqwest::Client::builder().timeout(answer_time_max).connect_timeout(CONNECT_TIME_MAX).no_proxy();
         let http = http.build().map_err(|error| Error::system("an HTTP client")(std::io::Error::other(error)))?;
-        Ok(Self { recorder: Arc::clone(recorder), way: Way::Machine(http), process: None })
+        Ok(Self { recorder: Arc::clone(recorder), way: Transport::Machine(http), process: None })
     }
 
     /// One that reaches the nodes through another network, and waits this long for an answer.
     #[must_use]
     pub fn through(dial: Dial, recorder: &Arc<Recorder>, answer_time_max: Duration) -> Self {
-        Self { recorder: Arc::clone(recorder), way: Way::Through(dial, answer_time_max), process: None }
+        Self { recorder: Arc::clone(recorder), way: Transport::Through(dial, answer_time_max), process: None }
     }
 
     /// One attempt at one node.
@@ -133,13 +133,13 @@ impl Client {
         let process = self.process.take().unwrap_or_else(|| self.recorder.process());
         let operation = self.recorder.call(process, name, key, &node.http, input.clone());
         let said = match &self.way {
-            Way::Machine(http) => over_the_machine(http, &node.http, request).await,
-            Way::Through(dial, answer_time_max) => through(dial, &node.http, request, *answer_time_max).await,
+            Transport::Machine(http) => over_the_machine(http, &node.http, request).await,
+            Transport::Through(dial, answer_time_max) => through(dial, &node.http, request, *answer_time_max).await,
         };
         let outcome = match said {
-            Said::Answer(status, bytes) => outcome(status, &bytes),
-            Said::NoConnection(why) => Outcome::Refused(format!("no connection: {why}")),
-            Said::Unknown(why) => Outcome::Unknown(why),
+            CallResult::Answer(status, bytes) => outcome(status, &bytes),
+            CallResult::NoConnection(why) => Outcome::Refused(format!("no connection: {why}")),
+            CallResult::Unknown(why) => Outcome::Unknown(why),
         };
         if !matches!(outcome, Outcome::Unknown(_)) {
             self.process = Some(process);
@@ -197,7 +197,7 @@ impl Client {
     }
 }
 
-async fn over_the_machine(http: &reqwest::Client, node: &str, request: &Request) -> Said {
+async fn over_the_machine(http: &reqwest::Client, node: &str, request: &Request) -> CallResult {
     let Request { method, path, media_type, body, .. } = request;
     let mut call = http.request(method.clone(), format!("http://{node}{path}"));
     if let Some(body) = body {
@@ -207,26 +207,26 @@ async fn over_the_machine(http: &reqwest::Client, node: &str, request: &Request)
         Ok(response) => {
             let status = response.status().as_u16();
             match response.bytes().await {
-                Ok(bytes) => Said::Answer(status, bytes),
-                Err(error) => Said::Unknown(format!("HTTP {status}, then: {error}")),
+                Ok(bytes) => CallResult::Answer(status, bytes),
+                Err(error) => CallResult::Unknown(format!("HTTP {status}, then: {error}")),
             }
         }
-        Err(error) if error.is_connect() => Said::NoConnection(error.to_string()),
-        Err(error) => Said::Unknown(error.to_string()),
+        Err(error) if error.is_connect() => CallResult::NoConnection(error.to_string()),
+        Err(error) => CallResult::Unknown(error.to_string()),
     }
 }
 
 /// A call on a connection of its own.
-async fn through(dial: &Dial, node: &str, request: &Request, answer_time_max: Duration) -> Said {
+async fn through(dial: &Dial, node: &str, request: &Request, answer_time_max: Duration) -> CallResult {
     let Request { method, path, media_type, body, .. } = request;
     let wire = match timeout(CONNECT_TIME_MAX, dial.open(node)).await {
         Ok(Ok(wire)) => wire,
-        Ok(Err(error)) => return Said::NoConnection(error.to_string()),
-        Err(_) => return Said::NoConnection(format!("none within {CONNECT_TIME_MAX:?}")),
+        Ok(Err(error)) => return CallResult::NoConnection(error.to_string()),
+        Err(_) => return CallResult::NoConnection(format!("none within {CONNECT_TIME_MAX:?}")),
     };
     let (mut sender, connection) = match hyper::client::conn::http1::handshake(TokioIo::new(wire)).await {
         Ok(begun) => begun,
-        Err(error) => return Said::NoConnection(error.to_string()),
+        Err(error) => return CallResult::NoConnection(error.to_string()),
     };
     // Ends with this call.
     let mut carried = JoinSet::new();
@@ -238,7 +238,7 @@ async fn through(dial: &Dial, node: &str, request: &Request, answer_time_max: Du
     };
     let call = match call {
         Ok(call) => call,
-        Err(error) => return Said::NoConnection(error.to_string()),
+        Err(error) => return CallResult::NoConnection(error.to_string()),
     };
     let answered = timeout(answer_time_max, async {
         let response = sender.send_request(call).await?;
@@ -246,9 +246,9 @@ async fn through(dial: &Dial, node: &str, request: &Request, answer_time_max: Du
         Ok::<_, hyper::Error>((status, response.into_body().collect().await?.to_bytes()))
     });
     match answered.await {
-        Ok(Ok((status, bytes))) => Said::Answer(status, bytes),
-        Ok(Err(error)) => Said::Unknown(error.to_string()),
-        Err(_) => Said::Unknown(format!("no answer within {answer_time_max:?}")),
+        Ok(Ok((status, bytes))) => CallResult::Answer(status, bytes),
+        Ok(Err(error)) => CallResult::Unknown(error.to_string()),
+        Err(_) => CallResult::Unknown(format!("no answer within {answer_time_max:?}")),
     }
 }
 

@@ -27,7 +27,7 @@ pub enum Cut {
 pub type Link = (String, String);
 
 #[derive(Debug)]
-struct Place {
+struct Host {
     name: String,
     address: Ipv4Addr,
     namespace: Arc<Namespace>,
@@ -36,7 +36,7 @@ struct Place {
 /// All links of a world. Each call changes the rules of one place after the other, each place's at once.
 #[derive(Debug, Default)]
 pub struct Links {
-    places: Mutex<Vec<Place>>,
+    places: Mutex<Vec<Host>>,
     cuts: Mutex<BTreeMap<Link, Cut>>,
 }
 
@@ -46,7 +46,7 @@ impl Links {
         if places.iter().any(|place| place.name == name) {
             return Err(Error::name(name, "is already in this world"));
         }
-        places.push(Place { name: name.to_owned(), address, namespace });
+        places.push(Host { name: name.to_owned(), address, namespace });
         Ok(())
     }
 
@@ -168,7 +168,7 @@ fn link(from: &str, to: &str) -> Link {
 }
 
 /// What replaces the two sets of a place.
-fn rules(places: &[Place], cuts: &BTreeMap<Link, Cut>, to: &Place) -> String {
+fn rules(places: &[Host], cuts: &BTreeMap<Link, Cut>, to: &Host) -> String {
     let mut script = String::new();
     for (set, how) in [("silent", Cut::Silent), ("rejected", Cut::Rejected)] {
         // Writing to a string does not fail.

@@ -130,10 +130,10 @@ impl Recorder {
     }
 
     /// An operation begins.
-    pub(crate) fn call(self: &Arc<Self>, process: u64, name: &str, key: &str, node: &str, input: Value) -> UnderWay {
+    pub(crate) fn call(self: &Arc<Self>, process: u64, name: &str, key: &str, node: &str, input: Value) -> PendingOperation {
         let [name, key, node] = [name, key, node].map(ToOwned::to_owned);
         let call_ns = self.now_ns();
-        UnderWay { recorder: Arc::clone(self), process, name, key, node, input, call_ns, outcome: None }
+        PendingOperation { recorder: Arc::clone(self), process, name, key, node, input, call_ns, outcome: None }
     }
 
     fn now_ns(&self) -> u64 {
@@ -143,7 +143,7 @@ impl Recorder {
 
 /// An operation under way. Dropped before its end, because its caller was stopped, it is unknown.
 #[derive(Debug)]
-pub(crate) struct UnderWay {
+pub(crate) struct PendingOperation {
     recorder: Arc<Recorder>,
     process: u64,
     name: String,
@@ -154,14 +154,14 @@ pub(crate) struct UnderWay {
     outcome: Option<Outcome>,
 }
 
-impl UnderWay {
+impl PendingOperation {
     /// It is over.
     pub(crate) fn end(mut self, outcome: Outcome) {
         self.outcome = Some(outcome);
     }
 }
 
-impl Drop for UnderWay {
+impl Drop for PendingOperation {
     fn drop(&mut self) {
         let outcome = self.outcome.take().unwrap_or_else(|| Outcome::Unknown("its caller was stopped".into()));
         let now_ns = self.recorder.now_ns();

@@ -24,7 +24,7 @@ pub(crate) const OPERATOR: &str = "operator";
 
 /// A fault with its time, counted from when the cluster stands.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Trouble {
+pub struct ScheduledFault {
     /// When it begins.
     pub at_ms: u64,
     /// How long it lasts; what is over at once has no length.
@@ -257,7 +257,7 @@ impl World {
                     self.coverage.leaders_in_majority += u64::from(in_majority);
                     self.coverage.leaders_in_minority += u64::from(!in_majority);
                 }
-                self.apart(side, |sim, a, b| sim.partition(a, b));
+                self.across_partition(side, |sim, a, b| sim.partition(a, b));
             }
             Fault::Bridge { between: (a, b) } => self.sim.partition(self.name(*a), self.name(*b)),
             Fault::Deaf { from, to } => self.sim.partition_oneway(self.name(*from), self.name(*to)),
@@ -299,7 +299,7 @@ impl World {
     /// It ends.
     pub(crate) fn end(&mut self, fault: &Fault) {
         match fault {
-            Fault::Apart { side } => self.apart(side, |sim, a, b| sim.repair(a, b)),
+            Fault::Apart { side } => self.across_partition(side, |sim, a, b| sim.repair(a, b)),
             Fault::Bridge { between: (a, b) } => self.sim.repair(self.name(*a), self.name(*b)),
             Fault::Deaf { from, to } => self.sim.repair_oneway(self.name(*from), self.name(*to)),
             Fault::Slow { node, .. } => {
@@ -397,7 +397,7 @@ impl World {
         self.machines[node].disks().log.sync_us.store(self.sync_us, Ordering::Relaxed);
     }
 
-    fn apart(&self, side: &BTreeSet<usize>, act: impl Fn(&turmoil::Sim<'static>, &str, &str)) {
+    fn across_partition(&self, side: &BTreeSet<usize>, act: impl Fn(&turmoil::Sim<'static>, &str, &str)) {
         for one in side {
             for other in (0..self.machines.len()).filter(|other| !side.contains(other)) {
                 act(&self.sim, self.name(*one), self.name(other));

@@ -107,12 +107,12 @@ impl Disk for LogDisk {
 #[derive(Debug, Clone, Default)]
 pub struct SimClock {
     ahead_ms: Arc<AtomicI64>,
-    gain: Arc<Mutex<Gain>>,
+    gain: Arc<Mutex<Drift>>,
 }
 
 /// How a wall clock goes that does not keep pace with time.
 #[derive(Debug, Clone, Copy, Default)]
-struct Gain {
+struct Drift {
     /// Since when, from the beginning of the simulation.
     since: Duration,
     /// How much it gains in a million, and loses below zero.
@@ -127,11 +127,11 @@ impl SimClock {
 
     /// From now on the wall clock gains so much in a million. What it had gained before is gone.
     pub fn set_gain(&self, now: Duration, ppm: i64) {
-        *self.gain.lock().unwrap_or_else(PoisonError::into_inner) = Gain { since: now, ppm };
+        *self.gain.lock().unwrap_or_else(PoisonError::into_inner) = Drift { since: now, ppm };
     }
 
     fn at(&self, monotonic: Duration) -> Reading {
-        let Gain { since, ppm } = *self.gain.lock().unwrap_or_else(PoisonError::into_inner);
+        let Drift { since, ppm } = *self.gain.lock().unwrap_or_else(PoisonError::into_inner);
         let lasts_ms = i64::try_from(monotonic.saturating_sub(since).as_millis()).unwrap_or(i64::MAX);
         let ahead_us = 1_000 * self.ahead_ms.load(Ordering::Relaxed) + lasts_ms * ppm / 1_000;
         let began_us = (1_000 * BEGAN_MS).saturating_add_signed(ahead_us);

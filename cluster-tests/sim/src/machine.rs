@@ -132,7 +132,7 @@ impl Machine {
     }
 
     /// What its version knows.
-    fn knows(&self) -> SupportedFormats {
+    fn supported_formats(&self) -> SupportedFormats {
         let knows = format::knows();
         match self.newer.load(Ordering::Relaxed) {
             true => SupportedFormats { version: "99.0.0".to_owned(), format: knows.format + 1, ..knows },
@@ -205,7 +205,7 @@ impl Machine {
                 machine.failed.store(true, Ordering::Relaxed);
             }
         });
-        let knows = self.knows();
+        let knows = self.supported_formats();
         let settings = orbit_raft::Settings { knows: knows.clone(), start, ..self.plan.replication() };
         let parts = Parts { identity, settings, log, state, transport: transport(), clock: self.clock.clone(), fatal };
         let raft = RaftNode::<Simulated>::start(parts).await?;
@@ -283,7 +283,7 @@ impl Machine {
         loop {
             for other in &self.others {
                 let seed = PeerAddress(format!("{other}:{PEER}"));
-                let asked = membership::join(&transport, &seed, &self.name, &address, incarnation, self.knows());
+                let asked = membership::join(&transport, &seed, &self.name, &address, incarnation, self.supported_formats());
                 if let Ok(Ok(invitation)) = timeout(2 * ASK_EVERY, asked).await {
                     return invitation;
                 }

@@ -6,7 +6,7 @@ use rand::rngs::SmallRng;
 use rand::{Rng, SeedableRng};
 use serde::{Deserialize, Serialize};
 
-use crate::faults::{Fault, Trouble};
+use crate::faults::{Fault, ScheduledFault};
 
 /// How long things go wrong, in simulated time.
 const TROUBLE_MS: u64 = 20_000;
@@ -38,7 +38,7 @@ pub struct Plan {
     /// For how long things go wrong, from when the cluster stands, ms.
     pub trouble_ms: u64,
     /// What goes wrong.
-    pub faults: Vec<Trouble>,
+    pub faults: Vec<ScheduledFault>,
 }
 
 impl Plan {
@@ -76,7 +76,7 @@ impl Plan {
                 *node = wrong_clock;
             }
             may_wipe &= !matches!(what, Fault::Wipe { .. } | Fault::Leave { .. });
-            plan.faults.push(Trouble { at_ms, for_ms, what });
+            plan.faults.push(ScheduledFault { at_ms, for_ms, what });
         }
         if dice.random_ratio(1, 4) {
             plan.faults.extend(upgrade(nodes, &mut dice));
@@ -100,17 +100,17 @@ impl Plan {
 
 /// One node after the other gets the version to come, perhaps all but one. An operator raises the format too early, and
 /// again when it is time.
-fn upgrade(nodes: usize, dice: &mut SmallRng) -> Vec<Trouble> {
+fn upgrade(nodes: usize, dice: &mut SmallRng) -> Vec<ScheduledFault> {
     let step_ms = TROUBLE_MS * 3 / 4 / nodes as u64;
     let upgraded = nodes - usize::from(dice.random_ratio(1, 3));
-    let upgrades = (0..upgraded).map(|node| Trouble {
+    let upgrades = (0..upgraded).map(|node| ScheduledFault {
         at_ms: step_ms * node as u64,
         for_ms: dice.random_range(1_000..3_000),
         what: Fault::Upgrade { node },
     });
     let mut faults: Vec<_> = upgrades.collect();
     for at_ms in [dice.random_range(step_ms..TROUBLE_MS / 2), TROUBLE_MS * 7 / 8, TROUBLE_MS * 15 / 16] {
-        faults.push(Trouble { at_ms, for_ms: 0, what: Fault::Raise { node: 0 } });
+        faults.push(ScheduledFault { at_ms, for_ms: 0, what: Fault::Raise { node: 0 } });
     }
     faults
 }

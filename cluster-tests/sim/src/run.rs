@@ -13,7 +13,7 @@ use std::time::Duration;
 use futures::future::join_all;
 use orbit_cluster_tests::ledger::Start;
 use orbit_cluster_tests::race;
-use orbit_harness::load::{Patient, Shared, caller, contest, random, workload};
+use orbit_harness::load::{RetryingClient, Shared, caller, contest, random, workload};
 use orbit_harness::{Client, Recorder, Request, Worker};
 use rand::SeedableRng;
 use rand::rngs::SmallRng;
@@ -67,7 +67,7 @@ struct Findings {
 
 /// What the judge and the run tell each other.
 #[derive(Debug)]
-struct Court {
+struct RunState {
     shared: Arc<Shared>,
     machines: Vec<Arc<Machine>>,
     phase: watch::Sender<Phase>,
@@ -91,7 +91,7 @@ pub fn run(plan: &Plan, dir: &Path) -> Result<Verdict, orbit_harness::Error> {
         let machine = Arc::clone(machine);
         sim.host(machine.name.clone(), move || Arc::clone(&machine).run());
     }
-    let court = Arc::new(Court {
+    let court = Arc::new(RunState {
         shared,
         machines: machines.clone(),
         phase: watch::Sender::new(Phase::Begins),
@@ -127,7 +127,7 @@ fn network(plan: &Plan) -> turmoil::Sim<'static> {
 }
 
 /// Lets time pass, and things go wrong in it, until the judge has spoken.
-fn unfold(world: &mut World, plan: &Plan, court: &Court) -> Result<(), String> {
+fn unfold(world: &mut World, plan: &Plan, court: &RunState) -> Result<(), String> {
     let mut began = None;
     let (mut next, mut lasting) = (plan.faults.iter().peekable(), BTreeMap::new());
     loop {
@@ -164,7 +164,7 @@ fn unfold(world: &mut World, plan: &Plan, court: &Court) -> Result<(), String> {
 }
 
 /// Workers, each of whom begins at another node, as long as there is work.
-async fn work(court: Arc<Court>, count: usize) -> turmoil::Result {
+async fn work(court: Arc<RunState>, count: usize) -> turmoil::Result {
     let mut workers = JoinSet::new();
     let nodes = court.shared.at.borrow().clone();
     let tasks = [workload::TASKS.as_slice(), &contest::TASKS, &random::TASKS].concat();
@@ -187,7 +187,7 @@ fn asks(order: &Fault, node: usize) -> usize {
 }
 
 /// Does what an operator is asked for, as far as it is not refused.
-async fn operate(court: Arc<Court>, mut orders: mpsc::UnboundedReceiver<Fault>) -> turmoil::Result {
+async fn operate(court: Arc<RunState>, mut orders: mpsc::UnboundedReceiver<Fault>) -> turmoil::Result {
     let mut phase = court.phase.subscribe();
     // Its sender lives as long as the court.
     let over = async { drop(phase.wait_for(|phase| *phase == Phase::Over).await) };
@@ -207,7 +207,7 @@ async fn operate(court: Arc<Court>, mut orders: mpsc::UnboundedReceiver<Fault>) 
             // Once it may not go, or was asked itself, it is tried again: the others may be back.
             for _ in 0..10 {
                 let request = Request::post("operate", "", path, body.clone());
-                let answer = Patient::of(&court.shared, asks(&order, node)).call(&request).await;
+                let answer = RetryingClient::of(&court.shared, asks(&order, node)).call(&request).await;
                 // Not found: it had left, and the answer was lost.
                 let left = path.ends_with("leave") && [200, 404].contains(&answer.status);
                 if left {
@@ -225,11 +225,11 @@ async fn operate(court: Arc<Court>, mut orders: mpsc::UnboundedReceiver<Fault>) 
 }
 
 /// Sets the cluster up, gives it work, and compares everything in the end.
-async fn judge(court: Arc<Court>, plan: Plan) -> turmoil::Result {
+async fn judge(court: Arc<RunState>, plan: Plan) -> turmoil::Result {
     court.stand(plan.nodes).await;
     let random = random::documents(plan.seed, plan.documents);
     for documents in [workload::DOCUMENTS, contest::DOCUMENTS, &random] {
-        Patient::of(&court.shared, 0).deploy(documents).await;
+        RetryingClient::of(&court.shared, 0).deploy(documents).await;
     }
     court.phase.send_replace(Phase::Stands);
     let mut callers = JoinSet::new();
@@ -278,7 +278,7 @@ async fn judge(court: Arc<Court>, plan: Plan) -> turmoil::Result {
     Ok(())
 }
 
-impl Court {
+impl RunState {
     /// Whether the cluster has come to a format that it did not begin with.
     fn is_raised(&self) -> bool {
         let mut engines = self.machines.iter().filter_map(|machine| machine.engine());
@@ -323,7 +323,7 @@ impl Court {
     /// The ids of some executions that are not over.
     async fn running(&self) -> Vec<String> {
         let list = Request::get("list", "", "/v1/executions?status=running&limit=5");
-        let answer = Patient::of(&self.shared, 0).call(&list).await;
+        let answer = RetryingClient::of(&self.shared, 0).call(&list).await;
         let Some(listed) = answer.body["executions"].as_array() else {
             self.shared.surprise(format!("a list: {answer:?}"));
             return Vec::new();
@@ -340,7 +340,7 @@ impl Court {
             late.push(format!("moves of groups are left: {plan}"));
         }
         for id in self.running().await {
-            let history = Patient::of(&self.shared, 0).history(&id).await;
+            let history = RetryingClient::of(&self.shared, 0).history(&id).await;
             let events = history.iter().flat_map(|history| history.events.iter().rev().take(4).rev());
             let last: Vec<_> = events.map(|event| event.0.to_string()).collect();
             late.push(format!("{id} is not over: … {}", last.join(" ")));
@@ -349,7 +349,7 @@ impl Court {
     }
 
     async fn cluster(&self) -> Value {
-        Patient::of(&self.shared, 0).call(&Request::get("cluster", "", "/v1/cluster")).await.body
+        RetryingClient::of(&self.shared, 0).call(&Request::get("cluster", "", "/v1/cluster")).await.body
     }
 
     /// Waits until all nodes belong to the cluster and vote as they should.
@@ -365,7 +365,7 @@ impl Court {
 
     /// What the groups have yet to do.
     async fn plan(&self) -> Value {
-        Patient::of(&self.shared, 0).call(&Request::get("plan", "", "/v1/cluster/plan")).await.body
+        RetryingClient::of(&self.shared, 0).call(&Request::get("plan", "", "/v1/cluster/plan")).await.body
     }
 
     /// How much that is.
@@ -386,7 +386,7 @@ impl Court {
                 Some(lost) => {
                     let leave = json!({"node_id": lost["id"], "lost": true});
                     let request = Request::post("leave", "", "/v1/cluster/leave", leave);
-                    Patient::of(&self.shared, 1).call(&request).await;
+                    RetryingClient::of(&self.shared, 1).call(&request).await;
                 }
             }
             sleep(LOOK).await;

@@ -2,13 +2,13 @@
 //! add one: a function that tells the story, and a line in [`ALL`].
 
 use crate::Plan;
-use crate::faults::{Fault, Trouble};
+use crate::faults::{Fault, ScheduledFault};
 
 /// What makes the plan of a story.
-type Story = fn() -> Plan;
+type Scenario = fn() -> Plan;
 
 /// All of them by name.
-pub const ALL: [(&str, Story); 17] = [
+pub const ALL: [(&str, Scenario); 17] = [
     ("ack-before-disk", ack_before_disk),
     ("sync-good-after-bad", sync_good_after_bad),
     ("lost-disk-votes", lost_disk_votes),
@@ -29,7 +29,7 @@ pub const ALL: [(&str, Story); 17] = [
 ];
 
 fn plan(seed: u64, faults: impl IntoIterator<Item = (u64, u64, Fault)>) -> Plan {
-    let mut faults: Vec<_> = faults.into_iter().map(|(at_ms, for_ms, what)| Trouble { at_ms, for_ms, what }).collect();
+    let mut faults: Vec<_> = faults.into_iter().map(|(at_ms, for_ms, what)| ScheduledFault { at_ms, for_ms, what }).collect();
     faults.sort_by_key(|trouble| trouble.at_ms);
     Plan {
         seed,

@@ -4,7 +4,7 @@
 use std::sync::Arc;
 
 use futures::future::join_all;
-use orbit_harness::load::Patient;
+use orbit_harness::load::RetryingClient;
 use orbit_harness::{Plan, Worker};
 use serde_json::json;
 use tokio::sync::watch;
@@ -39,7 +39,7 @@ fn what_workers_hold_when_the_power_fails_is_not_run_twice() {
             workers.spawn(worker.stream(Arc::clone(&shared.notebook), shared.at.subscribe()));
         }
         let ids: Vec<_> = (0..TASKS).map(|number| format!("hold-{number}")).collect();
-        let mut client = Patient::of(&shared, 0);
+        let mut client = RetryingClient::of(&shared, 0);
         for id in &ids {
             caller::start(&shared, &mut client, id, "hold", &json!({})).await;
         }

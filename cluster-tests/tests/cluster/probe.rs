@@ -7,7 +7,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use orbit_cluster_tests::ledger::Start;
-use orbit_harness::load::Patient;
+use orbit_harness::load::RetryingClient;
 use orbit_harness::{Addresses, Client, Outcome, Request};
 use serde_json::{Value, json};
 use tokio::task::JoinSet;
@@ -53,7 +53,7 @@ pub struct Probe {
     shared: Arc<Shared>,
     id: String,
     shard: u64,
-    writer: Patient,
+    writer: RetryingClient,
     count: u64,
     /// Which node is asked first.
     next: usize,
@@ -65,7 +65,7 @@ impl Probe {
     /// One on a shard.
     pub async fn on(shared: &Arc<Shared>, shard: u64, name: &str) -> Self {
         let id = id_on(shard, &format!("tally-{name}-{shard}"));
-        let mut writer = Patient::of(shared, 0);
+        let mut writer = RetryingClient::of(shared, 0);
         caller::start(shared, &mut writer, &id, "tally", &json!({})).await;
         shared.ledger().signals.insert(id.clone(), (BTreeSet::new(), Vec::new()));
         Self { shared: Arc::clone(shared), id, shard, writer, count: 0, next: 0, started: Vec::new() }
@@ -79,7 +79,7 @@ impl Probe {
         old: Addresses,
         time: Duration,
         writes: u64,
-    ) -> (Self, Asked) {
+    ) -> (Self, PendingReads) {
         let (began, first) = (Instant::now(), self.count);
         let mut reads = JoinSet::new();
         while began.elapsed() < time || self.count - first < writes {
@@ -100,7 +100,7 @@ impl Probe {
             }
             sleep(PAUSE).await;
         }
-        (self, Asked(reads))
+        (self, PendingReads(reads))
     }
 
     /// An acknowledged signal; its place in the history.
@@ -156,9 +156,9 @@ pub async fn start(shared: &Arc<Shared>, nodes: &[Addresses], id: &str) {
 }
 
 /// Reads whose answers may still be to come.
-pub struct Asked(JoinSet<Reads>);
+pub struct PendingReads(JoinSet<Reads>);
 
-impl Asked {
+impl PendingReads {
     pub async fn heard(self) -> Reads {
         self.0.join_all().await.into_iter().fold(Reads::default(), Reads::and)
     }

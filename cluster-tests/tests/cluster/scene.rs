@@ -5,8 +5,8 @@ use std::future::Future;
 use std::sync::Arc;
 use std::time::Duration;
 
-use orbit_cluster_tests::history::HandOver;
-use orbit_harness::load::Patient;
+use orbit_cluster_tests::history::TaskToken;
+use orbit_harness::load::RetryingClient;
 use orbit_harness::{Client, Config, Launch, Node, NodeOptions, Outcome, Request, World, binary};
 use serde_json::{Value, json};
 use tokio::task::JoinSet;
@@ -173,7 +173,7 @@ impl<'a> Scene<'a> {
     fn steps_since(&self, mark: usize) -> BTreeMap<u64, Instant> {
         let mut first = BTreeMap::new();
         for (at, token) in &self.load.shared.accepted()[mark..] {
-            if let Some(named) = HandOver::of(token) {
+            if let Some(named) = TaskToken::of(token) {
                 first.entry(shard_of(&named.execution_id)).or_insert(*at);
             }
         }
@@ -213,7 +213,7 @@ impl<'a> Scene<'a> {
         }
         let started = writes.join_all().await;
         println!("{name}: every node takes writes for every shard after {:?}", asked.elapsed());
-        let mut client = Patient::of(&self.load.shared, 0);
+        let mut client = RetryingClient::of(&self.load.shared, 0);
         for id in started {
             caller::follow(&self.load.shared, &mut client, &id).await;
         }

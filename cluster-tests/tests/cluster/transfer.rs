@@ -7,7 +7,7 @@ use std::io::{Read, Seek, SeekFrom};
 use std::time::Duration;
 
 use futures::future::join_all;
-use orbit_harness::load::Patient;
+use orbit_harness::load::RetryingClient;
 use orbit_harness::{Client, Disk, Node, Outcome, Request};
 use serde_json::{Value, json};
 use tokio::time::{Instant, timeout};
@@ -134,7 +134,7 @@ async fn assert_recovers(scene: &Scene<'_>, survivors: [&Node; 2], round: usize)
     println!("every shard is writable {:?} after the transfers were answered", began.elapsed());
     let ids = join_all(survivors.map(|node| node_id(scene, node))).await;
     until("health names one surviving leader per shard", async || agree_on_leaders(&health().await, &ids)).await;
-    let mut client = Patient::of(shared, 0);
+    let mut client = RetryingClient::of(shared, 0);
     for id in started {
         timeout(PATIENCE, caller::follow(shared, &mut client, &id)).await.expect("an execution does not end");
     }

@@ -8,7 +8,7 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use orbit_cluster_tests::ledger::{Ledger, Start};
-use orbit_cluster_tests::{Event, History, whatever_it_does};
+use orbit_cluster_tests::{Event, History, check_generic};
 use rand::distr::{Alphanumeric, SampleString};
 use rand::rngs::SmallRng;
 use rand::{Rng, SeedableRng};
@@ -83,7 +83,7 @@ impl LargeLoad {
             }
         }
         ledger.ends = histories.keys().map(|id| (id.clone(), "WorkflowCompleted".to_owned())).collect();
-        let faults = ledger.check(&histories).into_iter().chain(histories.values().flat_map(whatever_it_does));
+        let faults = ledger.check(&histories).into_iter().chain(histories.values().flat_map(check_generic));
         // A fault may quote a whole input.
         let faults: Vec<_> = faults.map(|fault| format!("{:.200}", fault.to_string())).collect();
         assert!(faults.is_empty(), "{} faults in {} large executions: {faults:#?}", faults.len(), ledger.starts.len());

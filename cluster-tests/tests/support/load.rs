@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
 use orbit_cluster_tests::History;
-use orbit_harness::load::Patient;
+use orbit_harness::load::RetryingClient;
 use orbit_harness::{Recorder, Worker};
 use rand::SeedableRng;
 use rand::rngs::SmallRng;
@@ -42,7 +42,7 @@ impl Load {
 
     /// Registers workflows.
     pub async fn deploy(&self, documents: &str) {
-        Patient::of(&self.shared, 0).deploy(documents).await;
+        RetryingClient::of(&self.shared, 0).deploy(documents).await;
     }
 
     /// Registers the workflows and sets callers and workers to work.

@@ -9,7 +9,7 @@ use rand::rngs::SmallRng;
 use serde_json::{Value, json};
 use tokio::time::sleep;
 
-use super::{Answer, Patient, Shared, workload};
+use super::{Response, RetryingClient, Shared, workload};
 use crate::Request;
 
 const HOUR_MS: u64 = 3_600_000;
@@ -18,7 +18,7 @@ const LOOK: Duration = Duration::from_millis(200);
 
 /// Starts, and now and then cancels or reads, until the run closes.
 pub async fn run(shared: Arc<Shared>, number: usize, mut dice: SmallRng) {
-    let mut client = Patient::of(&shared, number);
+    let mut client = RetryingClient::of(&shared, number);
     let mut count = 0;
     while !shared.closing() {
         let (workflow, input) = workload::pick(&mut dice);
@@ -44,7 +44,7 @@ pub async fn run(shared: Arc<Shared>, number: usize, mut dice: SmallRng) {
 
 /// Starts this many executions that sleep until the run closes, and cancels them then.
 pub async fn crowd(shared: Arc<Shared>, number: usize, asleep: u64) {
-    let mut client = Patient::of(&shared, number);
+    let mut client = RetryingClient::of(&shared, number);
     let ids: Vec<_> = (0..asleep).map(|count| format!("s{number}-{count}")).collect();
     for id in &ids {
         start(&shared, &mut client, id, "nap", &json!({"ms": HOUR_MS})).await;
@@ -59,7 +59,7 @@ pub async fn crowd(shared: Arc<Shared>, number: usize, asleep: u64) {
 }
 
 /// Starts one, until that is acknowledged.
-pub async fn start(shared: &Shared, client: &mut Patient, id: &str, workflow: &str, input: &Value) {
+pub async fn start(shared: &Shared, client: &mut RetryingClient, id: &str, workflow: &str, input: &Value) {
     let answer = client.call(&Request::start(workflow, id, input)).await;
     let created = answer.body["created"] == true;
     // One that was there already may be further by now.
@@ -74,7 +74,7 @@ pub async fn start(shared: &Shared, client: &mut Patient, id: &str, workflow: &s
 }
 
 /// Sends so many signals, each until it is answered, and some of them again.
-pub(super) async fn signals(shared: &Shared, client: &mut Patient, id: &str, count: usize) {
+pub(super) async fn signals(shared: &Shared, client: &mut RetryingClient, id: &str, count: usize) {
     for n in 0..count {
         let name = format!("{id}-{n}");
         shared.ledger().signals.entry(id.to_owned()).or_default().0.insert(name.clone());
@@ -91,7 +91,7 @@ pub(super) async fn signals(shared: &Shared, client: &mut Patient, id: &str, cou
 }
 
 /// Cancels one, until that is answered.
-pub async fn cancel(shared: &Shared, client: &mut Patient, id: &str) {
+pub async fn cancel(shared: &Shared, client: &mut RetryingClient, id: &str) {
     let path = format!("/v1/executions/{id}/cancel");
     let answer = client.call(&Request::post("cancel", id, &path, json!({"reason": "a test"}))).await;
     match (answer.status, answer.code()) {
@@ -102,12 +102,12 @@ pub async fn cancel(shared: &Shared, client: &mut Patient, id: &str) {
 }
 
 /// Waits for the end of one.
-pub async fn follow(shared: &Shared, client: &mut Patient, id: &str) {
+pub async fn follow(shared: &Shared, client: &mut RetryingClient, id: &str) {
     while !is_over(shared, id, &client.call(&Request::wait(id, Duration::from_secs(10))).await) {}
 }
 
 /// Notes how an execution ended, if this answer to a wait says so.
-pub(super) fn is_over(shared: &Shared, id: &str, answer: &Answer) -> bool {
+pub(super) fn is_over(shared: &Shared, id: &str, answer: &Response) -> bool {
     let end = match (answer.status, answer.body["status"].as_str().unwrap_or_default()) {
         (200, "RUNNING") => return false,
         (200, "COMPLETED") => "WorkflowCompleted",

@@ -13,7 +13,7 @@ use tokio::time::sleep;
 
 use super::caller::{cancel, follow, signals, start};
 use super::workload::SIGNALS;
-use super::{Patient, Shared};
+use super::{RetryingClient, Shared};
 use crate::{Job, Plan, Request};
 
 /// To be deployed beside those of [`workload`](super::workload), for nodes that know signals and `continue_as_new`.
@@ -105,7 +105,7 @@ pub(super) fn may_end(workflow: &str, end: &str) -> Option<bool> {
 
 /// One contest after the other, until the run closes.
 pub async fn run(shared: Arc<Shared>, number: usize, mut dice: SmallRng) {
-    let mut client = Patient::of(&shared, number);
+    let mut client = RetryingClient::of(&shared, number);
     let mut count = 0;
     while !shared.closing() {
         let id = format!("r{number}-{count}");
@@ -137,7 +137,7 @@ pub async fn run(shared: Arc<Shared>, number: usize, mut dice: SmallRng) {
 async fn storm(shared: &Arc<Shared>, id: &str, rivals: usize) {
     let starts = (0..rivals).map(|rival| async move {
         let input = json!({"n": rival % 2});
-        let answer = Patient::of(shared, rival).call(&Request::start("leaf", id, &input)).await;
+        let answer = RetryingClient::of(shared, rival).call(&Request::start("leaf", id, &input)).await;
         (input, answer)
     });
     let answers = join_all(starts).await;
@@ -159,10 +159,10 @@ async fn storm(shared: &Arc<Shared>, id: &str, rivals: usize) {
 }
 
 /// Each of several reads a register and swaps what it saw for a value of its own, again and again, at its own node.
-async fn swaps(shared: &Arc<Shared>, client: &mut Patient, id: &str, rivals: usize) {
+async fn swaps(shared: &Arc<Shared>, client: &mut RetryingClient, id: &str, rivals: usize) {
     start(shared, client, id, "register", &json!({"swaps": rivals * SWAPS})).await;
     let rounds = (0..rivals).map(|rival| async move {
-        let mut client = Patient::of(shared, rival);
+        let mut client = RetryingClient::of(shared, rival);
         for round in 0..SWAPS {
             let seen = client.call(&Request::get("query", id, &format!("/v1/executions/{id}/queries/value"))).await;
             let to = rival * SWAPS + round;
@@ -178,7 +178,7 @@ async fn swaps(shared: &Arc<Shared>, client: &mut Patient, id: &str, rivals: usi
 }
 
 /// A signal comes at about the time when nobody waits for it any longer.
-async fn duel(shared: &Shared, client: &mut Patient, id: &str, after: Duration) {
+async fn duel(shared: &Shared, client: &mut RetryingClient, id: &str, after: Duration) {
     start(shared, client, id, "duel", &json!({})).await;
     sleep(after).await;
     let name = format!("{id}-go");

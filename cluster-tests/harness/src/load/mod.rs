@@ -14,7 +14,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
-use orbit_cluster_tests::{History, all, family, log, pace, register, runs, whatever_it_does};
+use orbit_cluster_tests::{History, all, family, log, pace, register, runs, check_generic};
 use tokio::sync::watch;
 use tokio::time::timeout;
 
@@ -26,7 +26,7 @@ mod patient;
 pub mod random;
 pub mod workload;
 
-pub use patient::{Answer, Patient};
+pub use patient::{Response, RetryingClient};
 
 /// How long anything may take here that is no hang.
 pub const PATIENCE: Duration = Duration::from_secs(120);
@@ -79,7 +79,7 @@ impl Shared {
 
     /// All histories of all that was acknowledged, and of their children.
     pub async fn histories(self: &Arc<Self>) -> BTreeMap<String, History> {
-        let mut client = Patient::of(self, 0);
+        let mut client = RetryingClient::of(self, 0);
         let mut ids: Vec<String> = self.ledger().starts.keys().cloned().collect();
         let mut histories = BTreeMap::new();
         while let Some(id) = ids.pop() {
@@ -104,7 +104,7 @@ impl Shared {
         for (id, history) in histories {
             let workflow = history.events.first().map_or("", |first| first.text("workflow"));
             faults.extend(match random::is_one(workflow) {
-                true => whatever_it_does(history),
+                true => check_generic(history),
                 false => all(history, workload::compensated(workflow)),
             });
             let end = history.end().map_or("", |end| end.kind());

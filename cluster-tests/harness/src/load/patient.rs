@@ -18,14 +18,14 @@ const ANSWER_TIME_MAX: Duration = Duration::from_secs(30);
 
 /// What the node said.
 #[derive(Debug)]
-pub struct Answer {
+pub struct Response {
     /// The status of HTTP.
     pub status: u16,
     /// The body.
     pub body: Value,
 }
 
-impl Answer {
+impl Response {
     /// The code of the error; empty if it is none.
     #[must_use]
     pub fn code(&self) -> &str {
@@ -35,13 +35,13 @@ impl Answer {
 
 /// A client that finds the nodes again after each start. It prefers one of them.
 #[derive(Debug)]
-pub struct Patient {
+pub struct RetryingClient {
     shared: Arc<Shared>,
     http: Client,
     home: usize,
 }
 
-impl Patient {
+impl RetryingClient {
     /// `home` says which node it asks first, when there are several.
     pub fn of(shared: &Arc<Shared>, home: usize) -> Self {
         let http = match shared.dial.clone() {
@@ -52,14 +52,14 @@ impl Patient {
     }
 
     /// One attempt; `None`: nobody knows what became of it, or it may be tried again.
-    async fn once(&mut self, attempt: usize, request: &Request) -> Option<Answer> {
+    async fn once(&mut self, attempt: usize, request: &Request) -> Option<Response> {
         let mut at = self.shared.at.subscribe();
         // Its sender lives as long as what is shared.
         let nodes = at.wait_for(|nodes| !nodes.is_empty()).await.ok()?.clone();
         let node = &nodes[(self.home + attempt) % nodes.len()];
         let asked = Instant::now();
         match self.http.call(node, request).await {
-            Outcome::Answered { status, output } => return Some(Answer { status, body: output }),
+            Outcome::Answered { status, output } => return Some(Response { status, body: output }),
             Outcome::Refused(why) if why.starts_with("no connection") => {}
             Outcome::Refused(code) => self.shared.refused(&code),
             // What a node may say of itself; anything else of the kind is looked at.
@@ -80,7 +80,7 @@ impl Patient {
     }
 
     /// Repeats a call until somebody answers who knows. What may be repeated, may be called like this.
-    pub async fn call(&mut self, request: &Request) -> Answer {
+    pub async fn call(&mut self, request: &Request) -> Response {
         let deadline = Instant::now() + 2 * PATIENCE;
         for attempt in 0.. {
             if let Some(answer) = self.once(attempt, request).await {

@@ -11,7 +11,7 @@ use serde_json::json;
 use tokio::time::Instant;
 
 use super::caller::{is_over, start};
-use super::{Patient, Shared};
+use super::{RetryingClient, Shared};
 use crate::{Job, Plan, Request};
 
 /// How their names begin.
@@ -66,7 +66,7 @@ pub(super) fn plan(job: &Job, hash: u64) -> Option<Plan> {
 
 /// One after the other, each of the next of `count` documents, until the run closes.
 pub async fn run(shared: Arc<Shared>, number: usize, mut dice: SmallRng, count: usize) {
-    let mut client = Patient::of(&shared, number);
+    let mut client = RetryingClient::of(&shared, number);
     for started in number.. {
         if shared.closing() {
             return;
@@ -79,7 +79,7 @@ pub async fn run(shared: Arc<Shared>, number: usize, mut dice: SmallRng, count: 
 }
 
 /// Sends signals for a while, then cancels, then forces; stops at the end, whenever that comes.
-async fn live(shared: &Shared, client: &mut Patient, id: &str, dice: &mut SmallRng) {
+async fn live(shared: &Shared, client: &mut RetryingClient, id: &str, dice: &mut SmallRng) {
     let patience = Duration::from_millis(dice.random_range(1_000..12_000));
     let (began, mut closed) = (Instant::now(), None);
     loop {

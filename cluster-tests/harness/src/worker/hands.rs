@@ -20,7 +20,7 @@ pub(super) enum Report {
 
 /// A task that is held.
 #[derive(Debug)]
-struct Held {
+struct ActiveTask {
     report: Option<Report>,
     heartbeats: bool,
     /// The report is on its way.
@@ -29,7 +29,7 @@ struct Held {
 
 /// What a node made of a report.
 #[derive(Debug)]
-pub(super) enum Answer {
+pub(super) enum ReportReply {
     /// It decided: it counts, or does not and why.
     Decided { accepted: bool, reason: Option<String> },
     /// It did not decide, with this code.
@@ -37,23 +37,23 @@ pub(super) enum Answer {
 }
 
 /// Done work, as it comes from the tasks that do it.
-pub(super) type Done = (String, Report);
+pub(super) type Completion = (String, Report);
 
 /// What one worker holds.
-pub(super) struct Hands {
+pub(super) struct ActiveTasks {
     pub(super) worker: Worker,
     pub(super) notebook: Arc<Notebook>,
     /// The session, once there is one.
     pub(super) session: Option<String>,
-    held: BTreeMap<String, Held>,
-    done: mpsc::UnboundedSender<Done>,
+    held: BTreeMap<String, ActiveTask>,
+    done: mpsc::UnboundedSender<Completion>,
     /// Work begun so far: each output names it.
     count: u64,
 }
 
-impl Hands {
+impl ActiveTasks {
     /// Empty ones, and where done work comes from. There is never more of it than slots.
-    pub(super) fn new(worker: Worker, notebook: Arc<Notebook>) -> (Self, mpsc::UnboundedReceiver<Done>) {
+    pub(super) fn new(worker: Worker, notebook: Arc<Notebook>) -> (Self, mpsc::UnboundedReceiver<Completion>) {
         let (done, finished) = mpsc::unbounded_channel();
         (Self { worker, notebook, session: None, held: BTreeMap::new(), done, count: 0 }, finished)
     }
@@ -105,7 +105,7 @@ impl Hands {
         if self.notebook.ledger().tasks.insert(token.clone(), received).is_some() {
             return self.notebook.surprise(format!("I26: the hand-over {token} came twice"));
         }
-        self.held.insert(token.clone(), Held { report: None, heartbeats, sent: false });
+        self.held.insert(token.clone(), ActiveTask { report: None, heartbeats, sent: false });
         let done = self.done.clone();
         tokio::spawn(async move {
             sleep(work).await;
@@ -132,9 +132,9 @@ impl Hands {
     }
 
     /// Takes all reports that are to be sent now: those that are not on their way.
-    pub(super) fn outgoing(&mut self) -> Vec<Done> {
+    pub(super) fn outgoing(&mut self) -> Vec<Completion> {
         let waiting = self.held.iter_mut().filter(|(_, held)| held.report.is_some() && !held.sent);
-        let take = |(token, held): (&String, &mut Held)| {
+        let take = |(token, held): (&String, &mut ActiveTask)| {
             held.sent = true;
             held.report.clone().map(|report| (token.clone(), report))
         };
@@ -151,10 +151,10 @@ impl Hands {
     }
 
     /// A report was answered.
-    pub(super) fn answered(&mut self, token: &str, answer: Answer) {
+    pub(super) fn answered(&mut self, token: &str, answer: ReportReply) {
         let Some(held) = self.held.get_mut(token) else { return };
         match answer {
-            Answer::Decided { accepted, reason } => {
+            ReportReply::Decided { accepted, reason } => {
                 self.notebook.ledger().answered(token, accepted);
                 if accepted {
                     self.notebook.accepted().push((Instant::now(), token.to_owned()));
@@ -164,11 +164,11 @@ impl Hands {
                 }
                 self.held.remove(token);
             }
-            Answer::Refused(code) if passes(&code) => {
+            ReportReply::Refused(code) if is_transient(&code) => {
                 self.notebook.refused(&format!("result {code}"));
                 held.sent = false;
             }
-            Answer::Refused(code) => self.notebook.surprise(format!("the result of {token} was refused with {code}")),
+            ReportReply::Refused(code) => self.notebook.surprise(format!("the result of {token} was refused with {code}")),
         }
     }
 
@@ -181,6 +181,6 @@ impl Hands {
 }
 
 /// Whether it is the state of a node that refuses, so that the same again may be taken, there or elsewhere.
-pub(super) fn passes(code: &str) -> bool {
+pub(super) fn is_transient(code: &str) -> bool {
     ["NO_LEADER", "OVERLOADED", "OUTCOME_UNKNOWN", "STORAGE_ERROR"].contains(&code)
 }

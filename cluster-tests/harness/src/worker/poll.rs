@@ -9,7 +9,7 @@ use tokio::sync::mpsc;
 use tokio::task::JoinSet;
 use tokio::time::{interval, sleep};
 
-use super::hands::{Answer, Done, Hands, Report, passes};
+use super::hands::{ReportReply, Completion, ActiveTasks, Report, is_transient};
 use super::{Nodes, PAUSE, SIGN_OF_LIFE, SILENCE_MAX, WELCOME_TIME_MAX, Worker};
 use crate::{Addresses, Notebook};
 
@@ -17,30 +17,30 @@ use crate::{Addresses, Notebook};
 const WAIT: Duration = Duration::from_secs(2);
 
 /// What came of a call.
-enum Heard {
-    Polled(Said),
-    Beat(Said),
-    Progress(Said),
-    Reported(String, Said),
+enum CallResult {
+    Polled(HttpReply),
+    Beat(HttpReply),
+    Progress(HttpReply),
+    Reported(String, HttpReply),
 }
 
 /// What a node said: status and body. `None`: it is lost.
-type Said = Option<(u16, Value)>;
+type HttpReply = Option<(u16, Value)>;
 
 /// Why a node is left.
-struct Leave;
+struct Disconnect;
 
 struct Poll {
-    hands: Hands,
+    hands: ActiveTasks,
     http: Client,
     /// Calls under way.
-    calls: JoinSet<Heard>,
+    calls: JoinSet<CallResult>,
     polling: bool,
     beating: bool,
 }
 
 pub(super) async fn run(worker: Worker, notebook: Arc<Notebook>, mut nodes: Nodes) {
-    let (hands, mut finished) = Hands::new(worker, notebook);
+    let (hands, mut finished) = ActiveTasks::new(worker, notebook);
     let http = Client::builder().connect_timeout(SILENCE_MAX).no_proxy().build();
     let http = match http {
         Ok(http) => http,
@@ -49,7 +49,7 @@ pub(super) async fn run(worker: Worker, notebook: Arc<Notebook>, mut nodes: Node
     let mut poll = Poll { hands, http, calls: JoinSet::new(), polling: false, beating: false };
     while let Some(node) = nodes.next().await {
         if let Ok(()) = poll.register(&node).await {
-            let Leave = poll.serve(&node, &mut finished).await;
+            let Disconnect = poll.serve(&node, &mut finished).await;
             poll.calls.shutdown().await;
             (poll.polling, poll.beating) = (false, false);
             poll.hands.lost();
@@ -60,7 +60,7 @@ pub(super) async fn run(worker: Worker, notebook: Arc<Notebook>, mut nodes: Node
 
 impl Poll {
     /// Resumes the session, or makes one, and lists everything held.
-    async fn register(&mut self, node: &Addresses) -> Result<(), Leave> {
+    async fn register(&mut self, node: &Addresses) -> Result<(), Disconnect> {
         let hands = &self.hands;
         let contract = |(name, version): &(String, String)| json!({"task_name": name, "contract_version": version});
         let contracts: Vec<_> = hands.worker.tasks.iter().map(contract).collect();
@@ -75,7 +75,7 @@ impl Poll {
         Ok(())
     }
 
-    async fn serve(&mut self, node: &Addresses, finished: &mut mpsc::UnboundedReceiver<Done>) -> Leave {
+    async fn serve(&mut self, node: &Addresses, finished: &mut mpsc::UnboundedReceiver<Completion>) -> Disconnect {
         let mut beat = interval(SIGN_OF_LIFE);
         loop {
             self.ask(node);
@@ -101,7 +101,7 @@ impl Poll {
         url: String,
         body: Value,
         patience: Duration,
-        heard: impl FnOnce(Said) -> Heard + Send + 'static,
+        heard: impl FnOnce(HttpReply) -> CallResult + Send + 'static,
     ) {
         let http = self.http.clone();
         self.calls.spawn(async move { heard(call(http, url, body, patience).await) });
@@ -114,7 +114,7 @@ impl Poll {
             self.polling = true;
             let body = json!({"worker_session_id": self.hands.session, "max_tasks": free,
                 "wait_ms": u64::try_from(WAIT.as_millis()).unwrap_or(u64::MAX)});
-            self.spawn(url(node, "workers/poll"), body, WAIT + SILENCE_MAX, Heard::Polled);
+            self.spawn(url(node, "workers/poll"), body, WAIT + SILENCE_MAX, CallResult::Polled);
         }
     }
 
@@ -123,12 +123,12 @@ impl Poll {
         if !self.beating {
             self.beating = true;
             let body = json!({"worker_session_id": self.hands.session, "tokens": self.hands.tokens()});
-            self.spawn(url(node, "workers/heartbeat"), body, SILENCE_MAX, Heard::Beat);
+            self.spawn(url(node, "workers/heartbeat"), body, SILENCE_MAX, CallResult::Beat);
         }
         let details = self.hands.details();
         let signs: Vec<_> = self.hands.beating().map(|token| json!({"token": token, "details": details})).collect();
         for sign in signs {
-            self.spawn(url(node, "tasks/heartbeat"), sign, SILENCE_MAX, Heard::Progress);
+            self.spawn(url(node, "tasks/heartbeat"), sign, SILENCE_MAX, CallResult::Progress);
         }
         for (token, report) in self.hands.outgoing() {
             let (route, body) = match report {
@@ -139,13 +139,13 @@ impl Poll {
                     "error_message": "as planned", "retryable": retryable}),
                 ),
             };
-            self.spawn(url(node, route), body, WELCOME_TIME_MAX, move |said| Heard::Reported(token, said));
+            self.spawn(url(node, route), body, WELCOME_TIME_MAX, move |said| CallResult::Reported(token, said));
         }
     }
 
-    fn hear(&mut self, heard: Heard) -> Result<(), Leave> {
+    fn hear(&mut self, heard: CallResult) -> Result<(), Disconnect> {
         match heard {
-            Heard::Polled(said) => {
+            CallResult::Polled(said) => {
                 self.polling = false;
                 let answer = self.sort("poll", said)?;
                 for task in answer["tasks"].as_array().into_iter().flatten() {
@@ -155,23 +155,23 @@ impl Poll {
                     }
                 }
             }
-            Heard::Beat(said) => {
+            CallResult::Beat(said) => {
                 self.beating = false;
                 let answer = self.sort("heartbeat", said)?;
                 for token in answer["cancel"].as_array().into_iter().flatten().filter_map(Value::as_str) {
                     self.hands.cancel(token);
                 }
             }
-            Heard::Progress(said) => _ = self.sort("task heartbeat", said)?,
-            Heard::Reported(token, said) => {
-                let (status, body) = said.ok_or(Leave)?;
+            CallResult::Progress(said) => _ = self.sort("task heartbeat", said)?,
+            CallResult::Reported(token, said) => {
+                let (status, body) = said.ok_or(Disconnect)?;
                 let code = body["error"]["code"].as_str();
                 let answer = match (code, body["accepted"].as_bool()) {
                     (None, Some(accepted)) => {
                         let reason = body["reason"].as_str().map(ToOwned::to_owned);
-                        Answer::Decided { accepted, reason }
+                        ReportReply::Decided { accepted, reason }
                     }
-                    _ => Answer::Refused(code.map_or_else(|| format!("HTTP {status}"), ToOwned::to_owned)),
+                    _ => ReportReply::Refused(code.map_or_else(|| format!("HTTP {status}"), ToOwned::to_owned)),
                 };
                 self.hands.answered(&token, answer);
             }
@@ -180,8 +180,8 @@ impl Poll {
     }
 
     /// The body of a good answer. Anything else is a reason to go to another node.
-    fn sort(&mut self, what: &str, said: Said) -> Result<Value, Leave> {
-        let (status, body) = said.ok_or(Leave)?;
+    fn sort(&mut self, what: &str, said: HttpReply) -> Result<Value, Disconnect> {
+        let (status, body) = said.ok_or(Disconnect)?;
         if status < 300 {
             return Ok(body);
         }
@@ -189,11 +189,11 @@ impl Poll {
         self.hands.notebook.refused(&format!("{what} {code}"));
         if code == "UNKNOWN_SESSION" {
             self.hands.session = None;
-        } else if !passes(&code) {
+        } else if !is_transient(&code) {
             let id = self.hands.worker.id();
             self.hands.notebook.surprise(format!("{id}: {what} was answered with {status} {body}"));
         }
-        Err(Leave)
+        Err(Disconnect)
     }
 }
 
@@ -201,7 +201,7 @@ fn url(node: &Addresses, route: &str) -> String {
     format!("http://{}/v1/{route}", node.http)
 }
 
-async fn call(http: Client, url: String, body: Value, patience: Duration) -> Said {
+async fn call(http: Client, url: String, body: Value, patience: Duration) -> HttpReply {
     let request = http.post(url).header("content-type", "application/json").body(body.to_string()).timeout(patience);
     let response = request.send().await.ok()?;
     let status = response.status().as_u16();

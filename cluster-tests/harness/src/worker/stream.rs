@@ -14,24 +14,24 @@ use tokio_stream::wrappers::ReceiverStream;
 use tonic::transport::Endpoint;
 use tonic::{Code, Status, Streaming};
 
-use super::hands::{Answer, Done, Hands, Report};
+use super::hands::{ReportReply, Completion, ActiveTasks, Report};
 use super::{Job, Nodes, PAUSE, SIGN_OF_LIFE, SILENCE_MAX, WELCOME_TIME_MAX, Worker};
 use crate::{Addresses, Notebook};
 
 type Sender = mpsc::Sender<WorkerMessage>;
 
 struct Stream {
-    hands: Hands,
+    hands: ActiveTasks,
     /// The node goes away: nothing new is taken from it, and the stream ends with what is held.
     draining: bool,
 }
 
 pub(super) async fn run(worker: Worker, notebook: Arc<Notebook>, mut nodes: Nodes) {
-    let (hands, mut finished) = Hands::new(worker, notebook);
+    let (hands, mut finished) = ActiveTasks::new(worker, notebook);
     let mut stream = Stream { hands, draining: false };
     while let Some(node) = nodes.next().await {
         if let Some((sender, messages)) = stream.connect(&node).await {
-            let _open = Open::new(&stream.hands.notebook);
+            let _open = StreamGuard::new(&stream.hands.notebook);
             stream.serve(sender, messages, &mut finished).await;
             stream.hands.lost();
         }
@@ -40,16 +40,16 @@ pub(super) async fn run(worker: Worker, notebook: Arc<Notebook>, mut nodes: Node
 }
 
 /// Counts an open stream, also when the worker is stopped in the middle.
-struct Open(Arc<Notebook>);
+struct StreamGuard(Arc<Notebook>);
 
-impl Open {
+impl StreamGuard {
     fn new(notebook: &Arc<Notebook>) -> Self {
         notebook.streams.send_modify(|open| *open += 1);
         Self(Arc::clone(notebook))
     }
 }
 
-impl Drop for Open {
+impl Drop for StreamGuard {
     fn drop(&mut self) {
         self.0.streams.send_modify(|open| *open -= 1);
     }
@@ -108,7 +108,7 @@ impl Stream {
         &mut self,
         sender: Sender,
         mut stream: Streaming<NodeMessage>,
-        finished: &mut mpsc::UnboundedReceiver<Done>,
+        finished: &mut mpsc::UnboundedReceiver<Completion>,
     ) {
         let mut beat = interval(SIGN_OF_LIFE);
         loop {
@@ -151,8 +151,8 @@ impl Stream {
         }
         answer.slots = message.cancel.iter().map(|token| u32::from(self.hands.cancel(token))).sum();
         for ack in message.acks {
-            let decided = Answer::Decided { accepted: ack.accepted, reason: ack.reason };
-            self.hands.answered(&ack.token, ack.error_code.map_or(decided, Answer::Refused));
+            let decided = ReportReply::Decided { accepted: ack.accepted, reason: ack.reason };
+            self.hands.answered(&ack.token, ack.error_code.map_or(decided, ReportReply::Refused));
         }
         answer
     }
@@ -178,7 +178,7 @@ impl Stream {
     }
 }
 
-fn wire((token, report): Done) -> WireReport {
+fn wire((token, report): Completion) -> WireReport {
     let result = match report {
         Report::Success(output) => {
             result::Result::Complete(CompleteRequest { token, output: output.to_string().into(), ..Default::default() })
