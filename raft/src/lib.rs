@@ -13,7 +13,7 @@
 //! - [`clock`]: the time that entries carry;
 //! - `peer_clocks`: what the clocks of the peers say of it;
 //! - [`state_store`]: keys and rows, applying, reading, snapshots;
-//! - [`gate`]: what may be written while not all nodes know everything;
+//! - [`format_gate`]: what may be written while not all nodes know everything;
 //! - [`network`]: the peers and how they are asked;
 //! - [`propose`]: many proposals become few entries;
 //! - [`read_index`]: reads that miss nothing acknowledged;
@@ -39,7 +39,7 @@ mod audit;
 pub mod clock;
 mod consensus;
 pub mod disk;
-pub mod gate;
+pub mod format_gate;
 pub mod group;
 mod heartbeat;
 pub mod identity;
@@ -71,7 +71,7 @@ mod suite_test;
 
 pub use audit::LostWrite;
 pub use consensus::{Runtime, Unreadable};
-pub use gate::{FormatGate, SupportedFormats};
+pub use format_gate::{FormatGate, SupportedFormats};
 pub use group::{Group, GroupStatus, Leadership, MembershipError};
 pub use identity::{Identity, Storage};
 pub use log_reader::LogEntry;

@@ -14,7 +14,7 @@ use tokio::sync::watch;
 use crate::clock::{Clock, GroupClock};
 use crate::consensus::{Runtime, log_id_in};
 use crate::disk::{Disk, FatalHook, StateDisk};
-use crate::gate::{FormatGate, FormatGateCell};
+use crate::format_gate::{FormatGate, FormatGateCell};
 use crate::group::{self, Group, Inner, Raft};
 use crate::heartbeat;
 use crate::identity::Identity;

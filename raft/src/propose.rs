@@ -25,7 +25,7 @@ use tokio::sync::{mpsc, oneshot, watch};
 use crate::clock::GroupClock;
 use crate::consensus::{Committed, OneshotReceiver, Proposal, Reply, Runtime, WriteResult, log_id_public};
 use crate::disk::StateDisk;
-use crate::gate::FormatGateCell;
+use crate::format_gate::FormatGateCell;
 use crate::group::{Leadership, RaftOf};
 use crate::settings::Settings;
 use crate::state_store::part::{encode_entry, validate};

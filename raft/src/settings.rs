@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use openraft::{Config, ConfigError, SnapshotPolicy};
 
-use crate::gate::SupportedFormats;
+use crate::format_gate::SupportedFormats;
 use crate::identity::Start;
 
 /// The settings of all groups of a node. The defaults fit nodes in one data centre.

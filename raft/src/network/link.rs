@@ -13,7 +13,7 @@ use tokio::sync::{mpsc, oneshot, watch};
 use super::{Error, Incoming, Pipe, PeerIdentities, Transport, yield_once};
 use crate::clock::Reading;
 use crate::consensus::Runtime;
-use crate::gate::FormatGateCell;
+use crate::format_gate::FormatGateCell;
 use crate::peer_clocks::{ASK_EVERY, ASK_FIRST_EVERY, PeerClocks};
 use crate::types::{GroupId, NodeId, PeerAddress};
 

@@ -18,7 +18,7 @@ use super::told::LogThrottle;
 use super::{CallHandler, Error, Incoming, PROTOCOL, PeerIdentities, wire, yield_once};
 use crate::consensus::{vote_in, vote_out};
 use crate::disk::{ImageBody, ImageWriter, StateDisk};
-use crate::gate::FormatGateCell;
+use crate::format_gate::FormatGateCell;
 use crate::group::Raft;
 use crate::node::Environment;
 use crate::peer_clocks::PeerClocks;

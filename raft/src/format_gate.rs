@@ -1,8 +1,8 @@
-//! What the nodes of a cluster may write and whom they speak with, while not all of them know everything.
+//! Restricts writes and peers to the cluster format while nodes run different versions.
 //!
-//! A cluster has a *format*, a number that only the layers above give a meaning to. They say here, in one place, which
-//! parts a leader may propose under it. The greeting between nodes tells how far each of them knows; who does not know
-//! the format of the cluster is not spoken with, because it could not read what it is sent.
+//! The cluster format is a number whose meaning the layers above define. Every proposal is checked against it. Each
+//! node states its newest supported format in the handshake. A peer that does not support the cluster format is
+//! refused, because it could not read the log.
 
 use std::sync::{Arc, OnceLock};
 
@@ -11,27 +11,27 @@ use orbit_proto::store::Part;
 
 use crate::types::GroupId;
 
-/// What a binary knows; told to every peer in the greeting.
+/// The formats and rule versions that a binary supports. Sent to every peer in the handshake.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct SupportedFormats {
-    /// Its version.
+    /// The binary's version.
     pub version: String,
-    /// The newest format of a cluster that it knows.
+    /// The newest supported cluster format.
     pub format: u32,
-    /// The versions of the rules by which it decides.
+    /// The supported versions of the language rules.
     pub rules: Vec<u32>,
 }
 
-/// Says what may be written.
+/// Checks proposals against the cluster format.
 pub trait FormatGate: Send + Sync + 'static {
     /// The format of the cluster, as far as this node knows.
     fn format(&self) -> u32;
 
-    /// Why parts may not be proposed to a group under the present format; nothing if they may.
+    /// The reason why the current format forbids these parts, if it does.
     fn refusal(&self, group: GroupId, parts: &[Part]) -> Option<String>;
 }
 
-/// The gate of a node, once the layers above have set it; before that everything may pass.
+/// A node's format gate. Everything is allowed until it is set.
 #[derive(Clone, Default)]
 pub(crate) struct FormatGateCell(Arc<OnceLock<Arc<dyn FormatGate>>>);
 
@@ -42,9 +42,9 @@ impl std::fmt::Debug for FormatGateCell {
 }
 
 impl FormatGateCell {
-    /// Sets it, once in the life of a node.
+    /// Sets the gate. Must be called at most once.
     pub(crate) fn set(&self, gate: Arc<dyn FormatGate>) {
-        // A second one is a mistake of the caller, and the first one stands.
+        // A second call is a bug in the caller. The first gate stays.
         let set = self.0.set(gate);
         debug_assert!(set.is_ok(), "the gate of a node is set once");
     }
@@ -56,7 +56,7 @@ impl FormatGateCell {
     /// The reason to refuse a peer, if any.
     pub(crate) fn refuses_peer(&self, hello: &Hello) -> Option<String> {
         let format = self.0.get()?.format();
-        // Versions that do not say it know the first format.
+        // Versions that send no format support format 1.
         let knows = hello.format.max(1);
         (knows < format).then(|| {
             format!(
