@@ -35,7 +35,7 @@ use std::time::{Duration, SystemTime};
 use rustix::time::{ClockId, clock_gettime};
 
 use crate::peer_clocks::PeerClocks;
-use crate::plant::{Plant, planted};
+use crate::failpoint::{self, Failpoint};
 use crate::types::{GroupId, NodeId};
 
 /// The greatest jump of the wall clock that is believed at once.
@@ -216,7 +216,7 @@ impl LogClock {
 
     fn wall_us(&mut self, now: Reading, peers: impl FnOnce() -> PeerClockVerdict) -> u64 {
         let expected = self.expected(now);
-        let usual = now.wall.abs_diff(expected) <= JUMP_MAX || planted(Plant::WallBelieved);
+        let usual = now.wall.abs_diff(expected) <= JUMP_MAX || failpoint::is_active(Failpoint::WallBelieved);
         let peers = if usual { None } else { Some(peers()) };
         if peers.is_none_or(|peers| self.confirmed(now, peers)) {
             self.believed = now;

@@ -24,7 +24,7 @@
 //! - [`settings`] and [`production`]: what is tuned, and what a node stands on;
 //! - `log_reader` and `telemetry`: reading the retained log; metrics and span sampling;
 //! - [`phase`]: what a test that kills the process learns of it;
-//! - [`plant`]: bugs on purpose.
+//! - [`failpoint`]: bugs on purpose.
 //!
 //! What holds between them, at every moment and on every node:
 //!
@@ -50,7 +50,7 @@ pub mod network;
 pub mod node;
 mod peer_clocks;
 pub mod phase;
-pub mod plant;
+pub mod failpoint;
 pub mod production;
 pub mod propose;
 pub mod read_index;

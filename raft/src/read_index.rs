@@ -13,7 +13,7 @@ use tokio::sync::{mpsc, oneshot};
 use crate::consensus::{Runtime, log_id_public};
 use crate::disk::StateDisk;
 use crate::group::RaftOf;
-use crate::plant::{Plant, planted};
+use crate::failpoint::{self, Failpoint};
 use crate::types::{LogId, NodeId};
 
 /// How many reads may wait in a group.
@@ -77,7 +77,7 @@ async fn serve<RT: Runtime, D: StateDisk>(raft: RaftOf<RT, D>, mut queue: mpsc::
 }
 
 async fn probe<RT: Runtime, D: StateDisk>(raft: &RaftOf<RT, D>) -> Outcome {
-    if planted(Plant::ReadWithoutAsking)
+    if failpoint::is_active(Failpoint::ReadWithoutAsking)
         && let Some(applied) = raft.metrics().borrow_watched().last_applied
     {
         return Ok(log_id_public(&applied));

@@ -8,7 +8,7 @@ use std::time::Duration;
 use futures::StreamExt;
 use futures::stream::FuturesUnordered;
 use orbit_proto::engine::Message;
-use orbit_raft::plant::{Plant, planted};
+use orbit_raft::failpoint::{self, Failpoint};
 use orbit_raft::{Environment, Part, Write};
 
 use crate::error::{Error, Result};
@@ -47,7 +47,7 @@ impl<E: Environment> OutboxSender<E> {
     async fn send_loop(&self) {
         let outbox = &self.source.context.outbox;
         match self.slots() {
-            Ok(_) if planted(Plant::OutboxForgotten) => {}
+            Ok(_) if failpoint::is_active(Failpoint::OutboxForgotten) => {}
             Ok(slots) => outbox.add(slots),
             Err(error) => tracing::error!(shard = self.source.context.shard, %error, "the outbox cannot be read"),
         }

@@ -5,7 +5,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use orbit_proto::engine::NodeRecord;
 use orbit_proto::node::{self, answer, membership, question};
-use orbit_raft::plant::{Plant, planted};
+use orbit_raft::failpoint::{self, Failpoint};
 use orbit_raft::{Environment, Group, SupportedFormats, Leadership, NodeId};
 use tokio::time::Instant;
 
@@ -61,7 +61,7 @@ impl<E: Environment> Cluster<E> {
         };
         self.check_name_unused(&newcomer).await?;
         let meta = self.meta();
-        if planted(Plant::OldNumber)
+        if failpoint::is_active(Failpoint::OldNumber)
             && let Some((node, _)) =
                 members::present(&members::nodes(meta)?).iter().find(|(_, record)| record.name == newcomer.name)
         {

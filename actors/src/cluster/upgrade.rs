@@ -4,7 +4,7 @@ use orbit_proto::engine::ClusterRecord;
 use orbit_proto::node::{Standing, StandingAnswer, answer, question};
 use orbit_proto::store::precondition::Check;
 use orbit_proto::store::{Precondition, RowEquals};
-use orbit_raft::plant::{Plant, planted};
+use orbit_raft::failpoint::{self, Failpoint};
 use orbit_raft::{Environment, SupportedFormats, NodeId, Part};
 
 use super::members::{self, Nodes};
@@ -50,7 +50,7 @@ impl<E: Environment> Cluster<E> {
             return Ok(FormatUpgrade { from, to: from, raised: false });
         }
         let (nodes, next) = (members::nodes(meta)?, format::newest(record.shards, knows));
-        if !planted(Plant::RaisedUnasked) {
+        if !failpoint::is_active(Failpoint::RaisedUnasked) {
             self.check_all_support(&nodes, &next).await?;
         }
         if mode == UpgradeMode::Try {

@@ -4,7 +4,7 @@ use opentelemetry::TraceId;
 use orbit_proto::engine::message::Body;
 use orbit_proto::engine::{Answer, Message, ParentOf, SendSignal, StartChild, StopChild, answer};
 use orbit_raft::Environment;
-use orbit_raft::plant::{Plant, planted};
+use orbit_raft::failpoint::{self, Failpoint};
 use workflow::command::{DeliveryResult, Cancel, Run, SendSignal as Signal, undeliverable, unstartable};
 use workflow::event::{Parent, TaskError};
 use workflow::key::Key;
@@ -58,7 +58,7 @@ impl<E: Environment> ExecutionActorState<E> {
             Some(Body::Answer(answer)) => self.receive_answer(answer, commit)?,
             None => return Err(of_storage("unsupported message type")),
         }
-        if !planted(Plant::InboxMarkForgotten) {
+        if !failpoint::is_active(Failpoint::InboxMarkForgotten) {
             commit.watermarks.insert(key, number);
         }
         Ok(())

@@ -14,7 +14,7 @@ use std::marker::PhantomData;
 use std::sync::Arc;
 use std::time::Duration;
 
-use orbit_raft::plant::{Plant, planted};
+use orbit_raft::failpoint::{self, Failpoint};
 use orbit_raft::{Applied, Environment, Part, ProposeError, Term};
 use ractor::{Actor, ActorProcessingErr, ActorRef};
 use workflow::command::Cancel;
@@ -317,7 +317,7 @@ impl<E: Environment> ExecutionActorState<E> {
         commit.send_responses(Some(&outcome_unknown(&self.id)));
         commit.permits.clear();
         self.overdue = true;
-        if planted(Plant::LateCommitForgotten) {
+        if failpoint::is_active(Failpoint::LateCommitForgotten) {
             (self.overdue, self.in_flight, self.loaded) = (false, None, None);
         }
     }

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use orbit_proto::engine::{HeldRow, ListRow, ReadyRow, Status};
 use orbit_raft::Environment;
 use orbit_raft::disk::KeyRange;
-use orbit_raft::plant::{Plant, planted};
+use orbit_raft::failpoint::{self, Failpoint};
 use orbit_raft::state_store::read::Reader;
 use ractor::ActorRef;
 use tokio::time::Instant;
@@ -31,7 +31,7 @@ const WINDOW: usize = 1_000;
 pub(crate) fn recover<E: Environment>(context: &Arc<Context<E>>, shard: &ActorRef<ShardMsg>) -> Result<()> {
     let sink = ActorHandle { shard: shard.clone(), context: Arc::clone(context), shards: context.shards };
     context.dispatcher.lead(context.shard, Arc::new(sink));
-    if !planted(Plant::HandOversForgotten) {
+    if !failpoint::is_active(Failpoint::HandOversForgotten) {
         restore_in_flight(context)?;
     }
     for queue in crate::storage::read::queues(&context.group)? {

@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use clap::{Parser, Subcommand};
 use orbit_cluster_tests::operation;
-use orbit_raft::plant::NAMES;
+use orbit_raft::failpoint::NAMES;
 use orbit_sim::scenarios::ALL;
 use orbit_sim::verdict::{Coverage, Outcome};
 use orbit_sim::{Plan, Verdict, process, run};

@@ -16,7 +16,7 @@ use tokio::sync::mpsc;
 
 use crate::disk::{Batch, Disk, Error, FatalHook};
 use crate::phase::{self, PhaseGuard, Phase};
-use crate::plant::{Plant, planted};
+use crate::failpoint::{self, Failpoint};
 use crate::telemetry::Instruments;
 
 /// How many requests may wait.
@@ -94,7 +94,7 @@ impl<D: Disk> Writer<D> {
         if saved.is_empty() {
             return Ok(());
         }
-        if !planted(Plant::AckBeforeSync) {
+        if !failpoint::is_active(Failpoint::AckBeforeSync) {
             let start = tokio::time::Instant::now();
             self.disk.sync().await?;
             self.instruments.fsync.record(start.elapsed().as_secs_f64(), &[]);

@@ -27,7 +27,7 @@ use super::{Error, Transport, wire};
 use crate::consensus::{Committed, RaftEntry, RaftLogId, RaftVote, Runtime, Types, entry_bytes, vote_in, vote_out};
 use crate::disk::{ImageBody, StateDisk};
 use crate::log_kept::SnapshotTransfers;
-use crate::plant::{Plant, planted};
+use crate::failpoint::{self, Failpoint};
 use crate::state_store::SnapshotData;
 use crate::types::{GroupId, NodeId, PeerAddress};
 
@@ -172,7 +172,7 @@ impl PendingAppend {
     async fn outcome<RT: Runtime>(&mut self) -> Result<StreamAppendResult<Types<RT>>, Error> {
         let last = self.answers.back().and_then(|(last, _)| *last);
         let outcome = self.answered::<RT>().await;
-        if outcome.is_err() && planted(Plant::CommitAlone) { Ok(Ok(last)) } else { outcome }
+        if outcome.is_err() && failpoint::is_active(Failpoint::CommitAlone) { Ok(Ok(last)) } else { outcome }
     }
 
     async fn answered<RT: Runtime>(&mut self) -> Result<StreamAppendResult<Types<RT>>, Error> {

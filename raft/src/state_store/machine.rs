@@ -23,7 +23,7 @@ use crate::consensus::{
 use crate::disk::{Batch, FatalHook, FrozenRows, KeyRange, StateDisk};
 use crate::log_store::key::{decode, encode};
 use crate::phase::{self, Phase};
-use crate::plant::{Plant, planted};
+use crate::failpoint::{self, Failpoint};
 use crate::telemetry::{Instruments, SPAN_TARGET};
 use crate::types::{GroupId, LogId, NodeId, PeerAddress};
 
@@ -188,7 +188,7 @@ impl<D: StateDisk> StateMachine<D> {
     async fn install(&mut self, meta: &SnapshotMeta, data: SnapshotData<D>) -> Result<(), Error> {
         let (_, body) = data.into_body(self.group).await?;
         self.disk.install(key::group(self.group), body).await?;
-        if planted(Plant::TableNotInSnapshot) {
+        if failpoint::is_active(Failpoint::TableNotInSnapshot) {
             // That by which signals are known again.
             let [from, to] = [13, 14].map(|table| key::full(self.group, &[table]));
             let mut batch = Batch::default();

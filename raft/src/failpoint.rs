@@ -1,0 +1,65 @@
+//! Failpoints: deliberate bugs that the simulator must detect.
+//!
+//! The `planted` feature compiles them in, and `ORBIT_PLANT` selects one. In releases, [`is_active`] is the constant
+//! `false`. The failpoints of `orbit-actors` are also listed here.
+
+/// A deliberate bug.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Failpoint {
+    /// The log acknowledges a write before syncing it (I6).
+    AckBeforeSync,
+    /// An unreachable follower counts as having the entry (I3).
+    CommitAlone,
+    /// A leader serves reads without confirming its leadership (I20).
+    ReadWithoutAsking,
+    /// A snapshot is installed without the rows of one table (I7).
+    TableNotInSnapshot,
+    /// A new leader does not scan its outbox (I24).
+    OutboxForgotten,
+    /// A new leader does not restore tasks in flight (I15).
+    HandOversForgotten,
+    /// The effects of a late commit are skipped (I8).
+    LateCommitForgotten,
+    /// A node that lost its disk rejoins and votes under its old id (I9).
+    OldNumber,
+    /// A message from another execution is applied without an inbox record (I24).
+    InboxMarkForgotten,
+    /// The cluster is upgraded to a format that a node does not support (I28).
+    RaisedUnasked,
+    /// A leader trusts its wall clock even if its peers disagree (I18).
+    WallBelieved,
+}
+
+/// All failpoints, by their `ORBIT_PLANT` name.
+pub const NAMES: [(&str, Failpoint); 11] = [
+    ("ack-before-sync", Failpoint::AckBeforeSync),
+    ("commit-alone", Failpoint::CommitAlone),
+    ("read-without-asking", Failpoint::ReadWithoutAsking),
+    ("table-not-in-snapshot", Failpoint::TableNotInSnapshot),
+    ("outbox-forgotten", Failpoint::OutboxForgotten),
+    ("hand-overs-forgotten", Failpoint::HandOversForgotten),
+    ("late-commit-forgotten", Failpoint::LateCommitForgotten),
+    ("old-number", Failpoint::OldNumber),
+    ("inbox-mark-forgotten", Failpoint::InboxMarkForgotten),
+    ("raised-unasked", Failpoint::RaisedUnasked),
+    ("wall-believed", Failpoint::WallBelieved),
+];
+
+/// Always `false`: this build has no failpoints.
+#[cfg(not(feature = "planted"))]
+#[must_use]
+pub const fn is_active(_: Failpoint) -> bool {
+    false
+}
+
+/// Returns true if `ORBIT_PLANT` selects `failpoint`. A name that is not in [`NAMES`] selects nothing.
+#[cfg(feature = "planted")]
+#[must_use]
+pub fn is_active(failpoint: Failpoint) -> bool {
+    static CHOSEN: std::sync::OnceLock<Option<Failpoint>> = std::sync::OnceLock::new();
+    let choose = || {
+        let name = std::env::var("ORBIT_PLANT").ok()?;
+        NAMES.into_iter().find(|(known, _)| *known == name).map(|(_, failpoint)| failpoint)
+    };
+    *CHOSEN.get_or_init(choose) == Some(failpoint)
+}
