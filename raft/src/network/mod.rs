@@ -27,7 +27,7 @@ mod server;
 #[cfg(test)]
 mod silence_test;
 mod stream;
-mod told;
+mod log_throttle;
 mod wire;
 
 use std::future::Future;

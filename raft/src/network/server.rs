@@ -14,7 +14,7 @@ use prost::Message;
 use tokio::sync::{Semaphore, mpsc, watch};
 
 use super::append::answer_appends;
-use super::told::LogThrottle;
+use super::log_throttle::LogThrottle;
 use super::{CallHandler, Error, Incoming, PROTOCOL, PeerIdentities, wire, yield_once};
 use crate::consensus::{vote_in, vote_out};
 use crate::disk::{ImageBody, ImageWriter, StateDisk};
