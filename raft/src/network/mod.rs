@@ -22,7 +22,7 @@ mod client;
 mod grpc;
 mod link;
 mod peers;
-mod roster;
+mod peer_identities;
 mod server;
 #[cfg(test)]
 mod silence_test;
@@ -43,7 +43,7 @@ pub(crate) use client::Clients;
 pub use grpc::{GrpcBootstrapService, GrpcPeerService, GrpcTransport};
 pub(crate) use link::Handshake;
 pub(crate) use peers::Peers;
-pub(crate) use roster::{PeerIdentities, StoredPeerIdentities};
+pub(crate) use peer_identities::{PeerIdentities, StoredPeerIdentities};
 pub use server::PeerServer;
 pub use stream::{StreamTransport, serve_stream};
 

@@ -1,12 +1,11 @@
-//! Which life of each peer is known, and which start of it.
+//! The last known incarnation and start count of each peer.
 //!
-//! A node that lost its disk has lost what it promised. If it came back under its old number it could vote a second
-//! time in a term, or stand for entries it no longer has. So every node remembers the first incarnation it met under a
-//! number and refuses any other: whoever lost a disk joins as a new node with a number of its own.
+//! A node that lost its disk has lost its votes and entries. Under its old id it could vote twice in a term. Every node
+//! therefore stores the first incarnation that it sees for an id, and refuses any other.
 //!
-//! The same holds for one whose disk went back in time, because a copy was put in its place. It is known by its starts,
-//! which are counted on its disk: one that comes with fewer has an older copy, and one with as many and another process
-//! is a second one beside the first. One that comes with more must remember the process that is known.
+//! A disk restored from a copy is just as unsafe, so each node counts its starts on disk. A lower count means an older
+//! copy. The same count with another process id means a duplicate. A peer with a higher count must list the last known
+//! process among its earlier ones.
 
 use std::collections::BTreeMap;
 use std::ops::ControlFlow;
@@ -19,17 +18,17 @@ use super::Error;
 use crate::disk::{Batch, Disk};
 use crate::state_store::key;
 
-/// Says whether a peer is who it was.
+/// Verifies the identity of peers.
 pub(crate) trait PeerIdentities: Send + Sync {
-    /// Refuses another incarnation than the one known, and an older start; learns what is new.
+    /// Refuses a different incarnation or an older start. Records a new peer or start.
     fn admit(&self, hello: &Hello) -> Result<(), Error>;
 }
 
-/// What is known of a peer.
+/// The last known identity of a peer.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 struct PeerIdentity {
     incarnation: Bytes,
-    /// How often it was started; 0: it has not said so yet.
+    /// The start count, or 0 if the peer has not reported one.
     starts: u64,
     process: Bytes,
 }
@@ -40,7 +39,7 @@ impl PeerIdentity {
         Self { incarnation, starts, process }
     }
 
-    /// Whether the speaker does not come after this start: it has an older copy of the data, or is a second process.
+    /// Returns true if the sender does not descend from this start: it is an older copy or a duplicate.
     fn is_missing_in(&self, hello: &Hello) -> bool {
         let Some(later) = hello.starts.checked_sub(self.starts + 1) else { return true };
         let then = usize::try_from(later).ok().and_then(|later| hello.processes_before.get(later));
@@ -67,7 +66,7 @@ impl PeerIdentity {
     }
 }
 
-/// A roster beside the state of the node, in rows of the node itself.
+/// Peer identities, stored in node-local rows of the state database.
 pub(crate) struct StoredPeerIdentities<D> {
     disk: D,
     known: Mutex<BTreeMap<u64, PeerIdentity>>,
@@ -97,7 +96,7 @@ impl<D: Disk> PeerIdentities for StoredPeerIdentities<D> {
                      number"
                 )));
             }
-            // Nobody has counted: there is nothing to compare.
+            // The same process, or a peer without a start count.
             Some(before) if *before == now || now.starts == 0 => return Ok(()),
             Some(before) if before.is_missing_in(hello) => {
                 return Err(Error::Stale(format!(
@@ -131,31 +130,31 @@ mod tests {
     #[test]
     fn a_peer_is_known_by_its_data_and_by_how_often_it_was_started() {
         let disk = MemoryDisk::default();
-        let roster = StoredPeerIdentities::load(disk.clone()).unwrap();
-        let admits = |roster: &StoredPeerIdentities<MemoryDisk>, hello: Hello| roster.admit(&hello);
-        assert!(admits(&roster, hello(1, 0, 0)).is_ok(), "it does not count");
-        assert!(admits(&roster, hello(1, 4, 7)).is_ok());
+        let identities = StoredPeerIdentities::load(disk.clone()).unwrap();
+        let admits = |identities: &StoredPeerIdentities<MemoryDisk>, hello: Hello| identities.admit(&hello);
+        assert!(admits(&identities, hello(1, 0, 0)).is_ok(), "it does not count");
+        assert!(admits(&identities, hello(1, 4, 7)).is_ok());
         // Also after a start of this node.
-        for roster in [roster, StoredPeerIdentities::load(disk).unwrap()] {
-            assert!(admits(&roster, hello(1, 4, 7)).is_ok(), "the same process, again");
-            assert!(matches!(admits(&roster, hello(1, 4, 8)), Err(Error::Stale(_))), "a second one");
-            assert!(matches!(admits(&roster, hello(1, 3, 7)), Err(Error::Stale(_))), "an older copy");
-            assert!(matches!(admits(&roster, hello(2, 9, 9)), Err(Error::Refused(_))), "an empty disk");
+        for identities in [identities, StoredPeerIdentities::load(disk).unwrap()] {
+            assert!(admits(&identities, hello(1, 4, 7)).is_ok(), "the same process, again");
+            assert!(matches!(admits(&identities, hello(1, 4, 8)), Err(Error::Stale(_))), "a second one");
+            assert!(matches!(admits(&identities, hello(1, 3, 7)), Err(Error::Stale(_))), "an older copy");
+            assert!(matches!(admits(&identities, hello(2, 9, 9)), Err(Error::Refused(_))), "an empty disk");
         }
     }
 
-    /// It was refused once, and taken for good when it was started again.
+    /// Restarting a refused copy must not get it accepted.
     #[test]
     fn an_older_copy_is_known_however_often_it_is_started() {
-        let roster = StoredPeerIdentities::load(MemoryDisk::default()).unwrap();
+        let identities = StoredPeerIdentities::load(MemoryDisk::default()).unwrap();
         let before = |processes: &[u8]| processes.iter().map(|byte| Bytes::from(vec![*byte; 16])).collect();
         let hello =
             |starts, process, known: &[u8]| Hello { processes_before: before(known), ..hello(1, starts, process) };
-        assert!(roster.admit(&hello(3, 13, &[12, 11])).is_ok());
-        assert!(matches!(roster.admit(&hello(3, 23, &[12, 11])), Err(Error::Stale(_))));
-        assert!(matches!(roster.admit(&hello(4, 24, &[23, 12, 11])), Err(Error::Stale(_))));
-        assert!(matches!(roster.admit(&hello(6, 26, &[25, 24, 23, 12])), Err(Error::Stale(_))));
-        assert!(roster.admit(&hello(5, 15, &[14, 13, 12])).is_ok());
+        assert!(identities.admit(&hello(3, 13, &[12, 11])).is_ok());
+        assert!(matches!(identities.admit(&hello(3, 23, &[12, 11])), Err(Error::Stale(_))));
+        assert!(matches!(identities.admit(&hello(4, 24, &[23, 12, 11])), Err(Error::Stale(_))));
+        assert!(matches!(identities.admit(&hello(6, 26, &[25, 24, 23, 12])), Err(Error::Stale(_))));
+        assert!(identities.admit(&hello(5, 15, &[14, 13, 12])).is_ok());
     }
 
     #[test]
