@@ -11,7 +11,7 @@ use openraft::{EntryPayload, OptionalSend, RaftSnapshotBuilder};
 use orbit_proto::store;
 
 use super::durable::DurableIndex;
-use super::mark::Barriers;
+use super::barrier::Barriers;
 use super::part::ApplyBatch;
 use super::read::Reader;
 use super::{Error, key};

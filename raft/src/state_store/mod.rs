@@ -18,15 +18,15 @@ mod durable;
 mod hash;
 pub mod key;
 mod machine;
-mod mark;
+mod barrier;
 pub mod part;
 pub mod read;
 
 pub(crate) use durable::DurableIndex;
 pub use hash::{Hashing, StateHash};
 pub(crate) use machine::{SnapshotData, StateMachine, machine_meta};
-pub(crate) use mark::Barriers;
-pub use mark::{LogBarrier, BarrierSnapshot, TooManyBarriers, BarrierWatch};
+pub(crate) use barrier::Barriers;
+pub use barrier::{LogBarrier, BarrierSnapshot, TooManyBarriers, BarrierWatch};
 pub use part::{Malformed, PartOutcome};
 
 use crate::consensus::Unreadable;

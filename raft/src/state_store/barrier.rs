@@ -1,10 +1,8 @@
-//! The state of a replica as of exactly one entry, for whoever compares replicas.
+//! Log barriers, which capture the state of several replicas at the same log index.
 //!
-//! A *mark* is a part that writes nothing and whose name nobody used before. Who wants the state as it is right behind
-//! it begins to watch for it, on as many replicas as are to be compared, and then has it proposed. A replica that
-//! watches cuts its batch behind the entry that carries the mark and holds its rows as they are then: so all that
-//! watched hold the state at the same index, however busy the group is. A replica on which nobody watches does nothing
-//! about it, and one that came past the entry by a snapshot never sees it.
+//! A barrier is a uniquely named part that writes nothing. The caller watches for it on each replica and then proposes
+//! it. A watching replica ends its write batch after that entry and takes a database snapshot. Other replicas ignore
+//! the barrier. A replica that skips the entry by installing a Raft snapshot never sees it.
 //!
 //! ```text
 //!   watch everywhere ──▶ propose ──▶ entry X applied: batch written up to X │ rows held │ the rest of the batch
@@ -26,46 +24,46 @@ use super::read::Reader;
 use crate::disk::{HeldRows, StateDisk};
 use crate::types::{GroupId, LogId};
 
-/// What applying does not look at: it tells a reader of a log whose part it is.
+/// The part kind of a barrier. It is for log readers; the state machine ignores it.
 const PART_BARRIER: u32 = 8;
-/// Marks that are watched for at a time, per group. Each may come to hold the rows of a moment.
+/// Maximum concurrent watches per group. Each may hold a database snapshot.
 const WATCHED_MAX: usize = 4;
 
-/// The name of a mark.
+/// The unique name of a log barrier.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub struct LogBarrier(Bytes);
 
 impl LogBarrier {
-    /// The mark that a number names; it must be one that nobody used before.
+    /// Creates a barrier. `number` must not have been used before.
     pub fn new(number: Uuid) -> Self {
         LogBarrier(number.hyphenated().to_string().into())
     }
 
-    /// Reads what [`Mark::to_bytes`] gave; `None` if it is no name of a mark.
+    /// Parses the output of [`LogBarrier::to_bytes`]. Returns `None` for invalid input.
     pub fn from_bytes(bytes: &[u8]) -> Option<Self> {
         Uuid::try_parse_ascii(bytes).ok().map(LogBarrier::new)
     }
 
-    /// To be told to another node.
+    /// Encodes the name for another node.
     pub fn to_bytes(&self) -> Bytes {
         self.0.clone()
     }
 
-    /// The part to propose: it stands where the name of an execution stands, and writes nothing.
+    /// The part to propose. It carries the name in `execution_id` and writes nothing.
     pub fn part(&self) -> store::Part {
         store::Part { kind: PART_BARRIER, execution_id: self.0.clone(), ..store::Part::default() }
     }
 }
 
-/// Too many marks are watched for in this group.
+/// The group is already watching for the maximum number of barriers.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 #[error("too many checks of this group are running; retry later")]
 pub struct TooManyBarriers;
 
-/// The marks that are watched for in one group.
+/// The barriers that one group is watching for.
 pub(crate) struct Barriers<D: StateDisk> {
     watched: Mutex<BTreeMap<Bytes, oneshot::Sender<BarrierSnapshot<D>>>>,
-    /// How many these are, so that nothing is looked through while there is none.
+    /// The length of `watched`. Entries are not decoded while it is zero.
     count: AtomicUsize,
 }
 
@@ -81,63 +79,62 @@ impl<D: StateDisk> Barriers<D> {
         self.watched.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    pub(crate) fn watch(self: &Arc<Self>, mark: &LogBarrier) -> Result<BarrierWatch<D>, TooManyBarriers> {
+    pub(crate) fn watch(self: &Arc<Self>, barrier: &LogBarrier) -> Result<BarrierWatch<D>, TooManyBarriers> {
         let (sender, taken) = oneshot::channel();
         let mut watched = self.lock();
         if watched.len() >= WATCHED_MAX {
             return Err(TooManyBarriers);
         }
-        watched.insert(mark.0.clone(), sender);
+        watched.insert(barrier.0.clone(), sender);
         self.count.store(watched.len(), Ordering::Release);
-        Ok(BarrierWatch { marks: Arc::clone(self), mark: mark.clone(), taken })
+        Ok(BarrierWatch { barriers: Arc::clone(self), barrier: barrier.clone(), taken })
     }
 
-    fn take(&self, mark: &Bytes) -> Option<oneshot::Sender<BarrierSnapshot<D>>> {
+    fn take(&self, barrier: &Bytes) -> Option<oneshot::Sender<BarrierSnapshot<D>>> {
         let mut watched = self.lock();
-        let sender = watched.remove(mark);
+        let sender = watched.remove(barrier);
         self.count.store(watched.len(), Ordering::Release);
         sender
     }
 
-    /// The mark in an entry that somebody watches for.
+    /// The first watched barrier in an entry.
     pub(super) fn in_entry(&self, entry: &Bytes) -> Option<Bytes> {
         if self.count.load(Ordering::Acquire) == 0 {
             return None;
         }
-        // Applying refuses what cannot be read.
+        // An invalid entry is reported when it is applied.
         let entry = store::Entry::decode(entry.clone()).ok()?;
         let watched = self.lock();
         entry.parts.into_iter().map(|part| part.execution_id).find(|id| watched.contains_key(id))
     }
 
-    /// Holds the rows as they are now, behind an entry, for whoever watches for its mark.
-    pub(super) async fn hold(&self, mark: &Bytes, disk: &D, group: GroupId, at: Option<LogId>) {
-        let (Some(sender), Some(at)) = (self.take(mark), at) else { return };
+    /// Takes a database snapshot and sends it to the barrier's watcher.
+    pub(super) async fn hold(&self, barrier: &Bytes, disk: &D, group: GroupId, at: Option<LogId>) {
+        let (Some(sender), Some(at)) = (self.take(barrier), at) else { return };
         match disk.hold().await {
-            // Somebody who has given up meanwhile no longer wants it.
+            // The watcher may have been dropped.
             Ok(held) => drop(sender.send(BarrierSnapshot { group, at, held })),
-            // Whoever waits learns that there is nothing; applying goes on.
+            // The watcher gets `None`, and the state machine continues.
             Err(error) => tracing::warn!(%group, %error, "failed to snapshot the state for a check"),
         }
     }
 }
 
-/// A mark that is watched for, until it is dropped.
+/// A watch for one barrier. Dropping it cancels the watch.
 pub struct BarrierWatch<D: StateDisk> {
-    marks: Arc<Barriers<D>>,
-    mark: LogBarrier,
+    barriers: Arc<Barriers<D>>,
+    barrier: LogBarrier,
     taken: oneshot::Receiver<BarrierSnapshot<D>>,
 }
 
 impl<D: StateDisk> fmt::Debug for BarrierWatch<D> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("Watched").field("mark", &self.mark).finish_non_exhaustive()
+        f.debug_struct("Watched").field("mark", &self.barrier).finish_non_exhaustive()
     }
 }
 
 impl<D: StateDisk> BarrierWatch<D> {
-    /// Waits until the entry with the mark is applied here: for ever, if it never is. `None`: the rows could not be
-    /// held.
+    /// Waits, without a timeout, until this replica applies the barrier. Returns `None` if the snapshot failed.
     pub async fn taken(mut self) -> Option<BarrierSnapshot<D>> {
         (&mut self.taken).await.ok()
     }
@@ -145,11 +142,11 @@ impl<D: StateDisk> BarrierWatch<D> {
 
 impl<D: StateDisk> Drop for BarrierWatch<D> {
     fn drop(&mut self) {
-        drop(self.marks.take(&self.mark.0));
+        drop(self.barriers.take(&self.barrier.0));
     }
 }
 
-/// The rows of a group as they were right behind an entry. Dropping it lets go.
+/// The rows of a group immediately after a barrier's entry. Dropping it releases the database snapshot.
 pub struct BarrierSnapshot<D: StateDisk> {
     group: GroupId,
     at: LogId,
@@ -163,16 +160,15 @@ impl<D: StateDisk> fmt::Debug for BarrierSnapshot<D> {
 }
 
 impl<D: StateDisk> BarrierSnapshot<D> {
-    /// The last entry that is in it.
+    /// The last entry included.
     pub fn at(&self) -> LogId {
         self.at
     }
 
-    /// Lets a job read the rows, where it may take its time: one job after the other, and not on a thread of the
-    /// runtime.
+    /// Runs `job` on the rows, outside the async runtime. Jobs run one at a time.
     ///
     /// # Errors
-    /// The node ends.
+    /// The node is stopping.
     pub async fn read<R: Send + 'static>(
         &self,
         job: impl FnOnce(&Reader<'_>) -> R + Send + 'static,
