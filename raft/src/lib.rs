@@ -17,7 +17,7 @@
 //! - [`network`]: the peers and how they are asked;
 //! - [`propose`]: many proposals become few entries;
 //! - [`read_index`]: reads that miss nothing acknowledged;
-//! - `log_kept`: how much of the log stays;
+//! - `log_retention`: how much of the log stays;
 //! - `heartbeat` and `runtime`: the groups of a node beat together, and wake up together;
 //! - [`group`]: one group as the layers above use it;
 //! - [`node`]: the groups of a node together;
@@ -43,7 +43,7 @@ pub mod format_gate;
 pub mod group;
 mod heartbeat;
 pub mod identity;
-mod log_kept;
+mod log_retention;
 mod log_reader;
 pub mod log_store;
 pub mod network;

@@ -18,7 +18,7 @@ use crate::format_gate::{FormatGate, FormatGateCell};
 use crate::group::{self, Group, Inner, Raft};
 use crate::heartbeat;
 use crate::identity::Identity;
-use crate::log_kept::{LogRetention, SnapshotTransfers};
+use crate::log_retention::{LogRetention, SnapshotTransfers};
 use crate::log_store::{self, GroupLog, Inconsistent, Log, check};
 use crate::network::{
     Handshake, CallHandler, Caller, Clients, PROTOCOL, PeerServer, Peers, PeerIdentities, StoredPeerIdentities, Transport,

@@ -26,7 +26,7 @@ use super::peers::{Peers, Traffic};
 use super::{Error, Transport, wire};
 use crate::consensus::{Committed, RaftEntry, RaftLogId, RaftVote, Runtime, Types, entry_bytes, vote_in, vote_out};
 use crate::disk::{ImageBody, StateDisk};
-use crate::log_kept::SnapshotTransfers;
+use crate::log_retention::SnapshotTransfers;
 use crate::failpoint::{self, Failpoint};
 use crate::state_store::SnapshotData;
 use crate::types::{GroupId, NodeId, PeerAddress};
