@@ -16,4 +16,4 @@ mod one_node;
 mod process;
 mod simulation;
 mod three_nodes;
-mod told;
+mod leases_and_clocks;

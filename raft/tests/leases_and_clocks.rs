@@ -1,4 +1,4 @@
-//! Simulated nodes that propose what they are told: what happens when a lease runs out, and when a clock jumps.
+//! Lease expiry and clock jumps on simulated nodes.
 
 use std::sync::{Arc, Mutex};
 
