@@ -29,7 +29,7 @@ pub mod document;
 pub mod event;
 pub mod expression;
 pub mod key;
-pub mod plant;
+pub mod failpoint;
 pub mod replay;
 pub mod state;
 pub mod value;

@@ -9,7 +9,7 @@ use workflow::command::{Run, Token};
 use workflow::decide::Limits;
 use workflow::event::{Event, Recorded, StepDispatched, WorkflowCreated};
 use workflow::key::Key;
-use workflow::plant::{Plant, planted};
+use workflow::failpoint::{self, Failpoint};
 use workflow::state::{Execution, RowChange, RunStatus, Work};
 use workflow::value::{Payload, Value};
 
@@ -114,7 +114,7 @@ impl<E: Environment> ExecutionActorState<E> {
         let differences = loaded.index.differences(&id, &mut before, state, &changes, everything);
         for change in &differences {
             // Failpoint: the task stays queued, so the next leader dispatches it again.
-            if planted(Plant::SecondToken) && matches!(change, Change::NotReady(..)) {
+            if failpoint::is_active(Failpoint::SecondToken) && matches!(change, Change::NotReady(..)) {
                 continue;
             }
             writes.push(index_write(&id, loaded.number, change, |seq| in_flight_row(events, state, seq)));

@@ -3,7 +3,7 @@
 use super::{Command, Refusal, Token, CommandContext};
 use crate::event::StepDispatched;
 use crate::key::Key;
-use crate::plant::{Plant, planted};
+use crate::failpoint::{self, Failpoint};
 use crate::state::Status;
 
 /// A slot of a worker takes a ready unit.
@@ -25,7 +25,7 @@ impl Command for DispatchTask<'_> {
     fn decide(self, turn: &mut CommandContext<'_>) -> Result<Token, Refusal> {
         let state = turn.state();
         let is_free =
-            |status| status == Status::Scheduled || planted(Plant::SecondToken) && status == Status::Dispatched;
+            |status| status == Status::Scheduled || failpoint::is_active(Failpoint::SecondToken) && status == Status::Dispatched;
         let ready = state.unit(self.unit).filter(|unit| is_free(unit.status) && unit.is_task());
         let Some(unit) = ready else { return Err(Refusal::NotReady) };
         if state.head.paused || state.is_over() || state.closing(self.unit).is_some() {

@@ -6,7 +6,7 @@ use std::collections::HashSet;
 use super::{Command, Refusal, CommandContext};
 use crate::event::{RedriveAction, WorkflowRedriven};
 use crate::key::{self, COMPENSATE, Key, ROOT};
-use crate::plant::{Plant, planted};
+use crate::failpoint::{self, Failpoint};
 use crate::state::{Execution, RunStatus, Status};
 use crate::value::Payload;
 
@@ -133,7 +133,7 @@ fn reopened(state: &Execution, top: &str) -> Vec<Key> {
             continue;
         }
         let stays = match unit.status {
-            Status::Succeeded => !planted(Plant::RedriveSucceeded),
+            Status::Succeeded => !failpoint::is_active(Failpoint::RedriveSucceeded),
             Status::Skipped => true,
             Status::Failed => unit.handled,
             Status::Suspended => &*key != top,

@@ -8,7 +8,7 @@ use crate::event::{
     ResultKind, StaleResultIgnored, StepAttemptFailed, StepAttemptUncertain, TaskError, UncertainReason,
 };
 use crate::key::Key;
-use crate::plant::{Plant, planted};
+use crate::failpoint::{self, Failpoint};
 use crate::state::Unit;
 
 /// The first result for a hand-over, remembered until retention, so also after the end.
@@ -68,7 +68,7 @@ impl CommandContext<'_> {
         } else {
             take(self, &unit, attempt)
         };
-        if !self.run.results.contains(&token.seq) && !planted(Plant::DedupForgotten) {
+        if !self.run.results.contains(&token.seq) && !failpoint::is_active(Failpoint::DedupForgotten) {
             self.run.results.insert(token.seq, FirstResult { digest, answer: answer.clone() });
         }
         answer

@@ -5,7 +5,7 @@ use crate::event::{
     CompensationStarted, Event, Recorded, Seq, StepFanOut, StepScheduled, TaskError, UncertainReason, WorkflowCreated,
 };
 use crate::key::{self, COMPENSATE, DEADLINE, GRACE, Key};
-use crate::plant::{Plant, planted};
+use crate::failpoint::{self, Failpoint};
 use crate::value::Payload;
 
 /// Where and when the event stands that is being applied.
@@ -233,7 +233,7 @@ impl Execution {
             unit.finished_at_ms = Some(at.now_ms);
             unit.token = None;
         });
-        if planted(Plant::TimerAfterCancel) && status == Status::Cancelled {
+        if failpoint::is_active(Failpoint::TimerAfterCancel) && status == Status::Cancelled {
             return;
         }
         self.stop_timer(key);
