@@ -1,4 +1,4 @@
-//! A worker takes a scheduled task.
+//! Dispatches a scheduled task to a worker.
 
 use super::{Command, Refusal, Token, CommandContext};
 use crate::event::StepDispatched;
@@ -6,14 +6,14 @@ use crate::key::Key;
 use crate::failpoint::{self, Failpoint};
 use crate::state::Status;
 
-/// A slot of a worker takes a ready unit.
+/// Assigns a ready unit to a worker slot.
 #[derive(Debug)]
 pub struct DispatchTask<'a> {
     /// The unit.
     pub unit: &'a str,
-    /// Who takes it.
+    /// The worker.
     pub worker_id: &'a str,
-    /// Through which session.
+    /// The worker's session.
     pub worker_session: &'a str,
     /// The token's random part.
     pub nonce: [u8; 8],
