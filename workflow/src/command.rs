@@ -15,7 +15,7 @@ use crate::event::{Event, Recorded, Seq};
 use crate::state::{self, Execution, Dispatch, ReadRows, RowChange, RowError, RowKind, Table};
 use crate::value::Payload;
 
-mod answered;
+mod delivery_result;
 mod cancel;
 mod complete;
 mod fail;
@@ -30,7 +30,7 @@ mod timer;
 mod token;
 mod uncertain;
 
-pub use answered::{DeliveryResult, end_of_child, undeliverable, unstartable};
+pub use delivery_result::{DeliveryResult, end_of_child, undeliverable, unstartable};
 pub use cancel::Cancel;
 pub use complete::Complete;
 pub use fail::Fail;

@@ -1,4 +1,4 @@
-//! A child or the receiver of a signal answers, once per attempt (L8).
+//! The result of a child workflow or a sent signal, once per attempt (L8).
 
 use super::{Command, Refusal, Run, CommandContext};
 use crate::event::{Parent, StepAttemptUncertain, StepSucceeded, TaskError, UncertainReason};
@@ -50,7 +50,7 @@ fn told_by(code: &str, execution: &str, message: &str) -> TaskError {
     TaskError::permanent(code, format!("execution {execution}: {message}"))
 }
 
-/// What became of a delivery.
+/// The result of a delivery to another execution.
 #[derive(Debug)]
 pub struct DeliveryResult<'a> {
     /// The unit.
