@@ -29,7 +29,7 @@ use crate::event::{Event, TaskError};
 use crate::state::Execution;
 use crate::value::Payload;
 
-mod agenda;
+mod work_queue;
 mod attempts;
 mod block;
 mod close;
@@ -51,7 +51,7 @@ mod wait;
 mod waiting;
 mod watching;
 
-pub use agenda::{WorkQueue, DecisionCost};
+pub use work_queue::{WorkQueue, DecisionCost};
 pub(crate) use block::violation;
 pub use facts::Facts;
 pub(crate) use facts::Role;
@@ -110,7 +110,7 @@ pub(crate) fn next<T>(event: impl Into<Event>) -> WalkResult<T> {
 /// One walk over one state.
 pub(crate) struct Walk<'a> {
     facts: Facts<'a>,
-    memo: &'a mut agenda::Memo,
+    memo: &'a mut work_queue::Memo,
 }
 
 impl<'a> std::ops::Deref for Walk<'a> {

@@ -1,4 +1,4 @@
-//! What may have something to say, in the order of the walk.
+//! The queue of nodes that may produce an event, in walk order.
 
 use std::collections::{BTreeMap, HashMap};
 
@@ -12,7 +12,7 @@ use crate::event::{Event, Recorded};
 use crate::key::{self, COMPENSATE, DEADLINE, GRACE, Key};
 use crate::state::{Execution, Status};
 
-/// Nodes to be visited. Volatile: dropped with the actor, and empty at every fixpoint.
+/// Nodes to visit. It is not stored, and is empty at every fixpoint.
 #[derive(Debug, Default)]
 pub struct WorkQueue {
     nodes: BTreeMap<WalkPosition, Node>,
@@ -20,7 +20,7 @@ pub struct WorkQueue {
     visited: u64,
 }
 
-/// What deciding has cost so far, in steps that do not depend on the machine.
+/// The cost of deciding so far, in machine-independent steps.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct DecisionCost {
     /// Nodes that were visited.
@@ -29,8 +29,7 @@ pub struct DecisionCost {
     pub asked: u64,
 }
 
-/// What closings and waits have worked out so far, so that each of their events costs little. Volatile as well: built
-/// again from the state when it is missing.
+/// Cached results for closings and waits, which keep each event cheap. Rebuilt from the state when missing.
 #[derive(Debug, Default)]
 pub(crate) struct Memo {
     pub settling: HashMap<Key, CloseProgress>,
@@ -70,13 +69,13 @@ impl WorkQueue {
         self.nodes.is_empty()
     }
 
-    /// What it has cost so far.
+    /// The cost so far.
     #[must_use]
     pub fn work(&self) -> DecisionCost {
         DecisionCost { visited: self.visited, asked: self.memo.waiting.asked() }
     }
 
-    /// Puts everything on the agenda that `recorded` can reach; `facts` already contains it.
+    /// Queues every node that `recorded` can affect. `facts` already includes the event.
     pub fn note(&mut self, facts: &Facts<'_>, recorded: &Recorded) {
         self.memo.note(facts.state, &recorded.event);
         for wait in self.memo.waiting.note(facts, recorded) {
@@ -125,7 +124,7 @@ impl WorkQueue {
         }
     }
 
-    /// Everything that is open: for the start, after a pause, and when nothing is known.
+    /// Queues all open nodes: at the start, after a pause, and when the queue was lost.
     pub fn add_everything(&mut self, facts: &Facts<'_>) {
         self.memo.waiting.forget();
         self.memo.watching.forget();
@@ -149,7 +148,7 @@ impl WorkQueue {
         }
     }
 
-    /// The node of `key` and of everything around it.
+    /// Queues the node of `key` and its ancestors.
     fn add_around(&mut self, facts: &Facts<'_>, key: &str) {
         for at in key::chain(key) {
             self.add(facts, Node::of(at));
@@ -166,7 +165,7 @@ impl WorkQueue {
         }
     }
 
-    /// Those that wait for the step at `key`.
+    /// Queues the dependants of the step at `key`.
     fn add_dependents(&mut self, facts: &Facts<'_>, key: &str) {
         let Some(step) = facts.step(key) else { return };
         if key::step_of(key).len() == key.len() {
@@ -229,7 +228,7 @@ impl Memo {
 }
 
 impl Walk<'_> {
-    /// What `node` has to say; perhaps which node to look at next.
+    /// Visits `node`, which may produce an event or name the next node to visit.
     fn visit(&mut self, node: &Node) -> WalkResult<Option<Node>> {
         match node {
             Node::Root => self.visit_root(),
