@@ -38,7 +38,7 @@ mod facts;
 mod failure;
 mod fan_out;
 mod handlers;
-mod place;
+mod position;
 mod repeat;
 mod retry;
 mod root;

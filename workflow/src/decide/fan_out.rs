@@ -2,7 +2,7 @@
 //! what is asked once.
 
 use super::events::{closing_failed, closing_well, succeeded};
-use super::place::Node;
+use super::position::Node;
 use super::{CHUNK_BYTES_MAX, Facts, Walk, WalkResult, next};
 use crate::definition::{ForEach, Step};
 use crate::event::{CloseReason, StepFanOut, TaskError};

@@ -1,7 +1,7 @@
 //! The root: what ends a run, and its end.
 
 use super::events::{closing_badly, closing_failed};
-use super::place::Node;
+use super::position::Node;
 use super::{Outcome, Walk, WalkResult, next};
 use crate::event::{
     CloseReason, Event, TaskError, WorkflowCancelled, WorkflowCompleted, WorkflowContinuedAsNew, WorkflowFailed,

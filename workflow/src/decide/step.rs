@@ -1,7 +1,7 @@
 //! A step: `when` → `deadline` → `for` → `repeat` → `retry` → body, in this order whatever the body is (L1).
 
 use super::events::{closing_badly, closing_failed, closing_well, opened, succeeded, timer};
-use super::place::Node;
+use super::position::Node;
 use super::{Facts, Walk, WalkResult, next};
 use crate::definition::{Deadline, DurationSpec, Kind, OnExpiry, Step};
 use crate::event::{CloseReason, SkipReason, StepSkipped, TaskError};

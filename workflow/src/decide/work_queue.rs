@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, HashMap};
 
 use super::close::CloseProgress;
-use super::place::{Node, WalkPosition};
+use super::position::{Node, WalkPosition};
 use super::undo::UndoProgress;
 use super::waiting::SignalMatcher;
 use super::watching::WatchIndex;

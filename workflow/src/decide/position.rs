@@ -1,9 +1,9 @@
-//! Where a node stands in the walk.
+//! The position of a node in the walk.
 
 use crate::definition::Definition;
 use crate::key::{self, Key};
 
-/// Something that the walk passes and that may have an event.
+/// A part of the execution tree that may produce an event.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Node {
     /// The root block, before its steps.
@@ -16,8 +16,8 @@ pub(crate) enum Node {
     End,
 }
 
-/// The place of a node: comparing places is comparing moments of one walk. Per segment of the key: position in its
-/// block, element + 1, iteration, attempt; so what is around comes before what is inside.
+/// A node's sort key in walk order. Each key segment adds its index in the block, element + 1, iteration and attempt,
+/// so a parent sorts before its children.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct WalkPosition(Vec<u64>);
 
@@ -40,7 +40,7 @@ impl Node {
         Self::Unit(Key::from(key::element_of(key)))
     }
 
-    /// Its place; `None` when the definition has no such step.
+    /// The node's position, or `None` if the definition has no such step.
     pub(crate) fn place(&self, definition: &Definition) -> Option<WalkPosition> {
         Some(WalkPosition(match self {
             Self::Root => Vec::new(),
