@@ -16,7 +16,7 @@
 //! - `file`, `scalar`, `wording`: the cases file; `names`: what its names must mean in the documents
 //! - `world`, `live`: the queue, the executions and what is armed for each run
 //! - `effects`, `outbox`, `worker`: what states ask for
-//! - `script`, `refused`: what callers do and what they are told
+//! - `script`, `rejection`: what callers do and what they are told
 //! - `compare`, `waiting`, `report`: what came of it
 
 use std::sync::Arc;
@@ -29,7 +29,7 @@ mod file;
 mod live;
 mod names;
 mod outbox;
-mod refused;
+mod rejection;
 mod report;
 mod scalar;
 mod script;

@@ -1,7 +1,7 @@
 //! What callers do, at which time, and what they must be told.
 
 use super::file::{CancelStep, Case, PlainStep, QueryStep, RedriveStep, SignalStep, StartStep, ExpectedReply};
-use super::refused::Rejection;
+use super::rejection::Rejection;
 use super::report::{self, Difference};
 use super::scalar::Ms;
 use super::world::World;

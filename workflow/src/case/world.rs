@@ -8,7 +8,7 @@ use super::Checks;
 use super::file::Case;
 use super::live::{RunIndex, Cause, LiveRun, Offer};
 use super::outbox::OutboxMessage;
-use super::refused::Rejection;
+use super::rejection::Rejection;
 use super::report::{self, Difference, TimelineEvent};
 use super::script::Step;
 use super::verify;

@@ -1,8 +1,8 @@
-//! What a caller is told who is refused.
+//! The error that a caller receives for a refused command.
 
 use crate::command::Refusal;
 
-/// A public code, and why.
+/// A public error code and its message.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Rejection {
     pub(super) code: &'static str,
