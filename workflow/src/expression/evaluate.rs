@@ -8,7 +8,7 @@ use regex::Regex;
 
 use super::EvalError;
 use super::function::{Call, pattern};
-use super::leave;
+use super::normalize;
 use super::meter::Meter;
 use super::node::{Loop, LoopKind, Node, Operator, Pattern, Program};
 use super::operator::{add, arithmetic, compare, equal, negate};
@@ -431,5 +431,5 @@ fn width(value: &Value, levels: usize) -> usize {
 /// What leaves an evaluation.
 pub(super) fn result(evaluator: &mut Evaluator<'_, '_>, node: &Node) -> Result<Value, EvalError> {
     let operand = evaluator.evaluate(node)?;
-    leave::normalize(&operand.into_value(&mut evaluator.meter)?)
+    normalize::normalize(&operand.into_value(&mut evaluator.meter)?)
 }

@@ -22,7 +22,7 @@ use crate::value::Value;
 
 mod evaluate;
 mod function;
-mod leave;
+mod normalize;
 mod lexer;
 mod literal;
 mod meter;

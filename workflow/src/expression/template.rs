@@ -7,7 +7,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use super::leave::normalize;
+use super::normalize::normalize;
 use super::meter::{BYTES_MAX, too_big};
 use super::{CompileError, EvalError, Expression, Scope, literal};
 use crate::value::Value;

@@ -1,4 +1,4 @@
-//! What leaves an expression: finite, whole doubles as integers, no bigger and no deeper than can be stored.
+//! Normalizes the result of an expression: whole doubles become integers; size, depth and finiteness are checked.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -7,7 +7,7 @@ use super::EvalError;
 use super::meter::{BYTES_MAX, too_big};
 use crate::value::{DEPTH_MAX, Value, whole};
 
-/// The value as it leaves an expression. What needs no change is shared, not copied.
+/// Normalizes a result. Unchanged parts are shared, not copied.
 pub(super) fn normalize(value: &Value) -> Result<Value, EvalError> {
     size(value)?;
     Ok(normal(value).unwrap_or_else(|| value.clone()))
