@@ -4,7 +4,7 @@
 //!
 //! - [`history`]: a history as `GET /v1/executions/{id}/history` gives it, all pages;
 //! - [`order`]: gapless, in the order of time, ended once (I13, I14);
-//! - [`hand_over`]: who was asked, with which key, how often (I15, I26);
+//! - [`dispatch`]: who was asked, with which key, how often (I15, I26);
 //! - [`timer`]: never early, at most once (I18), and [`pace`]: nor by the clocks of others;
 //! - [`patience`]: no attempt is given up before its time-out is over (I18);
 //! - [`undo`]: what was undone, and in which order (I22);
@@ -29,7 +29,7 @@ use std::fmt;
 
 pub mod bank;
 pub mod family;
-pub mod hand_over;
+pub mod dispatch;
 pub mod history;
 pub mod jepsen;
 pub mod ledger;
@@ -97,5 +97,5 @@ pub fn all(history: &History, compensated: &[&str]) -> Vec<Fault> {
 /// What of it holds for documents of any kind.
 #[must_use]
 pub fn check_generic(history: &History) -> Vec<Fault> {
-    [order::check(history), hand_over::check(history), timer::check(history), patience::check(history)].concat()
+    [order::check(history), dispatch::check(history), timer::check(history), patience::check(history)].concat()
 }

@@ -1,11 +1,11 @@
-//! One live token per unit, no hand-over after the success, one key, attempts that never fall (I15, I26).
+//! Checks dispatches: one live token per unit, none after success, a stable key and no decreasing attempts (I15, I26).
 
 use std::collections::BTreeMap;
 
 use crate::history::TaskToken;
 use crate::{Event, Fault, Faults, History};
 
-/// What a unit has come to so far.
+/// The state of a unit so far.
 #[derive(Default)]
 struct Unit<'a> {
     /// The attempt that waits for a hand-over.
@@ -17,7 +17,7 @@ struct Unit<'a> {
     key: Option<&'a str>,
 }
 
-/// Hand-overs of one history.
+/// Checks the dispatches of one history.
 #[must_use]
 pub fn check(history: &History) -> Vec<Fault> {
     let mut faults = Faults::of(&history.execution_id);
