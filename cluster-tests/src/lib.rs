@@ -6,7 +6,7 @@
 //! - [`order`]: gapless, in the order of time, ended once (I13, I14);
 //! - [`dispatch`]: who was asked, with which key, how often (I15, I26);
 //! - [`timer`]: never early, at most once (I18), and [`pace`]: nor by the clocks of others;
-//! - [`patience`]: no attempt is given up before its time-out is over (I18);
+//! - [`timeouts`]: no attempt is given up before its time-out is over (I18);
 //! - [`undo`]: what was undone, and in which order (I22);
 //! - [`family`]: parents and children, over all histories (I23);
 //! - [`post`]: what one execution sends to another, over all histories (I24);
@@ -38,7 +38,7 @@ pub mod log;
 pub mod operation;
 pub mod order;
 pub mod pace;
-pub mod patience;
+pub mod timeouts;
 pub mod post;
 pub mod race;
 pub mod register;
@@ -97,5 +97,5 @@ pub fn all(history: &History, compensated: &[&str]) -> Vec<Fault> {
 /// What of it holds for documents of any kind.
 #[must_use]
 pub fn check_generic(history: &History) -> Vec<Fault> {
-    [order::check(history), dispatch::check(history), timer::check(history), patience::check(history)].concat()
+    [order::check(history), dispatch::check(history), timer::check(history), timeouts::check(history)].concat()
 }

@@ -1,14 +1,12 @@
-//! Nobody gives an attempt up, or a run, before its time-out is over (I18).
+//! Checks that no attempt or run times out early (I18).
 //!
-//! These time-outs have no timer in the history that [`timer`](crate::timer) could judge: it tells what they are, and
-//! what ran out of them.
+//! These timeouts have no timer events, so [`timer`](crate::timer) does not cover them.
 
 use std::collections::BTreeMap;
 
 use crate::{Event, Fault, Faults, History};
 
-/// Where a `StepScheduled` says how long an attempt may take that failed with this code. `None`: it did not run out of
-/// time.
+/// The `StepScheduled` field that holds the timeout for this error code. `None` if the code is not a timeout.
 fn limit(code: &str) -> Option<&'static str> {
     match code {
         "TIMEOUT" => Some("timeout_ms"),
@@ -18,7 +16,7 @@ fn limit(code: &str) -> Option<&'static str> {
     }
 }
 
-/// Time-outs of one history.
+/// Checks the timeouts of one history.
 #[must_use]
 pub fn check(history: &History) -> Vec<Fault> {
     let mut faults = Faults::of(&history.execution_id);
@@ -50,7 +48,7 @@ pub fn check(history: &History) -> Vec<Fault> {
     faults.found()
 }
 
-/// Signs of life are in no history, so a silence counts from the hand-over: it cannot be over earlier.
+/// Heartbeats are not in the history, so a heartbeat timeout is measured from the dispatch, as a lower bound.
 fn failed(event: &Event, scheduled: &Event, since_ms: u64, faults: &mut Faults<'_>) {
     let Some(limit) = limit(event.0["error"]["code"].as_str().unwrap_or_default()) else { return };
     let (due, lasted_ms) = (&scheduled.0[limit], event.at_ms().saturating_sub(since_ms));
