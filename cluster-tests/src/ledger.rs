@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use serde_json::Value;
 
 use crate::history::TaskToken;
-use crate::{Event, Fault, Faults, History, bank, family, post, runs, signal};
+use crate::{Event, Fault, Faults, History, bank, family, messages, runs, signal};
 
 /// A start that was acknowledged.
 #[derive(Debug, Clone)]
@@ -88,7 +88,7 @@ impl Ledger {
         }
         found.extend(self.ends_stand(histories));
         found.extend(family::check(histories));
-        found.extend(post::check(histories));
+        found.extend(messages::check(histories));
         for (id, (sent, accepted)) in &self.signals {
             let runs = runs::of(histories, id);
             found.extend(runs::check(&runs));

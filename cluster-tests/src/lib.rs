@@ -9,7 +9,7 @@
 //! - [`timeouts`]: no attempt is given up before its time-out is over (I18);
 //! - [`undo`]: what was undone, and in which order (I22);
 //! - [`family`]: parents and children, over all histories (I23);
-//! - [`post`]: what one execution sends to another, over all histories (I24);
+//! - [`messages`]: what one execution sends to another, over all histories (I24);
 //! - [`signal`]: signals of one sender (I19), and [`runs`]: what goes on as new (I14, I19);
 //! - [`bank`]: sums over many tasks are conserved (I29);
 //! - [`ledger`]: what callers and workers were told, against the histories (I11, I15–I17, I21);
@@ -39,7 +39,7 @@ pub mod operation;
 pub mod order;
 pub mod pace;
 pub mod timeouts;
-pub mod post;
+pub mod messages;
 pub mod race;
 pub mod register;
 pub mod replica;

@@ -1,7 +1,7 @@
-//! What one execution sends to another arrives, once and in order (I24).
+//! Checks that signals between executions arrive once and in order (I24).
 //!
-//! A signal that came does not say which execution sent it: it is known by its name and payload, and by having no
-//! `dedup_id`, which callers give to theirs.
+//! A received signal does not name its sender. It is matched by name and payload. Signals from clients are excluded by
+//! their `dedup_id`.
 
 use std::collections::BTreeMap;
 
@@ -19,7 +19,7 @@ struct SentSignal<'a> {
     arrived: Option<bool>,
 }
 
-/// What a receiver was sent, by sender, in the order of sending.
+/// The signals sent to one receiver, by sender, in send order.
 type Senders<'a> = BTreeMap<&'a str, Vec<SentSignal<'a>>>;
 
 /// All senders and receivers among these histories by [`runs::key`].
@@ -27,8 +27,8 @@ type Senders<'a> = BTreeMap<&'a str, Vec<SentSignal<'a>>>;
 pub fn check(histories: &BTreeMap<String, History>) -> Vec<Fault> {
     let mut receivers: BTreeMap<&str, Senders<'_>> = BTreeMap::new();
     for History { execution_id: from, .. } in histories.values().filter(|history| history.run == 1) {
-        for letter in runs::of(histories, from).into_iter().flat_map(sent) {
-            receivers.entry(letter.to).or_default().entry(from).or_default().push(letter);
+        for signal in runs::of(histories, from).into_iter().flat_map(sent) {
+            receivers.entry(signal.to).or_default().entry(from).or_default().push(signal);
         }
     }
     let found = receivers.iter().filter_map(|(to, senders)| {
@@ -41,17 +41,17 @@ pub fn check(histories: &BTreeMap<String, History>) -> Vec<Fault> {
     found.flatten().collect()
 }
 
-/// All that a run sends, in its order.
+/// The signals that a run sent, in order.
 fn sent(run: &History) -> Vec<SentSignal<'_>> {
-    let (mut letters, mut payloads) = (Vec::new(), BTreeMap::new());
+    let (mut signals, mut payloads) = (Vec::new(), BTreeMap::new());
     for call in run.of_kind("StepScheduled") {
         let Some(to) = call.0["signal"]["execution"].as_str() else { continue };
         // Further attempts do not repeat it.
         let payload = payloads.entry(call.step()).or_insert(&call.0["input"]);
         let what = what(call.0["signal"]["name"].as_str().unwrap_or_default(), payload);
-        letters.push(SentSignal { to, what, arrived: arrived(run, call) });
+        signals.push(SentSignal { to, what, arrived: arrived(run, call) });
     }
-    letters
+    signals
 }
 
 fn arrived(run: &History, call: &Event) -> Option<bool> {
@@ -63,35 +63,35 @@ fn arrived(run: &History, call: &Event) -> Option<bool> {
     (told.0["unknown"] != true).then(|| told.kind() == "StepSucceeded")
 }
 
-/// All that came from executions, in its order.
+/// The signals received from executions, in order.
 fn came(receiver: &History) -> Vec<String> {
     let signals = receiver.of_kind("SignalReceived").filter(|event| event.0["dedup_id"].is_null());
     signals.map(|event| what(event.text("signal"), &event.0["payload"])).collect()
 }
 
 fn what(name: &str, payload: &Value) -> String {
-    // Who says nothing sends an empty object.
+    // The default payload is an empty object.
     if payload.is_null() { format!("{name} {{}}") } else { format!("{name} {payload}") }
 }
 
 fn agree(senders: &Senders<'_>, came: &[String], faults: &mut Faults<'_>) {
     // How often each came at least, and at most.
     let mut due: BTreeMap<&str, (usize, usize)> = BTreeMap::new();
-    for letter in senders.values().flatten() {
-        let (least, most) = due.entry(&letter.what).or_default();
-        *least += usize::from(letter.arrived == Some(true));
-        *most += usize::from(letter.arrived != Some(false));
+    for signal in senders.values().flatten() {
+        let (least, most) = due.entry(&signal.what).or_default();
+        *least += usize::from(signal.arrived == Some(true));
+        *most += usize::from(signal.arrived != Some(false));
     }
     let counts = due.into_iter().map(|(what, due)| (what, due, came.iter().filter(|came| *came == what).count()));
     let wrong: Vec<_> = counts.filter(|(_, (least, most), count)| !(least..=most).contains(&count)).collect();
     for (what, (least, most), count) in &wrong {
         faults.add("I24", format!("signal {what} came {count} times and was sent {least} to {most} times"));
     }
-    for (from, letters) in senders.iter().filter(|_| wrong.is_empty()) {
+    for (from, signals) in senders.iter().filter(|_| wrong.is_empty()) {
         let mut rest = came.iter();
-        let mut told = letters.iter().filter(|letter| letter.arrived == Some(true));
-        if let Some(letter) = told.find(|letter| !rest.any(|came| *came == letter.what)) {
-            faults.add("I24", format!("signal {} of {from} came out of order", letter.what));
+        let mut told = signals.iter().filter(|signal| signal.arrived == Some(true));
+        if let Some(signal) = told.find(|signal| !rest.any(|came| *came == signal.what)) {
+            faults.add("I24", format!("signal {} of {from} came out of order", signal.what));
         }
     }
 }
