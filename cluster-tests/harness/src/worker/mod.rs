@@ -5,7 +5,7 @@
 //! (`docs/workers.md`). What it does with a task is planned by the test, from the task alone, so that each hand-over
 //! goes the same way.
 //!
-//! - `hands`: what a worker holds, the same however it talks;
+//! - `tasks`: what a worker holds, the same however it talks;
 //! - `stream`: over the gRPC stream;
 //! - `poll`: over HTTP.
 
@@ -22,7 +22,7 @@ use tonic::transport::{Channel, Endpoint, Uri};
 
 use crate::{Addresses, Dial, Notebook};
 
-mod hands;
+mod tasks;
 mod poll;
 mod stream;
 

@@ -1,4 +1,4 @@
-//! What a worker holds: tasks from their arrival until their results have been answered.
+//! A worker's tasks, from their arrival until their results are acknowledged.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -11,14 +11,14 @@ use tokio::time::{Instant, sleep};
 use super::{Job, Plan, Worker};
 use crate::Notebook;
 
-/// What is said of a task that is done.
+/// The result of a finished task.
 #[derive(Debug, Clone, PartialEq)]
 pub(super) enum Report {
     Success(Value),
     Failure { code: String, retryable: bool },
 }
 
-/// A task that is held.
+/// A task that is running or being reported.
 #[derive(Debug)]
 struct ActiveTask {
     report: Option<Report>,
@@ -27,19 +27,19 @@ struct ActiveTask {
     sent: bool,
 }
 
-/// What a node made of a report.
+/// A node's reply to a report.
 #[derive(Debug)]
 pub(super) enum ReportReply {
-    /// It decided: it counts, or does not and why.
+    /// The node accepted the result, or refused it with a reason.
     Decided { accepted: bool, reason: Option<String> },
-    /// It did not decide, with this code.
+    /// The request failed with this code.
     Refused(String),
 }
 
-/// Done work, as it comes from the tasks that do it.
+/// The token and report of a finished task.
 pub(super) type Completion = (String, Report);
 
-/// What one worker holds.
+/// The tasks that one worker holds.
 pub(super) struct ActiveTasks {
     pub(super) worker: Worker,
     pub(super) notebook: Arc<Notebook>,
@@ -52,7 +52,7 @@ pub(super) struct ActiveTasks {
 }
 
 impl ActiveTasks {
-    /// Empty ones, and where done work comes from. There is never more of it than slots.
+    /// Creates an empty set and its completion channel, which holds at most one item per slot.
     pub(super) fn new(worker: Worker, notebook: Arc<Notebook>) -> (Self, mpsc::UnboundedReceiver<Completion>) {
         let (done, finished) = mpsc::unbounded_channel();
         (Self { worker, notebook, session: None, held: BTreeMap::new(), done, count: 0 }, finished)
@@ -62,7 +62,7 @@ impl ActiveTasks {
         self.held.is_empty()
     }
 
-    /// How many further tasks it can take.
+    /// The number of free slots.
     pub(super) fn free(&self) -> u32 {
         let working = self.held.values().filter(|held| held.report.is_none()).count();
         u32::try_from(self.worker.slots.saturating_sub(working)).unwrap_or(u32::MAX)
@@ -73,12 +73,12 @@ impl ActiveTasks {
         self.held.keys().cloned().collect()
     }
 
-    /// Tokens whose work goes on and shows signs of life.
+    /// The tokens of running tasks that send heartbeats.
     pub(super) fn beating(&self) -> impl Iterator<Item = &String> {
         self.held.iter().filter(|(_, held)| held.heartbeats && held.report.is_none()).map(|(token, _)| token)
     }
 
-    /// How far the work is, for a sign of life.
+    /// Progress details for a heartbeat.
     pub(super) fn details(&self) -> Value {
         json!({"at": self.count})
     }
@@ -172,7 +172,7 @@ impl ActiveTasks {
         }
     }
 
-    /// The node is lost: what was on its way has to be sent again.
+    /// Marks unacknowledged reports for resending after the connection is lost.
     pub(super) fn lost(&mut self) {
         let unanswered = self.held.values().filter(|held| held.sent).count();
         self.held.values_mut().for_each(|held| held.sent = false);
@@ -180,7 +180,7 @@ impl ActiveTasks {
     }
 }
 
-/// Whether it is the state of a node that refuses, so that the same again may be taken, there or elsewhere.
+/// Returns true if the error comes from the node's state, so that a retry may succeed.
 pub(super) fn is_transient(code: &str) -> bool {
     ["NO_LEADER", "OVERLOADED", "OUTCOME_UNKNOWN", "STORAGE_ERROR"].contains(&code)
 }
