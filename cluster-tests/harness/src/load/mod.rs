@@ -22,11 +22,11 @@ use crate::{Addresses, Dial, Notebook, Recorder};
 
 pub mod caller;
 pub mod contest;
-mod patient;
+mod retrying_client;
 pub mod random;
 pub mod workload;
 
-pub use patient::{Response, RetryingClient};
+pub use retrying_client::{Response, RetryingClient};
 
 /// How long anything may take here that is no hang.
 pub const PATIENCE: Duration = Duration::from_secs(120);

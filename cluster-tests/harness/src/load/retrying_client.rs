@@ -1,4 +1,4 @@
-//! Calls over HTTP, recorded, and repeated at other nodes while one does not know.
+//! Recorded HTTP calls that are retried on other nodes until the outcome is known.
 
 use std::ops::ControlFlow;
 use std::sync::Arc;
@@ -16,7 +16,7 @@ const PAUSE: Duration = Duration::from_millis(20);
 /// How long one answer may take: longer than any wait that is asked for.
 const ANSWER_TIME_MAX: Duration = Duration::from_secs(30);
 
-/// What the node said.
+/// An HTTP response.
 #[derive(Debug)]
 pub struct Response {
     /// The status of HTTP.
@@ -33,7 +33,7 @@ impl Response {
     }
 }
 
-/// A client that finds the nodes again after each start. It prefers one of them.
+/// A client that follows nodes across restarts and prefers one of them.
 #[derive(Debug)]
 pub struct RetryingClient {
     shared: Arc<Shared>,
@@ -51,7 +51,7 @@ impl RetryingClient {
         Self { shared: Arc::clone(shared), http, home }
     }
 
-    /// One attempt; `None`: nobody knows what became of it, or it may be tried again.
+    /// Makes one attempt. Returns `None` if the outcome is unknown or the error is retryable.
     async fn once(&mut self, attempt: usize, request: &Request) -> Option<Response> {
         let mut at = self.shared.at.subscribe();
         // Its sender lives as long as what is shared.
@@ -79,7 +79,7 @@ impl RetryingClient {
         None
     }
 
-    /// Repeats a call until somebody answers who knows. What may be repeated, may be called like this.
+    /// Retries until the outcome is known. The request must be idempotent.
     pub async fn call(&mut self, request: &Request) -> Response {
         let deadline = Instant::now() + 2 * PATIENCE;
         for attempt in 0.. {
