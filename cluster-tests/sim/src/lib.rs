@@ -13,7 +13,7 @@
 //! Read the modules in this order:
 //!
 //! - [`plan`]: what a seed means;
-//! - [`ground`]: what a simulated node stands on;
+//! - [`environment`]: what a simulated node stands on;
 //! - [`machine`]: a node and what of it outlives its process;
 //! - [`faults`]: what is done to machines and links, and how it ends;
 //! - [`scenarios`]: plans that tell how other systems have failed;
@@ -26,7 +26,7 @@
 #![warn(missing_docs)]
 
 pub mod faults;
-pub mod ground;
+pub mod environment;
 pub mod machine;
 pub mod plan;
 pub mod process;

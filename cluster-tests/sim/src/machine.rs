@@ -29,7 +29,7 @@ use turmoil::net::TcpListener;
 use uuid::Uuid;
 
 use crate::Plan;
-use crate::ground::{LogDisk, SimClock, Simulated, transport};
+use crate::environment::{LogDisk, SimClock, Simulated, transport};
 
 const HTTP: u16 = 7400;
 const GRPC: u16 = 7401;

@@ -25,7 +25,7 @@ use xxhash_rust::xxh3::Xxh3;
 
 use crate::Plan;
 use crate::faults::{Fault, JUDGE, OPERATOR, WORKERS, World};
-use crate::ground::dial;
+use crate::environment::dial;
 use crate::machine::Machine;
 use crate::verdict::{Coverage, Verdict};
 

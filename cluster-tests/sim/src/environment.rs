@@ -1,4 +1,4 @@
-//! What a simulated node stands on.
+//! The simulated network, disks and clocks of a node.
 
 use std::future::Future;
 use std::io;
@@ -21,7 +21,7 @@ const BEGAN_MS: u64 = 1_700_000_000_000;
 
 type Connect = fn(PeerAddress) -> BoxFuture<'static, io::Result<TcpStream>>;
 
-/// Production with the ground exchanged.
+/// The environment of a simulated node.
 #[derive(Debug)]
 pub struct Simulated;
 
@@ -42,13 +42,13 @@ impl Environment for Simulated {
     }
 }
 
-/// The way to the peers.
+/// The transport between nodes.
 #[must_use]
 pub fn transport() -> <Simulated as Environment>::Transport {
     StreamTransport::new((|address: PeerAddress| Box::pin(connect(address.0))) as Connect)
 }
 
-/// The way of clients and workers to the nodes.
+/// The dialer for clients and workers.
 #[must_use]
 pub fn dial() -> Dial {
     Dial::new(|address| Box::pin(async move { Ok(Box::new(connect(address).await?) as Box<dyn Wire>) }))
@@ -110,22 +110,22 @@ pub struct SimClock {
     gain: Arc<Mutex<Drift>>,
 }
 
-/// How a wall clock goes that does not keep pace with time.
+/// The drift of a wall clock.
 #[derive(Debug, Clone, Copy, Default)]
 struct Drift {
     /// Since when, from the beginning of the simulation.
     since: Duration,
-    /// How much it gains in a million, and loses below zero.
+    /// Parts per million. Negative for a slow clock.
     ppm: i64,
 }
 
 impl SimClock {
-    /// From now on the wall clock is so far ahead.
+    /// Sets the offset of the wall clock.
     pub fn set_ahead_ms(&self, ahead_ms: i64) {
         self.ahead_ms.store(ahead_ms, Ordering::Relaxed);
     }
 
-    /// From now on the wall clock gains so much in a million. What it had gained before is gone.
+    /// Sets the drift in parts per million, and discards the drift accumulated so far.
     pub fn set_gain(&self, now: Duration, ppm: i64) {
         *self.gain.lock().unwrap_or_else(PoisonError::into_inner) = Drift { since: now, ppm };
     }
