@@ -8,9 +8,9 @@ use crate::{Event, Fault, Faults, History};
 /// The state of a unit so far.
 #[derive(Default)]
 struct Unit<'a> {
-    /// The attempt that waits for a hand-over.
+    /// The attempt that waits for a dispatch.
     scheduled: Option<u64>,
-    /// Place of the hand-over that is live.
+    /// Place of the dispatch that is live.
     live: Option<u64>,
     succeeded: bool,
     attempt: u64,

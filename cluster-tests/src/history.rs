@@ -93,7 +93,7 @@ impl History {
     }
 }
 
-/// What a token says of itself (`format 1 | run u32 | seq u64 | 8 random bytes | execution id`, base64url).
+/// A decoded task token (`format 1 | run u32 | seq u64 | 8 random bytes | execution id`, base64url).
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct TaskToken {
     /// The execution.
@@ -160,6 +160,6 @@ mod tests {
         let read = TaskToken::of("AQAAAAEAAAAAAAAABQkJCQkJCQkJeA");
         assert_eq!(read, Some(TaskToken { execution_id: "x".into(), run: 1, seq: 5 }));
         assert_eq!(TaskToken::of("AQAA"), None);
-        assert_eq!(TaskToken::of(&written::token(7)).map(|hand_over| hand_over.seq), Some(7));
+        assert_eq!(TaskToken::of(&written::token(7)).map(|token| token.seq), Some(7));
     }
 }

@@ -27,7 +27,7 @@ pub struct Received {
     pub unit: String,
     /// Which attempt.
     pub attempt: u64,
-    /// Whether it was told that this attempt may have been handed over before.
+    /// Whether it was told that this attempt may have been dispatched before.
     pub redelivery: bool,
     /// The key that services know repetitions by.
     pub idempotency_key: String,
@@ -125,7 +125,7 @@ impl Ledger {
 }
 
 impl Ledger {
-    /// Whoever is handed an attempt that was handed over before is told so.
+    /// Whoever is handed an attempt that was dispatched before is told so.
     fn told_again(&self) -> Vec<Fault> {
         let mut attempts: BTreeMap<_, Vec<_>> = BTreeMap::new();
         for (token, task) in &self.tasks {
@@ -237,8 +237,8 @@ impl Received {
                 }
             }
             Some(Outcome::Failure(code)) => {
-                // A failure counts only for the hand-over in flight: it is the next thing that happens to the unit. The
-                // late result of an earlier hand-over is ignored, so it is nothing that happens to it; and a unit whose
+                // A failure counts only for the dispatch in flight: it is the next thing that happens to the unit. The
+                // late result of an earlier dispatch is ignored, so it is nothing that happens to it; and a unit whose
                 // deadline is over closes, and waits for what comes.
                 let between = ["StaleResultIgnored", "StepClosing"];
                 let next = after.into_iter().find(|event| !between.contains(&event.kind()));
@@ -384,7 +384,7 @@ mod tests {
         assert_eq!(found(&ledger(), Some(lost)), ["I17"]);
     }
 
-    /// A worker that had been silent repeated the result of a hand-over that was lost. What it said of the next one was
+    /// A worker that had been silent repeated the result of a dispatch that was lost. What it said of the next one was
     /// accepted, and the check took the first for what came of that.
     #[test]
     fn a_late_result_of_an_earlier_hand_over_hides_no_failure() {

@@ -4,12 +4,12 @@
 //!
 //! - [`history`]: a history as `GET /v1/executions/{id}/history` gives it, all pages;
 //! - [`order`]: gapless, in the order of time, ended once (I13, I14);
-//! - [`dispatch`]: who was asked, with which key, how often (I15, I26);
+//! - [`dispatch`]: tokens, idempotency keys and attempts (I15, I26);
 //! - [`timer`]: never early, at most once (I18), and [`pace`]: nor by the clocks of others;
-//! - [`timeouts`]: no attempt is given up before its time-out is over (I18);
+//! - [`timeouts`]: no attempt or run times out early (I18);
 //! - [`undo`]: what was undone, and in which order (I22);
 //! - [`family`]: parents and children, over all histories (I23);
-//! - [`messages`]: what one execution sends to another, over all histories (I24);
+//! - [`messages`]: signals between executions, over all histories (I24);
 //! - [`signal`]: signals of one sender (I19), and [`runs`]: what goes on as new (I14, I19);
 //! - [`bank`]: sums over many tasks are conserved (I29);
 //! - [`ledger`]: what callers and workers were told, against the histories (I11, I15–I17, I21);
@@ -94,7 +94,7 @@ pub fn all(history: &History, compensated: &[&str]) -> Vec<Fault> {
     [check_generic(history), undo::check(history, compensated)].concat()
 }
 
-/// What of it holds for documents of any kind.
+/// Runs the checks that need no knowledge of the document.
 #[must_use]
 pub fn check_generic(history: &History) -> Vec<Fault> {
     [order::check(history), dispatch::check(history), timer::check(history), timeouts::check(history)].concat()

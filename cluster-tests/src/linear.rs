@@ -279,15 +279,15 @@ mod tests {
     }
 
     /// What a register answered to some who asked at the same time; of half of them one answer is another one.
-    fn answered(dice: &mut SmallRng) -> (Vec<Call<Step>>, bool) {
+    fn answered(rng: &mut SmallRng) -> (Vec<Call<Step>>, bool) {
         let mut calls: Vec<(u64, Call<Step>)> = Vec::new();
-        for _ in 0..dice.random_range(8..30) {
-            let begin = dice.random_range(1..200);
-            let length = dice.random_range(1..30);
-            let end = if dice.random_ratio(1, 10) { 0 } else { begin + length };
-            let [from, to] = [0; 2].map(|_: u8| dice.random_range(0..4));
-            let step = [Write(to), Read(None), Swap(from, to, None)][dice.random_range(0..3)];
-            calls.push((begin + dice.random_range(0..=length), call(begin, end, step)));
+        for _ in 0..rng.random_range(8..30) {
+            let begin = rng.random_range(1..200);
+            let length = rng.random_range(1..30);
+            let end = if rng.random_ratio(1, 10) { 0 } else { begin + length };
+            let [from, to] = [0; 2].map(|_: u8| rng.random_range(0..4));
+            let step = [Write(to), Read(None), Swap(from, to, None)][rng.random_range(0..3)];
+            calls.push((begin + rng.random_range(0..=length), call(begin, end, step)));
         }
         calls.sort_by_key(|(at, _)| *at);
         let mut state = 0;
@@ -303,16 +303,16 @@ mod tests {
         let mut calls: Vec<_> = calls.into_iter().map(|(_, call)| call).collect();
         let reads =
             calls.iter_mut().filter_map(|call| if let Read(Some(seen)) = &mut call.step { Some(seen) } else { None });
-        let wrong = reads.last().filter(|_| dice.random()).map(|seen| *seen = (*seen + 1) % 4);
+        let wrong = reads.last().filter(|_| rng.random()).map(|seen| *seen = (*seen + 1) % 4);
         (calls, wrong.is_none())
     }
 
     /// For a second opinion (`ci/parts/linear`) all of them are written into the file that `ORBIT_HISTORIES` names.
     #[test]
     fn what_a_register_answered_has_an_order() {
-        let (mut dice, mut lines) = (SmallRng::seed_from_u64(8), String::new());
+        let (mut rng, mut lines) = (SmallRng::seed_from_u64(8), String::new());
         for _ in 0..2_000 {
-            let (calls, true_answers) = answered(&mut dice);
+            let (calls, true_answers) = answered(&mut rng);
             let exists = order(&calls) == Order::Exists;
             assert!(exists || !true_answers, "{calls:?}");
             let known = |answer: Option<u8>| answer.map_or(-1, i64::from);
@@ -333,21 +333,21 @@ mod tests {
 
     #[test]
     fn it_agrees_with_trying_all_orders() {
-        let (mut dice, mut found) = (SmallRng::seed_from_u64(7), [0, 0]);
+        let (mut rng, mut found) = (SmallRng::seed_from_u64(7), [0, 0]);
         for _ in 0..4_000 {
-            let some = |dice: &mut SmallRng| {
-                let begin = dice.random_range(1..20);
-                let end = if dice.random_ratio(1, 6) { 0 } else { begin + dice.random_range(1..8) };
-                let [from, to] = [0; 2].map(|_: u8| dice.random_range(0..3));
+            let some = |rng: &mut SmallRng| {
+                let begin = rng.random_range(1..20);
+                let end = if rng.random_ratio(1, 6) { 0 } else { begin + rng.random_range(1..8) };
+                let [from, to] = [0; 2].map(|_: u8| rng.random_range(0..3));
                 let answer = end > 0;
-                let step = match dice.random_range(0..3) {
+                let step = match rng.random_range(0..3) {
                     0 => Write(to),
                     1 => Read(answer.then_some(to)),
-                    _ => Swap(from, to, answer.then(|| dice.random())),
+                    _ => Swap(from, to, answer.then(|| rng.random())),
                 };
                 call(begin, end, step)
             };
-            let calls: Vec<_> = (0..dice.random_range(1..7)).map(|_| some(&mut dice)).collect();
+            let calls: Vec<_> = (0..rng.random_range(1..7)).map(|_| some(&mut rng)).collect();
             let expected = some_order(&calls, &mut (0..calls.len()).collect(), 0);
             let order = order(&calls);
             assert_eq!(order == Order::Exists, expected, "{calls:?}: {order:?}");

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 
 use crate::{Fault, Faults};
 
-/// The place of an entry: the term of the leader that appended it, and its index.
+/// The term and index of an entry.
 pub type LogPosition = (u64, u64);
 
 /// Where a replica stands at a moment.

@@ -33,20 +33,20 @@ struct Hits {
 }
 
 /// One kill under load, and the start after it; every tenth start or so is killed as well.
-async fn round(world: &World, dice: &mut SmallRng, hits: &mut Hits) {
+async fn round(world: &World, rng: &mut SmallRng, hits: &mut Hits) {
     let node = world.start().await;
-    world.shared.progress(dice.random_range(1..=60)).await;
-    sleep(Duration::from_millis(dice.random_range(0..100))).await;
+    world.shared.progress(rng.random_range(1..=60)).await;
+    sleep(Duration::from_millis(rng.random_range(0..100))).await;
     let aims: [fn(Phases) -> bool; 3] = [|_| true, |at| at.unsynced, |at| at.snapshot];
-    let at = node.kill_in(aims[dice.random_range(0..aims.len())], AIM).await;
+    let at = node.kill_in(aims[rng.random_range(0..aims.len())], AIM).await;
     world.gone().await;
     let unanswered = world.shared.unanswered.swap(0, Ordering::SeqCst);
     hits.unsynced += u64::from(at.unsynced);
     hits.snapshot += u64::from(at.snapshot);
     hits.unanswered += u64::from(unanswered > 0);
-    if dice.random_ratio(1, 10) {
+    if rng.random_ratio(1, 10) {
         let mut starting = spawn(&world.dir, &world.data);
-        sleep(Duration::from_millis(dice.random_range(0..400))).await;
+        sleep(Duration::from_millis(rng.random_range(0..400))).await;
         starting.kill().await.unwrap();
         hits.starting += 1;
     }
@@ -57,7 +57,7 @@ async fn everything_acknowledged_outlives_kills() {
     let (rounds, seed) = (number("KILL_ROUNDS", 20), number("KILL_SEED", 1));
     println!("KILL_SEED={seed} KILL_ROUNDS={rounds}");
     let mut world = World::new("kill");
-    let mut dice = SmallRng::seed_from_u64(seed);
+    let mut rng = SmallRng::seed_from_u64(seed);
     let mut hits = Hits::default();
 
     let mut first = world.start().await;
@@ -65,7 +65,7 @@ async fn everything_acknowledged_outlives_kills() {
     assert!(first.terminate().await.0.success());
     world.gone().await;
     for _ in 0..rounds {
-        round(&world, &mut dice, &mut hits).await;
+        round(&world, &mut rng, &mut hits).await;
     }
 
     let mut node = world.start().await;

@@ -20,11 +20,11 @@
 //! peers it goes on from the time of the log until most clocks, its own among them, agree with it: one that is an hour
 //! ahead would have every timer of that hour fire. As the log was not written while all nodes were down, its time is
 //! behind by then, and what is begun by it would be over too early once the log follows the wall again. So nobody leads
-//! before that, unless it takes long ([`Settling`]). Then the median of all clocks is the time. Where only two are left
+//! before that, unless it takes long ([`ClockWait`]). Then the median of all clocks is the time. Where only two are left
 //! and differ, nobody can say which is wrong; but time does not go back, so it is the earlier one, or the later one if
 //! that would be before the log.
 //!
-//! [`LogClock`] is pure: it is told both clocks, and what the peers say, with every call. So is [`Ahead`], the rule by
+//! [`LogClock`] is pure: it is told both clocks, and what the peers say, with every call. So is [`ClockSkew`], the rule by
 //! which a node finds that its own clock is the one that is wrong.
 
 use std::collections::BTreeSet;
@@ -40,7 +40,7 @@ use crate::types::{GroupId, NodeId};
 
 /// The greatest jump of the wall clock that is believed at once.
 pub const JUMP_MAX: Duration = Duration::from_millis(500);
-/// How long a greater jump must stand.
+/// Time for which a larger jump must persist.
 pub const JUMP_CONFIRM_AFTER: Duration = Duration::from_secs(60);
 
 /// Both clocks of a machine at one moment.
@@ -52,14 +52,14 @@ pub struct Reading {
     pub monotonic: Duration,
 }
 
-/// What the peers say of the wall clock of this node.
+/// The offset of the peers' wall clocks from this node's.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum PeerClockVerdict {
     /// There are no peers.
     Alone,
-    /// There are some, and too few of them were heard lately.
+    /// Too few peers have replied recently.
     Silent,
-    /// One was heard, and the two are a majority. Where they differ, nobody can say which is wrong.
+    /// One peer replied, and forms a majority with this node. If they differ, either may be wrong.
     Other {
         /// By how much its wall clock is ahead of this one, in microseconds.
         us: i128,
@@ -94,10 +94,10 @@ impl PeerClockVerdict {
     }
 }
 
-/// A clock that was too far off is good again below this: it does not go to and fro around one bound.
+/// The skew below which a clock is healthy again. The gap to [`JUMP_MAX`] prevents flapping.
 const SKEW_RECOVERED: Duration = Duration::from_millis(400);
 
-/// Whether the wall clock of this node is off: more than [`JUMP_MAX`] from the median of the peers.
+/// The skew of this node's wall clock. The clock is off when it is more than [`JUMP_MAX`] from the peers' median.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct ClockSkew {
     us: Option<i64>,
@@ -105,7 +105,7 @@ pub struct ClockSkew {
 }
 
 impl ClockSkew {
-    /// What was measured now. Where nothing is known the clock counts as good: nobody says otherwise.
+    /// Records a measurement. An unknown skew counts as healthy.
     pub fn measured(&mut self, us: Option<i64>) {
         let bound = if self.off { SKEW_RECOVERED } else { JUMP_MAX };
         self.off = us.is_some_and(|us| u128::from(us.unsigned_abs()) > bound.as_micros());
@@ -160,7 +160,7 @@ pub struct LogClock {
     doubted: Option<UnconfirmedJump>,
 }
 
-/// A jump that is not believed yet.
+/// A wall clock jump that is not yet trusted.
 #[derive(Debug, Clone, Copy)]
 struct UnconfirmedJump {
     since: Duration,
@@ -368,9 +368,8 @@ impl GroupClock {
 /// How long a node that has just started waits for the others to agree with its clock, when it is to lead.
 pub(crate) const SETTLE_MAX: Duration = Duration::from_secs(5);
 
-/// Whether a node that was chosen to lead a group may begin: once its clock is believed, or after [`SETTLE_MAX`]. Then
-/// it goes on by the time of the log, so that a clock nobody agrees with holds nothing up. It waits once in the life of
-/// a process.
+/// Delays a new leader until its clock is confirmed, for at most [`SETTLE_MAX`] and once per process. After that it
+/// leads with an estimated time.
 #[derive(Debug)]
 pub(crate) struct ClockWait {
     clock: Arc<GroupClock>,
@@ -383,7 +382,7 @@ impl ClockWait {
         ClockWait { clock, chosen_at: None, over: false }
     }
 
-    /// Whether one that is chosen may begin now.
+    /// Returns true if the elected leader may start.
     pub(crate) fn is_over(&mut self) -> bool {
         if !self.over {
             let now = self.clock.clocks.read().monotonic;

@@ -134,25 +134,25 @@ fn the_median_of_the_peers_judges_a_jump_by_what_was_measured_before_it() {
     let clock = SetClock::default();
     clock.set(WALL, 1000);
     let peers = PeerClocks::new(clock.clone());
-    let witness = |members| peers.verdict(clock.read(), members);
-    assert_eq!((witness(0), witness(2)), (PeerClockVerdict::Alone, PeerClockVerdict::Silent));
+    let verdict = |members| peers.verdict(clock.read(), members);
+    assert_eq!((verdict(0), verdict(2)), (PeerClockVerdict::Alone, PeerClockVerdict::Silent));
     let sent = clock.read();
     clock.set(WALL + 100, 1100);
     peers.record(NodeId(2), sent, (WALL + 50) * 1000);
-    assert_eq!(witness(2), PeerClockVerdict::Other { us: 0 }, "one of two peers and this node: a majority");
-    assert_eq!(witness(4), PeerClockVerdict::Silent, "of five they are none");
+    assert_eq!(verdict(2), PeerClockVerdict::Other { us: 0 }, "one of two peers and this node: a majority");
+    assert_eq!(verdict(4), PeerClockVerdict::Silent, "of five they are none");
     peers.record(NodeId(3), sent, (WALL + 50 + 7) * 1000);
-    assert_eq!(witness(2), PeerClockVerdict::Median { low_us: 0, high_us: 7_000 });
+    assert_eq!(verdict(2), PeerClockVerdict::Median { low_us: 0, high_us: 7_000 });
     peers.record(NodeId(4), sent, (WALL + 50 + 9_000) * 1000);
-    assert_eq!(witness(4), PeerClockVerdict::Median { low_us: 7_000, high_us: 7_000 }, "one that is far off does not count");
+    assert_eq!(verdict(4), PeerClockVerdict::Median { low_us: 7_000, high_us: 7_000 }, "one that is far off does not count");
 
     clock.set(WALL + 3_600_200, 1200);
-    assert_eq!(witness(4), PeerClockVerdict::Median { low_us: -3_599_993_000, high_us: -3_599_993_000 });
+    assert_eq!(verdict(4), PeerClockVerdict::Median { low_us: -3_599_993_000, high_us: -3_599_993_000 });
     // An answer that took long says too little, and after half a minute none counts any more.
     peers.record(NodeId(5), at(WALL, 600), WALL * 1000);
-    assert_eq!(witness(4), PeerClockVerdict::Median { low_us: -3_599_993_000, high_us: -3_599_993_000 });
+    assert_eq!(verdict(4), PeerClockVerdict::Median { low_us: -3_599_993_000, high_us: -3_599_993_000 });
     clock.set(WALL + 40_000, 41_000);
-    assert_eq!(witness(4), PeerClockVerdict::Silent);
+    assert_eq!(verdict(4), PeerClockVerdict::Silent);
 }
 
 #[test]

@@ -110,7 +110,7 @@ pub(crate) struct Inner<E: Environment> {
     pub(crate) raft: Raft<E>,
     pub(crate) log: GroupLog<E::LogDisk>,
     pub(crate) state: E::StateDisk,
-    pub(crate) marks: Arc<Barriers<E::StateDisk>>,
+    pub(crate) barriers: Arc<Barriers<E::StateDisk>>,
     pub(crate) durable: DurableIndex,
     pub(crate) clock: Arc<GroupClock>,
     pub(crate) proposals: Proposals,
@@ -204,9 +204,9 @@ impl<E: Environment> Group<E> {
         audit::lost_writes(&self.0.log, moment).await
     }
 
-    /// Begins to watch for a mark. Propose [`Mark::part`] once it is watched for wherever it should be.
-    pub fn watch(&self, mark: &LogBarrier) -> Result<BarrierWatch<E::StateDisk>, TooManyBarriers> {
-        self.0.marks.watch(mark)
+    /// Starts watching for a barrier. Propose [`LogBarrier::part`] once all replicas of interest are watching.
+    pub fn watch(&self, barrier: &LogBarrier) -> Result<BarrierWatch<E::StateDisk>, TooManyBarriers> {
+        self.0.barriers.watch(barrier)
     }
 
     /// The time of the log now, in milliseconds since 1970. Every entry proposed after this has this time or a later

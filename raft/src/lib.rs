@@ -13,18 +13,18 @@
 //! - [`clock`]: the time that entries carry;
 //! - `peer_clocks`: what the clocks of the peers say of it;
 //! - [`state_store`]: keys and rows, applying, reading, snapshots;
-//! - [`format_gate`]: what may be written while not all nodes know everything;
+//! - [`format_gate`]: checks proposals and peers against the cluster format;
 //! - [`network`]: the peers and how they are asked;
 //! - [`propose`]: many proposals become few entries;
 //! - [`read_index`]: reads that miss nothing acknowledged;
-//! - `log_retention`: how much of the log stays;
+//! - `log_retention`: snapshot and purge policy;
 //! - `heartbeat` and `runtime`: the groups of a node beat together, and wake up together;
 //! - [`group`]: one group as the layers above use it;
 //! - [`node`]: the groups of a node together;
 //! - [`settings`] and [`production`]: what is tuned, and what a node stands on;
 //! - `log_reader` and `telemetry`: reading the retained log; metrics and span sampling;
 //! - [`phase`]: what a test that kills the process learns of it;
-//! - [`failpoint`]: bugs on purpose.
+//! - [`failpoint`]: deliberate bugs for testing the simulator.
 //!
 //! What holds between them, at every moment and on every node:
 //!

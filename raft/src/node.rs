@@ -35,8 +35,7 @@ use crate::types::GroupId;
 /// How long closing the databases may take once the groups have stopped.
 const CLOSE_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// Everything a node stands on. In production that is tokio, RocksDB, gRPC and the system's clocks; a simulation
-/// brings its own.
+/// A node's runtime, disks, transport and clock. Production uses tokio, RocksDB, gRPC and the system clocks.
 pub trait Environment: Sized + Send + Sync + 'static {
     /// Runs tasks.
     type Runtime: Runtime;
@@ -174,18 +173,18 @@ impl<E: Environment> RaftNode<E> {
             processes_before: settings.start.before.iter().map(|process| process.as_bytes().to_vec().into()).collect(),
         };
         let (clocks, gate) = (PeerClocks::new(clock), FormatGateCell::default());
-        let roster: Arc<dyn PeerIdentities> = Arc::new(StoredPeerIdentities::load(state.clone())?);
+        let identities: Arc<dyn PeerIdentities> = Arc::new(StoredPeerIdentities::load(state.clone())?);
         let stale = watch::Sender::new(None);
-        let acquaintance = Handshake {
+        let handshake = Handshake {
             hello: hello.clone(),
-            roster: Arc::downgrade(&roster),
+            identities: Arc::downgrade(&identities),
             gate: gate.clone(),
             clocks: clocks.clone(),
             stale: stale.clone(),
         };
-        let peers = Arc::new(Peers::new(transport, acquaintance));
-        // The server lets go of the roster, and of the state with it, when the node stops.
-        let server = Arc::new(PeerServer::new(hello, state.clone(), roster, gate.clone(), clocks.clone()));
+        let peers = Arc::new(Peers::new(transport, handshake));
+        // The server releases the peer identities, and with them the state database, when the node stops.
+        let server = Arc::new(PeerServer::new(hello, state.clone(), identities, gate.clone(), clocks.clone()));
         let groups = Arc::default();
         drop(E::Runtime::spawn(heartbeat::beat::<E>(Arc::downgrade(&groups), settings.heartbeat)));
         Ok(RaftNode {
@@ -221,13 +220,12 @@ impl<E: Environment> RaftNode<E> {
         Arc::clone(&self.server)
     }
 
-    /// From now on the layers above answer what other nodes call.
+    /// Sets the handler for calls from other nodes.
     pub fn set_call_handler(&self, answers: Arc<dyn CallHandler>) {
         self.server.set_call_handler(answers);
     }
 
-    /// From now on this says what may be written, and whom this node speaks with. To be set once, before the groups
-    /// are opened.
+    /// Sets the gate that checks proposals and peers. Call it once, before opening any group.
     pub fn set_format_gate(&self, gate: Arc<dyn FormatGate>) {
         self.gate.set(gate);
     }
@@ -266,16 +264,16 @@ impl<E: Environment> RaftNode<E> {
         let clock = Arc::new(GroupClock::new(id, self.identity.node, self.clocks.clone(), record.time_ms));
         let machine = StateMachine::load(id, self.state.clone(), Arc::clone(&clock), self.fatal.clone())?;
         let machine = machine.with_instruments(self.instruments.clone());
-        let marks = machine.marks();
+        let barriers = machine.barriers();
         let durable = machine.durable();
-        let sending = Arc::<SnapshotTransfers>::default();
-        let keeper = LogRetention::<E>::new(log.clone(), Arc::clone(&sending), self.settings.clone());
-        let clients = Clients { group: id, peers: Arc::clone(&self.peers), sending, _disk: PhantomData };
+        let transfers = Arc::<SnapshotTransfers>::default();
+        let keeper = LogRetention::<E>::new(log.clone(), Arc::clone(&transfers), self.settings.clone());
+        let clients = Clients { group: id, peers: Arc::clone(&self.peers), transfers, _disk: PhantomData };
         let config = Arc::new(self.settings.consensus()?);
         let raft = Raft::<E>::new(self.identity.node, config, clients, log.clone(), machine).await;
         let raft = raft.map_err(|e| Error::Group { group: id, reason: e.to_string() })?;
         self.server.add(id, raft.clone());
-        let group = self.handle(id, raft, log, clock, marks, durable);
+        let group = self.handle(id, raft, log, clock, barriers, durable);
         keeper.start(&group);
         group::watch_failure(&group, self.fatal.clone());
         self.groups.lock().unwrap_or_else(PoisonError::into_inner).insert(id, group.clone());
@@ -288,7 +286,7 @@ impl<E: Environment> RaftNode<E> {
         raft: Raft<E>,
         log: GroupLog<E::LogDisk>,
         clock: Arc<GroupClock>,
-        marks: Arc<Barriers<E::StateDisk>>,
+        barriers: Arc<Barriers<E::StateDisk>>,
         durable: DurableIndex,
     ) -> Group<E> {
         let leadership = group::watch_leadership::<E>(&raft, Arc::clone(&clock));
@@ -304,7 +302,7 @@ impl<E: Environment> RaftNode<E> {
             id,
             log,
             state: self.state.clone(),
-            marks,
+            barriers,
             durable,
             clock,
             proposals: proposer.start(),

@@ -62,7 +62,7 @@ impl PeerClocks {
         self.clock.read()
     }
 
-    /// A peer that was asked at `sent` has answered. Whether that says enough.
+    /// Records the reply to a request made at `sent`. Returns false if the round trip was too slow to use.
     pub(crate) fn record(&self, peer: NodeId, sent: Reading, wall_us: u64) -> bool {
         let now = self.clock.read();
         let round_trip = now.monotonic.saturating_sub(sent.monotonic);
@@ -81,8 +81,8 @@ impl PeerClocks {
         self.measured.lock().unwrap_or_else(PoisonError::into_inner).remove(&peer);
     }
 
-    /// What the peers say of the wall clock as it reads now. `peers` is how many there are; unless this node and those
-    /// who were heard lately are a majority, they say nothing.
+    /// Compares the wall clock in `now` with the peers'. `peers` is their number. The verdict is `Silent` unless this
+    /// node and the recently measured peers form a majority.
     pub(crate) fn verdict(&self, now: Reading, peers: usize) -> PeerClockVerdict {
         let own_us = i128::from(micros(now.wall)) - i128::from(micros(now.monotonic));
         let measured = self.measured.lock().unwrap_or_else(PoisonError::into_inner);

@@ -23,7 +23,7 @@ pub(crate) enum Phase {
     Snapshot(GroupId),
 }
 
-/// Lasts as long as the phase.
+/// Ends the phase when dropped.
 #[derive(Debug)]
 #[must_use]
 pub(crate) struct PhaseGuard(#[cfg_attr(not(feature = "phase"), allow(dead_code))] Phase);

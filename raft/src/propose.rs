@@ -82,7 +82,7 @@ pub enum ProposeError {
 
 type Outcome = Result<Applied, ProposeError>;
 
-/// Who proposed something. If it is dropped unanswered, the proposer learns that the outcome is unknown.
+/// The reply channel of a proposal. Dropping it unanswered reports an unknown outcome.
 #[derive(Debug)]
 struct Responder {
     reply: oneshot::Sender<Outcome>,
@@ -120,35 +120,35 @@ pub(crate) struct Proposals {
     flow: Arc<FlowControl>,
 }
 
-/// Whether proposals become entries just now. They wait in the queue while somebody holds them up.
+/// Counts pauses and entries in flight. Proposals stay queued during a pause.
 #[derive(Debug, Default)]
 struct FlowControl {
     /// How many hold them up.
-    held_up: watch::Sender<usize>,
+    pauses: watch::Sender<usize>,
     /// Entries under way.
-    under_way: watch::Sender<usize>,
+    in_flight: watch::Sender<usize>,
 }
 
-/// Nothing new is proposed until it is dropped.
+/// Pauses proposals until it is dropped.
 #[derive(Debug)]
 pub(crate) struct PauseGuard(Arc<FlowControl>);
 
 impl Drop for PauseGuard {
     fn drop(&mut self) {
-        self.0.held_up.send_modify(|holders| *holders -= 1);
+        self.0.pauses.send_modify(|holders| *holders -= 1);
     }
 }
 
 impl Proposals {
     /// Makes no more entries, and waits until those under way have come to their end, or for so long.
     pub(crate) async fn pause<RT: Runtime>(&self, at_most: Duration) -> PauseGuard {
-        self.flow.held_up.send_modify(|holders| *holders += 1);
-        let held_up = PauseGuard(Arc::clone(&self.flow));
-        let mut under_way = self.flow.under_way.subscribe();
+        self.flow.pauses.send_modify(|holders| *holders += 1);
+        let pauses = PauseGuard(Arc::clone(&self.flow));
+        let mut in_flight = self.flow.in_flight.subscribe();
         // Those that do not end in time have an unknown outcome, as they would have had otherwise.
-        let ended = async { drop(under_way.wait_for(|entries| *entries == 0).await) };
+        let ended = async { drop(in_flight.wait_for(|entries| *entries == 0).await) };
         let _ = RT::timeout(at_most, ended).await;
-        held_up
+        pauses
     }
 
     /// Proposes parts and waits until they are applied, or for so long.
@@ -216,7 +216,7 @@ pub(crate) struct Proposer<RT: Runtime, D: StateDisk> {
     pub(crate) gate: FormatGateCell,
 }
 
-/// An entry and those who wait for it.
+/// An entry and the responders of its proposals.
 struct ProposalBatch {
     term: Term,
     proposal: Proposal,
@@ -224,7 +224,7 @@ struct ProposalBatch {
     proposers: Vec<(usize, Responder)>,
 }
 
-/// An entry under way.
+/// A submitted entry whose result is pending.
 struct InFlightBatch<RT: Runtime> {
     round: ProposalBatch,
     result: OneshotReceiver<RT, WriteResult<RT>>,
@@ -242,30 +242,30 @@ impl<RT: Runtime, D: StateDisk> Proposer<RT, D> {
     }
 
     async fn run(self, mut queue: mpsc::Receiver<QueuedProposal>, flow: Arc<FlowControl>) {
-        let mut under_way = FuturesUnordered::new();
+        let mut in_flight = FuturesUnordered::new();
         let mut held: Option<QueuedProposal> = None;
-        let mut held_up = flow.held_up.subscribe();
+        let mut pauses = flow.pauses.subscribe();
         loop {
-            flow.under_way.send_if_modified(|entries| std::mem::replace(entries, under_way.len()) != under_way.len());
-            let flows = *held_up.borrow_and_update() == 0;
-            let room = flows && under_way.len() < self.settings.entries_under_way_max;
+            flow.in_flight.send_if_modified(|entries| std::mem::replace(entries, in_flight.len()) != in_flight.len());
+            let flows = *pauses.borrow_and_update() == 0;
+            let room = flows && in_flight.len() < self.settings.entries_under_way_max;
             tokio::select! {
                 biased;
                 // Its sender lives as long as this task.
-                _ = held_up.changed() => {}
-                Some(retry) = under_way.next(), if !under_way.is_empty() => {
+                _ = pauses.changed() => {}
+                Some(retry) = in_flight.next(), if !in_flight.is_empty() => {
                     if let Some(round) = retry {
-                        under_way.extend(self.again(round).await.map(finish));
+                        in_flight.extend(self.again(round).await.map(finish));
                     }
                 }
                 first = next(&mut held, &mut queue), if room => {
                     let Some(first) = first else { break };
                     let round = self.gather(first, &mut held, &mut queue);
-                    under_way.extend(self.begin(round).await.map(finish));
+                    in_flight.extend(self.begin(round).await.map(finish));
                 }
             }
         }
-        while under_way.next().await.is_some() {}
+        while in_flight.next().await.is_some() {}
     }
 
     /// Takes what waits into a round, up to the bounds of an entry. What does not fit any more is held for the next.

@@ -1,8 +1,8 @@
-//! Tokio, with the long waits of all groups ending at the same moments.
+//! Tokio with timer coalescing.
 //!
-//! Each group looks about twenty times a second whether it has to campaign, at a phase of its own, which the consensus
-//! library spreads on purpose. With 64 groups that is a wake-up of the process every millisecond, and nearly all that a
-//! node costs that does nothing. Here such a wait ends at the next line of a grid, together with those of other groups.
+//! Each group checks its election timeout about twenty times a second, and openraft staggers these checks. With 64
+//! groups the process would wake every millisecond, which is most of an idle node's CPU use. Rounding deadlines up to a
+//! common interval lets groups share wake-ups.
 
 use std::future::Future;
 use std::sync::LazyLock;
@@ -11,27 +11,26 @@ use std::time::Duration;
 use openraft::async_runtime::Instant;
 use openraft::{AsyncRuntime, OptionalSend, TokioRuntime};
 
-/// Between two moments at which waits end. Groups still look at three different phases, so that when a node is lost not
-/// all groups of another one campaign at once.
+/// The coalescing interval. It leaves three phases, so that not all groups campaign at once when a node is lost.
 const INTERVAL: Duration = Duration::from_millis(20);
 
-/// Tokio as it is. For simulations: a grid begins when the process does, which no seed decides.
+/// Tokio without coalescing, for simulations: the boundaries depend on the process start, not on the seed.
 pub type PlainRuntime = TokioRuntime;
 
 type TokioInstant = <TokioRuntime as AsyncRuntime>::Instant;
 
 static ORIGIN: LazyLock<TokioInstant> = LazyLock::new(TokioInstant::now);
 
-/// The first line of the grid at or after a moment; the moment itself, if it is nearer than two lines are apart.
+/// Rounds `deadline` up to the next boundary, unless it is less than one interval away.
 fn coalesce(deadline: TokioInstant, now: TokioInstant, first: TokioInstant) -> TokioInstant {
     if deadline < now + INTERVAL || deadline < first {
         return deadline;
     }
-    let lines = (deadline - first).as_micros().div_ceil(INTERVAL.as_micros());
-    first + INTERVAL * u32::try_from(lines).unwrap_or(u32::MAX)
+    let intervals = (deadline - first).as_micros().div_ceil(INTERVAL.as_micros());
+    first + INTERVAL * u32::try_from(intervals).unwrap_or(u32::MAX)
 }
 
-/// See the [module](self).
+/// A tokio runtime that rounds `sleep_until` deadlines up to 20 ms boundaries.
 #[derive(Debug)]
 pub struct CoalescingRuntime(TokioRuntime);
 

@@ -57,11 +57,11 @@ pub struct Run {
     definition: Arc<Definition>,
     execution_id: String,
     state: Execution,
-    /// The first result of each hand-over and its answer; a side row, no part of the fold.
+    /// The first result of each dispatch and its answer; a side row, no part of the fold.
     results: Table<FirstResult, Seq>,
     /// What the worker last said about the attempt of a unit; a side row, no part of the fold.
     heartbeats: Table<Payload>,
-    agenda: WorkQueue,
+    work_queue: WorkQueue,
     limits: Limits,
 }
 
@@ -74,13 +74,13 @@ pub enum Refusal {
     /// The input breaks the contract.
     #[error("the input breaks the contract: {}", listed(.0))]
     InvalidInput(Vec<crate::contract::ValueFault>),
-    /// The unit cannot be handed over now.
+    /// The unit cannot be dispatched now.
     #[error("the unit is not ready to be handed over")]
     NotReady,
     /// The timer is not running or not due.
     #[error("the timer is not due")]
     NotDue,
-    /// The hand-over or delivery is not in flight.
+    /// The dispatch or delivery is not in flight.
     #[error("it is not in flight")]
     NotInFlight,
     /// The document declares no such signal.
@@ -153,7 +153,7 @@ pub trait Command {
     ///
     /// # Errors
     /// [`Refusal`]: nothing was written.
-    fn decide(self, turn: &mut CommandContext<'_>) -> Result<Self::Answer, Refusal>;
+    fn decide(self, context: &mut CommandContext<'_>) -> Result<Self::Answer, Refusal>;
 }
 
 /// Events that are committed together.
@@ -165,7 +165,7 @@ pub struct Batch {
     pub unfinished: bool,
 }
 
-/// One command's turn: what it may look at and write.
+/// The run, the time and the events written so far, while one command is applied.
 #[derive(Debug)]
 pub struct CommandContext<'r> {
     run: &'r mut Run,
@@ -184,7 +184,7 @@ impl Run {
             state: Execution::default(),
             results: Table::default(),
             heartbeats: Table::default(),
-            agenda: WorkQueue::default(),
+            work_queue: WorkQueue::default(),
             limits: Limits::default(),
         }
     }
@@ -207,9 +207,9 @@ impl Run {
         let mut run = Self { state, results, ..Self::new(definition, execution_id) };
         if unfinished {
             let now_ms = run.state.head.updated_at_ms;
-            let mut agenda = WorkQueue::default();
-            agenda.add_everything(&run.facts(now_ms));
-            run.agenda = agenda;
+            let mut work_queue = WorkQueue::default();
+            work_queue.add_everything(&run.facts(now_ms));
+            run.work_queue = work_queue;
         }
         run
     }
@@ -244,10 +244,10 @@ impl Run {
     /// # Errors
     /// [`Refusal`]: nothing was written.
     pub fn handle<C: Command>(&mut self, at_ms: u64, command: C) -> Result<(C::Answer, Batch), Refusal> {
-        debug_assert!(self.agenda.is_empty(), "a batch of {} was not finished", self.execution_id);
-        let mut turn = self.turn(at_ms);
-        let answer = command.decide(&mut turn)?;
-        Ok((answer, turn.settle()))
+        debug_assert!(self.work_queue.is_empty(), "a batch of {} was not finished", self.execution_id);
+        let mut context = self.context(at_ms);
+        let answer = command.decide(&mut context)?;
+        Ok((answer, context.settle()))
     }
 
     /// A run begins, and nothing of it is decided yet: [`proceed`](Self::proceed) does that, or
@@ -257,9 +257,9 @@ impl Run {
     /// # Errors
     /// [`Refusal`]: nothing was written.
     pub fn begin(&mut self, at_ms: u64, start: Start) -> Result<Batch, Refusal> {
-        let mut turn = self.turn(at_ms);
-        start.decide(&mut turn)?;
-        Ok(Batch { events: turn.events, unfinished: true })
+        let mut context = self.context(at_ms);
+        start.decide(&mut context)?;
+        Ok(Batch { events: context.events, unfinished: true })
     }
 
     /// Cancels a run that has [begun](Self::begin) before anything of it is decided.
@@ -267,17 +267,17 @@ impl Run {
     /// # Errors
     /// [`Refusal`]: nothing was written.
     pub fn cancel_begun(&mut self, at_ms: u64, cancel: Cancel) -> Result<Batch, Refusal> {
-        let mut turn = self.turn(at_ms);
-        cancel.decide(&mut turn)?;
-        Ok(turn.settle())
+        let mut context = self.context(at_ms);
+        cancel.decide(&mut context)?;
+        Ok(context.settle())
     }
 
     /// The next batch of a command whose batch was cut.
     pub fn proceed(&mut self, at_ms: u64) -> Batch {
-        self.turn(at_ms).settle()
+        self.context(at_ms).settle()
     }
 
-    fn turn(&mut self, at_ms: u64) -> CommandContext<'_> {
+    fn context(&mut self, at_ms: u64) -> CommandContext<'_> {
         // Time never goes back, whatever the caller says.
         let now_ms = at_ms.max(self.state.head.updated_at_ms);
         CommandContext { run: self, now_ms, events: Vec::new(), bytes: 0 }
@@ -301,7 +301,7 @@ impl Run {
         &self.state
     }
 
-    /// First results by hand-over: side rows, to be stored with the batch that made them.
+    /// First results by dispatch: side rows, to be stored with the batch that made them.
     #[must_use]
     pub fn results(&self) -> &Table<FirstResult, Seq> {
         &self.results
@@ -341,14 +341,14 @@ impl Run {
     /// What deciding has cost since this run was made or woken.
     #[must_use]
     pub fn work(&self) -> DecisionCost {
-        self.agenda.work()
+        self.work_queue.work()
     }
 
-    /// The hand-over that `token` names, if it names one of this run.
+    /// The dispatch that `token` identifies, if it belongs to this run.
     #[must_use]
     pub fn dispatch_of(&self, token: &Token) -> Option<&Dispatch> {
-        let hand_over = self.state.hand_overs.get(&token.seq)?;
-        (hand_over.token == token.to_string()).then_some(hand_over)
+        let dispatch = self.state.hand_overs.get(&token.seq)?;
+        (dispatch.token == token.to_string()).then_some(dispatch)
     }
 }
 
@@ -367,27 +367,27 @@ impl CommandContext<'_> {
 
     pub(crate) fn emit(&mut self, event: impl Into<Event>) {
         let recorded = self.run.state.append(self.now_ms, event.into());
-        let (facts, agenda) = self.facts_and_agenda();
-        agenda.note(&facts, &recorded);
+        let (facts, work_queue) = self.facts_and_agenda();
+        work_queue.note(&facts, &recorded);
         self.bytes += recorded.event.weight();
         self.events.push(recorded);
     }
 
     fn facts_and_agenda(&mut self) -> (Facts<'_>, &mut WorkQueue) {
-        let Run { definition, execution_id, state, agenda, limits, .. } = &mut *self.run;
-        (Facts { definition, state, execution_id, now_ms: self.now_ms, limits: *limits }, agenda)
+        let Run { definition, execution_id, state, work_queue, limits, .. } = &mut *self.run;
+        (Facts { definition, state, execution_id, now_ms: self.now_ms, limits: *limits }, work_queue)
     }
 
     /// Decides to the fixpoint, or until the batch is full.
     fn settle(mut self) -> Batch {
         while self.events.len() < BATCH_EVENTS_MAX && self.bytes < BATCH_BYTES_MAX {
-            let (facts, agenda) = self.facts_and_agenda();
-            match agenda.next(facts) {
+            let (facts, work_queue) = self.facts_and_agenda();
+            match work_queue.next(facts) {
                 Some(event) => self.emit(event),
                 None => return Batch { events: self.events, unfinished: false },
             }
         }
-        let unfinished = !self.run.agenda.is_empty();
+        let unfinished = !self.run.work_queue.is_empty();
         Batch { events: self.events, unfinished }
     }
 }

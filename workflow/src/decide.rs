@@ -9,20 +9,19 @@
 //!
 //! # What it costs
 //!
-//! Walking anew after each event would cost time in proportion to the size of the execution. Instead an [`Agenda`]
-//! holds the *nodes* that may have something to say, ordered by their place in the walk. An event puts the nodes on it
-//! that its change can reach: the unit itself, everything around it, its dependants. The first node of the agenda is
-//! visited; if it has an event, that is the next event of the walk; if not, it leaves the agenda. What is not on the
-//! agenda would say nothing: that is the invariant, and a test compares with an agenda that holds everything.
+//! A full walk after each event would take time proportional to the size of the execution. Instead, a [`WorkQueue`]
+//! holds the *nodes* that may produce an event, in walk order. Each event queues the nodes that it can affect: its
+//! unit, the ancestors and the dependants. The first node is visited, and either produces the next event or leaves the
+//! queue. Invariant: a node outside the queue would produce no event. A test compares this with a full walk.
 //!
 //! ```text
-//!   event ──evolve──▶ state          agenda: [root] [a] [b] [b[3].x] … [end]
+//!   event ──evolve──▶ state          queue: [root] [a] [b] [b[3].x] … [end]
 //!     ▲                 │               │ first
 //!     └─────────────────┴── visit ◀─────┘
 //! ```
 //!
 //! A rule is a method that either returns an outcome or stops the walk with the event it found: that event travels out
-//! as the `Err` of a [`Walked`] through every rule around it.
+//! as the `Err` of a [`WalkResult`] through every rule around it.
 
 use crate::definition::Definition;
 use crate::event::{Event, TaskError};
@@ -96,7 +95,7 @@ const CHUNK_BYTES_MAX: usize = 1 << 20;
 #[derive(Debug)]
 pub(crate) struct Next(Box<Event>);
 
-/// What a rule says: an outcome, or the event that stops the walk.
+/// The result of a rule: an outcome, or the event that stops the walk.
 pub(crate) type WalkResult<T = ()> = Result<T, Next>;
 
 /// How a block, step or unit ends: with an output, or with an error (none: it was cancelled or timed out).
@@ -122,11 +121,11 @@ impl<'a> std::ops::Deref for Walk<'a> {
 }
 
 /// The event that follows from `state`, found by a walk over everything that is open: slow, and right without an
-/// agenda's help. For tests, replays and for resuming a batch that was cut.
+/// queue's help. For tests, replays and for resuming a batch that was cut.
 #[must_use]
 pub fn next_event(definition: &Definition, state: &Execution, execution_id: &str, now_ms: u64) -> Option<Event> {
     let facts = Facts { definition, state, execution_id, now_ms, limits: Limits::default() };
-    let mut agenda = WorkQueue::default();
-    agenda.add_everything(&facts);
-    agenda.next(facts)
+    let mut work_queue = WorkQueue::default();
+    work_queue.add_everything(&facts);
+    work_queue.next(facts)
 }

@@ -222,9 +222,9 @@ pub struct Task {
     pub input: Template,
     /// Only workers that announce this runtime.
     pub language: Option<String>,
-    /// One attempt, from its hand-over.
+    /// One attempt, from its dispatch.
     pub timeout: Option<DurationSpec>,
-    /// From scheduling to hand-over.
+    /// From scheduling to dispatch.
     pub queue_timeout: Option<DurationSpec>,
     /// Longest silence of a worker about the task.
     pub heartbeat_timeout: Option<DurationSpec>,

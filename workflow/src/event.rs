@@ -164,9 +164,9 @@ events! {
         /// What it gets; left out when it was scheduled before.
         #![serde(default, skip_serializing_if = "Option::is_none")]
         input: Option<Payload>,
-        /// The same on every hand-over of the unit.
+        /// The same on every dispatch of the unit.
         idempotency_key: String,
-        /// Whether this attempt may have been handed over before.
+        /// Whether this attempt may have been dispatched before.
         redelivery: bool,
         /// Which workers it waits for.
         #![serde(default, skip_serializing_if = "Option::is_none")]
@@ -177,10 +177,10 @@ events! {
         /// The signal it sends.
         #![serde(default, skip_serializing_if = "Option::is_none")]
         signal: Option<SignalTarget>,
-        /// From each hand-over.
+        /// From each dispatch.
         #![serde(default, skip_serializing_if = "Option::is_none")]
         timeout_ms: Option<u64>,
-        /// From this event to the hand-over.
+        /// From this event to the dispatch.
         #![serde(default, skip_serializing_if = "Option::is_none")]
         queue_timeout_ms: Option<u64>,
         /// Longest silence about the attempt.
@@ -200,7 +200,7 @@ events! {
         step: Key,
         /// The attempt.
         attempt: u32,
-        /// Names this hand-over; shown to callers without its random part.
+        /// Names this dispatch; shown to callers without its random part.
         token: String,
         /// Who gets it.
         worker_id: String,
@@ -231,7 +231,7 @@ events! {
         /// Whether it may have happened all the same.
         unknown: bool,
     }
-    /// Nobody knows what became of a hand-over.
+    /// Nobody knows what became of a dispatch.
     StepAttemptUncertain {
         /// The unit.
         step: Key,
@@ -318,7 +318,7 @@ events! {
     StaleResultIgnored {
         /// The unit.
         step: Key,
-        /// The hand-over that it is for.
+        /// The dispatch that it is for.
         token: String,
         /// Whether it was a success.
         outcome: ResultKind,
@@ -378,7 +378,7 @@ events! {
         #![serde(default, skip_serializing_if = "Option::is_none")]
         error: Option<TaskError>,
     }
-    /// Nothing is decided or handed over until it is resumed.
+    /// Nothing is decided or dispatched until it is resumed.
     WorkflowPaused {}
     /// Deciding goes on.
     WorkflowResumed {}

@@ -1,7 +1,7 @@
 //! Deciding a recorded history again.
 //!
 //! The rules are a function of the state alone (L4, L10), so at each place of a history they give exactly the event
-//! that stands there — or nothing, where an event came from outside: a start, a hand-over, a result, a signal, a timer.
+//! that stands there — or nothing, where an event came from outside: a start, a dispatch, a result, a signal, a timer.
 //! Anything else means that the history is not what these rules wrote: it was changed, or the rules were.
 //!
 //! What came from outside is taken as it stands; that a worker answered something else, no replay can know.
@@ -62,8 +62,8 @@ pub enum Error {
 }
 
 /// Decides the history of a run again, event by event, by a walk over everything that is open: so it also shows that
-/// the agenda of the node that wrote it forgot nothing, and that its batches might have been cut anywhere. Of a run
-/// with many units the walk comes only now and then and an agenda decides in between, so that the time stays in
+/// the queue of the node that wrote it forgot nothing, and that its batches might have been cut anywhere. Of a run
+/// with many units the walk comes only now and then and a queue decides in between, so that the time stays in
 /// proportion to the history.
 ///
 /// Tokens may be without their random part, as the API shows them: the rules never look at it.
@@ -82,7 +82,7 @@ pub fn replay(definition: &Definition, execution_id: &str, history: &[Recorded])
         return Err(Error::Definition { recorded, given });
     }
     let mut state = Execution::default();
-    let mut again = Replayer { definition, execution_id, agenda: WorkQueue::default(), since: 0 };
+    let mut again = Replayer { definition, execution_id, work_queue: WorkQueue::default(), since: 0 };
     let mut replayed = Replayed::default();
     for (expected, recorded) in (1..).zip(history) {
         if recorded.seq != expected {
@@ -106,11 +106,11 @@ pub fn replay(definition: &Definition, execution_id: &str, history: &[Recorded])
 /// One walk over so many units is worth as much as one event.
 const UNITS_PER_EVENT: usize = 64;
 
-/// Decides event after event of one history.
+/// Decides the events of one history again, in order.
 struct Replayer<'a> {
     definition: &'a Definition,
     execution_id: &'a str,
-    agenda: WorkQueue,
+    work_queue: WorkQueue,
     /// Events since the last walk.
     since: usize,
 }
@@ -118,7 +118,7 @@ struct Replayer<'a> {
 impl<'a> Replayer<'a> {
     fn next(&mut self, state: &Execution, now_ms: u64) -> Option<Event> {
         self.since += 1;
-        let by_agenda = self.agenda.next(self.facts(state, now_ms));
+        let by_agenda = self.work_queue.next(self.facts(state, now_ms));
         if self.since * UNITS_PER_EVENT < state.units.len() {
             return by_agenda;
         }
@@ -128,7 +128,7 @@ impl<'a> Replayer<'a> {
 
     fn note(&mut self, state: &Execution, recorded: &Recorded) {
         let facts = self.facts(state, recorded.timestamp_ms);
-        self.agenda.note(&facts, recorded);
+        self.work_queue.note(&facts, recorded);
     }
 
     fn facts<'b>(&self, state: &'b Execution, now_ms: u64) -> Facts<'b>

@@ -47,7 +47,7 @@ pub struct Execution {
     pub undos: Table<Undo>,
     /// Handlers that have started.
     pub handlers: Table<Handler>,
-    /// Hand-overs by the place of their StepDispatched.
+    /// Dispatches by the place of their StepDispatched.
     pub hand_overs: Table<Dispatch, Seq>,
     /// Signals that nobody took, by the place of their SignalReceived.
     pub signals: Table<Signal, Seq>,
@@ -101,7 +101,7 @@ pub struct Head {
     pub updated_at_ms: u64,
     /// Whether and how it is over.
     pub status: RunStatus,
-    /// Nothing is decided or handed over.
+    /// Nothing is decided or dispatched.
     pub paused: bool,
     /// Somebody asked to cancel: the reason.
     pub cancel: Option<String>,
@@ -232,7 +232,7 @@ pub struct Handler {
     pub since: Seq,
 }
 
-/// One hand-over of one attempt.
+/// One dispatch of an attempt to a worker.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Dispatch {
     /// The unit.

@@ -74,7 +74,7 @@ impl Request {
     }
 }
 
-/// The way to the nodes.
+/// The connection to the nodes: real or simulated.
 #[derive(Debug)]
 enum Transport {
     /// The network of the machine.
@@ -83,7 +83,7 @@ enum Transport {
     Through(Dial, Duration),
 }
 
-/// What came of a call.
+/// The result of a call.
 enum CallResult {
     Answer(u16, Bytes),
     /// Nobody heard it.
@@ -95,7 +95,7 @@ enum CallResult {
 #[derive(Debug)]
 pub struct Client {
     recorder: Arc<Recorder>,
-    way: Transport,
+    transport: Transport,
     /// `None` while an operation is under way, and after one whose outcome is unknown: it may still be going on.
     process: Option<u64>,
 }
@@ -118,13 +118,13 @@ impl Client {
     pub fn patient(recorder: &Arc<Recorder>, answer_time_max: Duration) -> Result<Self, Error> {
         let http = reqwest::Client::builder().timeout(answer_time_max).connect_timeout(CONNECT_TIME_MAX).no_proxy();
         let http = http.build().map_err(|error| Error::system("an HTTP client")(std::io::Error::other(error)))?;
-        Ok(Self { recorder: Arc::clone(recorder), way: Transport::Machine(http), process: None })
+        Ok(Self { recorder: Arc::clone(recorder), transport: Transport::Machine(http), process: None })
     }
 
     /// One that reaches the nodes through another network, and waits this long for an answer.
     #[must_use]
     pub fn through(dial: Dial, recorder: &Arc<Recorder>, answer_time_max: Duration) -> Self {
-        Self { recorder: Arc::clone(recorder), way: Transport::Through(dial, answer_time_max), process: None }
+        Self { recorder: Arc::clone(recorder), transport: Transport::Through(dial, answer_time_max), process: None }
     }
 
     /// One attempt at one node.
@@ -132,7 +132,7 @@ impl Client {
         let Request { name, key, input, .. } = request;
         let process = self.process.take().unwrap_or_else(|| self.recorder.process());
         let operation = self.recorder.call(process, name, key, &node.http, input.clone());
-        let said = match &self.way {
+        let said = match &self.transport {
             Transport::Machine(http) => over_the_machine(http, &node.http, request).await,
             Transport::Through(dial, answer_time_max) => through(dial, &node.http, request, *answer_time_max).await,
         };
@@ -152,21 +152,21 @@ impl Client {
     ///
     /// # Errors
     ///
-    /// When nobody answers within `patience`.
+    /// When nobody answers within `time_limit`.
     pub async fn settle(
         &mut self,
         nodes: &[Addresses],
         request: &Request,
-        patience: Duration,
+        time_limit: Duration,
     ) -> Result<(u16, Value), Error> {
-        let deadline = Instant::now() + patience;
+        let deadline = Instant::now() + time_limit;
         for node in nodes.iter().cycle() {
             let why = match self.call(node, request).await {
                 Outcome::Answered { status, output } => return Ok((status, output)),
                 Outcome::Refused(why) | Outcome::Unknown(why) => why,
             };
             if Instant::now() >= deadline {
-                let what = format!("{} {} at {} after {patience:?}", request.method, request.path, node.http);
+                let what = format!("{} {} at {} after {time_limit:?}", request.method, request.path, node.http);
                 return Err(Error::system(what)(std::io::Error::new(std::io::ErrorKind::TimedOut, why)));
             }
             sleep(PAUSE).await;
@@ -183,12 +183,12 @@ impl Client {
         &mut self,
         nodes: &[Addresses],
         id: &str,
-        patience: Duration,
+        time_limit: Duration,
     ) -> Result<Option<History>, Error> {
         let mut pages = Pages::of(id);
         loop {
             let request = Request::get("history", id, &pages.path());
-            let (status, body) = self.settle(nodes, &request, patience).await?;
+            let (status, body) = self.settle(nodes, &request, time_limit).await?;
             match pages.add(status, &body)? {
                 ControlFlow::Break(history) => return Ok(history),
                 ControlFlow::Continue(more) => pages = more,

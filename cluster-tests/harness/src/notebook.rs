@@ -47,7 +47,7 @@ impl Default for Notebook {
 }
 
 impl Notebook {
-    /// Starts, hand-overs, results: what the checkers compare with the histories.
+    /// Starts, dispatches, results: what the checkers compare with the histories.
     pub fn ledger(&self) -> MutexGuard<'_, Ledger> {
         lock(&self.ledger)
     }

@@ -141,7 +141,7 @@ impl Recorder {
     }
 }
 
-/// An operation under way. Dropped before its end, because its caller was stopped, it is unknown.
+/// An operation in flight. If it is dropped unfinished, its outcome is recorded as unknown.
 #[derive(Debug)]
 pub(crate) struct PendingOperation {
     recorder: Arc<Recorder>,

@@ -22,7 +22,7 @@ pub(crate) const JUDGE: &str = "judge";
 /// Host that sends administrative requests.
 pub(crate) const OPERATOR: &str = "operator";
 
-/// A fault with its time, counted from when the cluster stands.
+/// A fault with its start and duration. Time counts from when the cluster is ready.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ScheduledFault {
     /// When it begins.
@@ -150,32 +150,32 @@ pub enum Fault {
 
 impl Fault {
     /// Any of them.
-    pub(crate) fn any(nodes: usize, may_wipe: bool, dice: &mut SmallRng) -> Self {
-        let node = dice.random_range(0..nodes);
-        let other = (node + dice.random_range(1..nodes)) % nodes;
-        match dice.random_range(0..27) {
+    pub(crate) fn any(nodes: usize, may_wipe: bool, rng: &mut SmallRng) -> Self {
+        let node = rng.random_range(0..nodes);
+        let other = (node + rng.random_range(1..nodes)) % nodes;
+        match rng.random_range(0..27) {
             0..3 => {
-                let size = dice.random_range(1..nodes);
+                let size = rng.random_range(1..nodes);
                 Self::Apart { side: (node..node + size).map(|node| node % nodes).collect() }
             }
             3 => Self::Bridge { between: (node, other) },
             4 | 5 => Self::Deaf { from: node, to: other },
-            6 => Self::Slow { node, latency_ms: [50, 200, 800][dice.random_range(0..3)] },
-            7 => Self::Loss { node, per_mille: dice.random_range(1..100) },
+            6 => Self::Slow { node, latency_ms: [50, 200, 800][rng.random_range(0..3)] },
+            7 => Self::Loss { node, per_mille: rng.random_range(1..100) },
             8..11 => Self::Kill { node },
             11 | 12 => Self::Power { nodes: [node].into() },
             13 => Self::Power { nodes: (0..nodes).collect() },
             14 if may_wipe => Self::Wipe { node },
             20 if may_wipe => Self::Leave { node },
             15 => Self::SyncFails { node },
-            16 => Self::SlowDisk { node, sync_us: [20_000, 100_000][dice.random_range(0..2)] },
-            17 => Self::Clock { node, ahead_ms: [-3_600_000, -2_000, 400, 2_000, 3_600_000][dice.random_range(0..5)] },
+            16 => Self::SlowDisk { node, sync_us: [20_000, 100_000][rng.random_range(0..2)] },
+            17 => Self::Clock { node, ahead_ms: [-3_600_000, -2_000, 400, 2_000, 3_600_000][rng.random_range(0..5)] },
             18 | 19 => Self::Restart { node },
             21 | 22 => Self::Pause { node },
-            23 => Self::Drift { node, gains_ppm: [-100_000, -20_000, 500, 20_000, 100_000][dice.random_range(0..5)] },
+            23 => Self::Drift { node, gains_ppm: [-100_000, -20_000, 500, 20_000, 100_000][rng.random_range(0..5)] },
             25 => Self::WorkersApart { from: [node].into() },
             26 => Self::WorkersApart { from: (0..nodes).collect() },
-            _ => Self::Transfer { node, shard: dice.random_range(0..3) },
+            _ => Self::Transfer { node, shard: rng.random_range(0..3) },
         }
     }
 }
@@ -197,7 +197,7 @@ pub struct World {
     /// The longest way of a message, when nothing is wrong.
     latency_max: Duration,
     sync_us: u64,
-    dice: SmallRng,
+    rng: SmallRng,
     /// What the faults have hit.
     pub coverage: Coverage,
     /// What the replicas have said.
@@ -219,11 +219,11 @@ impl World {
         operator: mpsc::UnboundedSender<Fault>,
     ) -> Self {
         let latency_max = Duration::from_millis(plan.latency_max_ms);
-        let (sync_us, dice) = (plan.sync_us, SmallRng::seed_from_u64(plan.seed ^ 1));
+        let (sync_us, rng) = (plan.sync_us, SmallRng::seed_from_u64(plan.seed ^ 1));
         let (down, leaders, coverage) = (BTreeSet::new(), BTreeMap::new(), Coverage::default());
         let (operator, healed, watch) = (Some(operator), false, Watch::default());
         let world =
-            Self { sim, machines, operator, down, healed, leaders, latency_max, sync_us, dice, coverage, watch };
+            Self { sim, machines, operator, down, healed, leaders, latency_max, sync_us, rng, coverage, watch };
         world.machines.iter().for_each(|machine| machine.disks().log.sync_us.store(sync_us, Ordering::Relaxed));
         world
     }
@@ -423,7 +423,7 @@ impl World {
         machine.ended();
         let disks = machine.disks();
         let unsynced = [disks.log.rows.unsynced_batches(), disks.state.unsynced_batches()];
-        let mut kept = unsynced.map(|batches| self.dice.random_range(0..=batches));
+        let mut kept = unsynced.map(|batches| self.rng.random_range(0..=batches));
         if !power {
             // The log's WAL survives the process. The state has none.
             kept[0] = unsynced[0];

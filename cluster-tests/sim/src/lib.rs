@@ -13,7 +13,7 @@
 //! Read the modules in this order:
 //!
 //! - [`plan`]: what a seed means;
-//! - [`environment`]: what a simulated node stands on;
+//! - [`environment`]: the simulated network, disks and clocks;
 //! - [`machine`]: a node and what of it outlives its process;
 //! - [`faults`]: what is done to machines and links, and how it ends;
 //! - [`scenarios`]: plans that tell how other systems have failed;

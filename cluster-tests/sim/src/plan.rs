@@ -45,21 +45,21 @@ impl Plan {
     /// The plan of a seed.
     #[must_use]
     pub fn of(seed: u64) -> Self {
-        let mut dice = SmallRng::seed_from_u64(seed);
-        let nodes = [3, 3, 3, 3, 4, 5][dice.random_range(0..6)];
-        let count = dice.random_range(3..=12);
+        let mut rng = SmallRng::seed_from_u64(seed);
+        let nodes = [3, 3, 3, 3, 4, 5][rng.random_range(0..6)];
+        let count = rng.random_range(3..=12);
         let mut plan = Self {
             seed,
             nodes,
-            shards: dice.random_range(1..=3),
+            shards: rng.random_range(1..=3),
             // Who does little in a run leaves room for more runs, and for faults to meet something else.
-            callers: dice.random_range(1..=3),
-            contestants: dice.random_range(0..=2),
+            callers: rng.random_range(1..=3),
+            contestants: rng.random_range(0..=2),
             documents: 0,
-            workers: dice.random_range(2..=4),
-            latency_max_ms: [2, 8, 8, 25][dice.random_range(0..4)],
-            sync_us: [200, 1_000, 5_000][dice.random_range(0..3)],
-            snapshot_every: [40, 200, 10_000][dice.random_range(0..3)],
+            workers: rng.random_range(2..=4),
+            latency_max_ms: [2, 8, 8, 25][rng.random_range(0..4)],
+            sync_us: [200, 1_000, 5_000][rng.random_range(0..3)],
+            snapshot_every: [40, 200, 10_000][rng.random_range(0..3)],
             trouble_ms: TROUBLE_MS,
             faults: Vec::new(),
         };
@@ -67,22 +67,22 @@ impl Plan {
         // leaves takes its own along.
         let mut may_wipe = true;
         // Where most clocks are wrong, theirs is the time. So one of them is, and always the same.
-        let wrong_clock = dice.random_range(0..nodes);
+        let wrong_clock = rng.random_range(0..nodes);
         for _ in 0..count {
-            let at_ms = dice.random_range(0..TROUBLE_MS * 3 / 4);
-            let for_ms = [200, 1_000, 3_000, 8_000][dice.random_range(0..4)] + dice.random_range(0..500);
-            let mut what = Fault::any(nodes, may_wipe, &mut dice);
+            let at_ms = rng.random_range(0..TROUBLE_MS * 3 / 4);
+            let for_ms = [200, 1_000, 3_000, 8_000][rng.random_range(0..4)] + rng.random_range(0..500);
+            let mut what = Fault::any(nodes, may_wipe, &mut rng);
             if let Fault::Clock { node, .. } | Fault::Drift { node, .. } = &mut what {
                 *node = wrong_clock;
             }
             may_wipe &= !matches!(what, Fault::Wipe { .. } | Fault::Leave { .. });
             plan.faults.push(ScheduledFault { at_ms, for_ms, what });
         }
-        if dice.random_ratio(1, 4) {
-            plan.faults.extend(upgrade(nodes, &mut dice));
+        if rng.random_ratio(1, 4) {
+            plan.faults.extend(upgrade(nodes, &mut rng));
         }
         plan.faults.sort_by_key(|trouble| trouble.at_ms);
-        plan.documents = [0, 0, 3, 9][dice.random_range(0..4)];
+        plan.documents = [0, 0, 3, 9][rng.random_range(0..4)];
         plan
     }
 
@@ -100,16 +100,16 @@ impl Plan {
 
 /// One node after the other gets the version to come, perhaps all but one. An operator raises the format too early, and
 /// again when it is time.
-fn upgrade(nodes: usize, dice: &mut SmallRng) -> Vec<ScheduledFault> {
+fn upgrade(nodes: usize, rng: &mut SmallRng) -> Vec<ScheduledFault> {
     let step_ms = TROUBLE_MS * 3 / 4 / nodes as u64;
-    let upgraded = nodes - usize::from(dice.random_ratio(1, 3));
+    let upgraded = nodes - usize::from(rng.random_ratio(1, 3));
     let upgrades = (0..upgraded).map(|node| ScheduledFault {
         at_ms: step_ms * node as u64,
-        for_ms: dice.random_range(1_000..3_000),
+        for_ms: rng.random_range(1_000..3_000),
         what: Fault::Upgrade { node },
     });
     let mut faults: Vec<_> = upgrades.collect();
-    for at_ms in [dice.random_range(step_ms..TROUBLE_MS / 2), TROUBLE_MS * 7 / 8, TROUBLE_MS * 15 / 16] {
+    for at_ms in [rng.random_range(step_ms..TROUBLE_MS / 2), TROUBLE_MS * 7 / 8, TROUBLE_MS * 15 / 16] {
         faults.push(ScheduledFault { at_ms, for_ms: 0, what: Fault::Raise { node: 0 } });
     }
     faults

@@ -65,7 +65,7 @@ struct Findings {
     coverage: Coverage,
 }
 
-/// What the judge and the run tell each other.
+/// State shared by the run and its checker.
 #[derive(Debug)]
 struct RunState {
     shared: Arc<Shared>,
@@ -91,20 +91,20 @@ pub fn run(plan: &Plan, dir: &Path) -> Result<Verdict, orbit_harness::Error> {
         let machine = Arc::clone(machine);
         sim.host(machine.name.clone(), move || Arc::clone(&machine).run());
     }
-    let court = Arc::new(RunState {
+    let state = Arc::new(RunState {
         shared,
         machines: machines.clone(),
         phase: watch::Sender::new(Phase::Begins),
         operated: watch::Sender::new(false),
         findings: Mutex::default(),
     });
-    sim.client(WORKERS, work(Arc::clone(&court), plan.workers));
-    sim.client(JUDGE, judge(Arc::clone(&court), plan.clone()));
+    sim.client(WORKERS, work(Arc::clone(&state), plan.workers));
+    sim.client(JUDGE, judge(Arc::clone(&state), plan.clone()));
     let (orders, operator) = mpsc::unbounded_channel();
-    sim.client(OPERATOR, operate(Arc::clone(&court), operator));
+    sim.client(OPERATOR, operate(Arc::clone(&state), operator));
     let mut world = World::new(sim, machines, plan, orders);
-    let stopped = unfold(&mut world, plan, &court);
-    let findings = std::mem::take(&mut *court.findings.lock().unwrap_or_else(PoisonError::into_inner));
+    let stopped = unfold(&mut world, plan, &state);
+    let findings = std::mem::take(&mut *state.findings.lock().unwrap_or_else(PoisonError::into_inner));
     world.coverage.snapshots_installed = world.machines.iter().map(|machine| machine.disks().state.installs()).sum();
     let coverage = findings.coverage + &world.coverage;
     let watched = world.watch.faults.iter().map(ToString::to_string);
@@ -127,7 +127,7 @@ fn network(plan: &Plan) -> turmoil::Sim<'static> {
 }
 
 /// Lets time pass, and things go wrong in it, until the judge has spoken.
-fn unfold(world: &mut World, plan: &Plan, court: &RunState) -> Result<(), String> {
+fn unfold(world: &mut World, plan: &Plan, state: &RunState) -> Result<(), String> {
     let mut began = None;
     let (mut next, mut lasting) = (plan.faults.iter().peekable(), BTreeMap::new());
     loop {
@@ -140,9 +140,9 @@ fn unfold(world: &mut World, plan: &Plan, court: &RunState) -> Result<(), String
             world.look_around();
         }
         if world.sim.elapsed().as_millis().is_multiple_of(1_000) {
-            tracing::info!(target: "sim", elapsed = ?world.sim.elapsed(), phase = ?*court.phase.borrow(), "goes on");
+            tracing::info!(target: "sim", elapsed = ?world.sim.elapsed(), phase = ?*state.phase.borrow(), "goes on");
         }
-        let phase = *court.phase.borrow();
+        let phase = *state.phase.borrow();
         if phase != Phase::Stands {
             continue;
         }
@@ -158,15 +158,15 @@ fn unfold(world: &mut World, plan: &Plan, court: &RunState) -> Result<(), String
         }
         if since_ms >= plan.trouble_ms {
             world.heal();
-            court.phase.send_replace(Phase::Healed);
+            state.phase.send_replace(Phase::Healed);
         }
     }
 }
 
 /// Workers, each of whom begins at another node, as long as there is work.
-async fn work(court: Arc<RunState>, count: usize) -> turmoil::Result {
+async fn work(state: Arc<RunState>, count: usize) -> turmoil::Result {
     let mut workers = JoinSet::new();
-    let nodes = court.shared.at.borrow().clone();
+    let nodes = state.shared.at.borrow().clone();
     let tasks = [workload::TASKS.as_slice(), &contest::TASKS, &random::TASKS].concat();
     for number in 0..count {
         let mut nodes = nodes.clone();
@@ -174,10 +174,10 @@ async fn work(court: Arc<RunState>, count: usize) -> turmoil::Result {
         nodes.rotate_left(first);
         let worker = Worker::new(&format!("worker-{number}"), &tasks).plan(workload::plan).through(dial());
         // They stay where they are, so nobody needs the sender.
-        workers.spawn(worker.stream(Arc::clone(&court.shared.notebook), watch::Sender::new(nodes).subscribe()));
+        workers.spawn(worker.stream(Arc::clone(&state.shared.notebook), watch::Sender::new(nodes).subscribe()));
     }
     // Its sender lives as long as the court.
-    let _ = court.phase.subscribe().wait_for(|phase| *phase == Phase::Over).await;
+    let _ = state.phase.subscribe().wait_for(|phase| *phase == Phase::Over).await;
     Ok(())
 }
 
@@ -187,8 +187,8 @@ fn asks(order: &Fault, node: usize) -> usize {
 }
 
 /// Does what an operator is asked for, as far as it is not refused.
-async fn operate(court: Arc<RunState>, mut orders: mpsc::UnboundedReceiver<Fault>) -> turmoil::Result {
-    let mut phase = court.phase.subscribe();
+async fn operate(state: Arc<RunState>, mut orders: mpsc::UnboundedReceiver<Fault>) -> turmoil::Result {
+    let mut phase = state.phase.subscribe();
     // Its sender lives as long as the court.
     let over = async { drop(phase.wait_for(|phase| *phase == Phase::Over).await) };
     let work = async {
@@ -196,7 +196,7 @@ async fn operate(court: Arc<RunState>, mut orders: mpsc::UnboundedReceiver<Fault
             let (Fault::Transfer { node, .. } | Fault::Leave { node } | Fault::Raise { node }) = order else {
                 continue;
             };
-            let Some(number) = court.machines[node].number() else { continue };
+            let Some(number) = state.machines[node].number() else { continue };
             let (path, body) = match order {
                 Fault::Transfer { shard, .. } => {
                     ("/v1/cluster/transfer", json!({"shard": shard, "to": number, "hold_ms": 3_000}))
@@ -207,11 +207,11 @@ async fn operate(court: Arc<RunState>, mut orders: mpsc::UnboundedReceiver<Fault
             // Once it may not go, or was asked itself, it is tried again: the others may be back.
             for _ in 0..10 {
                 let request = Request::post("operate", "", path, body.clone());
-                let answer = RetryingClient::of(&court.shared, asks(&order, node)).call(&request).await;
+                let answer = RetryingClient::of(&state.shared, asks(&order, node)).call(&request).await;
                 // Not found: it had left, and the answer was lost.
                 let left = path.ends_with("leave") && [200, 404].contains(&answer.status);
                 if left {
-                    court.machines[node].left.store(true, Ordering::Relaxed);
+                    state.machines[node].left.store(true, Ordering::Relaxed);
                 }
                 if left || !matches!(order, Fault::Leave { .. }) {
                     break;
@@ -220,61 +220,61 @@ async fn operate(court: Arc<RunState>, mut orders: mpsc::UnboundedReceiver<Fault
             }
         }
     };
-    tokio::select! { () = over => {} () = work => drop(court.operated.send_replace(true)) }
+    tokio::select! { () = over => {} () = work => drop(state.operated.send_replace(true)) }
     Ok(())
 }
 
 /// Sets the cluster up, gives it work, and compares everything in the end.
-async fn judge(court: Arc<RunState>, plan: Plan) -> turmoil::Result {
-    court.stand(plan.nodes).await;
+async fn judge(state: Arc<RunState>, plan: Plan) -> turmoil::Result {
+    state.stand(plan.nodes).await;
     let random = random::documents(plan.seed, plan.documents);
     for documents in [workload::DOCUMENTS, contest::DOCUMENTS, &random] {
-        RetryingClient::of(&court.shared, 0).deploy(documents).await;
+        RetryingClient::of(&state.shared, 0).deploy(documents).await;
     }
-    court.phase.send_replace(Phase::Stands);
+    state.phase.send_replace(Phase::Stands);
     let mut callers = JoinSet::new();
     let known = plan.callers + plan.contestants;
     for number in 0..known + plan.documents.min(WRITERS_MAX) {
-        let dice = SmallRng::seed_from_u64(plan.seed ^ ((number as u64 + 1) << 32));
-        let shared = Arc::clone(&court.shared);
+        let rng = SmallRng::seed_from_u64(plan.seed ^ ((number as u64 + 1) << 32));
+        let shared = Arc::clone(&state.shared);
         if number < plan.callers {
-            callers.spawn(caller::run(shared, number, dice));
+            callers.spawn(caller::run(shared, number, rng));
         } else if number < known {
-            callers.spawn(contest::run(shared, number, dice));
+            callers.spawn(contest::run(shared, number, rng));
         } else {
-            callers.spawn(random::run(shared, number, dice, plan.documents));
+            callers.spawn(random::run(shared, number, rng, plan.documents));
         }
     }
     // Its sender lives as long as the court.
-    let _ = court.phase.subscribe().wait_for(|phase| *phase == Phase::Healed).await;
-    let late = match timeout(ENDS_WITHIN, court.end(plan.nodes, &mut callers)).await {
-        Ok(()) => court.serves().await,
-        Err(_) => court.late().await,
+    let _ = state.phase.subscribe().wait_for(|phase| *phase == Phase::Healed).await;
+    let late = match timeout(ENDS_WITHIN, state.end(plan.nodes, &mut callers)).await {
+        Ok(()) => state.serves().await,
+        Err(_) => state.late().await,
     };
-    court.phase.send_replace(Phase::Over);
-    let histories = court.shared.histories().await;
+    state.phase.send_replace(Phase::Over);
+    let histories = state.shared.histories().await;
     // Where something still goes on, what was told a moment ago is not in histories that were read before.
-    let mut faults = if late.is_empty() { court.shared.faults(&histories) } else { late };
-    faults.extend(court.differences().await);
+    let mut faults = if late.is_empty() { state.shared.faults(&histories) } else { late };
+    faults.extend(state.differences().await);
     let mut hash = Xxh3::new();
     for history in histories.values() {
         history.events.iter().for_each(|event| hash.update(event.0.to_string().as_bytes()));
     }
     let coverage = {
-        let ledger = court.shared.notebook.ledger();
+        let ledger = state.shared.notebook.ledger();
         let results = ledger.tasks.values().filter(|task| task.answered == Some(true)).count();
         Coverage {
             executions: ledger.ends.len() as u64,
             hand_overs: ledger.tasks.len() as u64,
             results: results as u64,
             orders: race::orders(&ledger, &histories),
-            operations: court.shared.recorder.good(),
-            raised: u64::from(court.is_raised()),
+            operations: state.shared.recorder.good(),
+            raised: u64::from(state.is_raised()),
             ..Coverage::default()
         }
     };
     let digest = format!("{:032x}", hash.digest128());
-    *court.findings.lock().unwrap_or_else(PoisonError::into_inner) = Findings { faults, digest, coverage };
+    *state.findings.lock().unwrap_or_else(PoisonError::into_inner) = Findings { faults, digest, coverage };
     Ok(())
 }
 

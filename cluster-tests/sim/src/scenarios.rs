@@ -4,7 +4,7 @@
 use crate::Plan;
 use crate::faults::{Fault, ScheduledFault};
 
-/// What makes the plan of a story.
+/// Builds the plan of a scenario.
 type Scenario = fn() -> Plan;
 
 /// All of them by name.

@@ -18,9 +18,9 @@ const STRANGERS: u64 = 60;
 
 /// A stranger on a peer port. It is content with any answer and with none.
 async fn stranger(peer: String, number: u64) {
-    let mut dice = SmallRng::seed_from_u64(number);
+    let mut rng = SmallRng::seed_from_u64(number);
     let mut garbage = vec![0; 1 << (number % 18)];
-    dice.fill_bytes(&mut garbage);
+    rng.fill_bytes(&mut garbage);
     let said = match number % 5 {
         0 => garbage,
         1 => b"GET /v1/health HTTP/1.1\r\nHost: node\r\nConnection: close\r\n\r\n".to_vec(),

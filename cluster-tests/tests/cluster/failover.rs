@@ -50,7 +50,7 @@ fn what_a_killed_node_led_goes_on_elsewhere() {
     println!("FAILOVER_SEED={seed} FAILOVER_ROUNDS={rounds} FAILOVER_OPEN={open} FAILOVER_CROWD={crowd}");
     let world = world("failover");
     world.run(async |world| {
-        let mut dice = SmallRng::seed_from_u64(seed);
+        let mut rng = SmallRng::seed_from_u64(seed);
         let mut scene = Scene::busy(world, seed).await;
         if crowd > 0 {
             started_by_bench(&scene, crowd).await;
@@ -61,9 +61,9 @@ fn what_a_killed_node_led_goes_on_elsewhere() {
         for _ in 0..rounds {
             if order.is_empty() {
                 order = vec![0, 1, 2];
-                order.shuffle(&mut dice);
+                order.shuffle(&mut rng);
             }
-            kills.push(round(&scene, order.pop().unwrap(), open + crowd, &mut dice).await);
+            kills.push(round(&scene, order.pop().unwrap(), open + crowd, &mut rng).await);
         }
         scene.whole("killed").await;
         let histories = scene.end().await;
@@ -113,7 +113,7 @@ async fn active(scene: &Scene<'_>) -> u64 {
 }
 
 /// Kills a node while at least so many executions are open, and starts it again once all goes on.
-async fn round(scene: &Scene<'_>, which: usize, open_min: u64, dice: &mut SmallRng) -> Kill {
+async fn round(scene: &Scene<'_>, which: usize, open_min: u64, rng: &mut SmallRng) -> Kill {
     scene.balanced().await;
     let open = AtomicU64::new(0);
     until("that many are open", async || {
@@ -121,8 +121,8 @@ async fn round(scene: &Scene<'_>, which: usize, open_min: u64, dice: &mut SmallR
         open.load(SeqCst) >= open_min
     })
     .await;
-    scene.load.shared.progress(dice.random_range(1..=60)).await;
-    sleep(Duration::from_millis(dice.random_range(0..100))).await;
+    scene.load.shared.progress(rng.random_range(1..=60)).await;
+    sleep(Duration::from_millis(rng.random_range(0..100))).await;
     let node = &scene.nodes[which];
     let led = scene.led(node).await;
     let sent_ms = now_ms();

@@ -72,7 +72,7 @@ impl Probe {
     }
 
     /// Writes elsewhere, and reads at `old` what was acknowledged, until so much time has passed and so many writes
-    /// were acknowledged. The answers are for [`Asked::heard`]: a node that stands still gives them later.
+    /// were acknowledged. The answers are for [`PendingReads::heard`]: a node that stands still gives them later.
     pub async fn run(
         mut self,
         elsewhere: Vec<Addresses>,

@@ -76,8 +76,8 @@ impl Load {
     /// Sets callers to work.
     pub fn call(&mut self, seed: u64) {
         for number in 0..CALLERS {
-            let dice = SmallRng::seed_from_u64(seed ^ ((number as u64 + 1) << 32));
-            self.callers.spawn(caller::run(Arc::clone(&self.shared), number, dice));
+            let rng = SmallRng::seed_from_u64(seed ^ ((number as u64 + 1) << 32));
+            self.callers.spawn(caller::run(Arc::clone(&self.shared), number, rng));
         }
     }
 

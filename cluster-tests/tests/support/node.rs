@@ -76,9 +76,9 @@ impl Node {
     }
 
     /// Kills it with signal 9 once it is in a phase, or when the patience for that is over. Says what was hit.
-    pub async fn kill_in(mut self, wanted: fn(Phases) -> bool, patience: Duration) -> Phases {
+    pub async fn kill_in(mut self, wanted: fn(Phases) -> bool, time_limit: Duration) -> Phases {
         let file = File::open(&self.phase).unwrap();
-        let deadline = Instant::now() + patience;
+        let deadline = Instant::now() + time_limit;
         let kill = move || {
             // Anything that yields would be too late: a sync is over in less than a millisecond.
             while !wanted(phases(&file)) && Instant::now() < deadline {

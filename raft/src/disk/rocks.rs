@@ -142,7 +142,7 @@ fn write_batch(batch: &Batch) -> WriteBatch {
     rows
 }
 
-/// Does what waits for the disk where that keeps no thread of the runtime.
+/// Runs disk I/O on the blocking thread pool.
 pub(super) async fn spawn_blocking<R: Send + 'static>(
     what: &'static str,
     job: impl FnOnce() -> Result<R, Error> + Send + 'static,
@@ -218,7 +218,7 @@ impl View for RocksDisk {
     }
 }
 
-/// The database as of one moment.
+/// A point-in-time view of the database.
 pub(super) struct SnapshotView<'a>(rocksdb::Snapshot<'a>);
 
 impl<'a> SnapshotView<'a> {

@@ -235,7 +235,7 @@ impl<D: Disk> GroupLog<D> {
     }
 }
 
-/// How many bytes a read may still return, about.
+/// The approximate number of bytes that a read may still return.
 struct ByteBudget(usize);
 
 impl ByteBudget {

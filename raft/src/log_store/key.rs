@@ -18,7 +18,7 @@ use crate::types::GroupId;
 /// The format of all values of today.
 pub(crate) const FORMAT: u8 = 1;
 
-/// What a group keeps beside its entries.
+/// The metadata that a group stores beside its entries.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum MetaKey {
     Vote = 1,
@@ -26,9 +26,9 @@ pub(crate) enum MetaKey {
     Purged = 3,
 }
 
-pub(crate) fn meta(group: GroupId, mark: MetaKey) -> Vec<u8> {
+pub(crate) fn meta(group: GroupId, meta_key: MetaKey) -> Vec<u8> {
     let mut key = group.get().to_be_bytes().to_vec();
-    key.extend([0, mark as u8]);
+    key.extend([0, meta_key as u8]);
     key
 }
 

@@ -26,7 +26,7 @@ const ROUND_REQUESTS: usize = 4096;
 /// About how many bytes a round takes at most.
 const ROUND_BYTES: usize = 16 << 20;
 
-/// What to call when a request is on stable storage. It is never called if that fails.
+/// Called once a request is on stable storage. Never called if the write fails.
 pub(crate) type SyncCallback = Box<dyn FnOnce() + Send>;
 
 pub(crate) struct Request {

@@ -1,7 +1,7 @@
-//! What the layers above ask each other across nodes.
+//! Remote calls for the layers above.
 //!
-//! Over the link that a pair of nodes has anyway, as questions and answers in words of their own. Whoever asks learns
-//! whether a question that was not answered may have been acted on.
+//! Requests and responses are opaque bytes on the existing peer link. The error of a failed call says whether the peer
+//! may have executed it.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -23,12 +23,12 @@ const NO_GROUP: GroupId = match GroupId::new(0) {
     None => unreachable!(),
 };
 
-/// Answers the questions of other nodes.
+/// Handles calls from other nodes.
 pub trait CallHandler: Send + Sync + 'static {
-    /// Answers a member of the cluster.
+    /// Handles a call from a cluster member.
     fn call(&self, from: NodeId, question: Bytes) -> BoxFuture<'static, Bytes>;
 
-    /// Answers whoever has not greeted: it may belong to no cluster, or to another.
+    /// Handles the `Introduce` RPC, which needs no handshake. The sender may belong to another cluster, or to none.
     fn introduce(&self, question: Bytes) -> BoxFuture<'static, Bytes>;
 }
 

@@ -50,7 +50,7 @@ const CHUNKS_AHEAD: usize = 4;
 pub(crate) struct Clients<T, D> {
     pub(crate) group: GroupId,
     pub(crate) peers: Arc<Peers<T>>,
-    pub(crate) sending: Arc<SnapshotTransfers>,
+    pub(crate) transfers: Arc<SnapshotTransfers>,
     pub(crate) _disk: std::marker::PhantomData<fn() -> D>,
 }
 
@@ -80,7 +80,7 @@ impl<T: Transport, D> Clients<T, D> {
             link: self.peers.link::<RT>(target, node, traffic),
             backoff_max: BACKOFF,
             peers: Arc::clone(&self.peers),
-            sending: Arc::clone(&self.sending),
+            transfers: Arc::clone(&self.transfers),
             _disk: std::marker::PhantomData,
         }
     }
@@ -95,7 +95,7 @@ pub(crate) struct Client<T, D> {
     link: PeerLink,
     backoff_max: Duration,
     peers: Arc<Peers<T>>,
-    sending: Arc<SnapshotTransfers>,
+    transfers: Arc<SnapshotTransfers>,
     _disk: std::marker::PhantomData<fn() -> D>,
 }
 
@@ -160,7 +160,7 @@ fn fitting(entries: &[RaftEntry]) -> usize {
     fit.count()
 }
 
-/// An append under way.
+/// An append request in flight.
 struct PendingAppend {
     prev: Option<RaftLogId>,
     answers: VecDeque<(Option<RaftLogId>, ResponseReceiver)>,
@@ -331,7 +331,7 @@ impl<RT: Runtime, T: Transport, D: StateDisk> RaftNetworkV2<Types<RT>> for Clien
         option: RPCOption,
     ) -> Result<SnapshotResponse<Types<RT>>, StreamingError<Types<RT>>> {
         let (group, target) = (self.group, self.target);
-        let kept = self.sending.begin(snapshot.meta.last_log_id.map_or(0, |last| last.index + 1));
+        let kept = self.transfers.begin(snapshot.meta.last_log_id.map_or(0, |last| last.index + 1));
         let unreachable = |error: &dyn std::error::Error| {
             tracing::warn!(%group, %target, %error, "failed to send a snapshot; retrying");
             StreamingError::Unreachable(Unreachable::from_string(error))

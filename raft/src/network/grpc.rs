@@ -153,7 +153,7 @@ impl<E: Environment> PeerService for GrpcPeerService<E> {
     }
 }
 
-/// Answers for a node that belongs to no cluster yet: nothing but introductions.
+/// The peer service of a node that has not joined a cluster. It serves only `Introduce`.
 pub struct GrpcBootstrapService(Arc<dyn Fn(Bytes) -> Bytes + Send + Sync>);
 
 impl std::fmt::Debug for GrpcBootstrapService {

@@ -17,7 +17,7 @@ use crate::format_gate::FormatGateCell;
 use crate::peer_clocks::{ASK_EVERY, ASK_FIRST_EVERY, PeerClocks};
 use crate::types::{GroupId, NodeId, PeerAddress};
 
-/// How many questions may wait to be sent.
+/// Capacity of the send queue.
 const QUEUE: usize = 1024;
 /// How many frames share a message at most.
 const BATCH_FRAMES: usize = 128;
@@ -27,10 +27,10 @@ const BATCH_BYTES: usize = 1 << 20;
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(2);
 /// How long to wait before connecting again.
 const RECONNECT_AFTER: Duration = Duration::from_millis(50);
-/// A connection on which answers are due and nothing comes for two of these is given up.
+/// A connection with pending requests is closed after two such intervals without a message.
 const LIVENESS_INTERVAL: Duration = Duration::from_secs(1);
 
-/// The answer to a question, once it comes.
+/// Receives the response to a request.
 pub(super) type ResponseReceiver = oneshot::Receiver<Result<Bytes, Error>>;
 
 #[derive(Debug)]
@@ -45,41 +45,41 @@ struct Request {
 /// clone.
 #[derive(Debug, Clone)]
 pub(super) struct PeerLink {
-    questions: mpsc::Sender<Request>,
+    requests: mpsc::Sender<Request>,
 }
 
 impl PeerLink {
     pub(super) fn start<RT: Runtime, T: Transport>(
         transport: Arc<T>,
         address: watch::Receiver<PeerAddress>,
-        acquaintance: Handshake,
+        handshake: Handshake,
     ) -> Self {
-        let (questions, waiting) = mpsc::channel(QUEUE);
-        let link = Link { transport, address, acquaintance, refused: None };
+        let (requests, waiting) = mpsc::channel(QUEUE);
+        let link = Link { transport, address, handshake, refused: None };
         drop(RT::spawn(link.run::<RT>(waiting)));
-        PeerLink { questions }
+        PeerLink { requests }
     }
 
-    /// Sends a question. Questions of a group are sent in the order of these calls.
+    /// Sends a request. The requests of a group are sent in call order.
     pub(super) async fn ask(&self, group: GroupId, kind: FrameKind, body: Bytes) -> Result<ResponseReceiver, Error> {
         let (reply, answer) = oneshot::channel();
-        let question = Request { group, kind, body, reply };
-        self.questions.send(question).await.map_err(|_| Error::Interrupted)?;
+        let request = Request { group, kind, body, reply };
+        self.requests.send(request).await.map_err(|_| Error::Interrupted)?;
         Ok(answer)
     }
 }
 
-/// What it takes to get to know a peer.
+/// The state needed for a peer handshake.
 #[derive(Clone)]
 pub(crate) struct Handshake {
-    /// What is said to it.
+    /// This node's handshake message.
     pub(crate) hello: Hello,
-    /// Who it was before. Gone once the node stops.
-    pub(crate) roster: Weak<dyn PeerIdentities>,
-    /// Whether it knows enough.
+    /// Known peer identities. Dropped when the node stops.
+    pub(crate) identities: Weak<dyn PeerIdentities>,
+    /// Refuses peers that do not support the cluster format.
     pub(crate) gate: FormatGateCell,
     pub(crate) clocks: PeerClocks,
-    /// Set to why this node must not go on with its data, once a peer says so.
+    /// Set to the reason when a peer reports that this node's data is stale.
     pub(crate) stale: watch::Sender<Option<String>>,
 }
 
@@ -87,8 +87,8 @@ struct Link<T> {
     transport: Arc<T>,
     /// Where the peer is reached; it may move.
     address: watch::Receiver<PeerAddress>,
-    acquaintance: Handshake,
-    /// Why it was not spoken with the last time.
+    handshake: Handshake,
+    /// The last handshake failure that was logged.
     refused: Option<String>,
 }
 
@@ -104,13 +104,13 @@ impl<T: Transport> Link<T> {
                 Err(error) => {
                     self.log_failure(&error);
                     if let Error::Refused(_) = error {
-                        let peer = NodeId(self.acquaintance.hello.target_node_id);
-                        self.acquaintance.clocks.forget(peer);
+                        let peer = NodeId(self.handshake.hello.target_node_id);
+                        self.handshake.clocks.forget(peer);
                     }
                     let mut next = Some(first);
-                    while let Some(question) = next {
+                    while let Some(request) = next {
                         // Who no longer waits does not need to know.
-                        let _ = question.reply.send(Err(error.clone()));
+                        let _ = request.reply.send(Err(error.clone()));
                         next = waiting.try_recv().ok();
                     }
                     RT::sleep(RECONNECT_AFTER).await;
@@ -121,7 +121,7 @@ impl<T: Transport> Link<T> {
 
     /// Logs a handshake failure once per reason.
     fn log_failure(&mut self, error: &Error) {
-        let (node, address) = (self.acquaintance.hello.target_node_id, self.address.borrow().clone());
+        let (node, address) = (self.handshake.hello.target_node_id, self.address.borrow().clone());
         match error {
             Error::Refused(_) | Error::Stale(_) | Error::Protocol(_)
                 if self.refused.as_deref() != Some(&*error.to_string()) =>
@@ -138,7 +138,7 @@ impl<T: Transport> Link<T> {
         let unreachable = |reason: &str| Error::Unreachable { address: address.clone(), reason: reason.to_owned() };
         let greeted = async {
             let mut pipe = self.transport.connect(&address).await?;
-            let body = self.acquaintance.hello.encode_to_vec().into();
+            let body = self.handshake.hello.encode_to_vec().into();
             let frame = Frame { group: 0, seq: 0, kind: FrameKind::Hello.into(), body };
             let greeting = FrameBatch { frames: vec![frame] };
             pipe.outgoing.send(greeting).await.map_err(|_| unreachable("it hung up"))?;
@@ -149,7 +149,7 @@ impl<T: Transport> Link<T> {
                 FrameKind::Refused => Err(Error::Refused(String::from_utf8_lossy(&answer.body).into_owned())),
                 FrameKind::Stale => {
                     let why = String::from_utf8_lossy(&answer.body).into_owned();
-                    self.acquaintance.stale.send_replace(Some(why.clone()));
+                    self.handshake.stale.send_replace(Some(why.clone()));
                     Err(Error::Stale(why))
                 }
                 other => Err(Error::Protocol(format!("{} instead of a handshake", other.as_str_name()))),
@@ -159,13 +159,13 @@ impl<T: Transport> Link<T> {
     }
 
     fn peer_clock(&self) -> PeerClock {
-        let Handshake { hello, clocks, .. } = &self.acquaintance;
+        let Handshake { hello, clocks, .. } = &self.handshake;
         PeerClock { clocks: clocks.clone(), peer: NodeId(hello.target_node_id), asked: None, known: false }
     }
 
     fn accept(&self, answer: Bytes) -> Result<(), Error> {
         let theirs = Hello::decode(answer).map_err(|e| Error::Protocol(e.to_string()))?;
-        let Handshake { hello, roster, gate, .. } = &self.acquaintance;
+        let Handshake { hello, identities, gate, .. } = &self.handshake;
         if theirs.cluster != hello.cluster {
             return Err(Error::Refused("it belongs to another cluster".into()));
         }
@@ -175,15 +175,15 @@ impl<T: Transport> Link<T> {
         if let Some(reason) = gate.refuses_peer(&theirs) {
             return Err(Error::Refused(reason));
         }
-        roster.upgrade().ok_or(Error::Interrupted)?.admit(&theirs)
+        identities.upgrade().ok_or(Error::Interrupted)?.admit(&theirs)
     }
 }
 
-/// The question after the clock of the peer.
+/// Measurement of the peer's clock.
 struct PeerClock {
     clocks: PeerClocks,
     peer: NodeId,
-    /// The question under way, and when it was put.
+    /// The sequence number and send time of the pending request.
     asked: Option<(u64, Reading)>,
     /// An answer on this connection said enough.
     known: bool,
@@ -207,7 +207,7 @@ impl Connection {
         Connection { clock, outgoing, incoming, unanswered, ready: Vec::new(), next_seq: 1, heard: true }
     }
 
-    /// Carries questions and answers until the connection ends. Whoever still waits then, learns that.
+    /// Exchanges requests and responses until the connection ends, then fails the pending requests.
     async fn run<RT: Runtime>(
         mut self,
         first: Request,
@@ -232,10 +232,10 @@ impl Connection {
                     Ok(permit) => permit.send(FrameBatch { frames: std::mem::take(&mut self.ready) }),
                     Err(_) => return self.end(&Error::Interrupted),
                 },
-                question = waiting.recv(), if self.ready.is_empty() => match question {
-                    Some(question) => {
+                request = waiting.recv(), if self.ready.is_empty() => match request {
+                    Some(request) => {
                         yield_once().await;
-                        self.take(question, waiting);
+                        self.take(request, waiting);
                     }
                     None => return,
                 },
@@ -269,15 +269,15 @@ impl Connection {
         self.ready.push(Frame { group: 0, seq, kind: FrameKind::Clock.into(), body: Bytes::new() });
     }
 
-    /// Takes a question and those that wait behind it into the next message.
+    /// Adds `first` and the queued requests to the next message.
     fn take(&mut self, first: Request, waiting: &mut mpsc::Receiver<Request>) {
         let (mut next, mut size_bytes) = (Some(first), 0);
-        while let Some(question) = next {
-            size_bytes += question.body.len();
-            let (group, seq) = (u32::from(question.group.get()), self.next_seq);
+        while let Some(request) = next {
+            size_bytes += request.body.len();
+            let (group, seq) = (u32::from(request.group.get()), self.next_seq);
             self.next_seq += 1;
-            self.unanswered.insert(seq, question.reply);
-            self.ready.push(Frame { group, seq, kind: question.kind.into(), body: question.body });
+            self.unanswered.insert(seq, request.reply);
+            self.ready.push(Frame { group, seq, kind: request.kind.into(), body: request.body });
             let full = self.ready.len() >= BATCH_FRAMES || size_bytes >= BATCH_BYTES;
             next = if full { None } else { waiting.try_recv().ok() };
         }

@@ -11,7 +11,7 @@
 //! Each node opens two streams to a peer, shared by all groups: one for heartbeats, one for all other requests.
 //! Responses return on the same stream. Frames that are ready together are sent as one message.
 //! Appends of a group are pipelined and taken in order. Nothing is accepted before both sides have said which cluster
-//! and which node they are. The layers above ask each other over the same stream, by [`Caller`] and [`Answers`].
+//! and which node they are. The layers above ask each other over the same stream, by [`Caller`] and [`CallHandler`].
 //!
 //! [`Transport`] is the way the bytes take: [`GrpcTransport`] in production, [`StreamTransport`] over whatever stream a
 //! simulation offers.
@@ -126,7 +126,7 @@ pub trait Transport: Send + Sync + 'static {
         chunks: mpsc::Receiver<peer::SnapshotChunk>,
     ) -> impl Future<Output = Result<peer::SnapshotReply, Error>> + Send;
 
-    /// Asks a node without a greeting, on a connection of its own.
+    /// Sends the `Introduce` RPC, used for discovery and joining. It has its own connection and needs no handshake.
     fn introduce(
         &self,
         address: &PeerAddress,

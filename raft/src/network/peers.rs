@@ -25,15 +25,15 @@ type Links = BTreeMap<(NodeId, Traffic), (watch::Sender<PeerAddress>, PeerLink)>
 /// The links of a node to its peers, shared by its groups.
 pub(crate) struct Peers<T> {
     transport: Arc<T>,
-    acquaintance: Handshake,
+    handshake: Handshake,
     links: Mutex<Links>,
     /// Where the layers above say that peers are reached. It goes before what the groups remember.
-    book: Mutex<BTreeMap<NodeId, PeerAddress>>,
+    addresses: Mutex<BTreeMap<NodeId, PeerAddress>>,
 }
 
 impl<T: Transport> Peers<T> {
-    pub(crate) fn new(transport: T, acquaintance: Handshake) -> Self {
-        Peers { transport: Arc::new(transport), acquaintance, links: Mutex::default(), book: Mutex::default() }
+    pub(crate) fn new(transport: T, handshake: Handshake) -> Self {
+        Peers { transport: Arc::new(transport), handshake, links: Mutex::default(), addresses: Mutex::default() }
     }
 
     pub(crate) fn transport(&self) -> &Arc<T> {
@@ -41,11 +41,11 @@ impl<T: Transport> Peers<T> {
     }
 
     pub(super) fn local_id(&self) -> NodeId {
-        NodeId(self.acquaintance.hello.node_id)
+        NodeId(self.handshake.hello.node_id)
     }
 
     pub(super) fn hello_to(&self, target: NodeId) -> Hello {
-        Hello { target_node_id: target.0, ..self.acquaintance.hello.clone() }
+        Hello { target_node_id: target.0, ..self.handshake.hello.clone() }
     }
 
     /// The link to a peer, which goes where the peer is reached now.
@@ -57,15 +57,15 @@ impl<T: Transport> Peers<T> {
             return link.clone();
         }
         let (known, address) = watch::channel(address);
-        let acquaintance = Handshake { hello: self.hello_to(target), ..self.acquaintance.clone() };
-        let link = PeerLink::start::<RT, T>(Arc::clone(&self.transport), address, acquaintance);
+        let handshake = Handshake { hello: self.hello_to(target), ..self.handshake.clone() };
+        let link = PeerLink::start::<RT, T>(Arc::clone(&self.transport), address, handshake);
         links.insert((target, traffic), (known, link.clone()));
         link
     }
 
     /// Where a peer is reached, as the layers above say.
     pub(super) fn address(&self, of: NodeId) -> Option<PeerAddress> {
-        self.book.lock().unwrap_or_else(PoisonError::into_inner).get(&of).cloned()
+        self.addresses.lock().unwrap_or_else(PoisonError::into_inner).get(&of).cloned()
     }
 
     /// The layers above say where peers are reached; links to those that have moved are made anew.
@@ -77,7 +77,7 @@ impl<T: Transport> Peers<T> {
             }
         }
         drop(links);
-        *self.book.lock().unwrap_or_else(PoisonError::into_inner) = addresses;
+        *self.addresses.lock().unwrap_or_else(PoisonError::into_inner) = addresses;
     }
 }
 

@@ -43,8 +43,8 @@ pub struct PeerServer<E: Environment> {
     hello: Hello,
     clocks: PeerClocks,
     gate: FormatGateCell,
-    /// Which strangers were named in the log lately.
-    told: LogThrottle,
+    /// Throttles warnings about refused peers.
+    log_throttle: LogThrottle,
     /// What connections reach through this. A server may outlive its node, held by connections that have not noticed
     /// yet, so the node takes it away when it stops.
     open: RwLock<Option<ServerState<E>>>,
@@ -60,7 +60,7 @@ struct ServerState<E: Environment> {
     /// The layers above, once they answer.
     answers: Option<Arc<dyn CallHandler>>,
     state: E::StateDisk,
-    roster: Arc<dyn PeerIdentities>,
+    identities: Arc<dyn PeerIdentities>,
 }
 
 impl<E: Environment> std::fmt::Debug for PeerServer<E> {
@@ -69,14 +69,14 @@ impl<E: Environment> std::fmt::Debug for PeerServer<E> {
     }
 }
 
-/// The way to one group.
+/// The Raft instance of one group.
 type GroupHandle<E> = Raft<E>;
 
 pub(super) fn refused(frame: &Frame, why: impl ToString) -> Frame {
     Frame { kind: FrameKind::Refused.into(), body: Bytes::from(why.to_string()), ..*frame }
 }
 
-/// The answer to whoever is not let in.
+/// The response to a refused handshake.
 fn handshake_refusal(greeting: &Frame, why: &Error) -> Frame {
     let kind = if matches!(why, Error::Stale(_)) { FrameKind::Stale } else { FrameKind::Refused };
     Frame { kind: kind.into(), ..refused(greeting, why) }
@@ -90,18 +90,18 @@ impl<E: Environment> PeerServer<E> {
     pub(crate) fn new(
         hello: Hello,
         state: E::StateDisk,
-        roster: Arc<dyn PeerIdentities>,
+        identities: Arc<dyn PeerIdentities>,
         gate: FormatGateCell,
         clocks: PeerClocks,
     ) -> Self {
-        let open = RwLock::new(Some(ServerState { groups: BTreeMap::new(), answers: None, state, roster }));
-        let (told, closing, starts) = (LogThrottle::default(), watch::Sender::new(false), watch::Sender::default());
-        PeerServer { hello, clocks, gate, told, open, closing, starts }
+        let open = RwLock::new(Some(ServerState { groups: BTreeMap::new(), answers: None, state, identities }));
+        let (log_throttle, closing, starts) = (LogThrottle::default(), watch::Sender::new(false), watch::Sender::default());
+        PeerServer { hello, clocks, gate, log_throttle, open, closing, starts }
     }
 
-    pub(crate) fn add(&self, group: GroupId, port: GroupHandle<E>) {
+    pub(crate) fn add(&self, group: GroupId, handle: GroupHandle<E>) {
         if let Some(open) = self.open.write().unwrap_or_else(PoisonError::into_inner).as_mut() {
-            open.groups.insert(group, port);
+            open.groups.insert(group, handle);
         }
     }
 
@@ -137,7 +137,7 @@ impl<E: Environment> PeerServer<E> {
         let id = u16::try_from(group).ok().and_then(GroupId::new);
         let id = id.ok_or_else(|| Error::Protocol(format!("{group} is no group")))?;
         self.with_open(|open| match open.groups.get(&id) {
-            Some(port) => Ok((id, port.clone())),
+            Some(handle) => Ok((id, handle.clone())),
             None => Err(Error::Refused(format!("group {id} is not here"))),
         })
     }
@@ -153,14 +153,14 @@ impl<E: Environment> PeerServer<E> {
         } else if let Some(reason) = self.gate.refuses_peer(theirs) {
             reason
         } else {
-            return self.with_open(|open| open.roster.admit(theirs));
+            return self.with_open(|open| open.identities.admit(theirs));
         };
         Err(Error::Refused(reason))
     }
 
-    /// Names a stranger in the log, who may come again as often as it likes.
+    /// Logs a refused peer. Throttled, because the peer keeps reconnecting.
     fn log_refusal(&self, error: &Error) {
-        if self.told.allow(&error.to_string(), self.clocks.read().monotonic) {
+        if self.log_throttle.allow(&error.to_string(), self.clocks.read().monotonic) {
             tracing::warn!(%error, "a connection from another node is refused; logged at most once a minute");
         }
     }
@@ -243,7 +243,7 @@ impl<E: Environment> PeerServer<E> {
         self.admit(&opening.hello.ok_or_else(missing)?)?;
         let header = opening.header.ok_or_else(missing)?;
         let vote = vote_in(opening.vote.ok_or_else(missing)?);
-        let (_, port) = self.group_handle(header.group)?;
+        let (_, handle) = self.group_handle(header.group)?;
         if header.format != E::StateDisk::IMAGE_FORMAT || header.cluster != self.hello.cluster {
             return Err(Error::Refused(format!("this node does not take snapshots of format {}", header.format)));
         }
@@ -270,7 +270,7 @@ impl<E: Environment> PeerServer<E> {
         let applied = header.applied.ok_or_else(missing)?;
         let meta = machine_meta(&applied).map_err(|e| refused(&e))?;
         let snapshot = Snapshot { meta, snapshot: SnapshotData::received(applied, body) };
-        let response = port.install_full_snapshot(vote, snapshot).await.map_err(|e| refused(&e))?;
+        let response = handle.install_full_snapshot(vote, snapshot).await.map_err(|e| refused(&e))?;
         tracing::info!(group = header.group, bytes = header.body_bytes, "a snapshot is installed");
         Ok(vote_out(&response.vote))
     }
@@ -323,11 +323,11 @@ impl<E: Environment> Session<E> {
 
     /// Appends of a group go through one inbox, which keeps their order.
     fn append(&mut self, frame: Frame) -> Result<(), Error> {
-        let (group, port) = self.server.group_handle(frame.group)?;
+        let (group, handle) = self.server.group_handle(frame.group)?;
         let replies = &self.replies;
         let inbox = self.inboxes.entry(group).or_insert_with(|| {
             let (inbox, frames) = mpsc::channel(INBOX);
-            drop(E::Runtime::spawn(answer_appends::<E>(port, frames, replies.clone())));
+            drop(E::Runtime::spawn(answer_appends::<E>(handle, frames, replies.clone())));
             inbox
         });
         inbox.try_send(frame).map_err(|e| match e {
@@ -352,13 +352,13 @@ impl<E: Environment> Session<E> {
     }
 
     fn spawn(&self, frame: Frame) -> Result<(), Error> {
-        let (_, port) = self.server.group_handle(frame.group)?;
+        let (_, handle) = self.server.group_handle(frame.group)?;
         let permit = Arc::clone(&self.tasks).try_acquire_owned();
         let permit = permit.map_err(|_| Error::Refused("this node has too many pending requests".into()))?;
         let (me, replies) = (NodeId(self.server.hello.node_id), self.replies.clone());
         drop(E::Runtime::spawn(async move {
             let question = Frame { body: Bytes::new(), ..frame };
-            let answer = match answer::<E>(me, &port, frame).await {
+            let answer = match answer::<E>(me, &handle, frame).await {
                 Ok(body) => replied(&question, body),
                 Err(error) => refused(&question, error),
             };
@@ -369,21 +369,21 @@ impl<E: Environment> Session<E> {
     }
 }
 
-async fn answer<E: Environment>(me: NodeId, port: &GroupHandle<E>, frame: Frame) -> Result<Bytes, Error> {
+async fn answer<E: Environment>(me: NodeId, handle: &GroupHandle<E>, frame: Frame) -> Result<Bytes, Error> {
     let stopped = |e: &dyn std::fmt::Display| Error::Refused(e.to_string());
     match frame.kind() {
         FrameKind::Vote => {
             let request = wire::vote_request_in::<E::Runtime>(frame.body)?;
-            Ok(wire::vote_reply_out(&port.vote(request).await.map_err(|e| stopped(&e))?))
+            Ok(wire::vote_reply_out(&handle.vote(request).await.map_err(|e| stopped(&e))?))
         }
         FrameKind::PreVote => {
             let request = wire::vote_request_in::<E::Runtime>(frame.body)?;
-            Ok(wire::vote_reply_out(&port.pre_vote(request).await.map_err(|e| stopped(&e))?))
+            Ok(wire::vote_reply_out(&handle.pre_vote(request).await.map_err(|e| stopped(&e))?))
         }
         FrameKind::Transfer => {
             let request = wire::transfer_in::<E::Runtime>(frame.body)?;
             tracing::debug!(node = %me, "leadership offered");
-            Ok(wire::transfer_reply_out(&port.handle_transfer_leader(request).await.map_err(|e| stopped(&e))?))
+            Ok(wire::transfer_reply_out(&handle.handle_transfer_leader(request).await.map_err(|e| stopped(&e))?))
         }
         other => Err(Error::Protocol(format!("{} is no question", other.as_str_name()))),
     }

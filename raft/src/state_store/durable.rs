@@ -9,7 +9,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 
 use crate::consensus::RaftLogId;
 
-/// Goes forward only. A clone is the same.
+/// The log index up to which the state is durable. It never decreases, and clones share it.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct DurableIndex(Arc<AtomicU64>);
 

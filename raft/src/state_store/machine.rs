@@ -38,7 +38,7 @@ pub(crate) struct StateMachine<D: StateDisk> {
     disk: D,
     clock: Arc<GroupClock>,
     fatal: FatalHook,
-    marks: Arc<Barriers<D>>,
+    barriers: Arc<Barriers<D>>,
     durable: DurableIndex,
     applied: store::Applied,
     instruments: Instruments,
@@ -111,7 +111,7 @@ impl<D: StateDisk> StateMachine<D> {
         let durable = DurableIndex::default();
         durable.reached(applied.log_id.map(log_id_in));
         let instruments = Instruments::default();
-        Ok(StateMachine { group, disk, clock, fatal, marks: Arc::default(), durable, applied, instruments })
+        Ok(StateMachine { group, disk, clock, fatal, barriers: Arc::default(), durable, applied, instruments })
     }
 
     pub(crate) fn with_instruments(self, instruments: Instruments) -> Self {
@@ -123,18 +123,18 @@ impl<D: StateDisk> StateMachine<D> {
         self.durable.clone()
     }
 
-    /// The marks that are watched for.
-    pub(crate) fn marks(&self) -> Arc<Barriers<D>> {
-        Arc::clone(&self.marks)
+    /// The barriers that this group is watching for.
+    pub(crate) fn barriers(&self) -> Arc<Barriers<D>> {
+        Arc::clone(&self.barriers)
     }
 
     /// Writes entries as one batch, or as several where somebody wants the state behind one of them.
     async fn write_rounds(&mut self, mut entries: Vec<RaftEntry>) -> Result<Vec<Reply>, Error> {
         let mut replies = Vec::with_capacity(entries.len());
-        while let Some((place, mark)) = self.first_mark(&entries) {
+        while let Some((place, barrier)) = self.first_barrier(&entries) {
             let rest = entries.split_off(place + 1);
             replies.extend(self.write_round(std::mem::replace(&mut entries, rest))?);
-            self.marks.hold(&mark, &self.disk, self.group, self.applied.log_id.map(LogId::from)).await;
+            self.barriers.hold(&barrier, &self.disk, self.group, self.applied.log_id.map(LogId::from)).await;
         }
         if !entries.is_empty() {
             replies.extend(self.write_round(entries)?);
@@ -142,12 +142,12 @@ impl<D: StateDisk> StateMachine<D> {
         Ok(replies)
     }
 
-    fn first_mark(&self, entries: &[RaftEntry]) -> Option<(usize, Bytes)> {
-        let mark = |entry: &RaftEntry| match &entry.payload {
-            EntryPayload::Normal(proposal) => self.marks.in_entry(&proposal.0),
+    fn first_barrier(&self, entries: &[RaftEntry]) -> Option<(usize, Bytes)> {
+        let barrier = |entry: &RaftEntry| match &entry.payload {
+            EntryPayload::Normal(proposal) => self.barriers.in_entry(&proposal.0),
             EntryPayload::Blank | EntryPayload::Membership(_) => None,
         };
-        entries.iter().enumerate().find_map(|(place, entry)| Some((place, mark(entry)?)))
+        entries.iter().enumerate().find_map(|(place, entry)| Some((place, barrier(entry)?)))
     }
 
     fn write_round(&mut self, entries: Vec<RaftEntry>) -> Result<Vec<Reply>, Error> {

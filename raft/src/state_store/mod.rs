@@ -11,8 +11,8 @@
 //!   only behind a state that was made durable, and a snapshot is reported only after that.
 //! - Applying never runs code of workflows and never looks at a clock: replicas of all versions get the same bytes.
 //!
-//! Keys are drawn in [`key`]; [`part`] is the rule of applying; [`read`] reads; a [`Mark`] names one entry behind which
-//! replicas are compared.
+//! [`key`] defines the key layout, [`part`] applies parts and [`read`] reads rows. A [`LogBarrier`] selects the entry
+//! at which replicas are compared.
 
 mod durable;
 mod hash;

@@ -85,7 +85,7 @@ fn validate_write(write: &store::Write) -> Result<(), Malformed> {
     }
 }
 
-/// Entries being applied together: their writes, and how the rows look with these writes on top.
+/// Entries that are applied together: their writes, and a view of the rows that includes them.
 pub(crate) struct ApplyBatch<'a> {
     group: GroupId,
     view: &'a dyn View,

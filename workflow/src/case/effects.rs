@@ -96,7 +96,7 @@ impl World<'_> {
 
     /// A child or signal, once per attempt; a child that is to be stopped is told so, once.
     pub(super) fn ship(&mut self, at: RunIndex, key: &Key, unit: &Unit) {
-        let Some(parcel) = OutboxMessage::of(key, unit) else { return };
+        let Some(message) = OutboxMessage::of(key, unit) else { return };
         let live = &mut self.lives[at.0];
         let first = live.shipped.insert(MessageId::Delivery(key.clone(), unit.attempt));
         let state = live.run.state();
@@ -107,7 +107,7 @@ impl World<'_> {
         };
         let child = child.filter(|_| live.shipped.insert(MessageId::Stop(key.clone(), unit.attempt)));
         if first {
-            self.at(self.now_ms, Action::Deliver { at, parcel });
+            self.at(self.now_ms, Action::Deliver { at, message });
         }
         if let Some(child) = child {
             self.at(self.now_ms, Action::StopChild { at, key: key.clone(), child, force: false });

@@ -67,11 +67,11 @@ impl Case {
     }
 }
 
-/// What a mocked worker does with one hand-over.
+/// What a mocked worker does with one dispatch.
 #[derive(Clone, Debug, Default, Deserialize)]
 #[serde(deny_unknown_fields, default)]
 pub(super) struct Outcome {
-    /// Only for hand-overs for which this holds.
+    /// Only for dispatches for which this holds.
     pub(super) when: Option<When>,
     /// Only so often.
     pub(super) times: Option<u64>,
@@ -81,7 +81,7 @@ pub(super) struct Outcome {
     pub(super) never: bool,
     /// It neither answers nor shows a sign of life.
     pub(super) silent: bool,
-    /// The hand-over becomes uncertain then; with `after` the worker answers all the same.
+    /// The dispatch becomes uncertain then; with `after` the worker answers all the same.
     pub(super) lost: Option<Ms>,
     /// Why it becomes uncertain: `worker_lost` unless written.
     pub(super) reason: Option<UncertainReason>,
@@ -118,7 +118,7 @@ fn yes() -> bool {
     true
 }
 
-/// What the caller must be told.
+/// The reply that the caller must receive.
 #[derive(Clone, Debug, Default)]
 pub(super) struct ExpectedReply {
     pub(super) refused: Option<String>,
@@ -242,7 +242,7 @@ pub(super) struct Expect {
     /// How many lines begin so.
     #[serde(default)]
     pub(super) count: BTreeMap<String, usize>,
-    /// How often each task was handed over.
+    /// How often each task was dispatched.
     #[serde(default)]
     pub(super) calls: BTreeMap<String, usize>,
     /// … and with what.

@@ -20,8 +20,8 @@ pub(super) struct Offer {
     pub(super) key: Key,
     pub(super) at_ms: u64,
     pub(super) attempt: u32,
-    /// How often the unit was handed over before.
-    pub(super) hand_overs: u32,
+    /// How often the unit was dispatched before.
+    pub(super) dispatches: u32,
 }
 
 /// Why a command will be due; each is armed once.
@@ -31,7 +31,7 @@ pub(super) enum Cause {
     Timer(Key, Seq),
     /// The time-out of the run.
     Timeout(u64),
-    /// The time-out of a hand-over.
+    /// The time-out of a dispatch.
     Attempt(Key, Seq),
     /// Its worker shows no sign of life.
     Heartbeat(Key, Seq),
@@ -41,7 +41,7 @@ pub(super) enum Cause {
     Offer(Offer),
 }
 
-/// What leaves a run once.
+/// Identifies a message that a run sends once.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub(super) enum MessageId {
     /// A child or signal.
@@ -70,11 +70,11 @@ pub(super) struct LiveRun {
     new_timers: Vec<Key>,
     /// The last look may have missed something, or something around everything has changed.
     look_at_all: bool,
-    /// Units that are scheduled or handed over.
+    /// Units that are scheduled or dispatched.
     in_work: BTreeSet<Key>,
     /// Where each timer began.
     timers_since: HashMap<Key, Seq>,
-    hand_overs: HashMap<Key, u32>,
+    dispatches: HashMap<Key, u32>,
 }
 
 impl LiveRun {
@@ -92,7 +92,7 @@ impl LiveRun {
             look_at_all: false,
             in_work: BTreeSet::new(),
             timers_since: HashMap::new(),
-            hand_overs: HashMap::new(),
+            dispatches: HashMap::new(),
         }
     }
 
@@ -116,7 +116,7 @@ impl LiveRun {
             Event::TimerStarted(e) => self.timer_began(&e.step, recorded.seq),
             Event::RetryScheduled(e) => self.timer_began(&e.step, recorded.seq),
             Event::TimerFired(e) => drop(self.timers_since.remove(&e.step)),
-            Event::StepDispatched(e) => *self.hand_overs.entry(e.step.clone()).or_default() += 1,
+            Event::StepDispatched(e) => *self.dispatches.entry(e.step.clone()).or_default() += 1,
             _ => {}
         }
         if let Some(step) = recorded.event.step() {
@@ -166,8 +166,8 @@ impl LiveRun {
 
     /// The offer as which a scheduled unit waits now.
     pub(super) fn offer(&self, key: &Key, unit: &Unit) -> Offer {
-        let hand_overs = self.hand_overs.get(key).copied().unwrap_or_default();
-        Offer { key: key.clone(), at_ms: unit.at_ms, attempt: unit.attempt, hand_overs }
+        let dispatches = self.dispatches.get(key).copied().unwrap_or_default();
+        Offer { key: key.clone(), at_ms: unit.at_ms, attempt: unit.attempt, dispatches }
     }
 
     /// Whether this offer is still the one.
@@ -176,8 +176,8 @@ impl LiveRun {
         unit.is_some_and(|unit| self.offer(&offer.key, unit) == *offer)
     }
 
-    /// Whether this hand-over is in flight.
-    pub(super) fn is_in_flight(&self, key: &Key, hand_over: Seq) -> bool {
-        self.unit(key).is_some_and(|unit| unit.token == Some(hand_over))
+    /// Whether this dispatch is in flight.
+    pub(super) fn is_in_flight(&self, key: &Key, dispatch: Seq) -> bool {
+        self.unit(key).is_some_and(|unit| unit.token == Some(dispatch))
     }
 }

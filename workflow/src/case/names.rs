@@ -28,7 +28,7 @@ pub(super) struct Names<'d> {
     slips: Cell<usize>,
 }
 
-/// What is wrong with a name, and the one that was probably meant.
+/// An error message and a suggested name.
 type NameError = (String, Option<String>);
 
 impl<'d> Names<'d> {

@@ -11,7 +11,7 @@ use crate::key::Key;
 use crate::state::{RunStatus, Unit, Work};
 use crate::value::{Payload, Value};
 
-/// What leaves a run.
+/// A message to another execution.
 #[derive(Clone, Debug)]
 pub(super) struct OutboxMessage {
     key: Key,
@@ -29,8 +29,8 @@ impl OutboxMessage {
 }
 
 impl World<'_> {
-    pub(super) fn deliver(&mut self, at: RunIndex, parcel: OutboxMessage) {
-        let OutboxMessage { key, attempt, work, input } = parcel;
+    pub(super) fn deliver(&mut self, at: RunIndex, message: OutboxMessage) {
+        let OutboxMessage { key, attempt, work, input } = message;
         match work {
             Work::Signal(target) => {
                 let input = if input.is_null() { Payload::from(Value::map::<&str>([])) } else { input };

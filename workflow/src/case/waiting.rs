@@ -27,7 +27,7 @@ pub(super) fn waiting_for(live: &LiveRun, until: bool) -> String {
     named.join(", ")
 }
 
-/// Why it is not resolved; `None`: it waits for others that are named themselves.
+/// The reason why a unit is unresolved. `None` if it waits for units that are listed separately.
 fn wait_reason(live: &LiveRun, key: &Key, unit: &Unit, until: bool) -> Option<String> {
     Some(match unit.status {
         Status::Suspended => {

@@ -1,4 +1,4 @@
-//! Mocked workers: what they do with a hand-over is what the case says.
+//! Mock workers, which answer each dispatch as the case specifies.
 
 use std::collections::{BTreeMap, HashMap};
 use std::rc::Rc;
@@ -17,7 +17,7 @@ use crate::value::{Payload, Value};
 /// How long a mocked worker takes unless the case says otherwise, ms.
 const AFTER: Ms = Ms(10);
 
-/// What will happen to one hand-over.
+/// The mocked result of one dispatch.
 #[derive(Debug)]
 pub(super) struct MockResult {
     outcome: Outcome,
@@ -112,7 +112,7 @@ fn nothing() -> Payload {
 
 impl World<'_> {
     /// A worker takes an offer, if it is still open.
-    pub(super) fn hand_over(&mut self, at: RunIndex, offer: &Offer) {
+    pub(super) fn dispatch(&mut self, at: RunIndex, offer: &Offer) {
         let live = &mut self.lives[at.0];
         if live.is_paused() {
             live.armed.remove(&Cause::Offer(offer.clone()));
@@ -120,7 +120,7 @@ impl World<'_> {
         }
         let open = live.is_open(offer);
         let Some(chosen) = live.chosen.remove(offer).filter(|_| open) else { return };
-        // The same for every hand-over: nothing here is secret.
+        // The same for every dispatch: nothing here is secret.
         let taken = DispatchTask { unit: &offer.key, worker_id: "worker", worker_session: "session", nonce: [0; 8] };
         let Ok(token) = self.give(at, taken) else { return };
         let key = &offer.key;
@@ -156,7 +156,7 @@ impl World<'_> {
         }
     }
 
-    /// A hand-over is given up; what was lost during a pause is noticed on resume (L10).
+    /// A dispatch is given up; what was lost during a pause is noticed on resume (L10).
     pub(super) fn lose(&mut self, at: RunIndex, token: Token, reason: UncertainReason) {
         let live = &mut self.lives[at.0];
         if live.is_paused() {

@@ -30,7 +30,7 @@ const BATCHES_MAX: usize = 2_000;
 /// The last moment that is looked at when the case names none: some centuries.
 const UNTIL_MS: u64 = 10_000_000_000_000;
 
-/// What will happen.
+/// A scheduled action of the simulation.
 #[derive(Clone, Debug)]
 pub(super) enum Action {
     /// A caller does something: index into the script.
@@ -41,10 +41,10 @@ pub(super) enum Action {
     Dispatch { at: RunIndex, offer: Offer },
     /// A worker answers.
     Report { at: RunIndex, key: Key, token: Token, chosen: Rc<MockResult> },
-    /// A hand-over is given up.
+    /// A dispatch is given up.
     Lose { at: RunIndex, token: Token, reason: UncertainReason },
     /// A child is started, a signal sent.
-    Deliver { at: RunIndex, parcel: OutboxMessage },
+    Deliver { at: RunIndex, message: OutboxMessage },
     /// A child is told to stop.
     StopChild { at: RunIndex, key: Key, child: String, force: bool },
     /// A parent is told how its child ended.
@@ -62,7 +62,7 @@ pub(super) struct World<'c> {
     /// The runs of each execution, oldest first.
     pub(super) runs: BTreeMap<String, Vec<RunIndex>>,
     pub(super) timeline: Vec<TimelineEvent>,
-    /// Inputs of all hand-overs by task.
+    /// Inputs of all dispatches by task.
     pub(super) calls: BTreeMap<String, Vec<Value>>,
     /// What callers were told otherwise than expected.
     pub(super) differences: Vec<Difference>,
@@ -146,10 +146,10 @@ impl<'c> World<'c> {
         match act {
             Action::Caller(index) => self.play(index),
             Action::Due { at, cause } => self.due(at, cause),
-            Action::Dispatch { at, offer } => self.hand_over(at, &offer),
+            Action::Dispatch { at, offer } => self.dispatch(at, &offer),
             Action::Report { at, key, token, chosen } => self.report(at, key, token, chosen),
             Action::Lose { at, token, reason } => self.lose(at, token, reason),
-            Action::Deliver { at, parcel } => self.deliver(at, parcel),
+            Action::Deliver { at, message } => self.deliver(at, message),
             Action::StopChild { at, key, child, force } => self.stop_child(at, &key, &child, force),
             Action::TellParent { at, key, attempt, result } => self.answer(at, &key, attempt, result),
         }

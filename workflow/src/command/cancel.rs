@@ -17,8 +17,8 @@ pub struct Cancel {
 impl Command for Cancel {
     type Answer = ();
 
-    fn decide(self, turn: &mut CommandContext<'_>) -> Result<(), Refusal> {
-        let state = turn.state();
+    fn decide(self, context: &mut CommandContext<'_>) -> Result<(), Refusal> {
+        let state = context.state();
         match state.head.status {
             RunStatus::Running => {}
             RunStatus::Cancelled => return Ok(()),
@@ -28,11 +28,11 @@ impl Command for Cancel {
         // One that closes to go on as new is not at its end: the next run takes the cancel.
         let ends = state.closing(ROOT).is_some_and(|closing| closing.reason != CloseReason::Continued);
         if self.force || !ends && state.head.cancel.is_none() {
-            turn.emit(CancelRequested { reason: self.reason, force: self.force });
+            context.emit(CancelRequested { reason: self.reason, force: self.force });
         }
         // A force ends now, nothing between (L16).
         if paused && !self.force {
-            turn.emit(WorkflowResumed {});
+            context.emit(WorkflowResumed {});
         }
         Ok(())
     }

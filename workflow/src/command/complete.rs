@@ -13,7 +13,7 @@ use crate::value::Payload;
 /// A success.
 #[derive(Debug)]
 pub struct Complete<'a> {
-    /// The hand-over.
+    /// The dispatch.
     pub token: &'a Token,
     /// The worker's JSON.
     pub output: Payload,
@@ -22,10 +22,10 @@ pub struct Complete<'a> {
 impl Command for Complete<'_> {
     type Answer = ResultAnswer;
 
-    fn decide(self, turn: &mut CommandContext<'_>) -> Result<ResultAnswer, Refusal> {
+    fn decide(self, context: &mut CommandContext<'_>) -> Result<ResultAnswer, Refusal> {
         let digest = digest("complete", &[self.output.as_str()]);
         let Self { token, output } = self;
-        Ok(turn.first_result(token, digest, |turn, key, attempt| turn.completed(key, token, attempt, output)))
+        Ok(context.first_result(token, digest, |context, key, attempt| context.completed(key, token, attempt, output)))
     }
 }
 

@@ -64,20 +64,20 @@ pub struct DeliveryResult<'a> {
 impl Command for DeliveryResult<'_> {
     type Answer = ();
 
-    fn decide(self, turn: &mut CommandContext<'_>) -> Result<(), Refusal> {
-        let waits = turn.unit(self.unit).is_some_and(|unit| {
+    fn decide(self, context: &mut CommandContext<'_>) -> Result<(), Refusal> {
+        let waits = context.unit(self.unit).is_some_and(|unit| {
             unit.attempt == self.attempt && unit.status == Status::Scheduled && !unit.is_task() && unit.work.is_some()
         });
-        if turn.state().is_over() || !waits {
+        if context.state().is_over() || !waits {
             return Err(Refusal::NotInFlight);
         }
         let (step, attempt) = (Key::from(self.unit), self.attempt);
         match self.result {
-            Err(error) => turn.attempt_failed(&step, error, false),
-            Ok(_) if turn.state().closing(self.unit).is_some() => {
-                turn.emit(StepAttemptUncertain { step, attempt, reason: UncertainReason::Stopped });
+            Err(error) => context.attempt_failed(&step, error, false),
+            Ok(_) if context.state().closing(self.unit).is_some() => {
+                context.emit(StepAttemptUncertain { step, attempt, reason: UncertainReason::Stopped });
             }
-            Ok(output) => turn.emit(StepSucceeded { step, attempt, output: Some(output) }),
+            Ok(output) => context.emit(StepSucceeded { step, attempt, output: Some(output) }),
         }
         Ok(())
     }

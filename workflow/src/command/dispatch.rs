@@ -22,8 +22,8 @@ pub struct DispatchTask<'a> {
 impl Command for DispatchTask<'_> {
     type Answer = Token;
 
-    fn decide(self, turn: &mut CommandContext<'_>) -> Result<Token, Refusal> {
-        let state = turn.state();
+    fn decide(self, context: &mut CommandContext<'_>) -> Result<Token, Refusal> {
+        let state = context.state();
         let is_free =
             |status| status == Status::Scheduled || failpoint::is_active(Failpoint::SecondToken) && status == Status::Dispatched;
         let ready = state.unit(self.unit).filter(|unit| is_free(unit.status) && unit.is_task());
@@ -32,7 +32,7 @@ impl Command for DispatchTask<'_> {
             return Err(Refusal::NotReady);
         }
         let token = Token {
-            execution_id: turn.run.execution_id.clone(),
+            execution_id: context.run.execution_id.clone(),
             run: state.head.run,
             seq: state.head.seq + 1,
             nonce: self.nonce,
@@ -43,9 +43,9 @@ impl Command for DispatchTask<'_> {
             token: token.to_string(),
             worker_id: self.worker_id.to_owned(),
             worker_session: self.worker_session.to_owned(),
-            deadline_ms: unit.timeout_ms.map(|ms| turn.now_ms.saturating_add(ms)),
+            deadline_ms: unit.timeout_ms.map(|ms| context.now_ms.saturating_add(ms)),
         };
-        turn.emit(event);
+        context.emit(event);
         Ok(token)
     }
 }

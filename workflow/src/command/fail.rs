@@ -11,7 +11,7 @@ use crate::value::Payload;
 /// A failure.
 #[derive(Debug)]
 pub struct Fail<'a> {
-    /// The hand-over.
+    /// The dispatch.
     pub token: &'a Token,
     /// Why; none of Orbit's own codes, except from a built-in.
     pub error: TaskError,
@@ -22,20 +22,20 @@ pub struct Fail<'a> {
 impl Command for Fail<'_> {
     type Answer = ResultAnswer;
 
-    fn decide(self, turn: &mut CommandContext<'_>) -> Result<ResultAnswer, Refusal> {
+    fn decide(self, context: &mut CommandContext<'_>) -> Result<ResultAnswer, Refusal> {
         let Self { token, error, unknown } = self;
-        let unit = turn.run.dispatch_of(token).and_then(|hand_over| turn.unit(&hand_over.unit));
+        let unit = context.run.dispatch_of(token).and_then(|dispatch| context.unit(&dispatch.unit));
         if is_own_code(&error.code) && !unit.is_some_and(is_built_in) {
             return Err(Refusal::ReservedCode(error.code));
         }
         let details = error.details.as_ref().map_or("", Payload::as_str);
         let flags = format!("{} {unknown}", error.retryable);
         let digest = digest("fail", &[&error.code, &error.message, details, &flags]);
-        Ok(turn.first_result(token, digest, |turn, key, _| {
-            if turn.unit(key).is_none_or(|unit| unit.token != Some(token.seq)) {
-                return turn.stale(key, token, ResultKind::Failure);
+        Ok(context.first_result(token, digest, |context, key, _| {
+            if context.unit(key).is_none_or(|unit| unit.token != Some(token.seq)) {
+                return context.stale(key, token, ResultKind::Failure);
             }
-            turn.attempt_failed(key, error, unknown);
+            context.attempt_failed(key, error, unknown);
             ResultAnswer::accepted()
         }))
     }

@@ -1,4 +1,4 @@
-//! Nothing is decided or handed over for a while (L10).
+//! Nothing is decided or dispatched for a while (L10).
 
 use super::{Command, Refusal, CommandContext};
 use crate::event::{WorkflowPaused, WorkflowResumed};
@@ -10,12 +10,12 @@ pub struct Pause;
 impl Command for Pause {
     type Answer = ();
 
-    fn decide(self, turn: &mut CommandContext<'_>) -> Result<(), Refusal> {
-        if turn.state().is_over() {
+    fn decide(self, context: &mut CommandContext<'_>) -> Result<(), Refusal> {
+        if context.state().is_over() {
             return Err(Refusal::Finished);
         }
-        if !turn.state().head.paused {
-            turn.emit(WorkflowPaused {});
+        if !context.state().head.paused {
+            context.emit(WorkflowPaused {});
         }
         Ok(())
     }
@@ -28,9 +28,9 @@ pub struct Resume;
 impl Command for Resume {
     type Answer = ();
 
-    fn decide(self, turn: &mut CommandContext<'_>) -> Result<(), Refusal> {
-        if turn.state().head.paused {
-            turn.emit(WorkflowResumed {});
+    fn decide(self, context: &mut CommandContext<'_>) -> Result<(), Refusal> {
+        if context.state().head.paused {
+            context.emit(WorkflowResumed {});
         }
         Ok(())
     }

@@ -24,10 +24,10 @@ pub struct Redrive {
 impl Command for Redrive {
     type Answer = ();
 
-    fn decide(self, turn: &mut CommandContext<'_>) -> Result<(), Refusal> {
-        let state = turn.state();
+    fn decide(self, context: &mut CommandContext<'_>) -> Result<(), Refusal> {
+        let state = context.state();
         if state.head.status == RunStatus::Running {
-            return self.move_suspended(turn);
+            return self.move_suspended(context);
         }
         if !matches!(state.head.status, RunStatus::Failed | RunStatus::TimedOut) {
             return Err(Refusal::NotRedrivable("only a failed or timed-out execution goes on"));
@@ -54,18 +54,18 @@ impl Command for Redrive {
         // What lies within a step that an operator resolves stays as it ended: nothing there is to begin again.
         let tried_again =
             all.into_iter().filter(|key| !by_hand.iter().any(|named| named != key && key::is_under(key, named)));
-        turn.emit(WorkflowRedriven { steps: tried_again.collect(), action: RedriveAction::Retry, output: None });
+        context.emit(WorkflowRedriven { steps: tried_again.collect(), action: RedriveAction::Retry, output: None });
         if !by_hand.is_empty() {
             let output = resolved_output(self.action, self.output);
-            turn.emit(WorkflowRedriven { steps: by_hand, action: self.action, output });
+            context.emit(WorkflowRedriven { steps: by_hand, action: self.action, output });
         }
         Ok(())
     }
 }
 
 impl Redrive {
-    fn move_suspended(self, turn: &mut CommandContext<'_>) -> Result<(), Refusal> {
-        let state = turn.state();
+    fn move_suspended(self, context: &mut CommandContext<'_>) -> Result<(), Refusal> {
+        let state = context.state();
         let mut steps = self
             .steps
             .unwrap_or_else(|| by_first_event(state.units.iter().filter(|(_, unit)| unit.status == Status::Suspended)));
@@ -87,7 +87,7 @@ impl Redrive {
             };
             steps = steps.iter().flat_map(with_inside).collect();
         }
-        turn.emit(WorkflowRedriven { steps, action: self.action, output: resolved_output(self.action, self.output) });
+        context.emit(WorkflowRedriven { steps, action: self.action, output: resolved_output(self.action, self.output) });
         Ok(())
     }
 }

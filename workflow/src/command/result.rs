@@ -11,7 +11,7 @@ use crate::key::Key;
 use crate::failpoint::{self, Failpoint};
 use crate::state::Unit;
 
-/// The first result for a hand-over, remembered until retention, so also after the end.
+/// The first result for a dispatch, remembered until retention, so also after the end.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct FirstResult {
     digest: [u8; 32],
@@ -37,7 +37,7 @@ impl ResultAnswer {
     }
 }
 
-/// The digest that tells one result of a hand-over from another.
+/// The digest that tells one result of a dispatch from another.
 pub(super) fn digest(kind: &str, parts: &[&str]) -> [u8; 32] {
     let mut hash = Sha256::new_with_prefix(kind);
     for part in parts {
@@ -61,8 +61,8 @@ impl CommandContext<'_> {
         {
             return first.answer.clone();
         }
-        let Some(hand_over) = self.run.dispatch_of(token) else { return ResultAnswer::refused("unknown token") };
-        let (unit, attempt) = (hand_over.unit.clone(), hand_over.attempt);
+        let Some(dispatch) = self.run.dispatch_of(token) else { return ResultAnswer::refused("unknown token") };
+        let (unit, attempt) = (dispatch.unit.clone(), dispatch.attempt);
         let answer = if self.state().is_over() {
             ResultAnswer::refused("the execution is over")
         } else {

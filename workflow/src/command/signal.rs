@@ -31,11 +31,11 @@ pub struct Accepted {
 impl Command for SendSignal {
     type Answer = Accepted;
 
-    fn decide(self, turn: &mut CommandContext<'_>) -> Result<Accepted, Refusal> {
-        let Some(contract) = turn.definition().signals.get(&self.name) else {
-            return Err(Refusal::unknown_signal(turn.definition(), &self.name));
+    fn decide(self, context: &mut CommandContext<'_>) -> Result<Accepted, Refusal> {
+        let Some(contract) = context.definition().signals.get(&self.name) else {
+            return Err(Refusal::unknown_signal(context.definition(), &self.name));
         };
-        let state = turn.state();
+        let state = context.state();
         let closing = state.closing(ROOT).is_some_and(|closing| closing.reason != CloseReason::Continued);
         if state.is_over() || closing {
             return Err(Refusal::Finished);
@@ -45,7 +45,7 @@ impl Command for SendSignal {
             return Err(Refusal::SignalBufferFull);
         }
         let accepted = Accepted { run: state.head.run, seq: state.head.seq + 1 };
-        turn.emit(SignalReceived { signal: self.name, payload: self.payload, dedup_id: self.dedup_id });
+        context.emit(SignalReceived { signal: self.name, payload: self.payload, dedup_id: self.dedup_id });
         Ok(accepted)
     }
 }

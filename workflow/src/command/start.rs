@@ -89,15 +89,15 @@ impl Start {
     }
 
     /// What attributes see.
-    fn scope<'a>(&'a self, turn: &'a CommandContext<'_>, input: &Payload) -> StartScope<'a> {
+    fn scope<'a>(&'a self, context: &'a CommandContext<'_>, input: &Payload) -> StartScope<'a> {
         StartScope {
             input: input.value(),
-            execution_id: &turn.run.execution_id,
+            execution_id: &context.run.execution_id,
             run: self.run,
-            started_at_ms: turn.now_ms,
+            started_at_ms: context.now_ms,
             scheduled_at_ms: self.schedule.as_ref().map(|(_, at_ms)| *at_ms),
             parent_id: self.parent.as_ref().map(|parent| parent.execution_id.as_str()),
-            definition: &turn.run.definition,
+            definition: &context.run.definition,
         }
     }
 }
@@ -105,18 +105,18 @@ impl Start {
 impl Command for Start {
     type Answer = ();
 
-    fn decide(self, turn: &mut CommandContext<'_>) -> Result<(), Refusal> {
-        let definition = turn.run.definition.clone();
+    fn decide(self, context: &mut CommandContext<'_>) -> Result<(), Refusal> {
+        let definition = context.run.definition.clone();
         let input = match &definition.input {
             Some(contract) => contract.accept_input(self.input.clone()).map_err(Refusal::InvalidInput)?,
             None => only_objects(self.input.clone())?,
         };
         let attributes = match definition.attributes.len() {
             0 => BTreeMap::new(),
-            _ => attributes(&self.scope(turn, &input))?,
+            _ => attributes(&self.scope(context, &input))?,
         };
         let (schedule_id, scheduled_at) = self.schedule.unzip();
-        turn.emit(WorkflowCreated {
+        context.emit(WorkflowCreated {
             workflow: definition.name.clone(),
             version: definition.version.to_string(),
             definition_hash: definition.hash.clone(),
@@ -128,17 +128,17 @@ impl Command for Start {
             parent: self.parent,
             schedule_id,
             scheduled_at,
-            timeout_at_ms: definition.timeout_ms.map(|ms| turn.now_ms.saturating_add(ms)),
+            timeout_at_ms: definition.timeout_ms.map(|ms| context.now_ms.saturating_add(ms)),
             traceparent: self.traceparent,
             priority: self.priority,
             fairness_key: self.fairness_key,
         });
         for CarriedSignal { signal, payload, dedup_id } in self.carried {
-            turn.emit(SignalReceived { signal, payload, dedup_id });
+            context.emit(SignalReceived { signal, payload, dedup_id });
         }
-        turn.emit(WorkflowStarted {});
+        context.emit(WorkflowStarted {});
         match self.cancel {
-            Some(cancel) => cancel.decide(turn),
+            Some(cancel) => cancel.decide(context),
             None => Ok(()),
         }
     }

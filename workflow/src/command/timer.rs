@@ -15,13 +15,13 @@ pub struct TimerDue<'a> {
 impl Command for TimerDue<'_> {
     type Answer = ();
 
-    fn decide(self, turn: &mut CommandContext<'_>) -> Result<(), Refusal> {
-        let state = turn.state();
-        let due = state.timers.get(self.timer).and_then(|timer| timer.fire_at_ms).is_some_and(|at| at <= turn.now_ms);
+    fn decide(self, context: &mut CommandContext<'_>) -> Result<(), Refusal> {
+        let state = context.state();
+        let due = state.timers.get(self.timer).and_then(|timer| timer.fire_at_ms).is_some_and(|at| at <= context.now_ms);
         if state.head.paused || state.is_over() || !due {
             return Err(Refusal::NotDue);
         }
-        turn.emit(TimerFired { step: Key::from(self.timer) });
+        context.emit(TimerFired { step: Key::from(self.timer) });
         Ok(())
     }
 }
@@ -33,13 +33,13 @@ pub struct TimeoutDue;
 impl Command for TimeoutDue {
     type Answer = ();
 
-    fn decide(self, turn: &mut CommandContext<'_>) -> Result<(), Refusal> {
-        let state = turn.state();
-        let due = state.head.timeout_at_ms.is_some_and(|at| at <= turn.now_ms);
+    fn decide(self, context: &mut CommandContext<'_>) -> Result<(), Refusal> {
+        let state = context.state();
+        let due = state.head.timeout_at_ms.is_some_and(|at| at <= context.now_ms);
         if state.head.paused || state.is_over() || state.closing(ROOT).is_some() || !due {
             return Err(Refusal::NotDue);
         }
-        turn.emit(WorkflowTimeoutReached {});
+        context.emit(WorkflowTimeoutReached {});
         Ok(())
     }
 }
@@ -47,7 +47,7 @@ impl Command for TimeoutDue {
 /// What a task's attempt ran out of.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Expiry {
-    /// Its `timeout`, from the hand-over.
+    /// Its `timeout`, from the dispatch.
     Timeout,
     /// Its `heartbeat_timeout`, from the last sign of life.
     Heartbeat,
@@ -68,8 +68,8 @@ pub struct Expire<'a> {
 impl Command for Expire<'_> {
     type Answer = ();
 
-    fn decide(self, turn: &mut CommandContext<'_>) -> Result<(), Refusal> {
-        let state = turn.state();
+    fn decide(self, context: &mut CommandContext<'_>) -> Result<(), Refusal> {
+        let state = context.state();
         let (status, code) = match self.expiry {
             Expiry::Timeout => (Status::Dispatched, "TIMEOUT"),
             Expiry::Heartbeat => (Status::Dispatched, "HEARTBEAT_TIMEOUT"),
@@ -90,7 +90,7 @@ impl Command for Expire<'_> {
             }
             (_, None) => String::new(),
         };
-        turn.attempt_failed(&Key::from(self.unit), TaskError::transient(code, message), false);
+        context.attempt_failed(&Key::from(self.unit), TaskError::transient(code, message), false);
         Ok(())
     }
 }

@@ -1,4 +1,4 @@
-//! Names one hand-over of one attempt, to whoever holds it.
+//! Names one dispatch of one attempt, to whoever holds it.
 //!
 //! ```text
 //! base64url, no padding:  format 1 | run u32 | seq u64 | 8 random bytes | execution id

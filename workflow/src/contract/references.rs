@@ -7,7 +7,7 @@ use serde_json::Value as Json;
 
 use super::schema::each;
 
-/// Parts by the name that they give themselves.
+/// Subschemas by their declared name.
 type NamedSchemas<'a> = HashMap<&'a str, &'a Json>;
 
 /// The references of one schema. Names are gathered once, when the first is asked for: a schema may refer by name as

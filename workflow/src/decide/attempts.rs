@@ -1,4 +1,4 @@
-//! Tasks, children and signals: scheduled, tried again, handed over again (L3, L5, L8).
+//! Tasks, children and signals: scheduled, tried again, dispatched again (L3, L5, L8).
 
 use super::block::violation;
 use super::scope::StepScope;
@@ -11,7 +11,7 @@ use crate::key::{self, Key};
 use crate::state::{Status, Unit, Work};
 use crate::value::{Payload, Value};
 
-/// Hand-overs of one attempt that may come to nothing.
+/// Dispatches of one attempt that may come to nothing.
 const HAND_OVERS_MAX: u32 = 10;
 
 /// Most characters of a derived id (L8).

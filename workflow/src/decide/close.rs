@@ -6,7 +6,7 @@
 //!                 signals and tasks that can be undone)
 //! ```
 //!
-//! A walk looks at everything below what closes, in the order in which it came to be, after each event. [`Settling`]
+//! A walk looks at everything below what closes, in the order in which it came to be, after each event. [`CloseProgress`]
 //! keeps what such a look found, so that the next one only looks at what changed; it is built again from the state
 //! when it is missing.
 
@@ -22,7 +22,7 @@ use crate::state::{Execution, Work};
 /// How long in-flight work may still answer where nothing is written, ms.
 const GRACE_MS: u64 = 30_000;
 
-/// What one closing found below itself.
+/// The descendants that one closing still has to handle.
 #[derive(Debug, Default)]
 pub(crate) struct CloseProgress {
     /// Open units to look at, by their first event.

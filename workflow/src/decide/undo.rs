@@ -12,7 +12,7 @@ use crate::key::{self, COMPENSATE, Key};
 use crate::state::{Closing, FanOut, Status};
 use crate::value::{Payload, Value};
 
-/// What is left of one undo list. Each event of an undo costs the same however long the list is.
+/// The remainder of one undo list. It makes the cost of an event independent of the list's length.
 #[derive(Debug)]
 pub(crate) struct UndoProgress {
     left: BTreeMap<usize, Item>,
@@ -219,12 +219,12 @@ impl Facts<'_> {
         let unit = self.unit(undone);
         let succeeded = unit.filter(|unit| unit.status == Status::Succeeded);
         let output = succeeded.and_then(|unit| unit.output.as_ref()).map(Payload::value);
-        let handed_over_with = unit.and_then(|unit| unit.idempotency_key.as_deref()).map(Value::from);
+        let dispatched_with = unit.and_then(|unit| unit.idempotency_key.as_deref()).map(Value::from);
         let scope = self
             .scope(undone)
             .with("output", output)
             .with("unknown", succeeded.is_none())
-            .with("idempotency_key", handed_over_with);
+            .with("idempotency_key", dispatched_with);
         self.first_schedule(key, Action::of_undo(compensate), &scope)
     }
 }

@@ -4,7 +4,7 @@
 //! about each signal once: what a `where` reads does not change while its wait is open (conditions that read what
 //! changes elsewhere make everything unknown after each event). What holds between two events:
 //!
-//! - a wait that is *pending* wants the signal noted with it and no older wait does; it is on the agenda to take it;
+//! - a wait that is *pending* wants the signal noted with it and no older wait does; it is in the queue to take it;
 //! - what is older than the signal of a pending wait was refused by it, what is younger it has not been asked about;
 //! - a wait that is not pending has refused every signal that nobody took.
 //!
@@ -19,7 +19,7 @@ use crate::key::Key;
 use crate::failpoint::{self, Failpoint};
 use crate::state::{Signal, Status};
 
-/// What is known of open waits and of signals that nobody took.
+/// An index of open waits and unconsumed signals.
 #[derive(Debug, Default)]
 pub(crate) struct SignalMatcher {
     /// The state did not come from a fixpoint: any wait may want any signal.

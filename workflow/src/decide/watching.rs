@@ -10,7 +10,7 @@ use crate::event::Event;
 use crate::key::{self, COMPENSATE, DEADLINE, GRACE, Key, ROOT};
 use crate::state::Status;
 
-/// Open units of the steps that watch. Volatile: worked out from the state where it is missing.
+/// The open units of steps with watched conditions. Rebuilt from the state when missing.
 #[derive(Debug, Default)]
 pub(crate) struct WatchIndex {
     open: Option<BTreeSet<Key>>,
@@ -79,7 +79,7 @@ fn open_watchers(facts: &Facts<'_>) -> BTreeSet<Key> {
     facts.open_units_of(watches).into_iter().collect()
 }
 
-/// Steps that are looked for, and what may hold one.
+/// The steps to find, and the steps that may contain them.
 struct StepFilter<'a> {
     ids: BTreeSet<&'a str>,
     holders: BTreeSet<StepIndex>,

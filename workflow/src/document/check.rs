@@ -63,7 +63,7 @@ impl Report {
     }
 }
 
-/// A document in which nothing is wrong, as far as the normal form needs it.
+/// A valid document, with the analysis that the normal form needs.
 pub(super) struct CheckedDocument<'a> {
     pub(super) outline: Outline<'a>,
     pub(super) graph: graph::Graph,

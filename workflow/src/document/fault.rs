@@ -57,7 +57,7 @@ impl fmt::Display for Fault {
     }
 }
 
-/// Faults as they are found.
+/// Collects the faults of a document.
 #[derive(Debug, Default)]
 pub(crate) struct FaultCollector {
     list: Vec<Fault>,

@@ -1,6 +1,6 @@
 //! The tree that every source is read into, YAML or JSON: JSON's values, each with its place.
 
-/// Where something stands in the source; line and column count from 1, columns in characters.
+/// A position in the source. Lines and columns start at 1, and columns count characters.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub struct SourcePosition {
     /// From 1.

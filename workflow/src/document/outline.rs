@@ -36,7 +36,7 @@ pub(super) struct BlockNode<'a> {
     pub(super) depth: usize,
 }
 
-/// What a block belongs to.
+/// The owner of a block.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum BlockOwner<'a> {
     Root,
@@ -181,7 +181,7 @@ impl<'a> Outline<'a> {
     }
 }
 
-/// How a step looks from somewhere.
+/// The visibility of a step from a block.
 pub(super) enum Visibility {
     Visible(usize),
     /// It exists, inside a block or handler that is closed from here.

@@ -37,7 +37,7 @@ enum Side {
     Handler,
 }
 
-/// What a condition reads that changes elsewhere.
+/// The inputs of a condition that other steps can change.
 #[derive(Default)]
 struct Dependencies {
     /// The number of events.

@@ -121,7 +121,7 @@ words! {
         /// The run's time-out passed.
         Timeout = "timeout",
     }
-    /// Why nobody knows what became of a hand-over (L5).
+    /// Why nobody knows what became of a dispatch (L5).
     UncertainReason {
         /// Its session went silent.
         WorkerLost = "worker_lost",

@@ -25,7 +25,7 @@ struct Compiled {
     constant: Option<Value>,
 }
 
-/// An expression and where it stands.
+/// An expression and its position in the template.
 #[derive(Debug)]
 struct LocatedExpression {
     /// The text that holds it.

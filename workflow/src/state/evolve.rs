@@ -8,7 +8,7 @@ use crate::key::{self, COMPENSATE, DEADLINE, GRACE, Key};
 use crate::failpoint::{self, Failpoint};
 use crate::value::Payload;
 
-/// Where and when the event stands that is being applied.
+/// The sequence number and time of the event being applied.
 #[derive(Clone, Copy)]
 pub(super) struct EventPosition {
     pub seq: Seq,
@@ -49,13 +49,13 @@ impl Execution {
             Event::StepScheduled(e) => self.scheduled(e, at),
             Event::StepSkipped(e) => self.resolve(&e.step, Status::Skipped, at),
             Event::StepDispatched(e) => {
-                let hand_over = Dispatch {
+                let dispatch = Dispatch {
                     unit: e.step.clone(),
                     attempt: e.attempt,
                     token: e.token.clone(),
                     worker_id: e.worker_id.clone(),
                 };
-                self.dispatched(hand_over, at);
+                self.dispatched(dispatch, at);
             }
             Event::StepSucceeded(e) => self.succeeded(&e.step, e.attempt, e.output.as_ref(), at),
             Event::StepAttemptFailed(e) => self.attempt_failed(&e.step, &e.error, e.unknown),
@@ -303,8 +303,8 @@ impl Execution {
         });
     }
 
-    fn dispatched(&mut self, hand_over: Dispatch, at: EventPosition) {
-        let key = hand_over.unit.clone();
+    fn dispatched(&mut self, dispatch: Dispatch, at: EventPosition) {
+        let key = dispatch.unit.clone();
         if !self.units.contains(&*key) {
             return;
         }
@@ -313,7 +313,7 @@ impl Execution {
             unit.token = Some(at.seq);
             unit.at_ms = at.now_ms;
         });
-        self.hand_overs.insert(at.seq, hand_over);
+        self.hand_overs.insert(at.seq, dispatch);
     }
 
     fn succeeded(&mut self, key: &Key, attempt: u32, output: Option<&Payload>, at: EventPosition) {

@@ -1,7 +1,7 @@
 //! A run as it is stored: one head and rows of a few kinds, each written only where it changed.
 //!
 //! ```text
-//! value = format byte 1 │ bincode 1 of the row          key = bytes of the key; for hand-overs, results and
+//! value = format byte 1 │ bincode 1 of the row          key = bytes of the key; for dispatches, results and
 //!                                                             signals the place in the history, u64 big-endian
 //! ```
 //!
@@ -40,11 +40,11 @@ pub enum RowKind {
     Undo = 7,
     /// A handler.
     Handler = 8,
-    /// A hand-over.
+    /// A dispatch.
     HandOver = 9,
     /// A signal.
     Signal = 10,
-    /// The first result of a hand-over.
+    /// The first result of a dispatch.
     FirstResult = 11,
     /// The last heartbeat details of a unit.
     Heartbeat = 12,
@@ -146,7 +146,7 @@ fn decode<V: DeserializeOwned>(bytes: &[u8]) -> Result<V, RowError> {
     }
 }
 
-/// One kind of rows in a store.
+/// The stored rows of one kind.
 #[derive(Debug)]
 struct StoredRows {
     kind: RowKind,
@@ -175,7 +175,7 @@ impl<V: DeserializeOwned, K: RowKey> Source<V, K> for StoredRows {
     }
 }
 
-/// The signals that nobody took: 0.1 left those there that were taken, and marked them.
+/// Unconsumed signals. Version 0.1 kept consumed signals in the same rows, with a flag.
 #[derive(Debug)]
 struct PendingSignals(StoredRows);
 

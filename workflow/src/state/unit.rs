@@ -16,11 +16,11 @@ pub enum Status {
     Waiting,
     /// A block, `for`, `repeat` or wait that is open.
     Open,
-    /// Due to be handed over.
+    /// Due to be dispatched.
     Scheduled,
     /// With a worker.
     Dispatched,
-    /// Nobody knows what became of its hand-over.
+    /// Nobody knows what became of its dispatch.
     Uncertain,
     /// Its attempt failed; what follows is not decided.
     AttemptFailed,
@@ -76,7 +76,7 @@ pub struct Unit {
     pub work: Option<Work>,
     /// What that gets.
     pub input: Option<Payload>,
-    /// Given with every hand-over.
+    /// Given with every dispatch.
     pub idempotency_key: Option<String>,
     /// What it yielded.
     pub output: Option<Payload>,
@@ -92,13 +92,13 @@ pub struct Unit {
     pub since: Seq,
     /// It was opened: a container or a wait.
     pub opened: bool,
-    /// The hand-over in flight.
+    /// The dispatch in flight.
     pub token: Option<Seq>,
-    /// Whether this attempt was handed over before.
+    /// Whether this attempt was dispatched before.
     pub redelivery: bool,
-    /// Hand-overs of this attempt that came to nothing.
+    /// Dispatches of this attempt that came to nothing.
     pub lost: u32,
-    /// When it was scheduled or handed over last, ms.
+    /// When it was scheduled or dispatched last, ms.
     pub at_ms: u64,
     /// When this attempt was put into its queue first, ms: a redelivered task keeps its age.
     pub queued_at_ms: u64,
@@ -106,9 +106,9 @@ pub struct Unit {
     pub started_at_ms: u64,
     /// When it was resolved, ms.
     pub finished_at_ms: Option<u64>,
-    /// From each hand-over, ms.
+    /// From each dispatch, ms.
     pub timeout_ms: Option<u64>,
-    /// From scheduling to hand-over, ms.
+    /// From scheduling to dispatch, ms.
     pub queue_timeout_ms: Option<u64>,
     /// Longest silence about the attempt, ms.
     pub heartbeat_timeout_ms: Option<u64>,
@@ -124,7 +124,7 @@ pub struct Unit {
     pub taken: Vec<ConsumedSignal>,
 }
 
-/// A signal that a wait took.
+/// A signal that a wait consumed.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct ConsumedSignal {
     /// Its name.
@@ -197,7 +197,7 @@ impl Unit {
         }
     }
 
-    /// A task from its hand-over, a child or signal from its StepScheduled (L6).
+    /// A task from its dispatch, a child or signal from its StepScheduled (L6).
     #[must_use]
     pub fn is_in_flight(&self) -> bool {
         match self.status {

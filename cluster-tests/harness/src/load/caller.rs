@@ -17,15 +17,15 @@ const HOUR_MS: u64 = 3_600_000;
 const LOOK: Duration = Duration::from_millis(200);
 
 /// Starts, and now and then cancels or reads, until the run closes.
-pub async fn run(shared: Arc<Shared>, number: usize, mut dice: SmallRng) {
+pub async fn run(shared: Arc<Shared>, number: usize, mut rng: SmallRng) {
     let mut client = RetryingClient::of(&shared, number);
     let mut count = 0;
     while !shared.closing() {
-        let (workflow, input) = workload::pick(&mut dice);
+        let (workflow, input) = workload::pick(&mut rng);
         let id = format!("c{number}-{count}");
         count += 1;
         start(&shared, &mut client, &id, workflow, &input).await;
-        if dice.random_ratio(1, 4) {
+        if rng.random_ratio(1, 4) {
             match client.history(&id).await {
                 Some(history) => shared.ledger().read.push(history),
                 None => shared.surprise(format!("I20 {id}: its start was acknowledged, and a read did not find it")),
@@ -34,8 +34,8 @@ pub async fn run(shared: Arc<Shared>, number: usize, mut dice: SmallRng) {
         if workflow == "log" {
             signals(&shared, &mut client, &id, workload::SIGNALS).await;
         }
-        if ["nap", "tree"].contains(&workflow) && dice.random_ratio(1, 3) {
-            sleep(Duration::from_millis(dice.random_range(0..500))).await;
+        if ["nap", "tree"].contains(&workflow) && rng.random_ratio(1, 3) {
+            sleep(Duration::from_millis(rng.random_range(0..500))).await;
             cancel(&shared, &mut client, &id).await;
         }
         follow(&shared, &mut client, &id).await;

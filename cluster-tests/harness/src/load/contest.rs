@@ -104,25 +104,25 @@ pub(super) fn may_end(workflow: &str, end: &str) -> Option<bool> {
 }
 
 /// One contest after the other, until the run closes.
-pub async fn run(shared: Arc<Shared>, number: usize, mut dice: SmallRng) {
+pub async fn run(shared: Arc<Shared>, number: usize, mut rng: SmallRng) {
     let mut client = RetryingClient::of(&shared, number);
     let mut count = 0;
     while !shared.closing() {
         let id = format!("r{number}-{count}");
         count += 1;
-        match dice.random_range(0..7) {
-            0 => storm(&shared, &id, dice.random_range(2..=4)).await,
-            1 => duel(&shared, &mut client, &id, Duration::from_millis(dice.random_range(150..600))).await,
+        match rng.random_range(0..7) {
+            0 => storm(&shared, &id, rng.random_range(2..=4)).await,
+            1 => duel(&shared, &mut client, &id, Duration::from_millis(rng.random_range(150..600))).await,
             2 => start(&shared, &mut client, &id, "tardy", &json!({})).await,
             3 | 4 => {
-                let input = json!({"from": "a", "to": "b", "amount": dice.random_range(1..100)});
+                let input = json!({"from": "a", "to": "b", "amount": rng.random_range(1..100)});
                 start(&shared, &mut client, &id, "transfer", &input).await;
             }
-            5 => swaps(&shared, &mut client, &id, dice.random_range(2..=4)).await,
+            5 => swaps(&shared, &mut client, &id, rng.random_range(2..=4)).await,
             _ => {
                 start(&shared, &mut client, &id, "entity", &json!({"round": 1})).await;
                 // With each fourth signal a run closes, and a cancel may come meanwhile.
-                let count = [4, 8, SIGNALS, SIGNALS][dice.random_range(0..4)];
+                let count = [4, 8, SIGNALS, SIGNALS][rng.random_range(0..4)];
                 signals(&shared, &mut client, &id, count).await;
                 if count < SIGNALS {
                     cancel(&shared, &mut client, &id).await;

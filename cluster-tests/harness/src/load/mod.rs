@@ -1,7 +1,7 @@
 //! Those who give work to nodes, and the verdict over what everybody was told.
 //!
 //! - [`workload`]: what is started, what its tasks do, and how it may end;
-//! - [`Patient`]: a client that asks until somebody answers who knows;
+//! - [`RetryingClient`]: retries a call until its outcome is known;
 //! - [`caller`]: somebody who starts executions and follows each to its end;
 //! - [`contest`]: several who want the same, or of whom only one can be first;
 //! - [`random`]: workflows that nobody has written.

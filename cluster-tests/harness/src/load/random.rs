@@ -40,8 +40,8 @@ const GRACE: Duration = Duration::from_secs(2);
 #[must_use]
 pub fn documents(seed: u64, count: usize) -> String {
     let document = |number: usize| {
-        let mut dice = SmallRng::seed_from_u64(seed ^ ((number as u64 + 1) << 48));
-        let mut document = random_documents::random(&mut Tape::new((0..TAPE).map(|_| dice.random()).collect()));
+        let mut rng = SmallRng::seed_from_u64(seed ^ ((number as u64 + 1) << 48));
+        let mut document = random_documents::random(&mut Tape::new((0..TAPE).map(|_| rng.random()).collect()));
         document["name"] = json!(format!("{NAME}{number}"));
         document.to_string()
     };
@@ -65,34 +65,34 @@ pub(super) fn plan(job: &Job, hash: u64) -> Option<Plan> {
 }
 
 /// One after the other, each of the next of `count` documents, until the run closes.
-pub async fn run(shared: Arc<Shared>, number: usize, mut dice: SmallRng, count: usize) {
+pub async fn run(shared: Arc<Shared>, number: usize, mut rng: SmallRng, count: usize) {
     let mut client = RetryingClient::of(&shared, number);
     for started in number.. {
         if shared.closing() {
             return;
         }
         let id = format!("{ID}{number}-{started}");
-        let input = json!({"bad": dice.random_ratio(1, 3), "n": 0});
+        let input = json!({"bad": rng.random_ratio(1, 3), "n": 0});
         start(&shared, &mut client, &id, &format!("{NAME}{}", started % count), &input).await;
-        live(&shared, &mut client, &id, &mut dice).await;
+        live(&shared, &mut client, &id, &mut rng).await;
     }
 }
 
 /// Sends signals for a while, then cancels, then forces; stops at the end, whenever that comes.
-async fn live(shared: &Shared, client: &mut RetryingClient, id: &str, dice: &mut SmallRng) {
-    let patience = Duration::from_millis(dice.random_range(1_000..12_000));
+async fn live(shared: &Shared, client: &mut RetryingClient, id: &str, rng: &mut SmallRng) {
+    let time_limit = Duration::from_millis(rng.random_range(1_000..12_000));
     let (began, mut closed) = (Instant::now(), None);
     loop {
-        let wait = Request::wait(id, Duration::from_millis(dice.random_range(200..2_000)));
+        let wait = Request::wait(id, Duration::from_millis(rng.random_range(200..2_000)));
         if is_over(shared, id, &client.call(&wait).await) {
             return;
         }
         let request = match closed {
-            None if shared.closing() || began.elapsed() > patience => {
+            None if shared.closing() || began.elapsed() > time_limit => {
                 closed = Some(Instant::now());
                 cancel(id, false)
             }
-            None => signal(id, dice),
+            None => signal(id, rng),
             Some(at) if at.elapsed() > GRACE => cancel(id, true),
             Some(_) => continue,
         };
@@ -103,9 +103,9 @@ async fn live(shared: &Shared, client: &mut RetryingClient, id: &str, dice: &mut
     }
 }
 
-fn signal(id: &str, dice: &mut SmallRng) -> Request {
-    let (signal, n) = (["go", "go", "stop", "bell"][dice.random_range(0..4)], dice.random_range(0..4));
-    let path = format!("/v1/executions/{id}/signals/{signal}?dedup_id={n}-{}", dice.random::<u32>());
+fn signal(id: &str, rng: &mut SmallRng) -> Request {
+    let (signal, n) = (["go", "go", "stop", "bell"][rng.random_range(0..4)], rng.random_range(0..4));
+    let path = format!("/v1/executions/{id}/signals/{signal}?dedup_id={n}-{}", rng.random::<u32>());
     Request::post("signal", id, &path, json!({"n": n}))
 }
 

@@ -97,18 +97,18 @@ pub const TASKS: [(&str, &str); 5] =
     [("do.step", "1.0.0"), ("do.flaky", "1.0.0"), ("do.decline", "1.0.0"), ("do.undo", "1.0.0"), ("do.long", "1.0.0")];
 
 /// A workflow to start, with its input.
-pub fn pick(dice: &mut SmallRng) -> (&'static str, Value) {
-    match dice.random_range(0..14) {
-        0..4 => ("chain", json!({"n": dice.random_range(0..1_000_000)})),
-        4..6 => ("saga", json!({"n": dice.random_range(0..1_000_000)})),
-        6 => ("fan", json!({"n": dice.random_range(0..1_000_000)})),
+pub fn pick(rng: &mut SmallRng) -> (&'static str, Value) {
+    match rng.random_range(0..14) {
+        0..4 => ("chain", json!({"n": rng.random_range(0..1_000_000)})),
+        4..6 => ("saga", json!({"n": rng.random_range(0..1_000_000)})),
+        6 => ("fan", json!({"n": rng.random_range(0..1_000_000)})),
         // Long ones show whether the time itself is right.
-        7..9 => ("nap", json!({"ms": if dice.random_ratio(1, 3) { 3_000 } else { dice.random_range(50..=500) }})),
-        9 => ("long", json!({"n": dice.random_range(0..1_000_000)})),
-        10..12 => ("tree", json!({"n": dice.random_range(0..1_000_000)})),
+        7..9 => ("nap", json!({"ms": if rng.random_ratio(1, 3) { 3_000 } else { rng.random_range(50..=500) }})),
+        9 => ("long", json!({"n": rng.random_range(0..1_000_000)})),
+        10..12 => ("tree", json!({"n": rng.random_range(0..1_000_000)})),
         // A letter that comes twice takes the place of another one, for which the box is closed.
-        12 => ("letters", json!({"n": dice.random_range(0..1_000_000)})),
-        _ => ("log", json!({"n": dice.random_range(0..1_000_000)})),
+        12 => ("letters", json!({"n": rng.random_range(0..1_000_000)})),
+        _ => ("log", json!({"n": rng.random_range(0..1_000_000)})),
     }
 }
 
@@ -142,7 +142,7 @@ pub(super) fn hears_others(execution_id: &str) -> bool {
     execution_id.ends_with(".box") || execution_id.starts_with(random::ID)
 }
 
-/// How a task goes: the same for every hand-over of an attempt.
+/// How a task goes: the same for every dispatch of an attempt.
 pub fn plan(job: &Job) -> Plan {
     let hash = job.idempotency_key.get(..8).and_then(|digits| u64::from_str_radix(digits, 16).ok()).unwrap_or_default();
     if let Some(plan) = contest::plan(job, hash).or_else(|| random::plan(job, hash)) {

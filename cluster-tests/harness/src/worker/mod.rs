@@ -2,10 +2,10 @@
 //!
 //! A worker has a list of nodes. When it loses one, or is told that it goes away, it goes to the next and resumes the
 //! *same* session there, lists every token that it holds, and repeats every result that has no answer
-//! (`docs/workers.md`). What it does with a task is planned by the test, from the task alone, so that each hand-over
+//! (`docs/workers.md`). What it does with a task is planned by the test, from the task alone, so that each dispatch
 //! goes the same way.
 //!
-//! - `tasks`: what a worker holds, the same however it talks;
+//! - `tasks`: the active tasks of a worker, for both transports;
 //! - `stream`: over the gRPC stream;
 //! - `poll`: over HTTP.
 
@@ -38,7 +38,7 @@ const WELCOME_TIME_MAX: Duration = Duration::from_secs(10);
 /// A task as a worker receives it.
 #[derive(Debug, Clone, PartialEq, Deserialize)]
 pub struct Job {
-    /// Names the hand-over.
+    /// Names the dispatch.
     pub token: String,
     /// The execution.
     pub execution_id: String,
@@ -48,11 +48,11 @@ pub struct Job {
     pub task_name: String,
     /// What it gets.
     pub input: Value,
-    /// The same for each hand-over of the unit.
+    /// The same for each dispatch of the unit.
     pub idempotency_key: String,
     /// From 1.
     pub attempt: u32,
-    /// Whether this attempt may have been handed over before.
+    /// Whether this attempt may have been dispatched before.
     #[serde(default)]
     pub redelivery: bool,
 }

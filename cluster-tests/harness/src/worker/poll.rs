@@ -16,7 +16,7 @@ use crate::{Addresses, Notebook};
 /// How long a poll waits for work.
 const WAIT: Duration = Duration::from_secs(2);
 
-/// What came of a call.
+/// The result of a call, by kind.
 enum CallResult {
     Polled(HttpReply),
     Beat(HttpReply),
@@ -24,14 +24,14 @@ enum CallResult {
     Reported(String, HttpReply),
 }
 
-/// What a node said: status and body. `None`: it is lost.
+/// Status and body, or `None` if the node did not respond.
 type HttpReply = Option<(u16, Value)>;
 
-/// Why a node is left.
+/// The worker must switch to another node.
 struct Disconnect;
 
 struct Poll {
-    hands: ActiveTasks,
+    tasks: ActiveTasks,
     http: Client,
     /// Calls under way.
     calls: JoinSet<CallResult>,
@@ -40,19 +40,19 @@ struct Poll {
 }
 
 pub(super) async fn run(worker: Worker, notebook: Arc<Notebook>, mut nodes: Nodes) {
-    let (hands, mut finished) = ActiveTasks::new(worker, notebook);
+    let (tasks, mut finished) = ActiveTasks::new(worker, notebook);
     let http = Client::builder().connect_timeout(SILENCE_MAX).no_proxy().build();
     let http = match http {
         Ok(http) => http,
-        Err(error) => return hands.notebook.surprise(format!("no HTTP client: {error}")),
+        Err(error) => return tasks.notebook.surprise(format!("no HTTP client: {error}")),
     };
-    let mut poll = Poll { hands, http, calls: JoinSet::new(), polling: false, beating: false };
+    let mut poll = Poll { tasks, http, calls: JoinSet::new(), polling: false, beating: false };
     while let Some(node) = nodes.next().await {
         if let Ok(()) = poll.register(&node).await {
             let Disconnect = poll.serve(&node, &mut finished).await;
             poll.calls.shutdown().await;
             (poll.polling, poll.beating) = (false, false);
-            poll.hands.lost();
+            poll.tasks.lost();
         }
         sleep(PAUSE).await;
     }
@@ -61,17 +61,17 @@ pub(super) async fn run(worker: Worker, notebook: Arc<Notebook>, mut nodes: Node
 impl Poll {
     /// Resumes the session, or makes one, and lists everything held.
     async fn register(&mut self, node: &Addresses) -> Result<(), Disconnect> {
-        let hands = &self.hands;
+        let tasks = &self.tasks;
         let contract = |(name, version): &(String, String)| json!({"task_name": name, "contract_version": version});
-        let contracts: Vec<_> = hands.worker.tasks.iter().map(contract).collect();
-        let mut body = json!({"worker_id": hands.worker.id(), "runtime": "rust", "contracts": contracts,
-            "tokens": hands.tokens()});
-        if let Some(session) = &hands.session {
+        let contracts: Vec<_> = tasks.worker.tasks.iter().map(contract).collect();
+        let mut body = json!({"worker_id": tasks.worker.id(), "runtime": "rust", "contracts": contracts,
+            "tokens": tasks.tokens()});
+        if let Some(session) = &tasks.session {
             body["worker_session_id"] = json!(session);
         }
         let said = call(self.http.clone(), url(node, "workers/register"), body, WELCOME_TIME_MAX).await;
         let answer = self.sort("register", said)?;
-        self.hands.session = answer["worker_session_id"].as_str().map(ToOwned::to_owned);
+        self.tasks.session = answer["worker_session_id"].as_str().map(ToOwned::to_owned);
         Ok(())
     }
 
@@ -82,7 +82,7 @@ impl Poll {
             let heard = tokio::select! {
                 Some(Ok(heard)) = self.calls.join_next() => self.hear(heard),
                 Some((token, report)) = finished.recv() => {
-                    self.hands.finish(&token, report);
+                    self.tasks.finish(&token, report);
                     Ok(())
                 }
                 _ = beat.tick() => {
@@ -100,19 +100,19 @@ impl Poll {
         &mut self,
         url: String,
         body: Value,
-        patience: Duration,
+        time_limit: Duration,
         heard: impl FnOnce(HttpReply) -> CallResult + Send + 'static,
     ) {
         let http = self.http.clone();
-        self.calls.spawn(async move { heard(call(http, url, body, patience).await) });
+        self.calls.spawn(async move { heard(call(http, url, body, time_limit).await) });
     }
 
     /// Sends a poll if there is a free slot and none is under way.
     fn ask(&mut self, node: &Addresses) {
-        let free = self.hands.free();
+        let free = self.tasks.free();
         if free > 0 && !self.polling {
             self.polling = true;
-            let body = json!({"worker_session_id": self.hands.session, "max_tasks": free,
+            let body = json!({"worker_session_id": self.tasks.session, "max_tasks": free,
                 "wait_ms": u64::try_from(WAIT.as_millis()).unwrap_or(u64::MAX)});
             self.spawn(url(node, "workers/poll"), body, WAIT + SILENCE_MAX, CallResult::Polled);
         }
@@ -122,15 +122,15 @@ impl Poll {
     fn beat(&mut self, node: &Addresses) {
         if !self.beating {
             self.beating = true;
-            let body = json!({"worker_session_id": self.hands.session, "tokens": self.hands.tokens()});
+            let body = json!({"worker_session_id": self.tasks.session, "tokens": self.tasks.tokens()});
             self.spawn(url(node, "workers/heartbeat"), body, SILENCE_MAX, CallResult::Beat);
         }
-        let details = self.hands.details();
-        let signs: Vec<_> = self.hands.beating().map(|token| json!({"token": token, "details": details})).collect();
+        let details = self.tasks.details();
+        let signs: Vec<_> = self.tasks.beating().map(|token| json!({"token": token, "details": details})).collect();
         for sign in signs {
             self.spawn(url(node, "tasks/heartbeat"), sign, SILENCE_MAX, CallResult::Progress);
         }
-        for (token, report) in self.hands.outgoing() {
+        for (token, report) in self.tasks.outgoing() {
             let (route, body) = match report {
                 Report::Success(output) => ("tasks/complete", json!({"token": token, "output": output})),
                 Report::Failure { code, retryable } => (
@@ -150,8 +150,8 @@ impl Poll {
                 let answer = self.sort("poll", said)?;
                 for task in answer["tasks"].as_array().into_iter().flatten() {
                     match serde_json::from_value(task.clone()) {
-                        Ok(job) => self.hands.begin(job),
-                        Err(error) => self.hands.notebook.surprise(format!("{task} is no task: {error}")),
+                        Ok(job) => self.tasks.begin(job),
+                        Err(error) => self.tasks.notebook.surprise(format!("{task} is no task: {error}")),
                     }
                 }
             }
@@ -159,7 +159,7 @@ impl Poll {
                 self.beating = false;
                 let answer = self.sort("heartbeat", said)?;
                 for token in answer["cancel"].as_array().into_iter().flatten().filter_map(Value::as_str) {
-                    self.hands.cancel(token);
+                    self.tasks.cancel(token);
                 }
             }
             CallResult::Progress(said) => _ = self.sort("task heartbeat", said)?,
@@ -173,7 +173,7 @@ impl Poll {
                     }
                     _ => ReportReply::Refused(code.map_or_else(|| format!("HTTP {status}"), ToOwned::to_owned)),
                 };
-                self.hands.answered(&token, answer);
+                self.tasks.answered(&token, answer);
             }
         }
         Ok(())
@@ -186,12 +186,12 @@ impl Poll {
             return Ok(body);
         }
         let code = body["error"]["code"].as_str().unwrap_or("none").to_owned();
-        self.hands.notebook.refused(&format!("{what} {code}"));
+        self.tasks.notebook.refused(&format!("{what} {code}"));
         if code == "UNKNOWN_SESSION" {
-            self.hands.session = None;
+            self.tasks.session = None;
         } else if !is_transient(&code) {
-            let id = self.hands.worker.id();
-            self.hands.notebook.surprise(format!("{id}: {what} was answered with {status} {body}"));
+            let id = self.tasks.worker.id();
+            self.tasks.notebook.surprise(format!("{id}: {what} was answered with {status} {body}"));
         }
         Err(Disconnect)
     }
@@ -201,8 +201,8 @@ fn url(node: &Addresses, route: &str) -> String {
     format!("http://{}/v1/{route}", node.http)
 }
 
-async fn call(http: Client, url: String, body: Value, patience: Duration) -> HttpReply {
-    let request = http.post(url).header("content-type", "application/json").body(body.to_string()).timeout(patience);
+async fn call(http: Client, url: String, body: Value, time_limit: Duration) -> HttpReply {
+    let request = http.post(url).header("content-type", "application/json").body(body.to_string()).timeout(time_limit);
     let response = request.send().await.ok()?;
     let status = response.status().as_u16();
     let bytes = response.bytes().await.ok()?;

@@ -21,19 +21,19 @@ use crate::{Addresses, Notebook};
 type Sender = mpsc::Sender<WorkerMessage>;
 
 struct Stream {
-    hands: ActiveTasks,
+    tasks: ActiveTasks,
     /// The node goes away: nothing new is taken from it, and the stream ends with what is held.
     draining: bool,
 }
 
 pub(super) async fn run(worker: Worker, notebook: Arc<Notebook>, mut nodes: Nodes) {
-    let (hands, mut finished) = ActiveTasks::new(worker, notebook);
-    let mut stream = Stream { hands, draining: false };
+    let (tasks, mut finished) = ActiveTasks::new(worker, notebook);
+    let mut stream = Stream { tasks, draining: false };
     while let Some(node) = nodes.next().await {
         if let Some((sender, messages)) = stream.connect(&node).await {
-            let _open = StreamGuard::new(&stream.hands.notebook);
+            let _open = StreamGuard::new(&stream.tasks.notebook);
             stream.serve(sender, messages, &mut finished).await;
-            stream.hands.lost();
+            stream.tasks.lost();
         }
         sleep(PAUSE).await;
     }
@@ -61,22 +61,22 @@ impl Stream {
         let endpoint = Endpoint::from_shared(format!("http://{}", node.grpc)).ok()?.connect_timeout(SILENCE_MAX);
         // A node that is stopped, or behind a link that is cut, says nothing by itself.
         let endpoint = endpoint.http2_keep_alive_interval(SILENCE_MAX / 3).keep_alive_timeout(SILENCE_MAX);
-        let channel = self.hands.worker.connect(endpoint.keep_alive_while_idle(true)).await?;
-        let hands = &mut self.hands;
+        let channel = self.tasks.worker.connect(endpoint.keep_alive_while_idle(true)).await?;
+        let tasks = &mut self.tasks;
         let contract = |(name, version): &(String, String)| TaskContract {
             task_name: name.clone(),
             contract_version: version.clone(),
         };
         let hello = RegisterRequest {
-            worker_id: hands.worker.id().to_owned(),
+            worker_id: tasks.worker.id().to_owned(),
             runtime: "rust".into(),
-            contracts: hands.worker.tasks.iter().map(contract).collect(),
-            tokens: hands.tokens(),
-            worker_session_id: hands.session.clone(),
+            contracts: tasks.worker.tasks.iter().map(contract).collect(),
+            tokens: tasks.tokens(),
+            worker_session_id: tasks.session.clone(),
             ..RegisterRequest::default()
         };
         let (sender, messages) = mpsc::channel(256);
-        let (slots, results) = (hands.free(), hands.outgoing().into_iter().map(wire).collect());
+        let (slots, results) = (tasks.free(), tasks.outgoing().into_iter().map(wire).collect());
         let first = WorkerMessage { hello: Some(hello), slots, results, ..WorkerMessage::default() };
         // A new channel has room.
         let _ = sender.try_send(first);
@@ -85,20 +85,20 @@ impl Stream {
         match timeout(WELCOME_TIME_MAX, client.work(ReceiverStream::new(messages))).await {
             Ok(Ok(stream)) => return Some((sender, stream.into_inner())),
             Ok(Err(status)) => self.note(&status),
-            Err(_) => self.hands.notebook.refused("stream without a welcome"),
+            Err(_) => self.tasks.notebook.refused("stream without a welcome"),
         }
-        self.hands.lost();
+        self.tasks.lost();
         None
     }
 
     /// A stream ends because its node does; anything else is worth a look.
     fn note(&mut self, status: &Status) {
         let code = status.metadata().get("orbit-error-code").and_then(|code| code.to_str().ok()).unwrap_or("none");
-        self.hands.notebook.refused(&format!("stream {code}"));
+        self.tasks.notebook.refused(&format!("stream {code}"));
         match (status.code(), code) {
-            (_, "UNKNOWN_SESSION") => self.hands.session = None,
+            (_, "UNKNOWN_SESSION") => self.tasks.session = None,
             (Code::Internal | Code::InvalidArgument, code) if code != "none" => {
-                self.hands.notebook.surprise(format!("{}: {status:?}", self.hands.worker.id()));
+                self.tasks.notebook.surprise(format!("{}: {status:?}", self.tasks.worker.id()));
             }
             _ => {}
         }
@@ -112,7 +112,7 @@ impl Stream {
     ) {
         let mut beat = interval(SIGN_OF_LIFE);
         loop {
-            if self.draining && self.hands.is_empty() {
+            if self.draining && self.tasks.is_empty() {
                 return;
             }
             let mut message = tokio::select! {
@@ -136,44 +136,44 @@ impl Stream {
     fn hear(&mut self, message: NodeMessage) -> WorkerMessage {
         let mut answer = WorkerMessage::default();
         if let Some(welcome) = message.welcome {
-            self.hands.session = Some(welcome.worker_session_id);
+            self.tasks.session = Some(welcome.worker_session_id);
         }
         if message.drain {
-            self.hands.notebook.drained.fetch_add(1, Ordering::SeqCst);
+            self.tasks.notebook.drained.fetch_add(1, Ordering::SeqCst);
             self.draining = true;
         }
         for task in message.tasks {
             answer.receipts.push(task.token.clone());
             match Job::try_from(task) {
-                Ok(job) => self.hands.begin(job),
-                Err(error) => self.hands.notebook.surprise(format!("the input of a task is no JSON: {error}")),
+                Ok(job) => self.tasks.begin(job),
+                Err(error) => self.tasks.notebook.surprise(format!("the input of a task is no JSON: {error}")),
             }
         }
-        answer.slots = message.cancel.iter().map(|token| u32::from(self.hands.cancel(token))).sum();
+        answer.slots = message.cancel.iter().map(|token| u32::from(self.tasks.cancel(token))).sum();
         for ack in message.acks {
             let decided = ReportReply::Decided { accepted: ack.accepted, reason: ack.reason };
-            self.hands.answered(&ack.token, ack.error_code.map_or(decided, ReportReply::Refused));
+            self.tasks.answered(&ack.token, ack.error_code.map_or(decided, ReportReply::Refused));
         }
         answer
     }
 
     /// The work is done: its report goes out with the slot that it frees.
     fn report(&mut self, token: &str, report: Report) -> WorkerMessage {
-        if !self.hands.finish(token, report) {
+        if !self.tasks.finish(token, report) {
             return WorkerMessage::default();
         }
-        let results = self.hands.outgoing().into_iter().map(wire).collect();
+        let results = self.tasks.outgoing().into_iter().map(wire).collect();
         WorkerMessage { slots: 1, results, ..WorkerMessage::default() }
     }
 
     /// Everything that is held, progress of what is long, and results that were put off.
     fn signs_of_life(&mut self) -> WorkerMessage {
-        let details = self.hands.details().to_string();
+        let details = self.tasks.details().to_string();
         let sign =
             |token: &String| TaskHeartbeatRequest { token: token.clone(), details: Some(details.clone().into()) };
-        let task_heartbeats = self.hands.beating().map(sign).collect();
-        let heartbeat = Some(Tokens { tokens: self.hands.tokens() });
-        let results = self.hands.outgoing().into_iter().map(wire).collect();
+        let task_heartbeats = self.tasks.beating().map(sign).collect();
+        let heartbeat = Some(Tokens { tokens: self.tasks.tokens() });
+        let results = self.tasks.outgoing().into_iter().map(wire).collect();
         WorkerMessage { results, heartbeat, task_heartbeats, ..WorkerMessage::default() }
     }
 }

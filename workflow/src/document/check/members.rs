@@ -44,7 +44,7 @@ pub(super) fn declared_input(document: &Marked) -> Option<Vec<&str>> {
     (!declared.is_empty()).then_some(declared)
 }
 
-/// An expression that begins `start` characters into the text of `node`, and from where it looks.
+/// An expression that begins `start` characters into the text of `node`, and its enclosing block.
 pub(super) struct ExpressionSource<'c> {
     pub(super) names: &'c References,
     pub(super) node: &'c Marked,

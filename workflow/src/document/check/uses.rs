@@ -70,7 +70,7 @@ struct Checker<'c, 'a> {
     uses: Uses,
 }
 
-/// Where an expression stands.
+/// The location and scope of an expression.
 #[derive(Clone, Copy)]
 struct ExpressionSite<'v, 'a> {
     /// `None`: no steps are in sight (attributes).
