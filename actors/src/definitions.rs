@@ -239,7 +239,7 @@ impl<E: Environment> Definitions<E> {
         format: Format,
         warnings: impl Fn(&Definition) -> Vec<String>,
     ) -> Result<Vec<RegisteredWorkflow>> {
-        let compiled = E::apart(move || document::compile(&source, format)).await;
+        let compiled = E::spawn_blocking(move || document::compile(&source, format)).await;
         let compiled = compiled.ok_or_else(|| Error::new(Code::Internal, "the document could not be compiled"))?;
         let compiled = compiled.map_err(|faults| invalid(json!(faults.list()), &faults.to_string()))?;
         for _ in 0..TRIES {

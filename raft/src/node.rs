@@ -51,8 +51,15 @@ pub trait Environment: Sized + Send + Sync + 'static {
     /// Runs the writer of the log, best on a thread of its own: it blocks while it syncs.
     fn run_writer(writer: impl Future<Output = ()> + Send + 'static) -> std::io::Result<()>;
 
-    /// Runs what blocks or computes for a moment where it holds up nothing else. `None`: it panicked. A simulation does
-    /// it at once, because threads come to their end when they like.
+    /// Runs blocking or CPU-heavy work outside the async runtime. Returns `None` if it panicked. A simulation runs it
+    /// inline, because threads are not deterministic.
+    #[allow(deprecated, reason = "existing implementations override `apart`")]
+    fn spawn_blocking<R: Send + 'static>(job: impl FnOnce() -> R + Send + 'static) -> impl Future<Output = Option<R>> + Send {
+        Self::apart(job)
+    }
+
+    #[deprecated(since = "0.5.0", note = "use `spawn_blocking`")]
+    #[doc(hidden)]
     fn apart<R: Send + 'static>(job: impl FnOnce() -> R + Send + 'static) -> impl Future<Output = Option<R>> + Send {
         async { tokio::task::spawn_blocking(job).await.ok() }
     }

@@ -53,7 +53,7 @@ pub(crate) async fn run<E: Environment>(shard: Arc<Shard<E>>, tracing: Tracing) 
 }
 
 async fn blocking<E: Environment, T: Send + 'static>(job: impl FnOnce() -> Result<T> + Send + 'static) -> Result<T> {
-    E::apart(job).await.unwrap_or_else(|| Err(Error::new(Code::Internal, "the trace exporter panicked")))
+    E::spawn_blocking(job).await.unwrap_or_else(|| Err(Error::new(Code::Internal, "the trace exporter panicked")))
 }
 
 async fn follow<E: Environment>(context: &Context<E>, tracing: &Tracing) -> Result<()> {

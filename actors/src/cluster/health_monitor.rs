@@ -35,7 +35,7 @@ pub(super) async fn run<E: Environment>(cluster: Arc<Cluster<E>>, disk: DiskProb
 pub(crate) async fn measure_disk<E: Environment>(disk: &DiskProbe, conditions: &ClusterHealth) {
     let probe = disk.0.clone();
     // A hung file system must not block a runtime thread.
-    let space = match E::apart(move || probe()).await {
+    let space = match E::spawn_blocking(move || probe()).await {
         Some(Ok(space)) => space,
         Some(Err(error)) => return tracing::warn!(%error, "failed to read disk usage"),
         None => return,

@@ -62,7 +62,7 @@ impl<E: Environment> Service<E> {
     pub(super) async fn with_visible_source(&self, mut stored: StoredWorkflow) -> StoredWorkflow {
         if !self.sees_all_workflows() {
             let source = stored.source.clone();
-            let compiled = E::apart(move || document::compile(&source, Format::Yaml).ok()).await.flatten();
+            let compiled = E::spawn_blocking(move || document::compile(&source, Format::Yaml).ok()).await.flatten();
             if !compiled.is_some_and(|all| all.iter().all(|one| self.sees(&one.definition.name))) {
                 stored.source.clone_from(&stored.normal_form);
             }
@@ -73,7 +73,7 @@ impl<E: Environment> Service<E> {
     pub(super) async fn check_documents(&self, source: &str, format: Format) -> Result<()> {
         let Some(client) = self.access().client() else { return Ok(()) };
         let source = source.to_owned();
-        let compiled = E::apart(move || document::compile(&source, format)).await;
+        let compiled = E::spawn_blocking(move || document::compile(&source, format)).await;
         let compiled = compiled.ok_or_else(|| Error::new(Code::Internal, "the document could not be compiled"))?;
         // The engine refuses a source that does not compile, and lists its errors.
         let checked = compiled.iter().flatten().try_for_each(|one| auth::deploy::check(client, &one.definition));

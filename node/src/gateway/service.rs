@@ -212,7 +212,7 @@ impl<E: Environment> Service<E> {
     /// [`Service::metrics`] on a thread that may block, one scrape at a time.
     pub(crate) async fn scrape(&self) -> Result<String> {
         let (service, turn) = (self.clone(), Arc::clone(&self.counters().scraping).lock_owned().await);
-        let text = E::apart(move || (service.metrics(Caller::Open), turn).0).await;
+        let text = E::spawn_blocking(move || (service.metrics(Caller::Open), turn).0).await;
         text.unwrap_or_else(|| Err(Error::new(Code::Internal, "collecting the metrics failed")))
     }
 
