@@ -27,6 +27,7 @@
 
 use std::fmt;
 
+mod deprecated;
 pub mod bank;
 pub mod family;
 pub mod dispatch;
@@ -49,6 +50,10 @@ pub mod timer;
 pub mod undo;
 
 pub use history::{Event, History};
+
+#[allow(deprecated)]
+#[doc(hidden)]
+pub use crate::deprecated::{whatever_it_does, hand_over, patience, post};
 
 /// Something that must never be.
 #[derive(Debug, Clone, PartialEq, Eq)]

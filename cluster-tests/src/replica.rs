@@ -5,6 +5,10 @@ use std::collections::BTreeMap;
 
 use crate::{Fault, Faults};
 
+#[allow(deprecated)]
+#[doc(hidden)]
+pub use crate::deprecated::{Place};
+
 /// The term and index of an entry.
 pub type LogPosition = (u64, u64);
 

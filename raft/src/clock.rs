@@ -38,6 +38,10 @@ use crate::peer_clocks::PeerClocks;
 use crate::failpoint::{self, Failpoint};
 use crate::types::{GroupId, NodeId};
 
+#[allow(deprecated)]
+#[doc(hidden)]
+pub use crate::deprecated::{Witness, Ahead, STANDING};
+
 /// The greatest jump of the wall clock that is believed at once.
 pub const JUMP_MAX: Duration = Duration::from_millis(500);
 /// Time for which a larger jump must persist.

@@ -36,6 +36,7 @@
 #![cfg_attr(test, allow(clippy::unwrap_used, clippy::expect_used))]
 
 mod audit;
+mod deprecated;
 pub mod clock;
 mod consensus;
 pub mod disk;
@@ -84,3 +85,7 @@ pub use read_index::ReadError;
 pub use runtime::{CoalescingRuntime, PlainRuntime};
 pub use settings::Settings;
 pub use types::{GroupId, LogId, NodeId, PeerAddress, Term};
+
+#[allow(deprecated)]
+#[doc(hidden)]
+pub use crate::deprecated::{Gate, Knows, GridRuntime, gate, plant};

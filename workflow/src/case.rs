@@ -44,6 +44,10 @@ pub use report::{Difference, TimelineEvent, Report, duration};
 
 use world::World;
 
+#[allow(deprecated)]
+#[doc(hidden)]
+pub use crate::deprecated::{Moment};
+
 /// Whether the engine is checked beside the document.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Checks {

@@ -45,6 +45,10 @@ pub use timer::{Expire, Expiry, TimeoutDue, TimerDue};
 pub use token::{Token, TokenError};
 pub use uncertain::Uncertain;
 
+#[allow(deprecated)]
+#[doc(hidden)]
+pub use crate::deprecated::{Turn, OfferTaken, Answered};
+
 /// Most events of one batch.
 pub const BATCH_EVENTS_MAX: usize = 1_000;
 

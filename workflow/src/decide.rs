@@ -56,6 +56,10 @@ pub use facts::Facts;
 pub(crate) use facts::Role;
 pub use scope::{BlockScope, StartScope};
 
+#[allow(deprecated)]
+#[doc(hidden)]
+pub use crate::deprecated::{Agenda, Work};
+
 /// The version of these rules; an execution lives by the one that it began with.
 pub const RULES: u32 = 1;
 

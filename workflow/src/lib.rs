@@ -20,6 +20,7 @@
 
 #![warn(missing_docs)]
 
+mod deprecated;
 pub mod case;
 pub mod command;
 pub mod contract;
@@ -33,3 +34,7 @@ pub mod failpoint;
 pub mod replay;
 pub mod state;
 pub mod value;
+
+#[allow(deprecated)]
+#[doc(hidden)]
+pub use crate::deprecated::{plant};

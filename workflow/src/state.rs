@@ -28,6 +28,10 @@ pub(crate) use rows::{changes, table};
 pub use table::{Lookup, Source, Table};
 pub use unit::{FanOut, Status, ConsumedSignal, Unit, Work};
 
+#[allow(deprecated)]
+#[doc(hidden)]
+pub use crate::deprecated::{HandOver, Taken};
+
 /// The state of one run.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Execution {

@@ -51,6 +51,7 @@
 
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
+mod deprecated;
 pub mod addresses;
 pub mod client;
 pub mod config;

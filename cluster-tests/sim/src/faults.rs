@@ -15,6 +15,10 @@ use tokio::sync::mpsc;
 use crate::machine::{Disks, Machine};
 use crate::verdict::Coverage;
 
+#[allow(deprecated)]
+#[doc(hidden)]
+pub use crate::deprecated::{Trouble};
+
 /// The host on which all workers are.
 pub(crate) const WORKERS: &str = "workers";
 /// Host of the clients and checkers.

@@ -25,6 +25,7 @@
 
 #![warn(missing_docs)]
 
+mod deprecated;
 pub mod faults;
 pub mod environment;
 pub mod machine;
@@ -36,3 +37,7 @@ pub mod verdict;
 
 pub use plan::Plan;
 pub use verdict::Verdict;
+
+#[allow(deprecated)]
+#[doc(hidden)]
+pub use crate::deprecated::{ground};

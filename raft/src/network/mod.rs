@@ -49,6 +49,10 @@ pub use stream::{StreamTransport, serve_stream};
 
 use crate::types::PeerAddress;
 
+#[allow(deprecated)]
+#[doc(hidden)]
+pub use crate::deprecated::{Answers, GrpcNewcomer};
+
 /// The version of the protocol between nodes.
 pub const PROTOCOL: u32 = 1;
 /// The greatest message between nodes, in bytes.

@@ -31,6 +31,10 @@ pub use part::{Malformed, PartOutcome};
 
 use crate::consensus::Unreadable;
 
+#[allow(deprecated)]
+#[doc(hidden)]
+pub use crate::deprecated::{Mark, TooManyMarks, Watched, Moment};
+
 /// The state does not do what was asked.
 #[derive(Debug, thiserror::Error)]
 pub enum Error {

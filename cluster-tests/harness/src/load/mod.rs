@@ -28,6 +28,10 @@ pub mod workload;
 
 pub use retrying_client::{Response, RetryingClient};
 
+#[allow(deprecated)]
+#[doc(hidden)]
+pub use crate::deprecated::{Patient, Answer};
+
 /// How long anything may take here that is no hang.
 pub const PATIENCE: Duration = Duration::from_secs(120);
 
