@@ -20,12 +20,12 @@
 //! peers it goes on from the time of the log until most clocks, its own among them, agree with it: one that is an hour
 //! ahead would have every timer of that hour fire. As the log was not written while all nodes were down, its time is
 //! behind by then, and what is begun by it would be over too early once the log follows the wall again. So nobody leads
-//! before that, unless it takes long ([`ClockWait`]). Then the median of all clocks is the time. Where only two are left
-//! and differ, nobody can say which is wrong; but time does not go back, so it is the earlier one, or the later one if
-//! that would be before the log.
+//! before that, unless it takes long ([`ClockWait`]). Then the median of all clocks is the time. Where only two are
+//! left and differ, nobody can say which is wrong; but time does not go back, so it is the earlier one, or the later
+//! one if that would be before the log.
 //!
-//! [`LogClock`] is pure: it is told both clocks, and what the peers say, with every call. So is [`ClockSkew`], the rule by
-//! which a node finds that its own clock is the one that is wrong.
+//! [`LogClock`] is pure: it is told both clocks, and what the peers say, with every call. So is [`ClockSkew`], the rule
+//! by which a node finds that its own clock is the one that is wrong.
 
 use std::collections::BTreeSet;
 use std::sync::atomic::{AtomicUsize, Ordering};

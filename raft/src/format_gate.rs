@@ -37,7 +37,7 @@ pub(crate) struct FormatGateCell(Arc<OnceLock<Arc<dyn FormatGate>>>);
 
 impl std::fmt::Debug for FormatGateCell {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.debug_tuple("Gated").field(&self.0.get().map(|gate| gate.format())).finish()
+        f.debug_tuple("FormatGateCell").field(&self.0.get().map(|gate| gate.format())).finish()
     }
 }
 

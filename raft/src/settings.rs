@@ -99,8 +99,8 @@ impl Settings {
             // A leader that restarts is elected again: only then is its state known to be up to date.
             enable_leader_restore: Some(false),
             // A log that went back has lost what it promised. Whoever was started with an older copy of its data is not
-            // spoken with (`network::peer_identities`). Where that does not show, the group must not be held up by it: without
-            // this its leader sends the same for ever.
+            // spoken with (`network::peer_identities`). Where that does not show, the group must not be held up by it:
+            // without this its leader sends the same for ever.
             allow_log_reversion: Some(true),
             ..Config::default()
         };

@@ -158,7 +158,7 @@ pub struct GrpcBootstrapService(Arc<dyn Fn(Bytes) -> Bytes + Send + Sync>);
 
 impl std::fmt::Debug for GrpcBootstrapService {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.write_str("GrpcNewcomer")
+        f.write_str("GrpcBootstrapService")
     }
 }
 

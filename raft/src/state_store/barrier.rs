@@ -129,7 +129,7 @@ pub struct BarrierWatch<D: StateDisk> {
 
 impl<D: StateDisk> fmt::Debug for BarrierWatch<D> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("Watched").field("mark", &self.barrier).finish_non_exhaustive()
+        f.debug_struct("BarrierWatch").field("barrier", &self.barrier).finish_non_exhaustive()
     }
 }
 
@@ -155,7 +155,7 @@ pub struct BarrierSnapshot<D: StateDisk> {
 
 impl<D: StateDisk> fmt::Debug for BarrierSnapshot<D> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("Moment").field("group", &self.group).field("at", &self.at).finish_non_exhaustive()
+        f.debug_struct("BarrierSnapshot").field("group", &self.group).field("at", &self.at).finish_non_exhaustive()
     }
 }
 

@@ -142,8 +142,8 @@ macro_rules! steps {
         }
 
         impl $name {
-            pub(super) fn told(&self) -> Told {
-                Told { refused: self.refused.clone(), answer: self.answer.clone() }
+            pub(super) fn told(&self) -> ExpectedReply {
+                ExpectedReply { refused: self.refused.clone(), answer: self.answer.clone() }
             }
         }
     )* };

@@ -11,8 +11,8 @@ pub(super) struct Rejection {
 }
 
 impl Rejection {
-    pub(super) fn because(code: &'static str, why: impl Into<String>) -> Self {
-        Self { code, message: why.into() }
+    pub(super) fn because(code: &'static str, message: impl Into<String>) -> Self {
+        Self { code, message: message.into() }
     }
 }
 
@@ -24,18 +24,18 @@ impl From<&'static str> for Rejection {
 
 impl From<Refusal> for Rejection {
     fn from(refusal: Refusal) -> Self {
-        let why = match &refusal {
+        let message = match &refusal {
             Refusal::InvalidInput(_) | Refusal::InvalidSignal(_) | Refusal::NotRedrivable(_) => refusal.to_string(),
             _ => String::new(),
         };
-        Self::because(refusal.code(), why)
+        Self::because(refusal.code(), message)
     }
 }
 
 /// `refused CODE`, and why in brackets.
 impl std::fmt::Display for Rejection {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        let Self { code, message: why } = self;
-        if why.is_empty() { write!(f, "refused {code}") } else { write!(f, "refused {code} ({why})") }
+        let Self { code, message } = self;
+        if message.is_empty() { write!(f, "refused {code}") } else { write!(f, "refused {code} ({message})") }
     }
 }

@@ -6,9 +6,9 @@
 //!                 signals and tasks that can be undone)
 //! ```
 //!
-//! A walk looks at everything below what closes, in the order in which it came to be, after each event. [`CloseProgress`]
-//! keeps what such a look found, so that the next one only looks at what changed; it is built again from the state
-//! when it is missing.
+//! A walk looks at everything below what closes, in the order in which it came to be, after each event.
+//! [`CloseProgress`] keeps what such a look found, so that the next one only looks at what changed; it is built again
+//! from the state when it is missing.
 
 use std::collections::{BTreeMap, HashMap, VecDeque};
 

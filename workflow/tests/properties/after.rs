@@ -117,7 +117,7 @@ impl World {
     fn answered(&mut self, order: &Order, reply: &Reply, before: usize) -> Result<(), String> {
         let written = &self.history[before..];
         match (order, reply) {
-            (Order::HandOver(unit), Reply::Token(token)) => {
+            (Order::Dispatch(unit), Reply::Token(token)) => {
                 let dispatched = matches!(&written.first().map(|e| &e.event),
                     Some(Event::StepDispatched(e)) if e.step == *unit && e.token == token.to_string());
                 self.tokens.push((unit.clone(), token.clone()));
@@ -194,9 +194,9 @@ impl World {
 
     /// What may not be asked for now is refused and changes nothing (I18, I26).
     fn is_refused(&mut self) -> Result<(), String> {
-        let with_a_worker = self.live().first().map(|(unit, _)| Order::HandOver(unit.clone()));
+        let with_a_worker = self.live().first().map(|(unit, _)| Order::Dispatch(unit.clone()));
         let resolved = self.run.state().units.iter().find(|(_, unit)| unit.is_task() && unit.is_resolved());
-        let resolved = resolved.map(|(unit, _)| Order::HandOver(unit.clone()));
+        let resolved = resolved.map(|(unit, _)| Order::Dispatch(unit.clone()));
         let early = self.timers().into_iter().rfind(|(at, _)| *at > self.now_ms).map(|(_, name)| Order::Timer(name));
         for order in [with_a_worker, resolved, early].into_iter().flatten() {
             match give(&mut self.run, self.now_ms, &order) {

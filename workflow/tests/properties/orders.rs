@@ -65,7 +65,7 @@ impl World {
     pub fn by_chance(&mut self, tape: &mut Tape) -> Order {
         self.now_ms += [0, 0, 10, 500, 2_000][tape.below(5)];
         let order = match tape.below(100) {
-            0..26 => self.hand_over(tape),
+            0..26 => self.dispatch(tape),
             26..48 => self.complete(tape),
             48..60 => self.fail(tape),
             60..65 => self.uncertain(tape),
@@ -83,9 +83,9 @@ impl World {
         order.or_else(|| self.forward()).unwrap_or(Order::Resume)
     }
 
-    pub(super) fn hand_over(&self, tape: &mut Tape) -> Option<Order> {
+    pub(super) fn dispatch(&self, tape: &mut Tape) -> Option<Order> {
         let ready = self.ready();
-        (!ready.is_empty()).then(|| Order::HandOver(tape.pick(&ready)))
+        (!ready.is_empty()).then(|| Order::Dispatch(tape.pick(&ready)))
     }
 
     pub(super) fn live_token(&self, tape: &mut Tape) -> Option<(Key, Token)> {
@@ -197,7 +197,7 @@ impl World {
             return Some(Order::Complete(token.clone(), payload("{\"n\": 1}")));
         }
         if let Some(unit) = self.ready().first() {
-            return Some(Order::HandOver(unit.clone()));
+            return Some(Order::Dispatch(unit.clone()));
         }
         if let Some((unit, attempt)) = self.deliveries().first() {
             return Some(Order::Answer(unit.clone(), *attempt, Ok(payload("{\"n\": 5}"))));

@@ -74,7 +74,7 @@ impl Pair {
 
     fn hand_over_all(&mut self) {
         for index in 0..ELEMENTS {
-            self.give(&Order::HandOver(format!("many[{index}]").into()));
+            self.give(&Order::Dispatch(format!("many[{index}]").into()));
         }
     }
 

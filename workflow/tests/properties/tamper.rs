@@ -39,27 +39,27 @@ fn good_history() -> Vec<Recorded> {
     let last = |world: &World| world.tokens.last().expect("a hand-over").1.clone();
     let complete = move |world: &World| Order::Complete(last(world), payload("{}"));
     give(&|_| Order::Start(payload("{}")));
-    give(&|_| Order::HandOver(Key::from("a")));
+    give(&|_| Order::Dispatch(Key::from("a")));
     give(&|world| Order::Uncertain(last(world), workflow::event::UncertainReason::WorkerLost));
-    give(&|_| Order::HandOver(Key::from("a")));
+    give(&|_| Order::Dispatch(Key::from("a")));
     give(&complete);
-    give(&|_| Order::HandOver(Key::from("b")));
+    give(&|_| Order::Dispatch(Key::from("b")));
     give(&|world| Order::Fail(last(world), error("E", true), false));
     give(&|_| Order::Heartbeat(last_token()));
     give(&|_| Order::Timer(Key::from("b")));
-    give(&|_| Order::HandOver(Key::from("b")));
+    give(&|_| Order::Dispatch(Key::from("b")));
     give(&complete);
     for _ in 0..10 {
         give(&|_| Order::Heartbeat(last_token()));
     }
     give(&|_| Order::Timer(Key::from("nap")));
-    give(&|_| Order::HandOver(Key::from("block.c")));
+    give(&|_| Order::Dispatch(Key::from("block.c")));
     give(&complete);
-    give(&|_| Order::HandOver(Key::from("fails")));
+    give(&|_| Order::Dispatch(Key::from("fails")));
     give(&|world| Order::Fail(last(world), error("E", false), false));
     let mut history = Vec::new();
     for unit in ["block.c", "b", "a"] {
-        give(&|_| Order::HandOver(Key::from(format!("compensate:{unit}"))));
+        give(&|_| Order::Dispatch(Key::from(format!("compensate:{unit}"))));
         history = give(&complete);
     }
     history

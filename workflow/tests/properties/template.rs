@@ -242,7 +242,7 @@ impl World {
         match aim.reason {
             CloseReason::Done | CloseReason::Failed => {
                 let Some(unit) = trigger else { return Ok(()) };
-                self.perform(tape, &Order::HandOver(unit))?;
+                self.perform(tape, &Order::Dispatch(unit))?;
                 let Some((_, token)) = self.tokens.last().cloned() else { return Ok(()) };
                 let order = match aim.reason {
                     CloseReason::Done => Order::Complete(token, payload("{\"n\": 1}")),
@@ -271,7 +271,7 @@ impl World {
         for unit in self.ready() {
             let is_undo = workflow::key::is_undo(&unit);
             if !is_undo && !matches!(&Self::id_of(&unit)[..2], "sc" | "go") {
-                return Some(Order::HandOver(unit));
+                return Some(Order::Dispatch(unit));
             }
         }
         for (key, token) in self.live() {

@@ -28,7 +28,7 @@ pub enum Theme {
 /// An order that a theme likes.
 #[derive(Clone, Copy, Debug)]
 enum Like {
-    HandOver,
+    Dispatch,
     Complete,
     FailForGood,
     FailForNow,
@@ -65,20 +65,20 @@ impl Theme {
 
     fn likes(self) -> &'static [Like] {
         use Like::{
-            Answer, Bell, Cancel, Complete, FailForGood, FailForNow, Force, HandOver, Pause, Redrive, Resume, Signal,
+            Answer, Bell, Cancel, Complete, FailForGood, FailForNow, Force, Dispatch, Pause, Redrive, Resume, Signal,
             Timeout, Timer,
         };
         match self {
-            Self::Signals => &[Signal, Signal, Signal, HandOver, Complete, Answer],
-            Self::Children => &[HandOver, HandOver, Complete, FailForGood, Answer, Timer, Cancel],
-            Self::Redrive => &[HandOver, HandOver, HandOver, Complete, Complete, FailForGood],
-            Self::NextRun => &[Signal, Signal, Bell, HandOver, Complete],
-            Self::Pause => &[Pause, Resume, Signal, HandOver, Complete, Timer, Answer, Cancel],
-            Self::Force => &[HandOver, HandOver, Complete, FailForGood, Cancel, Answer, Force],
-            Self::Repeat => &[HandOver, HandOver, Complete, Complete, Complete, FailForGood, Timer, Signal],
-            Self::Handlers => &[Bell, HandOver, Complete, FailForGood, Timer, Cancel, Timeout],
-            Self::Retry => &[HandOver, HandOver, FailForNow, FailForNow, Complete, Timer, Answer],
-            Self::Suspended => &[HandOver, HandOver, FailForGood, FailForGood, Complete, Redrive, Redrive, Cancel],
+            Self::Signals => &[Signal, Signal, Signal, Dispatch, Complete, Answer],
+            Self::Children => &[Dispatch, Dispatch, Complete, FailForGood, Answer, Timer, Cancel],
+            Self::Redrive => &[Dispatch, Dispatch, Dispatch, Complete, Complete, FailForGood],
+            Self::NextRun => &[Signal, Signal, Bell, Dispatch, Complete],
+            Self::Pause => &[Pause, Resume, Signal, Dispatch, Complete, Timer, Answer, Cancel],
+            Self::Force => &[Dispatch, Dispatch, Complete, FailForGood, Cancel, Answer, Force],
+            Self::Repeat => &[Dispatch, Dispatch, Complete, Complete, Complete, FailForGood, Timer, Signal],
+            Self::Handlers => &[Bell, Dispatch, Complete, FailForGood, Timer, Cancel, Timeout],
+            Self::Retry => &[Dispatch, Dispatch, FailForNow, FailForNow, Complete, Timer, Answer],
+            Self::Suspended => &[Dispatch, Dispatch, FailForGood, FailForGood, Complete, Redrive, Redrive, Cancel],
         }
     }
 
@@ -339,7 +339,7 @@ impl World {
 
     fn liked(&mut self, tape: &mut Tape, like: Like) -> Option<Order> {
         match like {
-            Like::HandOver => self.hand_over(tape),
+            Like::Dispatch => self.dispatch(tape),
             Like::Complete => self.complete(tape),
             Like::FailForGood => self.live_token(tape).map(|(_, token)| Order::Fail(token, error("E", false), false)),
             Like::FailForNow => self.live_token(tape).map(|(_, token)| Order::Fail(token, error("E", true), false)),

@@ -26,7 +26,7 @@ pub const ID: &str = "x";
 #[derive(Clone, Debug)]
 pub enum Order {
     Start(Payload),
-    HandOver(Key),
+    Dispatch(Key),
     Complete(Token, Payload),
     Fail(Token, TaskError, bool),
     Uncertain(Token, UncertainReason),
@@ -141,7 +141,7 @@ impl World {
 pub fn give(run: &mut Run, at: u64, order: &Order) -> Result<(Reply, Batch), Refusal> {
     match order.clone() {
         Order::Start(input) => nothing(run.handle(at, Start::with_input(input))),
-        Order::HandOver(unit) => {
+        Order::Dispatch(unit) => {
             let offer = DispatchTask { unit: &unit, worker_id: "w", worker_session: "s", nonce: [7; 8] };
             run.handle(at, offer).map(|(token, batch)| (Reply::Token(token), batch))
         }
