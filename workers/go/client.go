@@ -1,0 +1,163 @@
+package orbit
+
+import (
+	"cmp"
+	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"sync/atomic"
+	"time"
+
+	"google.golang.org/grpc"
+	grpcbackoff "google.golang.org/grpc/backoff"
+	"google.golang.org/grpc/metadata"
+
+	"orbit-sdk/orbit/internal/gen/apipb"
+)
+
+const (
+	attemptTimeout = 20 * time.Second
+	// waitMs is the duration of one long poll. It must be shorter than attemptTimeout.
+	waitMs = 10_000
+)
+
+// ClientOptions configure a [Client]. All fields are optional.
+type ClientOptions struct {
+	Credentials Credentials
+	// RetryFor limits the retries of a request after a transient error. The default is 30 s; negative means none.
+	RetryFor time.Duration
+}
+
+// Client starts and controls executions. It is safe for concurrent use.
+type Client struct {
+	conns    []*grpc.ClientConn
+	current  atomic.Int32
+	closed   atomic.Bool
+	retryFor time.Duration
+}
+
+// NewClient returns a client for comma-separated gRPC addresses of the form host:port. It connects on first use.
+func NewClient(addresses string, options ClientOptions) (*Client, error) {
+	n, err := parseNodes(addresses, options.Credentials)
+	if err != nil {
+		return nil, err
+	}
+	// By default, gRPC waits up to two minutes before it notices that a node is back.
+	n.options = append(n.options, grpc.WithConnectParams(grpc.ConnectParams{
+		Backoff:           grpcbackoff.Config{BaseDelay: time.Second, Multiplier: 1, Jitter: 0.5, MaxDelay: time.Second},
+		MinConnectTimeout: 5 * time.Second,
+	}))
+	c := &Client{retryFor: cmp.Or(options.RetryFor, 30*time.Second)}
+	for _, address := range n.addresses {
+		conn, err := n.dial(address)
+		if err != nil {
+			return nil, errors.Join(err, c.Close())
+		}
+		c.conns = append(c.conns, conn)
+	}
+	return c, nil
+}
+
+// Close closes the connections. Requests in progress fail.
+func (c *Client) Close() (err error) {
+	c.closed.Store(true)
+	for _, conn := range c.conns {
+		err = errors.Join(err, conn.Close())
+	}
+	return err
+}
+
+// Deploy registers the workflows of a YAML or JSON source. Deploying the same content again has no effect.
+func (c *Client) Deploy(ctx context.Context, source string) error {
+	request := &apipb.RegisterWorkflowsRequest{Source: source, Format: "yaml"}
+	return c.call(ctx, apipb.OrbitService_RegisterWorkflows_FullMethodName, request, &apipb.RegisterWorkflowsResponse{})
+}
+
+// StartOptions configure [Client.Start]. All fields are optional.
+type StartOptions struct {
+	// ID is the execution id; the default is random. Repeating a start with the same id and input has no effect.
+	ID string
+	// Version defaults to the workflow's latest version.
+	Version string
+	// Priority is from 1 (highest) to 5. The default is 3.
+	Priority uint32
+	// FairnessKey groups tasks for round-robin dispatch within a priority.
+	FairnessKey string
+	// Traceparent is the caller's W3C trace context. Inside a handler, the default is that of the task.
+	Traceparent string
+}
+
+// Start starts an execution. The input must encode to a JSON object; nil means {}.
+func (c *Client) Start(ctx context.Context, workflow string, input any, options StartOptions) (*Execution, error) {
+	data, err := payload(input)
+	if err != nil {
+		return nil, err
+	}
+	if task := TaskFrom(ctx); task != nil {
+		options.Traceparent = cmp.Or(options.Traceparent, task.Traceparent)
+	}
+	if options.Traceparent != "" {
+		ctx = metadata.AppendToOutgoingContext(ctx, "traceparent", options.Traceparent)
+	}
+	id := cmp.Or(options.ID, rand.Text())
+	request := &apipb.StartExecutionRequest{
+		Workflow: workflow, Input: data, ExecutionId: &id, Version: optional(options.Version),
+		Priority: optional(options.Priority), FairnessKey: optional(options.FairnessKey),
+	}
+	err = c.call(ctx, apipb.OrbitService_StartExecution_FullMethodName, request, &apipb.StartExecutionResponse{})
+	if err != nil {
+		return nil, fmt.Errorf("starting execution %s: %w", id, err)
+	}
+	return c.Execution(id), nil
+}
+
+// Execution returns a handle for an existing execution, without sending a request.
+func (c *Client) Execution(id string) *Execution { return &Execution{id, c} }
+
+// call sends an idempotent request, and retries it on the next node after a transient error.
+func (c *Client) call(ctx context.Context, method string, request, response any) error {
+	var delays backoff
+	var firstFailure time.Time
+	for {
+		var trailer metadata.MD
+		node := c.current.Load()
+		attempt, cancel := context.WithTimeout(ctx, attemptTimeout)
+		err := c.conns[node].Invoke(attempt, method, request, response, grpc.Trailer(&trailer))
+		cancel()
+		if err == nil {
+			return nil
+		}
+		failure := requestError(err, trailer)
+		if !failure.transient() || c.closed.Load() {
+			return failure
+		}
+		c.current.CompareAndSwap(node, (node+1)%int32(len(c.conns)))
+		firstFailure = cmp.Or(firstFailure, time.Now())
+		if ctx.Err() == nil && time.Since(firstFailure) > c.retryFor {
+			return failure
+		}
+		select {
+		case <-time.After(max(failure.retryAfter, delays.next())):
+		case <-ctx.Done():
+			return fmt.Errorf("%w (last attempt: %w)", ctx.Err(), failure)
+		}
+	}
+}
+
+// payload encodes nil as no bytes, which a node reads as {}.
+func payload(value any) ([]byte, error) {
+	if value == nil {
+		return nil, nil
+	}
+	return encode(value)
+}
+
+// optional converts a zero value to an absent protobuf field.
+func optional[T comparable](value T) *T {
+	var zero T
+	if value == zero {
+		return nil
+	}
+	return &value
+}

@@ -1,0 +1,56 @@
+package orbit
+
+// Failure is a task error with a code that the workflow can branch on. A handler may return it wrapped.
+type Failure struct {
+	// Code must match [A-Z][A-Z0-9_]* and must not be reserved by Orbit.
+	Code    string
+	Message string
+	// NonRetryable means that another attempt cannot succeed.
+	NonRetryable bool
+	// OutcomeUnknown means that the side effect may have happened, so Orbit compensates the step.
+	OutcomeUnknown bool
+	// Details is sent as JSON.
+	Details any
+
+	cause error
+}
+
+// Fail returns a retryable failure that had no side effect. The message comes from cause, which may be nil.
+func Fail(code string, cause error) *Failure {
+	failure := &Failure{Code: code, cause: cause}
+	if cause != nil {
+		failure.Message = cause.Error()
+	}
+	return failure
+}
+
+// Final returns a copy with NonRetryable set.
+func (f *Failure) Final() *Failure {
+	changed := *f
+	changed.NonRetryable = true
+	return &changed
+}
+
+// Unknown returns a copy with OutcomeUnknown set.
+func (f *Failure) Unknown() *Failure {
+	changed := *f
+	changed.OutcomeUnknown = true
+	return &changed
+}
+
+// WithDetails returns a copy with Details set.
+func (f *Failure) WithDetails(details any) *Failure {
+	changed := *f
+	changed.Details = details
+	return &changed
+}
+
+func (f *Failure) Error() string {
+	if f.Message == "" {
+		return f.Code
+	}
+	return f.Code + ": " + f.Message
+}
+
+// Unwrap returns the cause given to [Fail].
+func (f *Failure) Unwrap() error { return f.cause }

@@ -1,0 +1,143 @@
+package orbit
+
+import (
+	"context"
+	"encoding/json"
+	"time"
+
+	"orbit-sdk/orbit/internal/gen/workerpb"
+)
+
+// delivery is a task from its arrival until its result is acknowledged.
+type delivery struct {
+	token             string
+	task              *Task
+	cancel            context.CancelFunc
+	heartbeatInterval time.Duration
+	lastHeartbeat     time.Time
+	result            *result // nil while the handler runs
+	backoff           backoff
+}
+
+func (s *session) accept(task *workerpb.Task) {
+	st := s.stream
+	st.credit = max(st.credit-1, 0)
+	if s.held[task.Token] == nil {
+		// Without a receipt, the node requeues the task. So does a hello in flight, which lacks this token.
+		// Legacy nodes count a missing receipt against the task, so it still runs during shutdown.
+		if s.running >= s.Slots || s.dialer.active || s.stopping && !st.legacy {
+			return
+		}
+		s.start(task, st.limits)
+	}
+	st.receipts = append(st.receipts, task.Token)
+}
+
+func (s *session) start(task *workerpb.Task, l limits) {
+	d := &delivery{token: task.Token, task: newTask(task, l.payload)}
+	d.heartbeatInterval = min(s.stream.interval, time.Second)
+	if task.HeartbeatTimeoutMs != nil {
+		d.heartbeatInterval = min(d.heartbeatInterval, milliseconds(*task.HeartbeatTimeoutMs)/4)
+	}
+	var ctx context.Context
+	if task.TimeoutMs != nil {
+		ctx, d.cancel = context.WithTimeout(s.ctx, milliseconds(*task.TimeoutMs))
+	} else {
+		ctx, d.cancel = context.WithCancel(s.ctx)
+	}
+	handler := s.handlers[contract{task.TaskName, task.ContractVersion}]
+	if handler == nil {
+		handler = noHandler
+	}
+	s.held[d.token] = d
+	s.addRunning(1)
+	started := time.Now()
+	go handler.invoke(ctx, d.task, task.Input, func(output []byte, failure *Failure) {
+		d.cancel()
+		s.post(func() { s.finished(d, result{output, failure}.within(l), time.Since(started)) })
+	})
+}
+
+func (s *session) addRunning(change int) {
+	s.running += change
+	if s.Hooks.Slots != nil {
+		s.Hooks.Slots(s.running, s.Slots)
+	}
+}
+
+func (s *session) finished(d *delivery, r result, duration time.Duration) {
+	d.result = &r
+	s.addRunning(-1)
+	code := ""
+	if r.failure != nil {
+		code = r.failure.Code
+	}
+	if code == "UNHANDLED_ERROR" {
+		s.Logger.Error("orbit: task failed", "task", d.task.Name, "execution", d.task.ExecutionID, "error", r.failure)
+	}
+	if s.Hooks.TaskFinished != nil {
+		s.Hooks.TaskFinished(d.task, duration, code)
+	}
+	s.queueResult(d)
+}
+
+func (s *session) queueResult(d *delivery) {
+	st := s.stream
+	if st == nil {
+		return
+	}
+	*d.result = d.result.within(st.limits) // Another node may have lower limits.
+	if d.result.failure != nil && d.task.Details() != nil {
+		s.queueTaskHeartbeat(d)
+	}
+	results := []*workerpb.Result{d.result.message(d.token, st.limits)}
+	st.outbox = append(st.outbox, &workerpb.WorkerMessage{Results: results})
+}
+
+func (s *session) queueTaskHeartbeats() {
+	// The outbox must not grow while the node is not reading.
+	if s.stream == nil || len(s.stream.outbox) > len(s.held) {
+		return
+	}
+	for _, d := range s.held {
+		if d.result == nil && time.Since(d.lastHeartbeat) >= d.heartbeatInterval && d.task.takeHeartbeat() {
+			s.queueTaskHeartbeat(d)
+		}
+	}
+}
+
+func (s *session) queueTaskHeartbeat(d *delivery) {
+	d.lastHeartbeat = time.Now()
+	heartbeat := &workerpb.TaskHeartbeatRequest{Token: d.token}
+	if details := d.task.Details(); len(details) <= s.stream.limits.payload {
+		heartbeat.Details = details
+	}
+	entry := &workerpb.WorkerMessage{TaskHeartbeats: []*workerpb.TaskHeartbeatRequest{heartbeat}}
+	s.stream.outbox = append(s.stream.outbox, entry)
+}
+
+func (s *session) acknowledged(ack *workerpb.Ack) {
+	st, d := s.stream, s.held[ack.Token]
+	if d == nil || d.result == nil {
+		return
+	}
+	switch code, failure := ack.GetErrorCode(), d.result.failure; {
+	case code == "NO_LEADER" || code == "OVERLOADED" || code == "OUTCOME_UNKNOWN":
+		s.after(d.backoff.next(), func() {
+			if s.stream == st && s.held[d.token] == d { // A new stream has already resent it.
+				s.queueResult(d)
+			}
+		})
+	case code == "INVALID_REQUEST" && st.legacy && failure != nil && failure.Code != "TASK_FAILED":
+		// Newer nodes replace an unusable code themselves. Both values are known to be valid JSON.
+		details, _ := encode(map[string]any{"error_code": failure.Code, "details": failure.Details})
+		d.result.failure = failure.WithDetails(json.RawMessage(details))
+		d.result.failure.Code = "TASK_FAILED"
+		s.queueResult(d)
+	default:
+		if !ack.Accepted {
+			s.Logger.Info("orbit: result not accepted", "task", d.task.Name, "code", code, "reason", ack.GetReason())
+		}
+		delete(s.held, d.token)
+	}
+}
