@@ -63,3 +63,10 @@ async def test_result_keeps_waiting_and_fetches_an_omitted_output():
         assert await client.execution("e").result(list[int]) == [7]
     request = pb.GetPayloadRequest(execution_id="e", run=2).SerializeToString()
     assert script.requests[-1] == ("/orbit.api.v1.PayloadService/GetOutput", request)
+
+
+async def test_an_omitted_output_on_an_older_node_names_the_http_route():
+    state = pb.ExecutionState(summary={"status": "COMPLETED"}, state=b'{"omitted": ["output"]}')
+    async with Script(state, "METHOD_NOT_ALLOWED").client() as client:
+        with pytest.raises(OrbitError, match="GET /v1/executions/e/output"):
+            await client.execution("e").result()

@@ -201,7 +201,9 @@ class Execution:
             try:
                 output = await self._call("PayloadService/GetOutput", run, pb.GetPayloadResponse)
             except OrbitError as failure:
-                failure.add_note(f"The execution completed. Its output is also at GET /v1/executions/{self.id}/output.")
-                raise
+                if failure.code not in ("METHOD_NOT_ALLOWED", "UNIMPLEMENTED"):
+                    raise
+                hint = f"upgrade the node or read GET /v1/executions/{self.id}/output"
+                raise OrbitError("PAYLOAD_TOO_LARGE", f"the execution completed with a large output; {hint}") from None
             state["output"] = _json.parse(output.payload)
         return decode(state.get("output"), "output")
