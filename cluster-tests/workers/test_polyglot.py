@@ -12,7 +12,8 @@ PAYLOAD = {"cents": 9007199254740993, "text": "Grüße 🚀", "items": [None, Tr
 ENVIRONMENT = {
     name: value
     for name, value in os.environ.items()
-    if name == "ORBIT_CACHE" or not (name.startswith("ORBIT_") or name.lower().endswith("_proxy"))
+    if name in ("ORBIT_CACHE", "ORBIT_RUST_WORKER")
+    or not (name.startswith("ORBIT_") or name.lower().endswith("_proxy"))
 }
 
 
@@ -54,7 +55,7 @@ def await_replication(nodes):
 
 
 def kill_during_step(sandbox, language):
-    """Kills the node that both leads the shard and serves the worker. Returns it and the worker."""
+    """Kills the shard's leader, which is also the worker's first address. Returns it and the worker."""
 
     def leader():
         return next((node for node in sandbox.nodes if call(node, "health")["shards"][0]["role"] == "leader"), None)

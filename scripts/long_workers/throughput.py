@@ -19,12 +19,12 @@ SLOTS = 256
 CHAIN = 20
 
 
-def start_worker(run: Run, node: Node, name: str) -> subprocess.Popen[bytes]:
+def start_worker(run: Run, node: Node, name: str, settings: dict[str, str]) -> subprocess.Popen[bytes]:
     if name == "bench":
         # The benchmark has at least one caller of its own. Its tasks, about 1 in 65, are not counted.
         target = [f"--address=http://{node.http}", f"--grpc-address={node.grpc}"]
         return run.spawn(name, "bench", *target, "--callers=1", f"--chain={CHAIN}", f"--slots={SLOTS}", "--time=1h")
-    environment = os.environ | {"ORBIT_ADDRESSES": node.grpc, "ORBIT_SLOTS": str(SLOTS)}
+    environment = os.environ | settings | {"ORBIT_ADDRESSES": node.grpc, "ORBIT_SLOTS": str(SLOTS)}
     with (run.home / f"{name}.log").open("ab") as log:
         process = subprocess.Popen([f"workers/{name}/conformance/run"], env=environment, stdout=log, stderr=log)
     run.cleanup.callback(kill, process)
@@ -49,14 +49,14 @@ async def tasks_per_second(client: Client, seconds: float) -> int:
         return round(sum(await asyncio.gather(*(caller() for _ in range(CALLERS)))) / (time.monotonic() - began))
 
 
-async def measure(run: Run, name: str, seconds: float) -> int:
+async def measure(run: Run, name: str, options: Namespace) -> int:
     [node] = cluster(run, 1)
     async with Client(node.grpc) as client:
         await client.deploy(chain("bench.answer" if name == "bench" else "echo"))
-        worker = start_worker(run, node, name)
+        worker = start_worker(run, node, name, options.worker_environment)
         until(f"the {name} worker", lambda: bool(node.call("workers")["workers"]))
-        await tasks_per_second(client, seconds)  # Warms up the JIT compilers.
-        rate = await tasks_per_second(client, seconds)
+        await tasks_per_second(client, options.bench_seconds)  # Warms up the JIT compilers.
+        rate = await tasks_per_second(client, options.bench_seconds)
     require(worker.poll() is None, f"the {name} worker exited")
     kill(worker)
     discard(node)
@@ -67,7 +67,7 @@ async def throughput(run: Run, options: Namespace) -> Figures:
     rates: dict[str, list[int]] = {name: [] for name in ("bench", *options.languages.split())}
     for _ in range(options.rounds):
         for name, samples in rates.items():
-            samples.append(await measure(run, name, options.bench_seconds))
+            samples.append(await measure(run, name, options))
     baseline = statistics.median(rates["bench"])
     return {
         name: {"tasks_per_second": samples, "ratio": round(statistics.median(samples) / baseline, 2)}
