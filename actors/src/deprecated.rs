@@ -1,4 +1,4 @@
-//! Former names of public items. Enums and tuple structs are re-exported, because a type alias lacks their constructors.
+//! Former names of public items. Enums and tuple structs are re-exported: a type alias lacks their constructors.
 #![allow(missing_docs)]
 
 use orbit_raft::Environment;

@@ -18,7 +18,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 use orbit_proto::engine::ClusterRecord;
 use orbit_proto::store::write::Op;
-use orbit_raft::{FormatGate, GroupId, SupportedFormats, Part};
+use orbit_raft::{FormatGate, GroupId, Part, SupportedFormats};
 use prost::Message;
 use tokio::sync::watch;
 use workflow::decide::RULES;

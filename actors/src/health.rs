@@ -80,7 +80,8 @@ pub(crate) struct ClusterHealth {
 impl ClusterHealth {
     pub(crate) fn new(me: NodeId, limits: DiskLimits) -> Self {
         let gauge = Gauge::new(limits);
-        let own = LocalHealth { now: NodeHealth::default(), gauge, clock: ClockSkew::default(), full_since: None, missed: 0 };
+        let own =
+            LocalHealth { now: NodeHealth::default(), gauge, clock: ClockSkew::default(), full_since: None, missed: 0 };
         Self { me, state: Arc::new(Mutex::new(State { own, others: BTreeMap::new() })) }
     }
 
@@ -178,7 +179,11 @@ impl ClusterHealth {
     pub(crate) fn start_policy(&self, voters: impl FnOnce() -> BTreeSet<NodeId>, now: Instant) -> StartPolicy {
         let Some(since) = self.with(|state| state.own.full_since) else { return StartPolicy::Accept };
         let moves = now.saturating_duration_since(since) < STEP_DOWN_TIME;
-        if moves && !self.healthy_peers(&voters(), now).is_empty() { StartPolicy::Redirect } else { StartPolicy::Reject }
+        if moves && !self.healthy_peers(&voters(), now).is_empty() {
+            StartPolicy::Redirect
+        } else {
+            StartPolicy::Reject
+        }
     }
 
     fn filter(
@@ -237,74 +242,74 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn a_shard_is_read_only_while_a_quorum_of_its_voters_is_over_the_limit() {
-        let conditions = ClusterHealth::new(NodeId(1), DiskLimits::default());
+        let health = ClusterHealth::new(NodeId(1), DiskLimits::default());
         let (voters, now) = (set(&[1, 2, 3]), Instant::now());
-        let read_only = || conditions.is_read_only(&voters, now);
-        conditions.record_disk(percent(96), now);
+        let read_only = || health.is_read_only(&voters, now);
+        health.record_disk(percent(96), now);
         assert!(!read_only(), "one of three");
-        conditions.record_peer(NodeId(4), CRITICAL, now);
+        health.record_peer(NodeId(4), CRITICAL, now);
         assert!(!read_only(), "the other one is no voter");
-        conditions.record_peer(NodeId(2), FULL, now);
+        health.record_peer(NodeId(2), FULL, now);
         assert!(!read_only(), "full is not critical");
-        conditions.record_peer(NodeId(2), CRITICAL, now);
+        health.record_peer(NodeId(2), CRITICAL, now);
         assert!(read_only());
-        assert!(conditions.is_read_only(&set(&[1]), now), "alone it is the quorum");
-        assert!(!conditions.is_read_only(&set(&[1, 3]), now), "of two both are");
-        assert!(!conditions.is_read_only(&set(&[]), now));
-        assert!(!conditions.is_read_only(&voters, now + REPORT_TTL + Duration::from_millis(1)), "not heard any more");
-        conditions.record_disk(percent(91), now);
+        assert!(health.is_read_only(&set(&[1]), now), "alone it is the quorum");
+        assert!(!health.is_read_only(&set(&[1, 3]), now), "of two both are");
+        assert!(!health.is_read_only(&set(&[]), now));
+        assert!(!health.is_read_only(&voters, now + REPORT_TTL + Duration::from_millis(1)), "not heard any more");
+        health.record_disk(percent(91), now);
         assert!(!read_only());
     }
 
     #[tokio::test(start_paused = true)]
     async fn whoever_is_not_well_does_not_lead_and_whoever_is_silent_is_not_offered_to() {
-        let conditions = ClusterHealth::new(NodeId(1), DiskLimits::default());
+        let health = ClusterHealth::new(NodeId(1), DiskLimits::default());
         let (voters, now) = (set(&[1, 2, 3]), Instant::now());
-        assert_eq!((conditions.unhealthy(&voters, now), conditions.healthy_peers(&voters, now)), (set(&[]), set(&[])));
-        conditions.record_peer(NodeId(2), WELL, now);
-        conditions.record_peer(NodeId(3), NodeHealth { clock_off: true, ..WELL }, now);
-        assert_eq!((conditions.unhealthy(&voters, now), conditions.healthy_peers(&voters, now)), (set(&[3]), set(&[2])));
-        conditions.record_peer(NodeId(2), NodeHealth { draining: true, ..WELL }, now);
-        assert_eq!((conditions.unhealthy(&voters, now), conditions.healthy_peers(&voters, now)), (set(&[2, 3]), set(&[])));
-        assert_eq!(conditions.record_clock(Some(-700_000)), (false, true));
-        assert_eq!(conditions.unhealthy(&voters, now), voters);
-        assert_eq!(conditions.record_clock(Some(450_000)), (true, true));
-        assert_eq!(conditions.record_clock(Some(100)), (true, false));
+        assert_eq!((health.unhealthy(&voters, now), health.healthy_peers(&voters, now)), (set(&[]), set(&[])));
+        health.record_peer(NodeId(2), WELL, now);
+        health.record_peer(NodeId(3), NodeHealth { clock_off: true, ..WELL }, now);
+        assert_eq!((health.unhealthy(&voters, now), health.healthy_peers(&voters, now)), (set(&[3]), set(&[2])));
+        health.record_peer(NodeId(2), NodeHealth { draining: true, ..WELL }, now);
+        assert_eq!((health.unhealthy(&voters, now), health.healthy_peers(&voters, now)), (set(&[2, 3]), set(&[])));
+        assert_eq!(health.record_clock(Some(-700_000)), (false, true));
+        assert_eq!(health.unhealthy(&voters, now), voters);
+        assert_eq!(health.record_clock(Some(450_000)), (true, true));
+        assert_eq!(health.record_clock(Some(100)), (true, false));
     }
 
     #[tokio::test(start_paused = true)]
     async fn a_node_that_most_others_do_not_reach_for_a_while_does_not_lead() {
-        let conditions = ClusterHealth::new(NodeId(1), DiskLimits::default());
+        let health = ClusterHealth::new(NodeId(1), DiskLimits::default());
         let look = |answered, by| {
-            conditions.record_reachability(answered, by);
-            conditions.own().unreached
+            health.record_reachability(answered, by);
+            health.own().unreached
         };
         assert_eq!([(); 3].map(|()| look(2, 0)), [false; 3], "it has just started");
         assert!(!look(2, 1), "one of two is not most of them");
         assert_eq!([(); 4].map(|()| look(2, 0)), [false, false, false, true]);
-        assert!(!conditions.own().is_healthy());
+        assert!(!health.own().is_healthy());
         let (voters, now) = (set(&[1, 2, 3]), Instant::now());
-        conditions.record_peer(NodeId(2), WELL, now);
-        assert!(conditions.is_needed(&voters, now), "one of three cannot choose by itself");
-        conditions.record_peer(NodeId(3), WELL, now);
-        assert!(!conditions.is_needed(&voters, now));
+        health.record_peer(NodeId(2), WELL, now);
+        assert!(health.is_needed(&voters, now), "one of three cannot choose by itself");
+        health.record_peer(NodeId(3), WELL, now);
+        assert!(!health.is_needed(&voters, now));
         assert!(!look(2, 2));
         assert_eq!([(); 9].map(|()| look(0, 0)), [false; 9], "of a node that reaches nobody this says nothing");
     }
 
     #[tokio::test(start_paused = true)]
     async fn a_full_node_hopes_for_another_leader_and_then_says_that_there_is_none() {
-        let conditions = ClusterHealth::new(NodeId(1), DiskLimits::default());
+        let health = ClusterHealth::new(NodeId(1), DiskLimits::default());
         let (voters, now) = (set(&[1, 2, 3]), Instant::now());
         let later = now + STEP_DOWN_TIME;
-        conditions.record_peer(NodeId(2), WELL, now);
-        assert_eq!(conditions.start_policy(|| voters.clone(), now), StartPolicy::Accept);
-        assert_eq!(conditions.record_disk(percent(91), now), (DiskLevel::Ok, DiskLevel::Full));
-        assert_eq!(conditions.start_policy(|| voters.clone(), now), StartPolicy::Redirect);
-        assert_eq!(conditions.start_policy(|| set(&[1]), now), StartPolicy::Reject, "there is nobody else");
-        conditions.record_disk(percent(92), later);
-        assert_eq!(conditions.start_policy(|| voters.clone(), later), StartPolicy::Reject, "nobody has taken over");
-        conditions.record_disk(percent(50), later);
-        assert_eq!(conditions.start_policy(|| voters.clone(), later), StartPolicy::Accept);
+        health.record_peer(NodeId(2), WELL, now);
+        assert_eq!(health.start_policy(|| voters.clone(), now), StartPolicy::Accept);
+        assert_eq!(health.record_disk(percent(91), now), (DiskLevel::Ok, DiskLevel::Full));
+        assert_eq!(health.start_policy(|| voters.clone(), now), StartPolicy::Redirect);
+        assert_eq!(health.start_policy(|| set(&[1]), now), StartPolicy::Reject, "there is nobody else");
+        health.record_disk(percent(92), later);
+        assert_eq!(health.start_policy(|| voters.clone(), later), StartPolicy::Reject, "nobody has taken over");
+        health.record_disk(percent(50), later);
+        assert_eq!(health.start_policy(|| voters.clone(), later), StartPolicy::Accept);
     }
 }

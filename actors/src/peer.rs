@@ -35,8 +35,8 @@ pub(crate) struct PeerClient<E: Environment> {
 
 impl<E: Environment> Clone for PeerClient<E> {
     fn clone(&self) -> Self {
-        let (caller, conditions) = (self.caller.clone(), self.health.clone());
-        Self { caller, me: self.me, leader_timeout: self.leader_timeout, health: conditions }
+        let (caller, health) = (self.caller.clone(), self.health.clone());
+        Self { caller, me: self.me, leader_timeout: self.leader_timeout, health }
     }
 }
 
@@ -65,8 +65,8 @@ pub(crate) struct LeaderInfo {
 }
 
 impl<E: Environment> PeerClient<E> {
-    pub(crate) fn new(caller: Caller<E>, patience: Duration, conditions: ClusterHealth) -> Self {
-        Self { caller, me: conditions.me(), leader_timeout: patience, health: conditions }
+    pub(crate) fn new(caller: Caller<E>, leader_timeout: Duration, health: ClusterHealth) -> Self {
+        Self { caller, me: health.me(), leader_timeout, health }
     }
 
     pub(crate) async fn call(&self, to: NodeId, what: question::What) -> Result<answer::What, RpcError> {

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use orbit_raft::{SupportedFormats, PeerAddress};
+use orbit_raft::{PeerAddress, SupportedFormats};
 
 use crate::disk::{DiskLimits, DiskProbe};
 use crate::format;

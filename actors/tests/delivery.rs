@@ -111,9 +111,18 @@ async fn details_are_omitted_if_they_do_not_fit_beside_the_input() {
     let mut task = poll(&node, &session).await;
     for (bytes, fits) in [(1_500_000, true), (2_097_000, false)] {
         node.task_heartbeat(&task.token, Some(json(&format!("{:?}", "x".repeat(bytes))))).await.unwrap();
-        node.fail(Fail { token: task.token, error_code: "AGAIN".into(), retryable: true, ..Fail::default() })
-            .await
-            .unwrap();
+        node.fail(Fail {
+            token: task.token,
+            error_code: "AGAIN".into(),
+            retryable: true,
+            error_message: String::new(),
+            unknown: false,
+            details: None,
+            worker_session_id: None,
+            free_slots: 0,
+        })
+        .await
+        .unwrap();
         task = poll(&node, &session).await;
         assert_eq!(task.last_heartbeat_details.is_some(), fits);
     }

@@ -5,7 +5,7 @@ use orbit_actors::engine::{FormatUpgrade, UpgradeMode};
 use orbit_actors::error::Code;
 use orbit_actors::format::{NEWEST, knows};
 use orbit_raft::network::GrpcTransport;
-use orbit_raft::{SupportedFormats, PeerAddress};
+use orbit_raft::{PeerAddress, SupportedFormats};
 use uuid::Uuid;
 
 use crate::support::nodes::Cluster;

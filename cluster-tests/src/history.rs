@@ -4,7 +4,7 @@ use serde_json::Value;
 
 #[allow(deprecated)]
 #[doc(hidden)]
-pub use crate::deprecated::{HandOver};
+pub use crate::deprecated::HandOver;
 
 /// All events of one run, in the order in which they were given.
 #[derive(Debug, Clone, PartialEq)]

@@ -27,25 +27,25 @@
 
 use std::fmt;
 
-mod deprecated;
 pub mod bank;
-pub mod family;
+mod deprecated;
 pub mod dispatch;
+pub mod family;
 pub mod history;
 pub mod jepsen;
 pub mod ledger;
 pub mod linear;
 pub mod log;
+pub mod messages;
 pub mod operation;
 pub mod order;
 pub mod pace;
-pub mod timeouts;
-pub mod messages;
 pub mod race;
 pub mod register;
 pub mod replica;
 pub mod runs;
 pub mod signal;
+pub mod timeouts;
 pub mod timer;
 pub mod undo;
 
@@ -53,7 +53,7 @@ pub use history::{Event, History};
 
 #[allow(deprecated)]
 #[doc(hidden)]
-pub use crate::deprecated::{whatever_it_does, hand_over, patience, post};
+pub use crate::deprecated::{hand_over, patience, post, whatever_it_does};
 
 /// Something that must never be.
 #[derive(Debug, Clone, PartialEq, Eq)]

@@ -7,7 +7,7 @@ use crate::{Fault, Faults};
 
 #[allow(deprecated)]
 #[doc(hidden)]
-pub use crate::deprecated::{Place};
+pub use crate::deprecated::Place;
 
 /// The term and index of an entry.
 pub type LogPosition = (u64, u64);

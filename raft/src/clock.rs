@@ -34,13 +34,13 @@ use std::time::{Duration, SystemTime};
 
 use rustix::time::{ClockId, clock_gettime};
 
-use crate::peer_clocks::PeerClocks;
 use crate::failpoint::{self, Failpoint};
+use crate::peer_clocks::PeerClocks;
 use crate::types::{GroupId, NodeId};
 
 #[allow(deprecated)]
 #[doc(hidden)]
-pub use crate::deprecated::{Witness, Ahead, STANDING};
+pub use crate::deprecated::{Ahead, STANDING, Witness};
 
 /// The greatest jump of the wall clock that is believed at once.
 pub const JUMP_MAX: Duration = Duration::from_millis(500);

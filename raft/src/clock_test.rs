@@ -6,7 +6,9 @@ use std::time::Duration;
 
 use proptest::prelude::*;
 
-use crate::clock::{ClockSkew, Clock, GroupClock, JUMP_MAX, LogClock, Reading, JUMP_CONFIRM_AFTER, ClockWait, PeerClockVerdict};
+use crate::clock::{
+    Clock, ClockSkew, ClockWait, GroupClock, JUMP_CONFIRM_AFTER, JUMP_MAX, LogClock, PeerClockVerdict, Reading,
+};
 use crate::peer_clocks::PeerClocks;
 use crate::types::{GroupId, NodeId};
 
@@ -144,7 +146,11 @@ fn the_median_of_the_peers_judges_a_jump_by_what_was_measured_before_it() {
     peers.record(NodeId(3), sent, (WALL + 50 + 7) * 1000);
     assert_eq!(verdict(2), PeerClockVerdict::Median { low_us: 0, high_us: 7_000 });
     peers.record(NodeId(4), sent, (WALL + 50 + 9_000) * 1000);
-    assert_eq!(verdict(4), PeerClockVerdict::Median { low_us: 7_000, high_us: 7_000 }, "one that is far off does not count");
+    assert_eq!(
+        verdict(4),
+        PeerClockVerdict::Median { low_us: 7_000, high_us: 7_000 },
+        "one that is far off does not count"
+    );
 
     clock.set(WALL + 3_600_200, 1200);
     assert_eq!(verdict(4), PeerClockVerdict::Median { low_us: -3_599_993_000, high_us: -3_599_993_000 });
@@ -170,7 +176,10 @@ fn a_jump_that_is_taken_back_leaves_no_trace() {
 fn a_wall_that_keeps_jumping_is_never_believed() {
     let mut clock = begun(at(WALL, 0), 0);
     for second in 1..300 {
-        assert_eq!(clock.now_ms(at(WALL + second * 10_000, second * 1000), || PeerClockVerdict::Alone), WALL + second * 1000);
+        assert_eq!(
+            clock.now_ms(at(WALL + second * 10_000, second * 1000), || PeerClockVerdict::Alone),
+            WALL + second * 1000
+        );
     }
 }
 

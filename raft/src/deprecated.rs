@@ -63,11 +63,15 @@ pub mod plant {
 }
 
 impl<E: crate::Environment> crate::RaftNode<E> {
-#[deprecated(since = "0.5.0", note = "use `set_format_gate`")]
-#[doc(hidden)]
-pub fn guard_with(&self, gate: std::sync::Arc<dyn Gate>) { self.set_format_gate(gate); }
+    #[deprecated(since = "0.5.0", note = "use `set_format_gate`")]
+    #[doc(hidden)]
+    pub fn guard_with(&self, gate: std::sync::Arc<dyn Gate>) {
+        self.set_format_gate(gate);
+    }
 
-#[deprecated(since = "0.5.0", note = "use `set_call_handler`")]
-#[doc(hidden)]
-pub fn answer_with(&self, handler: std::sync::Arc<dyn Answers>) { self.set_call_handler(handler); }
+    #[deprecated(since = "0.5.0", note = "use `set_call_handler`")]
+    #[doc(hidden)]
+    pub fn answer_with(&self, handler: std::sync::Arc<dyn Answers>) {
+        self.set_call_handler(handler);
+    }
 }

@@ -16,7 +16,7 @@ use orbit_proto::store;
 use tokio::sync::watch;
 
 use crate::audit::{self, LostWrite};
-use crate::clock::{GroupClock, ClockWait};
+use crate::clock::{ClockWait, GroupClock};
 use crate::consensus::{RaftVote, Types, log_id_public};
 use crate::disk::{FatalHook, StateDisk};
 use crate::log_reader::{self, LogEntry};
@@ -25,7 +25,9 @@ use crate::node::{self, Environment};
 use crate::propose::{Applied, Proposals, ProposeError};
 use crate::read_index::{ReadError, Reads};
 use crate::state_store::read::Reader;
-use crate::state_store::{self, DurableIndex, LogBarrier, Barriers, BarrierSnapshot, StateHash, StateMachine, TooManyBarriers, BarrierWatch};
+use crate::state_store::{
+    self, BarrierSnapshot, BarrierWatch, Barriers, DurableIndex, LogBarrier, StateHash, StateMachine, TooManyBarriers,
+};
 use crate::telemetry::Instruments;
 use crate::transfer;
 use crate::types::{GroupId, LogId, NodeId, PeerAddress, Term};

@@ -36,22 +36,22 @@
 #![cfg_attr(test, allow(clippy::unwrap_used, clippy::expect_used))]
 
 mod audit;
-mod deprecated;
 pub mod clock;
 mod consensus;
+mod deprecated;
 pub mod disk;
+pub mod failpoint;
 pub mod format_gate;
 pub mod group;
 mod heartbeat;
 pub mod identity;
-mod log_retention;
 mod log_reader;
+mod log_retention;
 pub mod log_store;
 pub mod network;
 pub mod node;
 mod peer_clocks;
 pub mod phase;
-pub mod failpoint;
 pub mod production;
 pub mod propose;
 pub mod read_index;
@@ -88,4 +88,4 @@ pub use types::{GroupId, LogId, NodeId, PeerAddress, Term};
 
 #[allow(deprecated)]
 #[doc(hidden)]
-pub use crate::deprecated::{Gate, Knows, GridRuntime, gate, plant};
+pub use crate::deprecated::{Gate, GridRuntime, Knows, gate, plant};

@@ -21,14 +21,15 @@ use crate::identity::Identity;
 use crate::log_retention::{LogRetention, SnapshotTransfers};
 use crate::log_store::{self, GroupLog, Inconsistent, Log, check};
 use crate::network::{
-    Handshake, CallHandler, Caller, Clients, PROTOCOL, PeerServer, Peers, PeerIdentities, StoredPeerIdentities, Transport,
+    CallHandler, Caller, Clients, Handshake, PROTOCOL, PeerIdentities, PeerServer, Peers, StoredPeerIdentities,
+    Transport,
 };
 use crate::peer_clocks::PeerClocks;
 use crate::propose::Proposer;
 use crate::read_index::Reads;
 use crate::settings::Settings;
 use crate::state_store::read::Reader;
-use crate::state_store::{self, DurableIndex, Barriers, StateMachine};
+use crate::state_store::{self, Barriers, DurableIndex, StateMachine};
 use crate::telemetry::Instruments;
 use crate::types::GroupId;
 
@@ -54,7 +55,9 @@ pub trait Environment: Sized + Send + Sync + 'static {
     /// Runs blocking or CPU-heavy work outside the async runtime. Returns `None` if it panicked. A simulation runs it
     /// inline, because threads are not deterministic.
     #[allow(deprecated, reason = "existing implementations override `apart`")]
-    fn spawn_blocking<R: Send + 'static>(job: impl FnOnce() -> R + Send + 'static) -> impl Future<Output = Option<R>> + Send {
+    fn spawn_blocking<R: Send + 'static>(
+        job: impl FnOnce() -> R + Send + 'static,
+    ) -> impl Future<Output = Option<R>> + Send {
         Self::apart(job)
     }
 

@@ -13,7 +13,7 @@ use std::fmt;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
-use crate::clock::{Clock, Reading, PeerClockVerdict, micros};
+use crate::clock::{Clock, PeerClockVerdict, Reading, micros};
 use crate::types::NodeId;
 
 /// How often a peer is asked.

@@ -269,7 +269,12 @@ impl<RT: Runtime, D: StateDisk> Proposer<RT, D> {
     }
 
     /// Takes what waits into a round, up to the bounds of an entry. What does not fit any more is held for the next.
-    fn gather(&self, first: QueuedProposal, held: &mut Option<QueuedProposal>, queue: &mut mpsc::Receiver<QueuedProposal>) -> Vec<QueuedProposal> {
+    fn gather(
+        &self,
+        first: QueuedProposal,
+        held: &mut Option<QueuedProposal>,
+        queue: &mut mpsc::Receiver<QueuedProposal>,
+    ) -> Vec<QueuedProposal> {
         let (mut parts, mut size_bytes) = (first.parts.len(), first.size_bytes);
         let mut round = vec![first];
         while parts < self.settings.entry_parts_max {

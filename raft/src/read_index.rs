@@ -12,8 +12,8 @@ use tokio::sync::{mpsc, oneshot};
 
 use crate::consensus::{Runtime, log_id_public};
 use crate::disk::StateDisk;
-use crate::group::RaftOf;
 use crate::failpoint::{self, Failpoint};
+use crate::group::RaftOf;
 use crate::types::{LogId, NodeId};
 
 /// How many reads may wait in a group.

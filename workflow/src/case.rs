@@ -40,13 +40,13 @@ mod worker;
 mod world;
 
 pub use file::{Case, parse, parse_for};
-pub use report::{Difference, TimelineEvent, Report, duration};
+pub use report::{Difference, Report, TimelineEvent, duration};
 
 use world::World;
 
 #[allow(deprecated)]
 #[doc(hidden)]
-pub use crate::deprecated::{Moment};
+pub use crate::deprecated::Moment;
 
 /// Whether the engine is checked beside the document.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]

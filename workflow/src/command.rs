@@ -9,17 +9,17 @@
 
 use std::sync::Arc;
 
-use crate::decide::{WorkQueue, Facts, Limits, DecisionCost};
+use crate::decide::{DecisionCost, Facts, Limits, WorkQueue};
 use crate::definition::Definition;
 use crate::event::{Event, Recorded, Seq};
-use crate::state::{self, Execution, Dispatch, ReadRows, RowChange, RowError, RowKind, Table};
+use crate::state::{self, Dispatch, Execution, ReadRows, RowChange, RowError, RowKind, Table};
 use crate::value::Payload;
 
-mod delivery_result;
 mod cancel;
 mod complete;
-mod fail;
+mod delivery_result;
 mod dispatch;
+mod fail;
 mod heartbeat;
 mod pause;
 mod redrive;
@@ -30,11 +30,11 @@ mod timer;
 mod token;
 mod uncertain;
 
-pub use delivery_result::{DeliveryResult, end_of_child, undeliverable, unstartable};
 pub use cancel::Cancel;
 pub use complete::Complete;
-pub use fail::Fail;
+pub use delivery_result::{DeliveryResult, end_of_child, undeliverable, unstartable};
 pub use dispatch::DispatchTask;
+pub use fail::Fail;
 pub use heartbeat::{Heartbeat, HeartbeatAnswer};
 pub use pause::{Pause, Resume};
 pub use redrive::Redrive;
@@ -47,7 +47,7 @@ pub use uncertain::Uncertain;
 
 #[allow(deprecated)]
 #[doc(hidden)]
-pub use crate::deprecated::{Turn, OfferTaken, Answered};
+pub use crate::deprecated::{Answered, OfferTaken, Turn};
 
 /// Most events of one batch.
 pub const BATCH_EVENTS_MAX: usize = 1_000;

@@ -28,7 +28,6 @@ use crate::event::{Event, TaskError};
 use crate::state::Execution;
 use crate::value::Payload;
 
-mod work_queue;
 mod attempts;
 mod block;
 mod close;
@@ -49,12 +48,13 @@ mod undo_order;
 mod wait;
 mod waiting;
 mod watching;
+mod work_queue;
 
-pub use work_queue::{WorkQueue, DecisionCost};
 pub(crate) use block::violation;
 pub use facts::Facts;
 pub(crate) use facts::Role;
 pub use scope::{BlockScope, StartScope};
+pub use work_queue::{DecisionCost, WorkQueue};
 
 #[allow(deprecated)]
 #[doc(hidden)]

@@ -41,8 +41,10 @@ pub mod plant {
 }
 
 impl crate::command::Run {
-#[deprecated(since = "0.5.0", note = "use `dispatch_of`")]
-#[doc(hidden)]
-#[must_use]
-pub fn hand_over(&self, token: &crate::command::Token) -> Option<&HandOver> { self.dispatch_of(token) }
+    #[deprecated(since = "0.5.0", note = "use `dispatch_of`")]
+    #[doc(hidden)]
+    #[must_use]
+    pub fn hand_over(&self, token: &crate::command::Token) -> Option<&HandOver> {
+        self.dispatch_of(token)
+    }
 }

@@ -20,21 +20,21 @@
 
 #![warn(missing_docs)]
 
-mod deprecated;
 pub mod case;
 pub mod command;
 pub mod contract;
 pub mod decide;
 pub mod definition;
+mod deprecated;
 pub mod document;
 pub mod event;
 pub mod expression;
-pub mod key;
 pub mod failpoint;
+pub mod key;
 pub mod replay;
 pub mod state;
 pub mod value;
 
 #[allow(deprecated)]
 #[doc(hidden)]
-pub use crate::deprecated::{plant};
+pub use crate::deprecated::plant;

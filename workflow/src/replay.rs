@@ -6,7 +6,7 @@
 //!
 //! What came from outside is taken as it stands; that a worker answered something else, no replay can know.
 
-use crate::decide::{self, WorkQueue, Facts, Limits, RULES};
+use crate::decide::{self, Facts, Limits, RULES, WorkQueue};
 use crate::definition::Definition;
 use crate::event::{Event, Recorded, Seq};
 use crate::state::Execution;

@@ -10,8 +10,8 @@
 use serde::{Deserialize, Serialize};
 
 use crate::event::{Compensation, Event, Parent, Recorded, Seq, TaskError};
-use crate::key::{self, Key};
 use crate::failpoint::{self, Failpoint};
+use crate::key::{self, Key};
 use crate::value::Payload;
 
 mod check;
@@ -26,7 +26,7 @@ pub use difference::Difference;
 pub use rows::{ReadRows, RowChange, RowError, RowKind, StoredRow};
 pub(crate) use rows::{changes, table};
 pub use table::{Lookup, Source, Table};
-pub use unit::{FanOut, Status, ConsumedSignal, Unit, Work};
+pub use unit::{ConsumedSignal, FanOut, Status, Unit, Work};
 
 #[allow(deprecated)]
 #[doc(hidden)]

@@ -11,7 +11,7 @@ use std::sync::Arc;
 
 use serde_json::Value as Json;
 use workflow::command::{
-    DeliveryResult, Cancel, CarriedSignal, Complete, Expire, Expiry, Fail, DispatchTask, Pause, Redrive, Resume, Run,
+    Cancel, CarriedSignal, Complete, DeliveryResult, DispatchTask, Expire, Expiry, Fail, Pause, Redrive, Resume, Run,
     SendSignal, Start, TimeoutDue, TimerDue, Token, Uncertain,
 };
 use workflow::definition::Definition;

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use workflow::command::{Complete, Fail, DispatchTask, Run, SendSignal, Start, TimerDue, Token, Uncertain};
+use workflow::command::{Complete, DispatchTask, Fail, Run, SendSignal, Start, TimerDue, Token, Uncertain};
 use workflow::definition::Definition;
 use workflow::document::{self, Format};
 use workflow::event::{Parent, TaskError, UncertainReason};

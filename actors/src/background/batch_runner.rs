@@ -191,7 +191,12 @@ fn is_done_before(action: &Action, code: Code) -> bool {
 }
 
 /// Retries transient errors with backoff.
-async fn apply_with_retries<E: Environment>(router: &Arc<Router<E>>, batch: &str, action: &Action, id: &str) -> Result<()> {
+async fn apply_with_retries<E: Environment>(
+    router: &Arc<Router<E>>,
+    batch: &str,
+    action: &Action,
+    id: &str,
+) -> Result<()> {
     let (shard, request) = (router.shard(id), request(batch, action)?);
     let mut pause = INITIAL_BACKOFF;
     for _ in 1..TRIES {

@@ -12,7 +12,7 @@ use orbit_raft::failpoint::{self, Failpoint};
 use orbit_raft::{Environment, Part, Write};
 
 use crate::error::{Error, Result};
-use crate::execution::outbox::{MessageBatch, MESSAGES_MAX};
+use crate::execution::outbox::{MESSAGES_MAX, MessageBatch};
 use crate::failure::of_storage;
 use crate::routing::Router;
 use crate::shard::Shard;
@@ -57,9 +57,9 @@ impl<E: Environment> OutboxSender<E> {
             for slot in outbox.take().into_iter().filter(|slot| !busy.contains(slot)).collect::<Vec<_>>() {
                 match self.next_batch(slot) {
                     Ok(None) => {}
-                    Ok(Some(parcel)) => {
+                    Ok(Some(batch)) => {
                         busy.insert(slot);
-                        under_way.push(self.deliver(parcel));
+                        under_way.push(self.deliver(batch));
                     }
                     Err(error) => {
                         tracing::error!(shard = self.source.context.shard, %error, "the outbox cannot be read");
@@ -105,29 +105,29 @@ impl<E: Environment> OutboxSender<E> {
             })
         });
         scanned.map_err(of_storage)?;
-        let mut parcel: Option<OutboxBatch> = None;
+        let mut outbox_batch: Option<OutboxBatch> = None;
         for (key, value) in rows {
             let message: Message = table::decode("messages", &value).map_err(of_storage)?;
             let number: MessageNumber = table::outbox_parts(&key).ok_or_else(damaged)?.1;
             let source = self.source.context.shard;
-            let parcel = parcel.get_or_insert_with(|| OutboxBatch {
+            let outbox_batch = outbox_batch.get_or_insert_with(|| OutboxBatch {
                 slot,
                 to: Arc::from(&*message.to),
                 keys: Vec::new(),
                 batch: MessageBatch { source, messages: Vec::new(), parent_trace: None },
             });
-            if *message.to != *parcel.to {
+            if *message.to != *outbox_batch.to {
                 break;
             }
-            parcel.keys.push(key);
-            parcel.batch.messages.push((number, message));
+            outbox_batch.keys.push(key);
+            outbox_batch.batch.messages.push((number, message));
         }
-        Ok(parcel)
+        Ok(outbox_batch)
     }
 
     /// Returns when the messages have left the outbox, or are to be sent again.
-    async fn deliver(&self, parcel: OutboxBatch) -> u16 {
-        let OutboxBatch { slot, to, keys, batch } = parcel;
+    async fn deliver(&self, outbox_batch: OutboxBatch) -> u16 {
+        let OutboxBatch { slot, to, keys, batch } = outbox_batch;
         let remove = |key| -> Write { table::delete(key) };
         let arrived = match self.router.shard(&to).send_messages(&to, batch).await {
             Ok(()) => {

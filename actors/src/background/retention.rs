@@ -154,8 +154,11 @@ async fn backfill_indexes<E: Environment>(shard: &Arc<Shard<E>>) -> Result<()> {
         }
         tokio::time::sleep(PAUSE).await;
     }
-    let part =
-        Part { kind: PART_RETENTION, writes: vec![table::put(search_index::complete_marker(), vec![1])], ..Part::default() };
+    let part = Part {
+        kind: PART_RETENTION,
+        writes: vec![table::put(search_index::complete_marker(), vec![1])],
+        ..Part::default()
+    };
     group.propose(vec![part]).await.map(drop).map_err(|error| of_proposal("", &error))
 }
 

@@ -15,7 +15,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use orbit_proto::engine::NodeRecord;
 use orbit_proto::node::{Join, Membership, answer, membership, question};
-use orbit_raft::{Environment, Group, SupportedFormats, NodeId, PeerAddress};
+use orbit_raft::{Environment, Group, NodeId, PeerAddress, SupportedFormats};
 use tokio::time::Instant;
 
 use super::members::{self, Nodes};
@@ -77,7 +77,8 @@ impl<E: Environment> Cluster<E> {
         }
         let nodes = members::nodes(meta)?;
         let addresses = nodes.iter().filter(|(node, _)| **node != self.peers.me);
-        self.peers.set_addresses(addresses.map(|(node, record)| (*node, PeerAddress(record.address.clone()))).collect());
+        self.peers
+            .set_addresses(addresses.map(|(node, record)| (*node, PeerAddress(record.address.clone()))).collect());
         match self.announcement(&nodes, confirmed) {
             Some(join) => self.announce(&nodes, join).await,
             None => Ok(()),

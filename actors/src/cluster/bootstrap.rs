@@ -6,7 +6,7 @@ use std::sync::Arc;
 use orbit_proto::engine::{ClusterRecord, NodeRecord};
 use orbit_proto::store::Precondition;
 use orbit_proto::store::precondition::Check;
-use orbit_raft::{Environment, Group, GroupId, SupportedFormats, Leadership, NodeId, Part, PeerAddress, RaftNode};
+use orbit_raft::{Environment, Group, GroupId, Leadership, NodeId, Part, PeerAddress, RaftNode, SupportedFormats};
 
 use crate::error::{Code, Error, Result};
 use crate::failure::{of_proposal, of_read, of_storage};
@@ -121,7 +121,11 @@ async fn open_group<E: Environment>(node: &RaftNode<E>, number: u16) -> Result<G
 }
 
 /// Gives a new group its first member, on the node that makes the cluster.
-async fn initialize_group<E: Environment>(node: &RaftNode<E>, group: &Group<E>, create: Option<&PeerAddress>) -> Result<()> {
+async fn initialize_group<E: Environment>(
+    node: &RaftNode<E>,
+    group: &Group<E>,
+    create: Option<&PeerAddress>,
+) -> Result<()> {
     if let Some(address) = create
         && !group.is_initialized().await.map_err(of_storage)?
     {

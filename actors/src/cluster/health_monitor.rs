@@ -22,8 +22,8 @@ const ANSWER_WAIT: Duration = Duration::from_millis(500);
 pub(super) async fn run<E: Environment>(cluster: Arc<Cluster<E>>, disk: DiskProbe, clocks: PeerClocks) {
     loop {
         tokio::time::sleep(INTERVAL).await;
-        let conditions = &cluster.peers.health;
-        let ((), heard) = tokio::join!(measure_disk::<E>(&disk, conditions), poll_peers(&cluster));
+        let health = &cluster.peers.health;
+        let ((), heard) = tokio::join!(measure_disk::<E>(&disk, health), poll_peers(&cluster));
         check_reachability(&cluster, &heard);
         learn_leaders(&cluster, &heard).await;
         update_cut_off(&cluster, heard.iter().any(|standing| standing.you_are_removed));
@@ -32,7 +32,7 @@ pub(super) async fn run<E: Environment>(cluster: Arc<Cluster<E>>, disk: DiskProb
     }
 }
 
-pub(crate) async fn measure_disk<E: Environment>(disk: &DiskProbe, conditions: &ClusterHealth) {
+pub(crate) async fn measure_disk<E: Environment>(disk: &DiskProbe, health: &ClusterHealth) {
     let probe = disk.0.clone();
     // A hung file system must not block a runtime thread.
     let space = match E::spawn_blocking(move || probe()).await {
@@ -40,7 +40,7 @@ pub(crate) async fn measure_disk<E: Environment>(disk: &DiskProbe, conditions: &
         Some(Err(error)) => return tracing::warn!(%error, "failed to read disk usage"),
         None => return,
     };
-    let (before, now) = conditions.record_disk(space, Instant::now());
+    let (before, now) = health.record_disk(space, Instant::now());
     let used_percent = (space.used_ratio() * 1000.0).round() / 10.0;
     let available_mib = space.available_bytes >> 20;
     match now {

@@ -3,7 +3,7 @@
 use bytes::Bytes;
 use orbit_proto::node::{self, Answer, Question, answer, membership, question};
 use orbit_raft::network::Transport;
-use orbit_raft::{SupportedFormats, NodeId, PeerAddress};
+use orbit_raft::{NodeId, PeerAddress, SupportedFormats};
 use prost::Message;
 use uuid::Uuid;
 
@@ -96,7 +96,9 @@ pub fn respond_before_joining(question: Bytes, name: &str, makes_a_cluster: bool
             makes_a_cluster,
             ..version_status(format::knows())
         }),
-        _ => answer::What::Fault(peer::encode_fault(&Error::new(Code::NoLeader, "this node belongs to no cluster yet"))),
+        _ => {
+            answer::What::Fault(peer::encode_fault(&Error::new(Code::NoLeader, "this node belongs to no cluster yet")))
+        }
     };
     Answer { what: Some(what) }.encode_to_vec().into()
 }

@@ -27,8 +27,8 @@ impl<E: Environment> Cluster<E> {
             // The local view may be stale or empty. Only a group's leader can confirm the change.
             let nodes = members::nodes(meta)?;
             let gathered = self.cluster_view(&nodes).await;
-            let roll = gathered.node_sets(members::present(&nodes).into_keys().collect(), BTreeSet::new());
-            let waits = |view: &GroupView| match planner::missing_voter(view, &roll) {
+            let node_sets = gathered.node_sets(members::present(&nodes).into_keys().collect(), BTreeSet::new());
+            let waits = |view: &GroupView| match planner::missing_voter(view, &node_sets) {
                 _ if view.leader.is_none() => Some("it has no leader".to_owned()),
                 _ if view.is_member(node) => Some("the node is still a member".to_owned()),
                 Some(successor) => Some(format!("node {successor} is not a voter yet")),

@@ -6,7 +6,7 @@ use bytes::Bytes;
 use orbit_proto::engine::NodeRecord;
 use orbit_proto::store::precondition::Check;
 use orbit_proto::store::{Precondition, RowEquals};
-use orbit_raft::{Environment, Group, SupportedFormats, NodeId, Part};
+use orbit_raft::{Environment, Group, NodeId, Part, SupportedFormats};
 use xxhash_rust::xxh3::xxh3_64;
 
 use super::bootstrap;
@@ -95,19 +95,19 @@ pub(crate) fn preferred_leader(group: u16, voters: &BTreeSet<NodeId>) -> Option<
 pub(crate) async fn admit<E: Environment>(
     peers: &PeerClient<E>,
     meta: &Group<E>,
-    newcomer: &JoinRequest,
+    request: &JoinRequest,
     knows: &SupportedFormats,
 ) -> Result<NodeId> {
     for _ in 0..TRIES {
         peers.read_index(meta, None).await?;
         let record = bootstrap::read(meta, knows)?.ok_or_else(|| of_storage("the cluster record is missing"))?;
-        let who = format!("the node {:?}", newcomer.name);
-        if let Some(lacks) = format::incompatibility(&who, &newcomer.knows, &record) {
+        let who = format!("the node {:?}", request.name);
+        if let Some(lacks) = format::incompatibility(&who, &request.knows, &record) {
             return Err(lacks);
         }
-        let (number, check, row) = match plan_join(&nodes(meta)?, meta, newcomer)? {
+        let (number, check, row) = match plan_join(&nodes(meta)?, meta, request)? {
             JoinPlan::Unchanged(number) => return Ok(number),
-            JoinPlan::Write(number, check, joined_at_ms) => (number, check, newcomer.record(joined_at_ms)),
+            JoinPlan::Write(number, check, joined_at_ms) => (number, check, request.record(joined_at_ms)),
         };
         // A concurrent format upgrade forces a retry.
         let cluster_row = RowEquals { key: table::cluster().into(), value: format::encode(&record) };
@@ -126,23 +126,24 @@ enum JoinPlan {
     Write(NodeId, Check, u64),
 }
 
-fn plan_join<E: Environment>(nodes: &Nodes, meta: &Group<E>, newcomer: &JoinRequest) -> Result<JoinPlan> {
-    let same = |(_, record): &(&NodeId, &NodeRecord)| record.incarnation == newcomer.incarnation;
+fn plan_join<E: Environment>(nodes: &Nodes, meta: &Group<E>, request: &JoinRequest) -> Result<JoinPlan> {
+    let same = |(_, record): &(&NodeId, &NodeRecord)| record.incarnation == request.incarnation;
     if let Some((node, record)) = nodes.iter().find(same) {
         if record.left_at_ms.is_some() {
             let gone = "this node has left the cluster; empty its data directory to rejoin";
             return Err(Error::new(Code::InvalidRequest, gone));
         }
-        if *record == newcomer.record(record.joined_at_ms) {
+        if *record == request.record(record.joined_at_ms) {
             return Ok(JoinPlan::Unchanged(*node));
         }
         let was = RowEquals { key: table::node(node.0).into(), value: table::encode(record) };
         return Ok(JoinPlan::Write(*node, Check::RowEquals(was), record.joined_at_ms));
     }
-    let absent = |number: NodeId| JoinPlan::Write(number, Check::RowAbsent(table::node(number.0).into()), meta.now_ms());
+    let absent =
+        |number: NodeId| JoinPlan::Write(number, Check::RowAbsent(table::node(number.0).into()), meta.now_ms());
     // Just after a format upgrade, the first node has no row yet.
     let mut unknown = meta.members().into_keys().filter(|member| !nodes.contains_key(member));
-    match (newcomer.number, unknown.next()) {
+    match (request.number, unknown.next()) {
         (Some(number), Some(member)) if number == member => Ok(absent(number)),
         (Some(number), _) => {
             let message = format!(

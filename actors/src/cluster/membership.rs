@@ -6,7 +6,7 @@ use bytes::Bytes;
 use orbit_proto::engine::NodeRecord;
 use orbit_proto::node::{self, answer, membership, question};
 use orbit_raft::failpoint::{self, Failpoint};
-use orbit_raft::{Environment, Group, SupportedFormats, Leadership, NodeId};
+use orbit_raft::{Environment, Group, Leadership, NodeId, SupportedFormats};
 use tokio::time::Instant;
 
 use super::join::version_status;
@@ -77,10 +77,10 @@ impl<E: Environment> Cluster<E> {
     }
 
     /// Live nodes need distinct names, so that operators can tell them apart.
-    async fn check_name_unused(&self, newcomer: &JoinRequest) -> Result<()> {
+    async fn check_name_unused(&self, request: &JoinRequest) -> Result<()> {
         self.peers.read_index(self.meta(), None).await?;
         for (node, record) in members::present(&members::nodes(self.meta())?) {
-            if record.name != newcomer.name || record.incarnation == newcomer.incarnation {
+            if record.name != request.name || record.incarnation == request.incarnation {
                 continue;
             }
             let lives = node == self.peers.me || {
@@ -179,14 +179,14 @@ impl<E: Environment> Cluster<E> {
     }
 }
 
-async fn step_down<E: Environment>(group: &Group<E>, conditions: &ClusterHealth, until: Instant) {
-    let me = conditions.me();
+async fn step_down<E: Environment>(group: &Group<E>, health: &ClusterHealth, until: Instant) {
+    let me = health.me();
     let mut leadership = group.leadership();
     loop {
         let mut others: Vec<_> = group.status().voters.into_iter().filter(|voter| *voter != me).collect();
         // Prefer the healthy voter with the longest log, which takes over soonest.
-        let (matched, unwell) = (group.status().matched, conditions.unhealthy(&group.status().voters, Instant::now()));
-        others.sort_by_key(|node| (unwell.contains(node), std::cmp::Reverse(matched.get(node).copied())));
+        let (matched, unhealthy) = (group.status().matched, health.unhealthy(&group.status().voters, Instant::now()));
+        others.sort_by_key(|node| (unhealthy.contains(node), std::cmp::Reverse(matched.get(node).copied())));
         if others.is_empty() {
             return;
         }

@@ -10,7 +10,7 @@ use tokio::time::Instant;
 use super::Cluster;
 use super::members::{self, Nodes};
 use super::membership::MOVE_WAIT;
-use super::planner::{self, Move, NodeSets, Step, GroupView};
+use super::planner::{self, GroupView, Move, NodeSets, Step};
 use crate::api::{ClusterPlan, HeldLeadership, PlannedMove};
 use crate::error::{Code, Error, Result};
 use crate::settings::millis;
@@ -32,8 +32,8 @@ impl ClusterView {
     }
 
     /// Node sets in which the nodes that responded count as live.
-    pub(super) fn node_sets(&self, present: BTreeSet<NodeId>, unwell: BTreeSet<NodeId>) -> NodeSets {
-        NodeSets { present, live: self.answered.clone(), unhealthy: unwell }
+    pub(super) fn node_sets(&self, present: BTreeSet<NodeId>, unhealthy: BTreeSet<NodeId>) -> NodeSets {
+        NodeSets { present, live: self.answered.clone(), unhealthy }
     }
 }
 
@@ -58,12 +58,12 @@ impl<E: Environment> Cluster<E> {
             Some(HeldLeadership { shard: shard(view.group), node, remaining_ms })
         });
         let (held, mut planned) = (held.collect(), Vec::new());
-        let roll = gathered.node_sets(present, self.unhealthy(&nodes));
+        let node_sets = gathered.node_sets(present, self.unhealthy(&nodes));
         // Format 1 has no node rows and only this node.
-        let views = gathered.views.into_iter().filter(|_| !roll.present.is_empty());
+        let views = gathered.views.into_iter().filter(|_| !node_sets.present.is_empty());
         for view in views {
             let (group, last) = (view.group, view.last_index);
-            planned.extend(planner::plan(view, &roll).into_iter().map(|step| planned_move(group, last, step)));
+            planned.extend(planner::plan(view, &node_sets).into_iter().map(|step| planned_move(group, last, step)));
         }
         Ok(ClusterPlan { without, refused, moves: planned, held })
     }

@@ -152,9 +152,9 @@ pub(crate) fn group_name(group: u16) -> String {
 }
 
 /// The next move of a group: the first that can be made, else the first that waits for something.
-pub(crate) fn next(view: &GroupView, roll: &NodeSets) -> Option<Step> {
+pub(crate) fn next(view: &GroupView, node_sets: &NodeSets) -> Option<Step> {
     let mut first = None;
-    for mut step in candidates(view, roll) {
+    for mut step in candidates(view, node_sets) {
         if view.leader.is_none() && step.waits_for.is_none() {
             step.waits_for = Some("no node leads it, or none that answers".to_owned());
         }
@@ -168,15 +168,19 @@ pub(crate) fn next(view: &GroupView, roll: &NodeSets) -> Option<Step> {
 
 /// The voters after the next move, if it changes them. The move is recomputed from `answering`, the nodes that respond
 /// right now, and may differ: a leaving node has no health reports but still responds.
-pub(crate) fn next_voters(view: &GroupView, roll: &NodeSets, answering: BTreeSet<NodeId>) -> Option<BTreeSet<NodeId>> {
-    let now = NodeSets { live: answering, ..roll.clone() };
+pub(crate) fn next_voters(
+    view: &GroupView,
+    node_sets: &NodeSets,
+    answering: BTreeSet<NodeId>,
+) -> Option<BTreeSet<NodeId>> {
+    let now = NodeSets { live: answering, ..node_sets.clone() };
     next(view, &now).filter(|step| step.waits_for.is_none()).and_then(|step| view.voters_after(&step.action))
 }
 
 /// All moves of a group in order, assuming that each succeeds and nothing else changes.
-pub(crate) fn plan(mut view: GroupView, roll: &NodeSets) -> Vec<Step> {
+pub(crate) fn plan(mut view: GroupView, node_sets: &NodeSets) -> Vec<Step> {
     let mut steps = Vec::new();
-    while let Some(step) = next(&view, roll).filter(|_| steps.len() < MOVES_MAX) {
+    while let Some(step) = next(&view, node_sets).filter(|_| steps.len() < MOVES_MAX) {
         view.apply(&step.action);
         steps.push(step);
     }
@@ -184,28 +188,32 @@ pub(crate) fn plan(mut view: GroupView, roll: &NodeSets) -> Vec<Step> {
 }
 
 /// Pending moves, the most urgent first.
-fn candidates(view: &GroupView, roll: &NodeSets) -> Vec<Step> {
+fn candidates(view: &GroupView, node_sets: &NodeSets) -> Vec<Step> {
     if let [.., wanted] = view.majorities.as_slice()
         && view.majorities.len() > 1
     {
         // Joint consensus must end first. It reverts if the new voters have no live majority.
-        let can = |voters: &&BTreeSet<NodeId>| quorum_margin(roll, voters) >= 0;
+        let can = |voters: &&BTreeSet<NodeId>| quorum_margin(node_sets, voters) >= 0;
         let end = view.majorities.iter().rev().find(can).unwrap_or(wanted);
-        return vec![transfer_first(view, roll, change(view, roll, Move::Finish(end.clone())))];
+        return vec![transfer_first(view, node_sets, change(view, node_sets, Move::Finish(end.clone())))];
     }
-    let wanted = members::voters(view.group, &roll.present);
-    let mut steps: Vec<_> =
-        roll.present.iter().filter(|node| !view.is_member(**node)).map(|node| unblocked(Move::AddLearner(*node))).collect();
-    steps.extend(change_of_voters(view, roll, &wanted));
-    steps.extend(view.learners.difference(&roll.present).map(|node| unblocked(Move::Remove(*node))));
-    steps.extend(leadership(view, roll));
+    let wanted = members::voters(view.group, &node_sets.present);
+    let mut steps: Vec<_> = node_sets
+        .present
+        .iter()
+        .filter(|node| !view.is_member(**node))
+        .map(|node| unblocked(Move::AddLearner(*node)))
+        .collect();
+    steps.extend(change_of_voters(view, node_sets, &wanted));
+    steps.extend(view.learners.difference(&node_sets.present).map(|node| unblocked(Move::Remove(*node))));
+    steps.extend(leadership(view, node_sets));
     let mut late: Vec<_> =
-        view.learners.intersection(&roll.present).filter(|node| !view.has_caught_up(**node)).collect();
+        view.learners.intersection(&node_sets.present).filter(|node| !view.has_caught_up(**node)).collect();
     late.sort_by_key(|node| !wanted.contains(node));
-    steps.extend(
-        late.into_iter()
-            .map(|node| Step { action: Move::CatchUp(*node, view.missing(*node)), waits_for: unreachable_reason(roll, *node) }),
-    );
+    steps.extend(late.into_iter().map(|node| Step {
+        action: Move::CatchUp(*node, view.missing(*node)),
+        waits_for: unreachable_reason(node_sets, *node),
+    }));
     steps
 }
 
@@ -213,119 +221,124 @@ fn unblocked(what: Move) -> Step {
     Step { action: what, waits_for: None }
 }
 
-fn unreachable_reason(roll: &NodeSets, node: NodeId) -> Option<String> {
-    (!roll.live.contains(&node)).then(|| format!("node {node} does not answer"))
+fn unreachable_reason(node_sets: &NodeSets, node: NodeId) -> Option<String> {
+    (!node_sets.live.contains(&node)).then(|| format!("node {node} does not answer"))
 }
 
 /// A voter change, blocked if it would leave no live majority.
-fn change(view: &GroupView, roll: &NodeSets, what: Move) -> Step {
+fn change(view: &GroupView, node_sets: &NodeSets, what: Move) -> Step {
     let after = view.voters_after(&what).unwrap_or_default();
-    let waits_for = (quorum_margin(roll, &after) < 0).then(|| {
-        let live = after.intersection(&roll.live).count();
+    let waits_for = (quorum_margin(node_sets, &after) < 0).then(|| {
+        let live = after.intersection(&node_sets.live).count();
         format!("of the {} that would vote then, {live} answer: too few", after.len())
     });
     Step { action: what, waits_for }
 }
 
 /// The number of further failures that these voters tolerate. Negative without a quorum.
-fn quorum_margin(roll: &NodeSets, voters: &BTreeSet<NodeId>) -> isize {
+fn quorum_margin(node_sets: &NodeSets, voters: &BTreeSet<NodeId>) -> isize {
     let majority = voters.len() / 2 + 1;
-    voters.intersection(&roll.live).count() as isize - majority as isize
+    voters.intersection(&node_sets.live).count() as isize - majority as isize
 }
 
 /// The next promotion or demotion towards the target voters.
-fn change_of_voters(view: &GroupView, roll: &NodeSets, wanted: &BTreeSet<NodeId>) -> Option<Step> {
+fn change_of_voters(view: &GroupView, node_sets: &NodeSets, wanted: &BTreeSet<NodeId>) -> Option<Step> {
     let voters = view.voters();
     let missing: BTreeSet<_> = wanted.difference(&voters).copied().collect();
     let ready = |node: &&NodeId| view.learners.contains(node) && view.has_caught_up(**node);
     let mut more: Vec<_> = missing.iter().filter(ready).copied().collect();
-    more.sort_by_key(|node| !roll.live.contains(node));
+    more.sort_by_key(|node| !node_sets.live.contains(node));
     let more = more.first().map(|node| {
-        let step = change(view, roll, Move::Promote(*node));
-        Step { waits_for: unreachable_reason(roll, *node).or(step.waits_for), ..step }
+        let step = change(view, node_sets, Move::Promote(*node));
+        Step { waits_for: unreachable_reason(node_sets, *node).or(step.waits_for), ..step }
     });
-    let fewer = demotion(view, roll, wanted, &missing);
+    let fewer = demotion(view, node_sets, wanted, &missing);
     match (more, fewer) {
-        (Some(more), Some(fewer)) => Some(if demotes_first(view, roll, &more, &fewer) { fewer } else { more }),
+        (Some(more), Some(fewer)) => Some(if demotes_first(view, node_sets, &more, &fewer) { fewer } else { more }),
         (more, fewer) => more.or(fewer),
     }
 }
 
 /// Prefers the move that leaves the larger quorum margin. On a tie the promotion goes first, unless the old voter is
 /// lost: a majority is then easier to reach without it.
-fn demotes_first(view: &GroupView, roll: &NodeSets, more: &Step, fewer: &Step) -> bool {
+fn demotes_first(view: &GroupView, node_sets: &NodeSets, more: &Step, fewer: &Step) -> bool {
     if more.waits_for.is_some() != fewer.waits_for.is_some() {
         return more.waits_for.is_some();
     }
-    let spare = |step: &Step| view.voters_after(&step.action).map_or(0, |after| quorum_margin(roll, &after));
-    let is_lost = matches!(&fewer.action, Move::Demote(node) if !roll.live.contains(node));
+    let spare = |step: &Step| view.voters_after(&step.action).map_or(0, |after| quorum_margin(node_sets, &after));
+    let is_lost = matches!(&fewer.action, Move::Demote(node) if !node_sets.live.contains(node));
     spare(fewer) > spare(more) || spare(fewer) == spare(more) && is_lost
 }
 
 /// Picks a surplus voter to demote: lost ones first, the leader last.
-fn demotion(view: &GroupView, roll: &NodeSets, wanted: &BTreeSet<NodeId>, missing: &BTreeSet<NodeId>) -> Option<Step> {
+fn demotion(
+    view: &GroupView,
+    node_sets: &NodeSets,
+    wanted: &BTreeSet<NodeId>,
+    missing: &BTreeSet<NodeId>,
+) -> Option<Step> {
     let voters = view.voters();
     let mut surplus: Vec<_> = voters.difference(wanted).copied().collect();
-    surplus.sort_by_key(|node| (view.leader == Some(*node), roll.live.contains(node)));
+    surplus.sort_by_key(|node| (view.leader == Some(*node), node_sets.live.contains(node)));
     let node = *surplus.first()?;
     // It votes until its replacement is ready, unless it has left and is lost, which only hinders the quorum.
-    let in_vain = !roll.present.contains(&node) && !roll.live.contains(&node);
+    let in_vain = !node_sets.present.contains(&node) && !node_sets.live.contains(&node);
     if !missing.is_empty() && voters.len() <= wanted.len() && !in_vain {
         return None;
     }
-    Some(transfer_first(view, roll, change(view, roll, Move::Demote(node))))
+    Some(transfer_first(view, node_sets, change(view, node_sets, Move::Demote(node))))
 }
 
 /// Replaces a change that would demote the leader with a transfer to a remaining voter.
-fn transfer_first(view: &GroupView, roll: &NodeSets, step: Step) -> Step {
+fn transfer_first(view: &GroupView, node_sets: &NodeSets, step: Step) -> Step {
     let stay = view.voters_after(&step.action).unwrap_or_default();
     if step.waits_for.is_some() || view.leader.is_none_or(|leader| stay.contains(&leader)) {
         return step;
     }
     let nobody = || Step { waits_for: Some("no other voter answers, is well and has caught up".to_owned()), ..step };
-    successor(view, roll, &stay).map_or_else(nobody, |node| unblocked(Move::Lead(node)))
+    successor(view, node_sets, &stay).map_or_else(nobody, |node| unblocked(Move::Lead(node)))
 }
 
 /// The live, caught-up voter that should take over.
-fn successor(view: &GroupView, roll: &NodeSets, of: &BTreeSet<NodeId>) -> Option<NodeId> {
-    let able = of.iter().filter(|node| roll.live.contains(node) && view.has_caught_up(**node)).copied().collect();
-    target_leader(view.group, &able, &roll.unhealthy)
+fn successor(view: &GroupView, node_sets: &NodeSets, of: &BTreeSet<NodeId>) -> Option<NodeId> {
+    let able = of.iter().filter(|node| node_sets.live.contains(node) && view.has_caught_up(**node)).copied().collect();
+    target_leader(view.group, &able, &node_sets.unhealthy)
 }
 
 /// A leadership move, if the group is not led by its target leader.
-fn leadership(view: &GroupView, roll: &NodeSets) -> Option<Step> {
-    let to = target_leader(view.group, &view.voters(), &roll.unhealthy)?;
+fn leadership(view: &GroupView, node_sets: &NodeSets) -> Option<Step> {
+    let to = target_leader(view.group, &view.voters(), &node_sets.unhealthy)?;
     if view.leader.is_some_and(|leader| leader == to || view.held) {
         return None;
     }
     let lags = || (!view.has_caught_up(to)).then(|| format!("node {to} lacks {} entries", view.missing(to)));
-    let waits_for = view.leader.and_then(|_| unreachable_reason(roll, to).or_else(lags));
+    let waits_for = view.leader.and_then(|_| unreachable_reason(node_sets, to).or_else(lags));
     Some(Step { action: Move::Lead(to), waits_for })
 }
 
 /// The preferred leader or, while that is unhealthy, a healthy voter. Groups with a healthy preferred leader are
 /// unaffected.
-pub(crate) fn target_leader(group: u16, voters: &BTreeSet<NodeId>, unwell: &BTreeSet<NodeId>) -> Option<NodeId> {
-    let first = preferred_leader(group, voters).filter(|node| !unwell.contains(node));
-    first.or_else(|| preferred_leader(group, &voters.difference(unwell).copied().collect()))
+pub(crate) fn target_leader(group: u16, voters: &BTreeSet<NodeId>, unhealthy: &BTreeSet<NodeId>) -> Option<NodeId> {
+    let first = preferred_leader(group, voters).filter(|node| !unhealthy.contains(node));
+    first.or_else(|| preferred_leader(group, &voters.difference(unhealthy).copied().collect()))
 }
 
 /// A live target voter that does not vote yet. Until it does, one more failure may lose the quorum.
-pub(crate) fn missing_voter(view: &GroupView, roll: &NodeSets) -> Option<NodeId> {
-    let (voters, wanted) = (view.voters(), members::voters(view.group, &roll.present));
-    wanted.into_iter().find(|node| roll.live.contains(node) && !voters.contains(node))
+pub(crate) fn missing_voter(view: &GroupView, node_sets: &NodeSets) -> Option<NodeId> {
+    let (voters, wanted) = (view.voters(), members::voters(view.group, &node_sets.present));
+    wanted.into_iter().find(|node| node_sets.live.contains(node) && !voters.contains(node))
 }
 
 /// The reason why a node cannot leave now, if any. Every group needs a live majority both to commit the change and
 /// afterwards.
-pub(crate) fn leave_blocker(views: &[GroupView], roll: &NodeSets, node: NodeId) -> Option<String> {
+pub(crate) fn leave_blocker(views: &[GroupView], node_sets: &NodeSets, node: NodeId) -> Option<String> {
     for view in views {
         let after = |voters: &BTreeSet<NodeId>| voters.iter().filter(|other| **other != node).copied().collect();
-        let too_few = |voters: &BTreeSet<NodeId>| !voters.is_empty() && quorum_margin(roll, voters) < 0;
+        let too_few = |voters: &BTreeSet<NodeId>| !voters.is_empty() && quorum_margin(node_sets, voters) < 0;
         if view.majorities.iter().any(|voters| too_few(voters) || too_few(&after(voters))) {
-            let all: BTreeSet<_> = view.voters().union(&roll.present).copied().collect();
+            let all: BTreeSet<_> = view.voters().union(&node_sets.present).copied().collect();
             let silent: Vec<_> =
-                all.difference(&roll.live).filter(|other| **other != node).map(|other| other.0).collect();
+                all.difference(&node_sets.live).filter(|other| **other != node).map(|other| other.0).collect();
             let first = match silent.is_empty() {
                 true => "bring it back, for the others are too few to agree on that".to_owned(),
                 false => format!("bring back {silent:?} first"),

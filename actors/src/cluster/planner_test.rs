@@ -10,7 +10,7 @@ fn set(nodes: impl IntoIterator<Item = u64>) -> BTreeSet<NodeId> {
     nodes.into_iter().map(NodeId).collect()
 }
 
-fn roll(present: &[u64], live: &[u64]) -> NodeSets {
+fn node_sets(present: &[u64], live: &[u64]) -> NodeSets {
     NodeSets { present: set(present.iter().copied()), live: set(live.iter().copied()), unhealthy: BTreeSet::new() }
 }
 
@@ -49,7 +49,7 @@ fn told(steps: &[Step]) -> String {
 
 #[test]
 fn a_cluster_grows_one_voter_at_a_time() {
-    let plan = plan(view(1, &[1], &[]), &roll(&[1, 2, 3], &[1, 2, 3]));
+    let plan = plan(view(1, &[1], &[]), &node_sets(&[1, 2, 3], &[1, 2, 3]));
     let story = "learn 2, learn 3, catch up 2 (10000), vote 2, catch up 3 (10000), vote 3";
     assert_eq!(told(&plan), story);
 }
@@ -57,7 +57,7 @@ fn a_cluster_grows_one_voter_at_a_time() {
 #[test]
 fn one_that_lives_and_leaves_goes_once_the_new_one_votes() {
     let group = wants(4, &[1, 3, 4]);
-    let plan = plan(view(group, &[1, 2, 3], &[4]), &roll(&[1, 3, 4], &[1, 2, 3, 4]));
+    let plan = plan(view(group, &[1, 2, 3], &[4]), &node_sets(&[1, 3, 4], &[1, 2, 3, 4]));
     assert_eq!(told(&plan), "vote 4, stop 2, remove 2");
 }
 
@@ -65,7 +65,7 @@ fn one_that_lives_and_leaves_goes_once_the_new_one_votes() {
 fn one_that_is_lost_goes_first_for_it_only_makes_a_majority_harder_to_come_by() {
     let group = wants(4, &[1, 3, 4]);
     let mut view = view(group, &[1, 2, 3], &[4]);
-    let lost = roll(&[1, 3, 4], &[1, 3, 4]);
+    let lost = node_sets(&[1, 3, 4], &[1, 3, 4]);
     assert_eq!(told(&plan(view.clone(), &lost)), "stop 2, vote 4, remove 2");
     // Also while the new one is far behind.
     view.matched.insert(NodeId(4), 10);
@@ -74,7 +74,7 @@ fn one_that_is_lost_goes_first_for_it_only_makes_a_majority_harder_to_come_by() 
     let present = [1, 2, 3, 4];
     let group = (1..100).find(|group| members::voters(*group, &set(present)) == set([1, 3, 4])).unwrap();
     view.group = group;
-    assert_eq!(told(&plan(view, &roll(&present, &[1, 3, 4]))), "catch up 4 (9990), vote 4, stop 2");
+    assert_eq!(told(&plan(view, &node_sets(&present, &[1, 3, 4]))), "catch up 4 (9990), vote 4, stop 2");
 }
 
 /// A node left, and its successor was ready only when nobody listened to the leaving one any more, which still
@@ -84,7 +84,7 @@ fn one_that_is_lost_goes_first_for_it_only_makes_a_majority_harder_to_come_by() 
 fn one_that_is_heard_no_more_and_still_answers_holds_up_no_move() {
     let group = wants(4, &[1, 3, 4]);
     let view = view(group, &[1, 2, 3], &[4]);
-    let heard = roll(&[1, 3, 4], &[1, 3, 4]);
+    let heard = node_sets(&[1, 3, 4], &[1, 3, 4]);
     assert_eq!(told(&plan(view.clone(), &heard)), "stop 2, vote 4, remove 2");
     assert_eq!(next_voters(&view, &heard, set([1, 2, 3, 4])), Some(set([1, 2, 3, 4])));
     assert_eq!(next_voters(&view, &heard, set([1, 3, 4])), Some(set([1, 3])));
@@ -96,34 +96,34 @@ fn one_that_is_heard_no_more_and_still_answers_holds_up_no_move() {
 #[test]
 fn a_group_is_whole_again_only_once_the_successor_votes() {
     let group = wants(4, &[1, 3, 4]);
-    let roll = roll(&[1, 3, 4], &[1, 3, 4]);
-    assert_eq!(missing_voter(&view(group, &[1, 3], &[4]), &roll), Some(NodeId(4)));
-    assert_eq!(missing_voter(&view(group, &[1, 3, 4], &[]), &roll), None);
-    let away = NodeSets { live: set([1, 3]), ..roll };
+    let node_sets = node_sets(&[1, 3, 4], &[1, 3, 4]);
+    assert_eq!(missing_voter(&view(group, &[1, 3], &[4]), &node_sets), Some(NodeId(4)));
+    assert_eq!(missing_voter(&view(group, &[1, 3, 4], &[]), &node_sets), None);
+    let away = NodeSets { live: set([1, 3]), ..node_sets };
     assert_eq!(missing_voter(&view(group, &[1, 3], &[4]), &away), None, "one that is away is not waited for");
 }
 
 #[test]
 fn who_leads_and_leaves_hands_over_first() {
     let group = wants(4, &[2, 3, 4]);
-    let plan = plan(view(group, &[1, 2, 3], &[4]), &roll(&[2, 3, 4], &[1, 3, 4]));
+    let plan = plan(view(group, &[1, 2, 3], &[4]), &node_sets(&[2, 3, 4], &[1, 3, 4]));
     let story = told(&plan);
     assert!(story.starts_with("vote 4, lead 3, stop 1") || story.starts_with("vote 4, lead 4, stop 1"), "{story}");
-    let nobody = super::plan(view(1, &[1, 2, 3], &[]), &roll(&[2, 3], &[1]));
+    let nobody = super::plan(view(1, &[1, 2, 3], &[]), &node_sets(&[2, 3], &[1]));
     assert!(told(&nobody).starts_with("stop 1 ! of the 2 that would vote then, 0 answer: too few"), "{nobody:?}");
 }
 
 #[test]
 fn what_would_cost_the_majority_waits_and_says_why() {
-    let steps = plan(view(1, &[1, 2, 3], &[]), &roll(&[1, 3], &[1, 2]));
+    let steps = plan(view(1, &[1, 2, 3], &[]), &node_sets(&[1, 3], &[1, 2]));
     assert_eq!(told(&steps), "stop 2 ! of the 2 that would vote then, 1 answer: too few, remove 2");
     // Of a change that is half done both sides count, and nothing else is begun.
     let mut half = view(1, &[1, 2], &[3]);
     half.majorities.push(set([1, 2, 3]));
-    let steps = plan(half.clone(), &roll(&[1, 2, 3, 4], &[1, 2, 3, 4]));
+    let steps = plan(half.clone(), &node_sets(&[1, 2, 3, 4], &[1, 2, 3, 4]));
     assert!(told(&steps).starts_with("finish [1, 2, 3], learn 4"), "{}", told(&steps));
     half.leader = None;
-    let steps = plan(half, &roll(&[1, 2, 3], &[1, 2, 3]));
+    let steps = plan(half, &node_sets(&[1, 2, 3], &[1, 2, 3]));
     let nobody = "no node leads it, or none that answers";
     assert_eq!(told(&steps), format!("finish [1, 2, 3] ! {nobody}, lead 2 ! {nobody}"));
 }
@@ -132,12 +132,12 @@ fn what_would_cost_the_majority_waits_and_says_why() {
 fn a_change_that_is_half_done_goes_back_where_it_could_not_go_on_afterwards() {
     let mut half = view(1, &[3, 1, 4], &[]);
     half.majorities.push(set([1, 4]));
-    let lost = roll(&[1, 4, 5], &[3, 4, 5]);
+    let lost = node_sets(&[1, 4, 5], &[3, 4, 5]);
     assert_eq!(next(&half, &lost), Some(unblocked(Move::Finish(set([1, 3, 4])))));
     // Neither is one begun that would come to that: who leaves is waited with until the other is ready.
     let present = [1, 4, 5];
     let group = (1..100).find(|group| members::voters(*group, &set(present)) == set(present)).unwrap();
-    let steps = plan(view(group, &[3, 1, 4], &[]), &roll(&present, &[1, 3, 4]));
+    let steps = plan(view(group, &[3, 1, 4], &[]), &node_sets(&present, &[1, 3, 4]));
     let silent = "node 5 does not answer";
     assert!(
         told(&steps).starts_with(&format!("learn 5, catch up 5 (10000) ! {silent}, vote 5 ! {silent}")),
@@ -162,11 +162,11 @@ fn leaderships_of_a_node_that_is_not_well_are_shared_by_the_others() {
 
 #[test]
 fn a_leadership_goes_where_it_belongs_unless_it_is_held() {
-    let (all, mut held) = (roll(&[1, 2, 3], &[1, 2, 3]), view(1, &[1, 2, 3], &[]));
+    let (all, mut held) = (node_sets(&[1, 2, 3], &[1, 2, 3]), view(1, &[1, 2, 3], &[]));
     assert_eq!(plan(held.clone(), &all), []);
     held.held = false;
     assert_eq!(told(&plan(held.clone(), &all)), "lead 2");
-    assert_eq!(told(&plan(held.clone(), &roll(&[1, 2, 3], &[1, 3]))), "lead 2 ! node 2 does not answer");
+    assert_eq!(told(&plan(held.clone(), &node_sets(&[1, 2, 3], &[1, 3]))), "lead 2 ! node 2 does not answer");
     held.matched.insert(NodeId(2), LAST - LAG_MAX - 1);
     assert_eq!(told(&plan(held, &all)), "lead 2 ! node 2 lacks 101 entries");
 }
@@ -174,13 +174,13 @@ fn a_leadership_goes_where_it_belongs_unless_it_is_held() {
 #[test]
 fn a_node_may_leave_while_a_majority_of_the_others_answers() {
     let views = [view(0, &[1, 2, 3], &[]), view(1, &[1, 2, 3], &[])];
-    let keeps = |live: &[u64], node| leave_blocker(&views, &roll(&[1, 2, 3], live), NodeId(node));
+    let keeps = |live: &[u64], node| leave_blocker(&views, &node_sets(&[1, 2, 3], live), NodeId(node));
     assert_eq!(keeps(&[1, 2, 3], 2), None);
     assert_eq!(keeps(&[1, 3], 2), None, "it is lost");
     let told = "too few nodes respond to continue without node 2: bring back [3] first (the group above the shards)";
     assert_eq!(keeps(&[1, 2], 2).as_deref(), Some(told));
     assert!(keeps(&[1], 2).is_some());
-    let two = leave_blocker(&[view(0, &[1, 2], &[])], &roll(&[1, 2], &[1]), NodeId(2)).unwrap();
+    let two = leave_blocker(&[view(0, &[1, 2], &[])], &node_sets(&[1, 2], &[1]), NodeId(2)).unwrap();
     assert!(two.contains("without node 2: bring it back"), "{two}");
 }
 
@@ -193,29 +193,30 @@ fn worlds() -> impl Strategy<Value = (GroupView, NodeSets)> {
     let sets = (some(7), some(7), some(7), some(7), some(7), some(7));
     (0_u16..6, sets, proptest::collection::btree_map((1_u64..=7).prop_map(NodeId), 0..=LAST, 0..=7)).prop_filter_map(
         "somebody leads",
-        |(group, (present, voters, learners, lost, unwell, target), matched)| {
-            let roll = NodeSets { live: set(1..=7).difference(&lost).copied().collect(), present, unhealthy: unwell };
+        |(group, (present, voters, learners, lost, unhealthy, target), matched)| {
+            let node_sets = NodeSets { live: set(1..=7).difference(&lost).copied().collect(), present, unhealthy };
             let learners = learners.difference(&voters).copied().collect();
-            let leader = voters.intersection(&roll.live).next().copied()?;
+            let leader = voters.intersection(&node_sets.live).next().copied()?;
             let one_apart = voters.symmetric_difference(&target).count() == 1 && !target.is_empty();
             let mut majorities = vec![voters];
             majorities.extend(one_apart.then_some(target));
-            let led = majorities.iter().all(|voters| quorum_margin(&roll, voters) >= 0) && !roll.present.is_empty();
+            let led =
+                majorities.iter().all(|voters| quorum_margin(&node_sets, voters) >= 0) && !node_sets.present.is_empty();
             let view =
                 GroupView { group, leader: Some(leader), majorities, learners, last_index: LAST, matched, held: false };
-            led.then_some((view, roll))
+            led.then_some((view, node_sets))
         },
     )
 }
 
 proptest! {
     #[test]
-    fn every_plan_ends_at_what_is_wanted_and_changes_one_thing_at_a_time((start, roll) in worlds()) {
-        let steps = plan(start.clone(), &roll);
+    fn every_plan_ends_at_what_is_wanted_and_changes_one_thing_at_a_time((start, node_sets) in worlds()) {
+        let steps = plan(start.clone(), &node_sets);
         prop_assert!(steps.len() < MOVES_MAX, "{}", told(&steps));
         let mut view = start.clone();
         for step in &steps {
-            prop_assert_eq!(Some(step.clone()), next(&view, &roll), "what is shown is what is done");
+            prop_assert_eq!(Some(step.clone()), next(&view, &node_sets), "what is shown is what is done");
             let before = view.clone();
             view.apply(&step.action);
             let (old, new) = (before.voters(), view.voters());
@@ -225,29 +226,30 @@ proptest! {
                 prop_assert!(matches!(step.action, Move::Finish(_)), "{}", told(&steps));
             }
             if step.waits_for.is_none() && old != new {
-                prop_assert!(quorum_margin(&roll, &new) >= 0, "a majority answers before and after: {}", told(&steps));
+                let margin = quorum_margin(&node_sets, &new);
+                prop_assert!(margin >= 0, "a majority answers before and after: {}", told(&steps));
                 prop_assert!(view.leader.is_some(), "who leads votes: {}", told(&steps));
             }
         }
-        prop_assert_eq!(view.voters(), members::voters(view.group, &roll.present));
+        prop_assert_eq!(view.voters(), members::voters(view.group, &node_sets.present));
         let members: BTreeSet<_> = view.voters().union(&view.learners).copied().collect();
-        prop_assert_eq!(&members, &roll.present);
+        prop_assert_eq!(&members, &node_sets.present);
         let lags = start.voters().iter().any(|voter| !start.has_caught_up(*voter));
-        let hindered = lags || !roll.unhealthy.is_empty() || !roll.present.is_subset(&roll.live);
+        let hindered = lags || !node_sets.unhealthy.is_empty() || !node_sets.present.is_subset(&node_sets.live);
         let waits = steps.iter().any(|step| step.waits_for.is_some());
         prop_assert!(hindered || !waits, "nothing stands in the way: {}", told(&steps));
     }
 
     #[test]
-    fn while_all_answer_no_more_may_be_lost_in_between_than_at_the_worse_end((start, mut roll) in worlds()) {
-        roll.live = set(1..=7);
-        let wanted = members::voters(start.group, &roll.present);
-        let worse = start.majorities.iter().map(|voters| quorum_margin(&roll, voters)).min().unwrap_or(0);
-        let worse = worse.min(quorum_margin(&roll, &wanted));
+    fn while_all_answer_no_more_may_be_lost_in_between_than_at_the_worse_end((start, mut node_sets) in worlds()) {
+        node_sets.live = set(1..=7);
+        let wanted = members::voters(start.group, &node_sets.present);
+        let worse = start.majorities.iter().map(|voters| quorum_margin(&node_sets, voters)).min().unwrap_or(0);
+        let worse = worse.min(quorum_margin(&node_sets, &wanted));
         let mut view = start;
-        for step in plan(view.clone(), &roll) {
+        for step in plan(view.clone(), &node_sets) {
             view.apply(&step.action);
-            prop_assert!(quorum_margin(&roll, &view.voters()) >= worse);
+            prop_assert!(quorum_margin(&node_sets, &view.voters()) >= worse);
         }
     }
 }

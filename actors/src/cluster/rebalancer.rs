@@ -13,7 +13,7 @@ use orbit_raft::{Environment, Group, Leadership, MembershipError, NodeId, PeerAd
 use tokio::time::Instant;
 
 use super::members::{self, Nodes};
-use super::planner::{self, Move, GroupView, target_leader};
+use super::planner::{self, GroupView, Move, target_leader};
 use super::{Cluster, health_monitor};
 use crate::error::Result;
 
@@ -61,8 +61,8 @@ impl<E: Environment> Rebalancer<E> {
         self.group.stand_for_election(stands);
         // Includes an elected leader that still waits for peers to confirm its clock.
         let chosen = self.group.status().leader == Some(cluster.peers.me);
-        let (conditions, now) = (&cluster.peers.health, Instant::now());
-        let leads_on = || conditions.own().is_healthy() || conditions.is_needed(&self.group.status().voters, now);
+        let (health, now) = (&cluster.peers.health, Instant::now());
+        let leads_on = || health.own().is_healthy() || health.is_needed(&self.group.status().voters, now);
         if chosen && now >= self.transfer_at && !leads_on() {
             self.step_down(cluster).await;
         }
@@ -73,8 +73,8 @@ impl<E: Environment> Rebalancer<E> {
         }
         let since = *self.leads_since.get_or_insert_with(Instant::now);
         let nodes = members::nodes(cluster.meta())?;
-        let roll = cluster.node_sets(&nodes);
-        if roll.present.is_empty() {
+        let node_sets = cluster.node_sets(&nodes);
+        if node_sets.present.is_empty() {
             return Ok(());
         }
         if self.update_addresses(&nodes).await {
@@ -83,7 +83,7 @@ impl<E: Environment> Rebalancer<E> {
         let me = cluster.peers.me;
         let held = cluster.holds.remaining(self.group.id().get(), Instant::now()).is_some();
         let view = GroupView { leader: Some(me), held, ..GroupView::of(self.group.id(), &self.group.status()) };
-        let Some(step) = planner::next(&view, &roll) else { return Ok(()) };
+        let Some(step) = planner::next(&view, &node_sets) else { return Ok(()) };
         if let Some(reason) = &step.waits_for {
             tracing::debug!(group = %self.group.id(), what = ?step.action, reason, "a move waits");
             return Ok(());
@@ -96,7 +96,7 @@ impl<E: Environment> Rebalancer<E> {
             }
             Move::Remove(node) => self.await_change(self.group.remove_learners(BTreeSet::from([node]))).await,
             // A leaving node transfers immediately.
-            Move::Lead(to) if !roll.present.contains(&me) || since.elapsed() >= TENURE_MIN => {
+            Move::Lead(to) if !node_sets.present.contains(&me) || since.elapsed() >= TENURE_MIN => {
                 if Instant::now() >= self.transfer_at {
                     self.transfer_if_healthy(cluster, to).await;
                 }
@@ -106,7 +106,7 @@ impl<E: Environment> Rebalancer<E> {
             Move::Promote(_) | Move::Demote(_) | Move::Finish(_) => {
                 // Probe first: a change that loses the quorum cannot be reverted.
                 let answering = cluster.probe(nodes.keys().copied()).await;
-                if let Some(voters) = planner::next_voters(&view, &roll, answering) {
+                if let Some(voters) = planner::next_voters(&view, &node_sets, answering) {
                     tracing::info!(group = %self.group.id(), ?voters, "changing voters");
                     self.await_change(self.group.change_voters(voters)).await;
                 }
@@ -130,17 +130,17 @@ impl<E: Environment> Rebalancer<E> {
     }
 
     fn stands_for_election(&mut self, cluster: &Cluster<E>) -> bool {
-        let (conditions, status, now) = (&cluster.peers.health, self.group.status(), Instant::now());
-        let lives = |leader| leader == cluster.peers.me || conditions.of(leader, now).is_some();
+        let (health, status, now) = (&cluster.peers.health, self.group.status(), Instant::now());
+        let lives = |leader| leader == cluster.peers.me || health.of(leader, now).is_some();
         self.leaderless_since = match status.leader.is_some_and(lives) {
             true => None,
             false => Some(self.leaderless_since.unwrap_or(now)),
         };
         let missed = self.leaderless_since.is_some_and(|since| now.saturating_duration_since(since) >= LEADERLESS_MAX);
-        conditions.own().is_healthy()
+        health.own().is_healthy()
             || missed
-            || conditions.is_needed(&status.voters, now)
-            || conditions.healthy_peers(&status.voters, now).is_empty()
+            || health.is_needed(&status.voters, now)
+            || health.healthy_peers(&status.voters, now).is_empty()
     }
 
     /// Tries one healthy voter per call as the new leader, starting with the target leader.

@@ -147,7 +147,10 @@ impl<E: Environment> Cluster<E> {
         let (me, to) = (self.peers.me, NodeId(question.to));
         if !members::present(&members::nodes(self.meta())?).contains_key(&to) {
             let voters: Vec<_> = group.status().voters.into_iter().map(|node| node.0).collect();
-            return refused(format!("there is no node {to}; on {} vote nodes {voters:?}", group_name(group.id().get())));
+            return refused(format!(
+                "there is no node {to}; on {} vote nodes {voters:?}",
+                group_name(group.id().get())
+            ));
         }
         if !matches!(*group.leadership().borrow(), Leadership::Leader { .. }) {
             return Err(Error::new(Code::NoLeader, "this node no longer leads the shard; retry the request"));

@@ -5,7 +5,7 @@ use orbit_proto::node::{Standing, StandingAnswer, answer, question};
 use orbit_proto::store::precondition::Check;
 use orbit_proto::store::{Precondition, RowEquals};
 use orbit_raft::failpoint::{self, Failpoint};
-use orbit_raft::{Environment, SupportedFormats, NodeId, Part};
+use orbit_raft::{Environment, NodeId, Part, SupportedFormats};
 
 use super::members::{self, Nodes};
 use super::membership::MOVE_WAIT;

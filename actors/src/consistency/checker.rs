@@ -15,13 +15,13 @@ use std::time::Duration;
 use futures::future::join_all;
 use orbit_proto::engine::NodeRecord;
 use orbit_proto::node::{HashReplica, ReplicaAnswer, WatchReplica, answer, question};
-use orbit_raft::state_store::{LogBarrier, BarrierSnapshot};
+use orbit_raft::state_store::{BarrierSnapshot, LogBarrier};
 use orbit_raft::{Environment, Group, NodeId};
 use tokio::time::Instant;
 use uuid::Uuid;
 
 use super::replica_hash::{self, BARRIER_WAIT, PAUSE};
-use super::{Scope, Findings, Rule, Scan, messages};
+use super::{Findings, Rule, Scan, Scope, messages};
 use crate::api::{CheckReport, ReplicaCheck, ShardCheck};
 use crate::cluster::members;
 use crate::error::{Code, Error, Result};
@@ -251,7 +251,12 @@ impl<E: Environment> Checker<E> {
     }
 
     /// Polls a peer for its replica's hash until it is ready or the peer stops making progress.
-    async fn fetch_hash(&self, other: PeerReplica, (group, mark): (u16, &LogBarrier), index: u64) -> Result<ReplicaHash> {
+    async fn fetch_hash(
+        &self,
+        other: PeerReplica,
+        (group, mark): (u16, &LogBarrier),
+        index: u64,
+    ) -> Result<ReplicaHash> {
         let PeerReplica { node, name, not_compared } = other;
         if let Some(why) = not_compared {
             return Ok(ReplicaHash { node, name, hash: Err(why) });

@@ -13,7 +13,7 @@ use orbit_raft::state_store::read::Reader;
 use workflow::key::Key;
 use workflow::state::{Execution, ReadRows, RowKind};
 
-use super::{Scope, Findings, Rule};
+use super::{Findings, Rule, Scope};
 use crate::error::Result;
 use crate::failure::of_storage;
 use crate::storage::read::{attribute_rows, status};
@@ -233,7 +233,7 @@ fn expected_rows(id: &Arc<str>, state: &Execution, record: &RunRecord, searchabl
             push(READY, table::ready(&queue, &order, &unit_ref(key)), Value::Attempt(attempt));
         }
         if let Some(seq) = indexed.in_flight {
-            let token = state.hand_overs.get(&seq).map(|hand_over| hand_over.token.clone()).unwrap_or_default();
+            let token = state.hand_overs.get(&seq).map(|dispatch| dispatch.token.clone()).unwrap_or_default();
             push(IN_FLIGHT, table::in_flight(id, run, seq), Value::Dispatch(key.to_string(), token));
         }
         if let Some((due_ms, kind)) = indexed.timer {

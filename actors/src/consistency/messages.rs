@@ -13,7 +13,7 @@ use std::ops::ControlFlow;
 use orbit_proto::engine::Message;
 use orbit_raft::state_store::read::Reader;
 
-use super::{Scope, Findings, Rule};
+use super::{Findings, Rule, Scope};
 use crate::error::Result;
 use crate::failure::of_storage;
 use crate::storage::read;
@@ -48,7 +48,7 @@ impl MessageCheck {
 
     fn outbox(&mut self, reader: &Reader<'_>, findings: &mut Findings) -> Result<()> {
         let applied = reader.applied().map_err(of_storage)?.map_or(0, |applied| applied.log_id.index);
-        let mut parcel: Option<(u16, String, usize)> = None;
+        let mut batch: Option<(u16, String, usize)> = None;
         let scanned = reader.scan(&table::outbox(), |key, value| {
             let place = || format!("outbox {}", key.escape_ascii());
             let Some((slot, number)) = table::outbox_parts(key) else {
@@ -72,7 +72,7 @@ impl MessageCheck {
                 findings.add(Rule::Outbox, at, place(), found, format!("at most {applied}, the last one applied"));
             }
             if self.watermarks.get(&slot).is_some_and(|mark| number <= *mark) {
-                let first = parcel.take().filter(|(of, ..)| *of == slot);
+                let first = batch.take().filter(|(of, ..)| *of == slot);
                 let (_, to, before) = first.unwrap_or_else(|| (slot, message.to.clone(), 0));
                 if to != message.to || before >= BATCH_MAX {
                     let found = format!("it would be taken for one that came, behind {before} for {to}");
@@ -80,7 +80,7 @@ impl MessageCheck {
                 } else if self.lingering.len() < LINGERING_MAX {
                     self.lingering.push(key.to_vec());
                 }
-                parcel = Some((slot, to, before + 1));
+                batch = Some((slot, to, before + 1));
             }
             ControlFlow::Continue(())
         });

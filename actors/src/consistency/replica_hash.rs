@@ -9,7 +9,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use orbit_proto::node::ReplicaAnswer;
 use orbit_raft::disk::StateDisk;
-use orbit_raft::state_store::{Hashing, LogBarrier, BarrierSnapshot, BarrierWatch};
+use orbit_raft::state_store::{BarrierSnapshot, BarrierWatch, Hashing, LogBarrier};
 use orbit_raft::{Environment, Group};
 use tokio::sync::watch;
 use tokio::task::JoinHandle;

@@ -12,7 +12,7 @@ use workflow::definition::Definition;
 use workflow::event::Event;
 use workflow::state::{Execution, ReadRows, RowKind, Status};
 
-use super::{Scope, Findings, Rule};
+use super::{Findings, Rule, Scope};
 use crate::definitions::Definitions;
 use crate::error::Result;
 use crate::failure::of_storage;
@@ -180,7 +180,13 @@ fn compare(
 
 /// Checks the invariant *every running execution has a pending cause*: no decision is left, and something is pending.
 /// Skipped without the definition, or for another rules version.
-fn check_pending_cause(id: &str, at: Scope<'_>, state: &Execution, definition: Option<&Definition>, findings: &mut Findings) {
+fn check_pending_cause(
+    id: &str,
+    at: Scope<'_>,
+    state: &Execution,
+    definition: Option<&Definition>,
+    findings: &mut Findings,
+) {
     let Some(definition) = definition.filter(|_| !state.is_over() && !state.head.paused) else { return };
     if let Some(event) = decide::next_event(definition, state, id, state.head.updated_at_ms) {
         let expected = format!("{event}, which the rules decide");

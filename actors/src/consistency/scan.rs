@@ -11,7 +11,7 @@ use orbit_raft::state_store::read::Reader;
 
 use super::index::{self, Indexes};
 use super::messages::MessageCheck;
-use super::{Scope, Findings, Rule, run};
+use super::{Findings, Rule, Scope, run};
 use crate::definitions::Definitions;
 use crate::error::Result;
 use crate::failure::of_storage;
@@ -77,7 +77,11 @@ impl Scan {
     ///
     /// # Errors
     /// The disk cannot be read. Undecodable rows are findings instead.
-    pub(crate) fn next_chunk<E: Environment>(&mut self, reader: &Reader<'_>, definitions: &Definitions<E>) -> Result<bool> {
+    pub(crate) fn next_chunk<E: Environment>(
+        &mut self,
+        reader: &Reader<'_>,
+        definitions: &Definitions<E>,
+    ) -> Result<bool> {
         self.stage = match std::mem::replace(&mut self.stage, Stage::Done) {
             Stage::Executions(from) => match self.scan_executions(reader, definitions, from)? {
                 Some(from) => Stage::Executions(from),
@@ -121,7 +125,13 @@ impl Scan {
             }
             match key.get(5..).and_then(table::text) {
                 Some((id, [])) => self.execution(reader, definitions, &Arc::from(id))?,
-                _ => self.findings.add(Rule::History, Scope::SHARD, key.escape_ascii(), "a key", "the id of an execution"),
+                _ => self.findings.add(
+                    Rule::History,
+                    Scope::SHARD,
+                    key.escape_ascii(),
+                    "a key",
+                    "the id of an execution",
+                ),
             }
         }
         Ok(next)

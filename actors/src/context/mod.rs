@@ -18,7 +18,7 @@ use crate::definitions::Definitions;
 use crate::dispatch::Dispatcher;
 use crate::error::Result;
 use crate::failure;
-use crate::health::{StartPolicy, ClusterHealth};
+use crate::health::{ClusterHealth, StartPolicy};
 use crate::id::ShardId;
 use crate::random::RandomSource;
 use crate::settings::{Settings, millis};

@@ -10,8 +10,8 @@ use workflow::event::UncertainReason;
 
 use super::flow_control::{NEVER_SENT, POLL_BYTES_MAX};
 use super::in_flight::{Dispatch, Phase};
-use super::session::{WorkerChannel, ChannelId, Session, SessionNo, Transport};
-use super::state::{Offer, Reservation, State, ReservationId};
+use super::session::{ChannelId, Session, SessionNo, Transport, WorkerChannel};
+use super::state::{Offer, Reservation, ReservationId, State};
 use super::{IN_FLIGHT_MAX, SLOTS_MAX};
 use crate::api::{Delivery, Task};
 use crate::id::ShardId;
@@ -40,10 +40,18 @@ pub(super) enum PollMode {
 }
 
 impl State {
-    pub(super) fn open_channel(&mut self, session: SessionNo, way: Transport) -> ChannelId {
+    pub(super) fn open_channel(&mut self, session: SessionNo, transport: Transport) -> ChannelId {
         let id = self.next_id();
-        let outlet = WorkerChannel { session, idle: 0, reserved: 0, closing: self.draining, transport: way, bytes: 0, suspended: None };
-        self.channels.insert(id, outlet);
+        let channel = WorkerChannel {
+            session,
+            idle: 0,
+            reserved: 0,
+            closing: self.draining,
+            transport,
+            bytes: 0,
+            suspended: None,
+        };
+        self.channels.insert(id, channel);
         if let Some(session) = self.sessions.get_mut(session) {
             session.channels.insert(id);
         }
@@ -52,12 +60,12 @@ impl State {
 
     /// Caps `wanted` additional slots at the session and channel limits.
     pub(super) fn slots_allowed(&self, id: ChannelId, wanted: usize) -> usize {
-        let Some(outlet) = self.channels.get(&id) else { return 0 };
-        let Some(session) = self.sessions.get(outlet.session) else { return 0 };
+        let Some(channel) = self.channels.get(&id) else { return 0 };
+        let Some(session) = self.sessions.get(channel.session) else { return 0 };
         let offered = session.idle + session.reserved;
-        let in_channel = match &outlet.transport {
+        let in_channel = match &channel.transport {
             Transport::Poll { .. } => (POLL_BYTES_MAX / session.last_task_bytes.max(1)).max(1),
-            Transport::Stream(out) => out.capacity().saturating_sub(outlet.idle + outlet.reserved),
+            Transport::Stream(out) => out.capacity().saturating_sub(channel.idle + channel.reserved),
         };
         let in_hand = IN_FLIGHT_MAX.saturating_sub(offered + session.in_flight.len());
         wanted.min(SLOTS_MAX.saturating_sub(offered)).min(in_channel).min(in_hand)
@@ -80,7 +88,8 @@ impl State {
     pub(super) fn deliver_fetched(&mut self, ticket: ReservationId, task: Task, now: Instant) {
         let fits = self.charge(ticket, task.bytes());
         let Some(reserved) = self.unreserve(ticket) else { return };
-        let Some(token) = token_of(&task).filter(|token| self.in_flight.contains_key(token) || !self.is_dead(token)) else {
+        let Some(token) = token_of(&task).filter(|token| self.in_flight.contains_key(token) || !self.is_dead(token))
+        else {
             self.refund(reserved.channel, reserved.bytes);
             return self.offer_slots(reserved.channel, 1);
         };
@@ -98,10 +107,10 @@ impl State {
     }
 
     fn send_out(&mut self, to: &Reservation, shard: Option<ShardId>, token: Arc<Token>, task: Task, now: Instant) {
-        let Some(outlet) = self.channels.get_mut(&to.channel) else {
+        let Some(channel) = self.channels.get_mut(&to.channel) else {
             return self.report_lost(shard, (*token).clone(), NEVER_SENT);
         };
-        let (phase, wait) = match &mut outlet.transport {
+        let (phase, wait) = match &mut channel.transport {
             Transport::Poll { arrived, wake } => {
                 arrived.push(task);
                 wake.notify_one();
@@ -120,15 +129,15 @@ impl State {
 
     /// Checks a poll for tasks, and closes it when it is done.
     pub(super) fn check_poll(&mut self, id: ChannelId, patience: PollMode, now: Instant) -> PollStatus {
-        let Some(outlet) = self.channels.get(&id) else { return PollStatus::Done(Vec::new()) };
-        let Transport::Poll { arrived, .. } = &outlet.transport else { return PollStatus::Done(Vec::new()) };
+        let Some(channel) = self.channels.get(&id) else { return PollStatus::Done(Vec::new()) };
+        let Transport::Poll { arrived, .. } = &channel.transport else { return PollStatus::Done(Vec::new()) };
         let tasks = !arrived.is_empty();
-        if !tasks && !outlet.closing && patience == PollMode::Wait {
+        if !tasks && !channel.closing && patience == PollMode::Wait {
             return PollStatus::Pending;
         }
         // An empty response must not leave any slot reserved.
         self.close_slots(id);
-        let reserved = self.channels.get(&id).map_or(0, |outlet| outlet.reserved);
+        let reserved = self.channels.get(&id).map_or(0, |channel| channel.reserved);
         if reserved > 0 && !(tasks && patience == PollMode::Flush) {
             return PollStatus::Settling { tasks };
         }
@@ -136,9 +145,9 @@ impl State {
             return PollStatus::Done(Vec::new());
         };
         for token in arrived.iter().filter_map(|task| task.token.parse::<Token>().ok()) {
-            if let Some(hand_over) = self.in_flight.get_mut(&token) {
-                hand_over.phase = Phase::Polled;
-                hand_over.sent_at = now;
+            if let Some(dispatch) = self.in_flight.get_mut(&token) {
+                dispatch.phase = Phase::Polled;
+                dispatch.sent_at = now;
             }
         }
         PollStatus::Done(arrived)
@@ -146,23 +155,23 @@ impl State {
 
     fn remove_channel(&mut self, id: ChannelId) -> Option<WorkerChannel> {
         self.close_slots(id);
-        let outlet = self.channels.remove(&id)?;
-        if let Some(session) = self.sessions.get_mut(outlet.session) {
+        let channel = self.channels.remove(&id)?;
+        if let Some(session) = self.sessions.get_mut(channel.session) {
             session.channels.remove(&id);
             if session.stream == Some(id) {
                 session.stream = None;
             }
         }
-        Some(outlet)
+        Some(channel)
     }
 
     /// Closes a poll or stream: withdraws its slots and requeues its undelivered tasks.
     pub(super) fn close_channel(&mut self, id: ChannelId) {
-        let Some(outlet) = self.remove_channel(id) else { return };
-        outlet.wake();
-        let Some(session) = self.sessions.get(outlet.session) else { return };
+        let Some(channel) = self.remove_channel(id) else { return };
+        channel.wake();
+        let Some(session) = self.sessions.get(channel.session) else { return };
         let lost = |token: &&Arc<Token>| {
-            let phase = self.in_flight.get(*token).map(|hand_over| hand_over.phase);
+            let phase = self.in_flight.get(*token).map(|dispatch| dispatch.phase);
             phase == Some(Phase::Buffered(id)) || phase == Some(Phase::Sent(id))
         };
         let lost: Vec<_> = session.in_flight.iter().filter(lost).cloned().collect();
@@ -182,11 +191,12 @@ impl State {
             return;
         }
         self.cut_off = Some(now);
-        let is_built_in = |outlet: &WorkerChannel| self.sessions.get(outlet.session).is_none_or(Session::is_built_in);
-        let ids: Vec<_> = self.channels.iter().filter(|(_, outlet)| !is_built_in(outlet)).map(|(id, _)| *id).collect();
+        let is_built_in = |channel: &WorkerChannel| self.sessions.get(channel.session).is_none_or(Session::is_built_in);
+        let ids: Vec<_> =
+            self.channels.iter().filter(|(_, channel)| !is_built_in(channel)).map(|(id, _)| *id).collect();
         for id in ids {
             match self.channels.get(&id) {
-                Some(outlet) if matches!(outlet.transport, Transport::Stream(_)) => outlet.notify(Delivery::Drain),
+                Some(channel) if matches!(channel.transport, Transport::Stream(_)) => channel.notify(Delivery::Drain),
                 _ => self.close_slots(id),
             }
             self.channels.get(&id).into_iter().for_each(WorkerChannel::wake);
@@ -199,9 +209,9 @@ impl State {
         let ids: Vec<_> = self.channels.keys().copied().collect();
         for id in ids {
             self.close_slots(id);
-            if let Some(outlet) = self.channels.get(&id) {
-                outlet.wake();
-                outlet.notify(Delivery::Drain);
+            if let Some(channel) = self.channels.get(&id) {
+                channel.wake();
+                channel.notify(Delivery::Drain);
             }
         }
     }

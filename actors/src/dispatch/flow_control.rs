@@ -6,7 +6,7 @@ use workflow::event::UncertainReason;
 use workflow::value::Payload;
 
 use super::session::{ChannelId, Transport};
-use super::state::{State, ReservationId};
+use super::state::{ReservationId, State};
 use crate::api::Task;
 
 /// Size limit of one task. gRPC clients refuse messages over 4 MiB by default.
@@ -75,7 +75,7 @@ impl State {
         }
     }
 
-    /// Called when a worker sends a receipt or offers slots. A heartbeat is not enough: a stopping worker sends those too.
+    /// Called on a receipt or an offer of slots. A heartbeat is not enough: a stopping worker sends those too.
     pub(super) fn resume(&mut self, id: ChannelId) {
         let Some(channel) = self.channels.get_mut(&id) else { return };
         channel.bytes = 0;

@@ -51,7 +51,7 @@ impl Dispatcher {
     /// Records a worker's call about a task, which proves receipt and liveness.
     pub(crate) fn touch_task(&self, token: &Token, now: Instant) {
         self.with(|state| {
-            let Some(holder) = state.in_flight.get(token).map(|hand_over| hand_over.holder) else { return };
+            let Some(holder) = state.in_flight.get(token).map(|dispatch| dispatch.holder) else { return };
             state.confirm(token);
             if let Some(name) = state.sessions.get(holder).map(|session| session.name.clone()) {
                 state.touch(&name, now);
@@ -79,7 +79,7 @@ impl Dispatcher {
     /// Opens a poll for slots that are idle on another node.
     pub(crate) fn open_remote_poll(&self, session: &str, max_tasks: u32, now: Instant) -> Result<Poll> {
         let wanted = usize::try_from(max_tasks).unwrap_or(usize::MAX);
-        let (outlet, wake) = self.with(|state| {
+        let (channel, wake) = self.with(|state| {
             state.reject_built_in(session)?;
             let no = state.touch_registered(session, now)?;
             if state.draining {
@@ -88,17 +88,17 @@ impl Dispatcher {
             if state.cut_off.is_some() {
                 return Err(Error::new(Code::NoLeader, "this node cannot reach a quorum; try another node"));
             }
-            let (way, wake) = poll_transport();
-            let outlet = state.open_channel(no, way);
-            let slots = state.slots_allowed(outlet, wanted);
+            let (transport, wake) = poll_transport();
+            let channel = state.open_channel(no, transport);
+            let slots = state.slots_allowed(channel, wanted);
             if slots == 0 && wanted > 0 {
-                state.close_channel(outlet);
+                state.close_channel(channel);
                 return Err(Error::new(Code::Overloaded, "this session has too many tasks or polls open"));
             }
-            state.offer_slots(outlet, slots);
-            Ok((outlet, wake))
+            state.offer_slots(channel, slots);
+            Ok((channel, wake))
         })?;
-        Ok(Poll::new(self.clone(), outlet, wake))
+        Ok(Poll::new(self.clone(), channel, wake))
     }
 
     /// Registers or resumes a session and binds a stream to it, replacing any earlier one. Dead tokens in the request
@@ -123,24 +123,29 @@ impl Dispatcher {
         Ok(connection)
     }
 
-    fn stream(&self, request: Registration, now: Instant, new_session_id: impl FnOnce() -> String) -> Result<Connection> {
-        let (way, deliveries) = stream_transport();
-        let (outlet, registered, dead) = self.with(|state| {
+    fn stream(
+        &self,
+        request: Registration,
+        now: Instant,
+        new_session_id: impl FnOnce() -> String,
+    ) -> Result<Connection> {
+        let (transport, deliveries) = stream_transport();
+        let (channel, registered, dead) = self.with(|state| {
             let (no, registered, dead) = state.register(request, now, new_session_id)?;
             state.record_contact(no, now);
             if let Some(before) = state.sessions.get(no).and_then(|session| session.stream) {
                 state.close_channel(before);
             }
-            let id = state.open_channel(no, way);
+            let id = state.open_channel(no, transport);
             if let Some(session) = state.sessions.get_mut(no) {
                 session.stream = Some(id);
             }
-            if let Some(outlet) = state.channels.get(&id).filter(|_| state.draining) {
-                outlet.notify(Delivery::Drain);
+            if let Some(channel) = state.channels.get(&id).filter(|_| state.draining) {
+                channel.notify(Delivery::Drain);
             }
             Ok((id, registered, dead))
         })?;
-        Ok(Connection::new(self.clone(), outlet, (registered, dead), deliveries))
+        Ok(Connection::new(self.clone(), channel, (registered, dead), deliveries))
     }
 
     /// Fires due timers and returns the time of the next tick.
@@ -222,6 +227,6 @@ impl Dispatcher {
     pub(crate) fn is_served(&self, task: &str, version: &str) -> bool {
         let queue = Queue { task: task.to_owned(), version: Some(version.to_owned()), language: None };
         let state = self.lock();
-        state.queues.find(&queue).and_then(|id| state.queues.get(id)).is_some_and(|line| line.sessions > 0)
+        state.queues.find(&queue).and_then(|id| state.queues.get(id)).is_some_and(|task_queue| task_queue.sessions > 0)
     }
 }

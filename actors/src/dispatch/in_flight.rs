@@ -18,7 +18,7 @@ use workflow::command::Token;
 use workflow::event::UncertainReason;
 
 use super::session::{ChannelId, Session, SessionNo, SessionState, Transport};
-use super::state::{Timer, TimerKey, Message, State};
+use super::state::{Message, State, Timer, TimerKey};
 use super::{InFlightTask, ListedToken};
 use crate::api::Delivery;
 use crate::id::ShardId;
@@ -71,33 +71,33 @@ pub(super) enum Unlisted {
 
 impl State {
     /// Tracks a dispatch, which may stay unconfirmed for `wait`.
-    pub(super) fn track(&mut self, token: Arc<Token>, mut hand_over: Dispatch, wait: Option<std::time::Duration>) {
-        let Some(session) = self.sessions.get_mut(hand_over.holder) else { return };
+    pub(super) fn track(&mut self, token: Arc<Token>, mut dispatch: Dispatch, wait: Option<std::time::Duration>) {
+        let Some(session) = self.sessions.get_mut(dispatch.holder) else { return };
         session.in_flight.insert(token.clone());
-        hand_over.timer = wait.map(|wait| self.schedule(hand_over.sent_at + wait, Timer::Token(token.clone())));
-        self.in_flight.insert(token, hand_over);
+        dispatch.timer = wait.map(|wait| self.schedule(dispatch.sent_at + wait, Timer::Token(token.clone())));
+        self.in_flight.insert(token, dispatch);
     }
 
     /// Removes a dispatch in any phase.
     pub(super) fn forget(&mut self, token: &Token) -> Option<Dispatch> {
-        let hand_over = self.in_flight.remove(token)?;
-        if let Some(due) = hand_over.timer {
+        let dispatch = self.in_flight.remove(token)?;
+        if let Some(due) = dispatch.timer {
             self.timers.remove(&due);
         }
-        if let Some(session) = self.sessions.get_mut(hand_over.holder) {
+        if let Some(session) = self.sessions.get_mut(dispatch.holder) {
             session.in_flight.remove(token);
         }
-        self.prune_session(hand_over.holder);
-        if let Phase::Buffered(id) = hand_over.phase
-            && let Some(outlet) = self.channels.get_mut(&id)
+        self.prune_session(dispatch.holder);
+        if let Phase::Buffered(id) = dispatch.phase
+            && let Some(channel) = self.channels.get_mut(&id)
         {
-            if let Transport::Poll { arrived, .. } = &mut outlet.transport {
+            if let Transport::Poll { arrived, .. } = &mut channel.transport {
                 let text = token.to_string();
                 arrived.retain(|task| task.token != text);
             }
             self.offer_slots(id, 1);
         }
-        Some(hand_over)
+        Some(dispatch)
     }
 
     /// Removes a session known only from rows once it has no dispatches.
@@ -109,7 +109,7 @@ impl State {
 
     /// Requeues a task whose worker is gone or does not hold it.
     pub(super) fn requeue(&mut self, token: &Token, reason: UncertainReason) {
-        let shard = self.forget(token).and_then(|hand_over| hand_over.shard);
+        let shard = self.forget(token).and_then(|dispatch| dispatch.shard);
         self.report_lost(shard, token.clone(), reason);
     }
 
@@ -121,41 +121,47 @@ impl State {
     }
 
     pub(super) fn confirm(&mut self, token: &Token) {
-        let Some(hand_over) = self.in_flight.get_mut(token) else { return };
+        let Some(dispatch) = self.in_flight.get_mut(token) else { return };
         // An unsent task cannot have been received.
-        if !matches!(hand_over.phase, Phase::Buffered(_)) {
-            hand_over.phase = Phase::Received;
-            if let Some(due) = hand_over.timer.take() {
+        if !matches!(dispatch.phase, Phase::Buffered(_)) {
+            dispatch.phase = Phase::Received;
+            if let Some(due) = dispatch.timer.take() {
                 self.timers.remove(&due);
             }
         }
     }
 
     /// Handles a receipt. It counts only on the stream that sent the task.
-    pub(super) fn received(&mut self, outlet: ChannelId, token: &Token) {
-        if self.in_flight.get(token).is_some_and(|hand_over| hand_over.phase == Phase::Sent(outlet)) {
+    pub(super) fn received(&mut self, channel: ChannelId, token: &Token) {
+        if self.in_flight.get(token).is_some_and(|dispatch| dispatch.phase == Phase::Sent(channel)) {
             self.confirm(token);
         }
     }
 
     /// Tells the worker to stop.
     pub(super) fn stop(&mut self, token: &Token) {
-        let Some(hand_over) = self.in_flight.get_mut(token) else { return };
-        hand_over.stop = true;
-        let holder = hand_over.holder;
+        let Some(dispatch) = self.in_flight.get_mut(token) else { return };
+        dispatch.stop = true;
+        let holder = dispatch.holder;
         self.send_cancel(holder, token);
         self.stop_remote(holder, token);
     }
 
     pub(super) fn send_cancel(&self, holder: SessionNo, token: &Token) {
         let stream = self.sessions.get(holder).and_then(|session| session.stream);
-        if let Some(outlet) = stream.and_then(|id| self.channels.get(&id)) {
-            outlet.notify(Delivery::Cancel(token.to_string()));
+        if let Some(channel) = stream.and_then(|id| self.channels.get(&id)) {
+            channel.notify(Delivery::Cancel(token.to_string()));
         }
     }
 
     /// Reconciles a session's token list with its dispatches. Returns the tokens to cancel.
-    pub(super) fn reconcile(&mut self, no: SessionNo, tokens: Vec<ListedToken>, rest: Unlisted, now: Instant) -> Vec<String> {
+    pub(super) fn reconcile(
+        &mut self,
+        no: SessionNo,
+        tokens: Vec<ListedToken>,
+        rest: Unlisted,
+        now: Instant,
+    ) -> Vec<String> {
         if let Some(session) = self.sessions.get_mut(no) {
             session.rejected.clear();
         }
@@ -181,7 +187,7 @@ impl State {
 
     /// Records a session's claim to a token. Returns true if the worker should stop.
     pub(super) fn claim(&mut self, no: SessionNo, token: &Arc<Token>, now: Instant) -> bool {
-        let Some(hand_over) = self.in_flight.get(token) else {
+        let Some(dispatch) = self.in_flight.get(token) else {
             if self.reject_if_dead(no, token) {
                 return true;
             }
@@ -190,7 +196,7 @@ impl State {
             self.track(token.clone(), claim, None);
             return false;
         };
-        let (holder, stop) = (hand_over.holder, hand_over.stop);
+        let (holder, stop) = (dispatch.holder, dispatch.stop);
         if holder != no {
             let worker = |no| self.sessions.get(no).map(|session| session.worker_id.clone());
             if worker(holder) != worker(no) {
@@ -203,8 +209,8 @@ impl State {
     }
 
     fn reassign(&mut self, token: &Arc<Token>, to: SessionNo) {
-        let Some(hand_over) = self.in_flight.get_mut(token) else { return };
-        let from = std::mem::replace(&mut hand_over.holder, to);
+        let Some(dispatch) = self.in_flight.get_mut(token) else { return };
+        let from = std::mem::replace(&mut dispatch.holder, to);
         if let Some(session) = self.sessions.get_mut(from) {
             session.in_flight.remove(token);
         }
@@ -234,22 +240,22 @@ impl State {
     }
 
     fn handle_unlisted(&mut self, token: &Token, rest: Unlisted, now: Instant) {
-        let Some(hand_over) = self.in_flight.get_mut(token) else { return };
-        let age = now.saturating_duration_since(hand_over.sent_at);
-        match hand_over.phase {
+        let Some(dispatch) = self.in_flight.get_mut(token) else { return };
+        let age = now.saturating_duration_since(dispatch.sent_at);
+        match dispatch.phase {
             // Not sent yet, so it cannot be listed.
             Phase::Buffered(_) => {}
             // Only the session had claimed it.
-            Phase::Received if hand_over.shard.is_none() => drop(self.forget(token)),
+            Phase::Received if dispatch.shard.is_none() => drop(self.forget(token)),
             // The worker has stopped as requested, so there is no need to wait.
-            Phase::Received if hand_over.stop => self.requeue(token, UncertainReason::Stopped),
+            Phase::Received if dispatch.stop => self.requeue(token, UncertainReason::Stopped),
             _ if rest == Unlisted::Lost || age > self.settings.receipt_timeout => {
                 self.requeue(token, UncertainReason::NotReceived);
             }
             // The session is online now; its next list decides.
             Phase::Expected => {
-                hand_over.phase = Phase::Polled;
-                if let Some(due) = hand_over.timer.take() {
+                dispatch.phase = Phase::Polled;
+                if let Some(due) = dispatch.timer.take() {
                     self.timers.remove(&due);
                 }
             }
@@ -263,14 +269,16 @@ impl State {
     pub(super) fn restore_in_flight(&mut self, shard: ShardId, rows: Vec<InFlightTask>, now: Instant) {
         let Some(lead) = self.shards.get_mut(&shard) else { return };
         lead.restored = true;
-        let sink = lead.handle.clone();
+        let handle = lead.handle.clone();
         for row in rows {
             self.restore_one(shard, row, now);
         }
         // All other claims on this shard are dead.
-        let claims =
-            self.in_flight.iter().filter(|(token, hand_over)| hand_over.shard.is_none() && sink.owns(&token.execution_id));
-        let dead: Vec<_> = claims.map(|(token, hand_over)| (token.clone(), hand_over.holder)).collect();
+        let claims = self
+            .in_flight
+            .iter()
+            .filter(|(token, dispatch)| dispatch.shard.is_none() && handle.owns(&token.execution_id));
+        let dead: Vec<_> = claims.map(|(token, dispatch)| (token.clone(), dispatch.holder)).collect();
         for (token, holder) in dead {
             self.forget(&token);
             self.send_cancel(holder, &token);
@@ -279,17 +287,17 @@ impl State {
 
     fn restore_one(&mut self, shard: ShardId, row: InFlightTask, now: Instant) {
         let token = Arc::new(row.token);
-        if let Some(hand_over) = self.in_flight.get_mut(&token) {
-            let holder = self.sessions.get(hand_over.holder);
+        if let Some(dispatch) = self.in_flight.get_mut(&token) {
+            let holder = self.sessions.get(dispatch.holder);
             if holder.is_some_and(|holder| *holder.worker_id == *row.worker_id) {
-                hand_over.shard = Some(shard);
+                dispatch.shard = Some(shard);
                 if row.stop {
                     self.stop(&token);
                 }
                 return;
             }
             // Claimed by the wrong worker.
-            let wrong = hand_over.holder;
+            let wrong = dispatch.holder;
             self.forget(&token);
             self.send_cancel(wrong, &token);
         }
@@ -317,10 +325,10 @@ impl State {
     /// Handles lost leadership: the shard's dispatches become claims, and those still `Expected` are dropped.
     pub(super) fn detach_dispatches(&mut self, shard: ShardId) {
         let mut expected = Vec::new();
-        for (token, hand_over) in &mut self.in_flight {
-            if hand_over.shard == Some(shard) {
-                hand_over.shard = None;
-                if hand_over.phase == Phase::Expected {
+        for (token, dispatch) in &mut self.in_flight {
+            if dispatch.shard == Some(shard) {
+                dispatch.shard = None;
+                if dispatch.phase == Phase::Expected {
                     expected.push(token.clone());
                 }
             }

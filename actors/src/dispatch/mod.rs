@@ -143,10 +143,10 @@ impl Dispatcher {
 
     /// Adds a shard that this node now leads. Report its waiting units with [`refilled`](Self::refilled) or
     /// [`enqueue`](Self::enqueue), and its dispatches with one [`restore_in_flight`](Self::restore_in_flight).
-    pub(crate) fn lead(&self, shard: ShardId, sink: Arc<dyn ShardHandle>) {
+    pub(crate) fn lead(&self, shard: ShardId, handle: Arc<dyn ShardHandle>) {
         self.with(|state| {
             state.resign(shard);
-            state.shards.insert(shard, state::LedShard { handle: sink, restored: false });
+            state.shards.insert(shard, state::LedShard { handle, restored: false });
         });
     }
 
@@ -209,7 +209,7 @@ impl Dispatcher {
     /// Stops tracking a finished dispatch.
     pub(crate) fn settled(&self, shard: ShardId, token: &Token) {
         self.with(|state| {
-            if state.in_flight.get(token).is_some_and(|hand_over| hand_over.shard.is_none_or(|of| of == shard)) {
+            if state.in_flight.get(token).is_some_and(|dispatch| dispatch.shard.is_none_or(|of| of == shard)) {
                 state.forget(token);
             }
         });
@@ -219,7 +219,7 @@ impl Dispatcher {
     /// [`settled`](Self::settled), which forgets the holder.
     pub(crate) fn cancel(&self, shard: ShardId, token: &Token) {
         self.with(|state| {
-            if state.in_flight.get(token).is_some_and(|hand_over| hand_over.shard == Some(shard)) {
+            if state.in_flight.get(token).is_some_and(|dispatch| dispatch.shard == Some(shard)) {
                 state.stop(token);
             }
         });
@@ -266,17 +266,17 @@ impl OutboxFlush<'_> {
     fn run(&mut self) {
         while let Some(message) = self.next() {
             match message {
-                Message::Offer(sink, ready, grant) => sink.offer(ready, Slot::new(self.dispatcher.clone(), grant)),
-                Message::Requeue(sink, token, reason) => sink.requeue(token, reason),
-                Message::Refill(sink, queue) => sink.refill(queue),
-                Message::DropHandle(sink) => drop(sink),
-                Message::Fetch(elsewhere, node, session, grants) => {
+                Message::Offer(handle, ready, grant) => handle.offer(ready, Slot::new(self.dispatcher.clone(), grant)),
+                Message::Requeue(handle, token, reason) => handle.requeue(token, reason),
+                Message::Refill(handle, queue) => handle.refill(queue),
+                Message::DropHandle(handle) => drop(handle),
+                Message::Fetch(peers, node, session, grants) => {
                     let slots = grants.into_iter().map(|grant| Slot::new(self.dispatcher.clone(), grant)).collect();
-                    elsewhere.fetch(node, session, slots);
+                    peers.fetch(node, session, slots);
                 }
-                Message::RequeueRemote(elsewhere, token, reason) => elsewhere.requeue(token, reason),
-                Message::StopRemote(elsewhere, home, session, token) => elsewhere.stop(home, session, token),
-                Message::Demand(elsewhere) => elsewhere.demand(),
+                Message::RequeueRemote(peers, token, reason) => peers.requeue(token, reason),
+                Message::StopRemote(peers, home, session, token) => peers.stop(home, session, token),
+                Message::Demand(peers) => peers.demand(),
             }
         }
     }

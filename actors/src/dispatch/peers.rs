@@ -76,8 +76,8 @@ impl Demands {
 
 impl Dispatcher {
     /// Enables dispatch across nodes.
-    pub(crate) fn set_peers(&self, elsewhere: Arc<dyn Peers>) {
-        self.with(|state| state.peers = Some(elsewhere));
+    pub(crate) fn set_peers(&self, peers: Arc<dyn Peers>) {
+        self.with(|state| state.peers = Some(peers));
     }
 
     /// Interval between worker heartbeats.
@@ -91,10 +91,10 @@ impl Dispatcher {
         state.demand_notified = false;
         let ids = state.queues.ids();
         let demand = |id| {
-            let line = state.queues.get(id)?;
-            let oldest = line.head()?.0.order;
+            let task_queue = state.queues.get(id)?;
+            let oldest = task_queue.head()?.0.order;
             let queue = state.queues.queue(id)?.clone();
-            Some(Demand { queue, count: u32::try_from(line.waiting()).unwrap_or(u32::MAX), oldest })
+            Some(Demand { queue, count: u32::try_from(task_queue.waiting()).unwrap_or(u32::MAX), oldest })
         };
         ids.into_iter().filter_map(demand).collect()
     }
@@ -120,7 +120,7 @@ impl Dispatcher {
         self.with(|state| {
             let Some(session) = state.sessions.find(session).and_then(|no| state.sessions.get(no)) else { return };
             let Some(queues) = state.demands.0.get_mut(&node) else { return };
-            for queue in session.queues.iter().filter_map(|line| state.queues.queue(*line)) {
+            for queue in session.queues.iter().filter_map(|task_queue| state.queues.queue(*task_queue)) {
                 queues.remove(queue);
             }
         });
@@ -133,9 +133,9 @@ impl Dispatcher {
             let no = state.in_flight.get(token)?.holder;
             let session = state.sessions.get(no).filter(|session| session.idle > 0 && !session.is_built_in())?;
             let name = session.name.clone();
-            let queues = session.queues.iter().filter_map(|line| state.queues.queue(*line));
-            let elsewhere = queues.filter_map(|queue| state.demands.oldest(queue)).min();
-            if elsewhere.is_some_and(|(_, oldest_at)| oldest_at != node) {
+            let queues = session.queues.iter().filter_map(|task_queue| state.queues.queue(*task_queue));
+            let peers = queues.filter_map(|queue| state.demands.oldest(queue)).min();
+            if peers.is_some_and(|(_, oldest_at)| oldest_at != node) {
                 return None;
             }
             state.reserve(no, None).map(|grant| (name, grant))
@@ -153,7 +153,7 @@ impl Dispatcher {
     /// Stops tracking a finished dispatch of a remotely led shard.
     pub(crate) fn settled_remotely(&self, token: &Token) {
         self.with(|state| {
-            if state.in_flight.get(token).is_some_and(|hand_over| hand_over.shard.is_none()) {
+            if state.in_flight.get(token).is_some_and(|dispatch| dispatch.shard.is_none()) {
                 state.forget(token);
             }
         });
@@ -161,7 +161,13 @@ impl Dispatcher {
 
     /// Registers a session connected to a peer. If `said`, the tokens are the worker's own complete list; otherwise
     /// they are those that the peer tracks.
-    pub(crate) fn register_remote(&self, from: NodeId, request: Register, said: bool, now: Instant) -> Result<Vec<String>> {
+    pub(crate) fn register_remote(
+        &self,
+        from: NodeId,
+        request: Register,
+        said: bool,
+        now: Instant,
+    ) -> Result<Vec<String>> {
         let Some(name) = request.worker_session_id.clone() else { return Ok(Vec::new()) };
         if said {
             let request = Registration::try_from(request)?;
@@ -320,13 +326,13 @@ impl State {
 
     /// Reserves idle slots for a peer's queue.
     fn serve_remote(&mut self, node: NodeId, queue: &Queue) {
-        let Some(line) = self.queues.find(queue) else { return };
+        let Some(task_queue) = self.queues.find(queue) else { return };
         let mut slots: BTreeMap<SessionNo, Vec<Grant>> = BTreeMap::new();
         while self.demands.0.get(&node).and_then(|queues| queues.get(queue)).is_some_and(|demand| demand.count > 0) {
-            let Some(no) = self.idle_session(line) else { break };
+            let Some(no) = self.idle_session(task_queue) else { break };
             let Some(grant) = self.reserve(no, None) else { break };
-            if let Some(line) = self.queues.get_mut(line) {
-                line.served(no);
+            if let Some(task_queue) = self.queues.get_mut(task_queue) {
+                task_queue.served(no);
             }
             self.demands.take_one(node, queue);
             slots.entry(no).or_default().push(grant);
@@ -342,7 +348,7 @@ impl State {
             return None;
         }
         let session = self.sessions.get(no).filter(|session| !session.is_built_in())?;
-        let queues = session.queues.iter().filter_map(|line| self.queues.queue(*line));
+        let queues = session.queues.iter().filter_map(|task_queue| self.queues.queue(*task_queue));
         let (oldest, node, queue) = queues
             .filter_map(|queue| self.demands.oldest(queue).map(|(order, node)| (order, node, queue)))
             .min_by_key(|(order, node, _)| (*order, *node))?;
@@ -359,16 +365,16 @@ impl State {
 
     fn fetch(&mut self, node: NodeId, no: SessionNo, grants: Vec<Grant>) {
         let name = self.sessions.get(no).map(|session| session.name.clone());
-        if let (Some(elsewhere), Some(name)) = (self.peers.clone(), name) {
-            self.outbox.push_back(Message::Fetch(elsewhere, node, name, grants));
+        if let (Some(peers), Some(name)) = (self.peers.clone(), name) {
+            self.outbox.push_back(Message::Fetch(peers, node, name, grants));
         }
     }
 
     /// Signals that local tasks lack slots.
     pub(super) fn note_demand(&mut self) {
-        if let Some(elsewhere) = self.peers.clone().filter(|_| !self.demand_notified) {
+        if let Some(peers) = self.peers.clone().filter(|_| !self.demand_notified) {
             self.demand_notified = true;
-            self.outbox.push_back(Message::Demand(elsewhere));
+            self.outbox.push_back(Message::Demand(peers));
         }
     }
 
@@ -379,17 +385,17 @@ impl State {
             return;
         }
         let led_here = self.shards.values().any(|lead| lead.handle.owns(&token.execution_id));
-        if let Some(elsewhere) = self.peers.clone().filter(|_| !led_here) {
-            self.outbox.push_back(Message::RequeueRemote(elsewhere, token, reason));
+        if let Some(peers) = self.peers.clone().filter(|_| !led_here) {
+            self.outbox.push_back(Message::RequeueRemote(peers, token, reason));
         }
     }
 
     /// Sends a cancellation to the worker's node.
     pub(super) fn stop_remote(&mut self, no: SessionNo, token: &Token) {
         let Some(session) = self.sessions.get(no).filter(|session| session.stream.is_none()) else { return };
-        if let (Some(home), Some(elsewhere)) = (session.home, self.peers.clone()) {
+        if let (Some(home), Some(peers)) = (session.home, self.peers.clone()) {
             let name = session.name.clone();
-            self.outbox.push_back(Message::StopRemote(elsewhere, home, name, token.clone()));
+            self.outbox.push_back(Message::StopRemote(peers, home, name, token.clone()));
         }
     }
 

@@ -7,7 +7,7 @@ use tokio::sync::Notify;
 use tokio::time::{Instant, timeout_at};
 
 use super::Dispatcher;
-use super::delivery::{PollStatus, PollMode};
+use super::delivery::{PollMode, PollStatus};
 use super::session::ChannelId;
 use crate::api::Task;
 
@@ -23,8 +23,8 @@ pub(crate) struct Poll {
 }
 
 impl Poll {
-    pub(super) fn new(dispatcher: Dispatcher, outlet: ChannelId, wake: Arc<Notify>) -> Self {
-        Self { dispatcher, channel: outlet, wake }
+    pub(super) fn new(dispatcher: Dispatcher, channel: ChannelId, wake: Arc<Notify>) -> Self {
+        Self { dispatcher, channel, wake }
     }
 
     /// Returns tasks as soon as there are any, or none at the deadline or the end of the session. It waits for reserved

@@ -119,11 +119,11 @@ impl TaskQueues {
     }
 
     pub(super) fn get(&self, id: QueueId) -> Option<&TaskQueue> {
-        self.queues.get(id)?.as_ref().map(|(_, line)| line)
+        self.queues.get(id)?.as_ref().map(|(_, queue)| queue)
     }
 
     pub(super) fn get_mut(&mut self, id: QueueId) -> Option<&mut TaskQueue> {
-        self.queues.get_mut(id)?.as_mut().map(|(_, line)| line)
+        self.queues.get_mut(id)?.as_mut().map(|(_, queue)| queue)
     }
 
     pub(super) fn queue(&self, id: QueueId) -> Option<&Queue> {

@@ -12,7 +12,7 @@ use super::in_flight::{Phase, Unlisted};
 use super::queue::QueueId;
 use super::request::Registration;
 use super::session::{Session, SessionNo, SessionState};
-use super::state::{Timer, State};
+use super::state::{State, Timer};
 use super::window::Window;
 use super::{ListedToken, SESSIONS_MAX};
 use crate::api::{Alive, Registered, TaskVersion, WorkerSummary};
@@ -82,9 +82,9 @@ impl State {
     }
 
     /// Records activity of a session and starts its expiry timer.
-    fn mark_alive(&mut self, no: SessionNo, standing: SessionState, now: Instant) {
+    fn mark_alive(&mut self, no: SessionNo, state: SessionState, now: Instant) {
         let Some(session) = self.sessions.get_mut(no) else { return };
-        session.state = standing;
+        session.state = state;
         session.stale = false;
         session.last_seen = session.last_seen.max(now);
         if !std::mem::replace(&mut session.has_timer, true) {
@@ -109,29 +109,29 @@ impl State {
             })
             .collect();
         session.contracts = contracts;
-        let mut lines = Vec::with_capacity(queues.len());
+        let mut task_queues = Vec::with_capacity(queues.len());
         for queue in &queues {
             let id = self.queues.open(queue);
-            if let Some(line) = self.queues.get_mut(id) {
-                line.sessions += 1;
-                line.mark_idle(no);
+            if let Some(task_queue) = self.queues.get_mut(id) {
+                task_queue.sessions += 1;
+                task_queue.mark_idle(no);
             }
-            lines.push(id);
+            task_queues.push(id);
         }
         if let Some(session) = self.sessions.get_mut(no) {
-            session.queues = lines.clone();
+            session.queues = task_queues.clone();
         }
-        self.stop_serving(no, &before, &lines);
+        self.stop_serving(no, &before, &task_queues);
         self.serve_session(no);
     }
 
-    fn stop_serving(&mut self, no: SessionNo, lines: &[QueueId], kept: &[QueueId]) {
+    fn stop_serving(&mut self, no: SessionNo, queues: &[QueueId], kept: &[QueueId]) {
         let kept: BTreeSet<_> = kept.iter().collect();
-        for id in lines {
-            if let Some(line) = self.queues.get_mut(*id) {
-                line.sessions -= 1;
+        for id in queues {
+            if let Some(queue) = self.queues.get_mut(*id) {
+                queue.sessions -= 1;
                 if !kept.contains(id) {
-                    line.mark_busy(no);
+                    queue.mark_busy(no);
                 }
             }
             self.queues.remove_if_unused(*id);
@@ -141,13 +141,13 @@ impl State {
     /// Records a heartbeat. `tokens` lists all tasks that the session holds.
     pub(super) fn heartbeat(&mut self, name: &str, tokens: Option<Vec<ListedToken>>, now: Instant) -> Result<Alive> {
         let no = self.sessions.find(name).ok_or_else(unknown_session)?;
-        let standing = self.sessions.get(no).map_or(SessionState::Expected, |session| session.state);
-        let standing = match (standing, &tokens) {
+        let state = self.sessions.get(no).map_or(SessionState::Expected, |session| session.state);
+        let state = match (state, &tokens) {
             (SessionState::Expected, None) => return Err(unknown_session()),
             (SessionState::Expected, Some(_)) => SessionState::Resumed,
             (known, _) => known,
         };
-        self.mark_alive(no, standing, now);
+        self.mark_alive(no, state, now);
         let cancel = tokens.map_or_else(Vec::new, |tokens| self.reconcile(no, tokens, Unlisted::InTransit, now));
         Ok(Alive { accepted: true, cancel })
     }
@@ -196,8 +196,8 @@ impl State {
             self.requeue(&token, reason);
         }
         for id in outlets {
-            if let Some(outlet) = self.channels.remove(&id) {
-                outlet.wake();
+            if let Some(channel) = self.channels.remove(&id) {
+                channel.wake();
             }
         }
         if let Some(session) = self.sessions.remove(no) {
@@ -235,8 +235,8 @@ impl State {
     }
 
     fn token_due(&mut self, token: &Token) {
-        let Some(hand_over) = self.in_flight.get(token) else { return };
-        let reason = match hand_over.phase {
+        let Some(dispatch) = self.in_flight.get(token) else { return };
+        let reason = match dispatch.phase {
             Phase::Expected => UncertainReason::WorkerLost,
             Phase::Sent(stream) => {
                 self.suspend(stream);

@@ -70,7 +70,7 @@ pub(super) struct Session {
 }
 
 impl Session {
-    pub(super) fn new(name: Arc<str>, worker_id: Arc<str>, standing: SessionState, seen: Instant) -> Self {
+    pub(super) fn new(name: Arc<str>, worker_id: Arc<str>, state: SessionState, seen: Instant) -> Self {
         Self {
             name,
             worker_id,
@@ -78,7 +78,7 @@ impl Session {
             sdk: None,
             last_task_bytes: 0,
             contracts: Vec::new(),
-            state: standing,
+            state,
             last_seen: seen,
             contacted: None,
             home: None,

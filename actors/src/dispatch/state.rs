@@ -12,7 +12,7 @@ use workflow::event::{Queue, UncertainReason};
 use super::in_flight::Dispatch;
 use super::peers::Demands;
 use super::queue::{QueueId, TaskQueues};
-use super::session::{WorkerChannel, ChannelId, SessionNo, Sessions};
+use super::session::{ChannelId, SessionNo, Sessions, WorkerChannel};
 use super::window::Window;
 use super::{DispatcherSettings, Peers, ShardHandle};
 use crate::id::ShardId;
@@ -156,14 +156,14 @@ impl State {
     /// Changes one window and requests a refill if it became empty.
     pub(super) fn window<R>(
         &mut self,
-        line: QueueId,
+        task_queue: QueueId,
         shard: ShardId,
         change: impl FnOnce(&mut Window) -> R,
     ) -> Option<R> {
         let lead = self.shards.get(&shard)?;
-        let queue = self.queues.queue(line)?.clone();
+        let queue = self.queues.queue(task_queue)?.clone();
         let mut ask = false;
-        let result = self.queues.get_mut(line)?.window(shard, |window| {
+        let result = self.queues.get_mut(task_queue)?.window(shard, |window| {
             let result = change(window);
             ask = window.begin_refill();
             result
@@ -181,23 +181,23 @@ impl State {
         shard: ShardId,
         change: impl FnOnce(&mut Window) -> R,
     ) -> Option<R> {
-        let line = self.queues.find(queue)?;
-        let result = self.window(line, shard, change);
-        self.serve_queue(line);
-        self.queues.remove_if_unused(line);
+        let task_queue = self.queues.find(queue)?;
+        let result = self.window(task_queue, shard, change);
+        self.serve_queue(task_queue);
+        self.queues.remove_if_unused(task_queue);
         result
     }
 
     pub(super) fn resign(&mut self, shard: ShardId) {
         let Some(lead) = self.shards.remove(&shard) else { return };
         self.outbox.push_back(Message::DropHandle(lead.handle));
-        for line in self.queues.ids() {
-            if let Some(line) = self.queues.get_mut(line) {
-                line.close(shard);
+        for queue in self.queues.ids() {
+            if let Some(queue) = self.queues.get_mut(queue) {
+                queue.close(shard);
             }
             // Unread rows of that shard may have blocked newer tasks.
-            self.serve_queue(line);
-            self.queues.remove_if_unused(line);
+            self.serve_queue(queue);
+            self.queues.remove_if_unused(queue);
         }
         for reserved in self.reserved.values_mut() {
             if matches!(&reserved.offered, Some(offered) if offered.shard == shard) {
@@ -210,10 +210,10 @@ impl State {
     // ---- matching
 
     /// Offers the oldest units of a queue while slots are idle.
-    pub(super) fn serve_queue(&mut self, line: QueueId) {
-        while self.queues.get(line).is_some_and(|line| line.head().is_some()) {
-            let Some(session) = self.idle_session(line) else { return self.note_demand() };
-            self.offer(line, session);
+    pub(super) fn serve_queue(&mut self, queue: QueueId) {
+        while self.queues.get(queue).is_some_and(|queue| queue.head().is_some()) {
+            let Some(session) = self.idle_session(queue) else { return self.note_demand() };
+            self.offer(queue, session);
         }
     }
 
@@ -221,55 +221,55 @@ impl State {
     pub(super) fn serve_session(&mut self, no: SessionNo) {
         while let Some(session) = self.sessions.get(no).filter(|session| session.idle > 0) {
             let heads = session.queues.iter().filter_map(|id| Some((self.queues.get(*id)?.head()?.0, *id)));
-            let head = heads.min().map(|(place, line)| (place.order, line));
+            let head = heads.min().map(|(place, task_queue)| (place.order, task_queue));
             if let Some((node, queue)) = self.oldest_remote(no, head.map(|(order, _)| order)) {
                 self.serve_one_remote(no, node, &queue);
                 continue;
             }
-            let Some((_, line)) = head else { return };
-            self.offer(line, no);
+            let Some((_, task_queue)) = head else { return };
+            self.offer(task_queue, no);
         }
     }
 
-    fn offer(&mut self, line: QueueId, session: SessionNo) {
-        let head = self.queues.get(line).and_then(|line| line.head()).map(|(_, shard)| shard);
+    fn offer(&mut self, task_queue: QueueId, session: SessionNo) {
+        let head = self.queues.get(task_queue).and_then(|task_queue| task_queue.head()).map(|(_, shard)| shard);
         let Some(shard) = head else { return };
         let number = self.next_id();
-        let Some(Some((place, attempt))) = self.window(line, shard, |window| window.pop(number)) else { return };
-        let (Some(lead), Some(queue)) = (self.shards.get(&shard), self.queues.queue(line)) else { return };
-        let (sink, queue) = (lead.handle.clone(), queue.clone());
+        let Some(Some((place, attempt))) = self.window(task_queue, shard, |window| window.pop(number)) else { return };
+        let (Some(lead), Some(queue)) = (self.shards.get(&shard), self.queues.queue(task_queue)) else { return };
+        let (handle, queue) = (lead.handle.clone(), queue.clone());
         let offered = Some(Offer { shard, queue: queue.clone(), place: place.clone(), number });
-        if let Some(line) = self.queues.get_mut(line) {
-            line.served(session);
+        if let Some(task_queue) = self.queues.get_mut(task_queue) {
+            task_queue.served(session);
         }
         if let Some(grant) = self.reserve(session, offered) {
             let ready = Ready { queue, order: place.order, unit: place.unit, attempt };
-            self.outbox.push_back(Message::Offer(sink, ready, grant));
+            self.outbox.push_back(Message::Offer(handle, ready, grant));
         }
     }
 
     /// Reserves a slot for a unit about to become ready, unless one at least as old is waiting.
     pub(super) fn try_take(&mut self, queue: &Queue, order: &Order) -> Option<Grant> {
-        let line = self.queues.find(queue)?;
-        if self.queues.get(line)?.has_older(order) {
+        let task_queue = self.queues.find(queue)?;
+        if self.queues.get(task_queue)?.has_older(order) {
             return None;
         }
-        let session = self.idle_session(line)?;
-        self.queues.get_mut(line)?.served(session);
+        let session = self.idle_session(task_queue)?;
+        self.queues.get_mut(task_queue)?.served(session);
         self.reserve(session, None)
     }
 
     /// The next session with an idle slot for this queue, round-robin.
     pub(super) fn idle_session(&mut self, id: QueueId) -> Option<SessionNo> {
         loop {
-            let line = self.queues.get_mut(id)?;
-            let no = line.next_session()?;
+            let queue = self.queues.get_mut(id)?;
+            let no = queue.next_session()?;
             match self.sessions.get_mut(no) {
                 Some(session) if session.idle > 0 => return Some(no),
                 Some(session) => session.busy_queues.push(id),
                 None => {}
             }
-            line.mark_busy(no);
+            queue.mark_busy(no);
         }
     }
 
@@ -277,12 +277,12 @@ impl State {
         let ticket = self.next_id();
         let session = self.sessions.get_mut(no)?;
         let id = *session.idle_channels.first()?;
-        let outlet = self.channels.get_mut(&id)?;
-        outlet.idle -= 1;
-        outlet.reserved += 1;
+        let channel_id = self.channels.get_mut(&id)?;
+        channel_id.idle -= 1;
+        channel_id.reserved += 1;
         session.idle -= 1;
         session.reserved += 1;
-        if outlet.idle == 0 {
+        if channel_id.idle == 0 {
             session.idle_channels.remove(&id);
         }
         let grant = Grant { ticket, worker_id: session.worker_id.clone(), session: session.name.clone() };
@@ -296,41 +296,41 @@ impl State {
         if let Some(session) = self.sessions.get_mut(reserved.session) {
             session.reserved -= 1;
         }
-        if let Some(outlet) = self.channels.get_mut(&reserved.channel) {
-            outlet.reserved -= 1;
-            outlet.wake();
+        if let Some(channel) = self.channels.get_mut(&reserved.channel) {
+            channel.reserved -= 1;
+            channel.wake();
         }
         Some(reserved)
     }
 
     /// Makes an unused reserved slot idle again.
     pub(super) fn release_slot(&mut self, ticket: ReservationId, now: Instant) {
-        let Some(Reservation { channel: outlet, bytes, offered, .. }) = self.unreserve(ticket) else { return };
+        let Some(Reservation { channel, bytes, offered, .. }) = self.unreserve(ticket) else { return };
         if let Some(Offer { shard, queue, place, number }) = offered
             && self.window_of(&queue, shard, |window| window.abandon_offer(&place, number)) == Some(true)
             && self.stale_windows.insert((shard, queue.clone()))
         {
             self.schedule(now + REREAD_AFTER, Timer::Reread(shard, queue));
         }
-        self.refund(outlet, bytes);
-        self.offer_slots(outlet, 1);
+        self.refund(channel, bytes);
+        self.offer_slots(channel, 1);
     }
 
     /// Adds idle slots to a channel, unless it is closing.
     pub(super) fn offer_slots(&mut self, id: ChannelId, slots: usize) {
-        let Some(outlet) = self.channels.get_mut(&id).filter(|outlet| !outlet.closing && slots > 0) else { return };
-        if let Some(suspended) = &mut outlet.suspended {
+        let Some(channel) = self.channels.get_mut(&id).filter(|channel| !channel.closing && slots > 0) else { return };
+        if let Some(suspended) = &mut channel.suspended {
             *suspended += slots;
             return;
         }
-        let no = outlet.session;
+        let no = channel.session;
         let Some(session) = self.sessions.get_mut(no) else { return };
-        outlet.idle += slots;
+        channel.idle += slots;
         session.idle += slots;
         session.idle_channels.insert(id);
-        for line in session.busy_queues.drain(..) {
-            if let Some(line) = self.queues.get_mut(line) {
-                line.mark_idle(no);
+        for queue in session.busy_queues.drain(..) {
+            if let Some(queue) = self.queues.get_mut(queue) {
+                queue.mark_idle(no);
             }
         }
         self.serve_session(no);
@@ -338,15 +338,15 @@ impl State {
 
     /// Withdraws a channel's idle slots and refuses new ones.
     pub(super) fn close_slots(&mut self, id: ChannelId) {
-        let Some(outlet) = self.channels.get_mut(&id) else { return };
-        outlet.closing = true;
+        let Some(channel) = self.channels.get_mut(&id) else { return };
+        channel.closing = true;
         self.take_idle_slots(id);
     }
 
     pub(super) fn take_idle_slots(&mut self, id: ChannelId) -> usize {
-        let Some(outlet) = self.channels.get_mut(&id) else { return 0 };
-        let idle = std::mem::take(&mut outlet.idle);
-        if let Some(session) = self.sessions.get_mut(outlet.session) {
+        let Some(channel) = self.channels.get_mut(&id) else { return 0 };
+        let idle = std::mem::take(&mut channel.idle);
+        if let Some(session) = self.sessions.get_mut(channel.session) {
             session.idle -= idle;
             session.idle_channels.remove(&id);
         }

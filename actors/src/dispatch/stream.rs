@@ -27,11 +27,11 @@ pub struct Connection {
 impl Connection {
     pub(super) fn new(
         dispatcher: Dispatcher,
-        outlet: ChannelId,
+        channel: ChannelId,
         (session, dead): (Registered, Vec<String>),
         deliveries: mpsc::Receiver<Delivery>,
     ) -> Self {
-        Self { session, deliveries, dead, dispatcher, channel: outlet }
+        Self { session, deliveries, dead, dispatcher, channel }
     }
 
     /// Allows `slots` more tasks to be delivered. Slots beyond 10 000 per session are ignored.
@@ -59,8 +59,8 @@ impl Connection {
     /// Tells the worker to stop a task.
     pub(crate) fn stop(&self, token: &str) {
         self.dispatcher.with(|state| {
-            if let Some(outlet) = state.channels.get(&self.channel) {
-                outlet.notify(Delivery::Cancel(token.to_owned()));
+            if let Some(channel) = state.channels.get(&self.channel) {
+                channel.notify(Delivery::Cancel(token.to_owned()));
             }
         });
     }

@@ -53,10 +53,10 @@ impl<E: Environment> Engine<E> {
     ) -> Result<Self> {
         let telemetry = Arc::new(Telemetry::new(node.instruments().clone(), tracing));
         let (identity, stale) = (*node.identity(), node.stale());
-        let conditions = ClusterHealth::new(identity.node, settings.disk_limits);
+        let health = ClusterHealth::new(identity.node, settings.disk_limits);
         // Measure before accepting requests or leadership.
-        health_monitor::measure_disk::<E>(&settings.disk, &conditions).await;
-        let peers = PeerClient::new(node.caller(), settings.leader_timeout, conditions);
+        health_monitor::measure_disk::<E>(&settings.disk, &health).await;
+        let peers = PeerClient::new(node.caller(), settings.leader_timeout, health);
         let (clocks, formats) = (node.peer_clocks(), Formats::new());
         let groups = bootstrap::open(&node, &settings, &formats, create).await?;
         let router = build_router(peers, groups, Arc::clone(&telemetry), &settings);

@@ -27,7 +27,8 @@ impl<E: Environment> CallHandler for PeerServer<E> {
     fn call(&self, from: NodeId, question: Bytes) -> BoxFuture<'static, Bytes> {
         let engine = self.0.upgrade().map(Engine);
         async move {
-            let answered = async { engine.ok_or_else(shutting_down)?.handle_peer_call(from, decode_question(question)?).await };
+            let answered =
+                async { engine.ok_or_else(shutting_down)?.handle_peer_call(from, decode_question(question)?).await };
             encode_answer(answered.await)
         }
         .boxed()
@@ -36,8 +37,9 @@ impl<E: Environment> CallHandler for PeerServer<E> {
     fn introduce(&self, question: Bytes) -> BoxFuture<'static, Bytes> {
         let engine = self.0.upgrade().map(Engine);
         async move {
-            let answered =
-                async { engine.ok_or_else(shutting_down)?.running()?.cluster.handle_non_member(decode_question(question)?).await };
+            let answered = async {
+                engine.ok_or_else(shutting_down)?.running()?.cluster.handle_non_member(decode_question(question)?).await
+            };
             encode_answer(answered.await)
         }
         .boxed()

@@ -8,8 +8,8 @@ use orbit_raft::{Environment, Part, Write};
 use workflow::command::{Run, Token};
 use workflow::decide::Limits;
 use workflow::event::{Event, Recorded, StepDispatched, WorkflowCreated};
-use workflow::key::Key;
 use workflow::failpoint::{self, Failpoint};
+use workflow::key::Key;
 use workflow::state::{Execution, RowChange, RunStatus, Work};
 use workflow::value::{Payload, Value};
 
@@ -81,7 +81,13 @@ impl<E: Environment> ExecutionActorState<E> {
         Ok(())
     }
 
-    pub(super) fn part(&self, run: u32, expected: ExpectedPosition, events: Vec<bytes::Bytes>, writes: Vec<Write>) -> Part {
+    pub(super) fn part(
+        &self,
+        run: u32,
+        expected: ExpectedPosition,
+        events: Vec<bytes::Bytes>,
+        writes: Vec<Write>,
+    ) -> Part {
         Part {
             kind: PART_EXECUTION,
             execution_id: bytes::Bytes::copy_from_slice(self.id.as_bytes()),
@@ -191,11 +197,11 @@ fn in_flight_row(events: &[Recorded], state: &Execution, seq: u64) -> HeldRow {
             worker_session: worker_session.clone(),
         },
         // Recreates the row of an earlier commit's dispatch. The state does not record its session.
-        None => state.hand_overs.get(&seq).map_or_else(HeldRow::default, |hand_over| HeldRow {
-            heartbeat_timeout_ms: silence(&hand_over.unit),
-            unit: hand_over.unit.to_string(),
-            token: hand_over.token.clone(),
-            worker_id: hand_over.worker_id.clone(),
+        None => state.hand_overs.get(&seq).map_or_else(HeldRow::default, |dispatch| HeldRow {
+            heartbeat_timeout_ms: silence(&dispatch.unit),
+            unit: dispatch.unit.to_string(),
+            token: dispatch.token.clone(),
+            worker_id: dispatch.worker_id.clone(),
             worker_session: String::new(),
         }),
     }
@@ -259,7 +265,7 @@ fn record_write(run: &Run, created: &WorkflowCreated) -> Write {
 fn note_settled(commit: &mut CommitBatch, run: &Run, differences: &[Change]) {
     for change in differences {
         let Change::NotInFlight(_, seq) = change else { continue };
-        let token = run.state().hand_overs.get(seq).and_then(|hand_over| hand_over.token.parse::<Token>().ok());
+        let token = run.state().hand_overs.get(seq).and_then(|dispatch| dispatch.token.parse::<Token>().ok());
         if let Some(token) = token {
             let tell = !commit.reported.contains(&token);
             commit.effects.settled.push((token, tell));
@@ -272,8 +278,8 @@ fn note_stopped(commit: &mut CommitBatch, run: &Run, events: &[Recorded]) {
     for recorded in events {
         let Event::StepClosing(closing) = &recorded.event else { continue };
         for (_, unit) in run.state().units.under(&closing.step) {
-            let hand_over = unit.token.and_then(|seq| run.state().hand_overs.get(&seq));
-            commit.effects.stop.extend(hand_over.and_then(|hand_over| hand_over.token.parse().ok()));
+            let dispatch = unit.token.and_then(|seq| run.state().hand_overs.get(&seq));
+            commit.effects.stop.extend(dispatch.and_then(|dispatch| dispatch.token.parse().ok()));
         }
     }
 }

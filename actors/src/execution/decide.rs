@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use orbit_raft::Environment;
 use workflow::command::{
-    Cancel, Command, Complete, Expire, Expiry, Fail, Heartbeat, HeartbeatAnswer, DispatchTask, Pause, Redrive,
+    Cancel, Command, Complete, DispatchTask, Expire, Expiry, Fail, Heartbeat, HeartbeatAnswer, Pause, Redrive,
     ResultAnswer, Resume, Run, Start, TimeoutDue, TimerDue, Token, Uncertain,
 };
 use workflow::decide::Limits;
@@ -63,7 +63,9 @@ impl<E: Environment> ExecutionActorState<E> {
                 commit.reported.push(token.clone());
                 self.handle_result(commit, &token, Fail { token: &token, error, unknown }).map(Response::from)
             }
-            Request::TaskHeartbeat { token, details } => self.heartbeat(commit, &token, details).map(Response::Heartbeat),
+            Request::TaskHeartbeat { token, details } => {
+                self.heartbeat(commit, &token, details).map(Response::Heartbeat)
+            }
             Request::Cancel { reason, force } => self.load_and_command(commit, Cancel { reason, force }).map(done),
             Request::Signal(signal) => self.signal(*signal, commit).map(Response::Signalled),
             Request::Pause => self.load_and_command(commit, Pause).map(done),
@@ -254,7 +256,7 @@ impl<E: Environment> ExecutionActorState<E> {
 
     fn heartbeat_timed_out(&mut self, commit: &mut CommitBatch, token: &Token) {
         let in_flight = |loaded: &mut LoadedRun| {
-            let unit = loaded.run.dispatch_of(token).map(|hand_over| hand_over.unit.clone())?;
+            let unit = loaded.run.dispatch_of(token).map(|dispatch| dispatch.unit.clone())?;
             let is_held = loaded.run.state().unit(&unit).is_some_and(|unit| unit.token == Some(token.seq));
             (loaded.number == token.run && is_held).then_some(unit)
         };

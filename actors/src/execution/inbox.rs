@@ -5,7 +5,7 @@ use orbit_proto::engine::message::Body;
 use orbit_proto::engine::{Answer, Message, ParentOf, SendSignal, StartChild, StopChild, answer};
 use orbit_raft::Environment;
 use orbit_raft::failpoint::{self, Failpoint};
-use workflow::command::{DeliveryResult, Cancel, Run, SendSignal as Signal, undeliverable, unstartable};
+use workflow::command::{Cancel, DeliveryResult, Run, SendSignal as Signal, undeliverable, unstartable};
 use workflow::event::{Parent, TaskError};
 use workflow::key::Key;
 use workflow::value::Payload;

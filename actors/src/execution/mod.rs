@@ -125,9 +125,9 @@ impl<E: Environment> Actor for ExecutionActor<E> {
     async fn pre_start(
         &self,
         _: ActorRef<Msg>,
-        birth: ExecutionArgs<E>,
+        args: ExecutionArgs<E>,
     ) -> Result<ExecutionActorState<E>, ActorProcessingErr> {
-        let ExecutionArgs { context, shard, term, id } = birth;
+        let ExecutionArgs { context, shard, term, id } = args;
         Ok(ExecutionActorState {
             context,
             shard,
@@ -151,26 +151,26 @@ impl<E: Environment> Actor for ExecutionActor<E> {
         &self,
         myself: ActorRef<Msg>,
         msg: Msg,
-        life: &mut ExecutionActorState<E>,
+        state: &mut ExecutionActorState<E>,
     ) -> Result<(), ActorProcessingErr> {
-        if life.resigned || matches!(msg, Msg::Resign) {
-            if life.resign(msg) {
+        if state.resigned || matches!(msg, Msg::Resign) {
+            if state.resign(msg) {
                 myself.stop(None);
             }
             return Ok(());
         }
         match msg {
             Msg::Resign => {}
-            Msg::Deliver(envelope) => life.waiting.push_back(envelope),
-            Msg::Committed(outcome) => life.committed(outcome),
-            Msg::CommitOverdue => life.report_overdue(),
-            Msg::Flush if life.context.is_read_only() => drop(myself.send_after(FLUSH_DELAY, || Msg::Flush)),
-            Msg::Flush => life.flush = Flush::Due,
+            Msg::Deliver(envelope) => state.waiting.push_back(envelope),
+            Msg::Committed(outcome) => state.committed(outcome),
+            Msg::CommitOverdue => state.report_overdue(),
+            Msg::Flush if state.context.is_read_only() => drop(myself.send_after(FLUSH_DELAY, || Msg::Flush)),
+            Msg::Flush => state.flush = Flush::Due,
         }
-        if life.overdue {
-            life.reject_waiting();
+        if state.overdue {
+            state.reject_waiting();
         }
-        life.process_queue(&myself);
+        state.process_queue(&myself);
         Ok(())
     }
 }

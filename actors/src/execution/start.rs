@@ -99,7 +99,8 @@ impl<E: Environment> ExecutionActorState<E> {
         let Some(definition) = self.context.definitions.by_hash(&record.definition_hash)? else {
             return Err(of_storage("the definition of the first run is missing"));
         };
-        let same = with_defaults(&definition, &request.input).is_some_and(|input| digest(&input)[..] == record.input_sha256);
+        let same =
+            with_defaults(&definition, &request.input).is_some_and(|input| digest(&input)[..] == record.input_sha256);
         Ok((!same).then_some("input"))
     }
 }

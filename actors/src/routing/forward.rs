@@ -13,7 +13,7 @@ use super::wire;
 use crate::error::{Code, Error, Result};
 use crate::execution::{Request, Response};
 use crate::failure::outcome_unknown;
-use crate::peer::{RpcError, remote_leader, wait_for_leader, until_deposed};
+use crate::peer::{RpcError, remote_leader, until_deposed, wait_for_leader};
 
 /// Access to a shard's leader, local or remote.
 pub(super) trait Route: Sync {

@@ -117,7 +117,9 @@ impl<E: Environment> ShardClient<E> {
 
     pub(super) async fn backlogs(&self) -> Result<Vec<read::QueueBacklog>> {
         let group = self.up_to_date().await?.clone();
-        E::spawn_blocking(move || read::backlogs(&group)).await.ok_or_else(|| of_storage("counting the queues failed"))?
+        E::spawn_blocking(move || read::backlogs(&group))
+            .await
+            .ok_or_else(|| of_storage("counting the queues failed"))?
     }
 
     // ---- traces

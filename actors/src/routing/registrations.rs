@@ -1,6 +1,6 @@
 //! Caches the registrations of polling workers in the metadata group.
 //!
-//! After every node has restarted, a heartbeat resumes a session but does not say which tasks it serves. The cache does.
+//! After every node has restarted, a heartbeat resumes a session but does not list its tasks. The cache does.
 //! Without an entry, the worker's next poll gets `UNKNOWN_SESSION`, and it registers again.
 
 use std::collections::BTreeSet;

@@ -77,7 +77,12 @@ impl<E: Environment> ShardClient<E> {
     }
 }
 
-async fn wait_as_leader<E: Environment>(shard: &Shard<E>, id: &Arc<str>, wanted: &WaitCondition, until: Instant) -> Result<()> {
+async fn wait_as_leader<E: Environment>(
+    shard: &Shard<E>,
+    id: &Arc<str>,
+    wanted: &WaitCondition,
+    until: Instant,
+) -> Result<()> {
     let context = &shard.context;
     let waiters = if matches!(wanted, WaitCondition::End) { &context.waiters } else { &context.changes };
     let mut waiter = waiters.wait(id);

@@ -153,7 +153,9 @@ impl<E: Environment> WorkerDirectory<E> {
     /// The sessions of all nodes with their idle slots, and the nodes that did not respond.
     pub(super) async fn all_sessions(&self) -> (Vec<Register>, Vec<u64>) {
         let (mut sessions, mut unreachable) = (self.local_sessions(), Vec::new());
-        for (node, answer) in self.broadcast(&workers::What::Holdings(node::Holdings {}), self.peers.leader_timeout()).await {
+        for (node, answer) in
+            self.broadcast(&workers::What::Holdings(node::Holdings {}), self.peers.leader_timeout()).await
+        {
             match answer {
                 Some(answer) => sessions.extend(answer.sessions.into_iter().map(wire::register_in)),
                 None => unreachable.push(node.0),
@@ -181,7 +183,8 @@ impl<E: Environment> WorkerDirectory<E> {
             tokio::time::sleep(LIVENESS_INTERVAL).await;
             let now = Instant::now();
             let since = now.checked_sub(self.dispatcher.heartbeat_interval() + LIVENESS_INTERVAL).unwrap_or(now);
-            let sessions = self.dispatcher.local_sessions(since).into_iter().filter_map(|session| session.worker_session_id);
+            let sessions =
+                self.dispatcher.local_sessions(since).into_iter().filter_map(|session| session.worker_session_id);
             let worker_session_ids: Vec<_> = sessions.collect();
             if worker_session_ids.is_empty() {
                 continue;

@@ -91,9 +91,9 @@ impl<E: Environment> Actor for ShardActor<E> {
     async fn pre_start(
         &self,
         myself: ActorRef<ShardMsg>,
-        birth: ShardArgs<E>,
+        args: ShardArgs<E>,
     ) -> Result<ShardState<E>, ActorProcessingErr> {
-        let ShardArgs { context, leads, resident_max: alive_max, resident_bytes_max: alive_bytes_max } = birth;
+        let ShardArgs { context, leads, resident_max: alive_max, resident_bytes_max: alive_bytes_max } = args;
         let (mut leadership, prepared) = (context.group.leadership(), Arc::clone(&context));
         let shard = myself.clone();
         let watcher = tokio::spawn(async move {
@@ -108,7 +108,14 @@ impl<E: Environment> Actor for ShardActor<E> {
             }
         });
         myself.send_interval(SWEEP_INTERVAL, || ShardMsg::Sweep);
-        Ok(ShardState { context, leads, leading: None, resident_max: alive_max, resident_bytes_max: alive_bytes_max, watcher })
+        Ok(ShardState {
+            context,
+            leads,
+            leading: None,
+            resident_max: alive_max,
+            resident_bytes_max: alive_bytes_max,
+            watcher,
+        })
     }
 
     async fn handle(
@@ -191,14 +198,13 @@ impl<E: Environment> ShardState<E> {
             return Ok(());
         }
         if !leading.residents.contains(&id) {
-            let birth = ExecutionArgs {
+            let args = ExecutionArgs {
                 context: Arc::clone(&self.context),
                 shard: myself.clone(),
                 term: leading.term,
                 id: Arc::clone(&id),
             };
-            let (actor, _) =
-                Actor::spawn_linked(None, ExecutionActor::<E>::default(), birth, myself.get_cell()).await?;
+            let (actor, _) = Actor::spawn_linked(None, ExecutionActor::<E>::default(), args, myself.get_cell()).await?;
             leading.residents.insert(Arc::clone(&id), actor);
         }
         leading.residents.send(&id, Msg::Deliver(envelope));

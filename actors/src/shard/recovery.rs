@@ -29,8 +29,8 @@ const WINDOW: usize = 1_000;
 /// Restores in-flight tasks and queues to the dispatcher, restarts the timers, and resumes split decisions. Runs once
 /// per term.
 pub(crate) fn recover<E: Environment>(context: &Arc<Context<E>>, shard: &ActorRef<ShardMsg>) -> Result<()> {
-    let sink = ActorHandle { shard: shard.clone(), context: Arc::clone(context), shards: context.shards };
-    context.dispatcher.lead(context.shard, Arc::new(sink));
+    let handle = ActorHandle { shard: shard.clone(), context: Arc::clone(context), shards: context.shards };
+    context.dispatcher.lead(context.shard, Arc::new(handle));
     if !failpoint::is_active(Failpoint::HandOversForgotten) {
         restore_in_flight(context)?;
     }

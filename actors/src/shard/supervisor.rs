@@ -62,13 +62,13 @@ impl<E: Environment> Actor for Supervisor<E> {
 
 impl<E: Environment> SupervisorState<E> {
     async fn start(&mut self, myself: &ActorRef<()>, shard: &Arc<Shard<E>>) -> Result<(), ActorProcessingErr> {
-        let birth = ShardArgs {
+        let args = ShardArgs {
             context: Arc::clone(&shard.context),
             leads: shard.leads.clone(),
             resident_max: shard.resident_max,
             resident_bytes_max: shard.resident_bytes_max,
         };
-        let (actor, _) = Actor::spawn_linked(None, ShardActor::<E>::default(), birth, myself.get_cell()).await?;
+        let (actor, _) = Actor::spawn_linked(None, ShardActor::<E>::default(), args, myself.get_cell()).await?;
         self.by_actor.insert(actor.get_id(), shard.context.shard);
         shard.actor.send_replace(Some(actor));
         Ok(())

@@ -34,7 +34,8 @@ pub(crate) async fn run<E: Environment>(context: Arc<Context<E>>, shard: ActorRe
             }
         }
         let next_ms = timers.next_ms().into_iter().chain(context.heartbeats.next_ms()).min();
-        let sleep = next_ms.map_or(SLEEP_MAX, |next| Duration::from_millis(next.saturating_sub(context.group.now_ms())));
+        let sleep =
+            next_ms.map_or(SLEEP_MAX, |next| Duration::from_millis(next.saturating_sub(context.group.now_ms())));
         if sleep.is_zero() {
             // Timers are due but no permit is free: wait for one.
             if timers.permits.available_permits() == 0 && timers.permits.acquire().await.is_err() {

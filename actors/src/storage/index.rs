@@ -192,7 +192,11 @@ pub(crate) fn unit_entries(state: &Execution, key: &Key) -> UnitEntries {
     match unit.status {
         Status::Scheduled if !state.head.paused && state.closing(key).is_none() => {
             let due = unit.queue_timeout_ms.map(|ms| unit.at_ms.saturating_add(ms));
-            UnitEntries { ready: queue_entry(state, unit), timer: due.map(|due| (due, TimerKind::Queue)), in_flight: None }
+            UnitEntries {
+                ready: queue_entry(state, unit),
+                timer: due.map(|due| (due, TimerKind::Queue)),
+                in_flight: None,
+            }
         }
         Status::Dispatched => {
             let due = unit.timeout_ms.map(|ms| unit.at_ms.saturating_add(ms)).filter(|_| !state.head.paused);

@@ -65,7 +65,12 @@ impl ListPosition {
 pub(crate) type Prefix = Vec<u8>;
 
 /// Restricts a range to keys after a position and between two creation times.
-pub(crate) fn within(prefix: &[u8], after: Option<&ListPosition>, since_ms: Option<u64>, until_ms: Option<u64>) -> KeyRange {
+pub(crate) fn within(
+    prefix: &[u8],
+    after: Option<&ListPosition>,
+    since_ms: Option<u64>,
+    until_ms: Option<u64>,
+) -> KeyRange {
     let mut range = KeyRange::prefix(prefix);
     let at = |created_at_ms: u64| [prefix, &(!created_at_ms).to_be_bytes()].concat();
     if let Some(after) = after {

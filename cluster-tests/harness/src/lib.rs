@@ -51,10 +51,10 @@
 
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
-mod deprecated;
 pub mod addresses;
 pub mod client;
 pub mod config;
+mod deprecated;
 pub mod dial;
 pub mod disk;
 pub mod error;

@@ -130,7 +130,14 @@ impl Recorder {
     }
 
     /// An operation begins.
-    pub(crate) fn call(self: &Arc<Self>, process: u64, name: &str, key: &str, node: &str, input: Value) -> PendingOperation {
+    pub(crate) fn call(
+        self: &Arc<Self>,
+        process: u64,
+        name: &str,
+        key: &str,
+        node: &str,
+        input: Value,
+    ) -> PendingOperation {
         let [name, key, node] = [name, key, node].map(ToOwned::to_owned);
         let call_ns = self.now_ns();
         PendingOperation { recorder: Arc::clone(self), process, name, key, node, input, call_ns, outcome: None }

@@ -17,7 +17,7 @@ use crate::verdict::Coverage;
 
 #[allow(deprecated)]
 #[doc(hidden)]
-pub use crate::deprecated::{Trouble};
+pub use crate::deprecated::Trouble;
 
 /// The host on which all workers are.
 pub(crate) const WORKERS: &str = "workers";
@@ -226,8 +226,7 @@ impl World {
         let (sync_us, rng) = (plan.sync_us, SmallRng::seed_from_u64(plan.seed ^ 1));
         let (down, leaders, coverage) = (BTreeSet::new(), BTreeMap::new(), Coverage::default());
         let (operator, healed, watch) = (Some(operator), false, Watch::default());
-        let world =
-            Self { sim, machines, operator, down, healed, leaders, latency_max, sync_us, rng, coverage, watch };
+        let world = Self { sim, machines, operator, down, healed, leaders, latency_max, sync_us, rng, coverage, watch };
         world.machines.iter().for_each(|machine| machine.disks().log.sync_us.store(sync_us, Ordering::Relaxed));
         world
     }

@@ -26,8 +26,8 @@
 #![warn(missing_docs)]
 
 mod deprecated;
-pub mod faults;
 pub mod environment;
+pub mod faults;
 pub mod machine;
 pub mod plan;
 pub mod process;
@@ -40,4 +40,4 @@ pub use verdict::Verdict;
 
 #[allow(deprecated)]
 #[doc(hidden)]
-pub use crate::deprecated::{ground};
+pub use crate::deprecated::ground;

@@ -21,7 +21,7 @@ use orbit_node::gateway::{Lifecycle, Service, grpc, http};
 use orbit_raft::disk::{FatalHook, MemoryDisk};
 use orbit_raft::identity::Start;
 use orbit_raft::network::serve_stream;
-use orbit_raft::{GroupStatus, Identity, SupportedFormats, LogId, NodeId, Parts, PeerAddress, RaftNode};
+use orbit_raft::{GroupStatus, Identity, LogId, NodeId, Parts, PeerAddress, RaftNode, SupportedFormats};
 use tokio::sync::{Notify, watch};
 use tokio::time::{sleep, timeout};
 use tokio_util::sync::CancellationToken;
@@ -283,7 +283,8 @@ impl Machine {
         loop {
             for other in &self.others {
                 let seed = PeerAddress(format!("{other}:{PEER}"));
-                let asked = membership::join(&transport, &seed, &self.name, &address, incarnation, self.supported_formats());
+                let asked =
+                    membership::join(&transport, &seed, &self.name, &address, incarnation, self.supported_formats());
                 if let Ok(Ok(invitation)) = timeout(2 * ASK_EVERY, asked).await {
                     return invitation;
                 }

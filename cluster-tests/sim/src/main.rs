@@ -263,7 +263,8 @@ fn scenarios(name: Option<&str>) -> Result<bool, Failure> {
 
 /// Bugs on purpose that a simulation can come upon: nobody redrives in one.
 fn bugs() -> impl Iterator<Item = &'static str> {
-    let rules = workflow::failpoint::NAMES.map(|(name, _)| name).into_iter().filter(|name| *name != "redrive-succeeded");
+    let rules =
+        workflow::failpoint::NAMES.map(|(name, _)| name).into_iter().filter(|name| *name != "redrive-succeeded");
     NAMES.map(|(name, _)| name).into_iter().chain(rules)
 }
 

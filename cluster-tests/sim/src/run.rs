@@ -24,8 +24,8 @@ use tokio::time::{sleep, timeout};
 use xxhash_rust::xxh3::Xxh3;
 
 use crate::Plan;
-use crate::faults::{Fault, JUDGE, OPERATOR, WORKERS, World};
 use crate::environment::dial;
+use crate::faults::{Fault, JUDGE, OPERATOR, WORKERS, World};
 use crate::machine::Machine;
 use crate::verdict::{Coverage, Verdict};
 

@@ -29,7 +29,8 @@ pub const ALL: [(&str, Scenario); 17] = [
 ];
 
 fn plan(seed: u64, faults: impl IntoIterator<Item = (u64, u64, Fault)>) -> Plan {
-    let mut faults: Vec<_> = faults.into_iter().map(|(at_ms, for_ms, what)| ScheduledFault { at_ms, for_ms, what }).collect();
+    let mut faults: Vec<_> =
+        faults.into_iter().map(|(at_ms, for_ms, what)| ScheduledFault { at_ms, for_ms, what }).collect();
     faults.sort_by_key(|trouble| trouble.at_ms);
     Plan {
         seed,

@@ -15,8 +15,8 @@ use std::fmt;
 use tokio::sync::mpsc;
 
 use crate::disk::{Batch, Disk, Error, FatalHook};
-use crate::phase::{self, PhaseGuard, Phase};
 use crate::failpoint::{self, Failpoint};
+use crate::phase::{self, Phase, PhaseGuard};
 use crate::telemetry::Instruments;
 
 /// How many requests may wait.

@@ -21,13 +21,13 @@ use orbit_proto::peer::{FrameKind, SnapshotChunk, SnapshotOpening, snapshot_repl
 use orbit_proto::store;
 use tokio::sync::mpsc;
 
-use super::link::{ResponseReceiver, PeerLink};
+use super::link::{PeerLink, ResponseReceiver};
 use super::peers::{Peers, Traffic};
 use super::{Error, Transport, wire};
 use crate::consensus::{Committed, RaftEntry, RaftLogId, RaftVote, Runtime, Types, entry_bytes, vote_in, vote_out};
 use crate::disk::{ImageBody, StateDisk};
-use crate::log_retention::SnapshotTransfers;
 use crate::failpoint::{self, Failpoint};
+use crate::log_retention::SnapshotTransfers;
 use crate::state_store::SnapshotData;
 use crate::types::{GroupId, NodeId, PeerAddress};
 
@@ -131,7 +131,10 @@ impl<T: Transport, D: StateDisk> Client<T, D> {
     }
 
     /// Sends an append, in several frames if it is large, and returns what awaits the answers.
-    async fn start_append<RT: Runtime>(&self, request: AppendEntriesRequest<Types<RT>>) -> Result<PendingAppend, Error> {
+    async fn start_append<RT: Runtime>(
+        &self,
+        request: AppendEntriesRequest<Types<RT>>,
+    ) -> Result<PendingAppend, Error> {
         let AppendEntriesRequest { vote, mut prev_log_id, entries, leader_commit } = request;
         let first_prev = prev_log_id;
         let mut answers = VecDeque::new();
@@ -251,7 +254,9 @@ async fn next_of<S: Stream + Unpin>(input: &mut Option<S>) -> Option<S::Item> {
     }
 }
 
-async fn front<RT: Runtime>(under_way: &mut VecDeque<(PendingAppend, RT::Instant)>) -> Result<AppendItem<RT>, Duration> {
+async fn front<RT: Runtime>(
+    under_way: &mut VecDeque<(PendingAppend, RT::Instant)>,
+) -> Result<AppendItem<RT>, Duration> {
     let Some((appending, deadline)) = under_way.front_mut() else { return std::future::pending().await };
     match RT::timeout_at(*deadline, appending.outcome::<RT>()).await {
         Ok(outcome) => Ok(outcome.map_err(|e| rpc_error(&e))),

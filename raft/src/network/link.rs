@@ -10,7 +10,7 @@ use orbit_proto::peer::{ClockReply, Frame, FrameBatch, FrameKind, Hello};
 use prost::Message;
 use tokio::sync::{mpsc, oneshot, watch};
 
-use super::{Error, Incoming, Pipe, PeerIdentities, Transport, yield_once};
+use super::{Error, Incoming, PeerIdentities, Pipe, Transport, yield_once};
 use crate::clock::Reading;
 use crate::consensus::Runtime;
 use crate::format_gate::FormatGateCell;

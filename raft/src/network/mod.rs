@@ -21,13 +21,13 @@ mod call;
 mod client;
 mod grpc;
 mod link;
-mod peers;
+mod log_throttle;
 mod peer_identities;
+mod peers;
 mod server;
 #[cfg(test)]
 mod silence_test;
 mod stream;
-mod log_throttle;
 mod wire;
 
 use std::future::Future;
@@ -38,12 +38,12 @@ use futures::stream::BoxStream;
 use orbit_proto::peer;
 use tokio::sync::mpsc;
 
-pub use call::{CallHandler, CallError, Caller};
+pub use call::{CallError, CallHandler, Caller};
 pub(crate) use client::Clients;
 pub use grpc::{GrpcBootstrapService, GrpcPeerService, GrpcTransport};
 pub(crate) use link::Handshake;
-pub(crate) use peers::Peers;
 pub(crate) use peer_identities::{PeerIdentities, StoredPeerIdentities};
+pub(crate) use peers::Peers;
 pub use server::PeerServer;
 pub use stream::{StreamTransport, serve_stream};
 

@@ -95,7 +95,8 @@ impl<E: Environment> PeerServer<E> {
         clocks: PeerClocks,
     ) -> Self {
         let open = RwLock::new(Some(ServerState { groups: BTreeMap::new(), answers: None, state, identities }));
-        let (log_throttle, closing, starts) = (LogThrottle::default(), watch::Sender::new(false), watch::Sender::default());
+        let (log_throttle, closing, starts) =
+            (LogThrottle::default(), watch::Sender::new(false), watch::Sender::default());
         PeerServer { hello, clocks, gate, log_throttle, open, closing, starts }
     }
 

@@ -10,8 +10,8 @@ use openraft::storage::{EntryResponder, RaftStateMachine, Snapshot};
 use openraft::{EntryPayload, OptionalSend, RaftSnapshotBuilder};
 use orbit_proto::store;
 
-use super::durable::DurableIndex;
 use super::barrier::Barriers;
+use super::durable::DurableIndex;
 use super::part::ApplyBatch;
 use super::read::Reader;
 use super::{Error, key};
@@ -21,9 +21,9 @@ use crate::consensus::{
     membership_in, membership_out,
 };
 use crate::disk::{Batch, FatalHook, FrozenRows, KeyRange, StateDisk};
+use crate::failpoint::{self, Failpoint};
 use crate::log_store::key::{decode, encode};
 use crate::phase::{self, Phase};
-use crate::failpoint::{self, Failpoint};
 use crate::telemetry::{Instruments, SPAN_TARGET};
 use crate::types::{GroupId, LogId, NodeId, PeerAddress};
 

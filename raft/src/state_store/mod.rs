@@ -14,26 +14,26 @@
 //! [`key`] defines the key layout, [`part`] applies parts and [`read`] reads rows. A [`LogBarrier`] selects the entry
 //! at which replicas are compared.
 
+mod barrier;
 mod durable;
 mod hash;
 pub mod key;
 mod machine;
-mod barrier;
 pub mod part;
 pub mod read;
 
+pub(crate) use barrier::Barriers;
+pub use barrier::{BarrierSnapshot, BarrierWatch, LogBarrier, TooManyBarriers};
 pub(crate) use durable::DurableIndex;
 pub use hash::{Hashing, StateHash};
 pub(crate) use machine::{SnapshotData, StateMachine, machine_meta};
-pub(crate) use barrier::Barriers;
-pub use barrier::{LogBarrier, BarrierSnapshot, TooManyBarriers, BarrierWatch};
 pub use part::{Malformed, PartOutcome};
 
 use crate::consensus::Unreadable;
 
 #[allow(deprecated)]
 #[doc(hidden)]
-pub use crate::deprecated::{Mark, TooManyMarks, Watched, Moment};
+pub use crate::deprecated::{Mark, Moment, TooManyMarks, Watched};
 
 /// The state does not do what was asked.
 #[derive(Debug, thiserror::Error)]

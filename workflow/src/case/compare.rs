@@ -2,7 +2,7 @@
 
 use super::file::{Case, Expect};
 use super::live::LiveRun;
-use super::report::{Difference, TimelineEvent, Report, duration};
+use super::report::{Difference, Report, TimelineEvent, duration};
 use super::script::MAIN;
 use super::waiting::waiting_for;
 use super::world::World;

@@ -2,7 +2,7 @@
 
 use std::rc::Rc;
 
-use super::live::{RunIndex, Cause, LiveRun, Offer, MessageId};
+use super::live::{Cause, LiveRun, MessageId, Offer, RunIndex};
 use super::outbox::OutboxMessage;
 use super::report::Difference;
 use super::world::{Action, World};

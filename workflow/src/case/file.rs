@@ -9,7 +9,7 @@ use super::names::Names;
 use super::scalar::{Moments, Ms, OneOrMany, Output, Times, When, present};
 use super::wording;
 use crate::definition::Definition;
-use crate::document::{Data, Fault, Faults, Format, FaultCollector};
+use crate::document::{Data, Fault, FaultCollector, Faults, Format};
 use crate::event::UncertainReason;
 use crate::value::Value;
 

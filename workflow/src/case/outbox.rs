@@ -2,10 +2,10 @@
 
 use std::sync::Arc;
 
-use super::live::{RunIndex, MessageId};
+use super::live::{MessageId, RunIndex};
 use super::report::Difference;
 use super::world::{Action, World};
-use crate::command::{DeliveryResult, Cancel, Start, end_of_child, undeliverable, unstartable};
+use crate::command::{Cancel, DeliveryResult, Start, end_of_child, undeliverable, unstartable};
 use crate::event::{Parent, TaskError};
 use crate::key::Key;
 use crate::state::{RunStatus, Unit, Work};

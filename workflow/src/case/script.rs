@@ -1,6 +1,6 @@
 //! What callers do, at which time, and what they must be told.
 
-use super::file::{CancelStep, Case, PlainStep, QueryStep, RedriveStep, SignalStep, StartStep, ExpectedReply};
+use super::file::{CancelStep, Case, ExpectedReply, PlainStep, QueryStep, RedriveStep, SignalStep, StartStep};
 use super::rejection::Rejection;
 use super::report::{self, Difference};
 use super::scalar::Ms;

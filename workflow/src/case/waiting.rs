@@ -14,8 +14,10 @@ pub(super) fn waiting_for(live: &LiveRun, until: bool) -> String {
     let state = live.run.state();
     let mut units: Vec<_> = state.units.iter().filter(|(_, unit)| !unit.status.is_resolved()).collect();
     units.sort_by_key(|(_, unit)| unit.since);
-    let mut named: Vec<_> =
-        units.into_iter().filter_map(|(key, unit)| Some(format!("{key} ({})", wait_reason(live, key, unit, until)?))).collect();
+    let mut named: Vec<_> = units
+        .into_iter()
+        .filter_map(|(key, unit)| Some(format!("{key} ({})", wait_reason(live, key, unit, until)?)))
+        .collect();
     if live.is_paused() {
         named.insert(0, "a resume (it is paused)".to_owned());
     }

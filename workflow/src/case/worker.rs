@@ -4,11 +4,11 @@ use std::collections::{BTreeMap, HashMap};
 use std::rc::Rc;
 
 use super::file::{MockError, Outcome};
-use super::live::{RunIndex, Cause, Offer};
+use super::live::{Cause, Offer, RunIndex};
 use super::report::Difference;
 use super::scalar::{Ms, OneOrMany};
 use super::world::{Action, World};
-use crate::command::{Complete, Expire, Expiry, Fail, DispatchTask, Token, Uncertain};
+use crate::command::{Complete, DispatchTask, Expire, Expiry, Fail, Token, Uncertain};
 use crate::event::{TaskError, UncertainReason};
 use crate::key::Key;
 use crate::state::{Unit, Work};

@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use super::Checks;
 use super::file::Case;
-use super::live::{RunIndex, Cause, LiveRun, Offer};
+use super::live::{Cause, LiveRun, Offer, RunIndex};
 use super::outbox::OutboxMessage;
 use super::rejection::Rejection;
 use super::report::{self, Difference, TimelineEvent};

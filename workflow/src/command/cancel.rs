@@ -1,6 +1,6 @@
 //! Somebody asks to cancel (L10).
 
-use super::{Command, Refusal, CommandContext};
+use super::{Command, CommandContext, Refusal};
 use crate::event::{CancelRequested, CloseReason, WorkflowResumed};
 use crate::key::ROOT;
 use crate::state::RunStatus;

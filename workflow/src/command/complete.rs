@@ -4,7 +4,7 @@
 //! asked last. Afterwards, and while the unit itself closes, it is stale: noted in the history, changing nothing (L5).
 
 use super::result::digest;
-use super::{Command, Refusal, ResultAnswer, Token, CommandContext};
+use super::{Command, CommandContext, Refusal, ResultAnswer, Token};
 use crate::event::{ResultKind, StepSucceeded, TaskError};
 use crate::key::Key;
 use crate::state::{Unit, Work};

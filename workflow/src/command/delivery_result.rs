@@ -1,6 +1,6 @@
 //! The result of a child workflow or a sent signal, once per attempt (L8).
 
-use super::{Command, Refusal, Run, CommandContext};
+use super::{Command, CommandContext, Refusal, Run};
 use crate::event::{Parent, StepAttemptUncertain, StepSucceeded, TaskError, UncertainReason};
 use crate::key::Key;
 use crate::state::{RunStatus, Status};

@@ -1,9 +1,9 @@
 //! Dispatches a scheduled task to a worker.
 
-use super::{Command, Refusal, Token, CommandContext};
+use super::{Command, CommandContext, Refusal, Token};
 use crate::event::StepDispatched;
-use crate::key::Key;
 use crate::failpoint::{self, Failpoint};
+use crate::key::Key;
 use crate::state::Status;
 
 /// Assigns a ready unit to a worker slot.
@@ -24,8 +24,9 @@ impl Command for DispatchTask<'_> {
 
     fn decide(self, context: &mut CommandContext<'_>) -> Result<Token, Refusal> {
         let state = context.state();
-        let is_free =
-            |status| status == Status::Scheduled || failpoint::is_active(Failpoint::SecondToken) && status == Status::Dispatched;
+        let is_free = |status| {
+            status == Status::Scheduled || failpoint::is_active(Failpoint::SecondToken) && status == Status::Dispatched
+        };
         let ready = state.unit(self.unit).filter(|unit| is_free(unit.status) && unit.is_task());
         let Some(unit) = ready else { return Err(Refusal::NotReady) };
         if state.head.paused || state.is_over() || state.closing(self.unit).is_some() {

@@ -3,7 +3,7 @@
 //! A failure counts only for the token in flight; a later one is stale (L5, I16).
 
 use super::result::digest;
-use super::{Command, Refusal, ResultAnswer, Token, CommandContext};
+use super::{Command, CommandContext, Refusal, ResultAnswer, Token};
 use crate::event::{ResultKind, TaskError, is_own_code};
 use crate::state::{Unit, Work};
 use crate::value::Payload;

@@ -1,6 +1,6 @@
 //! A worker says that it is still at a task. No event: only the last details are kept, beside the history (L12).
 
-use super::{Command, Refusal, Token, CommandContext};
+use super::{Command, CommandContext, Refusal, Token};
 use crate::value::Payload;
 
 /// A sign of life about one dispatch.

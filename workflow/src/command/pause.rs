@@ -1,6 +1,6 @@
 //! Nothing is decided or dispatched for a while (L10).
 
-use super::{Command, Refusal, CommandContext};
+use super::{Command, CommandContext, Refusal};
 use crate::event::{WorkflowPaused, WorkflowResumed};
 
 /// Results and signals are taken, nothing follows from them.

@@ -3,10 +3,10 @@
 
 use std::collections::HashSet;
 
-use super::{Command, Refusal, CommandContext};
+use super::{Command, CommandContext, Refusal};
 use crate::event::{RedriveAction, WorkflowRedriven};
-use crate::key::{self, COMPENSATE, Key, ROOT};
 use crate::failpoint::{self, Failpoint};
+use crate::key::{self, COMPENSATE, Key, ROOT};
 use crate::state::{Execution, RunStatus, Status};
 use crate::value::Payload;
 
@@ -87,7 +87,11 @@ impl Redrive {
             };
             steps = steps.iter().flat_map(with_inside).collect();
         }
-        context.emit(WorkflowRedriven { steps, action: self.action, output: resolved_output(self.action, self.output) });
+        context.emit(WorkflowRedriven {
+            steps,
+            action: self.action,
+            output: resolved_output(self.action, self.output),
+        });
         Ok(())
     }
 }

@@ -3,12 +3,12 @@
 use serde::{Deserialize, Serialize};
 use sha2::{Digest, Sha256};
 
-use super::{Token, CommandContext};
+use super::{CommandContext, Token};
 use crate::event::{
     ResultKind, StaleResultIgnored, StepAttemptFailed, StepAttemptUncertain, TaskError, UncertainReason,
 };
-use crate::key::Key;
 use crate::failpoint::{self, Failpoint};
+use crate::key::Key;
 use crate::state::Unit;
 
 /// The first result for a dispatch, remembered until retention, so also after the end.

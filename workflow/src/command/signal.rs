@@ -1,6 +1,6 @@
 //! A signal comes in (L7). Its dedup row outlives runs and is kept by the shard, not here.
 
-use super::{Command, Refusal, CommandContext};
+use super::{Command, CommandContext, Refusal};
 use crate::event::{CloseReason, Seq, SignalReceived};
 use crate::key::ROOT;
 use crate::value::Payload;

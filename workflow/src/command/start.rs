@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use super::{Cancel, Command, Refusal, CommandContext};
+use super::{Cancel, Command, CommandContext, Refusal};
 use crate::contract::ValueFault;
 use crate::decide::{RULES, StartScope};
 use crate::definition::AttributeKind;

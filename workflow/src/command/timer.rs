@@ -1,6 +1,6 @@
 //! Time passes: timers of the history, time-outs of attempts, the time-out of the run.
 
-use super::{Command, Refusal, CommandContext};
+use super::{Command, CommandContext, Refusal};
 use crate::event::{TaskError, TimerFired, WorkflowTimeoutReached};
 use crate::key::{Key, ROOT};
 use crate::state::Status;
@@ -17,7 +17,8 @@ impl Command for TimerDue<'_> {
 
     fn decide(self, context: &mut CommandContext<'_>) -> Result<(), Refusal> {
         let state = context.state();
-        let due = state.timers.get(self.timer).and_then(|timer| timer.fire_at_ms).is_some_and(|at| at <= context.now_ms);
+        let due =
+            state.timers.get(self.timer).and_then(|timer| timer.fire_at_ms).is_some_and(|at| at <= context.now_ms);
         if state.head.paused || state.is_over() || !due {
             return Err(Refusal::NotDue);
         }

@@ -1,6 +1,6 @@
 //! Abandons a dispatch whose outcome is unknown, for example because the worker's session was lost.
 
-use super::{Command, Refusal, Token, CommandContext};
+use super::{Command, CommandContext, Refusal, Token};
 use crate::event::{StepAttemptUncertain, UncertainReason};
 
 /// A dispatch is given up.

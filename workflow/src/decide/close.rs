@@ -15,8 +15,8 @@ use std::collections::{BTreeMap, HashMap, VecDeque};
 use super::events::timer;
 use super::{Facts, Outcome, Role, Walk, WalkResult, next};
 use crate::event::{Seq, StepAttemptUncertain, StepCancelled, UncertainReason};
-use crate::key::{self, GRACE, Key, ROOT};
 use crate::failpoint::{self, Failpoint};
+use crate::key::{self, GRACE, Key, ROOT};
 use crate::state::{Execution, Work};
 
 /// How long in-flight work may still answer where nothing is written, ms.
@@ -128,7 +128,10 @@ impl Walk<'_> {
 
     fn stop_unit(&self, top: &str, key: &Key) -> WalkResult<Stop> {
         let Some(unit) = self.unit(key).filter(|unit| !unit.is_resolved()) else { return Ok(Stop::Gone) };
-        if unit.is_in_flight() && matches!(unit.work, Some(Work::Child(_))) && !failpoint::is_active(Failpoint::OrphanChild) {
+        if unit.is_in_flight()
+            && matches!(unit.work, Some(Work::Child(_)))
+            && !failpoint::is_active(Failpoint::OrphanChild)
+        {
             // Cancelled by the runtime, and waited for: no orphan, ever.
             return Ok(Stop::Waiting);
         }

@@ -187,7 +187,13 @@ impl Walk<'_> {
         }
     }
 
-    fn fail_step(&mut self, key: &Key, code: &str, message: Option<&Template>, details: Option<&Template>) -> WalkResult {
+    fn fail_step(
+        &mut self,
+        key: &Key,
+        code: &str,
+        message: Option<&Template>,
+        details: Option<&Template>,
+    ) -> WalkResult {
         let scope = self.scope(key);
         let message = or_fail!(self, key, message.map(|message| self.value(message, &scope)).transpose());
         let details = or_fail!(self, key, details.map(|details| self.payload(details, &scope)).transpose());

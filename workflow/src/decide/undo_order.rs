@@ -5,8 +5,8 @@ use std::cmp::Reverse;
 
 use super::Facts;
 use crate::event::Seq;
-use crate::key::{self, Key};
 use crate::failpoint::{self, Failpoint};
+use crate::key::{self, Key};
 use crate::state::Status;
 
 impl Facts<'_> {
@@ -18,7 +18,14 @@ impl Facts<'_> {
             match unit {
                 Some(unit) if !is_block && unit.status == Status::Succeeded => {
                     let done = unit.done.unwrap_or(0);
-                    (1, Reverse(if failpoint::is_active(Failpoint::CompensationOrder) { Seq::MAX - done } else { done }))
+                    (
+                        1,
+                        Reverse(if failpoint::is_active(Failpoint::CompensationOrder) {
+                            Seq::MAX - done
+                        } else {
+                            done
+                        }),
+                    )
                 }
                 Some(unit) => (0, Reverse(unit.since)),
                 None => (0, Reverse(0)),

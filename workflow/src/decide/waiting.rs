@@ -15,8 +15,8 @@ use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
 use super::{Facts, Role};
 use crate::definition::{Await, Kind};
 use crate::event::{Event, Recorded, Seq};
-use crate::key::Key;
 use crate::failpoint::{self, Failpoint};
+use crate::key::Key;
 use crate::state::{Signal, Status};
 
 /// An index of open waits and unconsumed signals.

@@ -135,8 +135,14 @@ impl<'a> Outline<'a> {
             let node = self.steps[index].node;
             if let Some(inner) = node.get("steps") {
                 let path = self.steps[index].path.clone();
-                let inner =
-                    self.block(BlockOwner::Step(index), Some(node), Some(inner), &path, &join(&path, "steps"), depth + 1);
+                let inner = self.block(
+                    BlockOwner::Step(index),
+                    Some(node),
+                    Some(inner),
+                    &path,
+                    &join(&path, "steps"),
+                    depth + 1,
+                );
                 self.steps[index].inner = Some(inner);
             }
         }

@@ -8,9 +8,9 @@ use regex::Regex;
 
 use super::EvalError;
 use super::function::{Call, pattern};
-use super::normalize;
 use super::meter::Meter;
 use super::node::{Loop, LoopKind, Node, Operator, Pattern, Program};
+use super::normalize;
 use super::operator::{add, arithmetic, compare, equal, negate};
 use super::scope::{Operand, Scope};
 use crate::value::Value;

@@ -22,12 +22,12 @@ use crate::value::Value;
 
 mod evaluate;
 mod function;
-mod normalize;
 mod lexer;
 mod literal;
 mod meter;
 mod names;
 mod node;
+mod normalize;
 mod operator;
 mod parser;
 mod references;

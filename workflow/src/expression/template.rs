@@ -7,8 +7,8 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use super::normalize::normalize;
 use super::meter::{BYTES_MAX, too_big};
+use super::normalize::normalize;
 use super::{CompileError, EvalError, Expression, Scope, literal};
 use crate::value::Value;
 

@@ -1,11 +1,13 @@
 //! State ← event. Total: no definition, no failure; an event about a unit that does not exist changes nothing.
 
-use super::{Closing, Execution, Dispatch, Handler, RunStatus, Signal, Status, ConsumedSignal, Undo, UndoOutcome, Unit, Work};
+use super::{
+    Closing, ConsumedSignal, Dispatch, Execution, Handler, RunStatus, Signal, Status, Undo, UndoOutcome, Unit, Work,
+};
 use crate::event::{
     CompensationStarted, Event, Recorded, Seq, StepFanOut, StepScheduled, TaskError, UncertainReason, WorkflowCreated,
 };
-use crate::key::{self, COMPENSATE, DEADLINE, GRACE, Key};
 use crate::failpoint::{self, Failpoint};
+use crate::key::{self, COMPENSATE, DEADLINE, GRACE, Key};
 use crate::value::Payload;
 
 /// The sequence number and time of the event being applied.
@@ -462,7 +464,13 @@ impl Execution {
         self.with_unit(&unit, |unit| unit.token = None);
     }
 
-    fn handler_started(&mut self, name: &Key, event: Option<Payload>, failure: Option<crate::event::Failure>, at: EventPosition) {
+    fn handler_started(
+        &mut self,
+        name: &Key,
+        event: Option<Payload>,
+        failure: Option<crate::event::Failure>,
+        at: EventPosition,
+    ) {
         self.handlers.insert(name.clone(), Handler { event, failure, since: at.seq, ..Handler::default() });
         // The start of an event handler takes its signal.
         let Some((signal, seq)) = name.strip_prefix("on:event:").and_then(|rest| rest.split_once('@')) else { return };

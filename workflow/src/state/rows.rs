@@ -229,7 +229,10 @@ impl Execution {
             undos: table(RowKind::Undo, rows),
             handlers: table(RowKind::Handler, rows),
             hand_overs: table(RowKind::HandOver, rows),
-            signals: Table::stored(Arc::new(PendingSignals(StoredRows { kind: RowKind::Signal, rows: Arc::clone(rows) }))),
+            signals: Table::stored(Arc::new(PendingSignals(StoredRows {
+                kind: RowKind::Signal,
+                rows: Arc::clone(rows),
+            }))),
         }))
     }
 

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use workflow::case::{self, Checks, Report};
 use workflow::command::{
-    Batch, Command, Complete, Expire, Expiry, Fail, DispatchTask, Refusal, ResultAnswer, Run, Start, TimerDue, Token,
+    Batch, Command, Complete, DispatchTask, Expire, Expiry, Fail, Refusal, ResultAnswer, Run, Start, TimerDue, Token,
 };
 use workflow::definition::Definition;
 use workflow::document::{self, Compiled, Format};

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use workflow::case::{self, Checks};
 use workflow::command::{
-    Cancel, Command, Complete, Expire, Expiry, Fail, DispatchTask, Redrive, Refusal, ResultAnswer, Run, SendSignal,
+    Cancel, Command, Complete, DispatchTask, Expire, Expiry, Fail, Redrive, Refusal, ResultAnswer, Run, SendSignal,
     Start, TimerDue, Token, Uncertain,
 };
 use workflow::definition::Definition;

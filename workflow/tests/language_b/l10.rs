@@ -1,6 +1,6 @@
 //! Runs, cancel, time-out, pause, redrive (L10).
 
-use workflow::command::{Heartbeat, DispatchTask, Pause, Refusal, Resume, Run, Start, TimeoutDue, TimerDue};
+use workflow::command::{DispatchTask, Heartbeat, Pause, Refusal, Resume, Run, Start, TimeoutDue, TimerDue};
 use workflow::event::{Parent, RedriveAction};
 use workflow::key::Key;
 use workflow::state::Execution;

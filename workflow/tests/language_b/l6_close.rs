@@ -1,6 +1,6 @@
 //! Closing: its reasons, what is written, what stops, what is waited for (L6).
 
-use workflow::command::{DeliveryResult, Heartbeat, DispatchTask, Refusal, TimeoutDue};
+use workflow::command::{DeliveryResult, DispatchTask, Heartbeat, Refusal, TimeoutDue};
 use workflow::event::TaskError;
 
 use super::help::{Play, shows};

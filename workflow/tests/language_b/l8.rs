@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use workflow::command::{DeliveryResult, Cancel, Run, Start, TimeoutDue, end_of_child};
+use workflow::command::{Cancel, DeliveryResult, Run, Start, TimeoutDue, end_of_child};
 use workflow::document::{self, Format};
 use workflow::event::{Parent, TaskError};
 use workflow::key::Key;

@@ -65,7 +65,7 @@ impl Theme {
 
     fn likes(self) -> &'static [Like] {
         use Like::{
-            Answer, Bell, Cancel, Complete, FailForGood, FailForNow, Force, Dispatch, Pause, Redrive, Resume, Signal,
+            Answer, Bell, Cancel, Complete, Dispatch, FailForGood, FailForNow, Force, Pause, Redrive, Resume, Signal,
             Timeout, Timer,
         };
         match self {

@@ -4,8 +4,8 @@ use std::sync::Arc;
 
 use serde_json::Value as Json;
 use workflow::command::{
-    DeliveryResult, Batch, Cancel, Complete, Expire, Expiry, Fail, Heartbeat, HeartbeatAnswer, DispatchTask, Pause, Redrive,
-    Refusal, ResultAnswer, Resume, Run, SendSignal, Start, TimeoutDue, TimerDue, Token, Uncertain,
+    Batch, Cancel, Complete, DeliveryResult, DispatchTask, Expire, Expiry, Fail, Heartbeat, HeartbeatAnswer, Pause,
+    Redrive, Refusal, ResultAnswer, Resume, Run, SendSignal, Start, TimeoutDue, TimerDue, Token, Uncertain,
 };
 use workflow::definition::Definition;
 use workflow::document::{self, Format};
@@ -154,7 +154,9 @@ pub fn give(run: &mut Run, at: u64, order: &Order) -> Result<(Reply, Batch), Ref
         }
         Order::Uncertain(token, reason) => nothing(run.handle(at, Uncertain { token: &token, reason })),
         Order::Expire(unit, expiry) => nothing(run.handle(at, Expire { unit: &unit, expiry })),
-        Order::Answer(unit, attempt, result) => nothing(run.handle(at, DeliveryResult { unit: &unit, attempt, result })),
+        Order::Answer(unit, attempt, result) => {
+            nothing(run.handle(at, DeliveryResult { unit: &unit, attempt, result }))
+        }
         Order::Timer(timer) => nothing(run.handle(at, TimerDue { timer: &timer })),
         Order::Timeout => nothing(run.handle(at, TimeoutDue)),
         Order::Heartbeat(token) => {

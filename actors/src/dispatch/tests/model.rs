@@ -190,9 +190,9 @@ impl World {
             let reading = self.refills.iter().any(|refill| refill.queue == ready.queue);
             let mut state = self.dispatcher.lock();
             let stalled = SHARDS.iter().any(|shard| {
-                let line = state.queues.find(&ready.queue);
-                let line = line.and_then(|line| state.queues.get_mut(line));
-                line.is_some_and(|line| line.window(*shard, |window| window.is_stalled()))
+                let queue = state.queues.find(&ready.queue);
+                let queue = queue.and_then(|queue| state.queues.get_mut(queue));
+                queue.is_some_and(|queue| queue.window(*shard, |window| window.is_stalled()))
             });
             let serves = |contracts: &[TaskVersion]| contracts.iter().any(|c| c.task_name == ready.queue.task);
             let idle = state.sessions.all().find(|session| session.idle > 0 && serves(&session.contracts));

@@ -150,7 +150,7 @@ async fn that_a_worker_is_silent_here_says_nothing_to_the_leader() {
 }
 
 /// This node led, was deposed and leads again. Between the two another one handed over a task. If the first reign is
-/// not over for the dispatcher when the others say what their sessions hold, it takes the task for dead, and then for lost.
+/// not over for the dispatcher when the others say what their sessions hold, it takes the task for dead, then lost.
 #[tokio::test(start_paused = true)]
 async fn what_was_handed_over_between_two_reigns_is_known_if_the_first_has_ended() {
     let (dispatcher, _) = one_of_several();

@@ -157,7 +157,10 @@ async fn who_should_stop_is_told_by_the_next_leader_too() {
     dispatcher.resign(1);
     lead(&dispatcher, 1);
     let expected = token("1/b", 2);
-    let rows = vec![InFlightTask { stop: true, ..held(&heard, "w", "w") }, InFlightTask { stop: true, ..held(&expected, "v", "v") }];
+    let rows = vec![
+        InFlightTask { stop: true, ..held(&heard, "w", "w") },
+        InFlightTask { stop: true, ..held(&expected, "v", "v") },
+    ];
     dispatcher.restore_in_flight(1, rows, Instant::now());
     assert_eq!(list(&dispatcher, "w", &[&heard]), texts(&[&heard]));
     assert_eq!(list(&dispatcher, "v", &[&expected]), texts(&[&expected]));

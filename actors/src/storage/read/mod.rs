@@ -12,8 +12,8 @@ pub(crate) use inbox::{decode_inbox_number, inbox_numbers};
 pub(crate) use list::{count, page};
 pub(crate) use queues::{QueueBacklog, backlogs, queues};
 pub(crate) use state::{
-    Page, attribute_rows, ended_runs, load, load_for_show, not_found, payload_of, run_number, runs, show, status,
-    parse_status, summary, units, units_total,
+    Page, attribute_rows, ended_runs, load, load_for_show, not_found, parse_status, payload_of, run_number, runs, show,
+    status, summary, units, units_total,
 };
 
 /// Maximum response size. Clients refuse more than 4 MiB.

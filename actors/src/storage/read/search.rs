@@ -83,7 +83,12 @@ pub(super) fn row_matches(filter: &ListExecutions, row: &ListRow) -> bool {
         && (!filter.attention || row.attention > 0)
 }
 
-fn matches_filter(reader: &Reader<'_>, filter: &ListExecutions, covers: &Coverage, place: &ListPosition) -> Result<bool> {
+fn matches_filter(
+    reader: &Reader<'_>,
+    filter: &ListExecutions,
+    covers: &Coverage,
+    place: &ListPosition,
+) -> Result<bool> {
     if *covers == Coverage::Unindexed {
         return matches_unindexed(reader, filter, place);
     }
@@ -100,7 +105,8 @@ fn matches_filter(reader: &Reader<'_>, filter: &ListExecutions, covers: &Coverag
         }
     }
     let of_standing = filter.status.is_some() || filter.workflow.is_some() || filter.version.is_some();
-    let settled = (!of_standing || *covers == Coverage::Status) && (!filter.attention || *covers == Coverage::Attention);
+    let settled =
+        (!of_standing || *covers == Coverage::Status) && (!filter.attention || *covers == Coverage::Attention);
     if settled {
         return Ok(true);
     }
@@ -167,7 +173,8 @@ fn status_candidate(reader: &Reader<'_>, filter: &ListExecutions) -> Result<Opti
         return Ok(None);
     }
     let mut prefixes = Vec::new();
-    let statuses = STATUSES.into_iter().filter(|status| filter.status.is_none_or(|wanted| wanted == status_name(*status)));
+    let statuses =
+        STATUSES.into_iter().filter(|status| filter.status.is_none_or(|wanted| wanted == status_name(*status)));
     for status in statuses {
         if let (Some(workflow), Some(version)) = (&filter.workflow, &filter.version) {
             prefixes.push(search_index::by_status(status, workflow, version));

@@ -77,8 +77,8 @@ pub(crate) fn load_for_show<E: Environment>(group: &Group<E>, id: &str, run: Opt
         for (key, unit) in next.state.units.iter().filter(|(_, unit)| matters(unit)).take(URGENT_MAX - urgent) {
             urgent += 1;
             state.units.insert(key.clone(), unit.clone());
-            if let Some(hand_over) = unit.token.and_then(|seq| Some((seq, next.state.hand_overs.get(&seq)?))) {
-                state.hand_overs.insert(hand_over.0, hand_over.1.clone());
+            if let Some(dispatch) = unit.token.and_then(|seq| Some((seq, next.state.hand_overs.get(&seq)?))) {
+                state.hand_overs.insert(dispatch.0, dispatch.1.clone());
             }
             if let Some(timer) = next.state.timers.get(key) {
                 state.timers.insert(key.clone(), timer.clone());
@@ -250,7 +250,7 @@ fn unit_state(seen: &RunView, key: &str, unit: &Unit) -> UnitState {
     let state = &seen.state;
     let awaits = unit.status == Status::Open && seen.definition.as_ref().is_some_and(|of| of.awaits(key));
     let dispatched = unit.status == Status::Dispatched;
-    let hand_over = unit.token.and_then(|seq| state.hand_overs.get(&seq)).filter(|_| dispatched);
+    let dispatch = unit.token.and_then(|seq| state.hand_overs.get(&seq)).filter(|_| dispatched);
     UnitState {
         status: if awaits { "WAITING" } else { unit_status_name(unit) },
         attempt: unit.attempt,
@@ -258,7 +258,7 @@ fn unit_state(seen: &RunView, key: &str, unit: &Unit) -> UnitState {
         // A unit that an operator resolved still stores its obsolete error.
         error: unit.error.clone().filter(|_| unit.status != Status::Succeeded),
         redelivery: unit.redelivery,
-        worker_id: hand_over.map(|hand_over| hand_over.worker_id.clone()),
+        worker_id: dispatch.map(|dispatch| dispatch.worker_id.clone()),
         scheduled_at_ms: unit.work.is_some().then_some(unit.queued_at_ms).filter(|at| *at > 0),
         dispatched_at_ms: dispatched.then_some(unit.at_ms),
         deadline_ms: deadline(state, key, unit),

@@ -7,7 +7,8 @@ use opentelemetry::SpanId;
 use opentelemetry_sdk::trace::SpanData;
 use random_documents::Tape;
 use workflow::command::{
-    DeliveryResult, Cancel, Command, Complete, Fail, DispatchTask, Redrive, Run, SendSignal, Start, TimerDue, Token, Uncertain,
+    Cancel, Command, Complete, DeliveryResult, DispatchTask, Fail, Redrive, Run, SendSignal, Start, TimerDue, Token,
+    Uncertain,
 };
 use workflow::document::{self, Format};
 use workflow::event::{Event, Recorded, RedriveAction, TaskError, UncertainReason};

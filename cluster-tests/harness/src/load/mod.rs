@@ -14,7 +14,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
-use orbit_cluster_tests::{History, all, family, log, pace, register, runs, check_generic};
+use orbit_cluster_tests::{History, all, check_generic, family, log, pace, register, runs};
 use tokio::sync::watch;
 use tokio::time::timeout;
 
@@ -22,15 +22,15 @@ use crate::{Addresses, Dial, Notebook, Recorder};
 
 pub mod caller;
 pub mod contest;
-mod retrying_client;
 pub mod random;
+mod retrying_client;
 pub mod workload;
 
 pub use retrying_client::{Response, RetryingClient};
 
 #[allow(deprecated)]
 #[doc(hidden)]
-pub use crate::deprecated::{Patient, Answer};
+pub use crate::deprecated::{Answer, Patient};
 
 /// How long anything may take here that is no hang.
 pub const PATIENCE: Duration = Duration::from_secs(120);

@@ -22,9 +22,9 @@ use tonic::transport::{Channel, Endpoint, Uri};
 
 use crate::{Addresses, Dial, Notebook};
 
-mod tasks;
 mod poll;
 mod stream;
+mod tasks;
 
 /// Before the next node is tried.
 const PAUSE: Duration = Duration::from_millis(20);

@@ -9,7 +9,7 @@ use tokio::sync::mpsc;
 use tokio::task::JoinSet;
 use tokio::time::{interval, sleep};
 
-use super::tasks::{ReportReply, Completion, ActiveTasks, Report, is_transient};
+use super::tasks::{ActiveTasks, Completion, Report, ReportReply, is_transient};
 use super::{Nodes, PAUSE, SIGN_OF_LIFE, SILENCE_MAX, WELCOME_TIME_MAX, Worker};
 use crate::{Addresses, Notebook};
 

@@ -14,7 +14,7 @@ use tokio_stream::wrappers::ReceiverStream;
 use tonic::transport::Endpoint;
 use tonic::{Code, Status, Streaming};
 
-use super::tasks::{ReportReply, Completion, ActiveTasks, Report};
+use super::tasks::{ActiveTasks, Completion, Report, ReportReply};
 use super::{Job, Nodes, PAUSE, SIGN_OF_LIFE, SILENCE_MAX, WELCOME_TIME_MAX, Worker};
 use crate::{Addresses, Notebook};
 

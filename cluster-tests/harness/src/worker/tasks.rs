@@ -168,7 +168,9 @@ impl ActiveTasks {
                 self.notebook.refused(&format!("result {code}"));
                 held.sent = false;
             }
-            ReportReply::Refused(code) => self.notebook.surprise(format!("the result of {token} was refused with {code}")),
+            ReportReply::Refused(code) => {
+                self.notebook.surprise(format!("the result of {token} was refused with {code}"))
+            }
         }
     }
 

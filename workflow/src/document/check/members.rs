@@ -54,7 +54,12 @@ pub(super) struct ExpressionSource<'c> {
     pub(super) block: Option<usize>,
 }
 
-pub(super) fn check(outline: &Outline<'_>, input: Option<&[&str]>, written: &ExpressionSource<'_>, report: &mut Report) {
+pub(super) fn check(
+    outline: &Outline<'_>,
+    input: Option<&[&str]>,
+    written: &ExpressionSource<'_>,
+    report: &mut Report,
+) {
     let ExpressionSource { names, node, start, path, block } = *written;
     let place = |offset: &usize| place_inside(node, start + offset);
     for ((_, member), offset) in &names.step_members {

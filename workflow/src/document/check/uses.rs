@@ -331,7 +331,8 @@ impl<'a> Checker<'_, 'a> {
     }
 
     fn unknown_name(&mut self, name: &str, place: SourcePosition, path: &str, at: ExpressionSite<'_, 'a>) {
-        let is_step = at.block.is_some_and(|block| matches!(self.outline.seen_from(block, name), Visibility::Visible(_)));
+        let is_step =
+            at.block.is_some_and(|block| matches!(self.outline.seen_from(block, name), Visibility::Visible(_)));
         if is_step {
             let message = format!("unknown name `{name}`");
             let suggestion = format!("steps.{name}");

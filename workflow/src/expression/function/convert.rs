@@ -2,8 +2,8 @@
 
 use super::{text_in, wrong};
 use crate::expression::EvalError;
-use crate::expression::normalize::{normalize, size as json_size};
 use crate::expression::meter::{BYTES_MAX, Meter};
+use crate::expression::normalize::{normalize, size as json_size};
 use crate::expression::scope::Operand;
 use crate::value::Value;
 

@@ -14,7 +14,8 @@ impl World {
         {
             let after = self.waiting_at(offer.node);
             let (queue, place) = (&offer.ready.queue, offer.ready.position());
-            let older = |old: &&Ready| old.queue == *queue && old.position() < place && before[offer.node].contains(old);
+            let older =
+                |old: &&Ready| old.queue == *queue && old.position() < place && before[offer.node].contains(old);
             assert_eq!(after.iter().find(older), None, "jumped by {:?}", offer.ready);
         }
     }
@@ -31,8 +32,8 @@ impl World {
         for flight in self.flight.values().filter(|flight| self.is_led_by(shard_of(&flight.token.execution_id), node)) {
             assert!(state.in_flight.contains_key(&flight.token), "a hand-over that nobody watches: {:?}", flight.token);
         }
-        for (token, hand_over) in &state.in_flight {
-            let speaks = hand_over.shard.is_some_and(|shard| self.is_led_by(shard, node));
+        for (token, dispatch) in &state.in_flight {
+            let speaks = dispatch.shard.is_some_and(|shard| self.is_led_by(shard, node));
             let live = self.flight.contains_key(&token.to_string());
             assert!(!speaks || live, "a token that is over was left behind: {token:?}");
         }
@@ -47,9 +48,9 @@ impl World {
         for ready in waiting {
             let reading = self.refills.iter().any(|(at, _, queue)| *at == node && *queue == ready.queue);
             let stalled = SHARDS.iter().any(|shard| {
-                let line = state.queues.find(&ready.queue);
-                let line = line.and_then(|line| state.queues.get_mut(line));
-                line.is_some_and(|line| line.window(*shard, |window| window.is_stalled()))
+                let task_queue = state.queues.find(&ready.queue);
+                let task_queue = task_queue.and_then(|task_queue| state.queues.get_mut(task_queue));
+                task_queue.is_some_and(|task_queue| task_queue.window(*shard, |window| window.is_stalled()))
             });
             let idle = state.sessions.all().find(|session| session.idle > 0 && serves(session, &ready.queue));
             // What a deposed leader still believes in may hold others back until it knows.
@@ -57,9 +58,9 @@ impl World {
             assert!(reading || stalled || deposed || idle.is_none(), "{ready:?} waits, {idle:?} is idle");
         }
         for session in state.sessions.all().filter(|session| session.idle > 0) {
-            let elsewhere = session.queues.iter().filter_map(|line| state.queues.queue(*line));
-            let elsewhere = elsewhere.filter_map(|queue| state.demands.oldest(queue)).next();
-            assert!(elsewhere.is_none(), "{session:?} is idle and {elsewhere:?} is known to wait");
+            let peers = session.queues.iter().filter_map(|task_queue| state.queues.queue(*task_queue));
+            let peers = peers.filter_map(|queue| state.demands.oldest(queue)).next();
+            assert!(peers.is_none(), "{session:?} is idle and {peers:?} is known to wait");
         }
     }
 
@@ -71,8 +72,8 @@ impl World {
         }
         let state = self.nodes[home].dispatcher.lock();
         let session = state.sessions.find(&format!("s{worker}")).and_then(|no| state.sessions.get(no));
-        if let Some(outlet) = session.and_then(|session| session.stream).map(|id| &state.channels[&id]) {
-            let unused = outlet.idle + outlet.reserved + outlet.suspended.unwrap_or(0);
+        if let Some(channel) = session.and_then(|session| session.stream).map(|id| &state.channels[&id]) {
+            let unused = channel.idle + channel.reserved + channel.suspended.unwrap_or(0);
             assert_eq!(unused, self.workers[worker].credit as usize, "slots got lost");
         }
     }

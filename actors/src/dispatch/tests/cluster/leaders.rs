@@ -29,8 +29,8 @@ impl World {
             self.gather(node, other);
         }
         let dispatcher = self.nodes[node].dispatcher.clone();
-        let sink = super::super::lead(&dispatcher, shard);
-        self.nodes[node].sinks.insert(shard, sink);
+        let handle = super::super::lead(&dispatcher, shard);
+        self.nodes[node].sinks.insert(shard, handle);
         self.refills.retain(|(at, of, _)| (*at, *of) != (node, shard));
         let rows = self.flight.values().filter(|flight| shard_of(&flight.token.execution_id) == shard);
         let rows = rows.map(|flight| InFlightTask {
@@ -254,22 +254,22 @@ impl World {
 
     fn hear_one(&mut self, node: usize) -> bool {
         let mut any = false;
-        for (shard, sink) in self.nodes[node].sinks.clone() {
+        for (shard, handle) in self.nodes[node].sinks.clone() {
             let reign = match self.is_led_by(shard, node) {
                 true => self.leads[&shard].1,
                 false => 0,
             };
-            while let Some((ready, slot)) = sink.offered() {
+            while let Some((ready, slot)) = handle.offered() {
                 if reign > 0 {
                     self.doubted.remove(&name(&ready));
                 }
                 self.offers.push(Offer { node, reign, ready, slot, row: true, fresh: true });
                 any = true;
             }
-            for queue in std::mem::take(&mut *sink.refills.lock().unwrap()) {
+            for queue in std::mem::take(&mut *handle.refills.lock().unwrap()) {
                 self.refills.push((node, shard, queue));
             }
-            for (token, reason) in sink.lost() {
+            for (token, reason) in handle.lost() {
                 any = true;
                 // Whoever has been deposed commits nothing.
                 if reign > 0 {

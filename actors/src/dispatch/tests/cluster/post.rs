@@ -190,14 +190,15 @@ impl World {
                     self.send(to, from, What::Unknown(unknown, None));
                 }
             }
-            What::Heartbeat(session, tokens) => match dispatcher.remote_heartbeat(id(from), &session, Some(&tokens), now)
-            {
-                Ok(alive) => {
-                    self.note_list(to, worker_of(&session), known);
-                    self.check_cancels(to, &alive.cancel);
+            What::Heartbeat(session, tokens) => {
+                match dispatcher.remote_heartbeat(id(from), &session, Some(&tokens), now) {
+                    Ok(alive) => {
+                        self.note_list(to, worker_of(&session), known);
+                        self.check_cancels(to, &alive.cancel);
+                    }
+                    Err(_) => self.send(to, from, What::Unknown(vec![session], None)),
                 }
-                Err(_) => self.send(to, from, What::Unknown(vec![session], None)),
-            },
+            }
             What::Unregister(session) => dispatcher.unregister(&session),
             What::Demand(demands) => dispatcher.set_peer_demand(id(from), demands),
             What::Fetch(number) => self.fetched(from, to, number),

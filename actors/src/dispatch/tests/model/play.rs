@@ -81,8 +81,8 @@ impl World {
     fn check_slots(&self, worker: usize) {
         let state = self.dispatcher.lock();
         let session = state.sessions.find(&format!("s{worker}")).and_then(|no| state.sessions.get(no));
-        if let Some(outlet) = session.and_then(|session| session.stream).map(|id| &state.channels[&id]) {
-            let unused = outlet.idle + outlet.reserved + outlet.suspended.unwrap_or(0);
+        if let Some(channel) = session.and_then(|session| session.stream).map(|id| &state.channels[&id]) {
+            let unused = channel.idle + channel.reserved + channel.suspended.unwrap_or(0);
             assert_eq!(unused, self.workers[worker].credit as usize, "slots got lost");
         }
     }
