@@ -53,7 +53,7 @@ DEFECTS = {
 
 
 def kit(*arguments):
-    return subprocess.run([*KIT, *arguments], capture_output=True, text=True)
+    return subprocess.run([*KIT, *arguments], capture_output=True, text=True, check=False)
 
 
 @pytest.fixture(scope="module")

@@ -63,7 +63,9 @@ class Setup:
 
     def orbit(self, *arguments):
         command = [ORBIT, *arguments, "--output=json", "--retry-for=2m"]
-        run = subprocess.run(command, env=self.environment(ADMIN_TOKEN), stdout=subprocess.PIPE, timeout=180)
+        run = subprocess.run(
+            command, env=self.environment(ADMIN_TOKEN), stdout=subprocess.PIPE, timeout=180, check=False
+        )
         return json.loads(run.stdout)
 
     def start(self, name, *options):
