@@ -44,10 +44,9 @@ func NewClient(addresses string, options ClientOptions) (*Client, error) {
 		return nil, err
 	}
 	// By default, gRPC waits up to two minutes before it notices that a node is back.
-	n.options = append(n.options, grpc.WithConnectParams(grpc.ConnectParams{
-		Backoff:           grpcbackoff.Config{BaseDelay: time.Second, Multiplier: 1, Jitter: 0.5, MaxDelay: time.Second},
-		MinConnectTimeout: 5 * time.Second,
-	}))
+	delays := grpcbackoff.Config{BaseDelay: time.Second, Multiplier: 1, Jitter: 0.5, MaxDelay: time.Second}
+	reconnect := grpc.ConnectParams{Backoff: delays, MinConnectTimeout: 5 * time.Second}
+	n.options = append(n.options, grpc.WithConnectParams(reconnect))
 	c := &Client{retryFor: cmp.Or(options.RetryFor, 30*time.Second)}
 	for _, address := range n.addresses {
 		conn, err := n.dial(address)
