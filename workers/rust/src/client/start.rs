@@ -1,0 +1,74 @@
+//! The builder that starts an execution.
+
+use futures::future::BoxFuture;
+use orbit_proto::api::StartExecutionRequest;
+use tonic::metadata::MetadataMap;
+use tonic::{Extensions, Request};
+use uuid::Uuid;
+
+use super::{Client, Execution, api};
+use crate::Error;
+
+/// A request to start an execution, from [`Client::start`].
+#[derive(Debug)]
+#[non_exhaustive]
+#[must_use = "the execution starts only when this is awaited"]
+pub struct Start {
+    client: Client,
+    request: StartExecutionRequest,
+    input: serde_json::Result<Vec<u8>>,
+    metadata: MetadataMap,
+}
+
+impl Start {
+    pub(super) fn new(client: Client, workflow: &str, input: serde_json::Result<Vec<u8>>) -> Self {
+        let request = StartExecutionRequest { workflow: workflow.into(), ..Default::default() };
+        Self { client, request, input, metadata: MetadataMap::new() }.id(Uuid::now_v7())
+    }
+
+    /// Sets the execution id; the default is a UUID. Repeating a start with the same id and input has no effect.
+    pub fn id(mut self, id: impl Into<String>) -> Self {
+        self.request.execution_id = Some(id.into());
+        self
+    }
+
+    /// Selects a workflow version instead of the latest.
+    pub fn version(mut self, version: impl Into<String>) -> Self {
+        self.request.version = Some(version.into());
+        self
+    }
+
+    /// Sets the priority, from 1 (highest) to 5. The default is 3.
+    pub fn priority(mut self, priority: u32) -> Self {
+        self.request.priority = Some(priority);
+        self
+    }
+
+    /// Groups tasks for round-robin dispatch within a priority.
+    pub fn fairness_key(mut self, key: impl Into<String>) -> Self {
+        self.request.fairness_key = Some(key.into());
+        self
+    }
+
+    /// Passes on the caller's W3C trace context. An invalid value is ignored.
+    pub fn traceparent(mut self, traceparent: &str) -> Self {
+        if let Ok(value) = traceparent.parse() {
+            self.metadata.insert("traceparent", value);
+        }
+        self
+    }
+}
+
+impl IntoFuture for Start {
+    type Output = Result<Execution, Error>;
+    type IntoFuture = BoxFuture<'static, Self::Output>;
+
+    fn into_future(self) -> Self::IntoFuture {
+        Box::pin(async move {
+            let message = StartExecutionRequest { input: self.input?.into(), ..self.request };
+            let request = || Request::from_parts(self.metadata.clone(), Extensions::new(), message.clone());
+            let started = self.client.call(|channel| async { api(channel).start_execution(request()).await }).await?;
+            Ok(self.client.execution(started.execution_id))
+        })
+    }
+}

@@ -1,0 +1,83 @@
+//! Errors of clients and workers.
+
+use std::time::Duration;
+
+use tonic::{Code, Status};
+use tonic_types::StatusExt;
+
+/// An error of a client request, or the reason why a worker cannot run.
+#[derive(Debug, thiserror::Error)]
+#[non_exhaustive]
+pub enum Error {
+    /// A setting is invalid, or the worker could not be set up.
+    #[error("{0}")]
+    Setup(String),
+    /// No node answered. A write may still have taken effect.
+    #[error("{0}")]
+    Transport(String),
+    /// A node refused the request.
+    #[error("{code}: {message}")]
+    #[non_exhaustive]
+    Request {
+        /// Orbit's error code, such as `WORKFLOW_NOT_FOUND`.
+        code: String,
+        /// The node's explanation.
+        message: String,
+    },
+    /// The execution ended without completing.
+    #[error("the execution ended with {code}: {message}")]
+    #[non_exhaustive]
+    Execution {
+        /// `FAILED`, `CANCELLED` or `TIMED_OUT`.
+        status: String,
+        /// The execution's error code, or its status if it has none.
+        code: String,
+        /// The execution's error message.
+        message: String,
+        /// The failure's details, or null.
+        details: serde_json::Value,
+    },
+    /// A payload could not be converted to or from JSON.
+    #[error("invalid payload: {0}")]
+    Json(#[from] serde_json::Error),
+}
+
+impl Error {
+    /// The code of a refused request or an unsuccessful execution.
+    pub fn code(&self) -> Option<&str> {
+        match self {
+            Self::Request { code, .. } | Self::Execution { code, .. } => Some(code),
+            _ => None,
+        }
+    }
+
+    pub(crate) fn from_status(status: &Status) -> Self {
+        let message = status.message().to_owned();
+        match (orbit_code(status), std::error::Error::source(status)) {
+            (Some(code), _) => Self::Request { code: code.to_owned(), message },
+            (None, Some(source)) => Self::Transport(with_causes(source)),
+            (None, None) => Self::Transport(format!("{:?}: {message}", status.code())),
+        }
+    }
+}
+
+pub(crate) fn orbit_code(status: &Status) -> Option<&str> {
+    status.metadata().get("orbit-error-code")?.to_str().ok()
+}
+
+/// True if the same request may succeed later or on another node.
+pub(crate) fn is_transient(status: &Status) -> bool {
+    use Code::{Aborted, Cancelled, DeadlineExceeded, Internal, ResourceExhausted, Unavailable, Unknown};
+    [Aborted, Cancelled, DeadlineExceeded, Internal, ResourceExhausted, Unavailable, Unknown].contains(&status.code())
+}
+
+pub(crate) fn retry_after(status: &Status) -> Duration {
+    status.get_details_retry_info().and_then(|info| info.retry_delay).unwrap_or_default()
+}
+
+pub(crate) fn with_causes(error: &dyn std::error::Error) -> String {
+    let mut texts: Vec<_> =
+        std::iter::successors(Some(error), |error| error.source()).map(ToString::to_string).collect();
+    texts.dedup();
+    texts.join(": ")
+}

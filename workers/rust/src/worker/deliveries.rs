@@ -1,0 +1,203 @@
+//! The tasks that a worker holds, from their arrival until their results are acknowledged.
+
+use std::collections::{HashMap, HashSet};
+use std::mem::take;
+use std::time::Duration;
+
+use futures::FutureExt;
+use orbit_proto::worker::{self as proto, Ack};
+use serde_json::json;
+use tokio::runtime::Handle;
+use tokio::sync::mpsc::UnboundedSender;
+use tokio::time::Instant;
+use tracing::Instrument;
+
+use super::outbox::Outbox;
+use super::stream::Stream;
+use super::{Event, Worker};
+use crate::backoff::Backoff;
+use crate::handler::Outcome;
+use crate::{Context, Failure, Task};
+
+const BLOCKED_AFTER: Duration = Duration::from_secs(1);
+
+struct Delivery {
+    context: Context,
+    started: Instant,
+    heartbeat_interval: Duration,
+    next_heartbeat: Instant,
+    /// `None` while the handler runs.
+    outcome: Option<Outcome>,
+    resend_at: Option<Instant>,
+    backoff: Backoff,
+}
+
+impl Delivery {
+    /// Queues the result, if there is one, after the details that another attempt would need.
+    fn report(&mut self, token: &str, outbox: &mut Outbox) {
+        self.resend_at = None;
+        let details = self.context.progress().details.clone();
+        if details.is_some() && !matches!(self.outcome, Some(Ok(_))) {
+            outbox.push_heartbeat(token, details);
+        }
+        if let Some(outcome) = &self.outcome {
+            outbox.push_result(token, outcome.clone());
+        }
+    }
+}
+
+impl Drop for Delivery {
+    fn drop(&mut self) {
+        if self.outcome.is_none() {
+            self.context.cancellation.cancel();
+        }
+    }
+}
+
+pub(super) struct Deliveries<'a> {
+    worker: &'a Worker,
+    runtime: Handle,
+    outcomes: UnboundedSender<(String, Outcome)>,
+    by_token: HashMap<String, Delivery>,
+    running: u32,
+    /// Task names already reported as blocking.
+    blocking: HashSet<String>,
+}
+
+impl<'a> Deliveries<'a> {
+    pub(super) fn new(worker: &'a Worker, runtime: Handle, outcomes: UnboundedSender<(String, Outcome)>) -> Self {
+        Self { worker, runtime, outcomes, by_token: HashMap::new(), running: 0, blocking: HashSet::new() }
+    }
+
+    pub(super) fn is_empty(&self) -> bool {
+        self.by_token.is_empty()
+    }
+
+    pub(super) fn contains(&self, token: &str) -> bool {
+        self.by_token.contains_key(token)
+    }
+
+    pub(super) fn tokens(&self) -> Vec<String> {
+        self.by_token.keys().cloned().collect()
+    }
+
+    pub(super) fn free_slots(&self) -> u32 {
+        self.worker.slots - self.running
+    }
+
+    fn set_running(&mut self, busy: u32) {
+        self.running = busy;
+        (self.worker.hook)(Event::Slots { busy, total: self.worker.slots });
+    }
+
+    pub(super) fn start(&mut self, mut task: proto::Task, stream: &Stream) {
+        let (token, input) = (take(&mut task.token), take(&mut task.input));
+        let interval_ms = task.heartbeat_timeout_ms.map_or(1000, |timeout| (timeout / 4).min(1000));
+        let context = Context::new(Task::received(task), stream.outbox.payload_limit);
+        let Task { name, version, execution_id, attempt, traceparent, .. } = context.task();
+        let span = tracing::info_span!("task", name, execution_id, attempt, traceparent);
+        let call = match self.worker.handlers.get(&(name.clone(), version.clone())) {
+            Some(handler) => handler(input, context.clone()),
+            None => {
+                let message = format!("this worker has no handler for {name}@{version}");
+                std::future::ready(Err(Failure::new("NO_HANDLER", message))).boxed()
+            }
+        };
+        let started = Instant::now();
+        let delivery = Delivery {
+            context,
+            started,
+            heartbeat_interval: Duration::from_millis(interval_ms.min(stream.welcome.heartbeat_interval_ms)),
+            next_heartbeat: started,
+            outcome: None,
+            resend_at: None,
+            backoff: Backoff::default(),
+        };
+        self.by_token.insert(token.clone(), delivery);
+        self.set_running(self.running + 1);
+        let outcomes = self.outcomes.clone();
+        self.runtime.spawn(call.instrument(span).map(move |outcome| outcomes.send((token, outcome)).ok()));
+    }
+
+    pub(super) fn cancel(&self, token: &str) {
+        if let Some(delivery) = self.by_token.get(token) {
+            delivery.context.cancellation.cancel();
+        }
+    }
+
+    pub(super) fn finish(&mut self, token: &str, outcome: Outcome, stream: Option<&mut Stream>) {
+        self.set_running(self.running - 1);
+        let Some(delivery) = self.by_token.get_mut(token) else { return };
+        let (task, failure) = (delivery.context.task(), outcome.as_ref().err());
+        if let Some(failure) = failure.filter(|failure| failure.code == "UNHANDLED_ERROR") {
+            tracing::error!(task = task.name, execution_id = task.execution_id, %failure, "task failed");
+        }
+        (self.worker.hook)(Event::TaskFinished { task, duration: delivery.started.elapsed(), failure });
+        delivery.outcome = Some(outcome);
+        if let Some(stream) = stream {
+            delivery.report(token, &mut stream.outbox);
+        }
+    }
+
+    pub(super) fn report_all(&mut self, outbox: &mut Outbox) {
+        for (token, delivery) in &mut self.by_token {
+            delivery.report(token, outbox);
+        }
+    }
+
+    pub(super) fn acknowledge(&mut self, ack: &Ack, stream: &mut Stream) {
+        let Some(delivery) = self.by_token.get_mut(&ack.token) else { return };
+        match (ack.error_code(), &mut delivery.outcome) {
+            (_, None) => {}
+            ("NO_LEADER" | "OVERLOADED" | "OUTCOME_UNKNOWN", _) => {
+                delivery.resend_at = Some(Instant::now() + delivery.backoff.next_delay());
+            }
+            // Newer nodes replace an unusable code themselves.
+            ("INVALID_REQUEST", Some(Err(failure))) if stream.legacy && failure.code != "TASK_FAILED" => {
+                failure.details = Some(json!({"error_code": failure.code, "details": failure.details}));
+                failure.code = "TASK_FAILED".into();
+                delivery.report(&ack.token, &mut stream.outbox);
+            }
+            (code, _) => {
+                if !ack.accepted {
+                    let task = &delivery.context.task.name;
+                    tracing::info!(task, code, reason = ack.reason, "result not accepted");
+                }
+                self.by_token.remove(&ack.token);
+            }
+        }
+    }
+
+    /// Cancels handlers that have timed out, and reports those that block.
+    pub(super) fn check_handlers(&mut self, now: Instant) {
+        for Delivery { context, .. } in self.by_token.values().filter(|delivery| delivery.outcome.is_none()) {
+            let task = context.task();
+            if task.deadline.is_some_and(|deadline| deadline <= now) {
+                context.cancellation.cancel();
+            }
+            let is_blocked = context.progress().polled_at.is_some_and(|since| since + BLOCKED_AFTER <= now);
+            if is_blocked && self.blocking.insert(task.name.clone()) {
+                tracing::warn!(task = task.name, "the handler blocks its thread; use spawn_blocking");
+                (self.worker.hook)(Event::Blocked(task));
+            }
+        }
+    }
+
+    /// Queues the task heartbeats and repeated results that are due.
+    pub(super) fn queue_due(&mut self, now: Instant, outbox: &mut Outbox) {
+        // The outbox must not grow while the node is not reading.
+        if outbox.len() > self.by_token.len() {
+            return;
+        }
+        for (token, delivery) in &mut self.by_token {
+            if delivery.resend_at.is_some_and(|time| time <= now) {
+                delivery.report(token, outbox);
+            }
+            let mut progress = delivery.context.progress();
+            if delivery.outcome.is_none() && delivery.next_heartbeat <= now && take(&mut progress.heartbeat_due) {
+                outbox.push_heartbeat(token, progress.details.clone());
+                delivery.next_heartbeat = now + delivery.heartbeat_interval;
+            }
+        }
+    }
+}

@@ -1,0 +1,178 @@
+//! The event loop of a running worker.
+
+use std::pin::pin;
+use std::time::Duration;
+
+use futures::future::{BoxFuture, OptionFuture};
+use orbit_proto::worker::{NodeMessage, RegisterRequest, TaskContract};
+use tokio::runtime::Handle;
+use tokio::sync::mpsc;
+use tokio::time::{Instant, MissedTickBehavior, interval, sleep};
+use tonic::Status;
+
+use super::deliveries::Deliveries;
+use super::dialer::Dialer;
+use super::stream::Stream;
+use super::{Event, Worker};
+use crate::error::{Error, is_transient, orbit_code, retry_after};
+use crate::handler::Outcome;
+
+/// Resolution of task timeouts, task heartbeats and resends.
+const TICK: Duration = Duration::from_millis(50);
+/// About a minute of attempts, which is longer than a node's restart.
+const WARN_AFTER_FAILURES: u64 = 20;
+
+pub(super) struct Session<'a> {
+    worker: &'a Worker,
+    id: Option<String>,
+    deliveries: Deliveries<'a>,
+    outcomes: mpsc::UnboundedReceiver<(String, Outcome)>,
+    dialer: Dialer,
+    stream: Option<Stream>,
+    failures: u64,
+    stopping: bool,
+}
+
+impl<'a> Session<'a> {
+    pub(super) fn new(worker: &'a Worker, handlers: Handle) -> Result<Self, Error> {
+        let (sender, outcomes) = mpsc::unbounded_channel();
+        Ok(Self {
+            worker,
+            dialer: Dialer::new(worker.connection.nodes()?),
+            id: worker.session_file.load()?,
+            deliveries: Deliveries::new(worker, handlers, sender),
+            outcomes,
+            stream: None,
+            failures: 0,
+            stopping: false,
+        })
+    }
+
+    pub(super) async fn run(mut self, mut stop: BoxFuture<'_, ()>) -> Result<(), Error> {
+        let mut grace = pin!(sleep(Duration::MAX));
+        let mut ticks = interval(TICK);
+        ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
+        while !(self.stopping && self.deliveries.is_empty()) {
+            let free = if self.stopping || self.dialer.is_connecting() { 0 } else { self.deliveries.free_slots() };
+            let tokens = || self.deliveries.tokens();
+            let exchange = OptionFuture::from(self.stream.as_mut().map(|stream| stream.exchange(free, tokens)));
+            tokio::select! {
+                // Outcomes precede the exchange, so that those that are ready together share a message.
+                biased;
+                () = &mut stop, if !self.stopping => {
+                    tracing::info!("shutting down");
+                    self.stopping = true;
+                    grace.set(sleep(self.worker.grace));
+                }
+                () = &mut grace => {
+                    tracing::warn!("grace period over; unfinished tasks will be redelivered");
+                    break;
+                }
+                _ = ticks.tick(), if !self.deliveries.is_empty() => self.tick(),
+                Some((token, outcome)) = self.outcomes.recv() => {
+                    self.deliveries.finish(&token, outcome, self.stream.as_mut());
+                }
+                attempt = self.dialer.attempt(|| hello(self.worker, self.id.clone(), tokens())) => match attempt {
+                    Ok(stream) => self.connected(stream),
+                    Err(status) if is_refusal(&status) => return Err(Error::from_status(&status)),
+                    Err(status) => self.reconnect(&status),
+                },
+                Some(message) = exchange => match message {
+                    Ok(message) => self.receive(message),
+                    // If the error is permanent, the node also refuses the next hello.
+                    Err(status) => {
+                        self.stream = None;
+                        self.reconnect(&status);
+                    }
+                },
+            }
+        }
+        self.close().await;
+        Ok(())
+    }
+
+    fn tick(&mut self) {
+        let now = Instant::now();
+        self.deliveries.check_handlers(now);
+        if let Some(stream) = &mut self.stream {
+            self.deliveries.queue_due(now, &mut stream.outbox);
+        }
+    }
+
+    fn connected(&mut self, mut stream: Stream) {
+        let (address, welcome) = (self.dialer.address(), &stream.welcome);
+        tracing::info!(address, warnings = ?welcome.warnings, "connected");
+        if self.id.as_ref() != Some(&welcome.worker_session_id) {
+            self.worker.session_file.store(self.id.insert(welcome.worker_session_id.clone()));
+        }
+        (self.worker.hook)(Event::Connected(address));
+        self.deliveries.report_all(&mut stream.outbox);
+        (self.stream, self.failures) = (Some(stream), 0);
+    }
+
+    fn reconnect(&mut self, status: &Status) {
+        if orbit_code(status) == Some("UNKNOWN_SESSION") {
+            self.id = None;
+        }
+        let (address, error) = (self.dialer.address(), Error::from_status(status));
+        self.failures += 1;
+        if self.failures.is_multiple_of(WARN_AFTER_FAILURES) {
+            tracing::warn!(address, %error, "still no connection; retrying");
+        } else {
+            tracing::info!(address, %error, "no connection; retrying");
+        }
+        (self.worker.hook)(Event::Disconnected(&error));
+        self.dialer.redial(retry_after(status));
+    }
+
+    fn receive(&mut self, message: NodeMessage) {
+        let Some(stream) = &mut self.stream else { return };
+        // Without a receipt, the node requeues a task. So does a hello in flight, which lacks its token.
+        // Legacy nodes count a missing receipt against the task, so it still runs during shutdown.
+        let accepts = !self.dialer.is_connecting() && (!self.stopping || stream.legacy);
+        for task in message.tasks {
+            if self.deliveries.contains(&task.token) {
+                stream.receipts.push(task.token);
+            } else if accepts && self.deliveries.free_slots() > 0 {
+                stream.receipts.push(task.token.clone());
+                self.deliveries.start(task, stream);
+            }
+        }
+        message.acks.iter().for_each(|ack| self.deliveries.acknowledge(ack, stream));
+        message.cancel.iter().for_each(|token| self.deliveries.cancel(token));
+        if message.drain {
+            // This stream stays in use until another one is open.
+            tracing::info!("the node is draining");
+            self.dialer.redial(Duration::ZERO);
+        }
+    }
+
+    /// Cancels the remaining handlers and ends the session, which requeues their tasks.
+    async fn close(self) {
+        drop((self.deliveries, self.stream));
+        let Some(id) = self.id else { return };
+        if self.dialer.unregister(id).await {
+            self.worker.session_file.store("");
+        } else {
+            tracing::info!("cannot unregister; the session will expire");
+        }
+    }
+}
+
+/// True if a node refused the hello permanently. An error without a code comes from the network or a proxy.
+fn is_refusal(status: &Status) -> bool {
+    !is_transient(status) && orbit_code(status).is_some_and(|code| code != "UNKNOWN_SESSION")
+}
+
+fn hello(worker: &Worker, worker_session_id: Option<String>, tokens: Vec<String>) -> RegisterRequest {
+    let contract = |(task_name, contract_version)| TaskContract { task_name, contract_version };
+    RegisterRequest {
+        worker_id: worker.id.clone(),
+        runtime: "rust".into(),
+        sdk: Some(concat!("orbit-sdk-rust/", env!("CARGO_PKG_VERSION")).into()),
+        contracts: worker.handlers.keys().cloned().map(contract).collect(),
+        slots: Some(worker.slots),
+        tokens,
+        worker_session_id,
+    }
+}
