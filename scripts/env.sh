@@ -6,7 +6,7 @@ ORBIT_TOOLS="$ORBIT_CACHE/tools"
 ORBIT_PYTHON="$ORBIT_CACHE/python"
 export ORBIT_ROOT ORBIT_CACHE ORBIT_TOOLS ORBIT_PYTHON
 export CARGO_TARGET_DIR="${CARGO_TARGET_DIR:-$ORBIT_CACHE/target}"
-export PATH="$ORBIT_TOOLS/bin:$HOME/.cargo/bin:$PATH"
+export PATH="$ORBIT_TOOLS/bin:$ORBIT_CACHE/nodejs/bin:$HOME/.cargo/bin:$PATH"
 
 source "$ORBIT_ROOT/scripts/rocksdb.sh"
 

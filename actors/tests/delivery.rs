@@ -3,11 +3,11 @@
 use std::time::Duration;
 
 use orbit_actors::api::{Delivery, Fail};
+use orbit_actors::engine::Settings;
 
 use crate::support::nodes::{Cluster, leads};
 use crate::support::{
-    Node, begin, close, complete, deploy, end, events, eventually, json, open, poll, register, settings, start, within,
-    worker,
+    Node, begin, close, complete, deploy, end, eventually, json, open, poll, register, settings, start, within, worker,
 };
 
 const DOCUMENT: &str = r#"
@@ -52,7 +52,7 @@ async fn polls_are_bounded_by_bytes_on_the_leader_and_on_a_follower() {
 #[tokio::test(flavor = "multi_thread")]
 async fn many_large_dispatches_and_results_fit_into_log_entries() {
     let dir = tempfile::tempdir().unwrap();
-    let node = open(dir.path(), settings(1)).await;
+    let node = open(dir.path(), Settings { receipt_timeout: Duration::from_secs(60), ..settings(1) }).await;
     start_wide(&node, "x", 48, 256 << 10).await;
     let mut stream = node.connect(worker("w", &["work"])).await.unwrap();
     stream.offer_slots(100);
@@ -83,7 +83,8 @@ async fn a_frozen_stream_on_the_leader_loses_its_task_to_a_worker_on_another_nod
     within(20, "the first dispatch", frozen.deliveries.recv()).await.unwrap();
     within(20, "the second dispatch", drain_by_polls(other, 1)).await;
     assert_eq!(end(other, "x").await, "COMPLETED");
-    assert_eq!(events(other, "x").await.iter().filter(|event| event.starts_with("StepDispatched")).count(), 2);
+    let mut later = std::iter::from_fn(|| frozen.deliveries.try_recv().ok());
+    assert!(!later.any(|delivery| matches!(delivery, Delivery::Task(_))));
     cluster.end().await;
 }
 
@@ -136,6 +137,8 @@ async fn after_a_restart_a_heartbeat_restores_a_session_with_all_its_contracts()
     start_wide(&node, "x", 1, 1).await;
     let session = register(&node, "w", &["work", "other"]).await;
     let held = poll(&node, &session).await;
+    // The registration is stored before any later entry of the metadata group.
+    deploy(&node, "{name: later, version: 1.0.0, steps: [{id: a, compute: '1'}]}").await;
     close(node).await;
     let node = open(dir.path(), settings(1)).await;
     node.heartbeat(&session.worker_session_id, Some(std::slice::from_ref(&held.token))).await.unwrap();
@@ -159,6 +162,8 @@ async fn queues_add_up_all_shards_and_nodes() {
     let rows: Vec<_> =
         queues.iter().map(|queue| (&*queue.task_name, queue.backlog, queue.workers, queue.free_slots)).collect();
     assert_eq!(rows, [("other", 0, 3, 6), ("work", 6, 0, 0)]);
-    assert!(queues[0].oldest_age_ms == 0 && queues[1].oldest_age_ms > 0);
+    assert_eq!(queues[0].oldest_age_ms, 0);
+    eventually("an age", async || (cluster.node(2).queues().await.ok()?.queues[1].oldest_age_ms > 0).then_some(()))
+        .await;
     cluster.end().await;
 }

@@ -303,7 +303,7 @@ fn the_proto_files_compile_without_the_source_tree() {
     let files: Vec<_> = written.lines().map(|line| line.strip_prefix("a/protos/").expect("in there")).collect();
     let compiled = protox::compile(&files, [&root]).expect("they compile");
     let services: Vec<_> = compiled.file.iter().flat_map(|file| &file.service).map(|service| service.name()).collect();
-    assert_eq!(services, ["WorkerService", "OrbitService"]);
+    assert_eq!(services, ["WorkerService", "OrbitService", "PayloadService"]);
     assert_eq!(compiled.file.len(), files.len(), "nothing else is needed");
 
     assert_eq!(place.orbit(&["proto", "--out", "a/protos"]).2, 0, "again");

@@ -1,4 +1,4 @@
-//! Loops that run on the leader of a shard.
+//! Loops that run on the leader of a Raft group.
 //!
 //! - `outbox_sender`: delivers messages between executions
 //! - `retention`: deletes expired runs, signals and batches

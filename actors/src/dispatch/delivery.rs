@@ -49,7 +49,7 @@ impl State {
             closing: self.draining,
             transport,
             bytes: 0,
-            suspended: None,
+            suspended_slots: None,
         };
         self.channels.insert(id, channel);
         if let Some(session) = self.sessions.get_mut(session) {
@@ -86,7 +86,7 @@ impl State {
 
     /// Delivers a peer's dispatch, unless this node now leads the shard and has declared it lost.
     pub(super) fn deliver_fetched(&mut self, ticket: ReservationId, task: Task, now: Instant) {
-        let fits = self.charge(ticket, task.bytes());
+        let fits = self.charge_fetched(ticket, task.bytes());
         let Some(reserved) = self.unreserve(ticket) else { return };
         let Some(token) = token_of(&task).filter(|token| self.in_flight.contains_key(token) || !self.is_dead(token))
         else {
@@ -118,6 +118,7 @@ impl State {
             }
             Transport::Stream(out) => {
                 if out.try_send(Delivery::Task(Box::new(task))).is_err() {
+                    self.refund(to.channel, to.bytes);
                     return self.report_lost(shard, (*token).clone(), NEVER_SENT);
                 }
                 (Phase::Sent(to.channel), Some(self.settings.receipt_timeout))
@@ -128,17 +129,17 @@ impl State {
     }
 
     /// Checks a poll for tasks, and closes it when it is done.
-    pub(super) fn check_poll(&mut self, id: ChannelId, patience: PollMode, now: Instant) -> PollStatus {
+    pub(super) fn check_poll(&mut self, id: ChannelId, mode: PollMode, now: Instant) -> PollStatus {
         let Some(channel) = self.channels.get(&id) else { return PollStatus::Done(Vec::new()) };
         let Transport::Poll { arrived, .. } = &channel.transport else { return PollStatus::Done(Vec::new()) };
         let tasks = !arrived.is_empty();
-        if !tasks && !channel.closing && patience == PollMode::Wait {
+        if !tasks && !channel.closing && mode == PollMode::Wait {
             return PollStatus::Pending;
         }
         // An empty response must not leave any slot reserved.
         self.close_slots(id);
         let reserved = self.channels.get(&id).map_or(0, |channel| channel.reserved);
-        if reserved > 0 && !(tasks && patience == PollMode::Flush) {
+        if reserved > 0 && !(tasks && mode == PollMode::Flush) {
             return PollStatus::Settling { tasks };
         }
         let Some(WorkerChannel { transport: Transport::Poll { arrived, .. }, .. }) = self.remove_channel(id) else {
@@ -170,13 +171,14 @@ impl State {
         let Some(channel) = self.remove_channel(id) else { return };
         channel.wake();
         let Some(session) = self.sessions.get(channel.session) else { return };
-        let lost = |token: &&Arc<Token>| {
-            let phase = self.in_flight.get(*token).map(|dispatch| dispatch.phase);
-            phase == Some(Phase::Buffered(id)) || phase == Some(Phase::Sent(id))
+        let lost = |token: &Arc<Token>| match self.in_flight.get(token)?.phase {
+            Phase::Buffered(channel) if channel == id => Some((Arc::clone(token), NEVER_SENT)),
+            Phase::Sent(channel) if channel == id => Some((Arc::clone(token), UncertainReason::NotReceived)),
+            _ => None,
         };
-        let lost: Vec<_> = session.in_flight.iter().filter(lost).cloned().collect();
-        for token in lost {
-            self.requeue(&token, UncertainReason::NotReceived);
+        let lost: Vec<_> = session.in_flight.iter().filter_map(lost).collect();
+        for (token, reason) in lost {
+            self.requeue(&token, reason);
         }
     }
 

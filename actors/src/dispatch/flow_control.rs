@@ -1,6 +1,7 @@
 //! Bounds the bytes that are on their way to a worker, and suspends streams that do not confirm their tasks.
 //!
 //! A task is charged to its poll or stream before its dispatch is committed. If it does not fit, it stays queued.
+//! A task from another node is charged on arrival, after its commit. If it does not fit, it is requeued.
 
 use workflow::event::UncertainReason;
 use workflow::value::Payload;
@@ -17,6 +18,8 @@ pub(crate) const SPARE_BYTES: usize = 32 << 10;
 pub(super) const POLL_BYTES_MAX: usize = 3 << 20;
 /// Size limit of the tasks sent on a stream since its last receipt.
 const STREAM_BYTES_MAX: usize = 16 << 20;
+/// The same limit for tasks that another node has already committed.
+const FETCHED_BYTES_MAX: usize = 64 << 20;
 
 /// The reason recorded for a task that was never sent. It is the only one that does not count towards `WORKER_LOST`.
 pub(super) const NEVER_SENT: UncertainReason = UncertainReason::Unregistered;
@@ -37,7 +40,7 @@ impl State {
     pub(super) fn charge(&mut self, ticket: ReservationId, bytes: usize) -> bool {
         let Some(reserved) = self.reserved.get_mut(&ticket) else { return false };
         let id = reserved.channel;
-        let Some(channel) = self.channels.get_mut(&id).filter(|channel| channel.suspended.is_none()) else {
+        let Some(channel) = self.channels.get_mut(&id).filter(|channel| channel.suspended_slots.is_none()) else {
             return false;
         };
         if let Some(session) = self.sessions.get_mut(channel.session) {
@@ -58,6 +61,17 @@ impl State {
         false
     }
 
+    /// Like [`Self::charge`], for a committed task. A suspended stream still takes it, which avoids a redelivery.
+    pub(super) fn charge_fetched(&mut self, ticket: ReservationId, bytes: usize) -> bool {
+        if self.charge(ticket, bytes) {
+            return true;
+        }
+        let channel = self.reserved.get(&ticket).and_then(|reserved| self.channels.get_mut(&reserved.channel));
+        let Some(stream) = channel.filter(|channel| channel.suspended_slots.is_some()) else { return false };
+        stream.bytes += bytes;
+        stream.bytes <= FETCHED_BYTES_MAX
+    }
+
     /// Undoes the charge for a dispatch that was not committed, since no receipt will follow.
     pub(super) fn refund(&mut self, id: ChannelId, bytes: usize) {
         let Some(channel) = self.channels.get_mut(&id).filter(|_| bytes > 0) else { return };
@@ -71,7 +85,7 @@ impl State {
     pub(super) fn suspend(&mut self, id: ChannelId) {
         let idle = self.take_idle_slots(id);
         if let Some(channel) = self.channels.get_mut(&id) {
-            *channel.suspended.get_or_insert(0) += idle;
+            *channel.suspended_slots.get_or_insert(0) += idle;
         }
     }
 
@@ -79,7 +93,7 @@ impl State {
     pub(super) fn resume(&mut self, id: ChannelId) {
         let Some(channel) = self.channels.get_mut(&id) else { return };
         channel.bytes = 0;
-        if let Some(slots) = channel.suspended.take() {
+        if let Some(slots) = channel.suspended_slots.take() {
             self.offer_slots(id, self.slots_allowed(id, slots));
         }
     }

@@ -226,17 +226,17 @@ impl State {
     }
 
     fn restored_shard_of(&self, token: &Token) -> Option<ShardId> {
-        let mut judges = self.shards.iter().filter(|(_, lead)| lead.restored && lead.handle.owns(&token.execution_id));
-        judges.next().map(|(shard, _)| *shard)
+        let mut owners = self.shards.iter().filter(|(_, lead)| lead.restored && lead.handle.owns(&token.execution_id));
+        owners.next().map(|(shard, _)| *shard)
     }
 
     /// Returns true if a claimed token is dead. Remembers it, because it may be live if this leader was deposed.
     fn reject_if_dead(&mut self, no: SessionNo, token: &Arc<Token>) -> bool {
-        let judge = self.restored_shard_of(token);
-        if let (Some(shard), Some(session)) = (judge, self.sessions.get_mut(no)) {
+        let owner = self.restored_shard_of(token);
+        if let (Some(shard), Some(session)) = (owner, self.sessions.get_mut(no)) {
             session.rejected.entry(shard).or_default().push(Arc::clone(token));
         }
-        judge.is_some()
+        owner.is_some()
     }
 
     fn handle_unlisted(&mut self, token: &Token, rest: Unlisted, now: Instant) {

@@ -20,7 +20,8 @@
 //!
 //! Reading order: [`window`] and [`queue`] (waiting tasks); [`session`] and [`request`] (workers); [`state`]
 //! (matching); [`in_flight`] (task ownership); [`delivery`] (sending tasks); [`registry`] (session lifecycle);
-//! [`peers`] (other nodes); [`gateway`] (worker calls); [`slot`], [`poll`] and [`stream`] (handles for callers).
+//! [`flow_control`] (byte limits); [`peers`] (other nodes); [`gateway`] (worker calls);
+//! [`slot`], [`poll`] and [`stream`] (handles for callers).
 
 use std::collections::VecDeque;
 use std::fmt;

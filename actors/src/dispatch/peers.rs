@@ -159,17 +159,17 @@ impl Dispatcher {
         });
     }
 
-    /// Registers a session connected to a peer. If `said`, the tokens are the worker's own complete list; otherwise
+    /// Registers a session connected to a peer. If `from_worker`, the tokens are the worker's own complete list; otherwise
     /// they are those that the peer tracks.
     pub(crate) fn register_remote(
         &self,
         from: NodeId,
         request: Register,
-        said: bool,
+        from_worker: bool,
         now: Instant,
     ) -> Result<Vec<String>> {
         let Some(name) = request.worker_session_id.clone() else { return Ok(Vec::new()) };
-        if said {
+        if from_worker {
             let request = Registration::try_from(request)?;
             return self.with(|state| {
                 let newer = state.recent_claims(&name, now);
@@ -399,7 +399,7 @@ impl State {
         }
     }
 
-    /// Makes a session known without a word of what it holds or does not.
+    /// Registers a session and leaves its tokens unchanged.
     pub(super) fn register_only(
         &mut self,
         request: Registration,

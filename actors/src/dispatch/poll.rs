@@ -33,12 +33,12 @@ impl Poll {
         let mut goes_at = None;
         loop {
             let now = Instant::now();
-            let patience = match goes_at {
+            let mode = match goes_at {
                 Some(at) if now >= at => PollMode::Flush,
                 _ if now >= deadline => PollMode::Close,
                 _ => PollMode::Wait,
             };
-            let until = match self.dispatcher.with(|state| state.check_poll(self.channel, patience, now)) {
+            let until = match self.dispatcher.with(|state| state.check_poll(self.channel, mode, now)) {
                 PollStatus::Done(tasks) => return tasks,
                 PollStatus::Pending => Some(deadline),
                 PollStatus::Settling { tasks: true } => Some(*goes_at.get_or_insert(now + LINGER)),

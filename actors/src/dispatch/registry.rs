@@ -186,16 +186,16 @@ impl State {
     /// Ends a session and requeues its tasks.
     pub(super) fn end_session(&mut self, no: SessionNo, reason: UncertainReason) {
         let Some(session) = self.sessions.get_mut(no) else { return };
-        let outlets: Vec<_> = std::mem::take(&mut session.channels).into_iter().collect();
+        let channels: Vec<_> = std::mem::take(&mut session.channels).into_iter().collect();
         let held: Vec<_> = session.in_flight.iter().cloned().collect();
         // Close the slots first, so that nothing is dispatched to this session meanwhile.
-        for id in &outlets {
+        for id in &channels {
             self.close_slots(*id);
         }
         for token in held {
             self.requeue(&token, reason);
         }
-        for id in outlets {
+        for id in channels {
             if let Some(channel) = self.channels.remove(&id) {
                 channel.wake();
             }

@@ -170,7 +170,7 @@ pub(super) struct WorkerChannel {
     /// Bytes of tasks in the response of a poll, or sent on a stream since its last receipt.
     pub(super) bytes: usize,
     /// The slots that a suspended stream gets back when it resumes.
-    pub(super) suspended: Option<usize>,
+    pub(super) suspended_slots: Option<usize>,
 }
 
 #[derive(Debug)]

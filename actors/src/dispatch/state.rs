@@ -277,12 +277,12 @@ impl State {
         let ticket = self.next_id();
         let session = self.sessions.get_mut(no)?;
         let id = *session.idle_channels.first()?;
-        let channel_id = self.channels.get_mut(&id)?;
-        channel_id.idle -= 1;
-        channel_id.reserved += 1;
+        let channel = self.channels.get_mut(&id)?;
+        channel.idle -= 1;
+        channel.reserved += 1;
         session.idle -= 1;
         session.reserved += 1;
-        if channel_id.idle == 0 {
+        if channel.idle == 0 {
             session.idle_channels.remove(&id);
         }
         let grant = Grant { ticket, worker_id: session.worker_id.clone(), session: session.name.clone() };
@@ -319,7 +319,7 @@ impl State {
     /// Adds idle slots to a channel, unless it is closing.
     pub(super) fn offer_slots(&mut self, id: ChannelId, slots: usize) {
         let Some(channel) = self.channels.get_mut(&id).filter(|channel| !channel.closing && slots > 0) else { return };
-        if let Some(suspended) = &mut channel.suspended {
+        if let Some(suspended) = &mut channel.suspended_slots {
             *suspended += slots;
             return;
         }

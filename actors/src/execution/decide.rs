@@ -173,6 +173,8 @@ impl<E: Environment> ExecutionActorState<E> {
         }
         // Unwritten details share one commit, so they are flushed before they outgrow a log entry.
         let pending = if self.has_unwritten_details() { self.details_bytes } else { 0 };
+        // A read-only shard cannot flush, so it keeps the older details.
+        let details = details.filter(|_| pending < BYTES_MAX || !self.context.is_read_only());
         self.details_bytes = pending + details.as_ref().map_or(0, Payload::len);
         if self.details_bytes >= BYTES_MAX && !self.context.is_read_only() {
             commit.flush = true;
@@ -276,7 +278,7 @@ impl<E: Environment> ExecutionActorState<E> {
         self.context.telemetry.metrics.timer_fired(self.context.group.now_ms().saturating_sub(timer.due_ms));
         let unit = &timer.unit.unit;
         self.count_rewrite(commit, unit);
-        // What has become pointless meanwhile is refused, and nothing follows.
+        // An obsolete timer is rejected and has no effect.
         let refused = match timer.kind {
             TimerKind::Timer => self.command(commit, TimerDue { timer: unit }).err(),
             TimerKind::Run => self.command(commit, TimeoutDue).err(),

@@ -393,10 +393,10 @@ impl<E: Environment> ExecutionActorState<E> {
             self.flush = Flush::Armed;
             myself.send_after(FLUSH_DELAY, || Msg::Flush);
         }
-        let (bytes, sleepy) = self.loaded.as_ref().map_or((0, true), |loaded| (loaded.bytes, loaded.is_evictable()));
+        let (bytes, evictable) = self.loaded.as_ref().map_or((0, true), |loaded| (loaded.bytes, loaded.is_evictable()));
         let eviction = match self.flush {
             Flush::Armed | Flush::Due => Eviction::Never,
-            Flush::No if sleepy => Eviction::Now,
+            Flush::No if evictable => Eviction::Now,
             Flush::No => Eviction::Later,
         };
         let rest = ShardMsg::Idle { id: Arc::clone(&self.id), handled: self.handled, bytes, eviction };

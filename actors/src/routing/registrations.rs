@@ -40,7 +40,8 @@ impl<E: Environment> Router<E> {
             return Ok(());
         }
         let meta = self.definitions.meta();
-        self.peers.read_index_if_led(meta).await?;
+        // A heartbeat must not wait for an election, and the local replica usually has the row.
+        let _ = tokio::time::timeout(STORE_TIMEOUT, self.peers.read_index(meta, None)).await;
         let row = meta.read(|reader| reader.get(&table::registration(session))).map_err(of_storage)?;
         let Some(row) = row else { return Ok(()) };
         let stored = wire::register_in(table::decode("registrations", &row).map_err(of_storage)?);

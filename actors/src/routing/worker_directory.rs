@@ -264,7 +264,7 @@ struct DirectoryPeers<E: Environment>(Weak<WorkerDirectory<E>>);
 
 impl<E: Environment> fmt::Debug for DirectoryPeers<E> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str("Others")
+        f.write_str("DirectoryPeers")
     }
 }
 

@@ -10,18 +10,24 @@ use orbit_proto::DESCRIPTORS;
 use promises::{Promises, broken, compatible, promises};
 use prost::Message;
 
-/// `UPDATE_GOLDEN=1` adds promises that are missing; nothing but a person takes one back.
+/// `UPDATE_GOLDEN=1` adds new promises to this version's file, so that released files stay unchanged.
 #[test]
 fn the_proto_files_keep_every_promise() {
-    let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/golden/promises.txt");
-    let text = std::fs::read_to_string(&path).unwrap_or_default();
+    let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/golden");
+    let files = std::fs::read_dir(&folder).unwrap();
+    let text: String = files.map(|file| std::fs::read_to_string(file.unwrap().path()).unwrap()).collect();
     let line = |line: &str| line.split_once('\t').map(|(name, promise)| (name.to_owned(), promise.to_owned()));
     let golden: Promises = text.lines().map(|text| line(text).unwrap()).collect();
     let ours = promises(DESCRIPTORS);
     assert_eq!(broken(&golden, &ours), Vec::<String>::new());
     if std::env::var_os("UPDATE_GOLDEN").is_some() {
-        let lines: String = ours.iter().map(|(name, promise)| format!("{name}\t{promise}\n")).collect();
-        std::fs::write(&path, lines).unwrap();
+        let lines: String = ours
+            .iter()
+            .filter(|(name, _)| !golden.contains_key(*name))
+            .map(|(name, promise)| format!("{name}\t{promise}\n"))
+            .collect();
+        let path = folder.join(concat!("promises-", env!("CARGO_PKG_VERSION"), ".txt"));
+        std::fs::write(&path, std::fs::read_to_string(&path).unwrap_or_default() + &lines).unwrap();
         return;
     }
     let new: Vec<_> = ours.keys().filter(|name| !golden.contains_key(*name)).collect();

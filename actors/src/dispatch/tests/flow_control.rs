@@ -44,3 +44,15 @@ async fn a_poll_gets_3_mib_or_one_larger_task() {
     let _second = poll(&dispatcher, &session, 100);
     assert!(dispatcher.try_take(&queue("pay"), &order(1)).unwrap().charge(4_000_000));
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_stream_takes_up_to_64_mib_of_tasks_that_a_peer_has_committed() {
+    let (dispatcher, _shards) = dispatcher([1]);
+    let mut connection = stream(&dispatcher, "w", &["pay"], 70);
+    let slots: Vec<_> = std::iter::from_fn(|| dispatcher.try_take(&queue("pay"), &order(1))).collect();
+    let input = workflow::value::Payload::parse(&format!("{:?}", "x".repeat(1 << 20))).unwrap();
+    for (nonce, slot) in (0..).zip(slots) {
+        dispatcher.deliver_fetched(slot, Task { input: input.clone(), ..task(&token("2/a", nonce)) });
+    }
+    assert_eq!(delivered(&mut connection).len(), 63);
+}

@@ -73,7 +73,7 @@ async fn a_dropped_poll_takes_back_what_it_had_and_its_slots() {
     let late = dispatcher.try_take(&queue("pay"), &order(0)).unwrap();
     let arrived = hand_over(&dispatcher, &shard, "1/a", 1);
     drop(waiting);
-    assert_eq!(shard.lost(), [(arrived, UncertainReason::NotReceived)]);
+    assert_eq!(shard.lost(), [(arrived, UncertainReason::Unregistered)]);
     dispatcher.enqueue(1, ready("pay", "1/b", 1));
     assert_eq!(shard.names(), Vec::<String>::new());
     let token = token("1/c", 2);

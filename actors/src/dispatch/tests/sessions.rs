@@ -79,7 +79,7 @@ async fn a_worker_that_leaves_gives_everything_back() {
     assert_eq!(waiting.next(Instant::now() + Duration::from_secs(20)).await, []);
     let token = token("1/c", 3);
     dispatcher.dispatched(1, late, task(&token));
-    assert_eq!(shard.lost(), [(token, UncertainReason::NotReceived)]);
+    assert_eq!(shard.lost(), [(token, UncertainReason::Unregistered)]);
     dispatcher.unregister(&session);
     assert_eq!(dispatcher.sessions(), 0);
     assert_no_hand_over(&dispatcher);

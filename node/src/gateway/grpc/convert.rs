@@ -307,5 +307,13 @@ pub(super) fn summary(answer: &api::Summary) -> Result<clients::ExecutionSummary
 }
 
 pub(super) fn state(answer: &api::ExecutionState) -> Result<clients::ExecutionState> {
-    Ok(clients::ExecutionState { summary: Some(summary(&answer.summary)?), state: json(answer)? })
+    // The JSON state has the full error in place of the summary's.
+    let error = answer
+        .error
+        .as_ref()
+        .map(|error| clients::Error { code: error.code.clone(), message: error.message.chars().take(1_000).collect() });
+    Ok(clients::ExecutionState {
+        summary: Some(clients::ExecutionSummary { error, ..summary(&answer.summary)? }),
+        state: json(answer)?,
+    })
 }

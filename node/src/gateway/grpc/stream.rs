@@ -92,7 +92,7 @@ pub(super) async fn open<E: Environment>(
     Ok(ReceiverStream::new(waiting))
 }
 
-/// Something of a message that takes time.
+/// A part of a message that is handled asynchronously.
 enum Work {
     /// A failure comes with any task heartbeat that is still in flight, whose details it must not overtake.
     Result(WorkerResult, Option<Arc<TaskHeartbeatRequest>>),
@@ -135,7 +135,7 @@ impl<E: Environment> WorkerStream<E> {
             }
         };
         let Self { connection, answers, mut queued, mut in_flight, service, .. } = self;
-        // Only now goes back what was not received: results of the last message may name it.
+        // This requeues the tasks that have no receipt.
         drop(connection);
         drop(incoming);
         if let CloseReason::Refused(status) = end {
@@ -220,7 +220,7 @@ impl<E: Environment> WorkerStream<E> {
         Ok(())
     }
 
-    /// Sets under way what fits.
+    /// Starts queued work up to the limit.
     fn begin(&mut self) {
         while self.in_flight.len() < IN_FLIGHT_MAX
             && let Some(work) = self.queued.pop_front()

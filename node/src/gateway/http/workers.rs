@@ -144,7 +144,6 @@ struct FailBody {
     retryable: Option<bool>,
     unknown: Option<bool>,
     details: Option<Payload>,
-    last_heartbeat_details: Option<Payload>,
     worker_session_id: Option<String>,
     free_slots: Option<Number>,
 }
@@ -152,10 +151,6 @@ struct FailBody {
 pub(super) async fn fail<E: Environment>(service: &Service<E>, call: &Call) -> Result<Response> {
     let Nothing {} = call.query()?;
     let body: FailBody = call.json()?;
-    if body.last_heartbeat_details.is_some() {
-        // Details that cannot be stored must not cost the failure.
-        let _ = service.task_heartbeat(CALLER, &body.token, body.last_heartbeat_details).await;
-    }
     let request = Fail {
         token: body.token,
         error_code: body.error_code,

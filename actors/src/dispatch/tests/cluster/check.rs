@@ -73,7 +73,7 @@ impl World {
         let state = self.nodes[home].dispatcher.lock();
         let session = state.sessions.find(&format!("s{worker}")).and_then(|no| state.sessions.get(no));
         if let Some(channel) = session.and_then(|session| session.stream).map(|id| &state.channels[&id]) {
-            let unused = channel.idle + channel.reserved + channel.suspended.unwrap_or(0);
+            let unused = channel.idle + channel.reserved + channel.suspended_slots.unwrap_or(0);
             assert_eq!(unused, self.workers[worker].credit as usize, "slots got lost");
         }
     }
