@@ -111,6 +111,16 @@ impl std::fmt::Debug for Server {
     }
 }
 
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum StartMode {
+    /// Belongs to a cluster.
+    Member,
+    /// Creates a cluster unless its data has one.
+    Standalone,
+    /// Creates a cluster for `orbit init`.
+    Init,
+}
+
 impl Server {
     /// Starts a node that is a cluster by itself, made first if there is none.
     ///
@@ -134,7 +144,7 @@ impl Server {
         };
         listeners.announce(config)?;
         let open = RunningListeners::start(listeners, config, &with.security);
-        Self::start_on(config, with, storage, open, true).await
+        Self::start_on(config, with, storage, open, StartMode::Standalone).await
     }
 
     /// Starts a node of a cluster. One without data waits until it makes a cluster or finds one to join; none if it is
@@ -163,7 +173,7 @@ impl Server {
                 let listeners = Listeners::bind(config).await?;
                 listeners.announce(config)?;
                 let open = RunningListeners::start(listeners, config, &with.security);
-                return Self::start_on(config, with, storage, open, false).await.map(Some);
+                return Self::start_on(config, with, storage, open, StartMode::Member).await.map(Some);
             }
             Err(orbit_raft::identity::Error::Missing { .. }) => {}
             Err(error) => return Err(error.into()),
@@ -180,12 +190,12 @@ impl Server {
             open.stop().await;
             return Ok(None);
         };
-        let (identity, founds) = match settled {
-            BootstrapOutcome::Created(identity) => (identity, true),
-            BootstrapOutcome::Joined(identity) => (identity, false),
+        let (identity, mode) = match settled {
+            BootstrapOutcome::Created(identity) => (identity, StartMode::Init),
+            BootstrapOutcome::Joined(identity) => (identity, StartMode::Member),
         };
         let storage = Storage::create(&config.data_dir, identity)?;
-        let server = Self::start_on(config, with, storage, open, founds).await?;
+        let server = Self::start_on(config, with, storage, open, mode).await?;
         bootstrap.confirm_init(identity);
         Ok(Some(server))
     }
@@ -195,7 +205,7 @@ impl Server {
         with: Extensions,
         storage: Storage,
         open: RunningListeners,
-        founds: bool,
+        mode: StartMode,
     ) -> Result<Self, Error> {
         let identity = storage.identity;
         let start = count_start(&config.data_dir)?;
@@ -216,10 +226,15 @@ impl Server {
         };
         let node = RaftNode::<Production>::start_instrumented(parts, counters.instruments().clone()).await?;
         let peer_service = GrpcPeerService::service(node.peer_server());
-        open.peer_switch.set(Routes::new(peer_service).prepare().into_axum_router());
+        let peer_router = Routes::new(peer_service).prepare().into_axum_router();
+        // Until the engine is open, only the bootstrap routes can tell a second `init` that a cluster is being created.
+        if mode != StartMode::Init {
+            open.peer_switch.set(peer_router.clone());
+        }
         let address = PeerAddress(addresses::advertised(config, open.addresses.peer)?);
-        let create = founds.then(|| address.clone());
+        let create = (mode != StartMode::Member).then(|| address.clone());
         let engine = Engine::open_traced(node, settings(config, address, with.cache_bytes), create, tracing).await?;
+        open.peer_switch.set(peer_router);
         let built_in = Worker::start(engine.clone(), identity.incarnation, http_task(config))?;
         let (standing, heard) = watch::channel(Lifecycle::Started);
         let limits = service::Limits {
