@@ -159,8 +159,8 @@ impl Dispatcher {
         });
     }
 
-    /// Registers a session connected to a peer. If `from_worker`, the tokens are the worker's own complete list; otherwise
-    /// they are those that the peer tracks.
+    /// Registers a session connected to a peer. If `from_worker`, the tokens are the worker's own complete list;
+    /// otherwise they are those that the peer tracks.
     pub(crate) fn register_remote(
         &self,
         from: NodeId,
