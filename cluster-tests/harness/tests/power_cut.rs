@@ -59,6 +59,27 @@ fn a_cut_damages_only_the_unsynced_tail() {
     });
 }
 
+/// The sync of another file commits the length of the first unsynced write, but not its data.
+#[test]
+fn a_length_committed_before_its_data_leaves_no_gap_within_a_sector() {
+    let world = World::new(env!("CARGO_TARGET_TMPDIR"), "length").unwrap();
+    let node = world.add_node("n1", &NodeOptions::new().disk(Disk::Image { mib: 128 })).unwrap();
+    world.run(async |_| {
+        node.start(&Launch::program("/bin/sleep").arg("100000")).unwrap();
+        let path = node.disk(|disk| Ok(disk.data())).unwrap();
+        let mut file = File::create(&path).unwrap();
+        file.write_all(&SYNCED).unwrap();
+        file.sync_all().unwrap();
+        file.write_all(&UNSYNCED[..50]).unwrap();
+        File::create(path.with_extension("other")).unwrap().sync_all().unwrap();
+        file.write_all(&UNSYNCED[50..]).unwrap();
+        power::cut(std::slice::from_ref(&node), &[Damage::Keep], &mut SmallRng::seed_from_u64(1)).await.unwrap();
+        let content = std::fs::read(&path).unwrap();
+        assert_eq!(content.iter().position(|byte| *byte == 0), None);
+        assert_eq!(content.len(), SYNCED.len() + UNSYNCED.len());
+    });
+}
+
 /// The number of loop devices backed by a file under `root`. A leaked image also keeps its volume's device.
 fn loop_devices(root: &Path) -> usize {
     let devices = std::fs::read_dir("/sys/block").unwrap().flatten();

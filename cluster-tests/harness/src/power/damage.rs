@@ -3,12 +3,16 @@
 //! A tail is unsynced if the old file system has it and the clone of its block device does not. Damaged tails are
 //! appended to the files of the clone, so synced data stays intact.
 //!
+//! ext4 can commit a file's new length before its data, so a file of the clone may end in zeros that were never
+//! written. They are part of the tail. Appending behind them would put new data after a gap within one sector, which
+//! no disk does.
+//!
 //! A file of at most one sector that was overwritten in place gets either its old or its new content. Unsynced
 //! overwrites in larger files are always lost.
 
 use std::fs::File;
-use std::io::{self, Read, Seek, SeekFrom, Write};
-use std::os::unix::fs::MetadataExt;
+use std::io;
+use std::os::unix::fs::{FileExt, MetadataExt};
 use std::path::{Path, PathBuf};
 
 use rand::Rng;
@@ -40,7 +44,7 @@ pub enum Damage {
 pub struct DamagedFile {
     /// Its path on the node's disk.
     pub path: PathBuf,
-    /// Its length on the block device.
+    /// The length of its data on the block device.
     pub durable_bytes: u64,
     /// The length of the tail before the damage.
     pub unsynced_bytes: u64,
@@ -104,10 +108,7 @@ pub(super) fn apply(
             files.extend(apply(&source, &path, damages, random)?);
         } else if after.is_file() && before.len() > after.len() {
             let damage = damages.choose(random).copied().unwrap_or(Damage::Lose);
-            let (durable_bytes, unsynced_bytes) = (after.len(), before.len() - after.len());
-            let file = DamagedFile { path, durable_bytes, unsynced_bytes, damage };
-            append_tail(&source, &file, random).map_err(Error::file("damaging", &file.path))?;
-            files.push(file);
+            files.push(append_tail(&source, &path, damage, random).map_err(Error::file("damaging", &path))?);
         } else if after.is_file() && before.len() == after.len() && after.len() <= SECTOR_BYTES as u64 {
             let survives = damages.choose(random).is_some_and(|damage| *damage != Damage::Lose) && random.random();
             if survives {
@@ -118,10 +119,22 @@ pub(super) fn apply(
     Ok(files)
 }
 
-fn append_tail(source: &Path, file: &DamagedFile, random: &mut SmallRng) -> io::Result<()> {
-    let (mut source, mut tail) = (File::open(source)?, Vec::new());
-    source.seek(SeekFrom::Start(file.durable_bytes))?;
-    source.read_to_end(&mut tail)?;
-    file.damage.apply(&mut tail, file.durable_bytes, random);
-    File::options().append(true).open(&file.path)?.write_all(&tail)
+fn append_tail(source: &Path, path: &Path, damage: Damage, random: &mut SmallRng) -> io::Result<DamagedFile> {
+    let mut written = std::fs::read(source)?;
+    let start = tail_start(&written, &std::fs::read(path)?);
+    let mut tail = written.split_off(start);
+    let (durable_bytes, unsynced_bytes) = (start as u64, tail.len() as u64);
+    damage.apply(&mut tail, durable_bytes, random);
+    if damage != Damage::Lose {
+        let file = File::options().write(true).open(path)?;
+        file.set_len(durable_bytes)?;
+        file.write_all_at(&tail, durable_bytes)?;
+    }
+    Ok(DamagedFile { path: path.to_owned(), durable_bytes, unsynced_bytes, damage })
+}
+
+/// Offset of the first byte of `written` that is missing at the end of `durable`, which is shorter.
+fn tail_start(written: &[u8], durable: &[u8]) -> usize {
+    let zeros_start = durable.iter().rposition(|byte| *byte != 0).map_or(0, |last| last + 1);
+    (zeros_start..durable.len()).find(|at| written[*at] != 0).unwrap_or(durable.len())
 }
