@@ -33,7 +33,7 @@ fn many_are_shown_begun_and_followed_to_their_end() {
     let filter = "status=running,attr.customer=c1";
     let (out, err, code) = server.orbit(&["cancel", "--filter", filter, "--reason", "enough", "--yes"]);
     let said = "ID  WORKFLOW  STATUS\ne1  w 1.0.0   RUNNING\nand 2 more\n\
-                batch b1: goes on also without this command; `orbit batch b1` tells how far\n";
+                batch b1 continues if you stop this command; `orbit batch b1` shows progress\n";
     assert_eq!((out.as_str(), err.as_str(), code), ("cancel: 3 done, 0 failed, of 3\n", said, 0));
     let seen = server.seen();
     let body = r#"{"filter":{"attr.customer":"c1","status":"running"},"action":"cancel","reason":"enough"}"#;

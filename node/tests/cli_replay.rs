@@ -145,16 +145,16 @@ fn what_is_no_whole_history_is_told_apart() {
     };
     let mut gap = history("order-done");
     gap.lines.remove(4);
-    refused(&gap, "event 6 stands where event 5 belongs");
+    refused(&gap, "expected event 5, found event 6");
     let mut late = history("order-done");
     late.lines.remove(0);
     refused(&late, "does not begin with WorkflowCreated");
     let mut newer = history("order-done");
     newer.lines[0] = newer.lines[0].replace(r#""rules":1"#, r#""rules":2"#);
-    refused(&newer, "began under rules 2");
+    refused(&newer, "uses rules version 2");
     let mut other = history("order-done");
     other.definition = history("nap-due").definition;
-    refused(&other, "is of the definition sha256:");
+    refused(&other, "belongs to definition sha256:");
     for text in ["", "{}", "[1]", r#"{"execution_id":"a","run":1,"events":[{"type":"Fly"}],"definition":{}}"#] {
         let (_, err, code) = replay(&place, text, &[]);
         assert!(code == 2 && err.starts_with("error: NO_HISTORY: history.json is not a history file"), "{text}: {err}");

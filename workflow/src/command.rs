@@ -76,16 +76,16 @@ pub enum Refusal {
     #[error("the execution has finished or is finishing; read its result, or start a new one")]
     Finished,
     /// The input breaks the contract.
-    #[error("the input breaks the contract: {}", listed(.0))]
+    #[error("the input does not match the workflow's contract: {}", listed(.0))]
     InvalidInput(Vec<crate::contract::ValueFault>),
     /// The unit cannot be dispatched now.
-    #[error("the unit is not ready to be handed over")]
+    #[error("the unit is not ready for dispatch")]
     NotReady,
     /// The timer is not running or not due.
     #[error("the timer is not due")]
     NotDue,
     /// The dispatch or delivery is not in flight.
-    #[error("it is not in flight")]
+    #[error("the dispatch or delivery is not in flight")]
     NotInFlight,
     /// The document declares no such signal.
     #[error("the workflow declares no signal {name:?}; it has: {declared}")]
@@ -96,7 +96,7 @@ pub enum Refusal {
         declared: String,
     },
     /// The payload of a signal breaks its contract.
-    #[error("the payload breaks the signal's contract: {}", listed(.0))]
+    #[error("the payload does not match the signal's contract: {}", listed(.0))]
     InvalidSignal(Vec<crate::contract::ValueFault>),
     /// Too many signals wait to be taken.
     #[error("the signal buffer is full; try again later")]
@@ -105,7 +105,7 @@ pub enum Refusal {
     #[error("nothing to redrive: {0}")]
     NotRedrivable(&'static str),
     /// Only Orbit gives this code.
-    #[error("{0} is one of Orbit's own codes; use one of your own")]
+    #[error("{0} is a reserved error code; use another code")]
     ReservedCode(String),
 }
 

@@ -35,10 +35,10 @@ pub struct Difference {
 #[derive(Clone, Debug, PartialEq, thiserror::Error)]
 pub enum Error {
     /// It is none, or not from its beginning.
-    #[error("the history does not begin with WorkflowCreated; take it from its first event on")]
+    #[error("the history does not begin with WorkflowCreated; export it from its first event")]
     NoBeginning,
     /// Its events are not numbered one by one.
-    #[error("event {found} stands where event {expected} belongs; take all events, in their order")]
+    #[error("expected event {expected}, found event {found}; export all events in order")]
     Gap {
         /// The number that belongs there.
         expected: Seq,
@@ -46,10 +46,10 @@ pub enum Error {
         found: Seq,
     },
     /// It began under other rules.
-    #[error("the history began under rules {0}, this version decides by rules {RULES}; replay it with its own version")]
+    #[error("the history uses rules version {0}, not {RULES}; replay it with the release that wrote it")]
     Rules(u32),
     /// It is the history of another definition.
-    #[error("the history is of the definition {recorded}, this one is {given}; take the definition that it began with")]
+    #[error("the history belongs to definition {recorded}, not {given}; replay it with its original definition")]
     Definition {
         /// The hash that stands in the history.
         recorded: String,
@@ -57,7 +57,7 @@ pub enum Error {
         given: String,
     },
     /// The rules say something else.
-    #[error("event {} is not what the rules decide", .0.seq)]
+    #[error("event {} differs from the replayed event", .0.seq)]
     Difference(Box<Difference>),
 }
 

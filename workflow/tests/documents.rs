@@ -301,7 +301,7 @@ fn no_example_is_warned_of() {
             let warnings = document.warnings.iter().map(ToString::to_string);
             // Some show that an undo may go without the key, or that a result may be null.
             let is_shown = |text: &String| {
-                text.contains("this undo needs") || text.contains("/result") && text.contains("may be skipped")
+                text.contains("this compensation uses") || text.contains("/result") && text.contains("may be skipped")
             };
             let others: Vec<String> = warnings.filter(|warning| !is_shown(warning)).collect();
             assert!(others.is_empty(), "{name}:\n{}", others.join("\n"));

@@ -242,7 +242,7 @@ fn every_event_is_as_it_was_released() {
 #[test]
 fn what_is_no_event_is_refused_with_a_reason() {
     let unknown = Recorded::from_json(r#"{"seq":1,"timestamp_ms":1,"type":"StepSolved","step":"a"}"#).unwrap_err();
-    assert_eq!(unknown.to_string(), "unknown type of event \"StepSolved\"; a newer version of Orbit may know it");
+    assert_eq!(unknown.to_string(), "unknown event type \"StepSolved\"; it may need a newer version of Orbit");
     for text in ["", "{}", "[]", r#"{"seq":1,"timestamp_ms":1,"type":"StepOpened"}"#] {
         assert!(Recorded::from_json(text).is_err(), "{text}");
     }

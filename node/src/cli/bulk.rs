@@ -142,7 +142,7 @@ impl BulkOptions {
             }
             return Ok(());
         }
-        output.note(format_args!("batch {id}: goes on also without this command; `orbit batch {id}` tells how far"));
+        output.note(format_args!("batch {id} continues if you stop this command; `orbit batch {id}` shows progress"));
         let done = follow(client, &id).await?;
         let Batch { failed, total, .. } = done.read()?;
         remote.show(&done, output, |output, state| print(output, &state))?;

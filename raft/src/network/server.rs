@@ -238,7 +238,7 @@ impl<E: Environment> PeerServer<E> {
         &self,
         chunks: &mut BoxStream<'static, Result<SnapshotChunk, Error>>,
     ) -> Result<store::Vote, Error> {
-        let missing = || Error::Protocol("a snapshot begins with its header".into());
+        let missing = || Error::Protocol("a snapshot must start with its header".into());
         let first = chunks.next().await.ok_or_else(missing)??;
         let opening = first.opening.ok_or_else(missing)?;
         self.admit(&opening.hello.ok_or_else(missing)?)?;
@@ -248,7 +248,7 @@ impl<E: Environment> PeerServer<E> {
         if header.format != E::StateDisk::IMAGE_FORMAT || header.cluster != self.hello.cluster {
             return Err(Error::Refused(format!("this node does not take snapshots of format {}", header.format)));
         }
-        tracing::info!(group = header.group, bytes = header.body_bytes, "a snapshot begins to arrive");
+        tracing::info!(group = header.group, bytes = header.body_bytes, "receiving a snapshot");
         let refused = |e: &dyn std::fmt::Display| Error::Refused(e.to_string());
         let state = self.with_open(|open| Ok(open.state.clone()))?;
         let mut image = state.receive().await.map_err(|e| refused(&e))?;

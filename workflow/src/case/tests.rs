@@ -95,7 +95,7 @@ fn answers_of_callers_are_compared() {
 signal s at 1ms: expected refused EXECUTION_FINISHED, came refused UNKNOWN_SIGNAL
 query q at 1ms: expected 1, came the workflow declares no such query
 redrive at 1h: expected accepted, came refused NOT_REDRIVABLE (nothing to redrive: \
-         only a failed or timed-out execution goes on)
+         only a failed or timed-out execution can be redriven)
 pause at 2h: expected accepted, came refused NOT_FOUND"
     );
 }
@@ -112,10 +112,7 @@ fn a_document_that_never_ends_stops_at_a_bound() {
 #[test]
 fn a_mock_that_cannot_be_is_told() {
     let text = differences("- {name: x, mocks: {a.do: {error: {code: INTERNAL}}}, expect: {status: failed}}");
-    assert!(
-        text.starts_with("the mock of a: expected an outcome, came INTERNAL is one of Orbit's own codes"),
-        "{text}"
-    );
+    assert!(text.starts_with("the mock of a: expected an outcome, came INTERNAL is a reserved error code"), "{text}");
     let text = differences("- {name: x, mocks: {a.do: {when: input.n > 1}}, expect: {status: completed}}");
     assert!(text.starts_with("the mock of a: expected an outcome, came "), "{text}");
 }
@@ -266,7 +263,7 @@ fn a_start_that_is_refused_says_why_and_nothing_else() {
         differences.iter().map(ToString::to_string).collect::<Vec<_>>().join("\n")
     };
     let text = told("- {name: x, expect: {status: completed, includes: [StepSucceeded a], events: 3}}");
-    let begin = "start x at 0s: expected accepted, came refused INVALID_INPUT (the input breaks the contract: ";
+    let begin = "start x at 0s: expected accepted, came refused INVALID_INPUT (the input does not match";
     assert!(text.starts_with(begin) && text.lines().count() == 1, "{text}");
     let text = told("- {name: x, workflow: m, expect: {status: completed, output: 1}}");
     let said = "start x at 0s: expected accepted, came refused WORKFLOW_NOT_FOUND (the documents here are n)";

@@ -30,13 +30,13 @@ impl Command for Redrive {
             return self.move_suspended(context);
         }
         if !matches!(state.head.status, RunStatus::Failed | RunStatus::TimedOut) {
-            return Err(Refusal::NotRedrivable("only a failed or timed-out execution goes on"));
+            return Err(Refusal::NotRedrivable("only a failed or timed-out execution can be redriven"));
         }
         if !state.undo_lists.is_empty() {
             return Err(Refusal::NotRedrivable("compensations have already run"));
         }
         if state.head.parent.is_some() {
-            return Err(Refusal::NotRedrivable("the parent has been told of the end"));
+            return Err(Refusal::NotRedrivable("the parent has already received the result"));
         }
         let all = reopened(state, ROOT);
         let retries = self.action == RedriveAction::Retry;
@@ -44,11 +44,11 @@ impl Command for Redrive {
             return Err(Refusal::NotRedrivable("a named step neither failed nor was cancelled"));
         }
         if self.action == RedriveAction::Fail {
-            return Err(Refusal::NotRedrivable("it is over; only a suspended step of one that runs can be failed"));
+            return Err(Refusal::NotRedrivable("the execution has finished; only a suspended step can be failed"));
         }
         if self.steps.is_none() && !retries {
             // Nobody means that everything which failed or was cancelled has one and the same output.
-            return Err(Refusal::NotRedrivable("of an execution that is over, name the steps that are resolved"));
+            return Err(Refusal::NotRedrivable("the execution has finished; name the steps to resolve"));
         }
         let by_hand = if retries { Vec::new() } else { outermost(self.steps.unwrap_or_default()) };
         // What lies within a step that an operator resolves stays as it ended: nothing there is to begin again.
@@ -71,7 +71,7 @@ impl Redrive {
             .unwrap_or_else(|| by_first_event(state.units.iter().filter(|(_, unit)| unit.status == Status::Suspended)));
         let is_suspended = |key: &Key| state.unit(key).is_some_and(|unit| unit.status == Status::Suspended);
         if steps.is_empty() {
-            return Err(Refusal::NotRedrivable("it runs, and nothing in it is suspended"));
+            return Err(Refusal::NotRedrivable("the execution is running and has no suspended step"));
         }
         if !steps.iter().all(is_suspended) {
             return Err(Refusal::NotRedrivable(
@@ -80,7 +80,7 @@ impl Redrive {
         }
         if self.action == RedriveAction::Retry {
             if steps.iter().any(|key| is_touched(state, key)) {
-                return Err(Refusal::NotRedrivable("a part of it has been undone: resolve or fail it"));
+                return Err(Refusal::NotRedrivable("the step is partly compensated; resolve or fail it"));
             }
             let with_inside = |key: &Key| {
                 if key::is_undo(key) { vec![key.clone()] } else { reopened(state, key) }

@@ -35,7 +35,7 @@ pub struct Token {
 
 /// The text is no token.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("this is no token of a hand-over")]
+#[error("not a valid task token")]
 pub struct TokenError;
 
 impl fmt::Display for Token {

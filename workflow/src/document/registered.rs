@@ -36,8 +36,8 @@ pub fn registry_warnings(definition: &Definition, registry: &dyn Registry) -> Ve
         let child = registry.definition(name, version);
         if child.is_some_and(|child| child.steps.iter().any(|step| step.compensate.is_some())) {
             let message = format!(
-                "`{}` calls {name} {version}, which undoes its work only when it fails itself; without `compensate` \
-                 nothing undoes it when this workflow fails later",
+                "`{}` calls {name} {version}, which compensates its steps only if it fails itself; add `compensate` \
+                 to undo its work when this workflow fails later",
                 step.id
             );
             warnings.push(Warning::new(SourcePosition::default(), join("/steps", &step.id), message));

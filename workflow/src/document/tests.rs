@@ -208,8 +208,8 @@ fn what_can_hardly_be_meant_is_warned_of() {
         ("timeout: 30\n", given("1"), "/timeout: 30 means 30 ms; write 30s or 30ms"),
         ("timeout: 30000\n", given("1"), ""),
         ("ir_version: orbit-ir/1\ntimeout: 30\n", given("1"), ""),
-        ("", given("\"${steps.s.status == 'success'}\""), "no step ever has the status `success`"),
-        ("", given("\"${'complete' != steps.s.status}\""), "no step ever has the status `complete`"),
+        ("", given("\"${steps.s.status == 'success'}\""), "`success` is not a step status"),
+        ("", given("\"${'complete' != steps.s.status}\""), "`complete` is not a step status"),
         ("", given("\"${steps.s.status in ['failed', 'skiped']}\""), "(did you mean `skipped`?)"),
         ("", given("\"${steps.s.status in ['failed', 'skipped']}\""), ""),
         ("", skipped("when: \"steps.s.output.id > 4\""), "/steps/1/when: `s` may be skipped"),
@@ -239,7 +239,7 @@ fn a_wait_without_an_end_in_a_handler_of_the_end_is_warned_of() {
     };
     let found = handlers("");
     assert_eq!(found.len(), 1, "{found:?}");
-    assert!(found[0].starts_with("/handlers/exit/0/steps/0/await: no signal is taken any more"), "{found:?}");
+    assert!(found[0].starts_with("/handlers/exit/0/steps/0/await: the execution no longer accepts"), "{found:?}");
     assert!(handlers(", timeout: 1h").is_empty());
 }
 

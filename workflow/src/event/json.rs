@@ -15,10 +15,10 @@ use crate::value::Payload;
 #[derive(Debug, thiserror::Error)]
 pub enum ReadError {
     /// It is no JSON, or a field is missing or has another type.
-    #[error("no event: {0}")]
+    #[error("not a valid event: {0}")]
     Malformed(#[from] serde_json::Error),
     /// Its type is none that this version knows.
-    #[error("unknown type of event {0:?}; a newer version of Orbit may know it")]
+    #[error("unknown event type {0:?}; it may need a newer version of Orbit")]
     UnknownType(String),
 }
 

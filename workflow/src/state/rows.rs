@@ -65,7 +65,7 @@ pub struct RowChange {
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum RowError {
     /// Written by a newer release.
-    #[error("a row of format {0}; a newer release wrote it, and this one must not go on from it")]
+    #[error("a row has format {0}, which needs a newer release")]
     UnknownFormat(u8),
     /// Not what was written.
     #[error("a row is damaged: {0}")]

@@ -240,7 +240,7 @@ fn two_codes_stand_for_the_engines_own_clock() {
         let lines = shows(TASKS, &format!("{mocks}, until: 7s, expect: {{status: running}}"));
         assert_eq!(at(&lines, &format!("StepAttemptFailed x {code} unknown")), 7_000);
     }
-    tells("mocks: {t: {error: {code: QUEUE_TIMEOUT}}}, expect: {status: failed}", "one of Orbit's own codes");
+    tells("mocks: {t: {error: {code: QUEUE_TIMEOUT}}}, expect: {status: failed}", "a reserved error code");
 }
 
 #[test]

@@ -134,7 +134,7 @@ impl Process<'_> {
             Ok(status) if status.success() => accept(&read),
             _ if stopped => Outcome::Stopped,
             Ok(status) => self.failed(status, said),
-            Err(error) => unknown("COMMAND_LOST", format!("nobody knows how the command ended: {error}")),
+            Err(error) => unknown("COMMAND_LOST", format!("cannot get the command's exit status: {error}")),
         }
     }
 

@@ -14,22 +14,21 @@ pub(super) fn check(outline: &Outline<'_>, uses: &Uses, report: &mut Report) {
         }
         let id = target.id;
         let message = format!(
-            "`{id}` may be skipped (it has `when`), and its output then reads null: look at `steps.{id}.status` in \
+            "`{id}` may be skipped (it has `when`), and its output is then null: check `steps.{id}.status` in \
              `when`, or use `coalesce`"
         );
         report.warn(taken.place, &taken.path, message);
     }
     for step in outline.steps.iter().filter(|step| waits_without_end(outline, step)) {
-        let message = "no signal is taken any more when this runs; without `timeout` it waits until somebody cancels \
-                       with force"
+        let message = "the execution no longer accepts signals here; without `timeout` this step waits until a \
+                       forced cancel"
             .to_owned();
         report.warn(step.node.place, &join(&step.path, "await"), message);
     }
     for (step, place, path) in &uses.output_only_undo {
         if matches!(outline.steps[*step].kind, Some(Kind::Task | Kind::Workflow | Kind::Signal)) {
-            let message = "this undo needs `output`, which is null when the outcome is unknown; pass \
-                           the key too, so that what may have happened can be found: add \
-                           key: \"${idempotency_key}\" to its input";
+            let message = "this compensation uses `output`, which is null when the step's outcome is unknown; add \
+                           key: \"${idempotency_key}\" to its input, so that the worker can find the step's effect";
             report.warn(*place, path, message.to_owned());
         }
     }

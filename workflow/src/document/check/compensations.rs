@@ -23,7 +23,7 @@ pub(super) fn check(outline: &Outline<'_>, report: &mut Report) {
                 let message = format!("`{}` is not allowed in a {action} compensation", entry.key);
                 report.fault(entry.key_place, join(&path, &entry.key), message);
             } else if action == "signal" && entry.key == "input" {
-                let message = "an undo by a signal carries `signal.payload`; this `input` goes nowhere";
+                let message = "a signal compensation sends `signal.payload`; this `input` is ignored";
                 report.warn(entry.key_place, &join(&path, &entry.key), message.to_owned());
             }
         }

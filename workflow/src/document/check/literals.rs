@@ -9,7 +9,7 @@ use crate::expression::Expression;
 pub(super) fn check(outline: &Outline<'_>, block: Option<usize>, node: &Marked, path: &str, report: &mut Report) {
     let Some(text) = node.text() else { return };
     if text.contains("{{") || text.contains("$(") {
-        report.warn(node.place, path, "this is sent as text; what is to be evaluated is written \"${…}\"".to_owned());
+        report.warn(node.place, path, "this is sent as text; write an expression as \"${…}\"".to_owned());
     } else if names_something(outline, block, text) && Expression::compile(text).is_ok() {
         report.warn(node.place, path, format!("this is sent as text; write \"${{{text}}}\""));
     }

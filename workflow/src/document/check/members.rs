@@ -89,7 +89,7 @@ pub(super) fn check(
     }
     for (status, offset) in &names.statuses {
         if !STATUSES.contains(&status.as_str()) {
-            let message = format!("no step ever has the status `{status}`; there are {}", STATUSES.join(", "));
+            let message = format!("`{status}` is not a step status; the statuses are {}", STATUSES.join(", "));
             report.warn(place(offset), path, with_suggestion(message, status, &STATUSES));
         }
     }

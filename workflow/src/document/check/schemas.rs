@@ -81,7 +81,7 @@ pub(super) fn check(schema: &Marked, path: &str, report: &mut Report) {
         if !is_known(&entry.key) && nearest(&entry.key, KEYWORDS).is_none() {
             let (key, value) = (&entry.key, property(&entry.value));
             let message = format!(
-                "`{key}` is no keyword of JSON Schema and has no effect; a property is written \
+                "`{key}` is not a JSON Schema keyword and has no effect; a property is written \
                  properties: {{{key}: {value}}}"
             );
             report.warn(entry.key_place, &join(path, key), message);
@@ -129,7 +129,7 @@ fn slips(schema: &Marked, path: &str, report: &mut Report) {
 fn slip(entry: &Entry, path: &str, report: &mut Report) {
     if let Some(keyword) = nearest(&entry.key, KEYWORDS) {
         let message =
-            format!("`{}` is no keyword of JSON Schema and has no effect (did you mean `{keyword}`?)", entry.key);
+            format!("`{}` is not a JSON Schema keyword and has no effect (did you mean `{keyword}`?)", entry.key);
         report.warn(entry.key_place, path, message);
     }
 }
