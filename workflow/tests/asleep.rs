@@ -3,7 +3,7 @@
 use std::path::Path;
 use std::sync::Arc;
 
-use workflow::command::{Complete, DispatchTask, Run, SendSignal, Start, TimerDue};
+use workflow::command::{Complete, DispatchTask, Pause, Resume, Run, SendSignal, Start, TimerDue};
 use workflow::definition::Definition;
 use workflow::document::{self, Format};
 use workflow::state::{ReadRows, RowError, RowKind};
@@ -308,4 +308,38 @@ fn a_handler_costs_the_same_however_many_ran_before() {
     let (tenth, later) = (cost_of_one_handler(10), cost_of_one_handler(300));
     assert_eq!(tenth, later);
     assert!(tenth.0 < 80 && tenth.1 < 20, "{tenth:?}");
+}
+
+/// A fan-out whose elements have all succeeded except the last.
+fn almost_finished(definition: &Arc<Definition>, n: usize) -> Arc<Shelf> {
+    let shelf = Arc::new(Shelf::default());
+    started(definition, &format!("{{\"n\": {n}}}"), &shelf);
+    let mut run = woken(definition, &shelf);
+    (0..n - 1).for_each(|index| done(&mut run, &format!("all[{index}]")));
+    shelf.store(run.take_changes());
+    shelf
+}
+
+#[test]
+fn resolved_units_stay_out_of_memory_when_a_run_is_paused_and_resumed() {
+    let definition = definition(
+        r#"
+name: many
+version: 1.0.0
+input: {type: object, properties: {n: {type: integer}}}
+tasks: {m.do: {version: 1.0.0}}
+steps: [{id: all, for: {each: "range(input.n)"}, task: m.do}]
+"#,
+    );
+    let units_in_memory = |n| {
+        let mut run = woken(&definition, &almost_finished(&definition, n));
+        run.handle(3, Pause).unwrap();
+        run.handle(4, Resume).unwrap();
+        let units = &run.state().units;
+        let unresolved: Vec<_> = units.unresolved().map(|(key, _)| key.to_string()).collect();
+        assert_eq!(unresolved, ["all".to_owned(), format!("all[{}]", n - 1)]);
+        // A table prints only the rows that it holds.
+        format!("{units:?}").matches("Unit {").count()
+    };
+    assert_eq!(units_in_memory(300), units_in_memory(10));
 }

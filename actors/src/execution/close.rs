@@ -277,7 +277,7 @@ fn note_settled(commit: &mut CommitBatch, run: &Run, differences: &[Change]) {
 fn note_stopped(commit: &mut CommitBatch, run: &Run, events: &[Recorded]) {
     for recorded in events {
         let Event::StepClosing(closing) = &recorded.event else { continue };
-        for (_, unit) in run.state().units.under(&closing.step) {
+        for (_, unit) in run.state().units.unresolved_under(&closing.step) {
             let dispatch = unit.token.and_then(|seq| run.state().hand_overs.get(&seq));
             commit.effects.stop.extend(dispatch.and_then(|dispatch| dispatch.token.parse().ok()));
         }

@@ -45,7 +45,7 @@ pub(crate) fn of(reader: &Reader<'_>, id: &Arc<str>, run: u32, state: &Execution
     if state.is_over() {
         return Ok(awaited);
     }
-    for (key, unit) in state.units.iter().filter(|(_, unit)| unit.status == Status::Scheduled) {
+    for (key, unit) in state.units.unresolved().filter(|(_, unit)| unit.status == Status::Scheduled) {
         let other = match &unit.work {
             Some(Work::Child(child)) => child.id.clone(),
             Some(Work::Signal(target)) => target.execution.clone(),

@@ -128,12 +128,13 @@ impl Index {
             set.extend(std::str::from_utf8(&change.key).ok().map(Key::from));
         }
         if everything {
+            // A resolved unit has no entries. One that this commit resolves is among the changes.
             units.extend(self.units.keys().cloned());
-            units.extend(after.units.iter().map(|(key, _)| key.clone()));
+            units.extend(after.units.unresolved().map(|(key, _)| key.clone()));
             timers.extend(self.timers.keys().cloned());
             timers.extend(after.timers.iter().map(|(key, _)| key.clone()));
             if let Some(before) = before.state().filter(|_| !self.complete) {
-                units.extend(before.units.iter().map(|(key, _)| key.clone()));
+                units.extend(before.units.unresolved().map(|(key, _)| key.clone()));
                 timers.extend(before.timers.iter().map(|(key, _)| key.clone()));
             }
         }

@@ -65,10 +65,19 @@ impl<E: Environment> ReadRows for RunRows<E> {
     }
 
     fn scan(&self, kind: RowKind, prefix: &[u8]) -> Result<Vec<StoredRow>, RowError> {
+        let mut rows = Vec::new();
+        self.visit(kind, prefix, &mut |key, value| rows.push((key.to_vec(), value.to_vec())))?;
+        Ok(rows)
+    }
+
+    fn visit(&self, kind: RowKind, prefix: &[u8], visitor: &mut dyn FnMut(&[u8], &[u8])) -> Result<(), RowError> {
         let range = KeyRange::prefix(&table::run_state(&self.id, self.run, kind, prefix));
         let skip = table::run_state_prefix_len(&self.id);
-        let rows = self.group.read(|reader| reader.range(&range, usize::MAX)).map_err(unreadable)?;
-        Ok(rows.into_iter().map(|(key, value)| (key[skip..].to_vec(), value.to_vec())).collect())
+        let visit = |key: &[u8], value: &[u8]| {
+            visitor(&key[skip..], value);
+            ControlFlow::Continue(())
+        };
+        self.group.read(|reader| reader.scan(&range, visit)).map_err(unreadable)
     }
 
     fn fail(&self, error: RowError) {

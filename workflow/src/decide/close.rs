@@ -49,7 +49,7 @@ enum Stop {
 impl CloseProgress {
     fn of(facts: &Facts<'_>, top: &str) -> Self {
         let mut settling = Self::default();
-        for (key, unit) in facts.state.units.under(top).filter(|(_, unit)| !unit.is_resolved()) {
+        for (key, unit) in facts.state.units.unresolved_under(top) {
             if !matches!(facts.role(key), Role::For | Role::Repeat | Role::Steps) {
                 settling.place.insert(key.clone(), unit.since);
                 settling.open.insert(unit.since, key.clone());
@@ -165,7 +165,7 @@ impl Walk<'_> {
     fn cancel_rest(&self, top: &str, settling: &mut CloseProgress) -> WalkResult {
         let state: &Execution = self.facts.state;
         let rest = settling.rest.get_or_insert_with(|| {
-            let open = state.units.under(top).filter(|(key, unit)| !unit.is_resolved() && &***key != top);
+            let open = state.units.unresolved_under(top).filter(|(key, _)| &***key != top);
             let by_first_event: BTreeMap<Seq, Key> = open.map(|(key, unit)| (unit.since, key.clone())).collect();
             by_first_event.into_values().collect()
         });

@@ -124,7 +124,7 @@ impl<'a> Facts<'a> {
         let Some(unit) = self.unit(&key).filter(|unit| unit.status == Status::Open) else { return };
         let role = self.role(&key);
         if role == Role::For {
-            let below = self.state.units.under(&key).filter(|(_, unit)| unit.status == Status::Open);
+            let below = self.state.units.unresolved_under(&key).filter(|(_, unit)| unit.status == Status::Open);
             let is_one = |key: &&Key| wanted.ids.contains(key::last_segment(key).id);
             found.extend(below.map(|(key, _)| key).filter(is_one).cloned());
             return;

@@ -133,7 +133,7 @@ impl WorkQueue {
         for (handler, _) in facts.state.handlers.iter().filter(|(_, handler)| !handler.done) {
             self.add_block(facts, handler);
         }
-        for (key, unit) in facts.state.units.iter().filter(|(_, unit)| !unit.is_resolved()) {
+        for (key, unit) in facts.state.units.unresolved() {
             match key.strip_prefix(COMPENSATE) {
                 Some(undone) => self.add_undo(facts, undone),
                 None if unit.status == Status::Open => self.add_block(facts, &facts.instance(key)),

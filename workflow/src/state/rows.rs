@@ -92,6 +92,15 @@ pub trait ReadRows: std::fmt::Debug + Send + Sync {
     /// [`RowError::Unreadable`].
     fn scan(&self, kind: RowKind, prefix: &[u8]) -> Result<Vec<StoredRow>, RowError>;
 
+    /// Like [`scan`](Self::scan), one row at a time: its key and its value.
+    ///
+    /// # Errors
+    /// [`RowError::Unreadable`].
+    fn visit(&self, kind: RowKind, prefix: &[u8], visitor: &mut dyn FnMut(&[u8], &[u8])) -> Result<(), RowError> {
+        self.scan(kind, prefix)?.iter().for_each(|(key, value)| visitor(key, value));
+        Ok(())
+    }
+
     /// A row could not be read while a rule asked for it. Remembered until [`failure`](Self::failure) is asked for.
     fn fail(&self, error: RowError);
 
@@ -163,12 +172,20 @@ impl<V: DeserializeOwned, K: RowKey> Source<V, K> for StoredRows {
     }
 
     fn load_all(&self, prefix: &str) -> Vec<(K, V)> {
-        let read = |(key, row): StoredRow| {
-            let key = K::from_bytes(&key).ok_or_else(|| RowError::Damaged("no key of its kind".to_owned()))?;
-            Ok((key, decode(&row)?))
+        self.load_matching(prefix, &|_| true)
+    }
+
+    fn load_matching(&self, prefix: &str, matches: &dyn Fn(&V) -> bool) -> Vec<(K, V)> {
+        let read = |key: &[u8], row: &[u8]| {
+            let key = K::from_bytes(key).ok_or_else(|| RowError::Damaged("its key is invalid".to_owned()))?;
+            Ok((key, decode(row)?))
         };
-        let rows = self.rows.scan(self.kind, prefix.as_bytes());
-        rows.and_then(|rows| rows.into_iter().map(read).collect()).unwrap_or_else(|error| {
+        let mut rows: Vec<Result<(K, V), RowError>> = Vec::new();
+        let visited = self.rows.visit(self.kind, prefix.as_bytes(), &mut |key, row| match read(key, row) {
+            Ok((_, row)) if !matches(&row) => {}
+            row => rows.push(row),
+        });
+        visited.and_then(|()| rows.into_iter().collect()).unwrap_or_else(|error| {
             self.rows.fail(error);
             Vec::new()
         })

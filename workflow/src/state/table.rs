@@ -14,6 +14,7 @@ use std::sync::Arc;
 
 use elsa::FrozenMap;
 
+use super::Unit;
 use crate::key::{self, Key};
 
 /// Where rows of one kind are stored.
@@ -26,6 +27,11 @@ pub trait Source<V, K = Key>: Debug + Send + Sync {
 
     /// Every row whose key begins with `prefix`; all of them for the empty one.
     fn load_all(&self, prefix: &str) -> Vec<(K, V)>;
+
+    /// Like [`load_all`](Self::load_all), but only the rows that match. The others need not be in memory together.
+    fn load_matching(&self, prefix: &str, matches: &dyn Fn(&V) -> bool) -> Vec<(K, V)> {
+        self.load_all(prefix).into_iter().filter(|(_, row)| matches(row)).collect()
+    }
 }
 
 /// What a key can be looked up by.
@@ -64,6 +70,8 @@ pub struct Table<V, K = Key> {
     whole: Cell<bool>,
     /// Every stored row whose key begins with one of these is known.
     read: RefCell<Vec<Box<str>>>,
+    /// Every stored unit that is unresolved and whose key begins with one of these is known.
+    read_unresolved: RefCell<Vec<Box<str>>>,
 }
 
 #[derive(Clone)]
@@ -81,6 +89,7 @@ impl<V, K: Hash + Eq> Default for Table<V, K> {
             source: None,
             whole: Cell::new(true),
             read: RefCell::default(),
+            read_unresolved: RefCell::default(),
         }
     }
 }
@@ -94,6 +103,7 @@ impl<V: Clone, K: Ord + Clone> Clone for Table<V, K> {
             source: self.source.clone(),
             whole: self.whole.clone(),
             read: self.read.clone(),
+            read_unresolved: self.read_unresolved.clone(),
         }
     }
 }
@@ -234,31 +244,68 @@ impl<V, K: Ord + Hash + Clone> Table<V, K> {
     }
 
     fn know_all(&self, prefix: &str) {
-        let Some(source) = self.source.as_ref().filter(|_| !self.whole.get()) else { return };
-        if self.read.borrow().iter().any(|read| prefix.starts_with(&**read)) {
-            return;
-        }
-        for (key, row) in source.load_all(prefix) {
-            // What is known already may have been changed since it was stored.
-            if self.rows.get(&key).is_none() {
-                self.learn(key, Some(row));
-            }
-        }
+        let Some(source) = self.unread_source(prefix) else { return };
+        self.learn_stored(source.load_all(prefix));
         self.whole.set(prefix.is_empty());
         self.read.borrow_mut().push(Box::from(prefix));
     }
+
+    /// The source, unless all its rows with this prefix are known.
+    fn unread_source(&self, prefix: &str) -> Option<&dyn Source<V, K>> {
+        self.source.as_deref().filter(|_| !self.whole.get() && !covers(&self.read, prefix))
+    }
+
+    fn learn_stored(&self, rows: Vec<(K, V)>) {
+        // What is known already may have been changed since it was stored.
+        for (key, row) in rows.into_iter().filter(|(key, _)| self.rows.get(key).is_none()) {
+            self.learn(key, Some(row));
+        }
+    }
+}
+
+fn covers(prefixes: &RefCell<Vec<Box<str>>>, prefix: &str) -> bool {
+    prefixes.borrow().iter().any(|read| prefix.starts_with(&**read))
 }
 
 impl<V> Table<V> {
     /// Rows at or below `top`, by key; undo units lie below nothing, handlers not below the root.
     pub fn under(&self, top: &str) -> impl Iterator<Item = (&Key, &V)> {
         self.know_all(top);
+        self.known_under(top)
+    }
+
+    // Takes the keys first, so that the caller can read further rows while it iterates.
+    fn known_under(&self, top: &str) -> impl Iterator<Item = (&Key, &V)> {
         let known = self.known.borrow();
         let below = known.range::<str, _>((Bound::Included(top), Bound::Unbounded));
         let keys: Vec<Key> =
             below.take_while(|key| key.starts_with(top)).filter(|key| key::is_under(key, top)).cloned().collect();
         drop(known);
         self.rows_at(keys)
+    }
+}
+
+/// Resolved units hold most of a long run's data, so these methods do not keep them in memory.
+impl Table<Unit> {
+    /// The unresolved units, by key.
+    pub fn unresolved(&self) -> impl Iterator<Item = (&Key, &Unit)> {
+        self.know_unresolved("");
+        let keys: Vec<Key> = self.known.borrow().iter().cloned().collect();
+        self.rows_at(keys).filter(|(_, unit)| !unit.is_resolved())
+    }
+
+    /// The unresolved units at or below `top`, by key.
+    pub fn unresolved_under(&self, top: &str) -> impl Iterator<Item = (&Key, &Unit)> {
+        self.know_unresolved(top);
+        self.known_under(top).filter(|(_, unit)| !unit.is_resolved())
+    }
+
+    fn know_unresolved(&self, prefix: &str) {
+        let Some(source) = self.unread_source(prefix).filter(|_| !covers(&self.read_unresolved, prefix)) else {
+            return;
+        };
+        self.learn_stored(source.load_matching(prefix, &|unit| !unit.is_resolved()));
+        self.read_unresolved.borrow_mut().push(Box::from(prefix));
     }
 }
 

@@ -18,7 +18,8 @@ pub(crate) fn outgoing(run: &Run, events: &[Recorded], was_over: bool) -> Vec<Me
         match &recorded.event {
             Event::StepScheduled(event) => bodies.extend(delivery(run, event)),
             Event::StepClosing(event) if !run.state().is_over() => {
-                let below = children(run.state().units.under(&event.step)).filter(|(key, ..)| !key::is_undo(key));
+                let below =
+                    children(run.state().units.unresolved_under(&event.step)).filter(|(key, ..)| !key::is_undo(key));
                 bodies.extend(below.map(|(key, child)| stop(key, child, false)));
             }
             _ => {}
@@ -26,7 +27,7 @@ pub(crate) fn outgoing(run: &Run, events: &[Recorded], was_over: bool) -> Vec<Me
     }
     if run.state().is_over() && !was_over && run.state().head.status != RunStatus::Continued {
         // Only a forced cancel leaves children running, including those of compensations and handlers.
-        bodies.extend(children(run.state().units.iter()).map(|(key, child)| stop(key, child, true)));
+        bodies.extend(children(run.state().units.unresolved()).map(|(key, child)| stop(key, child, true)));
         bodies.extend(end(run));
     }
     let from = run.execution_id();
