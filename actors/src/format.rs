@@ -32,6 +32,8 @@ pub const NEWEST: u32 = 2;
 const FIRST: u32 = 1;
 /// The version that introduced each format.
 const SINCE: [&str; NEWEST as usize] = ["0.2.0", "0.3.0"];
+/// The first format that stores a large input of a run in a row of its own.
+pub(crate) const INPUT_ROWS: u32 = 3;
 /// The first format that allows more than one node.
 pub(crate) const CLUSTERS: u32 = 2;
 /// The rules versions that this binary supports. They are part of the format: supporting a format implies supporting

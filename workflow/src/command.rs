@@ -67,6 +67,7 @@ pub struct Run {
     heartbeats: Table<Payload>,
     work_queue: WorkQueue,
     limits: Limits,
+    input_row: state::InputRow,
 }
 
 /// Why a command was refused; nothing was written.
@@ -190,6 +191,7 @@ impl Run {
             heartbeats: Table::default(),
             work_queue: WorkQueue::default(),
             limits: Limits::default(),
+            input_row: state::InputRow::Absent,
         }
     }
 
@@ -228,16 +230,28 @@ impl Run {
         rows: &Arc<dyn ReadRows>,
         unfinished: bool,
     ) -> Result<Option<Self>, RowError> {
-        let Some(state) = Execution::asleep(rows)? else { return Ok(None) };
+        let Some((state, input_row)) = Execution::load(rows)? else { return Ok(None) };
         let results = state::table(RowKind::FirstResult, rows);
         let mut run = Self::stored(definition, execution_id, state, results, unfinished);
         run.heartbeats = state::table(RowKind::Heartbeat, rows);
+        run.input_row = input_row;
         Ok(Some(run))
     }
 
     /// What is to be stored with the batch: every row that changed since the last call, side rows included.
     pub fn take_changes(&mut self) -> Vec<RowChange> {
-        let mut all = self.state.take_changes();
+        let changes = self.state.take_changes();
+        self.with_side_rows(changes)
+    }
+
+    /// Like [`take_changes`](Self::take_changes), but a large input is written once instead of with every head.
+    /// Versions before 0.6.0 cannot read such a run.
+    pub fn take_changes_with_input_row(&mut self) -> Vec<RowChange> {
+        let changes = self.state.take_changes_with_input_row(&mut self.input_row);
+        self.with_side_rows(changes)
+    }
+
+    fn with_side_rows(&mut self, mut all: Vec<RowChange>) -> Vec<RowChange> {
         state::changes(RowKind::FirstResult, &mut self.results, &mut all);
         state::changes(RowKind::Heartbeat, &mut self.heartbeats, &mut all);
         all

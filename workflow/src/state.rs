@@ -23,8 +23,8 @@ mod table;
 mod unit;
 
 pub use difference::Difference;
+pub(crate) use rows::{InputRow, changes, table};
 pub use rows::{ReadRows, RowChange, RowError, RowKind, StoredRow};
-pub(crate) use rows::{changes, table};
 pub use table::{Lookup, Source, Table};
 pub use unit::{ConsumedSignal, FanOut, Status, Unit, Work};
 

@@ -343,3 +343,29 @@ steps: [{id: all, for: {each: "range(input.n)"}, task: m.do}]
     };
     assert_eq!(units_in_memory(300), units_in_memory(10));
 }
+
+/// Stores a run and returns the bytes written.
+fn store_with_input_row(run: &mut Run, shelf: &Shelf) -> usize {
+    let changes = run.take_changes_with_input_row();
+    let bytes = changes.iter().flat_map(|change| &change.value).map(Vec::len).sum();
+    shelf.store(changes);
+    bytes
+}
+
+#[test]
+fn a_large_input_moves_to_its_own_row_once() {
+    let definition = definition("{name: n, version: 1.0.0, steps: [{id: nap, sleep: 1h}]}");
+    let input = format!(r#"{{"text":"{}"}}"#, "x".repeat(100_000));
+    let shelf = Arc::new(Shelf::default());
+    started(&definition, &input, &shelf);
+    let mut run = woken(&definition, &shelf);
+    assert!(store_with_input_row(&mut run, &shelf) > input.len());
+    assert!(store_with_input_row(&mut run, &shelf) < 1_000);
+    let mut run = woken(&definition, &shelf);
+    assert!(store_with_input_row(&mut run, &shelf) < 1_000);
+    assert_eq!(run.state().head.input.as_ref().unwrap().as_str(), input);
+
+    shelf.store(vec![workflow::state::RowChange { kind: RowKind::Head, key: b"input".to_vec(), value: None }]);
+    let rows: Arc<dyn ReadRows> = shelf.clone();
+    assert!(matches!(Run::asleep(definition, "x", &rows, false), Err(RowError::Damaged(_))));
+}

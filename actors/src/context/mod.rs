@@ -18,6 +18,7 @@ use crate::definitions::Definitions;
 use crate::dispatch::Dispatcher;
 use crate::error::Result;
 use crate::failure;
+use crate::format::Formats;
 use crate::health::{ClusterHealth, StartPolicy};
 use crate::id::ShardId;
 use crate::random::RandomSource;
@@ -49,6 +50,7 @@ pub(crate) struct Services<E: Environment> {
     pub(crate) remote_sessions: Arc<dyn RemoteSessions>,
     pub(crate) telemetry: Arc<Telemetry>,
     pub(crate) health: ClusterHealth,
+    pub(crate) formats: Formats,
 }
 
 /// State that a shard shares with its executions.
@@ -60,6 +62,7 @@ pub(crate) struct Context<E: Environment> {
     pub(crate) dispatcher: Dispatcher,
     pub(crate) definitions: Definitions<E>,
     pub(crate) remote_sessions: Arc<dyn RemoteSessions>,
+    pub(crate) formats: Formats,
     pub(crate) timers: Timers,
     pub(crate) heartbeats: HeartbeatTimeouts,
     /// Callers waiting for an execution to finish.
@@ -110,6 +113,7 @@ impl<E: Environment> Context<E> {
             dispatcher: services.dispatcher.clone(),
             definitions: services.definitions.clone(),
             remote_sessions: Arc::clone(&services.remote_sessions),
+            formats: services.formats.clone(),
             timers: Timers::default(),
             heartbeats: HeartbeatTimeouts::default(),
             waiters: Waiters::default(),

@@ -59,7 +59,7 @@ impl<E: Environment> Engine<E> {
         let peers = PeerClient::new(node.caller(), settings.leader_timeout, health);
         let (clocks, formats) = (node.peer_clocks(), Formats::new());
         let groups = bootstrap::open(&node, &settings, &formats, create).await?;
-        let router = build_router(peers, groups, Arc::clone(&telemetry), &settings);
+        let router = build_router(peers, groups, Arc::clone(&telemetry), &formats, &settings);
         let spawned = Actor::spawn(None, Supervisor::<E>::default(), router.local_shards().to_vec()).await;
         let (supervisor, _) = spawned.map_err(|error| Error::new(Code::Internal, error.to_string()))?;
         let cluster = Cluster::new(Arc::clone(&router), settings.clone(), identity, formats);
@@ -90,6 +90,7 @@ fn build_router<E: Environment>(
     peers: PeerClient<E>,
     groups: bootstrap::Groups<E>,
     telemetry: Arc<Telemetry>,
+    formats: &Formats,
     settings: &Settings,
 ) -> Arc<Router<E>> {
     let dispatcher = Dispatcher::new(DispatcherSettings {
@@ -105,6 +106,7 @@ fn build_router<E: Environment>(
         remote_sessions: Arc::clone(&workers) as _,
         telemetry,
         health: peers.health.clone(),
+        formats: formats.clone(),
     };
     // Shard ids are `u16`.
     let count = groups.shards.len() as u16;

@@ -19,7 +19,6 @@ use super::{ExecutionActorState, outbox};
 use crate::api::Task;
 use crate::dispatch::flow_control::{TASK_BYTES_MAX, task_bytes};
 use crate::error::Result;
-use crate::history;
 use crate::storage::expiry::{self, Subject};
 use crate::storage::index::{Change, needs_full_diff};
 use crate::storage::search_index::{self, ListPosition};
@@ -27,6 +26,7 @@ use crate::storage::table::{self, delete, put};
 use crate::telemetry::Tracing;
 use crate::telemetry::metrics::Measurements;
 use crate::telemetry::trace::ids::RunIds;
+use crate::{format, history};
 
 /// A row of a run.
 pub(super) fn row(id: &str, run: u32, change: RowChange) -> Write {
@@ -113,7 +113,10 @@ impl<E: Environment> ExecutionActorState<E> {
     fn add_row_writes(&mut self, commit: &mut CommitBatch, events: &[Recorded], writes: &mut Vec<Write>) -> Result<()> {
         let id = Arc::clone(&self.id);
         let Some(loaded) = self.loaded.as_mut() else { return Ok(()) };
-        let changes = loaded.run.take_changes();
+        let changes = match self.context.formats.current() >= format::INPUT_ROWS {
+            true => loaded.run.take_changes_with_input_row(),
+            false => loaded.run.take_changes(),
+        };
         let state = loaded.run.state();
         let everything = needs_full_diff(loaded.stored_flags, state);
         let mut before = StoredState::new(loaded.rows.clone());

@@ -118,7 +118,7 @@ impl WaitingUnit {
 /// Head and one unit of a run.
 fn state(reader: &Reader<'_>, id: &str, run: u32, unit: Option<&str>) -> Result<Option<Execution>> {
     let mut rows = RowSubset::default();
-    rows.load_one(reader, id, run, RowKind::Head, &[]).map_err(of_storage)?;
+    rows.load_head(reader, id, run).map_err(of_storage)?;
     if let Some(unit) = unit {
         rows.load_one(reader, id, run, RowKind::Unit, unit.as_bytes()).map_err(of_storage)?;
     }

@@ -8,7 +8,7 @@ use std::sync::{Arc, Mutex, PoisonError};
 use orbit_raft::disk::KeyRange;
 use orbit_raft::state_store::read::Reader;
 use orbit_raft::{Environment, Group};
-use workflow::state::{ReadRows, RowError, RowKind, StoredRow};
+use workflow::state::{Head, ReadRows, RowError, RowKind, StoredRow};
 
 use super::table;
 
@@ -97,6 +97,20 @@ pub(crate) struct RowSubset {
 }
 
 impl RowSubset {
+    /// Loads the head, and the input if it has a row of its own.
+    pub(crate) fn load_head(
+        &mut self,
+        reader: &Reader<'_>,
+        id: &str,
+        run: u32,
+    ) -> Result<(), orbit_raft::state_store::Error> {
+        self.load_one(reader, id, run, RowKind::Head, &[])?;
+        match self.rows.get(&(RowKind::Head, Vec::new())).and_then(|head| Head::input_key(head)) {
+            Some(key) => self.load_one(reader, id, run, RowKind::Head, key),
+            None => Ok(()),
+        }
+    }
+
     pub(crate) fn load_one(
         &mut self,
         reader: &Reader<'_>,

@@ -5,6 +5,9 @@
 //!                                                             signals the place in the history, u64 big-endian
 //! ```
 //!
+//! A large input would be rewritten with the head at every commit. The head can therefore have the format byte 2
+//! instead: it then has no input, and a second row of its kind, with the key `input`, holds it.
+//!
 //! These are private records: whoever stores them puts the execution and its run before the key, and a release that
 //! changes one writes another format byte and still reads the old one. Rows can always be made again from the history.
 
@@ -17,14 +20,20 @@ use super::{Execution, Head, Signal, Source, Table};
 use crate::event::Seq;
 use crate::key::Key;
 
-/// The format that this release writes.
+/// The format of all rows, except a head without its input.
 const FORMAT: u8 = 1;
+/// The format of a head whose input is in the row [`INPUT_KEY`].
+const HEAD_WITHOUT_INPUT: u8 = 2;
+/// The key of the input among the rows of the kind [`RowKind::Head`].
+const INPUT_KEY: &[u8] = b"input";
+/// Inputs up to this size stay in the head, which saves a read.
+const INLINE_INPUT_BYTES_MAX: usize = 1 << 10;
 
 /// The kinds of rows. The numbers are part of stored keys and are never used again for anything else.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[repr(u8)]
 pub enum RowKind {
-    /// [`Head`]; its key is empty.
+    /// [`Head`], whose key is empty, and the input of the run if it is stored separately.
     Head = 1,
     /// A unit.
     Unit = 2,
@@ -149,10 +158,39 @@ fn encode<V: Serialize>(row: &V) -> Vec<u8> {
 
 fn decode<V: DeserializeOwned>(bytes: &[u8]) -> Result<V, RowError> {
     match bytes.split_first() {
-        Some((&FORMAT, row)) => bincode::deserialize(row).map_err(|error| RowError::Damaged(error.to_string())),
+        Some((&FORMAT, row)) => deserialize(row),
         Some((format, _)) => Err(RowError::UnknownFormat(*format)),
         None => Err(RowError::Damaged("it is empty".to_owned())),
     }
+}
+
+fn deserialize<V: DeserializeOwned>(row: &[u8]) -> Result<V, RowError> {
+    bincode::deserialize(row).map_err(|error| RowError::Damaged(error.to_string()))
+}
+
+/// Whether the input of a run has been stored in a row of its own.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum InputRow {
+    Absent,
+    Stored,
+}
+
+impl Head {
+    /// The key of the row that must be read together with this stored head, if its input is stored separately.
+    #[must_use]
+    pub fn input_key(row: &[u8]) -> Option<&'static [u8]> {
+        (row.first() == Some(&HEAD_WITHOUT_INPUT)).then_some(INPUT_KEY)
+    }
+}
+
+fn read_head(rows: &dyn ReadRows) -> Result<Option<(Head, InputRow)>, RowError> {
+    let Some(row) = rows.get(RowKind::Head, &[])? else { return Ok(None) };
+    let Some((&HEAD_WITHOUT_INPUT, head)) = row.split_first() else {
+        return Ok(Some((decode(&row)?, InputRow::Absent)));
+    };
+    let input = rows.get(RowKind::Head, INPUT_KEY)?;
+    let input = input.ok_or_else(|| RowError::Damaged("the input of the run is missing".to_owned()))?;
+    Ok(Some((Head { input: Some(decode(&input)?), ..deserialize(head)? }, InputRow::Stored)))
 }
 
 /// The stored rows of one kind.
@@ -228,15 +266,22 @@ where
     }
 }
 
+fn head_row(key: &[u8], value: Vec<u8>) -> RowChange {
+    RowChange { kind: RowKind::Head, key: key.to_vec(), value: Some(value) }
+}
+
 impl Execution {
     /// A run that sleeps in `rows`: only its head is read now.
     ///
     /// # Errors
     /// [`RowError`] when the head cannot be read; `None` when there is none.
     pub fn asleep(rows: &Arc<dyn ReadRows>) -> Result<Option<Self>, RowError> {
-        let Some(head) = rows.get(RowKind::Head, &[])? else { return Ok(None) };
-        let head: Head = decode(&head)?;
-        Ok(Some(Self {
+        Ok(Self::load(rows)?.map(|(state, _)| state))
+    }
+
+    pub(crate) fn load(rows: &Arc<dyn ReadRows>) -> Result<Option<(Self, InputRow)>, RowError> {
+        let Some((head, input_row)) = read_head(&**rows)? else { return Ok(None) };
+        let state = Self {
             head,
             units: table(RowKind::Unit, rows),
             items: table(RowKind::Item, rows),
@@ -250,12 +295,31 @@ impl Execution {
                 kind: RowKind::Signal,
                 rows: Arc::clone(rows),
             }))),
-        }))
+        };
+        Ok(Some((state, input_row)))
     }
 
     /// What changed since the last call: the head, and the rows of every kind.
     pub fn take_changes(&mut self) -> Vec<RowChange> {
-        let mut all = vec![RowChange { kind: RowKind::Head, key: Vec::new(), value: Some(encode(&self.head)) }];
+        self.with_table_changes(vec![head_row(&[], encode(&self.head))])
+    }
+
+    /// Like [`take_changes`](Self::take_changes), but a large input is written once, in a row of its own.
+    pub(crate) fn take_changes_with_input_row(&mut self, input_row: &mut InputRow) -> Vec<RowChange> {
+        let Some(input) = self.head.input.take_if(|input| input.len() > INLINE_INPUT_BYTES_MAX) else {
+            return self.take_changes();
+        };
+        let mut head = encode(&self.head);
+        head[0] = HEAD_WITHOUT_INPUT;
+        let mut all = vec![head_row(&[], head)];
+        if std::mem::replace(input_row, InputRow::Stored) == InputRow::Absent {
+            all.push(head_row(INPUT_KEY, encode(&input)));
+        }
+        self.head.input = Some(input);
+        self.with_table_changes(all)
+    }
+
+    fn with_table_changes(&mut self, mut all: Vec<RowChange>) -> Vec<RowChange> {
         changes(RowKind::Unit, &mut self.units, &mut all);
         changes(RowKind::Item, &mut self.items, &mut all);
         changes(RowKind::Timer, &mut self.timers, &mut all);

@@ -104,7 +104,7 @@ pub(crate) fn load<E: Environment>(
         let run = run.unwrap_or(position.run);
         let Some(record) = reader.get(&table::run(id, run))? else { return Ok(None) };
         let mut rows = RowSubset::default();
-        rows.load_one(reader, id, run, RowKind::Head, &[])?;
+        rows.load_head(reader, id, run)?;
         let mut more = false;
         if let Some(Page { prefix, after }) = page {
             let (prefix, after) = (prefix.as_bytes(), after.map(str::as_bytes));
@@ -309,7 +309,7 @@ pub(crate) fn runs<E: Environment>(group: &Group<E>, id: &str) -> Result<Vec<Run
         let rows = reader.range(&table::runs(id), usize::MAX)?;
         let head = |run| {
             let mut some = RowSubset::default();
-            some.load_one(reader, id, run, RowKind::Head, &[]).map(|()| (run, some))
+            some.load_head(reader, id, run).map(|()| (run, some))
         };
         rows.iter().filter_map(|(key, _)| table::run_of(key)).map(head).collect()
     });
@@ -337,7 +337,7 @@ pub(crate) fn ended_runs(reader: &Reader<'_>, id: &str) -> Result<Vec<(u32, u64)
     let mut ended = Vec::new();
     for run in rows.iter().filter_map(|(key, _)| table::run_of(key)) {
         let mut some = RowSubset::default();
-        some.load_one(reader, id, run, RowKind::Head, &[]).map_err(of_storage)?;
+        some.load_head(reader, id, run).map_err(of_storage)?;
         let state = state_from_rows(some)?;
         ended.extend(state.is_over().then_some((run, state.head.updated_at_ms)));
     }
