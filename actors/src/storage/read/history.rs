@@ -9,6 +9,7 @@ use workflow::command::Token;
 use workflow::event::{Event, Recorded};
 
 use super::ANSWER_BYTES_MAX;
+use super::size::Budget;
 use crate::api::HistoryPage;
 use crate::error::Result;
 use crate::failure::of_storage;
@@ -27,7 +28,7 @@ pub(crate) fn history<E: Environment>(
     let (mut rows, mut bytes, mut more) = (Vec::new(), 0, false);
     let scanned = group.read(|reader| {
         reader.scan(&range, |key, value| {
-            // Twice: the JSON of an event is a little longer than its stored form.
+            // An estimate of the JSON size, which limits what is read. The page is measured below.
             if rows.len() >= limit || !rows.is_empty() && bytes + 2 * value.len() > ANSWER_BYTES_MAX {
                 more = true;
                 return ControlFlow::Break(());
@@ -43,7 +44,8 @@ pub(crate) fn history<E: Environment>(
     for (seq, value) in &rows {
         events.push(without_secrets(codec::decode(*seq, value).map_err(of_storage)?));
     }
-    let next = rows.last().map(|(seq, _)| seq + 1).filter(|_| more);
+    events.truncate(Budget::leading(&events));
+    let next = events.last().map(|last| last.seq + 1).filter(|_| more || events.len() < rows.len());
     Ok(HistoryPage { execution_id: id.to_owned(), run, events, next })
 }
 

@@ -8,6 +8,7 @@ use xxhash_rust::xxh3::xxh3_64;
 
 use super::ANSWER_BYTES_MAX;
 use super::search::{self, SearchResult};
+use super::size::json_bytes;
 use crate::api::{ListExecutions, Summary};
 use crate::error::{Code, Error, Result};
 use crate::storage::search_index::{self, ListPosition};
@@ -111,7 +112,7 @@ pub(crate) fn page<'g, E: Environment>(
         match summarize(&hit.id) {
             // It may have changed since it was found.
             Ok(summary) if still_matches(filter, &summary) => {
-                bytes += size(&summary);
+                bytes += json_bytes(&summary);
                 summaries.push(summary);
             }
             Ok(_) => {}
@@ -133,13 +134,6 @@ fn still_matches(filter: &ListExecutions, summary: &Summary) -> bool {
     filter.status.is_none_or(|wanted| wanted == summary.status)
         && (!filter.attention || summary.attention > 0)
         && filter.attributes.iter().all(has)
-}
-
-/// The approximate JSON size of a summary.
-fn size(summary: &Summary) -> usize {
-    let attributes = summary.attributes.iter().map(|(name, value)| name.len() + value.to_json().len() + 6);
-    let error = summary.error.as_ref().map_or(0, |error| error.code.len() + error.message.len());
-    600 + 2 * summary.execution_id.len() + attributes.sum::<usize>() + error
 }
 
 /// The number of matches, and whether it is only a lower bound.

@@ -5,6 +5,7 @@ mod inbox;
 mod list;
 mod queues;
 mod search;
+mod size;
 mod state;
 
 pub(crate) use history::history;

@@ -15,6 +15,7 @@ use workflow::state::{Execution, ReadRows, RowKind, RunStatus, Status, Unit};
 use workflow::value::{Payload, Value};
 
 use super::ANSWER_BYTES_MAX;
+use super::size::{self, Budget};
 use crate::api::{ErrorSummary, ExecutionState, RunSummary, StatusWord, Summary, UnitPage, UnitState};
 use crate::error::{Code, Error, Result};
 use crate::failure::of_storage;
@@ -68,15 +69,19 @@ pub(crate) fn load_for_show<E: Environment>(group: &Group<E>, id: &str, run: Opt
     }
     let mut state = seen.state;
     let (mut after, mut looked_at, mut urgent) = (last_unit(&state), 0, 0);
+    let mut budget = Budget::new();
     while let Some(last) = after.take().filter(|_| looked_at < SCANNED_MAX && urgent < URGENT_MAX) {
         let page = Page { prefix: "", after: Some(&last) };
         let next = load(group, id, Some(seen.run), Some(page))?;
         after = last_unit(&next.state).filter(|_| next.more);
         looked_at += next.state.units.len();
-        let matters = |unit: &Unit| !unit.is_resolved() || unit.status == Status::Failed;
+        // Errors that cannot fit the response are not collected, so that memory stays bounded too.
+        let mut matters = |unit: &Unit| {
+            (!unit.is_resolved() || unit.status == Status::Failed) && unit.error.iter().all(|error| budget.take(error))
+        };
         for (key, unit) in next.state.units.iter().filter(|(_, unit)| matters(unit)).take(URGENT_MAX - urgent) {
             urgent += 1;
-            state.units.insert(key.clone(), unit.clone());
+            state.units.insert(key.clone(), Unit { input: None, ..unit.clone() });
             if let Some(dispatch) = unit.token.and_then(|seq| Some((seq, next.state.hand_overs.get(&seq)?))) {
                 state.hand_overs.insert(dispatch.0, dispatch.1.clone());
             }
@@ -196,34 +201,25 @@ fn error_of(state: &Execution) -> Option<&workflow::event::TaskError> {
 pub(crate) fn show(id: &str, seen: &RunView, units_total: impl FnOnce() -> Result<u64>) -> Result<ExecutionState> {
     let state = &seen.state;
     let units = unit_states(seen);
-    let units_omitted = match seen.more {
-        true => Some(units_total()?.saturating_sub(units.len() as u64)),
-        false => None,
-    };
-    let size = |payload: &Option<Payload>| payload.as_ref().map_or(0, Payload::len);
-    let (mut input, mut output, mut omitted) = (state.head.input.clone(), state.head.output.clone(), Vec::new());
-    let of_units: usize = units.values().map(|unit| size(&unit.output) + 400).sum();
-    if of_units + size(&input) + size(&output) > ANSWER_BYTES_MAX {
-        omitted.extend(input.take().map(|_| "input"));
-    }
-    if of_units + size(&output) > ANSWER_BYTES_MAX {
-        omitted.extend(output.take().map(|_| "output"));
-    }
     let bad_end = state.closings.get(key::ROOT).is_some_and(|closing| closing.reason.is_bad())
         || matches!(state.head.status, RunStatus::Failed | RunStatus::Cancelled | RunStatus::TimedOut);
-    Ok(ExecutionState {
+    let mut response = ExecutionState {
         summary: Summary { error: None, ..summary(id, seen)? },
-        input,
-        output,
+        input: state.head.input.clone(),
+        output: state.head.output.clone(),
         error: error_of(state).cloned(),
         compensation: bad_end.then(|| state.compensation()),
         waiting_for: if state.is_over() { Vec::new() } else { waiting_for(&units) },
         units,
-        units_omitted,
+        units_omitted: None,
         internal_error: None,
         last_seq: state.head.seq,
-        omitted,
-    })
+        omitted: Vec::new(),
+    };
+    if size::fit_state(&mut response) > 0 || seen.more {
+        response.units_omitted = Some(units_total()?.saturating_sub(response.units.len() as u64));
+    }
+    Ok(response)
 }
 
 /// The first few units that a run waits for.
@@ -236,8 +232,10 @@ fn waiting_for(units: &BTreeMap<String, UnitState>) -> Vec<String> {
 
 /// A page of units.
 pub(crate) fn units(seen: &RunView) -> UnitPage {
-    let units = unit_states(seen);
-    let next_cursor = units.keys().next_back().cloned().filter(|_| seen.more);
+    let all = unit_states(seen);
+    let (total, fitting) = (all.len(), Budget::leading(&all));
+    let units: BTreeMap<_, _> = all.into_iter().take(fitting).collect();
+    let next_cursor = units.keys().next_back().cloned().filter(|_| seen.more || fitting < total);
     UnitPage { units, next_cursor }
 }
 

@@ -1,0 +1,73 @@
+//! Fits responses into the size limit, measured as encoded JSON.
+
+use std::collections::BTreeMap;
+use std::io;
+
+use serde::Serialize;
+
+use super::ANSWER_BYTES_MAX;
+use crate::api::{ExecutionState, UnitState};
+
+/// Room for the fields that are not measured, such as counts and cursors.
+const RESERVED_BYTES: usize = 16 << 10;
+
+/// The bytes that a response may still take.
+#[derive(Debug)]
+pub(super) struct Budget(usize);
+
+impl Budget {
+    pub(super) fn new() -> Self {
+        Self(ANSWER_BYTES_MAX - RESERVED_BYTES)
+    }
+
+    /// Spends the size of `value` and its separator, if they fit.
+    pub(super) fn take(&mut self, value: &impl Serialize) -> bool {
+        self.0.checked_sub(json_bytes(value) + 1).map(|left| self.0 = left).is_some()
+    }
+
+    /// The number of leading items that fit. It includes the first, so that paging always advances.
+    pub(super) fn leading<T: Serialize>(items: impl IntoIterator<Item = T>) -> usize {
+        let (mut budget, mut items) = (Self::new(), items.into_iter());
+        match items.next() {
+            None => 0,
+            Some(first) if !budget.take(&first) => 1,
+            Some(_) => 1 + items.take_while(|item| budget.take(item)).count(),
+        }
+    }
+}
+
+pub(super) fn json_bytes(value: &impl Serialize) -> usize {
+    struct Counter(usize);
+    impl io::Write for Counter {
+        fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
+            self.0 += bytes.len();
+            Ok(bytes.len())
+        }
+
+        fn flush(&mut self) -> io::Result<()> {
+            Ok(())
+        }
+    }
+    let mut counter = Counter(0);
+    // The counter cannot fail, and a value that cannot be encoded is reported when the response is sent.
+    let _ = serde_json::to_writer(&mut counter, value);
+    counter.0
+}
+
+/// Removes what does not fit. The error is kept first, then unfinished units, other units, the output and the input.
+/// Returns the number of units removed.
+pub(super) fn fit_state(state: &mut ExecutionState) -> usize {
+    let (input, output) = (state.input.take(), state.output.take());
+    let units = std::mem::take(&mut state.units);
+    let mut budget = Budget(Budget::new().0.saturating_sub(json_bytes(state)));
+    let total = units.len();
+    let (finished, unfinished): (BTreeMap<String, UnitState>, _) =
+        units.into_iter().partition(|(_, unit)| unit.finished_at_ms.is_some());
+    state.units = unfinished.into_iter().chain(finished).filter(|unit| budget.take(unit)).collect();
+    let keeps_output = output.as_ref().is_none_or(|output| budget.take(output));
+    let keeps_input = input.as_ref().is_none_or(|input| budget.take(input));
+    state.omitted.extend((!keeps_input).then_some("input"));
+    state.omitted.extend((!keeps_output).then_some("output"));
+    (state.input, state.output) = (input.filter(|_| keeps_input), output.filter(|_| keeps_output));
+    total - state.units.len()
+}
