@@ -20,6 +20,7 @@ use crate::shard::Shard;
 use worker_directory::WorkerDirectory;
 
 mod client;
+mod demand_schedule;
 mod forward;
 mod leader;
 mod list;

@@ -1,11 +1,11 @@
 //! Shares worker sessions and demand between nodes, so that idle slots can serve remote tasks.
 //!
 //! The state is soft and is resent: sessions on registration and when a peer lacks them, liveness every
-//! [`LIVENESS_INTERVAL`], and demand as soon as tasks lack slots and every [`DEMAND_INTERVAL`] while they do.
+//! [`LIVENESS_INTERVAL`], and demand as soon as tasks lack slots and then by the [`DemandSchedule`].
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
-use std::sync::{Arc, OnceLock, Weak};
+use std::sync::{Arc, MutexGuard, OnceLock, PoisonError, Weak};
 use std::time::Duration;
 
 use futures::future::{BoxFuture, join_all};
@@ -17,6 +17,7 @@ use tokio::time::Instant;
 use workflow::command::Token;
 use workflow::event::{Queue, UncertainReason};
 
+use super::demand_schedule::DemandSchedule;
 use super::{Router, wire};
 use crate::api::{self, Register};
 use crate::context::RemoteSessions;
@@ -28,7 +29,7 @@ use crate::storage::Order;
 
 /// Interval between broadcasts of live sessions.
 const LIVENESS_INTERVAL: Duration = Duration::from_secs(2);
-/// Interval between repeated demand broadcasts.
+/// Interval between checks of the local demand, while there is any.
 const DEMAND_INTERVAL: Duration = Duration::from_millis(50);
 /// Minimum pause between demand broadcasts.
 const DEMAND_PAUSE: Duration = Duration::from_millis(2);
@@ -48,6 +49,7 @@ pub(crate) struct WorkerDirectory<E: Environment> {
     router: OnceLock<Weak<Router<E>>>,
     /// Signalled when local tasks lack slots.
     demand: Notify,
+    schedule: std::sync::Mutex<DemandSchedule>,
     /// Start time of the last session refresh.
     gathered: Mutex<Option<Instant>>,
 }
@@ -61,7 +63,11 @@ impl<E: Environment> fmt::Debug for WorkerDirectory<E> {
 impl<E: Environment> WorkerDirectory<E> {
     pub(crate) fn new(peers: PeerClient<E>, dispatcher: Dispatcher, meta: Group<E>) -> Arc<Self> {
         let (router, demand, gathered) = (OnceLock::new(), Notify::new(), Mutex::new(None));
-        Arc::new(Self { peers, dispatcher, meta, router, demand, gathered })
+        Arc::new(Self { peers, dispatcher, meta, router, demand, schedule: Default::default(), gathered })
+    }
+
+    fn schedule(&self) -> MutexGuard<'_, DemandSchedule> {
+        self.schedule.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// Connects the directory to the router and the dispatcher.
@@ -210,7 +216,7 @@ impl<E: Environment> WorkerDirectory<E> {
             let mut demand = self.dispatcher.demand();
             demand.sort_by_key(|demand| demand.oldest);
             demand.truncate(QUEUES_MAX);
-            if demand.is_empty() && !told {
+            if demand.is_empty() && !told || !self.schedule().is_due(&demand, Instant::now()) {
                 continue;
             }
             told = !demand.is_empty();
@@ -360,6 +366,9 @@ impl<E: Environment> Router<E> {
         let (dispatcher, now) = (&self.dispatcher, Instant::now());
         let nothing = node::WorkersAnswer::default();
         let unknown = |session: String| node::WorkersAnswer { unknown: vec![session], ..Default::default() };
+        if let Some(workers::What::Sessions(_) | workers::What::Fetch(_) | workers::What::Holdings(_)) = question.what {
+            self.workers.schedule().note_activity(now);
+        }
         let answer = match question.what {
             Some(workers::What::Sessions(told)) => {
                 let cancel = self.workers.import_sessions(from, told.sessions, told.as_the_worker_says)?;
