@@ -3,6 +3,7 @@
 //! The modules are layers. Each imports only from those listed after it:
 //!
 //! - [`engine`]: the public handle, with one file per API resource
+//! - `recovery`: `orbit cluster recover`, which works on the data of a stopped node
 //! - `background`: loops of a shard leader
 //! - `consistency`: `orbit admin check`
 //! - `cluster`: bootstrap, membership, rebalancing, health monitoring and format upgrades
@@ -38,6 +39,8 @@ pub mod history;
 mod id;
 mod peer;
 mod random;
+#[doc(hidden)]
+pub mod recovery;
 mod routing;
 mod settings;
 mod shard;

@@ -18,5 +18,7 @@ mod line;
 mod lists;
 mod moves;
 mod nodes;
+mod recovery;
 mod registration;
+mod sizes;
 mod sleep;

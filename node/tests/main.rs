@@ -30,5 +30,6 @@ mod http_task_compensation;
 mod http_task_process;
 mod many;
 mod openapi;
+mod recover;
 mod surface;
 mod telemetry;

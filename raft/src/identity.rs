@@ -255,7 +255,7 @@ fn read_if_there(path: &Path) -> Result<Option<String>, Error> {
     }
 }
 
-fn record(identity: &Identity) -> store::Identity {
+pub(crate) fn record(identity: &Identity) -> store::Identity {
     store::Identity {
         cluster: identity.cluster.as_bytes().to_vec().into(),
         node_id: identity.node.0,
@@ -281,7 +281,7 @@ pub(crate) fn file(identity: &Identity) -> Vec<u8> {
     bytes
 }
 
-fn read_identity(path: &Path) -> Result<Option<Identity>, Error> {
+pub(crate) fn read_identity(path: &Path) -> Result<Option<Identity>, Error> {
     let path = path.join("IDENTITY");
     let bytes = match fs::read(&path) {
         Ok(bytes) => bytes,
@@ -318,7 +318,7 @@ fn is_empty(path: &Path) -> Result<bool, Error> {
 }
 
 /// Writes a file so that it is there as a whole or not at all, also after a power cut.
-fn write_synced(path: &Path, bytes: &[u8]) -> Result<(), Error> {
+pub(crate) fn write_synced(path: &Path, bytes: &[u8]) -> Result<(), Error> {
     let write = || {
         let new = path.with_extension("new");
         let mut file = File::create(&new)?;

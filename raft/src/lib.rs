@@ -22,6 +22,7 @@
 //! - [`group`]: one group as the layers above use it;
 //! - [`node`]: the groups of a node together;
 //! - [`settings`] and [`production`]: what is tuned, and what a node stands on;
+//! - `quorum_recovery`: turns one surviving node into a cluster of its own;
 //! - `log_reader` and `telemetry`: reading the retained log; metrics and span sampling;
 //! - [`phase`]: what a test that kills the process learns of it;
 //! - [`failpoint`]: deliberate bugs for testing the simulator.
@@ -54,6 +55,8 @@ mod peer_clocks;
 pub mod phase;
 pub mod production;
 pub mod propose;
+#[doc(hidden)]
+pub mod quorum_recovery;
 pub mod read_index;
 mod runtime;
 pub mod settings;

@@ -52,7 +52,7 @@ impl<E: Environment> ExecutionActorState<E> {
     /// Builds a part from the current run's decisions so far.
     pub(super) fn close_run(&mut self, commit: &mut CommitBatch) -> Result<()> {
         let mut writes = std::mem::take(&mut commit.extra_writes);
-        writes.extend(commit.watermarks.drain().map(|(key, number)| put(key, [&[1], &number[..]].concat())));
+        writes.extend(commit.watermarks.drain().map(|(key, number)| table::put_watermark(key, number)));
         let Some(loaded) = self.loaded.as_mut() else {
             // Messages for a missing execution: it must still be absent when they are applied.
             if !writes.is_empty() {

@@ -76,7 +76,12 @@ impl<E: Environment> ExecutionActorState<E> {
         let parent = decode_parent(parent.unwrap_or_default());
         let (run, step, attempt) = (parent.run, parent.step.to_string(), parent.attempt);
         let refused = match self.load()? {
-            Some(loaded) if loaded.run.state().head.parent.as_ref() == Some(&parent) => return Ok(()),
+            Some(loaded) if loaded.run.state().head.parent.as_ref() == Some(&parent) => {
+                // After a recovery, the parent may have lost both its request and the result.
+                let result = outbox::result(&loaded.run);
+                result.into_iter().for_each(|result| self.add_to_outbox(result, commit));
+                return Ok(());
+            }
             Some(_) => Some(Error::new(Code::ExecutionExists, "it is there already, and no child of this unit")),
             None => {
                 let Some(definition) = self.context.definitions.local(&workflow, &version)? else {

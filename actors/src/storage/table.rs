@@ -140,7 +140,16 @@ pub(crate) fn outbox_parts(key: &[u8]) -> Option<(u16, MessageNumber)> {
 
 /// The watermark: the last message that a slot received from a shard.
 pub(crate) fn inbox(to: &str, from: ShardId) -> Vec<u8> {
-    ordered(INBOX, &[slot_of(to.as_bytes()).to_be_bytes(), from.to_be_bytes()].concat())
+    inbox_of_slot(slot(to), from)
+}
+
+pub(crate) fn inbox_of_slot(slot: u16, from: ShardId) -> Vec<u8> {
+    ordered(INBOX, &[slot.to_be_bytes(), from.to_be_bytes()].concat())
+}
+
+/// Sets the row of an [`inbox`] key.
+pub(crate) fn put_watermark(key: Vec<u8>, number: MessageNumber) -> Write {
+    put(key, [&[FORMAT], &number[..]].concat())
 }
 
 /// All inbox watermarks.

@@ -174,18 +174,7 @@ impl BulkOptions {
 
     /// Requires confirmation at a terminal, or `--yes`.
     fn confirm(&self, action: &BulkAction<'_>, found: &BatchStarted) -> Result<(), Error> {
-        if self.yes {
-            return Ok(());
-        }
-        let question = question(action, found);
-        if !io::stdin().is_terminal() {
-            return Err(Error::NotConfirmed(question));
-        }
-        let mut answer = String::new();
-        let asked = write!(io::stderr(), "{question} [y/N] ").and_then(|()| io::stdin().read_line(&mut answer));
-        asked.map_err(|error| Error::System(error.to_string()))?;
-        let agreed = ["y", "yes"].contains(&answer.trim().to_lowercase().as_str());
-        if agreed { Ok(()) } else { Err(Error::Declined) }
+        if self.yes { Ok(()) } else { super::confirm::ask(question(action, found)) }
     }
 }
 

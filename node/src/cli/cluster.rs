@@ -9,6 +9,7 @@ use tokio::time::sleep;
 
 use super::moves::{self, Plan, PlanResponse, Transfer};
 use super::print::{Output, OutputFormat};
+use super::recover::Recover;
 use super::remote::{Remote, RemoteCommand};
 use super::{Error, table, time};
 use crate::client::{Call, Client, Idempotency, Response};
@@ -40,7 +41,8 @@ pub(crate) struct Drain {
     remote: Remote,
 }
 
-/// List the cluster's nodes, show or transfer shard leadership, or upgrade the cluster format.
+/// List the cluster's nodes, show or transfer shard leadership, upgrade the cluster format, or recover from a lost
+/// quorum.
 #[derive(Debug, clap::Args)]
 #[command(args_conflicts_with_subcommands = true)]
 pub(crate) struct Cluster {
@@ -59,6 +61,7 @@ pub(crate) enum Change {
     Plan(Plan),
     Transfer(Transfer),
     Raise(Raise),
+    Recover(Recover),
 }
 
 /// Upgrade the cluster format to the newest that the target node supports. Older versions can no longer open the data
@@ -246,6 +249,7 @@ impl Cluster {
             Some(Change::Plan(plan)) => plan.run(output),
             Some(Change::Transfer(transfer)) => transfer.run(output),
             Some(Change::Raise(raise)) => raise.run(output),
+            Some(Change::Recover(recover)) => recover.run(output),
             None if self.watch => WatchNodes(self).run(output),
             None => ListNodes(self).run(output),
         }

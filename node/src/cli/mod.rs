@@ -42,6 +42,7 @@ mod cancel;
 mod check;
 mod cluster;
 mod completion;
+mod confirm;
 mod conformance;
 mod credentials;
 mod delete;
@@ -67,6 +68,7 @@ mod probe;
 mod proto;
 mod query;
 mod queues;
+mod recover;
 mod redrive;
 mod remote;
 mod replay;
@@ -262,6 +264,8 @@ enum Error {
     Server(#[from] crate::server::Error),
     #[error("INVALID_REQUEST: {reason}; nothing was changed")]
     MayNotLeave { reason: String },
+    #[error("NOT_RECOVERED: {0}")]
+    Recovery(#[from] orbit_actors::recovery::RecoveryError),
     #[error("NOT_READY: the node reports: {0}")]
     NotReady(String),
     #[error("RUNTIME: cannot set up threads or signal handlers: {0}; check the process's resource limits")]

@@ -8,6 +8,7 @@ use std::sync::{Arc, PoisonError, RwLock};
 use bytes::Bytes;
 use futures::FutureExt;
 use futures::future::BoxFuture;
+use rocksdb::checkpoint::Checkpoint;
 use rocksdb::{DB, DBPinnableSlice, DBRawIterator, ErrorKind, Options, Range, ReadOptions, WriteBatch, WriteOptions};
 use tokio::runtime::{Handle, RuntimeFlavor};
 use tokio::sync::watch;
@@ -85,6 +86,12 @@ impl RocksDisk {
                 closed: watch::Sender::new(()),
             }),
         })
+    }
+
+    /// Copies the database to a new directory. Table files are shared by hard links where possible.
+    pub(crate) fn checkpoint(&self, path: &Path) -> Result<(), Error> {
+        let copied = Checkpoint::new(self.db()).and_then(|checkpoint| checkpoint.create_checkpoint(path));
+        copied.map_err(|error| Error::failed("copying the store", error))
     }
 
     pub(super) fn db(&self) -> &DB {

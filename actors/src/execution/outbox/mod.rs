@@ -16,7 +16,7 @@ use orbit_proto::engine::Message;
 use crate::id::ShardId;
 use crate::storage::table::MessageNumber;
 
-pub(crate) use outgoing::{NO_SUCH_EXECUTION, answer, outgoing};
+pub(crate) use outgoing::{NO_SUCH_EXECUTION, answer, outgoing, request, result, stop_request};
 
 /// Maximum messages per batch.
 pub(crate) const MESSAGES_MAX: usize = 64;

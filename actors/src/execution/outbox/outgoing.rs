@@ -3,9 +3,9 @@
 use orbit_proto::engine::message::Body;
 use orbit_proto::engine::{Answer, AnswerError, Message, ParentOf, SendSignal, StartChild, StopChild, answer};
 use workflow::command::{Run, end_of_child, undeliverable};
-use workflow::event::{Event, Parent, Recorded, StepScheduled, TaskError};
+use workflow::event::{Event, Parent, Recorded, TaskError};
 use workflow::key::{self, Key};
-use workflow::state::{RunStatus, Unit, Work};
+use workflow::state::{Execution, RunStatus, Status, Unit, Work};
 use workflow::value::{Payload, Value};
 
 use crate::error::Code;
@@ -16,7 +16,9 @@ pub(crate) fn outgoing(run: &Run, events: &[Recorded], was_over: bool) -> Vec<Me
     let mut bodies = Vec::new();
     for recorded in events {
         match &recorded.event {
-            Event::StepScheduled(event) => bodies.extend(delivery(run, event)),
+            Event::StepScheduled(event) => {
+                bodies.extend(delivery(run.execution_id(), run.state(), &event.step, event.attempt));
+            }
             Event::StepClosing(event) if !run.state().is_over() => {
                 let below =
                     children(run.state().units.unresolved_under(&event.step)).filter(|(key, ..)| !key::is_undo(key));
@@ -30,8 +32,30 @@ pub(crate) fn outgoing(run: &Run, events: &[Recorded], was_over: bool) -> Vec<Me
         bodies.extend(children(run.state().units.unresolved()).map(|(key, child)| stop(key, child, true)));
         bodies.extend(end(run));
     }
-    let from = run.execution_id();
-    bodies.into_iter().map(|(to, body)| Message { to, from: from.to_owned(), body: Some(body) }).collect()
+    bodies.into_iter().map(|body| message(run.execution_id(), body)).collect()
+}
+
+fn message(from: &str, (to, body): (String, Body)) -> Message {
+    Message { to, from: from.to_owned(), body: Some(body) }
+}
+
+/// The message that started a child or sent a signal, if that attempt is still in flight.
+pub(crate) fn request(id: &str, state: &Execution, step: &str, attempt: u32) -> Option<Message> {
+    delivery(id, state, step, attempt).map(|body| message(id, body))
+}
+
+/// The message that cancels the child of a unit, if the run has decided to cancel it.
+pub(crate) fn stop_request(id: &str, state: &Execution, step: &str) -> Option<Message> {
+    let unit = state.unit(step).filter(|unit| unit.status != Status::Succeeded)?;
+    let Some(Work::Child(child)) = &unit.work else { return None };
+    let is_closing = !key::is_undo(step) && state.outermost_closing(step).is_some();
+    let force = state.head.force && state.is_over();
+    (is_closing || force).then(|| message(id, stop(&Key::from(step), &child.id, force)))
+}
+
+/// The message with the result of a finished child.
+pub(crate) fn result(run: &Run) -> Option<Message> {
+    end(run).map(|body| message(run.execution_id(), body))
 }
 
 /// A message that answers another.
@@ -61,10 +85,9 @@ fn answer_body(run: u32, step: String, attempt: u32, result: Result<Payload, Tas
 pub(crate) const NO_SUCH_EXECUTION: &str = "there is no such execution";
 
 /// The message for a child or signal attempt that is still in flight.
-fn delivery(run: &Run, event: &StepScheduled) -> Option<(String, Body)> {
-    let unit = run.state().unit(&event.step).filter(|unit| unit.attempt == event.attempt && unit.is_in_flight())?;
-    let head = &run.state().head;
-    let (step, attempt) = (event.step.to_string(), event.attempt);
+fn delivery(id: &str, state: &Execution, step: &str, attempt: u32) -> Option<(String, Body)> {
+    let unit = state.unit(step).filter(|unit| unit.attempt == attempt && unit.is_in_flight())?;
+    let (head, step) = (&state.head, step.to_owned());
     match unit.work.as_ref()? {
         Work::Task(_) => None,
         Work::Signal(target) => {
@@ -73,7 +96,7 @@ fn delivery(run: &Run, event: &StepScheduled) -> Option<(String, Body)> {
                 // The target id is invalid, so the sender answers itself.
                 let result = Err(undeliverable(Code::NotFound.as_str(), &to, NO_SUCH_EXECUTION));
                 let body = Body::Answer(answer_body(head.run, step, attempt, result));
-                return Some((run.execution_id().to_owned(), body));
+                return Some((id.to_owned(), body));
             }
             let (name, run) = (target.name.clone(), head.run);
             let payload = input(unit).filter(|payload| !payload.is_null());
@@ -83,7 +106,7 @@ fn delivery(run: &Run, event: &StepScheduled) -> Option<(String, Body)> {
         }
         Work::Child(child) => {
             let parent = ParentOf {
-                execution_id: run.execution_id().to_owned(),
+                execution_id: id.to_owned(),
                 created_at_ms: head.first_created_at_ms,
                 run: head.run,
                 step,

@@ -1,0 +1,176 @@
+//! Repairs the links between executions on shards that have stopped at different points.
+//!
+//! A request or its answer is lost if the sender has deleted it and the receiver has lost its effect. Requests are
+//! therefore sent again. A child that exists ignores a repeated start, or repeats its result. No execution is
+//! cancelled unless its parent had decided that.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::ops::ControlFlow;
+use std::sync::Arc;
+
+use orbit_proto::engine::message::Body;
+use orbit_proto::engine::{ListRow, Message, RunRecord, Status};
+use orbit_raft::Write;
+use workflow::event::Parent;
+use workflow::state::Execution;
+
+use super::messages::LostSend;
+use super::{AffectedExecution, Group, Replica, commit};
+use crate::error::Result;
+use crate::execution::outbox;
+use crate::failure::of_storage;
+use crate::id::{ShardId, shard_of};
+use crate::storage::rows::RunRows;
+use crate::storage::{awaited, table};
+
+pub(super) const DEFINITION_LOST: &str = "definition_lost";
+/// How far the times of two shards can differ.
+const CLOCK_SKEW_MS: u64 = 1_000;
+
+/// Resends lost messages, and returns the executions affected, by id.
+pub(super) async fn reconcile(meta: &Group, shards: &[Replica], lost: &[LostSend]) -> Result<Vec<AffectedExecution>> {
+    let mut repairs = Repairs { meta, shards, resends: BTreeMap::new(), affected: BTreeSet::new() };
+    let mut lost_sources = BTreeMap::<u16, Vec<ShardId>>::new();
+    lost.iter().for_each(|lost| lost_sources.entry(lost.slot).or_default().push(lost.source));
+    for replica in shards {
+        let is_wanted = |id: &str, row: &ListRow| {
+            matches!(row.status(), Status::Running | Status::Paused) || lost_sources.contains_key(&table::slot(id))
+        };
+        for (id, run) in list(&replica.group, is_wanted)? {
+            let Some(state) = repairs.load(&id, run)? else { continue };
+            for source in lost_sources.get(&table::slot(&id)).into_iter().flatten() {
+                repairs.check_received(&id, &state, *source);
+            }
+            if !state.is_over() {
+                repairs.check_definition(&id, run)?;
+                repairs.check_waits(&id, &state)?;
+                state.head.parent.iter().try_for_each(|parent| repairs.check_parent(&id, &state, parent))?;
+            }
+        }
+    }
+    for (shard, writes) in repairs.resends {
+        commit(&shards[usize::from(shard)].group, writes).await?;
+    }
+    Ok(repairs.affected.into_iter().collect())
+}
+
+/// The ids and newest runs of some executions of a shard.
+fn list(group: &Group, is_wanted: impl Fn(&str, &ListRow) -> bool) -> Result<Vec<(Arc<str>, u32)>> {
+    let mut found = Vec::new();
+    let visit = |key: &[u8], value: &[u8]| {
+        // `admin check` reports rows that cannot be read.
+        if let (Some((_, id)), Ok(row)) = (table::list_parts(key), table::decode::<ListRow>("list", value))
+            && is_wanted(id, &row)
+        {
+            found.push((Arc::from(id), row.run));
+        }
+        ControlFlow::Continue(())
+    };
+    group.read(|reader| reader.scan(&table::whole_list(), visit)).map_err(of_storage)?;
+    Ok(found)
+}
+
+struct Repairs<'a> {
+    meta: &'a Group,
+    shards: &'a [Replica],
+    /// Outbox rows, by the sender's shard.
+    resends: BTreeMap<ShardId, Vec<Write>>,
+    affected: BTreeSet<AffectedExecution>,
+}
+
+impl<'a> Repairs<'a> {
+    fn shard(&self, id: &str) -> ShardId {
+        // The shard count is a `u16`.
+        shard_of(id, self.shards.len() as u16)
+    }
+
+    fn group(&self, id: &str) -> &'a Group {
+        &self.shards[usize::from(self.shard(id))].group
+    }
+
+    fn load(&self, id: &str, run: u32) -> Result<Option<Execution>> {
+        Execution::asleep(&RunRows::shared(self.group(id).clone(), Arc::from(id), run)).map_err(of_storage)
+    }
+
+    fn report(&mut self, id: &str, reason: &'static str, message: String) {
+        self.affected.insert(AffectedExecution { execution_id: id.to_owned(), reason, message });
+    }
+
+    fn resend(&mut self, message: &Message) {
+        let row = table::put_message(&message.to, table::encode(message));
+        self.resends.entry(self.shard(&message.from)).or_default().push(row);
+    }
+
+    /// A watermark covers a whole slot, so this can also report a neighbour of the execution that got the message.
+    fn check_received(&mut self, id: &str, state: &Execution, source: ShardId) {
+        if state.head.updated_at_ms + CLOCK_SKEW_MS >= self.shards[usize::from(source)].last_write_ms {
+            let message = format!(
+                "it received a message that shard {source} has lost; a signal or child that it sent there may be \
+                 lost, and a signal from there may arrive again"
+            );
+            self.report(id, "peer_behind", message);
+        }
+    }
+
+    fn check_definition(&mut self, id: &str, run: u32) -> Result<()> {
+        let row = self.group(id).read(|reader| reader.get(&table::run(id, run))).map_err(of_storage)?;
+        let record: RunRecord = table::decode("runs", &row.unwrap_or_default()).map_err(of_storage)?;
+        if self.meta.read(|reader| reader.get(&table::by_hash(&record.definition_hash))).map_err(of_storage)?.is_none()
+        {
+            let message = format!("it waits until you deploy {} {} again, unchanged", record.workflow, record.version);
+            self.report(id, DEFINITION_LOST, message);
+        }
+        Ok(())
+    }
+
+    /// Resends the requests that no execution would answer.
+    fn check_waits(&mut self, id: &Arc<str>, state: &Execution) -> Result<()> {
+        for wait in self.group(id).read(|reader| awaited::of(reader, id, state.head.run, state))? {
+            let (unit, target) = (&wait.unit, &wait.target);
+            if self.group(target).read(|reader| wait.target_will_answer(reader))? {
+                continue;
+            }
+            let Some(request) = outbox::request(id, state, unit, wait.attempt) else { continue };
+            self.resend(&request);
+            let exists = self.group(target).read(|reader| reader.position(target.as_bytes())).map_err(of_storage)?;
+            let (reason, message) = match (request.body, exists) {
+                (Some(Body::Signal(_)), _) => {
+                    ("signal_resent", format!("step {unit} signals {target} again, which may receive it twice"))
+                }
+                (_, Some(_)) => ("result_resent", format!("step {unit} gets the result of its child {target} again")),
+                (_, None) => {
+                    outbox::stop_request(id, state, unit).iter().for_each(|stop| self.resend(stop));
+                    ("child_restarted", format!("its child {target} is lost and starts again; tasks may repeat"))
+                }
+            };
+            self.report(id, reason, message);
+        }
+        Ok(())
+    }
+
+    /// Compares a running child with the step that started it.
+    fn check_parent(&mut self, id: &str, child: &Execution, parent: &Parent) -> Result<()> {
+        let Parent { execution_id: parent_id, run, step, attempt, created_at_ms } = parent;
+        let state = self.load(parent_id, *run)?.filter(|state| state.head.first_created_at_ms == *created_at_ms);
+        let unit = state.as_ref().and_then(|state| Some((state, state.unit(step)?)));
+        let started = unit.filter(|(_, unit)| unit.attempt >= *attempt && unit.work.is_some());
+        let current = started.filter(|(_, unit)| unit.attempt == *attempt);
+        let stop = current.and_then(|(state, _)| outbox::stop_request(parent_id, state, step));
+        let is_cancelled = child.head.cancel.is_some() && (child.head.force || !state.iter().any(|s| s.head.force));
+        if let Some(stop) = stop.filter(|_| !is_cancelled) {
+            self.resend(&stop);
+            self.report(id, "cancel_resent", format!("its parent {parent_id} had cancelled it, and does so again"));
+            return Ok(());
+        }
+        let (reason, message) = match started {
+            Some(_) if current.is_some_and(|(_, unit)| unit.is_in_flight()) => return Ok(()),
+            Some(_) => ("child_repeats", format!("its parent {parent_id} no longer waits for it; tasks may repeat")),
+            None if state.is_some() => {
+                ("parent_behind", format!("its parent {parent_id} takes it back on reaching step {step} again"))
+            }
+            None => ("parent_lost", format!("the run of {parent_id} that started it is lost; cancel it or let it end")),
+        };
+        self.report(id, reason, message);
+        Ok(())
+    }
+}

@@ -1,0 +1,44 @@
+//! The result of a recovery, for the operator.
+
+use serde::Serialize;
+use uuid::Uuid;
+
+/// What a recovery changes, and what may be lost.
+#[derive(Clone, Debug, Serialize)]
+#[non_exhaustive]
+pub struct Report {
+    /// The id of the new cluster.
+    pub cluster: Uuid,
+    /// The id of the survivor, which it keeps.
+    pub node: u64,
+    /// The other members of the old cluster.
+    pub removed_nodes: Vec<u64>,
+    /// The metadata group, then the shards.
+    pub groups: Vec<GroupReport>,
+    /// Executions that disagree with another shard. Those that only lost their last writes cannot be known.
+    pub affected: Vec<AffectedExecution>,
+}
+
+/// Where the survivor's replica of a group ends.
+#[derive(Clone, Debug, Serialize)]
+#[non_exhaustive]
+pub struct GroupReport {
+    /// `None` for the metadata group.
+    pub shard: Option<u16>,
+    /// The time of its last write, or 0 if it has none. Any later write is lost.
+    pub last_write_ms: u64,
+    /// Other groups hold proof that it has lost writes.
+    pub known_incomplete: bool,
+}
+
+/// An execution that the operator should review.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
+#[non_exhaustive]
+pub struct AffectedExecution {
+    /// The execution.
+    pub execution_id: String,
+    /// A code for programs.
+    pub reason: &'static str,
+    /// What happened, and what follows from it.
+    pub message: String,
+}

@@ -1,0 +1,169 @@
+//! Recovery from a survivor whose shards have stopped at different points.
+
+use std::collections::BTreeSet;
+use std::path::Path;
+
+use orbit_actors::api::{ListExecutions, SendSignal};
+use orbit_actors::recovery::{Recovery, Report};
+use orbit_raft::Storage;
+use orbit_raft::disk::{Batch, Disk, KeyRange};
+use tempfile::TempDir;
+use uuid::Uuid;
+use workflow::value::Payload;
+
+use crate::support::{Node, close, deploy, end, eventually, open, settings, start};
+
+const SHARDS: u16 = 8;
+const WORKFLOWS: &str = r#"
+name: parent
+version: 1.0.0
+workflows: {quick: {version: 1.0.0}, listener: {version: 1.0.0}}
+signals: {go: {}}
+steps:
+  - {id: go, await: {signal: go}}
+  - {id: some, after: [go], for: {each: range(3)}, workflow: {name: quick}}
+  - {id: slow, after: [go], workflow: {name: listener}, deadline: 300ms, on_failure: continue}
+  - {id: tell, after: [some], signal: {execution: ear, name: go}, on_failure: continue}
+---
+name: quick
+version: 1.0.0
+steps: [{id: nap, sleep: 1ms}]
+---
+name: listener
+version: 1.0.0
+signals: {go: {}}
+steps: [{id: go, await: {signal: go}}]
+"#;
+
+async fn signal(node: &Node, id: &str) {
+    let (execution_id, signal, payload) = (id.to_owned(), "go".to_owned(), Payload::parse("{}").unwrap());
+    // The execution may have finished already.
+    let _ = node.signal(SendSignal { execution_id, signal, payload, ..SendSignal::default() }).await;
+}
+
+async fn until_quiet(node: &Node) -> Vec<String> {
+    eventually("only `ear` to be running", async || {
+        let in_outboxes = node.messages_under_way().unwrap();
+        let filter = ListExecutions { status: Some("RUNNING"), limit: 100, ..ListExecutions::default() };
+        let running = node.list(filter).await.unwrap().executions;
+        let running: Vec<_> = running.into_iter().map(|summary| summary.execution_id).collect();
+        (in_outboxes == 0 && running.iter().all(|id| id == "ear")).then_some(running)
+    })
+    .await
+}
+
+fn copy(from: &Path, to: &Path) {
+    assert!(std::process::Command::new("cp").arg("-r").arg(from).arg(to).status().unwrap().success());
+}
+
+fn entries_from(group: u16, index: u64) -> KeyRange {
+    let prefix = [&group.to_be_bytes()[..], &[1]].concat();
+    KeyRange { from: [&prefix[..], &index.to_be_bytes()].concat(), ..KeyRange::prefix(&prefix) }
+}
+
+/// The last index of each group's log.
+fn last_indexes(data: &Path) -> Vec<u64> {
+    let log = Storage::open(data, None).unwrap().log;
+    let last_key = |group| log.last(&entries_from(group, 0)).unwrap().unwrap().0;
+    (0..=SHARDS).map(|group| u64::from_be_bytes(*last_key(group).last_chunk().unwrap())).collect()
+}
+
+/// The state of a node before a scenario, with its log after it.
+struct Recording {
+    dir: TempDir,
+    before: Vec<u64>,
+    after: Vec<u64>,
+}
+
+impl Recording {
+    async fn of(prepare: impl AsyncFnOnce(&Node), scenario: impl AsyncFnOnce(&Node)) -> Self {
+        let dir = tempfile::tempdir().unwrap();
+        let (data, state) = (dir.path().join("data"), dir.path().join("state"));
+        let node = open(&data, settings(SHARDS)).await;
+        prepare(&node).await;
+        close(node).await;
+        let before = last_indexes(&data);
+        copy(&data.join("state"), &state);
+        let node = open(&data, settings(SHARDS)).await;
+        scenario(&node).await;
+        close(node).await;
+        std::fs::remove_dir_all(data.join("state")).unwrap();
+        std::fs::rename(state, data.join("state")).unwrap();
+        Self { before, after: last_indexes(&data), dir }
+    }
+
+    /// Recovers a survivor that received the log of each group up to the given index.
+    async fn recover(&self, received: &[u64]) -> (TempDir, Node, Report) {
+        let dir = tempfile::tempdir().unwrap();
+        let data = dir.path().join("data");
+        copy(&self.dir.path().join("data"), &data);
+        let mut batch = Batch::default();
+        (0..).zip(received).for_each(|(group, last)| batch.delete_range(entries_from(group, last + 1)));
+        Storage::open(&data, None).unwrap().log.write(batch).unwrap();
+        let recovery = Recovery::prepare(&data, Uuid::from_u128(7)).await.unwrap();
+        let report = recovery.report().clone();
+        recovery.commit().unwrap();
+        (dir, open(&data, settings(SHARDS)).await, report)
+    }
+}
+
+async fn assert_consistent(node: Node) {
+    let check = node.check_cluster(None).await.unwrap();
+    assert_eq!(check.findings_total, 0, "{check:#?}");
+    close(node).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn executions_finish_wherever_the_shards_have_stopped() {
+    let prepare = async |node: &Node| {
+        deploy(node, WORKFLOWS).await;
+        node.start(start("parent", "p", "{}")).await.unwrap();
+        node.start(start("listener", "ear", "{}")).await.unwrap();
+    };
+    let scenario = async |node: &Node| {
+        signal(node, "p").await;
+        end(node, "p").await;
+        until_quiet(node).await;
+    };
+    let recording = Recording::of(prepare, scenario).await;
+    let Recording { before, after, .. } = &recording;
+    let parent = (0..before.len()).max_by_key(|group| after[*group] - before[*group]).unwrap();
+    let mut reasons = BTreeSet::new();
+    // The parent's shard stops at each of its entries. The others are complete, lack their last entries, or have none.
+    for (last, lag) in (before[parent]..=after[parent]).flat_map(|last| [0, 3, u64::MAX].map(|lag| (last, lag))) {
+        let mut received: Vec<_> =
+            before.iter().zip(after).map(|(from, to)| to.saturating_sub(lag).max(*from)).collect();
+        received[parent] = last;
+        let (_dir, node, report) = recording.recover(&received).await;
+        println!("received {received:?}: {:?}", report.affected);
+        signal(&node, "p").await;
+        assert_eq!(end(&node, "p").await, "COMPLETED");
+        if until_quiet(&node).await == ["ear"] {
+            let reported = |reason| report.affected.iter().any(|one| one.execution_id == "p" && one.reason == reason);
+            assert!(reported("peer_behind"), "a signal was lost without a report");
+            assert!(report.groups.iter().any(|group| group.known_incomplete));
+        }
+        reasons.extend(report.affected.iter().map(|one| one.reason));
+        assert_consistent(node).await;
+    }
+    for reason in ["child_restarted", "peer_behind", "result_resent", "signal_resent"] {
+        assert!(reasons.contains(reason), "no case needed {reason}: {reasons:?}");
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_execution_continues_once_its_lost_definition_is_deployed_again() {
+    let scenario = async |node: &Node| {
+        deploy(node, WORKFLOWS).await;
+        node.start(start("listener", "ear", "{}")).await.unwrap();
+    };
+    let recording = Recording::of(async |_| {}, scenario).await;
+    let received = [&recording.before[..1], &recording.after[1..]].concat();
+    let (_dir, node, report) = recording.recover(&received).await;
+    let affected: Vec<_> = report.affected.iter().map(|one| (&*one.execution_id, one.reason)).collect();
+    assert_eq!(affected, [("ear", "definition_lost")]);
+    deploy(&node, WORKFLOWS).await;
+    signal(&node, "ear").await;
+    assert_eq!(end(&node, "ear").await, "COMPLETED");
+    assert_consistent(node).await;
+}

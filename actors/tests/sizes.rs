@@ -1,0 +1,95 @@
+//! The bytes that large payloads cost in storage and in responses.
+
+use orbit_actors::api::Fail;
+use orbit_raft::Storage;
+use orbit_raft::disk::{KeyRange, View};
+
+use crate::support::{close, complete, deploy, end, json, open, poll, register, settings, start};
+
+const RESPONSE_BYTES_MAX: usize = 3 << 20;
+
+/// The size of the Raft log, which holds every row write, after a run with a 1 MiB input that no step reads.
+async fn bytes_written(steps: usize) -> usize {
+    let dir = tempfile::tempdir().unwrap();
+    let node = open(dir.path(), settings(1)).await;
+    let step = format!("{{id: s, task: work, repeat: {{until: 'iteration == {steps}'}}, input: {{}}}}");
+    deploy(&node, &format!("{{name: w, version: 1.0.0, tasks: {{work: {{version: 1.0.0}}}}, steps: [{step}]}}")).await;
+    let input = format!(r#"{{"text":"{}"}}"#, "x".repeat(1 << 20));
+    node.start(start("w", "e", &input)).await.unwrap();
+    let session = register(&node, "w", &["work"]).await;
+    for _ in 0..steps {
+        complete(&node, &poll(&node, &session).await, "1").await;
+    }
+    assert_eq!(end(&node, "e").await, "COMPLETED");
+    assert_eq!(node.input("e", None).await.unwrap().as_str(), input);
+    assert_eq!(node.check_cluster(None).await.unwrap().findings_total, 0);
+    close(node).await;
+    let mut bytes = 0;
+    let mut count = |_: &[u8], entry: &[u8]| {
+        bytes += entry.len();
+        std::ops::ControlFlow::Continue(())
+    };
+    Storage::open(dir.path(), None).unwrap().log.scan(&KeyRange::prefix(&[0, 1]), &mut count).unwrap();
+    bytes
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn further_steps_do_not_rewrite_the_input() {
+    let (one, twenty) = (bytes_written(1).await, bytes_written(20).await);
+    assert!(one > 1 << 20 && twenty * 10 <= one * 12, "{one} bytes for one step, {twenty} for twenty");
+}
+
+fn assert_fits(response: &impl serde::Serialize) {
+    let bytes = serde_json::to_vec(response).unwrap().len();
+    assert!(bytes <= RESPONSE_BYTES_MAX, "a response has {bytes} bytes");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn responses_fit_the_limit_and_their_pages_are_complete() {
+    // JSON needs six bytes for each control character.
+    let cases = [(String::new(), Some(format!("\"{}\"", "x".repeat(100_000)))), ("\u{1}".repeat(16_000), None)];
+    for (error_message, details) in cases {
+        let dir = tempfile::tempdir().unwrap();
+        let node = open(dir.path(), settings(1)).await;
+        let step = "{id: all, task: work, for: {each: range(61), max_failures: 100}}";
+        deploy(&node, &format!("{{name: w, version: 1.0.0, tasks: {{work: {{version: 1.0.0}}}}, steps: [{step}]}}"))
+            .await;
+        node.start(start("w", "e", "{}")).await.unwrap();
+        let session = register(&node, "w", &["work"]).await;
+        for _ in 0..60 {
+            let fail = Fail {
+                token: poll(&node, &session).await.token,
+                error_code: "NO".to_owned(),
+                error_message: error_message.clone(),
+                retryable: false,
+                unknown: false,
+                details: details.as_deref().map(json),
+                worker_session_id: None,
+                free_slots: 0,
+            };
+            assert!(node.fail(fail).await.unwrap().accepted);
+        }
+
+        let state = node.show("e", None).await.unwrap();
+        assert_fits(&state);
+        assert_eq!(state.units.len() as u64 + state.units_omitted.unwrap(), 62);
+        assert_eq!(state.units["all[60]"].status, "SCHEDULED");
+
+        let (mut units, mut cursor) = (0, None);
+        while units == 0 || cursor.is_some() {
+            let page = node.units("e", None, "", cursor.as_deref()).await.unwrap();
+            assert_fits(&page);
+            (units, cursor) = (units + page.units.len(), page.next_cursor);
+        }
+        assert_eq!(units, 62);
+
+        let (mut events, mut next) = (0, Some(1));
+        while let Some(from) = next {
+            let page = node.history("e", None, from, 10_000).await.unwrap();
+            assert_fits(&page);
+            (events, next) = (events + page.events.len() as u64, page.next);
+        }
+        assert_eq!(events, state.last_seq);
+        close(node).await;
+    }
+}

@@ -1,0 +1,84 @@
+//! The runbook for a lost quorum, on real processes.
+
+use serde_json::Value;
+
+use crate::process::{NodeProcess, eventually};
+
+const DATA: &str = "ORBIT_DATA_DIR=data";
+const WORKFLOWS: &str = "
+name: parent
+version: 1.0.0
+workflows: {child: {version: 1.0.0}}
+steps: [{id: child, workflow: {name: child}}]
+---
+name: child
+version: 1.0.0
+signals: {go: {}}
+steps: [{id: go, await: {signal: go}}]
+";
+
+fn recover(node: &NodeProcess, arguments: &str) -> Result<String, String> {
+    node.cli(&format!("cluster recover --data-dir data {arguments}"))
+}
+
+fn cluster(node: &NodeProcess) -> Value {
+    serde_json::from_str(&node.cli("cluster --output json").unwrap()).unwrap()
+}
+
+fn files(node: &NodeProcess) -> Vec<String> {
+    let entries = std::fs::read_dir(node.dir.path().join("data")).unwrap();
+    let mut names: Vec<_> = entries.map(|entry| entry.unwrap().file_name().into_string().unwrap()).collect();
+    names.sort();
+    names
+}
+
+#[test]
+fn one_survivor_of_three_forms_a_cluster_that_new_nodes_join() {
+    let [mut returning, mut survivor, mut lost] = NodeProcess::cluster(DATA);
+    survivor.deploy(WORKFLOWS);
+    survivor.cli("start parent --id p --retry-for 60s").unwrap();
+    // A node serves reads from its own replica, so the survivor has these writes.
+    eventually("both executions", || survivor.cli("show p").and_then(|_| survivor.cli("show p.child")).ok());
+    let old_cluster = cluster(&survivor)["cluster"].clone();
+    returning.kill();
+    lost.kill();
+    let refused = recover(&survivor, "--yes").unwrap_err();
+    assert!(refused.contains("NOT_RECOVERED") && refused.contains("in use"), "{refused}");
+    survivor.kill();
+
+    let before = files(&survivor);
+    let report: Value = serde_json::from_str(&recover(&survivor, "--dry-run --output json").unwrap()).unwrap();
+    assert_eq!(report["removed_nodes"].as_array().unwrap().len(), 2);
+    assert_eq!(report["groups"].as_array().unwrap().len(), 3);
+    assert!(recover(&survivor, "").unwrap_err().contains("NOT_CONFIRMED"));
+    assert_eq!(files(&survivor), before);
+    assert!(recover(&survivor, "--yes").unwrap().contains("LAST WRITE"));
+
+    let settings = format!("{DATA} --cluster-seeds={}", survivor.peer);
+    survivor.start("server", &settings);
+    survivor.wait_until_ready();
+    assert_ne!(cluster(&survivor)["cluster"], old_cluster);
+    returning.start("server", &settings);
+    returning.wait_for_log("belongs to another cluster");
+    assert_eq!(cluster(&survivor)["nodes"].as_array().unwrap().len(), 1);
+    returning.kill();
+
+    for node in [&mut returning, &mut lost] {
+        std::fs::remove_dir_all(node.dir.path().join("data")).unwrap();
+        node.start("server", &settings);
+        node.wait_until_ready();
+    }
+    eventually("three voters", || survivor.cli("cluster plan").ok().filter(|plan| plan == "nothing to do\n"));
+    assert_eq!(cluster(&lost)["nodes"].as_array().unwrap().len(), 3);
+    lost.cli("signal p.child go --retry-for 60s").unwrap();
+    returning.cli("watch p --retry-for 60s").unwrap();
+    survivor.cli("admin check --retry-for 60s").unwrap();
+}
+
+#[test]
+fn a_directory_without_data_is_refused_and_left_alone() {
+    let node = NodeProcess::new();
+    let refused = recover(&node, "--yes").unwrap_err();
+    assert!(refused.contains("NOT_RECOVERED: data holds no data of Orbit"), "{refused}");
+    assert!(!node.dir.path().join("data").exists());
+}

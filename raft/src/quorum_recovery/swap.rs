@@ -1,0 +1,100 @@
+//! Replaces a node's data with the staged copy.
+//!
+//! Moving the old `IDENTITY` away commits the swap, and moving the new one in completes it. In between, the node
+//! refuses to start and the swap can be resumed.
+
+use std::fs::{self, File};
+use std::io;
+use std::path::{Path, PathBuf};
+
+use crate::identity::{Error, Identity, read_identity};
+
+/// The directory of the copy, inside the data directory.
+pub(super) const STAGING: &str = "recovery";
+
+/// Keeps the old data. Each recovery has its own.
+fn backup(data_dir: &Path, new: &Identity) -> PathBuf {
+    data_dir.join(format!("before-recovery-{}", new.cluster))
+}
+
+/// Moves an entry to another directory, durably. An entry that has already been moved is skipped.
+fn move_entry(name: &str, from: &Path, to: &Path) -> Result<(), Error> {
+    let run = || -> io::Result<()> {
+        if from.join(name).try_exists()? {
+            fs::create_dir_all(to)?;
+            fs::rename(from.join(name), to.join(name))?;
+            File::open(to)?.sync_all()?;
+            File::open(from)?.sync_all()?;
+        }
+        Ok(())
+    };
+    run().map_err(|source| Error::Io { path: from.join(name), source })
+}
+
+pub(super) fn begin(data_dir: &Path, new: &Identity) -> Result<(), Error> {
+    move_entry("IDENTITY", data_dir, &backup(data_dir, new))
+}
+
+pub(super) fn finish(data_dir: &Path, new: &Identity) -> Result<PathBuf, Error> {
+    let (staging, backup) = (data_dir.join(STAGING), backup(data_dir, new));
+    for name in ["STARTS", "STALE"] {
+        move_entry(name, data_dir, &backup)?;
+    }
+    for name in ["log", "state"] {
+        if staging.join(name).try_exists().map_err(|source| Error::Io { path: staging.clone(), source })? {
+            move_entry(name, data_dir, &backup)?;
+            move_entry(name, &staging, data_dir)?;
+        }
+    }
+    move_entry("IDENTITY", &staging, data_dir)?;
+    fs::remove_dir_all(&staging).map_err(|source| Error::Io { path: staging, source })?;
+    Ok(backup)
+}
+
+/// Completes a recovery that was interrupted after it had been confirmed. Returns the directory that keeps the old
+/// data, or `None` if there was no such recovery.
+///
+/// # Errors
+/// A file cannot be read or moved.
+pub fn finish_interrupted(data_dir: &Path) -> Result<Option<PathBuf>, Error> {
+    if read_identity(data_dir)?.is_some() {
+        return Ok(None);
+    }
+    let staged = read_identity(&data_dir.join(STAGING))?;
+    let begun = staged.filter(|new| backup(data_dir, new).join("IDENTITY").exists());
+    begun.map(|new| finish(data_dir, &new)).transpose()
+}
+
+#[cfg(test)]
+mod tests {
+    use uuid::Uuid;
+
+    use super::*;
+    use crate::identity::Storage;
+    use crate::quorum_recovery::StagedCopy;
+    use crate::types::NodeId;
+
+    #[test]
+    fn a_swap_that_stops_after_any_move_is_completed() {
+        let old = Identity { cluster: Uuid::from_u128(1), node: NodeId(2), incarnation: Uuid::from_u128(2) };
+        let new = Identity { cluster: Uuid::from_u128(3), ..old };
+        for moves_done in 0..=4 {
+            let dir = tempfile::tempdir().unwrap();
+            let data = dir.path();
+            drop(Storage::create(data, old).unwrap());
+            let copy = StagedCopy::create(data, new.cluster).unwrap();
+            assert_eq!(finish_interrupted(data).unwrap(), None, "it is not confirmed yet");
+            let (staging, backup) = (copy.path(), backup(data, &new));
+            begin(data, &new).unwrap();
+            drop(copy);
+            let moves = ["log", "state"].into_iter().flat_map(|name| [(name, data, &*backup), (name, &*staging, data)]);
+            moves.take(moves_done).for_each(|(name, from, to)| move_entry(name, from, to).unwrap());
+
+            assert!(Storage::open(data, None).is_err());
+            assert_eq!(finish_interrupted(data).unwrap(), Some(backup.clone()));
+            assert_eq!(Storage::open(data, None).unwrap().identity, new);
+            assert_eq!(Storage::open(&backup, None).unwrap().identity, old);
+            assert!(!staging.exists());
+        }
+    }
+}
