@@ -16,6 +16,7 @@ use crate::value::{Payload, Value};
 mod fill;
 mod references;
 mod schema;
+mod stack;
 
 /// Faults of one value that are told; the first ones are enough to find the rest.
 pub const VALUE_FAULTS_MAX: usize = 20;
@@ -65,6 +66,7 @@ struct Inner {
     validator: Validator,
     /// Whether `default` occurs at all.
     has_defaults: bool,
+    recursion: stack::Recursion,
 }
 
 impl Contract {
@@ -80,7 +82,8 @@ impl Contract {
         }
         let validator = build(schema).map_err(|error| vec![contract_fault(&error)])?;
         let has_defaults = schema::mentions_default(schema);
-        Ok(Contract { inner: Arc::new(Inner { schema: schema.clone(), validator, has_defaults }) })
+        let recursion = stack::Recursion::of(schema);
+        Ok(Contract { inner: Arc::new(Inner { schema: schema.clone(), validator, has_defaults, recursion }) })
     }
 
     /// Compiles the schema of a workflow's input: top-level properties that it does not declare are refused, unless it
@@ -122,7 +125,7 @@ impl Contract {
             return payload;
         }
         let mut json = read(&payload);
-        if fill::fill(&self.inner.schema, &mut json) { written(&json) } else { payload }
+        if self.fill_json(&mut json) { written(&json) } else { payload }
     }
 
     /// Fills in defaults, then checks: how every input is taken (L1).
@@ -131,7 +134,7 @@ impl Contract {
     /// As [`Contract::check`], for the filled payload.
     pub fn accept_input(&self, payload: Payload) -> Result<Payload, Vec<ValueFault>> {
         let mut json = read(&payload);
-        let filled = self.inner.has_defaults && fill::fill(&self.inner.schema, &mut json);
+        let filled = self.inner.has_defaults && self.fill_json(&mut json);
         self.check_json(&json)?;
         Ok(if filled { written(&json) } else { payload })
     }
@@ -142,7 +145,15 @@ impl Contract {
         &self.inner.schema
     }
 
+    fn fill_json(&self, value: &mut Json) -> bool {
+        self.inner.recursion.stack_for(value).run(|| fill::fill(&self.inner.schema, value))
+    }
+
     fn check_json(&self, value: &Json) -> Result<(), Vec<ValueFault>> {
+        self.inner.recursion.stack_for(value).run(|| self.validate(value))
+    }
+
+    fn validate(&self, value: &Json) -> Result<(), Vec<ValueFault>> {
         if self.inner.validator.is_valid(value) {
             return Ok(());
         }

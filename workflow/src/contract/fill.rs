@@ -3,6 +3,8 @@
 use serde_json::Value as Json;
 
 use super::references::References;
+use super::stack::depth;
+use crate::value::DEPTH_MAX;
 
 /// Schemas that are looked at for one payload: far more than any honest one needs, so that parts which refer to each
 /// other twice at every level cannot take for ever. What is left after that keeps its gaps.
@@ -12,7 +14,7 @@ const STEPS_MAX: usize = 1_000_000;
 pub(super) fn fill(schema: &Json, value: &mut Json) -> bool {
     let mut filler =
         Filler { references: References::of(schema), inserting: Vec::new(), steps_left: STEPS_MAX, filled: false };
-    filler.value(schema, value);
+    filler.value(schema, value, 1);
     filler.filled
 }
 
@@ -25,20 +27,21 @@ struct Filler<'a> {
 }
 
 impl<'a> Filler<'a> {
-    fn value(&mut self, schema: &'a Json, value: &mut Json) {
+    /// `level` is the nesting level of `value`, from 1. A default that would exceed the nesting limit is left out.
+    fn value(&mut self, schema: &'a Json, value: &mut Json, level: usize) {
         if !(value.is_object() || value.is_array()) || !self.step() {
             return;
         }
         match value {
-            Json::Object(_) => self.object(schema, value),
-            Json::Array(items) => self.list(schema, items),
+            Json::Object(_) => self.object(schema, value, level),
+            Json::Array(items) => self.list(schema, items, level),
             _ => {}
         }
         if let Some(target) = self.references.target(schema) {
-            self.value(target, value);
+            self.value(target, value, level);
         }
         for part in schema.get("allOf").and_then(Json::as_array).into_iter().flatten() {
-            self.value(part, value);
+            self.value(part, value, level);
         }
     }
 
@@ -47,18 +50,19 @@ impl<'a> Filler<'a> {
         self.steps_left > 0
     }
 
-    fn object(&mut self, schema: &'a Json, value: &mut Json) {
+    fn object(&mut self, schema: &'a Json, value: &mut Json, level: usize) {
         let Json::Object(members) = value else { return };
         let properties = schema.get("properties").and_then(Json::as_object);
         for (name, property) in properties.into_iter().flatten() {
             if let Some(member) = members.get_mut(name) {
-                self.value(property, member);
+                self.value(property, member, level + 1);
             } else if let Some((part, default)) = self.default_of(property)
                 && !self.inserting.iter().any(|open| std::ptr::eq(*open, part))
+                && level + depth(default) <= DEPTH_MAX
             {
                 let mut inserted = default.clone();
                 self.inserting.push(part);
-                self.value(property, &mut inserted);
+                self.value(property, &mut inserted, level + 1);
                 self.inserting.pop();
                 members.insert(name.clone(), inserted);
                 self.filled = true;
@@ -69,17 +73,17 @@ impl<'a> Filler<'a> {
         if let Some(others) = others.filter(|others| others.is_object()) {
             for (name, member) in members.iter_mut() {
                 if properties.is_none_or(|properties| !properties.contains_key(name)) {
-                    self.value(others, member);
+                    self.value(others, member, level + 1);
                 }
             }
         }
     }
 
-    fn list(&mut self, schema: &'a Json, items: &mut [Json]) {
+    fn list(&mut self, schema: &'a Json, items: &mut [Json], level: usize) {
         let first = schema.get("prefixItems").and_then(Json::as_array).map_or(&[][..], Vec::as_slice);
         for (index, item) in items.iter_mut().enumerate() {
             if let Some(part) = first.get(index).or_else(|| schema.get("items")) {
-                self.value(part, item);
+                self.value(part, item, level + 1);
             }
         }
     }
