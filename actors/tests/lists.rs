@@ -328,7 +328,7 @@ async fn who_cannot_be_answered_is_turned_away() {
     deploy(&node, LOOP).await;
     node.start(start("loop", "l", "{}")).await.unwrap();
     assert_eq!(within(20, "an answer", node.delete("l")).await.unwrap_err().code, Code::ExecutionRunning);
-    assert_eq!(within(20, "an answer", node.pause("l")).await.unwrap_err().code, Code::Overloaded);
+    assert_eq!(within(20, "an answer", node.resume("l")).await.unwrap_err().code, Code::Overloaded);
     within(20, "a cancel", node.cancel("l", "enough", false)).await.unwrap();
     ended(&node, "l").await;
     assert_eq!(node.show("l", None).await.unwrap().summary.status, "CANCELLED");

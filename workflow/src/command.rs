@@ -254,9 +254,8 @@ impl Run {
         Ok((answer, context.settle()))
     }
 
-    /// A run begins, and nothing of it is decided yet: [`proceed`](Self::proceed) does that, or
-    /// [`cancel_begun`](Self::cancel_begun), before anything else. For who goes on as new again and again without ever
-    /// waiting.
+    /// Begins a run without deciding anything, so that a workflow that never waits can be interrupted. The next call
+    /// must be [`proceed`](Self::proceed), [`cancel_begun`](Self::cancel_begun) or [`pause_begun`](Self::pause_begun).
     ///
     /// # Errors
     /// [`Refusal`]: nothing was written.
@@ -273,6 +272,16 @@ impl Run {
     pub fn cancel_begun(&mut self, at_ms: u64, cancel: Cancel) -> Result<Batch, Refusal> {
         let mut context = self.context(at_ms);
         cancel.decide(&mut context)?;
+        Ok(context.settle())
+    }
+
+    /// Pauses a run that has [begun](Self::begin) before anything of it is decided.
+    ///
+    /// # Errors
+    /// [`Refusal`]: nothing was written.
+    pub fn pause_begun(&mut self, at_ms: u64) -> Result<Batch, Refusal> {
+        let mut context = self.context(at_ms);
+        Pause.decide(&mut context)?;
         Ok(context.settle())
     }
 

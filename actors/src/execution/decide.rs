@@ -25,6 +25,12 @@ use crate::failure::{of_refusal, of_storage};
 use crate::storage::table::{Timer, TimerKind};
 use crate::storage::{Ready, index};
 
+/// A command for a run that has begun but has made no decision yet.
+pub(super) enum Interrupt {
+    Cancel(Cancel),
+    Pause,
+}
+
 impl<E: Environment> ExecutionActorState<E> {
     /// Handles one input. Its response is sent after the commit.
     pub(super) fn handle_input(&mut self, input: Input, reply: Option<Reply>, commit: &mut CommitBatch) {
@@ -82,9 +88,9 @@ impl<E: Environment> ExecutionActorState<E> {
         }
     }
 
-    /// Continues a decision that was split over commits, or makes the first decision of a new run. With `cancel`, the
-    /// new run is cancelled instead.
-    pub(super) fn proceed(&mut self, commit: &mut CommitBatch, cancel: Option<Cancel>) {
+    /// Continues a decision that was split over commits, or makes the first decision of a new run. An interrupt
+    /// comes before that decision.
+    pub(super) fn proceed(&mut self, commit: &mut CommitBatch, interrupt: Option<Interrupt>) {
         let now_ms = self.context.group.now_ms();
         let Some(loaded) = self.loaded.as_mut() else { return };
         (loaded.unfinished, loaded.begun) = (false, false);
@@ -92,8 +98,11 @@ impl<E: Environment> ExecutionActorState<E> {
             // Up to 0.3.0 the end of a run could be stored before the next one had begun.
             return self.next_run(commit);
         }
-        let cancelled = cancel.and_then(|cancel| loaded.run.cancel_begun(now_ms, cancel).ok());
-        let batch = cancelled.unwrap_or_else(|| loaded.run.proceed(now_ms));
+        let interrupted = interrupt.and_then(|interrupt| match interrupt {
+            Interrupt::Cancel(cancel) => loaded.run.cancel_begun(now_ms, cancel).ok(),
+            Interrupt::Pause => loaded.run.pause_begun(now_ms).ok(),
+        });
+        let batch = interrupted.unwrap_or_else(|| loaded.run.proceed(now_ms));
         loaded.unfinished = batch.unfinished;
         self.record_events(commit, batch.events);
     }
@@ -326,8 +335,9 @@ impl<E: Environment> ExecutionActorState<E> {
         self.loaded = Some(LoadedRun { list_row: listed, attributes, ..next });
         commit.effects.active_delta += 1;
         // A workflow may continue forever without waiting, so further runs decide in their own commits.
-        let begun =
-            if commit.runs_begun > 1 { self.begin_only(commit, command) } else { self.command(commit, command) };
+        // If each run needs several commits, a queued interrupt gets its only chance here.
+        let stops_early = commit.runs_begun > 1 || (self.busy_commits > 0 && !self.waiting.is_empty());
+        let begun = if stops_early { self.begin_only(commit, command) } else { self.command(commit, command) };
         if let Err(error) = begun {
             commit.error = Some(error);
         }

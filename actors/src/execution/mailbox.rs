@@ -42,8 +42,9 @@ impl Input {
         matches!(self, Self::Request(Request::Remove) | Self::Expire { .. })
     }
 
-    pub(crate) fn is_cancel(&self) -> bool {
-        matches!(self, Self::Request(Request::Cancel { .. }))
+    /// True for the requests that can stop an execution that never waits.
+    pub(crate) fn is_interrupt(&self) -> bool {
+        matches!(self, Self::Request(Request::Cancel { .. } | Request::Pause))
     }
 
     /// True for new work, which is rejected under overload.

@@ -23,6 +23,7 @@ use crate::context::Context;
 use crate::error::{Code, Error};
 use crate::failure::{not_leader, outcome_unknown};
 use commit_batch::CommitBatch;
+use decide::Interrupt;
 use inbox::parent_cancel;
 use loaded::LoadedRun;
 
@@ -215,9 +216,9 @@ impl<E: Environment> ExecutionActorState<E> {
     /// Handles queued inputs. Returns false if there is nothing to do.
     fn fill_batch(&mut self, commit: &mut CommitBatch) -> bool {
         if self.loaded.as_ref().is_some_and(|loaded| loaded.unfinished) {
-            let cancel = self.take_cancel(commit);
+            let interrupt = self.take_interrupt(commit);
             self.reject_starved();
-            self.proceed(commit, cancel);
+            self.proceed(commit, interrupt);
             return true;
         }
         self.busy_commits = 0;
@@ -251,7 +252,7 @@ impl<E: Environment> ExecutionActorState<E> {
         }
         let (kept, away): (VecDeque<_>, _) = std::mem::take(&mut self.waiting)
             .into_iter()
-            .partition(|envelope| envelope.input.is_cancel() || envelope.input.for_retry().is_some());
+            .partition(|envelope| envelope.input.is_interrupt() || envelope.input.for_retry().is_some());
         self.waiting = kept;
         for envelope in away {
             let deletes = envelope.input.is_removal();
@@ -259,32 +260,36 @@ impl<E: Environment> ExecutionActorState<E> {
             envelope.reject(match deletes {
                 true => Error::new(Code::ExecutionRunning, "the execution has not finished; cancel it first"),
                 false => {
-                    let message = "the execution is continuously starting new runs; retry the request, or cancel it";
+                    let message = "the execution is continuously starting new runs; pause or cancel it first";
                     Error::new(Code::Overloaded, message)
                 }
             });
         }
     }
 
-    /// Finds a queued cancel, from a caller or the parent, for a run that has just begun. This is the only input that
-    /// reaches a workflow that never waits.
-    fn take_cancel(&mut self, commit: &mut CommitBatch) -> Option<Cancel> {
+    /// Finds a queued pause, or a cancel from a caller or the parent, for a run that has just begun. These are the only
+    /// inputs that reach a workflow that never waits.
+    fn take_interrupt(&mut self, commit: &mut CommitBatch) -> Option<Interrupt> {
         let loaded = self.loaded.as_ref().filter(|loaded| loaded.begun)?;
-        let Some(at) = self.waiting.iter().position(|envelope| envelope.input.is_cancel()) else {
+        let Some(at) = self.waiting.iter().position(|envelope| envelope.input.is_interrupt()) else {
             // The message stays queued and has no effect when it is handled.
             return self.waiting.iter().find_map(|envelope| match &envelope.input {
-                Input::Request(Request::Messages(batch)) => {
-                    batch.messages.iter().find_map(|(_, message)| parent_cancel(&loaded.run, message))
-                }
+                Input::Request(Request::Messages(batch)) => batch
+                    .messages
+                    .iter()
+                    .find_map(|(_, message)| parent_cancel(&loaded.run, message))
+                    .map(Interrupt::Cancel),
                 _ => None,
             });
         };
         let envelope = self.waiting.remove(at)?;
         commit.inputs += 1;
         commit.permits.extend(envelope.permit);
-        let Input::Request(Request::Cancel { reason, force }) = envelope.input else { return None };
         commit.respond(envelope.reply, Ok(Response::Done));
-        Some(Cancel { reason, force })
+        Some(match envelope.input {
+            Input::Request(Request::Cancel { reason, force }) => Interrupt::Cancel(Cancel { reason, force }),
+            _ => Interrupt::Pause,
+        })
     }
 
     fn propose(&self, myself: &ActorRef<Msg>, parts: Vec<Part>, span: Option<tracing::Span>) {
