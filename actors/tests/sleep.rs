@@ -4,6 +4,7 @@ use orbit_actors::api::ListExecutions;
 use orbit_actors::engine::Settings;
 use orbit_actors::error::Code;
 
+use crate::support::nodes::Cluster;
 use crate::support::{
     Node, active, close, complete, deploy, end, events, open, poll, register, settings, start, within,
 };
@@ -124,6 +125,48 @@ steps:
     assert_eq!(node.runs("a").await.unwrap().len(), 1_001);
     active(&node, 0).await;
     close(node).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_execution_that_never_waits_can_be_paused() {
+    let dir = tempfile::tempdir().unwrap();
+    let node = open(dir.path(), settings(1)).await;
+    let again = "{id: again, continue_as_new: {input: {}}}";
+    let skips = "{id: each, for: {each: 'range(1500)', as: n}, steps: [{id: skipped, when: 'false', sleep: 1s}]}";
+    // Each run of `long` takes several commits.
+    let long = format!("{skips}, {}", again.replace("id: again", "id: again, after: [each]"));
+    for (name, steps) in [("short", again), ("long", &long)] {
+        deploy(&node, &format!("{{name: {name}, version: 1.0.0, steps: [{steps}]}}")).await;
+        node.start(start(name, name, "{}")).await.unwrap();
+        let first = within(20, "a pause", node.pause(name)).await.unwrap().summary;
+        assert_eq!(first.status, "PAUSED");
+        assert_eq!(node.check_cluster(None).await.unwrap().findings_total, 0);
+        assert_eq!(node.show(name, None).await.unwrap().summary.run, first.run);
+        node.resume(name).await.unwrap();
+        let second = within(20, "a pause", node.pause(name)).await.unwrap().summary;
+        assert!(second.status == "PAUSED" && second.run > first.run, "{second:?}");
+        node.cancel(name, "", false).await.unwrap();
+        assert_eq!(end(&node, name).await, "CANCELLED");
+    }
+    close(node).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_heartbeat_timeout_restarts_after_the_machine_has_slept() {
+    let cluster = Cluster::start(1, settings(1)).await;
+    let node = cluster.node(1);
+    deploy(node, &LAPS.replace("    task: run\n", "    task: run\n    heartbeat_timeout: 10m\n")).await;
+    deploy(node, NAP).await;
+    node.start(start("laps", "a", r#"{"left": 1}"#)).await.unwrap();
+    let task = poll(node, &register(node, "w", &["run"]).await).await;
+    cluster.suspend(1, 3_600_000);
+    // Once a later timer has fired, the shard has looked at its timeouts.
+    for id in ["b", "c"] {
+        node.start(start("nap", id, r#"{"ms": 1}"#)).await.unwrap();
+        end(node, id).await;
+    }
+    assert!(node.task_heartbeat(&task.token, None).await.unwrap().accepted, "{:?}", events(node, "a").await);
+    cluster.end().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]

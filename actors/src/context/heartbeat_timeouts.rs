@@ -1,11 +1,20 @@
 //! Heartbeat timeouts of in-flight tasks.
 //!
 //! They exist only in the leader's memory, so each restarts in full after a leader change.
+//!
+//! Shard time also passes while the machine sleeps or the process is stopped, when no heartbeat can arrive. After such a
+//! stall, no task times out until the node has run again for as long as it stalled, or for the task's full timeout.
 
 use std::collections::{BTreeSet, HashMap};
 use std::sync::{Mutex, PoisonError};
 
 use workflow::command::Token;
+
+use crate::dispatch::STALL_MIN;
+use crate::settings::millis;
+
+/// Maximum interval between checks while any timeout runs. A much longer one reveals a stall.
+const CHECK_INTERVAL_MS: u64 = 250;
 
 #[derive(Debug, Default)]
 pub(crate) struct HeartbeatTimeouts(Mutex<Deadlines>);
@@ -14,9 +23,24 @@ pub(crate) struct HeartbeatTimeouts(Mutex<Deadlines>);
 struct Deadlines {
     by_token: HashMap<String, (u64, u64, Token)>,
     by_time: BTreeSet<(u64, String)>,
+    checked_at_ms: u64,
 }
 
 impl Deadlines {
+    /// Records the time, and postpones the deadlines if the node has stalled since the last call.
+    fn advance(&mut self, now_ms: u64) {
+        let interval_ms = now_ms.saturating_sub(self.checked_at_ms);
+        self.checked_at_ms += interval_ms;
+        if interval_ms <= millis(STALL_MIN) {
+            return;
+        }
+        self.by_time.clear();
+        for (text, (due_ms, limit_ms, _)) in &mut self.by_token {
+            *due_ms = now_ms.saturating_add(interval_ms.min(*limit_ms)).max(*due_ms);
+            self.by_time.insert((*due_ms, text.clone()));
+        }
+    }
+
     fn set(&mut self, token: &Token, limit_ms: u64, now_ms: u64) {
         let (text, due_ms) = (token.to_string(), now_ms.saturating_add(limit_ms));
         self.by_time.insert((due_ms, text.clone()));
@@ -37,7 +61,10 @@ impl HeartbeatTimeouts {
 
     /// Starts the timeout of a dispatch.
     pub(crate) fn watch(&self, token: &Token, limit_ms: u64, now_ms: u64) {
-        self.with(|watched| watched.set(token, limit_ms, now_ms));
+        self.with(|watched| {
+            watched.advance(now_ms);
+            watched.set(token, limit_ms, now_ms);
+        });
     }
 
     /// Restarts the timeout after a heartbeat.
@@ -60,6 +87,7 @@ impl HeartbeatTimeouts {
     /// Removes and returns the tasks that have timed out.
     pub(crate) fn take_due(&self, now_ms: u64) -> Vec<Token> {
         self.with(|watched| {
+            watched.advance(now_ms);
             let mut due = Vec::new();
             while let Some((_, text)) = watched.by_time.first().cloned().filter(|(at_ms, _)| *at_ms <= now_ms) {
                 due.extend(watched.remove(&text).map(|(_, token)| token));
@@ -68,9 +96,11 @@ impl HeartbeatTimeouts {
         })
     }
 
-    /// The earliest deadline.
+    /// The time of the next call to [`Self::take_due`].
     pub(crate) fn next_ms(&self) -> Option<u64> {
-        self.with(|watched| watched.by_time.first().map(|(at_ms, _)| *at_ms))
+        self.with(|watched| {
+            watched.by_time.first().map(|(at_ms, _)| (watched.checked_at_ms + CHECK_INTERVAL_MS).min(*at_ms))
+        })
     }
 }
 
@@ -92,5 +122,23 @@ mod tests {
         assert_eq!(silence.next_ms(), Some(160));
         silence.forget(&token(1));
         assert_eq!((silence.next_ms(), silence.take_due(1_000)), (None, vec![]));
+    }
+
+    /// Checks as the timer loop does, from `now_ms` on. Returns the time of the first timeout.
+    fn first_timeout(timeouts: &HeartbeatTimeouts, mut now_ms: u64) -> u64 {
+        while timeouts.take_due(now_ms).is_empty() {
+            now_ms = timeouts.next_ms().unwrap();
+        }
+        now_ms
+    }
+
+    #[test]
+    fn a_stall_postpones_a_timeout_by_at_most_its_length() {
+        // The node stalls from time 0 until `wakes_ms`.
+        for (wakes_ms, due_ms) in [(0, 10_000), (2_000, 10_000), (8_000, 16_000), (3_600_000, 3_610_000)] {
+            let timeouts = HeartbeatTimeouts::default();
+            timeouts.watch(&token(1), 10_000, 0);
+            assert_eq!(first_timeout(&timeouts, wakes_ms), due_ms);
+        }
     }
 }

@@ -49,6 +49,7 @@ mod registry;
 mod request;
 mod session;
 mod slot;
+mod stall;
 mod state;
 mod stream;
 mod window;
@@ -59,6 +60,7 @@ mod tests;
 pub(crate) use peers::{Demand, Peers};
 pub(crate) use poll::Poll;
 pub(crate) use slot::Slot;
+pub(crate) use stall::STALL_MIN;
 pub use stream::Connection;
 
 /// Maximum idle and reserved slots per session.

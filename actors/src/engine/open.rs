@@ -1,12 +1,10 @@
 //! Start-up of the engine: its groups, actors and background tasks.
 
 use std::sync::{Arc, RwLock};
-use std::time::Duration;
 
 use orbit_raft::{Environment, Leadership, NodeId, PeerAddress, RaftNode};
 use ractor::Actor;
 use tokio::sync::{Mutex, watch};
-use tokio::time::Instant;
 
 use super::peer_server::PeerServer;
 use super::{Engine, Inner, Running};
@@ -26,9 +24,6 @@ use crate::settings::Settings;
 use crate::shard::Shard;
 use crate::shard::supervisor::Supervisor;
 use crate::telemetry::{Telemetry, Tracing, backlog};
-
-/// Maximum interval between the dispatcher's timeout checks.
-const TICK: Duration = Duration::from_millis(200);
 
 /// Maximum ready tasks in memory, per queue and shard.
 const WINDOW_MAX: usize = 1_000;
@@ -66,7 +61,7 @@ impl<E: Environment> Engine<E> {
 
         let ready = watch::Sender::new(false);
         let mut tasks = vec![
-            tokio::spawn(tick(router.dispatcher.clone())),
+            tokio::spawn(router.dispatcher.clone().run_timers()),
             tokio::spawn(become_ready(router.local_shards().to_vec(), identity.node, ready.clone())),
             tokio::spawn(Arc::clone(&router.workers).broadcast_liveness()),
             tokio::spawn(Arc::clone(&router.workers).broadcast_demand()),
@@ -111,13 +106,6 @@ fn build_router<E: Environment>(
     let contexts = (0..).zip(groups.shards).map(|(id, group)| Context::new((id, count), group, &services, settings));
     let shards = contexts.map(|context| Arc::new(Shard::new(context, settings))).collect();
     Router::new(peers, services, workers, shards)
-}
-
-async fn tick(dispatcher: Dispatcher) {
-    loop {
-        let next = dispatcher.tick(Instant::now());
-        tokio::time::sleep_until(next.min(Instant::now() + TICK)).await;
-    }
 }
 
 /// Sets `ready` once every shard has a leader.

@@ -3,7 +3,7 @@
 
 use std::path::Path;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicI64, Ordering};
+use std::sync::atomic::{AtomicI64, AtomicU64, Ordering};
 use std::time::Duration;
 
 use orbit_actors::api::{Complete, Register, Registered, StartExecution, Task, TaskVersion};
@@ -39,14 +39,20 @@ impl Environment for World {
     }
 }
 
-/// The clocks of this machine; the wall clock is ahead by so many milliseconds.
+/// The clocks of this machine, with offsets.
 #[derive(Clone, Debug, Default)]
-pub struct WrongClock(pub Arc<AtomicI64>);
+pub struct WrongClock {
+    /// Offset of the wall clock.
+    pub ahead_ms: Arc<AtomicI64>,
+    /// Time spent suspended, which both clocks count and the async runtime does not.
+    pub suspended_ms: Arc<AtomicU64>,
+}
 
 impl Clock for WrongClock {
     fn read(&self) -> Reading {
-        let now = SystemClock.read();
-        let ahead_ms = self.0.load(Ordering::Relaxed);
+        let (now, suspended) = (SystemClock.read(), Duration::from_millis(self.suspended_ms.load(Ordering::Relaxed)));
+        let now = Reading { wall: now.wall + suspended, monotonic: now.monotonic + suspended };
+        let ahead_ms = self.ahead_ms.load(Ordering::Relaxed);
         let by = Duration::from_millis(ahead_ms.unsigned_abs());
         Reading { wall: if ahead_ms < 0 { now.wall - by } else { now.wall + by }, ..now }
     }

@@ -148,7 +148,12 @@ impl Cluster {
 
     /// From now on the wall clock of a node is so far ahead.
     pub fn clock(&self, number: u64, ahead_ms: i64) {
-        self.machines[&number].clock.0.store(ahead_ms, Ordering::Relaxed);
+        self.machines[&number].clock.ahead_ms.store(ahead_ms, Ordering::Relaxed);
+    }
+
+    /// Advances the clocks of a node as if its machine had slept.
+    pub fn suspend(&self, number: u64, ms: u64) {
+        self.machines[&number].clock.suspended_ms.fetch_add(ms, Ordering::Relaxed);
     }
 
     pub fn path(&self, number: u64) -> PathBuf {

@@ -119,3 +119,20 @@ async fn workers_are_listed_with_their_sessions() {
     assert_eq!((workers[1].contracts.len(), workers[1].last_seen_ms), (2, 99_000));
     assert_eq!(dispatcher.sessions(), 2);
 }
+
+#[tokio::test(start_paused = true)]
+async fn session_and_receipt_timeouts_restart_after_a_stall() {
+    let (dispatcher, [shard]) = dispatcher([1]);
+    let connection = stream(&dispatcher, "w", &["pay"], 1);
+    let token = hand_over(&dispatcher, &shard, "1/a", 1);
+    tokio::spawn(dispatcher.clone().run_timers());
+    tokio::task::yield_now().await;
+    // Unlike a sleep, this skips the ticks in between.
+    tokio::time::advance(100 * SESSION).await;
+    tokio::time::sleep(SESSION - RECEIPT).await;
+    assert_eq!((dispatcher.sessions(), shard.lost()), (1, vec![]));
+    connection.received(&texts(&[&token]));
+    assert_eq!(dispatcher.lock().timers.len(), 1, "the receipt has removed its postponed timer");
+    tokio::time::sleep(SESSION + RECEIPT).await;
+    assert_eq!((dispatcher.sessions(), shard.lost()), (0, vec![(token, UncertainReason::WorkerLost)]));
+}
