@@ -6,7 +6,7 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::Duration;
 
 use bytes::Bytes;
-use orbit_actors::api::{BatchAction, CheckReport, Complete, Fail, ListExecutions, SendSignal, StartBatch};
+use orbit_actors::api::{BatchAction, CheckReport, Complete, Fail, Finding, ListExecutions, SendSignal, StartBatch};
 use orbit_actors::error::Code;
 use orbit_proto::engine::{Message, StopChild, message::Body};
 use orbit_raft::Storage;
@@ -67,7 +67,7 @@ async fn assert_clean(node: &Node) -> CheckReport {
 }
 
 /// Rows of a table of a shard, as they lie on disk.
-fn rows(state: &RocksDisk, shard: u16, table: u8) -> Vec<(Vec<u8>, Bytes)> {
+pub fn rows(state: &RocksDisk, shard: u16, table: u8) -> Vec<(Vec<u8>, Bytes)> {
     let mut rows = Vec::new();
     let prefix = [&(shard + 1).to_be_bytes()[..], &[table]].concat();
     let scanned = state.scan(&KeyRange::prefix(&prefix), &mut |key, value| {
@@ -336,6 +336,33 @@ async fn what_only_two_shards_together_can_say_is_found() {
     let report = check(&node).await;
     assert_eq!(rules(&report), [("outbox", Some("f0")), ("outbox", None)], "{report:#?}");
     put_in.iter().for_each(|row| put(&state, row, None));
+    assert_clean(&node).await;
+    drop(state);
+    close(node).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn orphans_are_found_on_any_shard() {
+    let dir = tempfile::tempdir().unwrap();
+    let (node, state) = still(dir.path()).await;
+    let mut shards = std::collections::BTreeSet::new();
+    for parent in ["f0", "f1", "f2", "f3"] {
+        let (key, value) = some_row(&state, POSITION, |key| contains(key, parent) && !contains(key, "."));
+        put(&state, &key, None);
+        let report = check(&node).await;
+        for child in (0..3).map(|index| format!("{parent}.each.{index}")) {
+            let reports = |finding: &Finding| finding.rule == "awaited" && finding.execution_id == Some(child.clone());
+            let shard = report.shards.iter().find(|shard| shard.findings.iter().any(reports));
+            let runs = node.show(&child, None).await.unwrap().summary.status == "RUNNING";
+            assert_eq!(shard.is_some(), runs, "{child}: {report:#?}");
+            shards.extend(shard.map(|shard| (shard.shard + 1).to_be_bytes() == key[..2]));
+        }
+        put(&state, &key, Some(&value));
+    }
+    assert_eq!(shards.len(), 2, "some children share their parent's shard, and some do not");
+    // A forced cancel does not wait for the children, but stops them.
+    let (cancelled, _) = tokio::join!(node.cancel("f1", "", true), assert_clean(&node));
+    cancelled.unwrap();
     assert_clean(&node).await;
     drop(state);
     close(node).await;

@@ -200,17 +200,13 @@ impl<E: Environment> Checker<E> {
         for some in awaited.chunks(AWAITED_CHUNK) {
             self.check_awaited(some, &mut walk.findings).await?;
         }
+        self.check_parents(std::mem::take(&mut walk.parents), &mut walk.findings).await?;
         Ok(more)
     }
 
     /// Checks that waiting units will get an answer: see [`crate::storage::awaited`].
     async fn check_awaited(&self, awaited: &[WaitingUnit], findings: &mut Findings) -> Result<()> {
-        let count = self.router()?.shard_count();
-        let mut by_shard: BTreeMap<u16, Vec<WaitingUnit>> = BTreeMap::new();
-        for one in awaited {
-            by_shard.entry(shard_of(&one.target, count)).or_default().push(one.clone());
-        }
-        for (number, suspects) in by_shard {
+        for (number, suspects) in self.by_shard(awaited.to_vec(), |one| &one.target)? {
             for one in self.shard_at(number)?.unanswered(suspects).await? {
                 if self.router()?.shard(&one.id).still_waits(&one).await? {
                     let found = format!("attempt {} waits for {}, which knows nothing of it", one.attempt, one.target);
@@ -220,6 +216,33 @@ impl<E: Environment> Checker<E> {
             }
         }
         Ok(())
+    }
+
+    /// Checks that running children are not orphans: see [`crate::storage::awaited`].
+    async fn check_parents(&self, parents: Vec<WaitingUnit>, findings: &mut Findings) -> Result<()> {
+        for (number, units) in self.by_shard(parents, |one| &one.id)? {
+            for one in self.shard_at(number)?.having_left_child(units).await? {
+                if self.router()?.shard(&one.target).child_still_runs(&one).await? {
+                    let found = format!("it runs, but unit {} of its parent {} does not wait for it", one.unit, one.id);
+                    let expected = "a parent that waits, or a stop message on its way";
+                    findings.add(Rule::Orphan, Scope::id(&one.target), "parent", found, expected);
+                }
+            }
+        }
+        Ok(())
+    }
+
+    /// Groups units by the shard of an execution that they name.
+    fn by_shard(
+        &self,
+        units: Vec<WaitingUnit>,
+        id: impl Fn(&WaitingUnit) -> &str,
+    ) -> Result<BTreeMap<u16, Vec<WaitingUnit>>> {
+        let (count, mut groups) = (self.router()?.shard_count(), BTreeMap::<_, Vec<_>>::new());
+        for unit in units {
+            groups.entry(shard_of(id(&unit), count)).or_default().push(unit);
+        }
+        Ok(groups)
     }
 
     /// The outbox and inbox checks that need reads after the snapshot: see [`crate::consistency::messages`].

@@ -59,12 +59,15 @@ pub(crate) enum Rule {
     Replicas,
     /// The state has the events of every applied log entry. Reported as `history`.
     LostWrite,
+    /// Every running child has a parent that waits for it or is stopping it. Reported as `awaited`.
+    Orphan,
 }
 
 impl Rule {
     fn name(self) -> &'static str {
         match self {
             Self::LostWrite => Self::History.name(),
+            Self::Orphan => Self::Awaited.name(),
             rule => CHECK_RULES[rule as usize],
         }
     }
@@ -83,6 +86,7 @@ impl Rule {
             Self::Outbox | Self::Inbox | Self::Awaited => {
                 "look at both executions; one that waits in vain can be cancelled with --force or redriven; report it"
             }
+            Self::Orphan => "no parent will receive this child's result; cancel it or let it finish, and report it",
             Self::LostWrite => {
                 "this node has lost acknowledged writes; if the check passes on another node, remove this one with \
                  `orbit leave --node N --lost` and rejoin it with an empty data directory; otherwise restore a copy of \
@@ -173,6 +177,7 @@ pub(crate) fn check<E: Environment>(
         let mut walk = Scan::new(shard);
         while walk.next_chunk(reader, definitions)? {
             walk.awaited.clear();
+            walk.parents.clear();
         }
         let line = |finding: &Finding| serde_json::to_string(finding).unwrap_or_default();
         Ok(walk.findings.listed.iter().map(line).collect())

@@ -44,6 +44,8 @@ pub(crate) struct Scan {
     pub(crate) findings: Findings,
     /// Units that wait for another execution. The caller checks and clears them after each chunk.
     pub(crate) awaited: Vec<WaitingUnit>,
+    /// The parent units of running children. The caller checks and clears them likewise.
+    pub(crate) parents: Vec<WaitingUnit>,
     pub(crate) messages: MessageCheck,
     /// Counted so far.
     pub(crate) executions: u64,
@@ -61,6 +63,7 @@ impl Scan {
             indexes: Indexes::default(),
             findings: Findings::default(),
             awaited: Vec::new(),
+            parents: Vec::new(),
             messages: MessageCheck::default(),
             executions: 0,
             runs: 0,
@@ -174,6 +177,7 @@ impl Scan {
             self.events += looked.events;
             self.awaited.extend(looked.awaited);
             if let (true, Some((state, record))) = (seq.is_some(), looked.state) {
+                self.parents.extend(WaitingUnit::of_child(id, &state));
                 self.indexes.check_run(reader, id, &state, &record, &mut self.findings)?;
             }
         }

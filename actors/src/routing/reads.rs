@@ -171,6 +171,15 @@ impl<E: Environment> ShardClient<E> {
         self.up_to_date().await?.read(|reader| unit.still_waits(reader))
     }
 
+    /// The parent units of this shard that neither wait for their child nor are about to stop it.
+    pub(crate) async fn having_left_child(&self, units: Vec<WaitingUnit>) -> Result<Vec<WaitingUnit>> {
+        self.up_to_date().await?.read(|reader| try_filter(units, |unit| unit.has_left_child(reader)))
+    }
+
+    pub(crate) async fn child_still_runs(&self, unit: &WaitingUnit) -> Result<bool> {
+        self.up_to_date().await?.read(|reader| unit.child_still_runs(reader))
+    }
+
     /// The keys that have a row.
     pub(crate) async fn existing_keys<K: AsRef<[u8]>>(&self, keys: Vec<K>) -> Result<Vec<K>> {
         let group = self.up_to_date().await?;

@@ -13,6 +13,12 @@
 //! 3. The parent then no longer waits. If it still does, for the same attempt, it will never get an answer.
 //!
 //! Concurrent progress causes no false alarm: a message only moves forward, and the last read is at its destination.
+//!
+//! The reverse check finds an orphan, a running child that no parent waits for:
+//!
+//! 1. The child runs.
+//! 2. Its parent then waits for it, or has a stop message for it in its outbox. If neither, the stop was delivered.
+//! 3. The child has then ended, because only a forced stop does not wait for it. If it still runs, it is an orphan.
 
 use std::ops::ControlFlow;
 use std::sync::Arc;
@@ -60,6 +66,28 @@ pub(crate) fn of(reader: &Reader<'_>, id: &Arc<str>, run: u32, state: &Execution
 }
 
 impl WaitingUnit {
+    /// The parent's unit that must be waiting for a run, if that is a running child.
+    pub(crate) fn of_child(id: &str, child: &Execution) -> Option<Self> {
+        let parent = child.head.parent.as_ref().filter(|_| !child.is_over())?;
+        let (run, unit, attempt) = (parent.run, parent.step.to_string(), parent.attempt);
+        Some(Self { id: Arc::from(&*parent.execution_id), run, unit, attempt, target: id.to_owned() })
+    }
+
+    /// Orphan step 2, on the parent's shard: true if it neither waits for the child nor is about to stop it.
+    pub(crate) fn has_left_child(&self, reader: &Reader<'_>) -> Result<bool> {
+        let stops = |message: &Message| {
+            (&*message.from, &message.to) == (&*self.id, &self.target) && matches!(message.body, Some(Body::Stop(_)))
+        };
+        Ok(!self.still_waits(reader)? && !any_message(reader, &self.target, stops)?)
+    }
+
+    /// Orphan step 3, on the child's shard: true if it still runs for this unit.
+    pub(crate) fn child_still_runs(&self, reader: &Reader<'_>) -> Result<bool> {
+        let Some(position) = reader.position(self.target.as_bytes()).map_err(of_storage)? else { return Ok(false) };
+        let child = state(reader, &self.target, position.run, None)?;
+        Ok(child.and_then(|child| Self::of_child(&self.target, &child)).as_ref() == Some(self))
+    }
+
     fn request_in_outbox(&self, reader: &Reader<'_>) -> Result<bool> {
         any_message(reader, &self.target, |message| {
             let same = |run, step: &str, attempt| (run, step, attempt) == (self.run, &*self.unit, self.attempt);
