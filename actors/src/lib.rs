@@ -13,7 +13,7 @@
 //! - `telemetry`: metrics and traces
 //! - `dispatch`: task queues and worker sessions
 //! - `definitions`: deployed workflows
-//! - `peer`: calls to other nodes
+//! - `peer`: calls to other nodes; `detach`: writes that outlive their caller
 //! - `storage`: keys, rows, indexes and queries; [`history`]: the encoding of events
 //! - `settings`, [`mod@format`], `failure`, [`api`], [`health`], [`disk`], `id`, `random`, [`error`]: shared types
 
@@ -26,6 +26,7 @@ mod consistency;
 mod context;
 mod definitions;
 mod deprecated;
+mod detach;
 pub mod disk;
 mod dispatch;
 pub mod engine;

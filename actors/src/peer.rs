@@ -11,7 +11,7 @@ use bytes::Bytes;
 use orbit_proto::node::{Answer, Fault, Propose, Question, ReadIndex, answer, question};
 use orbit_raft::network::{CallError, Caller};
 use orbit_raft::state_store::PartOutcome;
-use orbit_raft::{Environment, Group, Leadership, NodeId, Part, PeerAddress, ProposeError, ReadError};
+use orbit_raft::{Applied, Environment, Group, Leadership, NodeId, Part, PeerAddress, ProposeError, ReadError};
 use prost::Message;
 use tokio::sync::watch;
 use tokio::time::Instant;
@@ -142,9 +142,20 @@ impl<E: Environment> PeerClient<E> {
 
     /// Commits parts through the group's leader. Returns for each part whether its preconditions held.
     pub(crate) async fn propose(&self, group: &Group<E>, id: &str, parts: Vec<Part>) -> Result<Vec<bool>> {
+        self.propose_with(group, id, parts, |parts| group.propose(parts)).await
+    }
+
+    /// Like [`Self::propose`], with another way to propose on this node.
+    pub(crate) async fn propose_with<F: Future<Output = Result<Applied, ProposeError>>>(
+        &self,
+        group: &Group<E>,
+        id: &str,
+        parts: Vec<Part>,
+        propose_locally: impl Fn(Vec<Part>) -> F,
+    ) -> Result<Vec<bool>> {
         let until = Instant::now() + self.leader_timeout;
         loop {
-            match group.propose(parts.clone()).await {
+            match propose_locally(parts.clone()).await {
                 Ok(applied) => return Ok(applied.outcomes.iter().map(|one| *one == PartOutcome::Applied).collect()),
                 Err(ProposeError::NotLeader { .. }) => {}
                 Err(error) => return Err(of_proposal(id, &error)),
@@ -153,7 +164,10 @@ impl<E: Environment> PeerClient<E> {
                 let question = Propose { group: u32::from(group.id().get()), parts: parts.clone() };
                 match self.call(leader, question::What::Propose(question)).await {
                     Ok(answer::What::Propose(answer)) => return Ok(answer.applied),
-                    Ok(_) | Err(RpcError::Unknown) => return Err(outcome_unknown(id)),
+                    // The leader's own error lacks the id.
+                    Ok(_) | Err(RpcError::Unknown | RpcError::Fault(Error { code: Code::OutcomeUnknown, .. })) => {
+                        return Err(outcome_unknown(id));
+                    }
                     Err(RpcError::Fault(error)) if error.code != Code::NoLeader => return Err(error),
                     Err(_) => {}
                 }

@@ -10,6 +10,7 @@ mod commands;
 mod condition;
 mod cut_off;
 mod delivery;
+mod disconnects;
 mod faults;
 mod format;
 mod history;

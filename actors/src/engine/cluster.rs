@@ -1,5 +1,6 @@
 //! The cluster: its nodes, leaderships, format and consistency.
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use orbit_raft::Environment;
@@ -7,6 +8,7 @@ use orbit_raft::Environment;
 use super::Engine;
 use crate::api::{CheckReport, ClusterPlan, NodeSummary, Transferred};
 use crate::cluster::upgrade::{FormatUpgrade, UpgradeMode};
+use crate::detach::detached;
 use crate::error::Result;
 
 impl<E: Environment> Engine<E> {
@@ -46,7 +48,8 @@ impl<E: Environment> Engine<E> {
     /// `NOT_FOUND`: no such shard; `INVALID_REQUEST`: the node is not a voter, lags, or is unhealthy or unreachable;
     /// `OVERLOADED`: it did not take over; `NO_LEADER`; `OUTCOME_UNKNOWN`.
     pub async fn transfer(&self, shard: Option<u32>, to: u64, hold: Duration) -> Result<Transferred> {
-        self.running()?.cluster.transfer(shard, to, hold).await
+        let cluster = Arc::clone(&self.running()?.cluster);
+        detached(async move { cluster.transfer(shard, to, hold).await }).await
     }
 
     /// Transfers as many leaderships as possible to other nodes within the time limit.
@@ -69,7 +72,8 @@ impl<E: Environment> Engine<E> {
     /// # Errors
     /// `CLUSTER_FORMAT`, naming the incompatible or unreachable node; `NO_LEADER`; `OUTCOME_UNKNOWN`.
     pub async fn upgrade_format(&self, mode: UpgradeMode) -> Result<FormatUpgrade> {
-        self.running()?.cluster.upgrade_format(mode).await
+        let cluster = Arc::clone(&self.running()?.cluster);
+        detached(async move { cluster.upgrade_format(mode).await }).await
     }
 
     /// Checks one shard or all shards online. A node runs one check at a time.

@@ -99,11 +99,11 @@ async fn read_index<E: Environment>(running: &Running<E>, question: ReadIndex) -
 
 async fn propose<E: Environment>(running: &Running<E>, question: Propose) -> Result<ProposeAnswer> {
     let group = group(running, question.group)?;
-    let applied = group.propose(question.parts).await.map_err(|error| of_proposal("", &error))?;
-    if let Some(shard) = shard_of_group(running, &group) {
-        // The proposal may have created a batch operation.
-        shard.context.batches.notify_one();
-    }
+    let applied = match shard_of_group(running, &group) {
+        Some(shard) => shard.propose_batch(question.parts).await,
+        None => group.propose(question.parts).await,
+    };
+    let applied = applied.map_err(|error| of_proposal("", &error))?;
     Ok(ProposeAnswer { applied: applied.outcomes.iter().map(|one| *one == PartOutcome::Applied).collect() })
 }
 

@@ -11,6 +11,7 @@ use workflow::value::Payload;
 
 use super::{Connection, Engine, warnings};
 use crate::api::{Alive, Complete, Fail, Queues, Register, Registered, ResultAnswer, Task, TaskAlive, WorkerSummary};
+use crate::detach::detached;
 use crate::error::{Code, Error, Result};
 use crate::execution::{Request, Response};
 use crate::failure::unexpected_response;
@@ -26,10 +27,13 @@ impl<E: Environment> Engine<E> {
         let contracts = request.contracts.clone();
         let mut registered = router.dispatcher.register(request.clone(), Instant::now(), || self.new_id(&router))?;
         let request = in_session(request, &registered);
-        let stored = router.store_registration(&registered.worker_session_id, request.clone());
-        futures::future::join(stored, router.workers.registered(request)).await;
-        registered.warnings.extend(warnings::unused_contracts(&contracts, &router.definitions)?);
-        Ok(registered)
+        detached(async move {
+            let stored = router.store_registration(&registered.worker_session_id, request.clone());
+            futures::future::join(stored, router.workers.registered(request)).await;
+            registered.warnings.extend(warnings::unused_contracts(&contracts, &router.definitions)?);
+            Ok(registered)
+        })
+        .await
     }
 
     /// Records a session heartbeat, optionally with the tokens of all tasks that the worker holds.
@@ -133,8 +137,12 @@ impl<E: Environment> Engine<E> {
     pub async fn unregister(&self, session: &str) -> Result<()> {
         let router = self.router()?;
         router.dispatcher.unregister(session);
-        router.workers.unregistered(session).await;
-        Ok(())
+        let session = session.to_owned();
+        detached(async move {
+            router.workers.unregistered(&session).await;
+            Ok(())
+        })
+        .await
     }
 
     /// Registers or resumes a session and binds a stream to it.

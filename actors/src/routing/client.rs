@@ -50,10 +50,11 @@ impl<E: Environment> ShardClient<E> {
     pub(crate) async fn write_batch(&self, id: &str, stored: Option<Bytes>, record: &BatchRecord) -> Result<bool> {
         let is_new = stored.is_none();
         let part = batch::part(id, stored, record, self.local.context.retention_ms);
-        let applied = self.router.peers.propose(self.group(), id, vec![part]).await?;
-        if is_new {
-            self.local.context.batches.notify_one();
-        }
+        let (peers, group) = (&self.router.peers, self.group());
+        let applied = match is_new {
+            true => peers.propose_with(group, id, vec![part], |parts| self.local.propose_batch(parts)).await?,
+            false => peers.propose(group, id, vec![part]).await?,
+        };
         Ok(applied == [true])
     }
 

@@ -8,6 +8,7 @@ use workflow::command::Token;
 
 use super::Router;
 use crate::api::{ResultAnswer, Task};
+use crate::detach::detached;
 use crate::dispatch::flow_control::SPARE_BYTES;
 use crate::dispatch::{Dispatcher, Poll};
 use crate::error::{Code, Result};
@@ -59,13 +60,17 @@ impl<E: Environment> Router<E> {
             (None, Some((session, _))) => Some(FreeSlots { session: session.to_string(), slots: 1 }),
             (None, None) => None,
         };
-        let answer = expect_result(self.shard(&id).request(&id, request(token.clone(), free)).await?)?;
-        self.dispatcher.settled_remotely(&token);
-        if let Some((_, slot)) = lent {
-            let tasks = answer.tasks.unwrap_or_default();
-            self.workers.deliver(tasks, vec![slot]);
-            return Ok(ResultAnswer { tasks: None, ..answer });
-        }
+        let (router, request) = (Arc::clone(self), request(token.clone(), free));
+        // A task for the lent slot must reach its stream, even if the caller disconnects.
+        let answer = detached(async move {
+            let mut answer = expect_result(router.shard(&id).request(&id, request).await?)?;
+            router.dispatcher.settled_remotely(&token);
+            if let Some((_, slot)) = lent {
+                router.workers.deliver(answer.tasks.take().unwrap_or_default(), vec![slot]);
+            }
+            Ok(answer)
+        })
+        .await?;
         let Some(session) = wanted else { return Ok(ResultAnswer { tasks: None, ..answer }) };
         let mut tasks = answer.tasks.unwrap_or_default();
         let rest = slots.saturating_sub(u32::try_from(tasks.len()).unwrap_or(u32::MAX));

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use orbit_raft::Environment;
+use orbit_raft::{Applied, Environment, Leadership, Part, ProposeError};
 use ractor::ActorRef;
 use tokio::sync::{OwnedSemaphorePermit, oneshot, watch};
 
@@ -87,6 +87,25 @@ impl<E: Environment> Shard<E> {
     pub(crate) fn send(&self, id: &str, envelope: Envelope) -> Result<()> {
         let actor = self.actor.borrow().clone().ok_or_else(shutting_down)?;
         actor.cast(ShardMsg::Deliver { id: Arc::from(id), envelope }).map_err(|_| shutting_down())
+    }
+
+    /// Proposes parts that may create a batch operation. The batch runner is woken once they are applied, even if the
+    /// caller has disconnected or timed out by then. After a leader change, the next leader finds the batch by itself.
+    pub(crate) async fn propose_batch(&self, parts: Vec<Part>) -> Result<Applied, ProposeError> {
+        let Leadership::Leader { term } = *self.context.group.leadership().borrow() else {
+            return Err(ProposeError::NotLeader { leader: None });
+        };
+        let (context, (report_overdue, overdue)) = (Arc::clone(&self.context), oneshot::channel());
+        let commit = tokio::spawn(async move {
+            let outcome = context.group.propose_in(term, parts, || _ = report_overdue.send(())).await;
+            context.batches.notify_one();
+            outcome
+        });
+        tokio::select! {
+            biased;
+            Ok(()) = overdue => Err(ProposeError::OutcomeUnknown),
+            outcome = commit => outcome.unwrap_or(Err(ProposeError::OutcomeUnknown)),
+        }
     }
 
     async fn until_writable(&self) -> Result<()> {

@@ -1,0 +1,19 @@
+//! Cancellation safety.
+//!
+//! A caller that disconnects drops its request's future at any await point. Most writes are safe without help: they
+//! are one message to an actor or one proposal, which goes on alone. A write with steps after that uses [`detached`].
+
+use tracing::Instrument;
+
+use crate::error::Result;
+use crate::failure::shutting_down;
+
+/// Runs `work` in its own task, so that it finishes even if this future is dropped.
+pub(crate) async fn detached<T: Send + 'static>(work: impl Future<Output = Result<T>> + Send + 'static) -> Result<T> {
+    match tokio::spawn(work.in_current_span()).await.map_err(tokio::task::JoinError::try_into_panic) {
+        Ok(result) => result,
+        Err(Ok(panic)) => std::panic::resume_unwind(panic),
+        // Only a runtime that is shutting down cancels the task.
+        Err(Err(_)) => Err(shutting_down()),
+    }
+}
