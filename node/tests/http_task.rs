@@ -62,7 +62,7 @@ impl Orbit {
     }
 
     /// The state in which a request ends.
-    async fn call(&self, request: Value) -> Value {
+    pub async fn call(&self, request: Value) -> Value {
         let id = self.begin("call", json!({"request": request})).await;
         self.end(&id).await
     }
@@ -72,7 +72,7 @@ impl Orbit {
         history["events"].as_array().unwrap().clone()
     }
 
-    async fn events(&self, state: &Value, kind: &str) -> Vec<Value> {
+    pub async fn events(&self, state: &Value, kind: &str) -> Vec<Value> {
         let id = state["execution_id"].as_str().unwrap();
         self.history(id).await.into_iter().filter(|event| event["type"] == kind).collect()
     }

@@ -18,6 +18,8 @@ use tokio::net::TcpStream;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
 use super::allow::Rules;
+use super::race;
+use super::reuse::Usage;
 
 /// Most connections of a node at a time, idle ones too.
 const CONNECTIONS_MAX: usize = 512;
@@ -67,25 +69,33 @@ impl Connector {
         let host = uri.host().unwrap_or_default();
         let host = host.strip_prefix('[').and_then(|host| host.strip_suffix(']')).unwrap_or(host).to_owned();
         let port = uri.port_u16().unwrap_or(if uri.scheme_str() == Some("https") { 443 } else { 80 });
-        // Never closed, so there is room sooner or later: idle connections end by themselves.
-        let room = Arc::clone(&self.room).acquire_owned().await.map_err(|_| unreachable(&host, port, closed()))?;
-        let permitted = self.permitted(&host, port).await?;
-        let mut last = closed();
-        for address in permitted {
-            let tried = tokio::time::timeout(CONNECT_TIME_MAX, TcpStream::connect(address)).await;
-            match tried.unwrap_or_else(|_| Err(io::ErrorKind::TimedOut.into())) {
-                Ok(stream) if self.is_this_machine(&host, &stream, address) => {
-                    return Err(refused(&host, address.ip()));
-                }
-                Ok(stream) => {
-                    // Without it small requests wait for nothing; where it cannot be set they do.
-                    let _ = stream.set_nodelay(true);
-                    return Ok(CountedConnection { stream: TokioIo::new(stream), _room: room });
-                }
-                Err(error) => last = error,
-            }
+        let addresses = self.permitted(&host, port).await?;
+        self.connect_to_any(&host, port, addresses).await
+    }
+
+    async fn connect_to_any(
+        &self,
+        host: &str,
+        port: u16,
+        addresses: Vec<SocketAddr>,
+    ) -> Result<CountedConnection, Error> {
+        let attempts: Vec<_> = addresses.into_iter().map(|address| self.attempt(address)).collect();
+        let (stream, address, room) =
+            race::first_success(attempts).await.map_err(|error| unreachable(host, port, error))?;
+        if self.is_this_machine(host, &stream, address) {
+            return Err(refused(host, address.ip()));
         }
-        Err(unreachable(&host, port, last))
+        // Without it small requests wait for nothing; where it cannot be set they do.
+        let _ = stream.set_nodelay(true);
+        Ok(CountedConnection { stream: TokioIo::new(stream), usage: Usage::new(), _room: room })
+    }
+
+    /// Each attempt holds a socket, so it counts towards the connection limit.
+    async fn attempt(&self, address: SocketAddr) -> io::Result<(TcpStream, SocketAddr, OwnedSemaphorePermit)> {
+        // Never closed, so there is room sooner or later: idle connections end by themselves.
+        let room = Arc::clone(&self.room).acquire_owned().await.map_err(|_| closed())?;
+        let connected = tokio::time::timeout(CONNECT_TIME_MAX, TcpStream::connect(address)).await;
+        Ok((connected.unwrap_or_else(|_| Err(io::ErrorKind::TimedOut.into()))?, address, room))
     }
 
     async fn permitted(&self, host: &str, port: u16) -> Result<Vec<SocketAddr>, Error> {
@@ -96,7 +106,8 @@ impl Connector {
             }
         };
         let permitted = found.iter().filter(|address| self.rules.permit(host, address.ip(), port));
-        let permitted: Vec<_> = permitted.take(ADDRESSES_MAX).copied().collect();
+        let mut permitted = race::interleave(permitted.copied().collect());
+        permitted.truncate(ADDRESSES_MAX);
         match (permitted.is_empty(), found.first()) {
             (true, Some(address)) => Err(refused(host, address.ip())),
             _ => Ok(permitted),
@@ -177,12 +188,13 @@ where
 #[derive(Debug)]
 pub(super) struct CountedConnection {
     stream: TokioIo<TcpStream>,
+    usage: Usage,
     _room: OwnedSemaphorePermit,
 }
 
 impl Connection for CountedConnection {
     fn connected(&self) -> Connected {
-        Connected::new()
+        Connected::new().extra(self.usage.clone())
     }
 }
 

@@ -22,12 +22,14 @@ use hyper_util::client::legacy::{self, Client};
 use hyper_util::rt::{TokioExecutor, TokioTimer};
 use rustls::ClientConfig;
 use rustls::crypto::ring;
+use tokio::time::Instant;
 use url::Url;
 
 use super::allow::Rules;
 use super::connect::{self, Connector, TimeoutConnector};
 use super::failure::{Failure, Refusal};
 use super::request::{Call, check};
+use super::reuse::met_closing_connection;
 use super::secret::Secret;
 
 /// How many redirects are followed.
@@ -53,14 +55,18 @@ pub(super) struct HttpResponse {
     pub(super) body: Option<Vec<u8>>,
     /// It leads on, and has led too far.
     pub(super) too_many_redirects: bool,
-    /// A redirect turned the request into a `GET`, so the server has already processed the original.
-    pub(super) redirected_to_get: bool,
+    /// The server may have processed an earlier request: one that was resent, or that a redirect turned into a `GET`.
+    pub(super) may_be_processed: bool,
 }
+
+type Transport = Client<TimeoutConnector<HttpsConnector<Connector>>, Full<Bytes>>;
 
 /// HTTP client with a connection pool.
 #[derive(Clone, Debug)]
 pub(super) struct HttpClient {
-    client: Client<TimeoutConnector<HttpsConnector<Connector>>, Full<Bytes>>,
+    pooled: Transport,
+    /// Opens a new connection for each request.
+    unpooled: Transport,
     bytes_max: usize,
 }
 
@@ -80,14 +86,16 @@ impl HttpClient {
             .https_or_http()
             .enable_http1()
             .wrap_connector(Connector::new(rules));
-        let client = Client::builder(TokioExecutor::new())
-            .pool_timer(TokioTimer::new())
-            .pool_idle_timeout(IDLE_TIME_MAX)
-            .pool_max_idle_per_host(IDLE_MAX)
-            .http1_max_headers(HEADERS_MAX)
-            .http1_max_buf_size(HEAD_BYTES_MAX)
-            .build(TimeoutConnector(connector));
-        Self { client, bytes_max }
+        let transport = |idle_max| {
+            Client::builder(TokioExecutor::new())
+                .pool_timer(TokioTimer::new())
+                .pool_idle_timeout(IDLE_TIME_MAX)
+                .pool_max_idle_per_host(idle_max)
+                .http1_max_headers(HEADERS_MAX)
+                .http1_max_buf_size(HEAD_BYTES_MAX)
+                .build(TimeoutConnector(connector.clone()))
+        };
+        Self { pooled: transport(IDLE_MAX), unpooled: transport(0), bytes_max }
     }
 
     /// Sends a call with its secrets. Dropping the future closes the connection.
@@ -107,9 +115,10 @@ impl HttpClient {
             headers.extend(secret.header().map(|value| (name.clone(), value)));
         }
         let mut hop = Hop { method: call.method.clone(), url: call.url.clone(), headers, body: call.body.clone() };
-        let mut redirects = 0;
+        let (mut redirects, mut resent) = (0, false);
         loop {
-            let response = self.send(&hop).await.map_err(|failure| failure.after(redirects > 0))?;
+            let response =
+                self.send(&hop, &mut resent).await.map_err(|failure| failure.after(redirects > 0 || resent))?;
             let place = redirect_location(&response, call);
             match place {
                 Some(place) if redirects < REDIRECTS_MAX => {
@@ -118,19 +127,21 @@ impl HttpClient {
                 }
                 leads_on => {
                     let answer = self.read(response, call, leads_on.is_some()).await?;
-                    return Ok(HttpResponse { redirected_to_get: hop.method != call.method, ..answer });
+                    return Ok(HttpResponse { may_be_processed: resent || hop.method != call.method, ..answer });
                 }
             }
         }
     }
 
-    async fn send(&self, hop: &Hop) -> Result<Response<Incoming>, Failure> {
-        let uri = check(&hop.url).map_err(|fault| Failure::input(format!("the URL {fault}")))?;
-        let mut request = Request::new(Full::new(hop.body.clone()));
-        *request.method_mut() = hop.method.clone();
-        *request.uri_mut() = uri;
-        *request.headers_mut() = hop.headers.clone();
-        self.client.request(request).await.map_err(|error| transport_failure(&error))
+    /// Sends one request. If its pooled connection closes, sends it once more on a new one and sets `resent`.
+    async fn send(&self, hop: &Hop, resent: &mut bool) -> Result<Response<Incoming>, Failure> {
+        let start = Instant::now();
+        let mut result = self.pooled.request(hop.request()?).await;
+        if met_closing_connection(&result, start) {
+            *resent = true;
+            result = self.unpooled.request(hop.request()?).await;
+        }
+        result.map_err(|error| transport_failure(&error))
     }
 
     async fn read(&self, response: Response<Incoming>, call: &Call, leads_on: bool) -> Result<HttpResponse, Failure> {
@@ -151,7 +162,7 @@ impl HttpClient {
             headers,
             body: Some(Vec::new()),
             too_many_redirects: leads_on,
-            redirected_to_get: false,
+            may_be_processed: false,
         };
         let bytes_max = if call.accepts(head.status) && !leads_on { self.bytes_max } else { super::ERROR_BYTES_MAX };
         if incoming.size_hint().lower() > bytes_max as u64 {
@@ -181,6 +192,18 @@ fn redirect_location(response: &Response<Incoming>, call: &Call) -> Option<Heade
 }
 
 impl Hop {
+    fn request(&self) -> Result<Request<Full<Bytes>>, Failure> {
+        let mut request = Request::new(Full::new(self.body.clone()));
+        *request.method_mut() = self.method.clone();
+        *request.uri_mut() = check(&self.url).map_err(|fault| Failure::input(format!("the URL {fault}")))?;
+        *request.headers_mut() = self.headers.clone();
+        // hyper omits the length of an empty body, which some servers reject with 411.
+        if matches!(self.method, Method::POST | Method::PUT | Method::PATCH) {
+            request.headers_mut().insert(header::CONTENT_LENGTH, self.body.len().into());
+        }
+        Ok(request)
+    }
+
     /// The request that follows: the same again, or a GET where browsers make one of it.
     fn redirected(
         self,

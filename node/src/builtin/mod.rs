@@ -11,6 +11,7 @@
 //! - `request`: what a document asks for, read into what can be sent;
 //! - `secret`: secrets, read when they are sent and recorded nowhere;
 //! - `exchange`, `connect`: the request and its answer, the connections;
+//! - `race`, `reuse`: hosts with several addresses, and pooled connections that the server closes;
 //! - [`allow`], `address`: whom a request may reach;
 //! - `response`, `failure`: what the answer means.
 //!
@@ -22,8 +23,10 @@ pub mod allow;
 mod connect;
 mod exchange;
 mod failure;
+mod race;
 mod request;
 mod response;
+mod reuse;
 mod secret;
 mod worker;
 

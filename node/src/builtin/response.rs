@@ -70,7 +70,7 @@ pub(super) fn outcome(
 /// A failed request must be compensated unless its method is safe or the server states that it did not process it.
 fn may_have_taken_effect(answer: &HttpResponse, call: &Call) -> bool {
     let not_processed = !answer.status.is_server_error() || matches!(answer.status.as_u16(), 501 | 503 | 505);
-    !call.method.is_safe() && (answer.redirected_to_get || !not_processed)
+    !call.method.is_safe() && (answer.may_be_processed || !not_processed)
 }
 
 /// The call without what may be private in it.

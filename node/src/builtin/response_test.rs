@@ -20,7 +20,7 @@ fn answer(status: u16, headers: &[(&str, &str)], body: Option<&[u8]>) -> HttpRes
         headers: headers.iter().map(|(name, value)| ((*name).to_owned(), (*value).to_owned())).collect(),
         body: body.map(<[u8]>::to_vec),
         too_many_redirects: false,
-        redirected_to_get: false,
+        may_be_processed: false,
     }
 }
 

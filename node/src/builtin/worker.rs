@@ -163,25 +163,27 @@ impl<E: Environment> WorkerLoop<E> {
 
 /// Runs one task and reports its result.
 async fn execute<E: Environment>(engine: Engine<E>, adapter: Adapter, task: Task) {
-    let result = {
-        let work = adapter.execute(&task);
-        tokio::pin!(work);
-        // With a `heartbeat_timeout` the node shows that it lives, as any worker does.
-        let beat = task.heartbeat_timeout_ms.map(|ms| Duration::from_millis((ms / 3).max(1)));
-        loop {
-            tokio::select! {
-                result = &mut work => break result,
-                () = sleep(beat) => drop(engine.task_heartbeat(&task.token, None).await),
-            }
-        }
-    };
+    let heartbeat = || async { drop(engine.task_heartbeat(&task.token, None).await) };
+    let result = with_heartbeats(adapter.execute(&task), task.heartbeat_timeout_ms, heartbeat).await;
     report(&engine, &task.token, result).await;
 }
 
-async fn sleep(time: Option<Duration>) {
-    match time {
-        Some(time) => tokio::time::sleep(time).await,
-        None => std::future::pending().await,
+/// Sends heartbeats until `work` is done. They run concurrently with it, because one may wait seconds for a leader.
+async fn with_heartbeats<T, F: Future<Output = ()>>(
+    work: impl Future<Output = T>,
+    timeout_ms: Option<u64>,
+    heartbeat: impl Fn() -> F,
+) -> T {
+    let Some(timeout_ms) = timeout_ms else { return work.await };
+    let heartbeats = async {
+        loop {
+            tokio::time::sleep(Duration::from_millis((timeout_ms / 3).max(1))).await;
+            heartbeat().await;
+        }
+    };
+    tokio::select! {
+        result = work => result,
+        never = heartbeats => never,
     }
 }
 
@@ -204,5 +206,18 @@ async fn report<E: Environment>(engine: &Engine<E>, token: &str, result: Result<
             }
             Err(error) => return tracing::error!(%error, "the result of a built-in task is not taken"),
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[tokio::test(start_paused = true)]
+    async fn a_heartbeat_that_waits_for_a_leader_does_not_delay_the_request() {
+        let (start, request_timeout) = (Instant::now(), Duration::from_secs(2));
+        let heartbeat = || tokio::time::sleep(Duration::from_secs(60));
+        with_heartbeats(tokio::time::sleep(request_timeout), Some(3_000), heartbeat).await;
+        assert_eq!(start.elapsed(), request_timeout);
     }
 }

@@ -26,6 +26,8 @@ pub enum Reply {
     Answer(u16, Vec<(&'static str, String)>, Vec<u8>),
     /// These bytes.
     Raw(Vec<u8>),
+    /// These bytes, and then the connection closes.
+    Close(Vec<u8>),
     /// Chunks without end.
     Endless,
     /// Nothing, until the other side goes.
@@ -150,6 +152,7 @@ async fn write(stream: &mut BufStream<TcpStream>, reply: Reply) -> bool {
             written(stream, &[format!("{head}\r\n").as_bytes(), &body].concat()).await
         }
         Reply::Raw(bytes) => written(stream, &bytes).await,
+        Reply::Close(bytes) => written(stream, &bytes).await && stream.shutdown().await.is_ok(),
         Reply::Endless => {
             let mut on = written(stream, b"HTTP/1.1 200 OK\r\ntransfer-encoding: chunked\r\n\r\n").await;
             while on {
