@@ -121,6 +121,19 @@ fn nothing_on_stdout_is_null() {
 }
 
 #[test]
+fn stderr_is_relayed_in_order() {
+    let node = Node::new(vec![task("t1", "{}")], |_| None);
+    let log = tempfile::NamedTempFile::new().unwrap();
+    let mut command =
+        node.fake.command(&[&["worker", "exec"], &FIXED[..], &["--", "sh", "-c", "seq 1000000 >&2"]].concat());
+    let _worker = Running(command.stdout(Stdio::null()).stderr(log.reopen().unwrap()).spawn().unwrap());
+    node.next("/v1/tasks/complete");
+    let read = || std::fs::read_to_string(&log).ok().filter(|text| text.contains("\n1000000\n"));
+    let text = crate::process::eventually("the end of stderr", read);
+    assert!(text.lines().filter_map(|line| line.parse::<u32>().ok()).eq(1..=1_000_000));
+}
+
+#[test]
 fn an_exit_code_is_a_failure_with_the_end_of_stderr() {
     let script = "head -c 20000 /dev/zero | tr '\\0' x >&2; echo ' the end' >&2; exit 7";
     let failure = report(script, &[], "/v1/tasks/fail");

@@ -24,6 +24,8 @@ const OUTPUT_BYTES_MAX: usize = 2 << 20;
 const MESSAGE_BYTES_MAX: usize = 8 << 10;
 /// How much is read at a time.
 const PIECE_BYTES: u64 = 16 << 10;
+/// Maximum stderr of one command that waits for the worker's own stderr. Beyond it, the command blocks.
+const RELAY_BYTES_MAX: usize = 1 << 20;
 /// How long the pipes of a command may stay open after its end.
 const LINGER: Duration = Duration::from_secs(1);
 
@@ -216,16 +218,22 @@ async fn read_output(from: Option<impl AsyncRead + Unpin>, into: Shared, too_muc
     }
 }
 
-/// The end of it; all of it is passed on to the worker's own stderr.
+/// Keeps the end of a command's stderr, and relays all of it to the worker's own.
 async fn read_tail(from: Option<impl AsyncRead + Unpin>, into: Shared) {
     let (Some(mut from), mut piece) = (from, Vec::new()) else { return };
+    let (mut relay, mut relayed) = tokio::io::duplex(RELAY_BYTES_MAX);
+    // Writes through separate handles can overtake each other, so there is only one.
+    let relaying = tokio::spawn(async move { tokio::io::copy(&mut relayed, &mut stderr()).await });
     while read(&mut from, &mut piece).await {
-        let _ = stderr().write_all(&piece).await;
+        // The worker's own stderr may be closed.
+        let _ = relay.write_all(&piece).await;
         let mut bytes = into.lock().unwrap_or_else(PoisonError::into_inner);
         bytes.extend_from_slice(&piece);
         let excess = bytes.len().saturating_sub(MESSAGE_BYTES_MAX);
         bytes.drain(..excess);
     }
+    drop(relay);
+    let _ = relaying.await;
 }
 
 /// As text; a character that was cut in two at the beginning is left out.
