@@ -10,6 +10,7 @@
 //! - `access` and `scope`: enforce the permission, and the caller's workflows or tasks;
 //! - [`service`], `commands`, `workers`, [`batch`], [`cluster`]: the operations;
 //! - `audit`: the audit log;
+//! - `shutdown`: responds to requests that outlast the node;
 //! - [`status`]: what a code is in HTTP and in gRPC;
 //! - [`guard`]: requests that a web page made a browser send;
 //! - [`counters`] and `request_span`: metrics and spans;
@@ -30,6 +31,7 @@ mod permission;
 mod request_span;
 mod scope;
 pub mod service;
+pub(crate) mod shutdown;
 pub mod status;
 mod task_failure;
 mod validate;

@@ -164,7 +164,7 @@ impl<E: Environment> Service<E> {
 
     /// Until the node goes away: who waits for something hears what there is by then, and asks elsewhere. Not before,
     /// or they would ask again at once over the same connection.
-    async fn closing(&self) {
+    pub(super) async fn closing(&self) {
         let mut standing = self.0.standing.clone();
         // Nobody is left who could say so: the node has gone.
         let _ = standing.wait_for(|standing| *standing == Lifecycle::Closing).await;

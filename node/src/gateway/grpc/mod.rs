@@ -136,7 +136,10 @@ async fn middleware<E: Environment>(
     let span = request_span::grpc(counters, request.headers(), route);
     let response = match guard::check(&state.names, request.uri(), request.headers()) {
         Err(refused) => Err(refused),
-        Ok(()) => state.access.serve(permission, request, next).instrument(span.clone()).await,
+        Ok(()) => {
+            let response = state.access.serve(permission, request, next);
+            state.service.before_shutdown(permission, response).instrument(span.clone()).await
+        }
     };
     let response = response.unwrap_or_else(|refused| error::status(&refused).into_http());
     let status = Status::from_header_map(response.headers()).map_or(tonic::Code::Ok, |status| status.code());

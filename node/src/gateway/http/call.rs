@@ -186,7 +186,8 @@ async fn read_body(headers: &HeaderMap, body: Body, bytes_max: usize) -> Result<
         }
         if length > bytes_max { Err(too_large()) } else { Ok((Bytes::from(taken), reservation?)) }
     };
-    let late = |_| Error::new(Code::InvalidRequest, "timed out reading the body; send it again");
+    // The request itself is valid, and this is the code that every client retries.
+    let late = |_| Error::new(Code::Overloaded, "timed out reading the body; retry the request");
     tokio::time::timeout(BODY_TIME_MAX, read).await.map_err(late)?
 }
 
@@ -209,5 +210,18 @@ fn format(headers: &HeaderMap, takes: BodyKind) -> Result<Format> {
             let message = format!("the content-type is {written:?}; send {expected} in UTF-8");
             Err(Error::new(Code::UnsupportedMediaType, message))
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[tokio::test(start_paused = true)]
+    async fn a_slow_body_gets_a_retryable_error() {
+        let body = Body::from_stream(futures::stream::pending::<std::io::Result<Bytes>>());
+        let error = read_body(&HeaderMap::new(), body, 1_024).await.map(drop).unwrap_err();
+        let response = super::super::error_response(&error);
+        assert_eq!((response.status().as_u16(), response.headers().contains_key(header::RETRY_AFTER)), (429, true));
     }
 }

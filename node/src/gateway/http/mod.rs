@@ -112,7 +112,7 @@ async fn handle<E: Environment>(
         let call = Call::read(route, path, request, service.limits()).await?;
         operation::run(&service, &call).await
     };
-    answered.await.unwrap_or_else(|error| error_response(&error))
+    into_response(answered.await)
 }
 
 /// A route that is served without a row in the permission table is for admins only.
@@ -127,12 +127,19 @@ fn permission(request: &Request) -> Permission {
     listed.unwrap_or(if is_not_served { Permission::Authenticated } else { Permission::Needs(Action::Administer) })
 }
 
-async fn admit(names: &Names, access: &Arc<AccessControl>, request: Request, next: Next) -> Response {
-    let response = match guard::check(names, request.uri(), request.headers()) {
-        Ok(()) => access.serve(permission(&request), request, next).await,
-        Err(error) => Err(error),
-    };
-    response.unwrap_or_else(|error| error_response(&error))
+async fn admit(
+    names: &Names,
+    access: &Arc<AccessControl>,
+    permission: Permission,
+    request: Request,
+    next: Next,
+) -> Result<Response, Error> {
+    guard::check(names, request.uri(), request.headers())?;
+    access.serve(permission, request, next).await
+}
+
+fn into_response(result: Result<Response, Error>) -> Response {
+    result.unwrap_or_else(|error| error_response(&error))
 }
 
 /// Protects the routes of a node without data. Without credentials, they answer under any host name.
@@ -140,7 +147,9 @@ pub(crate) fn protect(router: Router, names: Names, access: Arc<AccessControl>) 
     if access.authenticator.is_none() {
         return router;
     }
-    let check = |State((names, access)), request, next| async move { admit(&names, &access, request, next).await };
+    let check = |State((names, access)), request: Request, next| async move {
+        into_response(admit(&names, &access, permission(&request), request, next).await)
+    };
     router.layer(from_fn_with_state((names, access), check))
 }
 
@@ -155,7 +164,9 @@ async fn middleware<E: Environment>(
     let method = request.method().clone();
     let route = request.extensions().get::<MatchedPath>().map_or("none", MatchedPath::as_str).to_owned();
     let span = request_span::http(state.service.counters(), request.headers(), &method, &route);
-    let response = admit(&state.names, &state.access, request, next).instrument(span.clone());
+    let permission = permission(&request);
+    let response = admit(&state.names, &state.access, permission, request, next);
+    let response = state.service.before_shutdown(permission, response).map(into_response).instrument(span.clone());
     let mut response = AssertUnwindSafe(response).catch_unwind().await.unwrap_or_else(|_| {
         tracing::error!(request_id = %id, %method, route, "a request handler panicked");
         error_response(&Error::new(Code::Internal, format!("internal error; see the node's log for request {id}")))
