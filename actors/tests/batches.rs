@@ -121,7 +121,7 @@ async fn a_batch_passes_by_what_cannot_answer() {
     node.start(start("loop", "l", "{}")).await.unwrap();
     waiters(&node, "b", 60).await;
     let everyone = ListExecutions { since_ms: Some(0), ..ListExecutions::default() };
-    let id = begin(&node, everyone, BatchAction::Pause).await;
+    let id = begin(&node, everyone, BatchAction::Resume).await;
     let state = until(&node, &id, is_done).await;
     assert_eq!((state.done, state.failed), (120, 1), "{state:?}");
     assert_eq!((state.errors[0].execution_id.as_str(), state.errors[0].code.as_str()), ("l", "OVERLOADED"));
