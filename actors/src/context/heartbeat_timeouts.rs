@@ -2,8 +2,8 @@
 //!
 //! They exist only in the leader's memory, so each restarts in full after a leader change.
 //!
-//! Shard time also passes while the machine sleeps or the process is stopped, when no heartbeat can arrive. After such a
-//! stall, no task times out until the node has run again for as long as it stalled, or for the task's full timeout.
+//! Shard time also passes while the machine sleeps or the process is stopped, when no heartbeat can arrive. After
+//! such a stall, no task times out until the node has run again for as long as it stalled, or for its full timeout.
 
 use std::collections::{BTreeSet, HashMap};
 use std::sync::{Mutex, PoisonError};
