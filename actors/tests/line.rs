@@ -112,9 +112,8 @@ async fn a_chain_costs_one_commit_per_step_and_one_for_its_start() {
     let node = open(dir.path(), settings(1)).await;
     deploy(&node, CHAIN).await;
     let mut stream = node.connect(support::worker("w", &["first", "second"])).await.unwrap();
-    let before = node.shards()[0].applied;
     stream.offer_slots(1);
-    node.start(start("chain", "a", r#"{"n": 1}"#)).await.unwrap();
+    node.start(start("chain", "counted", r#"{"n": 1}"#)).await.unwrap();
     for _ in 0..2 {
         let delivery = within(10, "a task", stream.deliveries.recv()).await;
         let Some(Delivery::Task(task)) = delivery else { panic!("{delivery:?}") };
@@ -122,9 +121,11 @@ async fn a_chain_costs_one_commit_per_step_and_one_for_its_start() {
         stream.offer_slots(1);
         complete(&node, &task, r#"{"n": 1}"#).await;
     }
-    assert_eq!(node.show("a", None).await.unwrap().summary.status, "COMPLETED");
-    assert_eq!(node.shards()[0].applied - before, 3);
+    assert_eq!(node.show("counted", None).await.unwrap().summary.status, "COMPLETED");
     close(node).await;
+    // The log also holds entries of the shard itself, which it commits at any time.
+    let names_execution = |entry: &Vec<u8>| entry.windows(7).any(|bytes| bytes == b"counted");
+    assert_eq!(support::log_entries(dir.path(), 0).into_iter().filter(names_execution).count(), 3);
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -1,10 +1,8 @@
 //! The bytes that large payloads cost in storage and in responses.
 
 use orbit_actors::api::Fail;
-use orbit_raft::Storage;
-use orbit_raft::disk::{KeyRange, View};
 
-use crate::support::{close, complete, deploy, end, json, open, poll, register, settings, start};
+use crate::support::{close, complete, deploy, end, json, log_entries, open, poll, register, settings, start};
 
 const RESPONSE_BYTES_MAX: usize = 3 << 20;
 
@@ -24,13 +22,7 @@ async fn bytes_written(steps: usize) -> usize {
     assert_eq!(node.input("e", None).await.unwrap().as_str(), input);
     assert_eq!(node.check_cluster(None).await.unwrap().findings_total, 0);
     close(node).await;
-    let mut bytes = 0;
-    let mut count = |_: &[u8], entry: &[u8]| {
-        bytes += entry.len();
-        std::ops::ControlFlow::Continue(())
-    };
-    Storage::open(dir.path(), None).unwrap().log.scan(&KeyRange::prefix(&[0, 1]), &mut count).unwrap();
-    bytes
+    log_entries(dir.path(), 0).iter().map(Vec::len).sum()
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -10,7 +10,7 @@ use orbit_actors::api::{Complete, Register, Registered, StartExecution, Task, Ta
 use orbit_actors::engine::{Engine, Settings};
 use orbit_actors::error::{Code, Error};
 use orbit_raft::clock::{Clock, Reading, SystemClock};
-use orbit_raft::disk::{FatalHook, RocksDisk};
+use orbit_raft::disk::{FatalHook, KeyRange, RocksDisk, View};
 use orbit_raft::{Environment, Identity, NodeId, Parts, PeerAddress, Production, RaftNode, Storage};
 use uuid::Uuid;
 use workflow::document::Format;
@@ -227,4 +227,16 @@ pub async fn close(node: Node) {
 pub async fn private_listener() -> tokio::net::TcpListener {
     let [_, high, middle, low] = std::process::id().to_be_bytes();
     tokio::net::TcpListener::bind((std::net::Ipv4Addr::new(127, 128 | high, middle, low), 0)).await.unwrap()
+}
+
+/// The encoded Raft log entries of a shard of a stopped node.
+pub fn log_entries(path: &Path, shard: u16) -> Vec<Vec<u8>> {
+    let mut entries = Vec::new();
+    let mut collect = |_: &[u8], entry: &[u8]| {
+        entries.push(entry.to_vec());
+        std::ops::ControlFlow::Continue(())
+    };
+    let range = KeyRange::prefix(&[&(shard + 1).to_be_bytes()[..], &[1]].concat());
+    Storage::open(path, None).unwrap().log.scan(&range, &mut collect).unwrap();
+    entries
 }
