@@ -7,4 +7,5 @@ name: long-work
 version: 1.0.0
 tasks: {work.long: {version: 1.0.0}, work.clean: {version: 1.0.0}}
 steps:
+  # orbit: allow (`output` is null after an unknown outcome)
   - {id: long, task: work.long, timeout: 30m, heartbeat_timeout: 5s, compensate: {task: work.clean, input: {made: "${steps.long.output.made}"}}}

@@ -33,4 +33,5 @@ steps:
         result: blue
     result: "${coalesce(steps.end.output, steps.begin.output, 'red')}"
   - {id: fault, after: [bad_event], when: "input.event == 'faulted'", task: support.call, input: {station: "${input.station}"}}
+# orbit: allow (null if nothing was scanned)
 result: {led: "${steps.scanned.output}"}

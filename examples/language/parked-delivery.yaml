@@ -6,6 +6,7 @@ name: webhook
 version: 1.0.0
 tasks: {hooks.prepare: {version: 1.0.0}, hooks.forget: {version: 1.0.0}, hooks.deliver: {version: 1.0.0}}
 steps:
+  # orbit: allow (`output` is null after an unknown outcome)
   - {id: prepare, task: hooks.prepare, compensate: {task: hooks.forget, input: {call: "${output.id}"}}}
   - id: deliver
     task: hooks.deliver

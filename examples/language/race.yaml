@@ -16,6 +16,7 @@ steps:
         task: page.nurse
         retry: {max_attempts: 1}
         on_failure: continue
+        # orbit: allow (`output` is null after an unknown outcome)
         compensate: {task: page.call_off, input: {who: nurse, page: "${output.page}"}}
       - {id: doctor, task: page.doctor, retry: {max_attempts: 1}, on_failure: continue}
       - id: nobody

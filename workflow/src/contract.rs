@@ -7,15 +7,20 @@
 use std::fmt;
 use std::sync::Arc;
 
+use jsonschema::error::ValidationErrorKind;
 use jsonschema::{Draft, PatternOptions, ValidationError, Validator};
 use serde::Serialize;
 use serde_json::Value as Json;
 
-use crate::value::{Payload, Value};
+use crate::decide::PAYLOAD_BYTES_MAX;
+use crate::value::{Payload, Value, with_numbers_of};
 
 mod fill;
 mod references;
 mod schema;
+mod shape;
+
+pub(crate) use shape::Shape;
 
 /// Faults of one value that are told; the first ones are enough to find the rest.
 pub const VALUE_FAULTS_MAX: usize = 20;
@@ -28,6 +33,22 @@ const PATTERN_BYTES_MAX: usize = 1 << 20;
 
 /// Patterns of all schemas of one document.
 pub(crate) const PATTERNS_MAX: usize = schema::PATTERNS_MAX;
+
+/// Rounds of filling required properties. A default can make another property required, through `if` or
+/// `dependentRequired`.
+const FILL_ROUNDS_MAX: usize = 8;
+
+/// The meaning of the `format` keyword.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Formats {
+    Ignored,
+    Checked,
+}
+
+/// Whether [`Formats::Checked`] checks a format of this name.
+pub(crate) fn is_known_format(name: &str) -> bool {
+    jsonschema::options().is_known_format(Draft::Draft202012, name)
+}
 
 /// What is wrong with a schema.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -74,11 +95,15 @@ impl Contract {
     /// Every place at which it is no JSON Schema 2020-12, refers outside itself or to itself without end, or has a
     /// pattern that the engine does not take.
     pub fn compile(schema: &Json) -> Result<Contract, Vec<ContractFault>> {
+        Contract::compile_with(schema, Formats::Ignored)
+    }
+
+    pub(crate) fn compile_with(schema: &Json, formats: Formats) -> Result<Contract, Vec<ContractFault>> {
         let faults = schema::faults(schema);
         if !faults.is_empty() {
             return Err(faults);
         }
-        let validator = build(schema).map_err(|error| vec![contract_fault(&error)])?;
+        let validator = build(schema, formats).map_err(|error| vec![contract_fault(&error)])?;
         let has_defaults = schema::mentions_default(schema);
         Ok(Contract { inner: Arc::new(Inner { schema: schema.clone(), validator, has_defaults }) })
     }
@@ -89,8 +114,12 @@ impl Contract {
     /// # Errors
     /// As [`Contract::compile`].
     pub fn compile_closed(schema: &Json) -> Result<Contract, Vec<ContractFault>> {
+        Contract::compile_closed_with(schema, Formats::Ignored)
+    }
+
+    pub(crate) fn compile_closed_with(schema: &Json, formats: Formats) -> Result<Contract, Vec<ContractFault>> {
         Contract::compile(schema)?;
-        Contract::compile(&schema::closed(schema))
+        Contract::compile_with(&schema::closed(schema), formats)
     }
 
     /// How many patterns a schema has: each takes time and room when it is compiled.
@@ -122,7 +151,7 @@ impl Contract {
             return payload;
         }
         let mut json = read(&payload);
-        if fill::fill(&self.inner.schema, &mut json) { written(&json) } else { payload }
+        if fill::fill(&self.inner.schema, &mut json) { written(&json, &payload) } else { payload }
     }
 
     /// Fills in defaults, then checks: how every input is taken (L1).
@@ -133,7 +162,47 @@ impl Contract {
         let mut json = read(&payload);
         let filled = self.inner.has_defaults && fill::fill(&self.inner.schema, &mut json);
         self.check_json(&json)?;
-        Ok(if filled { written(&json) } else { payload })
+        Ok(if filled { written(&json, &payload) } else { payload })
+    }
+
+    /// Checks a payload. If it lacks required properties that have a default, those are filled in. A payload that is
+    /// valid as it is stays byte for byte what it was.
+    ///
+    /// # Errors
+    /// As [`Contract::check`], for the filled payload.
+    pub fn accept(&self, payload: Payload) -> Result<Payload, Vec<ValueFault>> {
+        let mut json = read(&payload);
+        let Err(faults) = self.check_json(&json) else { return Ok(payload) };
+        let mut defaults = json.clone();
+        if !(self.inner.has_defaults && fill::fill(&self.inner.schema, &mut defaults)) {
+            return Err(faults);
+        }
+        for _ in 0..FILL_ROUNDS_MAX {
+            if !self.fill_required(&mut json, &defaults) {
+                break;
+            }
+        }
+        self.check_json(&json)?;
+        // Defaults can make a payload too long or too deep to be stored.
+        let filled = Payload::parse(with_numbers_of(&json, payload.as_str()).as_str());
+        filled.ok().filter(|filled| filled.len() <= PAYLOAD_BYTES_MAX).ok_or(faults)
+    }
+
+    /// Copies each missing required property from `defaults`. Returns whether there was any.
+    fn fill_required(&self, json: &mut Json, defaults: &Json) -> bool {
+        let missing = self.inner.validator.iter_errors(json).filter_map(|error| {
+            let ValidationErrorKind::Required { property: Json::String(name) } = error.kind() else { return None };
+            let object = error.instance_path().to_string();
+            Some((defaults.pointer(&object)?.get(name)?.clone(), object, name.clone()))
+        });
+        let missing: Vec<_> = missing.collect();
+        let found = !missing.is_empty();
+        for (default, object, name) in missing {
+            if let Some(Json::Object(members)) = json.pointer_mut(&object) {
+                members.insert(name, default);
+            }
+        }
+        found
     }
 
     /// The schema.
@@ -157,10 +226,11 @@ impl fmt::Debug for Contract {
     }
 }
 
-fn build(schema: &Json) -> Result<Validator, ValidationError<'static>> {
+fn build(schema: &Json, formats: Formats) -> Result<Validator, ValidationError<'static>> {
     jsonschema::options()
         .with_draft(Draft::Draft202012)
         .offline()
+        .should_validate_formats(formats == Formats::Checked)
         .with_pattern_options(PatternOptions::regex().size_limit(PATTERN_BYTES_MAX).dfa_size_limit(PATTERN_BYTES_MAX))
         .build(schema)
 }
@@ -170,9 +240,10 @@ fn read(payload: &Payload) -> Json {
     serde_json::from_str(payload.as_str()).unwrap_or(Json::Null)
 }
 
-fn written(json: &Json) -> Payload {
+/// The filled payload, with the numbers of the original as they were written.
+fn written(json: &Json, original: &Payload) -> Payload {
     // What serde_json wrote, it reads; the fallback keeps the promise not to panic.
-    Payload::parse(&json.to_string()).unwrap_or_default()
+    Payload::parse(with_numbers_of(json, original.as_str()).as_str()).unwrap_or_default()
 }
 
 fn contract_fault(error: &ValidationError<'_>) -> ContractFault {

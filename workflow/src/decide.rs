@@ -36,6 +36,7 @@ mod facts;
 mod failure;
 mod fan_out;
 mod handlers;
+mod payloads;
 mod position;
 mod repeat;
 mod retry;
@@ -53,6 +54,7 @@ mod work_queue;
 pub(crate) use block::violation;
 pub use facts::Facts;
 pub(crate) use facts::Role;
+pub(crate) use payloads::Corrections;
 pub use scope::{BlockScope, StartScope};
 pub use work_queue::{DecisionCost, WorkQueue};
 
@@ -114,6 +116,7 @@ pub(crate) fn next<T>(event: impl Into<Event>) -> WalkResult<T> {
 pub(crate) struct Walk<'a> {
     facts: Facts<'a>,
     memo: &'a mut work_queue::Memo,
+    corrections: Corrections,
 }
 
 impl<'a> std::ops::Deref for Walk<'a> {

@@ -14,8 +14,11 @@
 //!
 //! Places count lines and columns from 1, columns in characters; paths are JSON pointers into the document.
 
+use std::collections::BTreeSet;
+
 use crate::definition::Definition;
 
+mod allow;
 mod build;
 mod check;
 mod data;
@@ -34,6 +37,7 @@ mod yaml;
 pub use crate::event::CODES as OWN_CODES;
 pub use build::NormalFormError;
 pub(crate) use data::Data;
+pub use data::yaml_payload;
 pub use fault::{FAULTS_MAX, Fault, Faults, Warning};
 pub(crate) use fault::{FaultCollector, nearest};
 pub use grammar::BUILT_IN_TASKS;
@@ -79,15 +83,16 @@ const SOURCE_COPIES_BYTES_MAX: usize = 256 << 20;
 /// # Errors
 /// Every fault of every document.
 pub fn compile(source: &str, format: Format) -> Result<Vec<Compiled>, Faults> {
-    let documents = read(source, format)?;
+    let documents = read(source, format, marked::Numbers::Canonical)?;
     if documents.len() * source.len() > SOURCE_COPIES_BYTES_MAX {
         let message = format!("{} documents are too many for a source of this size; split it", documents.len());
         return Err(Fault::new(marked::SourcePosition { line: 1, column: 1 }, "", message).into());
     }
+    let allowed = allow::lines(source);
     let mut compiled = Vec::new();
     let mut faults = FaultCollector::default();
     for document in &documents {
-        match compile_one(document, source) {
+        match compile_one(document, source, &allowed) {
             Ok(one) => compiled.push(one),
             Err(found) => faults.append(found),
         }
@@ -99,7 +104,7 @@ pub fn compile(source: &str, format: Format) -> Result<Vec<Compiled>, Faults> {
 }
 
 /// Reads a source as far as its notation goes; what its documents mean is not looked at.
-fn read(source: &str, format: Format) -> Result<Vec<marked::Marked>, Faults> {
+fn read(source: &str, format: Format, numbers: marked::Numbers) -> Result<Vec<marked::Marked>, Faults> {
     let start = marked::SourcePosition { line: 1, column: 1 };
     if source.len() > SOURCE_BYTES_MAX {
         let message = format!("{} bytes; a source has at most {SOURCE_BYTES_MAX}", source.len());
@@ -110,7 +115,7 @@ fn read(source: &str, format: Format) -> Result<Vec<marked::Marked>, Faults> {
         return Err(Fault::new(place, "", "a control character that no text has").into());
     }
     let documents = match format {
-        Format::Yaml => yaml::read(source)?,
+        Format::Yaml => yaml::read(source, numbers)?,
         Format::Json => vec![json::read(source)?],
     };
     if documents.is_empty() {
@@ -132,7 +137,7 @@ fn control_character(source: &str) -> Option<marked::SourcePosition> {
     })
 }
 
-fn compile_one(document: &marked::Marked, source: &str) -> Result<Compiled, FaultCollector> {
+fn compile_one(document: &marked::Marked, source: &str, allowed: &BTreeSet<u32>) -> Result<Compiled, FaultCollector> {
     let mut report = check::Report::default();
     let checked = check::check(document, &mut report);
     let (Some(checked), true) = (checked, report.faults.is_empty()) else { return Err(report.faults) };
@@ -148,7 +153,10 @@ fn compile_one(document: &marked::Marked, source: &str) -> Result<Compiled, Faul
     // What the checks let through can be built; should that ever fail, it is a fault of the document, not a panic.
     let definition = Definition::from_normal_form(&normal_form)
         .map_err(|error| Fault::new(document.place, error.path.clone(), error.message))?;
-    Ok(Compiled { definition, normal_form, hash, source: source.to_owned(), warnings: report.warnings })
+    let mut warnings = report.warnings;
+    warnings.retain(|warning| !allowed.contains(&warning.line));
+    warnings.sort_by_key(|warning| (warning.line, warning.column));
+    Ok(Compiled { definition, normal_form, hash, source: source.to_owned(), warnings })
 }
 
 #[cfg(test)]

@@ -6,7 +6,7 @@
 //!
 //! What came from outside is taken as it stands; that a worker answered something else, no replay can know.
 
-use crate::decide::{self, Facts, Limits, RULES, WorkQueue};
+use crate::decide::{self, Corrections, Facts, Limits, RULES, WorkQueue};
 use crate::definition::Definition;
 use crate::event::{Event, Recorded, Seq};
 use crate::state::Execution;
@@ -91,7 +91,11 @@ pub fn replay(definition: &Definition, execution_id: &str, history: &[Recorded])
         // Before, what a start wrote is its own.
         if state.head.started_at_ms.is_some() {
             let decided = again.next(&state, recorded.timestamp_ms);
-            replayed.decided += u64::from(follows(decided, recorded)?);
+            let earlier = |error| match again.uncorrected(&state, recorded.timestamp_ms) {
+                Some(event) if same(&event, &recorded.event) => Ok(true),
+                _ => Err(error),
+            };
+            replayed.decided += u64::from(follows(decided, recorded).or_else(earlier)?);
         }
         replayed.events += 1;
         state.evolve(recorded);
@@ -124,6 +128,11 @@ impl<'a> Replayer<'a> {
         }
         self.since = 0;
         decide::next_event(self.definition, state, self.execution_id, now_ms)
+    }
+
+    /// The event that releases before 0.6.0 decided. A history may mix both kinds, because leaders change.
+    fn uncorrected(&mut self, state: &Execution, now_ms: u64) -> Option<Event> {
+        self.work_queue.next_with(self.facts(state, now_ms), Corrections::Omitted)
     }
 
     fn note(&mut self, state: &Execution, recorded: &Recorded) {

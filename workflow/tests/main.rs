@@ -21,4 +21,5 @@ mod properties;
 mod ready;
 mod replay;
 mod waiting;
+mod warnings;
 mod watches;

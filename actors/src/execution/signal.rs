@@ -106,8 +106,8 @@ impl<E: Environment> ExecutionActorState<E> {
 fn validate_signal(definition: &Definition, signal: &Signal) -> Result<()> {
     let refused = match definition.signals.get(&signal.name) {
         None => Refusal::unknown_signal(definition, &signal.name),
-        Some(contract) => match contract.check(&signal.payload) {
-            Ok(()) => return Ok(()),
+        Some(contract) => match contract.accept(signal.payload.clone()) {
+            Ok(_) => return Ok(()),
             Err(faults) => Refusal::InvalidSignal(faults),
         },
     };

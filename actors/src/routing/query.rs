@@ -47,7 +47,7 @@ fn evaluate<E: Environment>(shard: &Shard<E>, id: &Arc<str>, query: &str) -> Res
         let message = format!("the workflow declares no query {query:?}; it has: {declared}");
         return Err(Error::new(Code::UnknownQuery, message));
     };
-    let value = expression.evaluate(&BlockScope::root(run.facts(shard.context.group.now_ms())));
+    let value = BlockScope::root(run.facts(shard.context.group.now_ms())).query(expression);
     // To the expression, an unreadable row looks like a missing one.
     if let Some(failure) = rows.failure() {
         return Err(of_storage(failure));

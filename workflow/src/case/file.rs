@@ -6,7 +6,7 @@ use std::sync::Arc;
 use serde::Deserialize;
 
 use super::names::Names;
-use super::scalar::{Moments, Ms, OneOrMany, Output, Times, When, present};
+use super::scalar::{Moments, Ms, OneOrMany, Output, Sent, Times, When, present};
 use super::wording;
 use crate::definition::Definition;
 use crate::document::{Data, Fault, FaultCollector, Faults, Format};
@@ -20,7 +20,7 @@ pub struct Case {
     /// What the case is called.
     pub name: String,
     #[serde(default)]
-    pub(super) input: Option<Value>,
+    pub(super) input: Option<Sent>,
     #[serde(default)]
     pub(super) workflow: Option<String>,
     #[serde(default)]
@@ -92,7 +92,6 @@ pub(super) struct Outcome {
     /// How long after one another; 10 ms.
     pub(super) again: Option<Ms>,
     /// What it yields: `{}` unless written.
-    #[serde(deserialize_with = "present")]
     pub(super) output: Option<Output>,
     /// What it fails with.
     pub(super) error: Option<MockError>,
@@ -108,7 +107,7 @@ pub(super) struct MockError {
     #[serde(default = "yes")]
     pub(super) retryable: bool,
     #[serde(default)]
-    pub(super) details: Option<Value>,
+    pub(super) details: Option<Sent>,
     /// It may have happened all the same.
     #[serde(default)]
     pub(super) unknown: bool,
@@ -154,7 +153,7 @@ steps! {
     SignalStep {
         name: String,
         #[serde(default)]
-        payload: Option<Value>,
+        payload: Option<Sent>,
         #[serde(default)]
         to: Option<String>,
         #[serde(default)]
@@ -180,8 +179,8 @@ steps! {
         steps: Option<Vec<String>>,
         #[serde(default)]
         action: Option<crate::event::RedriveAction>,
-        #[serde(default, deserialize_with = "present")]
-        output: Option<Value>,
+        #[serde(default)]
+        output: Option<Sent>,
     }
     /// An execution is started.
     StartStep {
@@ -189,7 +188,7 @@ steps! {
         #[serde(default)]
         workflow: Option<String>,
         #[serde(default)]
-        input: Option<Value>,
+        input: Option<Sent>,
     }
 }
 
@@ -299,7 +298,7 @@ fn read(source: &str, names: Option<&Names<'_>>) -> Result<Vec<Case>, Faults> {
     let mut faults = FaultCollector::default();
     let mut cases = Vec::new();
     for file in &files {
-        let json = file.to_json();
+        let json = file.to_json(is_payload);
         let Some(items) = json.as_array() else {
             faults.push(file.fault("", "a cases file is a list of cases: `- name: …`, `expect: {status: …}`"));
             continue;
@@ -330,6 +329,19 @@ fn read(source: &str, names: Option<&Names<'_>>) -> Result<Vec<Case>, Faults> {
         Some(faults) => Err(faults),
         None => Ok(cases),
     }
+}
+
+/// Whether these keys of a case lead to something that a caller or a worker sends.
+fn is_payload(keys: &[&str]) -> bool {
+    matches!(
+        keys,
+        ["input"]
+            | ["starts", "input"]
+            | ["signals", "payload"]
+            | ["redrive", "output"]
+            | ["mocks", _, "output"]
+            | ["mocks", _, "error", "details"]
+    )
 }
 
 fn without_status(file: &Data, index: usize, item: &serde_json::Value, name: &str) -> Fault {

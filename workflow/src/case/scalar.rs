@@ -8,7 +8,8 @@ use serde::de::{Deserialize, Deserializer, Error, MapAccess, SeqAccess, Visitor}
 use serde_json::Value as Json;
 
 use crate::expression::text::parse_duration_ms;
-use crate::expression::{Expression, References, Template};
+use crate::expression::{Expression, References, Scope, Template};
+use crate::value::{Digits, Payload, Source, with_numbers_of};
 
 /// What the expressions of a mocked outcome may look at.
 const OUTCOME_NAMES: [&str; 4] = ["input", "attempt", "unit", "call"];
@@ -155,13 +156,36 @@ impl<'de> Deserialize<'de> for When {
     }
 }
 
+/// A payload as a node would receive it: `7.0` is a double, and a large integer has all its digits.
+#[derive(Clone, Debug)]
+pub(super) struct Sent(pub(super) Payload);
+
+impl<'de> Deserialize<'de> for Sent {
+    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
+        Payload::parse(&String::deserialize(deserializer)?).map(Self).map_err(Error::custom)
+    }
+}
+
 /// Any JSON whose texts may hold `${…}` over the same names.
 #[derive(Clone, Debug)]
-pub(super) struct Output(pub(super) Template);
+pub(super) struct Output {
+    template: Template,
+    written: Payload,
+}
+
+impl Output {
+    /// The worker's answer to `input`. Numbers outside `${…}` stay as written.
+    pub(super) fn evaluate(&self, scope: &dyn Scope, input: Payload) -> Result<Payload, String> {
+        let value = self.template.evaluate(scope).map_err(|error| error.message)?;
+        let results = [with_numbers_of(&Json::from(&value), self.written.as_str())];
+        Digits::find(&results, &[Source { name: "input".to_owned(), payload: input }]).restore(&results[0])
+    }
+}
 
 impl<'de> Deserialize<'de> for Output {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-        let json = Json::deserialize(deserializer)?;
+        let Sent(written) = Sent::deserialize(deserializer)?;
+        let json: Json = serde_json::from_str(written.as_str()).map_err(Error::custom)?;
         let template = Template::compile(&json).map_err(|faults| {
             let faults: Vec<_> = faults.iter().map(|fault| fault.message.clone()).collect();
             Error::custom(faults.join("; "))
@@ -169,7 +193,7 @@ impl<'de> Deserialize<'de> for Output {
         for (_, expression) in template.expressions() {
             only_known(expression.references())?;
         }
-        Ok(Self(template))
+        Ok(Self { template, written })
     }
 }
 

@@ -3,7 +3,7 @@
 use super::file::{CancelStep, Case, ExpectedReply, PlainStep, QueryStep, RedriveStep, SignalStep, StartStep};
 use super::rejection::Rejection;
 use super::report::{self, Difference};
-use super::scalar::Ms;
+use super::scalar::{Ms, Sent};
 use super::world::World;
 use crate::command::{Cancel, Pause, Redrive, Resume};
 use crate::decide::BlockScope;
@@ -86,11 +86,9 @@ fn target(to: Option<&String>) -> &str {
     to.map_or(MAIN, String::as_str)
 }
 
-fn payload(value: Option<&Value>) -> Payload {
-    match value {
-        None | Some(Value::Null) => Payload::from(Value::map::<&str>([])),
-        Some(value) => Payload::from(value),
-    }
+/// An omitted payload is `{}`, as in the API.
+fn payload(sent: Option<&Sent>) -> Payload {
+    sent.map_or_else(|| Payload::from(Value::map::<&str>([])), |sent| sent.0.clone())
 }
 
 impl World<'_> {
@@ -140,7 +138,9 @@ impl World<'_> {
             let known: Vec<_> = self.definitions.iter().map(|definition| definition.name.as_str()).collect();
             Rejection::because("WORKFLOW_NOT_FOUND", format!("the documents here are {}", known.join(", ")))
         })?;
-        self.start(&step.id, &definition, payload(step.input.as_ref()), None).map(|()| Value::Null)
+        // YAML reads `input:` without a value as null.
+        let input = payload(step.input.as_ref().filter(|sent| !sent.0.is_null()));
+        self.start(&step.id, &definition, input, None).map(|()| Value::Null)
     }
 
     fn send(&mut self, step: &SignalStep) -> Result<Value, Rejection> {
@@ -154,7 +154,7 @@ impl World<'_> {
         let command = Redrive {
             steps: steps.map(|steps| steps.iter().map(|key| Key::from(key.as_str())).collect()),
             action: step.action.unwrap_or(RedriveAction::Retry),
-            output: step.output.as_ref().map(Payload::from),
+            output: step.output.clone().map(|sent| sent.0),
         };
         self.tell(target(step.to.as_ref()), command).map(|()| Value::Null)
     }
@@ -168,7 +168,7 @@ impl World<'_> {
                     None => Err("the workflow declares no such query".to_owned()),
                     Some(expression) => {
                         let scope = BlockScope::root(run.facts(self.now_ms));
-                        expression.evaluate(&scope).map_err(|error| format!("EXPRESSION_ERROR: {}", error.message))
+                        scope.query(expression).map_err(|error| format!("EXPRESSION_ERROR: {}", error.message))
                     }
                 }
             }

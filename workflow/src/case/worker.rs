@@ -80,7 +80,7 @@ impl<'c> Mocks<'c> {
             }
             *used += 1;
             let output = match &outcome.output {
-                Some(output) => Payload::from(output.0.evaluate(&scope).map_err(|error| error.message)?),
+                Some(output) => output.evaluate(&scope, unit.input.clone().unwrap_or_default())?,
                 None => nothing(),
             };
             return Ok(MockResult { outcome: outcome.clone(), output });
@@ -197,7 +197,7 @@ impl World<'_> {
                 code: error.code.clone(),
                 message: error.message.clone(),
                 retryable: error.retryable,
-                details: error.details.as_ref().map(Payload::from),
+                details: error.details.clone().map(|sent| sent.0).filter(|details| !details.is_null()),
             },
             unknown: error.unknown,
         };

@@ -36,31 +36,34 @@ impl CommandContext<'_> {
             return self.stale(key, token, ResultKind::Success);
         }
         let in_flight = unit.token == Some(token.seq);
-        match self.refuse_output(key, unit, &output) {
-            None => {
+        match self.accept_output(key, unit, output) {
+            Ok(output) => {
                 self.emit(StepSucceeded { step: key.clone(), attempt, output: Some(output) });
                 ResultAnswer::accepted()
             }
-            Some(fault) if in_flight => {
+            Err(fault) if in_flight => {
                 let answer = ResultAnswer::refused(&fault.code);
                 self.attempt_failed(key, fault, true);
                 answer
             }
-            Some(_) => self.stale(key, token, ResultKind::Success),
+            Err(_) => self.stale(key, token, ResultKind::Success),
         }
     }
 
     /// An output that breaks the contract or the limit ends the attempt; it may have happened all the same.
-    fn refuse_output(&self, key: &Key, unit: &Unit, output: &Payload) -> Option<TaskError> {
-        let Some(Work::Task(queue)) = &unit.work else { return None };
+    fn accept_output(&self, key: &Key, unit: &Unit, output: Payload) -> Result<Payload, TaskError> {
+        let Some(Work::Task(queue)) = &unit.work else { return Ok(output) };
         let most = self.limits().output_bytes_max;
         if output.len() > most {
             let message = format!("the output has {} bytes, at most {most} are taken", output.len());
-            return Some(TaskError::permanent("PAYLOAD_TOO_LARGE", message));
+            return Err(TaskError::permanent("PAYLOAD_TOO_LARGE", message));
         }
-        let contract = self.definition().tasks.get(&queue.task)?.output.as_ref()?;
-        let faults = contract.check(output).err()?;
-        let what = format!("the output of {} for {key}", queue.task);
-        Some(crate::decide::violation("OUTPUT_CONTRACT_VIOLATION", &what, &faults))
+        let Some(contract) = self.definition().tasks.get(&queue.task).and_then(|task| task.output.as_ref()) else {
+            return Ok(output);
+        };
+        contract.accept(output).map_err(|faults| {
+            let what = format!("the output of {} for {key}", queue.task);
+            crate::decide::violation("OUTPUT_CONTRACT_VIOLATION", &what, &faults)
+        })
     }
 }

@@ -40,12 +40,12 @@ impl Command for SendSignal {
         if state.is_over() || closing {
             return Err(Refusal::Finished);
         }
-        contract.check(&self.payload).map_err(Refusal::InvalidSignal)?;
+        let payload = contract.accept(self.payload).map_err(Refusal::InvalidSignal)?;
         if state.head.unconsumed_signals >= SIGNALS_MAX {
             return Err(Refusal::SignalBufferFull);
         }
         let accepted = Accepted { run: state.head.run, seq: state.head.seq + 1 };
-        context.emit(SignalReceived { signal: self.name, payload: self.payload, dedup_id: self.dedup_id });
+        context.emit(SignalReceived { signal: self.name, payload, dedup_id: self.dedup_id });
         Ok(accepted)
     }
 }

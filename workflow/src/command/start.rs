@@ -8,7 +8,7 @@ use crate::decide::{RULES, StartScope};
 use crate::definition::AttributeKind;
 use crate::event::{Parent, SignalReceived, WorkflowCreated, WorkflowStarted};
 use crate::state::Execution;
-use crate::value::{Payload, Value};
+use crate::value::{Digits, Payload, Source, Value, has_large_double};
 
 /// The first command of a run.
 #[derive(Debug)]
@@ -113,7 +113,7 @@ impl Command for Start {
         };
         let attributes = match definition.attributes.len() {
             0 => BTreeMap::new(),
-            _ => attributes(&self.scope(context, &input))?,
+            _ => attributes(&self.scope(context, &input), &input)?,
         };
         let (schedule_id, scheduled_at) = self.schedule.unzip();
         context.emit(WorkflowCreated {
@@ -134,6 +134,9 @@ impl Command for Start {
             fairness_key: self.fairness_key,
         });
         for CarriedSignal { signal, payload, dedup_id } in self.carried {
+            // A signal sent with the start has been validated, but has not been given its defaults yet.
+            let accepted = definition.signals.get(&signal).and_then(|contract| contract.accept(payload.clone()).ok());
+            let payload = accepted.unwrap_or(payload);
             context.emit(SignalReceived { signal, payload, dedup_id });
         }
         context.emit(WorkflowStarted {});
@@ -153,17 +156,26 @@ fn only_objects(input: Payload) -> Result<Payload, Refusal> {
 }
 
 /// Evaluated once, over input and execution; null is none.
-fn attributes(scope: &StartScope<'_>) -> Result<BTreeMap<String, Value>, Refusal> {
+fn attributes(scope: &StartScope<'_>, input: &Payload) -> Result<BTreeMap<String, Value>, Refusal> {
     let (mut values, mut faults) = (BTreeMap::new(), Vec::new());
     for (name, attribute) in &scope.definition.attributes {
         let value = attribute.value.evaluate(scope).map_err(|error| error.to_string());
-        match value.and_then(|value| typed(attribute.kind, value)) {
+        match value.and_then(|value| with_digits(value, input)).and_then(|value| typed(attribute.kind, value)) {
             Ok(Value::Null) => {}
             Ok(value) => drop(values.insert(name.clone(), value)),
             Err(message) => faults.push(ValueFault { path: format!("/attributes/{name}"), message }),
         }
     }
     if faults.is_empty() { Ok(values) } else { Err(Refusal::InvalidInput(faults)) }
+}
+
+/// Restores the digits of the input's integers in a string. A `number` attribute is a double by definition.
+fn with_digits(value: Value, input: &Payload) -> Result<Value, String> {
+    if !value.as_str().is_some_and(has_large_double) {
+        return Ok(value);
+    }
+    let (results, sources) = ([Payload::from(value)], [Source { name: "input".to_owned(), payload: input.clone() }]);
+    Digits::find(&results, &sources).restore(&results[0]).map(|restored| restored.value())
 }
 
 fn typed(kind: AttributeKind, value: Value) -> Result<Value, String> {

@@ -123,7 +123,7 @@ fn part_faults(references: &References<'_>, pointer: &str, part: &Json, found: &
 
 /// Whether the engine takes `text`, asked by compiling a schema of nothing else.
 fn pattern(text: &str) -> Result<(), String> {
-    match super::build(&serde_json::json!({ "pattern": text })) {
+    match super::build(&serde_json::json!({ "pattern": text }), super::Formats::Ignored) {
         Ok(_) => Ok(()),
         Err(_) => {
             Err(format!("no regular expression (or one that needs look-around or backtracking, or is too big): {text}"))

@@ -2,7 +2,7 @@
 
 use super::block::violation;
 use super::scope::StepScope;
-use super::{Facts, Walk, WalkResult, next};
+use super::{Walk, WalkResult, next};
 use crate::definition::{Compensate, DurationSpec, Kind, Retry, SignalSpec, Step, Task, UndoAction};
 use crate::document::BUILT_IN_TASKS;
 use crate::event::{Child, Queue, SignalTarget, StepAttemptFailed, StepScheduled, TaskError};
@@ -108,9 +108,7 @@ impl Walk<'_> {
             _ => Ok(Attempts::UnderWay),
         }
     }
-}
 
-impl Facts<'_> {
     /// A child is tried again only where `retry` is written, and then whatever it ended in (L8).
     fn as_retried(&self, error: &TaskError, unit: &Unit, retry: Option<&Retry>) -> TaskError {
         let is_child = matches!(unit.work, Some(Work::Child(_)));
@@ -167,7 +165,7 @@ impl Facts<'_> {
         task: &Task,
         scope: &StepScope<'_>,
     ) -> Result<Payload, TaskError> {
-        let input = self.payload(&task.input, scope)?;
+        let mut input = self.payload(&task.input, scope)?;
         let name = text_of(&self.value(&task.name, scope)?)?;
         let contract = self.definition.tasks.get(&name);
         // A chosen name must be declared (L16), which a built-in one cannot be: so no input chooses one.
@@ -177,7 +175,9 @@ impl Facts<'_> {
         }
         if let Some(contract) = contract.and_then(|contract| contract.input.as_ref()) {
             let what = || format!("the input of {name} for {}", event.step);
-            contract.check(&input).map_err(|faults| violation("INPUT_CONTRACT_VIOLATION", &what(), &faults))?;
+            input = self
+                .accept(contract, input)
+                .map_err(|faults| violation("INPUT_CONTRACT_VIOLATION", &what(), &faults))?;
         }
         let ms = |spec: &Option<DurationSpec>| spec.as_ref().map(|spec| self.duration(spec, scope)).transpose();
         event.timeout_ms = ms(&task.timeout)?;

@@ -4,7 +4,7 @@
 //! resolved and so say nothing any more, how it ends.
 
 use super::events::{closing_failed, closing_well};
-use super::{Facts, Outcome, Walk, WalkResult, next};
+use super::{Outcome, Walk, WalkResult, next};
 use crate::definition::Block;
 use crate::event::{CloseReason, TaskError};
 use crate::key::{self, Key, ROOT};
@@ -54,26 +54,20 @@ impl Walk<'_> {
             Err(fault) => next(closing_failed(path, fault)),
         }
     }
-}
 
-impl Facts<'_> {
     /// What the block yields now.
     pub(super) fn result(&self, path: &str, block: &Block) -> Result<Payload, TaskError> {
         let output = match &block.result {
             Some(result) => self.payload(result, &self.block_scope(path))?,
             None => Payload::null(),
         };
-        if path == ROOT {
-            self.check_result(&output)?;
-        }
-        Ok(output)
+        if path == ROOT { self.accept_result(output) } else { Ok(output) }
     }
 
     /// The workflow's result is held to its contract (L5).
-    fn check_result(&self, output: &Payload) -> Result<(), TaskError> {
-        let Some(contract) = &self.definition.output else { return Ok(()) };
-        contract
-            .check(output)
+    fn accept_result(&self, output: Payload) -> Result<Payload, TaskError> {
+        let Some(contract) = &self.definition.output else { return Ok(output) };
+        self.accept(contract, output)
             .map_err(|faults| violation("OUTPUT_CONTRACT_VIOLATION", "the result of the workflow", &faults))
     }
 

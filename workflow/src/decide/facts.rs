@@ -132,11 +132,6 @@ impl<'a> Facts<'a> {
         template.evaluate(scope).map_err(TaskError::expression)
     }
 
-    /// A template's value as bytes.
-    pub(crate) fn payload(&self, template: &Template, scope: &StepScope<'_>) -> Result<Payload, TaskError> {
-        self.value(template, scope).and_then(|value| bounded(&value))
-    }
-
     /// A duration in ms.
     pub(crate) fn duration(&self, spec: &DurationSpec, scope: &StepScope<'_>) -> Result<u64, TaskError> {
         match spec {

@@ -3,7 +3,7 @@
 
 use super::events::{closing_failed, closing_well, succeeded};
 use super::position::Node;
-use super::{CHUNK_BYTES_MAX, Facts, Walk, WalkResult, next};
+use super::{CHUNK_BYTES_MAX, Walk, WalkResult, next};
 use crate::definition::{ForEach, Step};
 use crate::event::{CloseReason, StepFanOut, TaskError};
 use crate::key::{self, Key};
@@ -68,7 +68,8 @@ impl Walk<'_> {
             _ => Default::default(),
         };
         details.insert("index".into(), Value::from(index));
-        TaskError { details: Some(Payload::from(&Value::from(details))), ..error }
+        let details = self.with_digits_of(Payload::from(Value::from(details)), error.details.as_ref());
+        TaskError { details: Some(details), ..error }
     }
 
     /// The lowest element without a unit, if it may start.
@@ -101,9 +102,7 @@ impl Walk<'_> {
         let count = (0..end).filter(open).take(enough as usize).count();
         u32::try_from(count).unwrap_or(u32::MAX)
     }
-}
 
-impl Facts<'_> {
     /// Items are recorded once; no event is over its bound, the rest goes on in further ones (L12).
     fn fan_out_event(&self, key: &Key, for_each: &ForEach, have: Option<usize>) -> Result<StepFanOut, TaskError> {
         let scope = self.scope(key);
@@ -123,6 +122,7 @@ impl Facts<'_> {
             }
             chunk.push(item);
         }
+        self.restore_digits(&mut chunk, [&for_each.each], &scope)?;
         let more = have.unwrap_or(0) + chunk.len() < items.len();
         let (mut concurrency, mut max_failures) = (None, None);
         if have.unwrap_or(0) == 0 {

@@ -9,6 +9,8 @@ use crate::value::{Payload, Value};
 use super::repeat::iteration_key;
 use super::{Facts, Role};
 
+mod sources;
+
 /// What the unit at a key sees.
 pub(crate) struct StepScope<'a> {
     facts: Facts<'a>,
@@ -197,17 +199,8 @@ struct StepsView<'a> {
 
 impl<'a> View<'a> for StepsView<'a> {
     fn member(&self, name: &str) -> Result<Operand<'a>, EvalError> {
-        let unit = |path: &str| UnitView { facts: self.facts, key: key::join(path, name), index: None };
-        let mut path: &str = &self.block;
-        loop {
-            if self.facts.has_step(path, name) {
-                return Ok(Operand::view(unit(path)));
-            }
-            if path.is_empty() {
-                return Ok(Operand::null());
-            }
-            path = key::parent(path);
-        }
+        let unit = |key| Operand::view(UnitView { facts: self.facts, key, index: None });
+        Ok(self.facts.step_key(&self.block, name).map_or_else(Operand::null, unit))
     }
 
     fn has(&self, name: &str) -> bool {
@@ -220,6 +213,17 @@ impl<'a> View<'a> for StepsView<'a> {
 }
 
 impl Facts<'_> {
+    /// The key of the step called `name` in the block at `path`, or in the nearest block around it.
+    fn step_key(&self, mut path: &str, name: &str) -> Option<Key> {
+        while !self.has_step(path, name) {
+            if path.is_empty() {
+                return None;
+            }
+            path = key::parent(path);
+        }
+        Some(key::join(path, name))
+    }
+
     /// Whether the block at `path` has a step of this name.
     fn has_step(&self, path: &str, name: &str) -> bool {
         let (Some(block), Some(index)) = (self.block_at(path), self.definition.by_id.get(name)) else { return false };

@@ -2,7 +2,7 @@
 
 use super::events::{closing_badly, closing_failed, closing_well, opened, succeeded, timer};
 use super::position::Node;
-use super::{Facts, Walk, WalkResult, next};
+use super::{Walk, WalkResult, next};
 use crate::definition::{Deadline, DurationSpec, Kind, OnExpiry, Step};
 use crate::event::{CloseReason, SkipReason, StepSkipped, TaskError};
 use crate::expression::Template;
@@ -174,8 +174,7 @@ impl Walk<'_> {
         match &step.kind {
             Kind::Task(_) | Kind::Workflow { .. } | Kind::Signal(_) => self.acting(key, step),
             Kind::Compute(expression) => {
-                let value = expression.evaluate(&self.scope(key)).map_err(TaskError::expression);
-                let output = or_fail!(self, key, value.and_then(|value| super::facts::bounded(&value)));
+                let output = or_fail!(self, key, self.computed(expression, &self.scope(key)));
                 next(succeeded(key, 1, Some(output)))
             }
             Kind::Fail { code, message, details } => self.fail_step(key, code, message.as_ref(), details.as_ref()),
@@ -195,13 +194,9 @@ impl Walk<'_> {
         details: Option<&Template>,
     ) -> WalkResult {
         let scope = self.scope(key);
-        let message = or_fail!(self, key, message.map(|message| self.value(message, &scope)).transpose());
+        let message = or_fail!(self, key, message.map(|message| self.message(message, &scope)).transpose());
         let details = or_fail!(self, key, details.map(|details| self.payload(details, &scope)).transpose());
-        let message = match message {
-            Some(Value::String(text)) => text.to_string(),
-            None | Some(Value::Null) => String::new(),
-            Some(other) => other.to_json(),
-        };
+        let message = message.unwrap_or_default();
         self.unit_fails(key, &TaskError { code: code.to_owned(), message, retryable: false, details })
     }
 
@@ -271,9 +266,7 @@ impl Walk<'_> {
         let input = or_fail!(self, key, input);
         next(closing_well(ROOT, CloseReason::Continued, Some(input)))
     }
-}
 
-impl Facts<'_> {
     /// What a step yields that is closed by its deadline and goes on (L6).
     fn so_far(&self, key: &Key, step: &Step) -> Result<Option<Payload>, TaskError> {
         if step.for_each.is_some() {
@@ -285,7 +278,7 @@ impl Facts<'_> {
         }
         match &step.kind {
             Kind::Steps(block) => self.result(&self.instance(key), block).map(Some),
-            Kind::Await(wait) if wait.until.is_some() => Ok(Some(super::wait::taken(unit, wait))),
+            Kind::Await(wait) if wait.until.is_some() => Ok(Some(self.taken(unit, wait))),
             _ => Ok(Some(Payload::null())),
         }
     }

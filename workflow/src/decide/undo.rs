@@ -209,7 +209,9 @@ impl Facts<'_> {
     fn concurrency_of(&self, each: &str) -> u32 {
         self.unit(each).and_then(|unit| unit.fan_out.as_ref()).map_or(FanOut::CONCURRENCY, FanOut::concurrency)
     }
+}
 
+impl Walk<'_> {
     fn schedule_undo(
         &self,
         key: &Key,

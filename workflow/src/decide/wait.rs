@@ -15,12 +15,12 @@ impl Walk<'_> {
         let Some(unit) = self.unit(key) else { return next(opened(key, 1)) };
         if let Some(last) = unit.taken.last() {
             match &wait.until {
-                None => return next(succeeded(key, 1, Some(taken_one(last, wait)))),
+                None => return next(succeeded(key, 1, Some(self.taken_one(last, wait)))),
                 Some(until) => {
                     let scope = self.scope(key).with("count", unit.taken.len());
                     let scope = scope.with("last", taken_value(last));
                     if or_fail!(self, key, self.condition(until, &scope)) {
-                        return next(succeeded(key, 1, Some(taken(unit, wait))));
+                        return next(succeeded(key, 1, Some(self.taken(unit, wait))));
                     }
                 }
             }
@@ -41,22 +41,29 @@ impl Walk<'_> {
 
     fn wait_timed_out(&mut self, key: &Key, unit: &Unit, wait: &Await) -> WalkResult {
         if wait.on_timeout == OnExpiry::Continue {
-            let output = if wait.until.is_some() { taken(unit, wait) } else { Payload::null() };
+            let output = if wait.until.is_some() { self.taken(unit, wait) } else { Payload::null() };
             return next(succeeded(key, 1, Some(output)));
         }
         // These very words: histories are decided again, and those that 0.1.0 has left say them.
         let error = TaskError::permanent("AWAIT_TIMEOUT", format!("no {}", wait.signals.join(" or ")));
         self.unit_fails(key, &error)
     }
-}
 
-/// All signals that a wait took, as its output lists them.
-pub(super) fn taken(unit: &Unit, wait: &Await) -> Payload {
-    Payload::from(&Value::list(unit.taken.iter().map(|taken| taken_one(taken, wait).value())))
-}
+    /// All signals that a wait took, as its output lists them.
+    pub(super) fn taken(&self, unit: &Unit, wait: &Await) -> Payload {
+        let items: Vec<_> = unit.taken.iter().map(|taken| self.listed(taken, wait)).collect();
+        Payload::stored(&format!("[{}]", items.join(",")))
+    }
 
-fn taken_one(taken: &ConsumedSignal, wait: &Await) -> Payload {
-    if wait.several { Payload::from(&taken_value(taken)) } else { taken.payload.clone() }
+    fn taken_one(&self, taken: &ConsumedSignal, wait: &Await) -> Payload {
+        if wait.several { Payload::stored(&self.listed(taken, wait)) } else { taken.payload.clone() }
+    }
+
+    /// The compact JSON of a signal. It includes the name if the wait accepts several.
+    fn listed(&self, taken: &ConsumedSignal, wait: &Await) -> String {
+        let (payload, signal) = (self.compact(&taken.payload), Value::from(taken.signal.as_str()));
+        if wait.several { format!(r#"{{"payload":{payload},"signal":{signal}}}"#) } else { payload.to_string() }
+    }
 }
 
 fn taken_value(taken: &ConsumedSignal) -> Value {

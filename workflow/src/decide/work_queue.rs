@@ -7,7 +7,7 @@ use super::position::{Node, WalkPosition};
 use super::undo::UndoProgress;
 use super::waiting::SignalMatcher;
 use super::watching::WatchIndex;
-use super::{Facts, Next, Role, Walk, WalkResult};
+use super::{Corrections, Facts, Next, Role, Walk, WalkResult};
 use crate::event::{Event, Recorded};
 use crate::key::{self, COMPENSATE, DEADLINE, GRACE, Key};
 use crate::state::{Execution, Status};
@@ -41,6 +41,11 @@ pub(crate) struct Memo {
 impl WorkQueue {
     /// The next event, or none at the fixpoint. The caller appends it to the state and [notes](Self::note) it.
     pub fn next(&mut self, facts: Facts<'_>) -> Option<Event> {
+        self.next_with(facts, Corrections::Applied)
+    }
+
+    /// As [`Self::next`]. A replay omits the corrections to recognize the decisions of earlier releases.
+    pub(crate) fn next_with(&mut self, facts: Facts<'_>, corrections: Corrections) -> Option<Event> {
         let head = &facts.state.head;
         if head.paused && !head.force || facts.state.is_over() {
             self.nodes.clear();
@@ -49,7 +54,7 @@ impl WorkQueue {
         while let Some((place, node)) = self.nodes.first_key_value() {
             let (place, node) = (place.clone(), node.clone());
             self.visited += 1;
-            let mut walk = Walk { facts, memo: &mut self.memo };
+            let mut walk = Walk { facts, memo: &mut self.memo, corrections };
             match walk.visit(&node) {
                 Err(Next(event)) => return Some(*event),
                 Ok(follow_up) => {

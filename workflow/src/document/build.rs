@@ -11,7 +11,7 @@ use std::sync::Arc;
 use serde_json::{Map, Value as Json};
 
 use super::hash::definition_hash;
-use crate::contract::Contract;
+use crate::contract::{Contract, Formats};
 use crate::definition::{Attribute, AttributeKind, Block, Definition, Handlers, Kind, Step, StepIndex, TaskContract};
 use crate::expression::Expression;
 use parts::{expression, failure_rules, for_each, repeat, retry, template, text, version};
@@ -54,6 +54,8 @@ impl Definition {
         let handlers = within("handlers", builder.handlers(document.get("handlers")))?;
         let steps: Option<Vec<Step>> = builder.steps.into_iter().collect();
         let Some(steps) = steps else { return wrong("a step is missing") };
+        let is_checked = document.get("check_formats") == Some(&Json::Bool(true));
+        let formats = if is_checked { Formats::Checked } else { Formats::Ignored };
         let mut definition = Definition {
             name: within("name", text(document, "name"))?,
             version: within("version", version(document, "version"))?,
@@ -62,12 +64,12 @@ impl Definition {
             normal_form: Arc::from(normal_form),
             timeout_ms: document.get("timeout").and_then(Json::as_u64),
             retention_ms: document.get("retention").and_then(Json::as_u64),
-            input: within("input", contract(document.get("input"), Contract::compile_closed))?,
-            output: within("output", contract(document.get("output"), Contract::compile))?,
+            input: within("input", contract(document.get("input"), formats, Contract::compile_closed_with))?,
+            output: within("output", contract(document.get("output"), formats, Contract::compile_with))?,
             attributes: within("attributes", named(document.get("attributes"), attribute))?,
-            tasks: within("tasks", named(document.get("tasks"), task_contract))?,
+            tasks: within("tasks", named(document.get("tasks"), |task| task_contract(task, formats)))?,
             workflows: within("workflows", named(document.get("workflows"), |child| version(child, "version")))?,
-            signals: within("signals", signals(document.get("signals")))?,
+            signals: within("signals", signals(document.get("signals"), formats))?,
             queries: within("queries", queries(document.get("queries")))?,
             steps,
             root,
@@ -198,10 +200,11 @@ impl Builder {
 
 fn contract(
     schema: Option<&Json>,
-    compile: impl Fn(&Json) -> std::result::Result<Contract, Vec<crate::contract::ContractFault>>,
+    formats: Formats,
+    compile: impl Fn(&Json, Formats) -> std::result::Result<Contract, Vec<crate::contract::ContractFault>>,
 ) -> Result<Option<Contract>> {
     let Some(schema) = schema else { return Ok(None) };
-    match compile(schema) {
+    match compile(schema, formats) {
         Ok(contract) => Ok(Some(contract)),
         Err(faults) => wrong(faults.first().map(ToString::to_string).unwrap_or_default()),
     }
@@ -232,18 +235,18 @@ fn attribute(node: &Map<String, Json>) -> Result<Attribute> {
     }
 }
 
-fn task_contract(node: &Map<String, Json>) -> Result<TaskContract> {
+fn task_contract(node: &Map<String, Json>, formats: Formats) -> Result<TaskContract> {
     Ok(TaskContract {
         version: version(node, "version")?,
-        input: within("input", contract(node.get("input"), Contract::compile))?,
-        output: within("output", contract(node.get("output"), Contract::compile))?,
+        input: within("input", contract(node.get("input"), formats, Contract::compile_with))?,
+        output: within("output", contract(node.get("output"), formats, Contract::compile_with))?,
     })
 }
 
-fn signals(node: Option<&Json>) -> Result<BTreeMap<String, Contract>> {
+fn signals(node: Option<&Json>, formats: Formats) -> Result<BTreeMap<String, Contract>> {
     let mut found = BTreeMap::new();
     for (name, schema) in node.and_then(Json::as_object).into_iter().flatten() {
-        if let Some(contract) = within(name, contract(Some(schema), Contract::compile))? {
+        if let Some(contract) = within(name, contract(Some(schema), formats, Contract::compile_with))? {
             found.insert(name.clone(), contract);
         }
     }

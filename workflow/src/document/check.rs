@@ -7,21 +7,25 @@ pub(super) mod compensations;
 pub(super) mod contracts;
 pub(super) mod failures;
 pub(super) mod graph;
+pub(super) mod hyphens;
 pub(super) mod ids;
+pub(super) mod interpolation;
 pub(super) mod ir_version;
 pub(super) mod kinds;
 pub(super) mod limits;
 pub(super) mod literals;
 pub(super) mod members;
+pub(super) mod numbers;
 pub(super) mod schemas;
 pub(super) mod scope;
 pub(super) mod shape;
 pub(super) mod signals;
 pub(super) mod tasks;
+pub(super) mod types;
 pub(super) mod uses;
 
 use super::fault::{FAULTS_MAX, Fault, FaultCollector, Warning};
-use super::marked::{Marked, SourcePosition};
+use super::marked::{Marked, SourcePosition, Tree};
 use super::outline::Outline;
 
 /// What the rules have found.
@@ -31,6 +35,8 @@ pub(super) struct Report {
     pub(super) warnings: Vec<Warning>,
     /// Whether the document names the version of its normal form, as a stored one does: it counts in ms.
     pub(super) is_normal_form: bool,
+    /// The document's `check_formats`, if it is written.
+    pub(super) checks_formats: Option<bool>,
 }
 
 impl Report {
@@ -73,6 +79,7 @@ pub(super) struct CheckedDocument<'a> {
 /// Checks one document. The result is of use only when nothing was reported.
 pub(super) fn check<'a>(document: &'a Marked, report: &mut Report) -> Option<CheckedDocument<'a>> {
     report.is_normal_form = document.get("ir_version").is_some();
+    report.checks_formats = document.get("check_formats").map(|flag| flag.tree == Tree::Boolean(true));
     shape::check(document, &super::grammar::DOCUMENT, "", report);
     let outline = Outline::of(document);
     if !limits::check(&outline, report) {
@@ -86,7 +93,9 @@ pub(super) fn check<'a>(document: &'a Marked, report: &mut Report) -> Option<Che
     tasks::check(&outline, report);
     signals::check(&outline, report);
     let ir_version = ir_version::check(&outline, report);
-    let uses = uses::check(&outline, report);
+    let json = document.to_json();
+    numbers::check(&outline, &json, report);
+    let uses = uses::check(&outline, &json, report);
     let graph = graph::check(&outline, &uses, report);
     advice::check(&outline, &uses, report);
     Some(CheckedDocument { outline, graph, ir_version })

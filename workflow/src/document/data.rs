@@ -1,8 +1,72 @@
 //! A source as plain data with places, for files beside a document that are none themselves.
 
+use serde_json::Value as Json;
+
 use super::fault::{Fault, Faults};
-use super::marked::Marked;
-use super::{Format, read};
+use super::marked::{Marked, Notation, Numbers, Tree, join};
+use super::{Format, json, read};
+use crate::value::Payload;
+
+/// Reads one YAML value as a payload. Numbers keep their notation, so `7.0` stays a double.
+///
+/// # Errors
+/// The source is not exactly one YAML value, or has a number that may be meant as a string, such as `01067`.
+pub fn yaml_payload(source: &str) -> Result<Payload, Faults> {
+    let values = read(source, Format::Yaml, Numbers::Any)?;
+    let [value] = values.as_slice() else {
+        let place = values.get(1).map(|second| second.place).unwrap_or_default();
+        return Err(Fault::new(place, "", "a payload must be a single YAML document").into());
+    };
+    require_plain_numbers(value, "")?;
+    Ok(Payload::stored(&json_text(value)))
+}
+
+/// Refuses numbers whose notation a payload cannot keep.
+fn require_plain_numbers(node: &Marked, path: &str) -> Result<(), Fault> {
+    if let Notation::Number(written) = &node.notation
+        && json::grammatical(written).is_none()
+    {
+        let number = node.to_json();
+        let message = format!("`{written}` is ambiguous; write \"{written}\" for a string, or {number} for the number");
+        return Err(Fault::new(node.place, path, message));
+    }
+    node.items().iter().enumerate().try_for_each(|(index, item)| require_plain_numbers(item, &join(path, index)))?;
+    node.entries().iter().try_for_each(|entry| require_plain_numbers(&entry.value, &join(path, &entry.key)))
+}
+
+/// The compact JSON of a value, with sorted keys and with numbers as written.
+fn json_text(node: &Marked) -> String {
+    match (&node.tree, &node.notation) {
+        (_, Notation::Number(written)) if json::grammatical(written).is_some() => written.to_string(),
+        (Tree::Integer(whole), Notation::Number(written)) if written.contains('.') => format!("{whole}.0"),
+        (Tree::List(items), _) => format!("[{}]", items.iter().map(json_text).collect::<Vec<_>>().join(",")),
+        (Tree::Map(entries), _) => {
+            let mut entries: Vec<_> = entries.iter().collect();
+            entries.sort_by_key(|entry| &entry.key);
+            let members =
+                entries.iter().map(|entry| format!("{}:{}", Json::from(&*entry.key), json_text(&entry.value)));
+            format!("{{{}}}", members.collect::<Vec<_>>().join(","))
+        }
+        _ => node.to_json().to_string(),
+    }
+}
+
+fn with_payloads<'a>(node: &'a Marked, path: &mut Vec<&'a str>, is_payload: fn(&[&str]) -> bool) -> Json {
+    match &node.tree {
+        _ if is_payload(path) => json_text(node).into(),
+        Tree::List(items) => items.iter().map(|item| with_payloads(item, path, is_payload)).collect(),
+        Tree::Map(entries) => {
+            let members = entries.iter().map(|entry| {
+                path.push(&entry.key);
+                let value = with_payloads(&entry.value, path, is_payload);
+                path.pop();
+                (entry.key.clone(), value)
+            });
+            Json::Object(members.collect())
+        }
+        _ => node.to_json(),
+    }
+}
 
 /// One value of a source.
 #[derive(Debug)]
@@ -14,12 +78,13 @@ impl Data {
     /// # Errors
     /// Where the source is not what its notation asks for.
     pub(crate) fn read(source: &str, format: Format) -> Result<Vec<Data>, Faults> {
-        Ok(read(source, format)?.into_iter().map(Data).collect())
+        Ok(read(source, format, Numbers::Any)?.into_iter().map(Data).collect())
     }
 
-    /// The value without places.
-    pub(crate) fn to_json(&self) -> serde_json::Value {
-        self.0.to_json()
+    /// The value without places. Each payload becomes a string that holds its JSON text, so that its numbers keep their
+    /// notation. `is_payload` gets the keys that lead to a value, without list indexes.
+    pub(crate) fn to_json(&self, is_payload: fn(&[&str]) -> bool) -> Json {
+        with_payloads(&self.0, &mut Vec::new(), is_payload)
     }
 
     /// A fault at the place of what a JSON pointer names, or of the nearest thing around it.

@@ -149,6 +149,7 @@ pub(super) const DOCUMENT: Shape = Shape::Object(&[
     may("retention", FIXED),
     may("input", Shape::Schema),
     may("output", Shape::Schema),
+    may("check_formats", Shape::Boolean),
     may("attributes", Shape::Named(Form::Id, &Shape::Object(ATTRIBUTE))),
     may("cancel_grace", FIXED),
     may("tasks", Shape::Named(Form::Task, &Shape::Object(TASK_CONTRACT))),

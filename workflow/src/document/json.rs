@@ -74,7 +74,7 @@ impl Reader<'_> {
             Some('[') => self.list(place),
             Some('"') => {
                 let (text, shown) = self.string()?;
-                Ok(Marked { tree: Tree::Text(text), place, inside: shown.then(|| place.moved(1)) })
+                Ok(Marked { inside: shown.then(|| place.moved(1)), ..Marked::new(Tree::Text(text), place) })
             }
             Some('-' | '0'..='9') => self.number(place),
             Some('a'..='z') => self.word(place),
@@ -257,7 +257,7 @@ impl Reader<'_> {
 }
 
 /// Whether a number of JSON's grammar is whole; `None`: it is none.
-fn grammatical(written: &str) -> Option<bool> {
+pub(super) fn grammatical(written: &str) -> Option<bool> {
     let digits = written.strip_prefix('-').unwrap_or(written);
     let (mantissa, exponent) = match digits.find(['e', 'E']) {
         Some(at) => (&digits[..at], Some(&digits[at + 1..])),

@@ -25,6 +25,27 @@ pub(super) struct Marked {
     /// Where the first character of a text stands, when the source shows the text as it is on one line: then a place
     /// inside the text is a place in the source.
     pub(super) inside: Option<SourcePosition>,
+    pub(super) notation: Notation,
+}
+
+/// YAML notations that can differ from what the author meant.
+#[derive(Clone, Debug, Default, PartialEq)]
+pub(super) enum Notation {
+    #[default]
+    Other,
+    /// A number without a tag, as written.
+    Number(Box<str>),
+    /// A scalar introduced by `|` or `>`.
+    Block,
+}
+
+/// The range of numbers in a source.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Numbers {
+    /// Up to 2^53, which is what the canonical JSON of a document can carry.
+    Canonical,
+    /// Any finite number, as in a payload.
+    Any,
 }
 
 /// JSON's values. Numbers are exact: integers up to 2^53 and doubles that are not whole; the readers refuse others.
@@ -56,7 +77,7 @@ pub(super) const NESTING_MAX: usize = 100;
 
 impl Marked {
     pub(super) fn new(tree: Tree, place: SourcePosition) -> Marked {
-        Marked { tree, place, inside: None }
+        Marked { tree, place, inside: None, notation: Notation::Other }
     }
 
     /// The member called `key`, when this is an object that has it.

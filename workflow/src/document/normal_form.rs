@@ -106,7 +106,7 @@ fn value(node: &Marked, field: &Field) -> Option<Json> {
     match (field.name, &node.tree) {
         ("result", Tree::Null) => return None,
         ("as", Tree::Text(name)) if name == "item" => return None,
-        ("always", Tree::Boolean(false)) => return None,
+        ("always" | "check_formats", Tree::Boolean(false)) => return None,
         ("after" | "non_retryable", Tree::List(items)) if items.is_empty() => return None,
         _ => {}
     }

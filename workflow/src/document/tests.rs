@@ -76,7 +76,7 @@ fn next(seed: &mut u64) -> u64 {
 }
 
 fn plain(source: &str) -> Vec<Json> {
-    yaml::read(source).unwrap().iter().map(Marked::to_json).collect()
+    yaml::read(source, super::marked::Numbers::Canonical).unwrap().iter().map(Marked::to_json).collect()
 }
 
 #[test]
@@ -167,7 +167,7 @@ fn warnings_say_what_is_probably_not_meant() {
                   - {id: fine, task: t, input: \"${coalesce(steps.x.output, 1)}\"}\n";
     let warnings = one(source, Format::Yaml).warnings;
     let paths: Vec<_> = warnings.iter().map(|warning| warning.path.as_str()).collect();
-    assert_eq!(paths, ["/steps/1/input", "/steps/0/compensate"]);
+    assert_eq!(paths, ["/steps/0/compensate", "/steps/1/input"], "in the order of the source");
 }
 
 /// The warnings of a document whose declarations, and members of the root after them, are `head` and `steps`.

@@ -9,13 +9,13 @@ use std::collections::{HashMap, HashSet};
 use saphyr_parser::{Event, Parser, ScalarStyle, Span, StrInput, Tag};
 
 use super::fault::Fault;
-use super::marked::{Entry, Marked, NESTING_MAX, SourcePosition, Tree, integer, number};
+use super::marked::{Entry, Marked, NESTING_MAX, Notation, Numbers, SourcePosition, Tree, integer, number};
 
 /// What aliases may add to a source in all, counted as bytes of text and 64 for each value.
 const ALIAS_BYTES_MAX: usize = 1 << 20;
 
 /// Reads every document of `source`; empty ones are left out. A fault of the text itself ends the reading.
-pub(super) fn read(source: &str) -> Result<Vec<Marked>, Fault> {
+pub(super) fn read(source: &str, numbers: Numbers) -> Result<Vec<Marked>, Fault> {
     let mut reader = Reader {
         rest: (0, source),
         parser: Parser::new_from_str(source),
@@ -23,6 +23,7 @@ pub(super) fn read(source: &str) -> Result<Vec<Marked>, Fault> {
         anchors: HashMap::new(),
         alias_bytes_left: ALIAS_BYTES_MAX,
         documents: Vec::new(),
+        numbers,
     };
     while let Some(next) = reader.parser.next_event() {
         let (event, span) = next.map_err(|error| scan_fault(source, &error))?;
@@ -42,6 +43,7 @@ struct Reader<'a> {
     anchors: HashMap<usize, (Marked, usize)>,
     alias_bytes_left: usize,
     documents: Vec<Marked>,
+    numbers: Numbers,
 }
 
 /// A list or an object that is being read.
@@ -205,7 +207,8 @@ impl<'a> Reader<'a> {
         let tree = if kind == Some("str") || (kind.is_none() && style != ScalarStyle::Plain) {
             Tree::Text(text.to_owned())
         } else {
-            core(text).map_err(|message| Fault::new(place, self.path(), message))?
+            let large = |message| large_number(text).filter(|_| self.numbers == Numbers::Any).ok_or(message);
+            core(text).or_else(large).map_err(|message| Fault::new(place, self.path(), message))?
         };
         let fits = match (kind, &tree) {
             (None | Some("str"), _) => true,
@@ -218,7 +221,12 @@ impl<'a> Reader<'a> {
             return Err(Fault::new(place, self.path(), format!("`{}` does not match its tag", shortened(text))));
         }
         let inside = self.inside(text, style, span);
-        Ok(Marked { tree, place, inside })
+        let notation = match (&tree, style) {
+            (Tree::Integer(_) | Tree::Number(..), _) if kind.is_none() => Notation::Number(text.into()),
+            (_, ScalarStyle::Literal | ScalarStyle::Folded) => Notation::Block,
+            _ => Notation::Other,
+        };
+        Ok(Marked { tree, place, inside, notation })
     }
 
     /// Where the text itself begins, when the source shows it letter by letter.
@@ -289,6 +297,17 @@ fn core(text: &str) -> Result<Tree, &'static str> {
     match text.parse::<f64>() {
         Ok(value) if digits.contains(|c: char| c.is_ascii_digit()) => number(value, text),
         _ => Ok(Tree::Text(text.to_owned())),
+    }
+}
+
+/// A number beyond 2^53 in JSON's notation.
+fn large_number(text: &str) -> Option<Tree> {
+    super::json::grammatical(text)?;
+    match text.parse() {
+        Ok(integer) => Some(Tree::Integer(integer)),
+        Err(_) => {
+            text.parse().ok().filter(|value: &f64| value.is_finite()).map(|value| Tree::Number(value, text.into()))
+        }
     }
 }
 

@@ -23,6 +23,7 @@ use crate::value::Value;
 mod evaluate;
 mod function;
 mod lexer;
+pub(crate) mod lint;
 mod literal;
 mod meter;
 mod names;

@@ -9,6 +9,7 @@ use serde::ser::{Serialize, Serializer};
 use serde_json::value::RawValue;
 
 use super::Value;
+use super::digits::{LargeNumbers, large_numbers};
 
 /// A text is not exactly one JSON value that Orbit can keep.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -31,6 +32,8 @@ struct PayloadInner {
     text: Box<str>,
     /// The text read, once somebody has asked for [`Payload::shared_value`].
     value: OnceLock<Value>,
+    /// Boxed, because few payloads are ever searched.
+    large_numbers: OnceLock<Box<LargeNumbers>>,
 }
 
 impl PartialEq for Payload {
@@ -49,7 +52,11 @@ impl Hash for Payload {
 
 impl Payload {
     fn keep(text: &str) -> Self {
-        Payload(Arc::new(PayloadInner { text: Box::from(text), value: OnceLock::new() }))
+        Payload(Arc::new(PayloadInner {
+            text: Box::from(text),
+            value: OnceLock::new(),
+            large_numbers: OnceLock::new(),
+        }))
     }
 
     /// Keeps a text after reading it once; white space around the value goes, white space inside it stays.
@@ -101,6 +108,21 @@ impl Payload {
     /// input by each element of a fan-out. Costs memory as long as the payload lives.
     pub fn shared_value(&self) -> Value {
         self.0.value.get_or_init(|| self.value()).clone()
+    }
+
+    /// The numbers beyond i64, searched once for all who hold this payload.
+    pub(super) fn large_numbers(&self) -> &LargeNumbers {
+        self.0.large_numbers.get_or_init(|| Box::new(large_numbers(&self.0.text)))
+    }
+
+    /// The compact text. A payload with numbers beyond i64 keeps its numbers as written.
+    pub(crate) fn compact(&self) -> Payload {
+        let value = self.value();
+        let compact = Payload::from(&value);
+        if !super::has_large_double(compact.as_str()) {
+            return compact;
+        }
+        super::with_numbers_of(&serde_json::Value::from(&value), self.as_str())
     }
 }
 

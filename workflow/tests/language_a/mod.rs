@@ -13,3 +13,4 @@ mod l1_table;
 mod l2;
 mod l2_scope;
 mod l3;
+mod payloads;

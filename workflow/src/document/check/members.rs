@@ -77,7 +77,12 @@ pub(super) fn check(
     for (member, offset) in &names.input_members {
         let Some(declared) = input.filter(|declared| !declared.contains(&member.as_str())) else { continue };
         let message = format!("`input` declares no `{member}`, so this reads null");
-        report.warn(place(offset), path, with_suggestion(message, member, declared));
+        let hyphenated = |name: &&&str| name.strip_prefix(member.as_str()).is_some_and(|rest| rest.starts_with('-'));
+        let message = match declared.iter().find(hyphenated) {
+            Some(name) => format!("{message} (did you mean `input['{name}']`?)"),
+            None => with_suggestion(message, member, declared),
+        };
+        report.warn(place(offset), path, message);
     }
     for (id, offset) in &names.output_members {
         let Some(Visibility::Visible(target)) = block.map(|block| outline.seen_from(block, id)) else { continue };

@@ -1,6 +1,7 @@
-//! Members of a JSON Schema that are no keywords: allowed, and without effect.
+//! Warnings about parts of a JSON Schema that have no effect: unknown keywords and unchecked formats.
 
-use super::Report;
+use super::{Report, numbers};
+use crate::contract::is_known_format;
 use crate::document::fault::nearest;
 use crate::document::marked::{Entry, Marked, Tree, join};
 
@@ -91,6 +92,8 @@ pub(super) fn check(schema: &Marked, path: &str, report: &mut Report) {
 }
 
 fn slips(schema: &Marked, path: &str, report: &mut Report) {
+    numbers::check_schema(schema, path, report);
+    format(schema, path, report);
     for entry in schema.entries() {
         if report.has_warned_enough() {
             return;
@@ -124,6 +127,23 @@ fn slips(schema: &Marked, path: &str, report: &mut Report) {
             _ => {}
         }
     }
+}
+
+fn format(schema: &Marked, path: &str, report: &mut Report) {
+    let Some((node, name)) = schema.get("format").and_then(|node| Some((node, node.text()?))) else { return };
+    // OpenAPI uses `format` on numbers too, where JSON Schema defines none.
+    let is_number = matches!(schema.get("type").and_then(Marked::text), Some("integer" | "number"));
+    let message = match report.checks_formats {
+        None if is_known_format(name) && !report.is_normal_form => format!(
+            "`format: {name}` is not checked; add `check_formats: true` to the document to check it, or \
+             `check_formats: false` to keep it as an annotation"
+        ),
+        Some(true) if !is_number && !is_known_format(name) => {
+            format!("`{name}` is not a known format and is not checked; use one such as date-time, email, uri or uuid")
+        }
+        _ => return,
+    };
+    report.warn(node.place, &join(path, "format"), message);
 }
 
 fn slip(entry: &Entry, path: &str, report: &mut Report) {

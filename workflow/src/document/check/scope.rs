@@ -1,5 +1,7 @@
 //! Which names an expression may use, by where it stands (L2, L6, L7, L9).
 
+use crate::expression::lint::Type;
+
 /// Names that the language gives somewhere; no loop variable may hide one.
 pub(super) const LANGUAGE_NAMES: [&str; 20] = [
     "input",
@@ -28,29 +30,36 @@ pub(super) const LANGUAGE_NAMES: [&str; 20] = [
 pub(super) const EXECUTION_FIELDS: [&str; 8] =
     ["id", "run", "workflow", "version", "started_at", "scheduled_at", "parent_id", "history_events"];
 
-/// Names in scope beside steps.
-#[derive(Clone, Debug)]
+/// Names in scope beside steps, with their types.
+#[derive(Clone, Default)]
 pub(super) struct Variables<'a> {
-    names: Vec<&'a str>,
+    names: Vec<(&'a str, Type<'a>)>,
 }
 
 impl<'a> Variables<'a> {
-    /// What is in scope everywhere.
-    pub(super) fn everywhere() -> Variables<'a> {
-        Variables { names: vec!["input", "execution"] }
-    }
-
+    /// Adds names of the language. Its counters are integers.
     pub(super) fn with(&self, more: &[&'a str]) -> Variables<'a> {
+        let is_counter = |name| matches!(name, "index" | "iteration" | "count" | "succeeded" | "failed" | "total");
         let mut names = self.names.clone();
-        names.extend(more);
+        names.extend(more.iter().map(|&name| (name, if is_counter(name) { Type::Integer } else { Type::Unknown })));
         Variables { names }
     }
 
+    pub(super) fn with_type(mut self, name: &'a str, of: Type<'a>) -> Variables<'a> {
+        self.names.push((name, of));
+        self
+    }
+
+    /// The type of the innermost variable of this name.
+    pub(super) fn type_of(&self, name: &str) -> Type<'a> {
+        self.names.iter().rev().find(|(known, _)| *known == name).map(|(_, of)| of.clone()).unwrap_or_default()
+    }
+
     pub(super) fn contains(&self, name: &str) -> bool {
-        self.names.contains(&name)
+        self.iter().any(|known| known == name)
     }
 
     pub(super) fn iter(&self) -> impl Iterator<Item = &'a str> + '_ {
-        self.names.iter().copied()
+        self.names.iter().map(|(name, _)| *name)
     }
 }

@@ -5,11 +5,14 @@
 
 use std::collections::BTreeSet;
 
+use super::interpolation::{self, Interpolated};
 use super::scope::{EXECUTION_FIELDS, Variables};
-use super::{Report, literals, members};
-use crate::document::fault::bounded;
+use super::types::{Types, Visible};
+use super::{Report, hyphens, literals, members};
+use crate::document::fault::{FAULTS_MAX, Fault, bounded};
 use crate::document::marked::{Marked, SourcePosition, Tree, join};
 use crate::document::outline::{BlockNode, BlockOwner, Outline, Visibility};
+use crate::expression::lint::Type;
 use crate::expression::{Expression, References, Template};
 
 /// A step named by an expression.
@@ -45,20 +48,21 @@ pub(in crate::document) struct Uses {
     pub(in crate::document) output_only_undo: Vec<(usize, SourcePosition, String)>,
 }
 
-pub(super) fn check(outline: &Outline<'_>, report: &mut Report) -> Uses {
+/// `json` is the document without positions.
+pub(super) fn check<'a>(outline: &Outline<'a>, json: &'a serde_json::Value, report: &mut Report) -> Uses {
     let input = members::declared_input(outline.document);
-    let mut checker = Checker { outline, report, input, uses: Uses::default() };
-    for index in 0..outline.blocks.len() {
-        let home = outline.blocks[index].home;
-        let more: &[&str] = match home {
+    let mut checker = Checker { outline, report, input, types: Types::new(outline, json), uses: Uses::default() };
+    let globals = checker.types.globals();
+    for (index, block) in outline.blocks.iter().enumerate() {
+        let variables = match block.home {
             BlockOwner::Step(_) => continue,
-            BlockOwner::Root => &[],
-            BlockOwner::Handler => &["failure"],
-            BlockOwner::EventHandler(_) => &["event"],
+            BlockOwner::Root => globals.clone(),
+            BlockOwner::Handler => globals.with(&["failure"]),
+            BlockOwner::EventHandler(signal) => globals.clone().with_type("event", checker.types.signal(signal)),
         };
-        checker.block(index, &Variables::everywhere().with(more));
+        checker.block(index, &variables);
     }
-    checker.document();
+    checker.document(&globals);
     checker.uses
 }
 
@@ -67,6 +71,7 @@ struct Checker<'c, 'a> {
     report: &'c mut Report,
     /// The properties of `input`, when there can be no others.
     input: Option<Vec<&'a str>>,
+    types: Types<'c, 'a>,
     uses: Uses,
 }
 
@@ -82,9 +87,8 @@ struct ExpressionSite<'v, 'a> {
 
 impl<'a> Checker<'_, 'a> {
     /// Queries and attributes: `result` and `done_when` are looked at with the root block.
-    fn document(&mut self) {
-        let variables = Variables::everywhere();
-        let queries = ExpressionSite { block: Some(0), by: None, orders: Orders::No, variables: &variables };
+    fn document(&mut self, variables: &Variables<'a>) {
+        let queries = ExpressionSite { block: Some(0), by: None, orders: Orders::No, variables };
         let document = self.outline.document;
         for entry in document.get("queries").into_iter().flat_map(Marked::entries) {
             self.expression(Some(&entry.value), &join("/queries", &entry.key), queries);
@@ -115,7 +119,7 @@ impl<'a> Checker<'_, 'a> {
         let (node, path) = (step.node, step.path.as_str());
         let field = |name: &str| join(path, name);
         let at = ExpressionSite { block: Some(step.block), by: Some(index), orders: Orders::Yes, variables: outer };
-        if let Some(references) = self.expression(node.get("when"), &field("when"), at) {
+        if let Some((references, _)) = self.expression(node.get("when"), &field("when"), at) {
             for id in references.steps.keys() {
                 if let Visibility::Visible(named) = outline.seen_from(step.block, id) {
                     self.uses.guards.insert((index, named));
@@ -125,10 +129,10 @@ impl<'a> Checker<'_, 'a> {
         self.template(node.get("deadline"), &field("deadline"), at);
         let looped = self.for_each(node.get("for"), &field("for"), at);
         let at = ExpressionSite { variables: &looped, ..at };
-        let repeated = self.repeat(node.get("repeat"), &field("repeat"), at);
+        let repeated = self.repeat(index, node.get("repeat"), &field("repeat"), at);
         let at = ExpressionSite { variables: &repeated, ..at };
         self.retry(node.get("retry"), &field("retry"), at);
-        self.body(node, path, at);
+        self.body(index, node, path, at);
         if let Some(inner) = step.inner {
             self.block(inner, &repeated);
         }
@@ -138,22 +142,23 @@ impl<'a> Checker<'_, 'a> {
 
     fn for_each(&mut self, node: Option<&'a Marked>, path: &str, at: ExpressionSite<'_, 'a>) -> Variables<'a> {
         let Some(node) = node else { return at.variables.clone() };
-        self.expression(node.get("each"), &join(path, "each"), at);
+        let list = self.expression(node.get("each"), &join(path, "each"), at);
         self.template(node.get("concurrency"), &join(path, "concurrency"), at);
         self.template(node.get("max_failures"), &join(path, "max_failures"), at);
         let asked = at.variables.with(&["succeeded", "failed", "total", "last"]);
         let done = ExpressionSite { orders: Orders::No, variables: &asked, ..at };
         self.expression(node.get("done_when"), &join(path, "done_when"), done);
         let variable = node.get("as").and_then(Marked::text).unwrap_or("item");
-        at.variables.with(&[variable, "index"])
+        let element = list.map(|(_, list)| list.element().stored()).unwrap_or_default();
+        at.variables.with(&["index"]).with_type(variable, element)
     }
 
-    fn repeat(&mut self, node: Option<&Marked>, path: &str, at: ExpressionSite<'_, 'a>) -> Variables<'a> {
+    fn repeat(&mut self, step: usize, node: Option<&Marked>, path: &str, at: ExpressionSite<'_, 'a>) -> Variables<'a> {
         let Some(node) = node else { return at.variables.clone() };
         self.template(node.get("delay"), &join(path, "delay"), at);
         self.template(node.get("max_delay"), &join(path, "max_delay"), at);
-        let inside = at.variables.with(&["iteration", "previous"]);
-        let asked = inside.with(&["output"]);
+        let inside = at.variables.with(&["iteration"]).with_type("previous", self.types.output(step));
+        let asked = inside.clone().with_type("output", self.types.output(step));
         self.expression(node.get("until"), &join(path, "until"), ExpressionSite { variables: &asked, ..at });
         inside
     }
@@ -164,7 +169,7 @@ impl<'a> Checker<'_, 'a> {
         }
     }
 
-    fn body(&mut self, node: &'a Marked, path: &str, at: ExpressionSite<'_, 'a>) {
+    fn body(&mut self, step: usize, node: &'a Marked, path: &str, at: ExpressionSite<'_, 'a>) {
         for field in ["task", "input", "timeout", "queue_timeout", "heartbeat_timeout", "sleep", "sleep_until"] {
             self.template(node.get(field), &join(path, field), at);
         }
@@ -179,11 +184,13 @@ impl<'a> Checker<'_, 'a> {
         ] {
             self.template(node.get(field).and_then(|node| node.get(inner)), &join(&join(path, field), inner), at);
         }
-        self.expression(node.get("compute"), &join(path, "compute"), at);
+        if let Some((_, result)) = self.expression(node.get("compute"), &join(path, "compute"), at) {
+            self.types.computed(step, &result);
+        }
         if let Some(wait) = node.get("await") {
             let path = join(path, "await");
             self.template(wait.get("timeout"), &join(&path, "timeout"), at);
-            let taking = at.variables.with(&["signal", "payload"]);
+            let taking = at.variables.with(&["signal"]).with_type("payload", self.types.payload(Some(wait)));
             self.expression(wait.get("where"), &join(&path, "where"), ExpressionSite { variables: &taking, ..at });
             let counting = at.variables.with(&["count", "last"]);
             self.expression(wait.get("until"), &join(&path, "until"), ExpressionSite { variables: &counting, ..at });
@@ -201,7 +208,7 @@ impl<'a> Checker<'_, 'a> {
     /// Looked at when something is undone: it waits for nobody, and may name its own step.
     fn undo(&mut self, step: usize, node: Option<&Marked>, path: &str, at: ExpressionSite<'_, 'a>) {
         let Some(node) = node else { return };
-        let undoing = at.variables.with(&["output", "unknown", "idempotency_key"]);
+        let undoing = at.variables.with(&["unknown", "idempotency_key"]).with_type("output", self.types.output(step));
         let at = ExpressionSite { orders: Orders::No, variables: &undoing, ..at };
         for field in ["task", "timeout", "queue_timeout", "heartbeat_timeout"] {
             self.template(node.get(field), &join(path, field), at);
@@ -223,18 +230,23 @@ impl<'a> Checker<'_, 'a> {
     }
 
     /// Bare CEL.
-    fn expression(&mut self, node: Option<&Marked>, path: &str, at: ExpressionSite<'_, 'a>) -> Option<References> {
+    fn expression(
+        &mut self,
+        node: Option<&Marked>,
+        path: &str,
+        at: ExpressionSite<'_, 'a>,
+    ) -> Option<(References, Type<'a>)> {
         let node = node?;
         let text = node.text()?;
         match Expression::compile(text) {
             Ok(expression) => {
                 self.references(expression.references(), node, 0, path, at);
-                Some(expression.references().clone())
+                Some((expression.references().clone(), self.lint(&expression, node, 0, path, at)))
             }
             Err(error) => {
                 let spliced = text.chars().nth(error.offset) == Some('$');
                 let message = if spliced { without_braces(path) } else { error.message };
-                self.report.fault(place_inside(node, error.offset), path, message);
+                self.syntax_error(node, error.offset, path, message);
                 None
             }
         }
@@ -265,24 +277,56 @@ impl<'a> Checker<'_, 'a> {
     fn spliced(&mut self, text: &str, node: &Marked, path: &str, at: ExpressionSite<'_, 'a>, all: &mut References) {
         match Template::text(text) {
             Ok(template) => {
+                let mut values = Vec::new();
                 for (offset, expression) in template.offsets() {
                     self.references(expression.references(), node, offset, path, at);
                     add(all, expression.references().clone());
+                    let range = offset..offset + expression.text().chars().count();
+                    values.push(Interpolated { range, result: self.lint(expression, node, offset, path, at) });
                 }
+                interpolation::check(node, &values, path, self.report);
             }
             Err(faults) => {
                 for fault in faults {
-                    self.report.fault(place_inside(node, fault.offset), path, fault.message);
+                    self.syntax_error(node, fault.offset, path, fault.message);
                 }
             }
         }
+    }
+
+    /// Warns about one expression that begins `start` characters into the text of `node`. Returns its type.
+    fn lint(
+        &mut self,
+        expression: &Expression,
+        node: &Marked,
+        start: usize,
+        path: &str,
+        at: ExpressionSite<'_, 'a>,
+    ) -> Type<'a> {
+        if self.report.has_warned_enough() {
+            return Type::Unknown;
+        }
+        let (result, findings) = expression.lint(&Visible(&self.types, at.variables));
+        for finding in findings {
+            self.report.warn(place_inside(node, start + finding.offset), path, finding.message);
+        }
+        result
+    }
+
+    fn syntax_error(&mut self, node: &Marked, offset: usize, path: &str, message: String) {
+        let suggestion = self.bracket_form(node, offset);
+        self.report.faults.push(Fault::new(place_inside(node, offset), path, message).suggest(suggestion));
+    }
+
+    fn bracket_form(&self, node: &Marked, offset: usize) -> Option<String> {
+        hyphens::bracket_form(node.text().filter(|_| self.report.faults.len() < FAULTS_MAX)?, offset)
     }
 
     /// Names of one expression that begins `start` characters into the text of `node`.
     fn references(&mut self, names: &References, node: &Marked, start: usize, path: &str, at: ExpressionSite<'_, 'a>) {
         for (name, offset) in &names.variables {
             if name != "steps" && !at.variables.contains(name) {
-                self.unknown_name(name, place_inside(node, start + offset), path, at);
+                self.unknown_name(name, node, start + offset, path, at);
             }
         }
         for field in names.execution_fields.iter().filter(|field| !EXECUTION_FIELDS.contains(&field.as_str())) {
@@ -330,16 +374,17 @@ impl<'a> Checker<'_, 'a> {
         }
     }
 
-    fn unknown_name(&mut self, name: &str, place: SourcePosition, path: &str, at: ExpressionSite<'_, 'a>) {
+    fn unknown_name(&mut self, name: &str, node: &Marked, offset: usize, path: &str, at: ExpressionSite<'_, 'a>) {
         let is_step =
             at.block.is_some_and(|block| matches!(self.outline.seen_from(block, name), Visibility::Visible(_)));
-        if is_step {
-            let message = format!("unknown name `{name}`");
-            let suggestion = format!("steps.{name}");
-            self.report.faults.push(super::super::fault::Fault::new(place, path, message).suggest(Some(suggestion)));
+        let (place, message) = (place_inside(node, offset), format!("unknown name `{name}`"));
+        if let Some(field) = self.bracket_form(node, offset) {
+            self.report.faults.push(Fault::new(place, path, message + "; `-` subtracts").suggest(Some(field)));
+        } else if is_step {
+            self.report.faults.push(Fault::new(place, path, message).suggest(Some(format!("steps.{name}"))));
         } else {
             let known: Vec<&str> = at.variables.iter().chain(["steps"]).collect();
-            self.report.misnamed(place, path, format!("unknown name `{name}`"), name, known);
+            self.report.misnamed(place, path, message, name, known);
         }
     }
 }

@@ -24,7 +24,7 @@ pub(super) enum Style {
 /// A function of the language. A name that is both a function and a method stands twice.
 #[derive(Debug)]
 pub(super) struct Function {
-    name: &'static str,
+    pub name: &'static str,
     style: Style,
     /// Fewest and most arguments, a receiver not counted.
     arity: (usize, usize),

@@ -1,0 +1,102 @@
+//! Turns the results of expressions into payloads, and holds them to their contracts.
+
+use std::slice;
+
+use super::facts::bounded;
+use super::scope::StepScope;
+use super::{PAYLOAD_BYTES_MAX, Walk};
+use crate::contract::{Contract, ValueFault};
+use crate::event::TaskError;
+use crate::expression::{Expression, Template};
+use crate::value::{Digits, Payload, Source, Value, has_large_double};
+
+/// Selects between the corrected decisions and those that older histories hold (decision 0210).
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(crate) enum Corrections {
+    #[default]
+    Applied,
+    /// As before 0.6.0: integers beyond i64 are rounded, and only a workflow's input gets defaults.
+    Omitted,
+}
+
+impl Walk<'_> {
+    /// A template's value as a payload.
+    pub(super) fn payload(&self, template: &Template, scope: &StepScope<'_>) -> Result<Payload, TaskError> {
+        let mut payload = bounded(&self.value(template, scope)?)?;
+        let expressions = template.expressions().map(|(_, expression)| expression);
+        self.restore_digits(slice::from_mut(&mut payload), expressions, scope)?;
+        Ok(payload)
+    }
+
+    /// An expression's value as a payload.
+    pub(super) fn computed(&self, expression: &Expression, scope: &StepScope<'_>) -> Result<Payload, TaskError> {
+        let mut payload = bounded(&expression.evaluate(scope).map_err(TaskError::expression)?)?;
+        self.restore_digits(slice::from_mut(&mut payload), [expression], scope)?;
+        Ok(payload)
+    }
+
+    /// A template's value as the text of a message.
+    pub(super) fn message(&self, template: &Template, scope: &StepScope<'_>) -> Result<String, TaskError> {
+        let mut payload = Payload::from(self.value(template, scope)?);
+        let expressions = template.expressions().map(|(_, expression)| expression);
+        // A rounded number in a message is better than losing the failure's own code.
+        let _ = self.restore_digits(slice::from_mut(&mut payload), expressions, scope);
+        Ok(match payload.value() {
+            Value::String(text) => text.to_string(),
+            Value::Null => String::new(),
+            _ => payload.to_string(),
+        })
+    }
+
+    /// The compact text of a payload.
+    pub(super) fn compact(&self, payload: &Payload) -> Payload {
+        match self.corrections {
+            Corrections::Applied => payload.compact(),
+            Corrections::Omitted => Payload::from(payload.value()),
+        }
+    }
+
+    /// An edited copy of `original`, with the digits of its large integers where they are unambiguous.
+    pub(super) fn with_digits_of(&self, copy: Payload, original: Option<&Payload>) -> Payload {
+        let Some(original) = original.filter(|_| self.corrections == Corrections::Applied) else { return copy };
+        let sources = [Source { name: String::new(), payload: original.clone() }];
+        Digits::find(slice::from_ref(&copy), &sources).restore(&copy).unwrap_or(copy)
+    }
+
+    /// Gives the integers beyond i64 that `expressions` copied into `results` their digits back.
+    pub(super) fn restore_digits<'e>(
+        &self,
+        results: &mut [Payload],
+        expressions: impl IntoIterator<Item = &'e Expression>,
+        scope: &StepScope<'_>,
+    ) -> Result<(), TaskError> {
+        if self.corrections == Corrections::Omitted || !results.iter().any(|result| has_large_double(result.as_str())) {
+            return Ok(());
+        }
+        let expressions: Vec<_> = expressions.into_iter().collect();
+        let sources = scope.sources(&expressions);
+        // As doubles, `x + 1` equals `x`. The digits of `x` would be wrong for it.
+        for expression in expressions.iter().filter(|expression| expression.may_add()) {
+            let result = Payload::from(expression.evaluate(scope).map_err(TaskError::expression)?);
+            Digits::find(&[result], &sources).require_unrounded().map_err(TaskError::expression)?;
+        }
+        let (digits, mut bytes) = (Digits::find(results, &sources), 0);
+        for result in results {
+            *result = digits.restore(result).map_err(TaskError::expression)?;
+            bytes += result.len();
+            if bytes > PAYLOAD_BYTES_MAX {
+                let message = format!("the value exceeds {PAYLOAD_BYTES_MAX} bytes");
+                return Err(TaskError::permanent("PAYLOAD_TOO_LARGE", message));
+            }
+        }
+        Ok(())
+    }
+
+    /// The payload as its contract accepts it.
+    pub(super) fn accept(&self, contract: &Contract, payload: Payload) -> Result<Payload, Vec<ValueFault>> {
+        match self.corrections {
+            Corrections::Applied => contract.accept(payload),
+            Corrections::Omitted => contract.check(&payload).map(|()| payload),
+        }
+    }
+}

@@ -1,0 +1,77 @@
+//! The payloads behind the variables of a scope.
+
+use std::collections::BTreeSet;
+
+use super::{BlockScope, StepScope};
+use crate::decide::repeat::iteration_key;
+use crate::expression::{EvalError, Expression};
+use crate::key::{self, Key};
+use crate::value::{Digits, Payload, Source, Value, has_large_double};
+
+impl BlockScope<'_> {
+    /// Evaluates a query.
+    ///
+    /// # Errors
+    /// As [`Expression::evaluate`], or the value holds a rounded integer.
+    pub fn query(&self, expression: &Expression) -> Result<Value, EvalError> {
+        let value = expression.evaluate(self)?;
+        let result = Payload::from(&value);
+        if has_large_double(result.as_str()) {
+            Digits::find(&[result], &self.0.sources(&[expression])).require_unrounded().map_err(EvalError::new)?;
+        }
+        Ok(value)
+    }
+}
+
+impl StepScope<'_> {
+    /// Every payload that `expressions` can read.
+    pub(in crate::decide) fn sources(&self, expressions: &[&Expression]) -> Vec<Source> {
+        let references = || expressions.iter().map(|expression| expression.references());
+        let variables: BTreeSet<_> = references().flat_map(|names| names.variables.keys()).collect();
+        let steps: BTreeSet<_> = references().flat_map(|names| names.steps.keys()).collect();
+        let source = |name: &String| Some(Source { payload: self.payload_of(name)?.clone(), name: name.clone() });
+        let mut sources: Vec<_> = variables.into_iter().filter_map(source).collect();
+        for (id, key) in steps.into_iter().filter_map(|id| Some((id, self.facts.step_key(self.block, id)?))) {
+            let name = format!("steps.{id}");
+            self.add_unit(&key, &name, &mut sources);
+            let fan_out = self.facts.unit(&key).and_then(|unit| unit.fan_out.as_ref());
+            for index in 0..fan_out.map_or(0, |fan_out| fan_out.total) {
+                self.add_unit(&key::element(&key, index), &format!("{name}.units[{index}]"), &mut sources);
+            }
+        }
+        sources
+    }
+
+    fn add_unit(&self, key: &Key, name: &str, sources: &mut Vec<Source>) {
+        let Some(unit) = self.facts.unit(key) else { return };
+        let output = unit.output.as_ref().or(unit.last_output.as_ref());
+        let details = unit.error.as_ref().and_then(|error| error.details.as_ref());
+        for (member, payload) in [("output", output), ("error.details", details)] {
+            sources
+                .extend(payload.map(|payload| Source { name: format!("{name}.{member}"), payload: payload.clone() }));
+        }
+    }
+
+    fn payload_of(&self, variable: &str) -> Option<&Payload> {
+        match variable {
+            "input" => self.facts.state.head.input.as_ref(),
+            "output" => self.facts.unit(self.key)?.output.as_ref(),
+            _ => key::chain(self.key).find_map(|at| self.payload_at(at, variable)),
+        }
+    }
+
+    fn payload_at(&self, at: &str, variable: &str) -> Option<&Payload> {
+        let state = self.facts.state;
+        match variable {
+            "event" => state.handlers.get(at)?.event.as_ref(),
+            "failure" => state.handlers.get(at)?.failure.as_ref()?.details.as_ref(),
+            _ if key::is_handler_path(at) => None,
+            "previous" => {
+                let before = key::last_segment(at).iteration?.checked_sub(1)?;
+                self.facts.unit(&iteration_key(key::element_of(at), before))?.output.as_ref()
+            }
+            _ if self.facts.step(at)?.for_each.as_ref()?.variable == variable => state.items.get(at),
+            _ => None,
+        }
+    }
+}

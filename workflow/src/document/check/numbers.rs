@@ -1,0 +1,92 @@
+//! Warnings about unquoted YAML scalars that are read as a different-looking number, such as `01067` or `1.10`.
+
+use serde_json::Value as Json;
+
+use super::Report;
+use crate::contract::Shape;
+use crate::document::marked::{Marked, Notation, join};
+use crate::document::outline::{BlockOwner, Outline};
+use crate::document::yaml::shortened;
+
+/// Words in the names of amounts of money, for which `19.90` is the usual notation.
+const MONEY: [&str; 10] = ["amount", "balance", "cost", "discount", "fee", "limit", "price", "rate", "tax", "total"];
+
+/// Checks the data that a document sends. Its other numbers, such as `jitter`, cannot be meant as strings.
+pub(super) fn check(outline: &Outline<'_>, json: &Json, report: &mut Report) {
+    let mut field = |node: &Marked, path: &str, keys: &[&str], schema: Option<&Json>| {
+        let Some(node) = keys.iter().try_fold(node, |node, key| node.get(key)) else { return };
+        let path = keys.iter().fold(path.to_owned(), |path, key| join(&path, key));
+        data(node, &path, schema.and_then(Shape::of).as_ref(), report);
+    };
+    for block in &outline.blocks {
+        let Some(node) = block.node else { continue };
+        field(node, &block.path, &["result"], json.get("output").filter(|_| block.home == BlockOwner::Root));
+    }
+    for step in &outline.steps {
+        let undo = step.node.get("compensate").map(|undo| (undo, join(&step.path, "compensate")));
+        for (action, path) in [(step.node, step.path.clone())].into_iter().chain(undo) {
+            let task = action.get("task").and_then(Marked::text).unwrap_or_default();
+            field(action, &path, &["input"], json["tasks"][task].get("input"));
+            field(action, &path, &["signal", "payload"], None);
+        }
+        field(step.node, &step.path, &["fail", "details"], None);
+        field(step.node, &step.path, &["continue_as_new", "input"], json.get("input"));
+    }
+}
+
+/// Checks the values that one subschema lists.
+pub(super) fn check_schema(schema: &Marked, path: &str, report: &mut Report) {
+    let declared = serde_json::json!({ "type": schema.get("type").map(Marked::to_json) });
+    for keyword in ["default", "const", "enum"] {
+        let Some(node) = schema.get(keyword) else { continue };
+        let (path, shape) = (join(path, keyword), Shape::of(&declared));
+        match keyword {
+            "enum" => {
+                (0..).zip(node.items()).for_each(|(at, item)| data(item, &join(&path, at), shape.as_ref(), report))
+            }
+            _ => data(node, &path, shape.as_ref(), report),
+        }
+    }
+}
+
+fn data(node: &Marked, path: &str, shape: Option<&Shape<'_>>, report: &mut Report) {
+    if let Notation::Number(written) = &node.notation
+        && is_suspect(written, path, shape.and_then(Shape::kind))
+    {
+        let (written, number) = (shortened(written), node.to_json());
+        let message =
+            format!("`{written}` is read as the number {number}; write \"{written}\" for a string, or write {number}");
+        report.warn(node.place, path, message);
+    }
+    let items = shape.and_then(Shape::items);
+    for (index, item) in node.items().iter().enumerate() {
+        data(item, &join(path, index), items.as_ref(), report);
+    }
+    for entry in node.entries() {
+        let member = shape.and_then(|shape| shape.property(&entry.key));
+        data(&entry.value, &join(path, &entry.key), member.as_ref(), report);
+    }
+}
+
+/// Whether a number is written like a postcode, phone number, hash or version. `kind` is its type in the contract.
+fn is_suspect(written: &str, path: &str, kind: Option<&str>) -> bool {
+    let digits = written.strip_prefix('-').unwrap_or(written);
+    let has_prefix = matches!(digits.as_bytes(), [b'+', ..] | [b'0', b'0'..=b'9' | b'x' | b'o', ..]);
+    let is_fraction = digits.contains('.');
+    let mut keys = path.rsplit('/').filter(|key| !matches!(*key, "default" | "const" | "enum"));
+    let mut name = || keys.find(|key| key.parse::<usize>().is_err()).unwrap_or_default().to_ascii_lowercase();
+    match (kind, digits.find(['e', 'E'])) {
+        (Some("number" | "integer"), _) => false,
+        _ if has_prefix => true,
+        (Some("string"), Some(_)) => true,
+        // `1e6` and `2.5e-3` are ordinary scientific notation.
+        (_, Some(exponent)) => exponent > 1 && digits.bytes().all(|byte| !b".+-".contains(&byte)),
+        _ if !is_fraction || !digits.ends_with('0') => false,
+        (Some("string"), _) => true,
+        _ if digits.ends_with(".0") => name().contains("version"),
+        _ => {
+            let name = name();
+            !MONEY.iter().any(|word| name.contains(word))
+        }
+    }
+}

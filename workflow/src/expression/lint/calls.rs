@@ -1,0 +1,28 @@
+//! The result types of functions.
+
+use super::Type;
+
+/// The type that a function returns for these arguments. A receiver is the first argument.
+pub(super) fn result<'a>(name: &str, arguments: Vec<Type<'a>>) -> Type<'a> {
+    let first = arguments.first().cloned().unwrap_or_default();
+    match name {
+        "size" | "int" | "div" | "duration" | "indexOf" | "lastIndexOf" => Type::Integer,
+        "double" => Type::Double,
+        "timestamp" => Type::Timestamp,
+        "urlEncode" | "sha256" => Type::SafeText,
+        "base64" | "toJson" => Type::Text,
+        "range" => Type::list(Type::Integer),
+        "json" => Type::Data,
+        "string" if first.needs_url_encoding() => Type::Text,
+        "string" => Type::SafeText,
+        "lowerAscii" | "upperAscii" | "trim" | "substring" => first.scalar(),
+        "join" if first.element().needs_url_encoding() => Type::Text,
+        "split" => Type::list(first.scalar()),
+        "sum" => first.element().arithmetic(&Type::Integer),
+        "min" | "max" => first.element(),
+        "sort" | "distinct" | "slice" | "reverse" => first,
+        "chunk" => Type::list(first),
+        "coalesce" | "orValue" => arguments.into_iter().reduce(Type::either).unwrap_or_default(),
+        _ => Type::Unknown,
+    }
+}

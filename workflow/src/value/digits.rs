@@ -1,0 +1,257 @@
+//! Keeps the digits of integers beyond i64.
+//!
+//! A [`Value`] holds such an integer as the nearest double, which prints as `1.8446744073709552e+19`. [`Digits`] finds
+//! these doubles in a JSON text, and replaces each with the integer that it was read from.
+
+use std::collections::{BTreeMap, HashMap, HashSet};
+use std::ops::Range;
+
+use serde_json::Value as Json;
+use serde_json::value::RawValue;
+
+use super::{Payload, Value, whole};
+
+/// The numbers beyond i64 in one payload, by the printed form of their double. Signs are not included.
+pub(super) type LargeNumbers = HashMap<String, Vec<Range<usize>>>;
+
+/// Digits of the smallest integer beyond i64.
+const DIGITS_MIN: usize = 19;
+
+/// The integers just below i64 round to its minimum, which prints without an exponent.
+const I64_MIN: &str = "-9223372036854775808";
+
+/// Finds the numbers beyond i64 in a JSON text. Strings are searched too, because `json()` and `int()` read them.
+pub(super) fn large_numbers(text: &str) -> LargeNumbers {
+    let (mut found, mut start) = (LargeNumbers::new(), 0);
+    for run in text.as_bytes().split(|byte| !matches!(byte, b'0'..=b'9' | b'.' | b'e' | b'E' | b'+')) {
+        let range = start..start + run.len();
+        start = range.end + 1;
+        if !run.first().is_some_and(|first| matches!(first, b'1'..=b'9')) {
+            continue;
+        }
+        let written = &text[range.clone()];
+        if is_integer(written) && (written.len() < DIGITS_MIN || written.parse::<i64>().is_ok()) {
+            continue;
+        }
+        let Ok(double) = written.parse::<f64>() else { continue };
+        if double.is_finite() && double > 1.0 && double.fract() == 0.0 && whole(double).is_none() {
+            let is_minimum = text[..range.start].ends_with('-') && whole(-double).is_some();
+            let (double, range) = if is_minimum { (-double, range.start - 1..range.end) } else { (double, range) };
+            let spellings = found.entry(Value::Double(double).to_json()).or_default();
+            // Two spellings are enough to show that the double is ambiguous.
+            if spellings.len() < 2 && spellings.iter().all(|known| text[known.clone()] != text[range.clone()]) {
+                spellings.push(range);
+            }
+        }
+    }
+    found
+}
+
+fn is_integer(written: &str) -> bool {
+    written.bytes().all(|byte| byte.is_ascii_digit() || byte == b'-')
+}
+
+/// Whether a text printed from a [`Value`] may hold a double beyond i64.
+pub(crate) fn has_large_double(text: &str) -> bool {
+    text.contains("e+") || text.contains(I64_MIN)
+}
+
+/// The ranges of a text that may be a printed double beyond i64. They ascend, and longer alternatives come first.
+fn printed_doubles(text: &str) -> Vec<Range<usize>> {
+    let minimums = text.match_indices(I64_MIN).map(|(at, found)| at..at + found.len());
+    let mut ranges: Vec<_> =
+        text.match_indices("e+").flat_map(|(at, _)| candidates(text, at)).chain(minimums).collect();
+    ranges.sort_by_key(|range| range.start);
+    ranges
+}
+
+/// The ranges that a double printed around the `e+` at `at` may have. Inside a string, digits may touch either end.
+fn candidates(text: &str, at: usize) -> impl Iterator<Item = Range<usize>> {
+    let fraction = text[..at].trim_end_matches(|c: char| c.is_ascii_digit());
+    let start = fraction.strip_suffix('.').map(str::len);
+    let starts = start.into_iter().chain([at]).filter_map(|after_first_digit| after_first_digit.checked_sub(1));
+    starts.flat_map(move |start| [start..at + 5, start..at + 4]).filter(|range| text.get(range.clone()).is_some())
+}
+
+/// A payload that an expression can read.
+pub(crate) struct Source {
+    /// The expression that reads it, such as `steps.a.output`.
+    pub name: String,
+    pub payload: Payload,
+}
+
+/// One number of a source.
+#[derive(Clone)]
+struct Origin<'a> {
+    source: &'a Source,
+    range: Range<usize>,
+}
+
+impl Origin<'_> {
+    fn written(&self) -> &str {
+        &self.source.payload.as_str()[self.range.clone()]
+    }
+
+    /// Whether this is an integer that differs from the number `printed`.
+    fn is_rounded_to(&self, printed: &str) -> bool {
+        let mantissa = printed.split('e').next().unwrap_or_default().replace('.', "");
+        is_integer(self.written()) && self.written().trim_end_matches('0') != mantissa
+    }
+
+    /// The field that holds the number, such as `input.accounts[2].id`.
+    fn field(&self) -> String {
+        let (mut field, mut text) = (self.source.name.clone(), self.source.payload.as_str());
+        let address = text[self.range.clone()].as_ptr();
+        let holds = |part: &RawValue| part.get().as_bytes().as_ptr_range().contains(&address);
+        loop {
+            let members = serde_json::from_str::<BTreeMap<String, &RawValue>>(text).unwrap_or_default();
+            let items = serde_json::from_str::<Vec<&RawValue>>(text).unwrap_or_default();
+            if let Some((name, member)) = members.into_iter().find(|(_, member)| holds(member)) {
+                (field, text) = (format!("{field}.{name:.100}"), member.get());
+            } else if let Some(index) = items.iter().position(|item| holds(item)) {
+                (field, text) = (format!("{field}[{index}]"), items[index].get());
+            } else {
+                return field;
+            }
+        }
+    }
+}
+
+/// The origins of the large doubles in some results.
+pub(crate) struct Digits<'a>(BTreeMap<String, Vec<Origin<'a>>>);
+
+impl<'a> Digits<'a> {
+    /// Looks up each large double of `results` in `sources`.
+    pub(crate) fn find(results: &[Payload], sources: &'a [Source]) -> Self {
+        let mut printed = HashSet::new();
+        for text in results.iter().map(Payload::as_str) {
+            printed.extend(printed_doubles(text).into_iter().map(|range| &text[range]));
+        }
+        let mut found: BTreeMap<String, Vec<Origin<'a>>> = BTreeMap::new();
+        for source in sources {
+            let numbers = source.payload.large_numbers();
+            // Either side may be long, so the shorter one is iterated.
+            let shared: Vec<_> = if numbers.len() < printed.len() {
+                numbers.iter().filter(|(double, _)| printed.contains(double.as_str())).collect()
+            } else {
+                printed.iter().filter_map(|double| numbers.get_key_value(*double)).collect()
+            };
+            for (double, ranges) in shared {
+                let origins = found.entry(double.clone()).or_default();
+                for origin in ranges.iter().map(|range| Origin { source, range: range.clone() }) {
+                    if origins.len() < 2 && origins.iter().all(|known| known.written() != origin.written()) {
+                        origins.push(origin);
+                    }
+                }
+            }
+        }
+        Digits(found)
+    }
+
+    /// Checks that the results are right as they are.
+    ///
+    /// # Errors
+    /// A message that names a field whose integer was rounded.
+    pub(crate) fn require_unrounded(&self) -> Result<(), String> {
+        self.0.iter().try_for_each(|(printed, origins)| require_unrounded(printed, origins))
+    }
+
+    /// A result with the digits of its integers restored.
+    ///
+    /// # Errors
+    /// Different numbers were rounded to the same double. The message names the field of one.
+    pub(crate) fn restore(&self, result: &Payload) -> Result<Payload, String> {
+        let (text, mut restored, mut copied) = (result.as_str(), String::new(), 0);
+        for range in printed_doubles(text) {
+            let Some(origins) = self.0.get(&text[range.clone()]).filter(|_| range.start >= copied) else { continue };
+            match origins.as_slice() {
+                [origin] if is_integer(origin.written()) => {
+                    restored.extend([&text[copied..range.start], origin.written()]);
+                    copied = range.end;
+                }
+                origins => require_unrounded(&text[range], origins)?,
+            }
+        }
+        Ok(Payload::stored(&(restored + &text[copied..])))
+    }
+}
+
+fn require_unrounded(printed: &str, origins: &[Origin<'_>]) -> Result<(), String> {
+    match origins.iter().find(|origin| origin.is_rounded_to(printed)) {
+        None => Ok(()),
+        Some(origin) => Err(format!(
+            "`{}` is an integer beyond the signed 64-bit range and would be rounded; send it as a string",
+            origin.field()
+        )),
+    }
+}
+
+/// The compact text of `json`. Where `original` has a number at the same position, that number is copied as written.
+pub(crate) fn with_numbers_of(json: &Json, original: &str) -> Payload {
+    let mut text = String::with_capacity(original.len());
+    write(json, original, &mut text);
+    Payload::stored(&text)
+}
+
+fn write(json: &Json, original: &str, text: &mut String) {
+    match json {
+        Json::Number(_) if original.starts_with(|first: char| first == '-' || first.is_ascii_digit()) => {
+            text.push_str(original);
+        }
+        Json::Array(items) if original.starts_with('[') => {
+            let originals: Vec<&RawValue> = serde_json::from_str(original).unwrap_or_default();
+            text.push('[');
+            for (index, item) in items.iter().enumerate() {
+                text.push_str(if index > 0 { "," } else { "" });
+                write(item, originals.get(index).map_or("", |item| item.get()), text);
+            }
+            text.push(']');
+        }
+        Json::Object(members) if original.starts_with('{') => {
+            let originals: BTreeMap<String, &RawValue> = serde_json::from_str(original).unwrap_or_default();
+            text.push('{');
+            for (index, (name, member)) in members.iter().enumerate() {
+                text.extend([if index > 0 { "," } else { "" }, &Json::from(name.as_str()).to_string(), ":"]);
+                write(member, originals.get(name).map_or("", |member| member.get()), text);
+            }
+            text.push('}');
+        }
+        other => text.push_str(&other.to_string()),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use proptest::prelude::*;
+
+    use super::*;
+
+    fn restored(input: &str, result: &Value) -> Result<String, String> {
+        let sources = [Source { name: "input".to_owned(), payload: Payload::parse(input).unwrap() }];
+        let results = [Payload::from(result)];
+        Digits::find(&results, &sources).restore(&results[0]).map(|payload| payload.to_string())
+    }
+
+    proptest! {
+        #[test]
+        fn any_large_integer_keeps_its_digits(digits in "-?[1-9][0-9]{19,60}", around in "[a-z0-9ä]{0,3}") {
+            let value = Value::from_json(&digits).unwrap();
+            prop_assert_eq!(restored(&digits, &value), Ok(digits.clone()));
+            let text = Value::from(format!("{around}{value}{around}"));
+            prop_assert_eq!(restored(&digits, &text), Ok(format!("\"{around}{digits}{around}\"")));
+        }
+
+        #[test]
+        fn text_without_a_large_integer_is_unchanged(text in "[0-9e+.ä]{0,12}") {
+            let value = Value::from(text.as_str());
+            prop_assert_eq!(restored(&value.to_json(), &value), Ok(value.to_json()));
+        }
+    }
+
+    #[test]
+    fn a_double_stays_a_double() {
+        let input = "[6.02214076e23, 1e20, 100000000000000000000]";
+        let value = Value::from_json(input).unwrap();
+        assert_eq!(restored(input, &value).unwrap(), "[6.02214076e+23,1e+20,1e+20]");
+    }
+}

@@ -1,0 +1,287 @@
+//! Warnings and hints for authors. Each appears at its position with its fix, and correct documents have none.
+
+use std::path::{Path, PathBuf};
+
+use workflow::document::{Format, Warning, compile};
+
+const HEAD: &str = "name: a
+version: 1.0.0
+input:
+  properties:
+    price: {type: number}
+    count: {type: integer}
+    file: {type: string}
+    currency: {enum: [EUR, USD]}
+    sku: {type: string, pattern: '^[A-Z]+$'}
+    any: {}
+    order-2: {}
+    address: {$ref: '#/$defs/address'}
+    lines: {type: array, items: {properties: {quantity: {type: integer}, unit-2: {}}}}
+    either: {anyOf: [{properties: {card: {}}}, {properties: {iban: {}}}], properties: {cart: {}}}
+  $defs:
+    address: {required: [zone], properties: {city: {type: string}, line1: {}}}
+signals:
+  paid: {properties: {receipt: {}}}
+tasks:
+  pay:
+    version: 1.0.0
+    input: {properties: {weight: {type: number}, code: {type: string}}}
+    output: {properties: {charge_id: {type: string}}, additionalProperties: false}
+steps:
+- {id: pay, task: pay}
+- {id: many, task: pay, for: {each: input.lines}}
+- {id: paid, await: {signal: paid}}
+- {id: sums, compute: \"{'mean': input.price * 1.5, 'n': size(input.lines), 'due': timestamp(input.file)}\"}
+";
+
+/// The source with `step` as its last step, and the position of the `§` in it.
+fn document(step: &str) -> (String, (u32, u32)) {
+    let source = format!("{HEAD}- id: it\n  {}\n", step.replace('\n', "\n  "));
+    let before = source.split('§').next().unwrap();
+    let position = (before.matches('\n').count() + 1, before.rsplit('\n').next().unwrap().chars().count() + 1);
+    (source.replace('§', ""), (position.0 as u32, position.1 as u32))
+}
+
+fn warnings(source: &str) -> Vec<Warning> {
+    let compiled = compile(source, Format::Yaml).unwrap_or_else(|faults| panic!("{faults}\n{source}"));
+    compiled.into_iter().flat_map(|document| document.warnings).collect()
+}
+
+/// Each step has exactly one warning, at its `§`, which contains `fix`.
+fn warned(fix: &str, steps: &[&str]) {
+    for step in steps {
+        let (source, position) = document(step);
+        let found = warnings(&source);
+        let [warning] = found.as_slice() else { panic!("{step}: {found:#?}") };
+        assert!(warning.message.contains(fix), "{step}: {warning}");
+        assert_eq!((warning.line, warning.column), position, "{step}: {warning}");
+    }
+}
+
+fn silent(steps: &[&str]) {
+    for step in steps {
+        assert_eq!(warnings(&document(step).0), [], "{step}");
+    }
+}
+
+#[test]
+fn a_division_that_depends_on_the_notation_of_its_operands() {
+    warned("`/ 2.0` to keep the fraction, or `div(a, b)`", &["compute: input.price §/ 2", "compute: input.any.x §/ 2"]);
+    warned(
+        "div(a, b)",
+        &[
+            "compute: (input.count / 2 + input.price) §/ input.count",
+            "compute: input.any.map(x, x.price).sum() §/ size(input.any)",
+            "compute: coalesce(input.price, 0) §/ 4 / 2",
+            "compute: steps.sums.output.mean §/ 2",
+            "task: pay\nfor: {each: input.any}\ninput: {half: \"é/${item §/ 2}\"}",
+        ],
+    );
+    silent(&[
+        "compute: input.price / 2.0",
+        "compute: double(input.price) / 2",
+        "compute: input.price * 0.5 / input.any",
+        "compute: int(input.price / 2)",
+        "compute: input.count / 2 + size(input.lines) / 2 + 7 / 2 + steps.sums.output.n / 2",
+        "compute: input.lines.map(line, line.quantity).sum() / 2",
+        "compute: (steps.pay.finished_at - execution.started_at) / 1000",
+        "task: pay\nfor: {each: 'range(9)'}\ninput: '${item / 2 + index / 2}'",
+    ]);
+}
+
+#[test]
+fn a_timestamp_that_becomes_text() {
+    warned(
+        "formatTime",
+        &[
+            "compute: §string(timestamp(input.file))",
+            "compute: string(1) + §string(timestamp(input.file) + duration('1d'))",
+            "compute: §string(steps.sums.output.due - duration('1h'))",
+            "task: pay\ninput: 'due ${§timestamp(input.file)}'",
+        ],
+    );
+    silent(&[
+        "compute: string(int(timestamp(input.file))) + string(execution.started_at)",
+        "sleep_until: '${timestamp(input.file)}'",
+        "sleep: '${timestamp(input.file) - execution.started_at}ms'",
+    ]);
+}
+
+#[test]
+fn text_that_is_not_encoded_in_a_url() {
+    let http = |url: &str| format!("task: orbit.http.request\ninput: {{url: \"{url}\"}}");
+    for url in [
+        "https://host/${§input.file}",
+        "HTTP://host?q=${§input.any.trim()}",
+        "${input.any}/files/${input.count}/${§steps.pay.output.charge_id}",
+        "${'https://host/' + §input.file}",
+    ] {
+        warned("urlEncode", &[&http(url)]);
+    }
+    warned("urlEncode", &["task: pay\ninput: {link: 'https://host/${§input.file}'}"]);
+    for url in [
+        "${input.file}",
+        "${input.any}${input.file}",
+        "https://${input.file}/a",
+        "https://host/${input.count}/${input.price}/${input.currency}/${input.sku}/${execution.id}",
+        "https://host/${sha256(input.file)}",
+    ] {
+        silent(&[&http(url)]);
+    }
+    silent(&["task: pay\ninput: ['https://host/ is down: ${input.file}', 'a/${input.file}']"]);
+}
+
+#[test]
+fn an_unquoted_scalar_that_is_read_as_another_number() {
+    for (written, number) in
+        [("01067", "1067"), ("+49351", "49351"), ("12e5", "1200000"), ("1.10", "1.1"), ("0x1F", "31")]
+    {
+        let fix = format!("number {number}; write \"{written}\"");
+        let steps = [
+            "task: pay\ninput: {a: [§N]}",
+            "fail: {code: E, details: {a: §N}}",
+            "steps: [{id: b, sleep: 1s}]\nresult: §N",
+        ];
+        for step in steps {
+            warned(&fix, &[&step.replace('N', written)]);
+        }
+        let default = format!(
+            "name: a\nversion: 1.0.0\ninput: {{properties: {{a: {{default: {written}}}}}}}\nsteps: [{{id: a, sleep: 1s}}]"
+        );
+        assert!(warnings(&default)[0].message.contains(&fix), "{written}");
+    }
+    warned("write \"2.0\"", &["task: pay\ninput: {api_version: §2.0}", "task: pay\ninput: {code: §2.0}"]);
+    silent(&[
+        "task: pay\ninput: {a: [0, -5, 0.5, 100, 2.0, 1e6, 2.5e-3, '01067', !!int 010], unit_price: 19.90, weight: 1.10}",
+        "task: pay\nretry: {multiplier: 1.50, jitter: 0.10}",
+    ]);
+    let json = r#"{"name": "a", "version": "1.0.0", "steps": [{"id": "a", "sleep": "1s"}], "result": 1.10}"#;
+    assert_eq!(compile(json, Format::Json).unwrap()[0].warnings, []);
+}
+
+#[test]
+fn a_block_scalar_that_holds_only_an_expression() {
+    for style in ["|", ">", "|+"] {
+        warned("`|-`", &[&format!("task: pay\ninput: {style}\n  §${{input.lines}}")]);
+    }
+    silent(&[
+        "task: pay\ninput: |-\n  ${input.lines}",
+        "task: pay\ninput: |\n  ${input.file}",
+        "task: pay\ninput: |\n  Lines: ${input.lines}",
+        "compute: |\n  input.lines",
+    ]);
+}
+
+#[test]
+fn a_duplicate_key_in_a_map_literal() {
+    warned("duplicate key `a`", &["compute: \"{'a': 'a', 'b': {'a': input['any']['a']}, §'a': 3}\""]);
+    silent(&["compute: \"[{'a': 1}, {'a': {'a': 2}, input.file: 3, input.any: 4}]\""]);
+}
+
+#[test]
+fn a_format_that_is_not_checked() {
+    let source = |format: &str, option: &str| {
+        format!(
+            "name: a\nversion: 1.0.0\nsignals:\n  s: {{items: {{format: {format}}}}}\nsteps: [{{id: a, sleep: 1s}}]\n{option}"
+        )
+    };
+    let found = warnings(&source("date-time", ""));
+    assert!(
+        found[0].to_string().starts_with(
+            "4:23: /signals/s/items/format: `format: date-time` is not checked; add `check_formats: true`"
+        )
+    );
+    assert!(warnings(&source("datetime", "check_formats: true"))[0].message.contains("not a known format"));
+    for (format, option) in [("date-time", "check_formats: true"), ("date-time", "check_formats: false"), ("int64", "")]
+    {
+        assert_eq!(warnings(&source(format, option)), [], "{format} {option}");
+    }
+    let hash = |option| compile(&source("date-time", option), Format::Yaml).unwrap().remove(0).hash;
+    assert_eq!(hash("check_formats: false"), hash(""));
+    assert_ne!(hash("check_formats: true"), hash(""));
+}
+
+#[test]
+fn a_misspelt_field_wherever_a_contract_gives_the_shape() {
+    warned("did you mean `city`?", &["compute: input.address.§ctiy", "compute: has(input['address'][§'ctiy'])"]);
+    warned(
+        "did you mean `quantity`?",
+        &[
+            "compute: input.lines[0].§quantiy",
+            "compute: input.lines.filter(l, l.quantity > 0).map(quantiy, quantiy.§quantiy)",
+            "task: pay\nfor: {each: 'coalesce(input.lines, [])', as: line}\ninput: '${line.§quantiy}'",
+        ],
+    );
+    warned(
+        "did you mean `charge_id`?",
+        &[
+            "compute: steps.pay.output.§chargeId",
+            "compute: steps.many.output.map(one, one.§chargeid)",
+            "task: pay\nrepeat: {until: 'output.§charge_di != null'}",
+            "task: pay\ncompensate: {task: pay, input: ['${idempotency_key}', '${output.§chargeid}']}",
+        ],
+    );
+    warned(
+        "did you mean `receipt`?",
+        &["compute: steps.paid.output.§reciept", "await: {signal: paid, where: payload.§reciept == 1}"],
+    );
+    warned("declares no `colour`", &["compute: steps.pay.output.§colour"]);
+    warned("write ['unit-2']", &["compute: input.lines.map(l, l.§unit-2)"]);
+    warned("input['order-2']", &["compute: §input.order-2"]);
+    silent(&[
+        "compute: '[input.address.country, input.address.line2, input.address.zone, input.either.card, input.any.ctiy]'",
+    ]);
+}
+
+#[test]
+fn a_field_with_a_hyphen_is_suggested_in_brackets() {
+    for (step, suggestion) in [
+        ("compute: input.order-id", Some("input['order-id']")),
+        ("compute: input.lines.map(l, l.unit-price)", Some("l['unit-price']")),
+        ("task: pay\nfor: {each: input.lines}\ninput: 'n ${item.order-id}'", Some("item['order-id']")),
+        ("compute: steps.pay.output.headers.x-request-id", Some("steps.pay.output.headers['x-request-id']")),
+        ("compute: size(input.lines[0].valid-for)", Some("input.lines[0]['valid-for']")),
+        ("compute: input.price - rebate", None),
+    ] {
+        let faults = compile(&document(step).0, Format::Yaml).unwrap_err();
+        assert_eq!(faults.list()[0].suggestion.as_deref(), suggestion, "{step}: {faults}");
+    }
+}
+
+#[test]
+fn a_comment_silences_the_warnings_of_one_line() {
+    silent(&[
+        "compute: input.price / 2  # orbit: allow",
+        "# orbit: allow (whole units only)\ncompute: input.price / 2",
+    ]);
+    warned("div", &["when: input.price / 2 > 1  # orbit: allow\ncompute: input.price §/ 2"]);
+}
+
+fn files(folder: &Path, found: &mut Vec<PathBuf>) {
+    for path in std::fs::read_dir(folder).unwrap().map(|entry| entry.unwrap().path()) {
+        if path.is_dir() { files(&path, found) } else { found.push(path) }
+    }
+}
+
+#[test]
+fn the_examples_and_the_documents_in_the_docs_have_no_warnings() {
+    let (root, mut paths) = (Path::new(env!("CARGO_MANIFEST_DIR")).join(".."), Vec::new());
+    ["examples", "docs"].iter().for_each(|folder| files(&root.join(folder), &mut paths));
+    paths.push(root.join("README.md"));
+    let (mut documents, mut found) = (0, Vec::new());
+    for path in paths {
+        let text = std::fs::read_to_string(&path).unwrap_or_default();
+        let sources = match path.extension().and_then(|extension| extension.to_str()) {
+            Some("yaml") => vec![text.as_str()],
+            Some("md") => text.split("```yaml\n").skip(1).filter_map(|rest| rest.split("```").next()).collect(),
+            _ => continue,
+        };
+        // Test cases and excerpts are not documents.
+        for document in sources.into_iter().filter_map(|source| compile(source, Format::Yaml).ok()).flatten() {
+            documents += 1;
+            found.extend(document.warnings.iter().map(|warning| format!("{}:{warning}", path.display())));
+        }
+    }
+    assert!(found.is_empty(), "{}", found.join("\n"));
+    assert!(documents > 150, "{documents}");
+}
