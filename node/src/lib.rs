@@ -23,6 +23,7 @@ pub mod cli;
 mod client;
 pub mod config;
 mod deprecated;
+mod encoding;
 pub mod gateway;
 pub mod server;
 mod telemetry;

@@ -142,6 +142,39 @@ fn what_is_no_json_or_too_long_is_no_output() {
 }
 
 #[test]
+fn json_that_a_node_cannot_store_fails_at_once_with_the_reason() {
+    let deep = format!("echo '{}{}'", "[".repeat(200), "]".repeat(200));
+    for (script, reason) in [
+        (r#"printf %s '"\ud83d"'"#, "hex escape"),
+        ("echo 1e400", "number out of range"),
+        (&deep, "recursion limit"),
+        (r#"printf '"\366"'"#, "invalid UTF-8"),
+    ] {
+        let failure = report(script, &[], "/v1/tasks/fail");
+        assert_eq!(failure["error_code"], "OUTPUT_NOT_JSON");
+        assert_eq!((&failure["retryable"], &failure["unknown"]), (&false.into(), &true.into()));
+        assert!(failure["error_message"].as_str().expect("a message").contains(reason), "{failure}");
+    }
+}
+
+#[test]
+fn an_output_that_the_node_refuses_is_a_final_failure() {
+    let refuse = |seen: &Seen| (seen.path == "/v1/tasks/complete").then(|| refusal(413, "PAYLOAD_TOO_LARGE", "long"));
+    let node = Node::new(vec![task("t1", "{}")], refuse);
+    let _worker = node.worker(&FIXED, "echo 1");
+    let failure = node.next("/v1/tasks/fail");
+    assert_eq!(failure["error_code"], "OUTPUT_TOO_LARGE");
+    assert_eq!((&failure["retryable"], &failure["unknown"]), (&false.into(), &true.into()));
+}
+
+#[test]
+fn stdout_may_have_a_byte_order_mark_or_be_utf16() {
+    for script in [r"printf '\357\273\277[1]\r\n'", r"printf '\377\376[\0001\000]\000\r\000\n\000'"] {
+        assert_eq!(report(script, &[], "/v1/tasks/complete")["output"], serde_json::json!([1]), "{script}");
+    }
+}
+
+#[test]
 fn what_a_command_leaves_behind_does_not_hold_its_result() {
     let node = Node::new(vec![task("t1", "{}")], |_| None);
     let _worker = node.worker(&FIXED, "sleep 15 & echo 1");

@@ -12,6 +12,7 @@ mod bad_runs;
 mod bad_worker;
 mod cli;
 mod cli_admin;
+mod cli_authoring;
 mod cli_client;
 mod cli_commands;
 mod cli_help;

@@ -13,12 +13,10 @@ use workflow::value::Payload;
 
 use super::print::{Output, OutputFormat};
 use super::remote::Remote;
-use super::{Error, counted, suggestion, table, time};
+use super::{Error, counted, filter, table};
 use crate::client::responses::{Batch, BatchStarted, ExecutionPage, Summary};
 use crate::client::{self, Call, Client, Idempotency, Response};
 
-/// Filter keys. Any name may follow `attr.`.
-const KEYS: [&str; 6] = ["status", "workflow", "version", "since", "until", "attention"];
 /// Number of executions in a preview, and of errors in a result.
 const SHOWN: usize = 5;
 /// Initial and later polling interval.
@@ -31,9 +29,9 @@ const TELL: Duration = Duration::from_secs(5);
 #[command(next_help_heading = "Batch options")]
 pub(crate) struct BulkOptions {
     /// Act on all matching executions. Keys: status, workflow, version, since, until, attention and attr.NAME; times as
-    /// in `list`.
-    #[arg(long, value_name = "KEY=VALUE,…", value_delimiter = ',', value_parser = condition)]
-    filter: Vec<(String, String)>,
+    /// in `list`. In an attribute's value, write `,,` for a comma that is followed by `NAME=`.
+    #[arg(long, value_name = "KEY=VALUE,…", value_parser = filter::parse)]
+    filter: Vec<filter::Conditions>,
     /// Do not ask for confirmation.
     #[arg(long, requires = "filter")]
     yes: bool,
@@ -72,24 +70,14 @@ pub(crate) struct BulkAction<'a> {
     pub(crate) payload: Option<Payload>,
 }
 
-/// `KEY=VALUE` of a filter.
-fn condition(text: &str) -> Result<(String, String), String> {
-    let Some((key, value)) = text.split_once('=') else {
-        return Err("expected KEY=VALUE, for example status=running,attr.customer=c1".to_owned());
-    };
-    let is_attribute = key.strip_prefix("attr.").is_some_and(|name| !name.is_empty());
-    if !is_attribute && !KEYS.contains(&key) {
-        let meant = suggestion::did_you_mean(key, KEYS);
-        return Err(format!("unknown key {key:?}{meant}; valid keys are {} and attr.NAME", KEYS.join(", ")));
-    }
-    let value = if matches!(key, "since" | "until") { time::moment(value)? } else { value.to_owned() };
-    Ok((key.to_owned(), value))
-}
-
 impl BulkOptions {
     /// True if a filter was given.
     pub(crate) fn is_given(&self) -> bool {
         !self.filter.is_empty()
+    }
+
+    fn conditions(&self) -> impl Iterator<Item = &(String, String)> {
+        self.filter.iter().flat_map(|conditions| &conditions.0)
     }
 
     /// The execution id, or `None` for a bulk action.
@@ -110,7 +98,7 @@ impl BulkOptions {
         action: &BulkAction<'_>,
     ) -> Result<(), Error> {
         let mut filter = BTreeMap::new();
-        for (key, value) in &self.filter {
+        for (key, value) in self.conditions() {
             if filter.insert(key.as_str(), value.as_str()).is_some() {
                 return Err(Error::Usage(format!("duplicate filter key {key}; conditions are combined with AND")));
             }
@@ -152,7 +140,7 @@ impl BulkOptions {
     /// Prints the number of matches and the first few.
     async fn preview(&self, client: &Client, output: &mut Output, found: &BatchStarted) -> Result<(), Error> {
         let mut call = Call::get(["v1", "executions"]).query("limit", Some(SHOWN));
-        for (key, value) in &self.filter {
+        for (key, value) in self.conditions() {
             call = call.query(key.clone(), Some(value));
         }
         let page: ExecutionPage = client.send(&call).await?.read()?;
@@ -259,20 +247,7 @@ pub(crate) fn print(output: &mut Output, state: &Batch) {
 
 #[cfg(test)]
 mod tests {
-    use super::{BatchStarted, BulkAction, condition, question};
-
-    #[test]
-    fn a_filter_names_known_keys_only() {
-        let taken = |text: &str| condition(text).expect(text);
-        assert_eq!(taken("status=running"), ("status".to_owned(), "running".to_owned()));
-        assert_eq!(taken("attr.customer=a=b"), ("attr.customer".to_owned(), "a=b".to_owned()));
-        assert_eq!(taken("since=2026-01-31T12:00:00Z").1, "2026-01-31T12:00:00Z");
-        assert_eq!(taken("until=24h").1.len(), 13, "a moment by the clock here");
-        assert!(condition("statsu=running").is_err_and(|said| said.contains("did you mean `status`?")));
-        for bad in ["", "status", "limit=5", "cursor=a", "attr.=1", "=x"] {
-            assert!(condition(bad).is_err(), "{bad}");
-        }
-    }
+    use super::{BatchStarted, BulkAction, question};
 
     #[test]
     fn a_question_says_what_is_done_to_how_many() {

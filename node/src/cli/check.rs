@@ -18,6 +18,9 @@ pub(crate) struct Check {
     /// Workflow documents (.yaml, .yml, .json); test case files are also checked.
     #[arg(required = true, value_name = "FILE")]
     files: Vec<PathBuf>,
+    /// Exit with code 1 if there are warnings.
+    #[arg(long)]
+    deny_warnings: bool,
     /// Output format.
     #[arg(long, value_enum, default_value_t = OutputFormat::Table)]
     output: OutputFormat,
@@ -77,6 +80,10 @@ impl Check {
             let (faults, files) = (counted(found.faults.len(), "fault"), counted(files.len(), "file"));
             errors.push(Error::Faults { faults, files });
         }
+        let warnings: usize = found.documents.iter().map(|document| document.warnings.len()).sum();
+        if self.deny_warnings && warnings > 0 {
+            errors.push(Error::Warnings(counted(warnings, "warning")));
+        }
         errors
     }
 }
@@ -123,10 +130,7 @@ impl Report {
     fn print(&self, output: &mut Output) {
         for Document { file, name, version, definition_hash, warnings, .. } in &self.documents {
             output.line(format_args!("{file}: {name} {version} {definition_hash}"));
-            for Warning { message, line, column, path } in warnings {
-                let place = if *line == 0 { String::new() } else { format!(":{line}:{column}") };
-                output.line(format_args!("{file}{place}: warning: {path}: {message}"));
-            }
+            warnings.iter().for_each(|warning| print_warning(file, warning, output));
         }
         for Cases { file, cases } in &self.cases {
             output.line(format_args!("{file}: {}", counted(*cases, "case")));
@@ -135,6 +139,11 @@ impl Report {
             output.line(format_args!("{file}:{what}"));
         }
     }
+}
+
+pub(super) fn print_warning(file: &str, Warning { message, line, column, path }: &Warning, output: &mut Output) {
+    let place = if *line == 0 { String::new() } else { format!(":{line}:{column}") };
+    output.line(format_args!("{file}{place}: warning: {path}: {message}"));
 }
 
 /// The cases of a file; their names are looked up in the document beside it, when there is one that compiles.
@@ -150,7 +159,7 @@ fn cases_of(path: &Path, text: &str) -> Result<Vec<Case>, Faults> {
 }
 
 /// The documents on the command line. Workers are not known here.
-struct LocalDefinitions(Vec<Arc<Definition>>);
+pub(super) struct LocalDefinitions(pub(super) Vec<Arc<Definition>>);
 
 impl Registry for LocalDefinitions {
     fn is_served(&self, _task: &str, _version: &semver::Version) -> bool {

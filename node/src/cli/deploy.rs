@@ -1,11 +1,14 @@
 //! `orbit deploy F…`: registers workflows, children first.
 
 use std::path::PathBuf;
+use std::sync::Arc;
 
 use serde::Serialize;
 use serde_json::value::RawValue;
-use workflow::document::Compiled;
+use workflow::definition::Definition;
+use workflow::document::{Format, Warning, registry_warnings};
 
+use super::check::{LocalDefinitions, print_warning};
 use super::order::children_first;
 use super::print::{Output, OutputFormat};
 use super::remote::{Remote, RemoteCommand};
@@ -19,6 +22,9 @@ pub(crate) struct Deploy {
     /// Workflow documents (.yaml, .yml, .json); test case files are skipped.
     #[arg(required = true, value_name = "FILE")]
     files: Vec<PathBuf>,
+    /// Register nothing if `orbit check` has warnings for these files.
+    #[arg(long)]
+    deny_warnings: bool,
     #[command(flatten)]
     remote: Remote,
 }
@@ -27,7 +33,7 @@ pub(crate) struct Deploy {
 struct File {
     name: String,
     path: PathBuf,
-    compiled: Vec<Compiled>,
+    documents: Vec<(Arc<Definition>, Vec<Warning>)>,
 }
 
 /// What became of several documents.
@@ -42,9 +48,11 @@ impl RemoteCommand for Deploy {
     }
 
     async fn execute(&self, client: &Client, output: &mut Output) -> Result<(), Error> {
-        let files = children_first(self.compile(output)?, |file| {
-            file.compiled.iter().map(|compiled| &compiled.definition).collect()
-        });
+        let files = self.compile(output)?;
+        if self.deny_warnings {
+            deny_warnings(&files, output)?;
+        }
+        let files = children_first(files, |file| file.documents.iter().map(|(definition, _)| &**definition).collect());
         let mut answers = Vec::new();
         for file in &files {
             let answer = self.register(file, client, output).await?;
@@ -82,7 +90,10 @@ impl Deploy {
                 continue;
             }
             match source::compile(path)? {
-                Ok(compiled) => files.push(File { name, path: path.clone(), compiled }),
+                Ok(compiled) => {
+                    let documents = compiled.into_iter().map(|one| (Arc::new(one.definition), one.warnings));
+                    files.push(File { name, path: path.clone(), documents: documents.collect() });
+                }
                 Err(found) => {
                     (faults, faulty) = (faults + found.list().len(), faulty + 1);
                     for fault in found.list() {
@@ -105,7 +116,7 @@ impl Deploy {
             Ok(text) => text,
             Err(fault) => return Err(Error::Json { from: file.name.clone(), why: fault.to_string() }),
         };
-        let json = file.path.extension().is_some_and(|ending| ending == "json");
+        let json = source::format(&file.path) == Some(Format::Json);
         let media_type = if json { "application/json" } else { "application/yaml" };
         // Definitions are immutable: registering the same one again changes nothing.
         let call = Call::post(["v1", "workflows"], Idempotency::Idempotent).body(media_type, text);
@@ -127,6 +138,20 @@ impl Deploy {
             other => other.into(),
         })
     }
+}
+
+/// Fails if the files have warnings. Those that depend on the cluster, such as a task without a worker, do not count.
+fn deny_warnings(files: &[File], output: &mut Output) -> Result<(), Error> {
+    let documents = || files.iter().flat_map(|file| file.documents.iter().map(move |document| (&file.name, document)));
+    let known = LocalDefinitions(documents().map(|(_, (definition, _))| Arc::clone(definition)).collect());
+    let mut count = 0;
+    for (file, (definition, warnings)) in documents() {
+        for warning in warnings.iter().chain(&registry_warnings(definition, &known)) {
+            print_warning(file, warning, output);
+            count += 1;
+        }
+    }
+    if count == 0 { Ok(()) } else { Err(Error::Warnings(counted(count, "warning"))) }
 }
 
 /// What a node says of each document of a source.

@@ -49,6 +49,7 @@ mod deploy;
 mod dev;
 mod event;
 mod event_details;
+mod filter;
 mod follow;
 mod history;
 mod json;
@@ -202,6 +203,8 @@ enum Error {
     Source(#[from] source::Error),
     #[error("INVALID_IR: {faults} in {files}; correct them and try again")]
     Faults { faults: String, files: String },
+    #[error("WARNINGS_DENIED: {0}; fix each, or add the comment `# orbit: allow` to its line")]
+    Warnings(String),
     #[error(transparent)]
     Client(#[from] client::Error),
     #[error("NOT_COMPLETED: {id} ended as {status}{why}; `orbit history {id}` shows what happened")]

@@ -4,6 +4,7 @@ use std::future::Future;
 use std::io::Read;
 use std::time::Duration;
 
+use workflow::document::{Format, yaml_payload};
 use workflow::expression::text::parse_duration_ms;
 use workflow::value::Payload;
 
@@ -125,20 +126,26 @@ pub(crate) fn name(text: &str) -> Result<String, String> {
     Ok(text.to_owned())
 }
 
-/// JSON as it is given on the command line: itself, `@FILE`, or `@-` for stdin. Kept byte for byte.
+/// A payload from the command line: JSON, `@FILE`, or `@-` for stdin. JSON is kept byte for byte. A file with a YAML
+/// extension is converted.
 pub(crate) fn payload(given: &str) -> Result<Payload, Error> {
     let (text, from) = match given.strip_prefix('@') {
         Some("-") => {
-            let mut text = String::new();
-            let read = std::io::stdin().read_to_string(&mut text);
+            let mut bytes = Vec::new();
+            let read = std::io::stdin().read_to_end(&mut bytes);
             read.map_err(|error| Error::Json { from: "stdin".to_owned(), why: error.to_string() })?;
-            (text, "stdin".to_owned())
+            (source::decode(&bytes), "stdin")
         }
-        Some(file) => match source::read(file.as_ref())? {
-            Ok(text) => (text, file.to_owned()),
-            Err(fault) => return Err(Error::Json { from: file.to_owned(), why: fault.to_string() }),
-        },
-        None => (given.to_owned(), "the command line".to_owned()),
+        Some(file) => (source::read(file.as_ref())?, file),
+        None => (source::decode(given.as_bytes()), "the command line"),
     };
-    Payload::parse(text.trim()).map_err(|error| Error::Json { from, why: error.to_string() })
+    let invalid = |why: String| Error::Json { from: from.to_owned(), why };
+    let text = text.map_err(|fault| invalid(fault.to_string()))?;
+    match Payload::parse(text.trim()) {
+        Ok(payload) => Ok(payload),
+        Err(_) if source::format(from.as_ref()) == Some(Format::Yaml) => {
+            yaml_payload(&text).map_err(|faults| invalid(faults.to_string()))
+        }
+        Err(error) => Err(invalid(error.to_string())),
+    }
 }

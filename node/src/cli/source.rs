@@ -1,14 +1,17 @@
 //! Files as they are named on the command line.
 
+use std::borrow::Cow;
 use std::io;
 use std::path::{Path, PathBuf};
 
 use workflow::document::{self, Compiled, Fault, Faults, Format};
 
+use crate::encoding;
+
 /// The ending of a cases file.
 const CASES: &str = ".test.yaml";
 /// Endings of documents.
-const ENDINGS: [&str; 3] = ["yaml", "yml", "json"];
+const ENDINGS: [&str; 3] = [".yaml", ".yml", ".json"];
 
 /// A file cannot be used.
 #[derive(Debug, thiserror::Error)]
@@ -47,29 +50,40 @@ pub(crate) fn read(path: &Path) -> Result<Result<String, Fault>, Error> {
         io::ErrorKind::NotFound => Error::Missing(path.to_owned()),
         _ => Error::Unreadable { path: path.to_owned(), error },
     })?;
-    Ok(String::from_utf8(bytes).map_err(|error| {
-        let (valid, _) = error.as_bytes().split_at(error.utf8_error().valid_up_to());
-        let text = String::from_utf8_lossy(valid);
-        let line = text.matches('\n').count() + 1;
-        let column = text.rsplit('\n').next().map_or(0, |line| line.chars().count()) + 1;
+    Ok(decode(&bytes))
+}
+
+/// The text of a file or of stdin, or the position of its first invalid byte.
+pub(crate) fn decode(bytes: &[u8]) -> Result<String, Fault> {
+    encoding::decode(bytes).map(Cow::into_owned).map_err(|error| {
+        let line = error.valid.matches('\n').count() + 1;
+        let column = error.valid.rsplit('\n').next().map_or(0, |line| line.chars().count()) + 1;
         Fault {
-            message: "invalid UTF-8; save the file as UTF-8".to_owned(),
+            message: format!("{error}; save the file as UTF-8"),
             line: u32::try_from(line).unwrap_or(u32::MAX),
             column: u32::try_from(column).unwrap_or(u32::MAX),
             path: String::new(),
             suggestion: None,
         }
-    }))
+    })
+}
+
+/// The format that a file's extension names, in any letter case.
+pub(crate) fn format(path: &Path) -> Option<Format> {
+    match path.extension()?.to_ascii_lowercase().to_str()? {
+        "json" => Some(Format::Json),
+        "yaml" | "yml" => Some(Format::Yaml),
+        _ => None,
+    }
 }
 
 /// Compiles the documents of a file.
 pub(crate) fn compile(path: &Path) -> Result<Result<Vec<Compiled>, Faults>, Error> {
-    let format = match path.extension().and_then(|ending| ending.to_str()) {
-        Some("json") => Format::Json,
-        Some("yaml" | "yml") => Format::Yaml,
-        _ if path.exists() && !path.is_dir() => return Err(Error::Ending(path.to_owned())),
+    let format = match format(path) {
+        Some(format) => format,
+        None if path.exists() && !path.is_dir() => return Err(Error::Ending(path.to_owned())),
         // That it is missing or a directory is the better thing to say.
-        _ => Format::Yaml,
+        None => Format::Yaml,
     };
     Ok(match read(path)? {
         Ok(text) => document::compile(&text, format),
@@ -79,7 +93,7 @@ pub(crate) fn compile(path: &Path) -> Result<Result<Vec<Compiled>, Faults>, Erro
 
 /// Whether this is a cases file by its name.
 pub(crate) fn is_cases(path: &Path) -> bool {
-    path.file_name().is_some_and(|name| name.to_string_lossy().ends_with(CASES))
+    path.file_name().is_some_and(|name| name.to_string_lossy().to_ascii_lowercase().ends_with(CASES))
 }
 
 /// A document and its cases.
@@ -103,19 +117,32 @@ pub(crate) fn pairs(path: &Path) -> Result<Vec<Pair>, Error> {
     if is_cases(path) {
         return Ok(vec![pair_of_cases(path.to_owned())?]);
     }
-    let cases = path.with_extension(&CASES[1..]);
     let document = path.to_owned();
-    if cases.exists() { Ok(vec![Pair { cases, document }]) } else { Err(Error::NoCases { document, cases }) }
+    let stem = path.file_stem().unwrap_or_default().to_string_lossy();
+    match sibling(path, &stem, CASES) {
+        Some(cases) => Ok(vec![Pair { cases, document }]),
+        None => Err(Error::NoCases { document, cases: path.with_extension(&CASES[1..]) }),
+    }
 }
 
 fn pair_of_cases(cases: PathBuf) -> Result<Pair, Error> {
-    let name = cases.file_name().map(|name| name.to_string_lossy().into_owned()).unwrap_or_default();
-    let stem = name.strip_suffix(CASES).unwrap_or(&name);
-    let named = |ending: &str| cases.with_file_name(format!("{stem}.{ending}"));
-    match ENDINGS.into_iter().map(named).find(|document| document.exists()) {
+    let name = cases.file_name().unwrap_or_default().to_string_lossy().into_owned();
+    let stem = name.get(..name.len().saturating_sub(CASES.len())).unwrap_or(&name);
+    match ENDINGS.into_iter().find_map(|ending| sibling(&cases, stem, ending)) {
         Some(document) => Ok(Pair { cases, document }),
-        None => Err(Error::NoDocument { document: named("yaml"), cases }),
+        None => Err(Error::NoDocument { document: cases.with_file_name(format!("{stem}.yaml")), cases }),
     }
+}
+
+/// The file next to `path` with this stem and ending. The ending may have any letter case; lower case is preferred.
+fn sibling(path: &Path, stem: &str, ending: &str) -> Option<PathBuf> {
+    let exact = path.with_file_name(format!("{stem}{ending}"));
+    if exact.exists() {
+        return Some(exact);
+    }
+    let names = std::fs::read_dir(path.with_file_name(".")).ok()?.filter_map(|entry| Some(entry.ok()?.file_name()));
+    let has_ending = |name: &str| name.strip_prefix(stem).is_some_and(|rest| rest.eq_ignore_ascii_case(ending));
+    names.filter(|name| has_ending(&name.to_string_lossy())).min().map(|name| path.with_file_name(name))
 }
 
 /// Links to directories are not followed: they may lead in circles.

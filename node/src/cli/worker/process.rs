@@ -10,13 +10,14 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
 use rustix::process::{Pid, Signal, kill_process_group};
-use serde_json::value::RawValue;
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWriteExt, stderr};
 use tokio::process::{Child, Command};
 use tokio::time::timeout;
 use tokio_util::sync::CancellationToken;
+use workflow::value::Payload;
 
 use crate::client::responses::Task;
+use crate::encoding;
 
 /// Longest output, the limit of a payload.
 const OUTPUT_BYTES_MAX: usize = 2 << 20;
@@ -40,7 +41,7 @@ pub(super) struct Process<'a> {
 #[derive(Debug)]
 pub(super) enum Outcome {
     /// It yields this.
-    Done(Box<RawValue>),
+    Done(Payload),
     /// It did not.
     Failed { code: String, message: String, retryable: bool, unknown: bool },
     /// It was stopped because nobody waits for it.
@@ -167,17 +168,15 @@ impl Group {
 
 /// The command ended well: its output is JSON, or nothing.
 fn accept(read: &[u8]) -> Outcome {
-    let text = String::from_utf8_lossy(read);
-    let text = text.trim();
-    if text.is_empty() {
-        return Outcome::Done(RawValue::NULL.to_owned());
-    }
-    match RawValue::from_string(text.to_owned()) {
-        Ok(output) if std::str::from_utf8(read).is_ok() => Outcome::Done(output),
-        _ => {
-            let begin: String = text.chars().take(200).collect();
-            unknown("OUTPUT_NOT_JSON", format!("the command succeeded, but its stdout is no JSON: {begin}"))
-        }
+    let refused = |why| unknown("OUTPUT_NOT_JSON", format!("the command succeeded, but its stdout is {why}"));
+    let text = match encoding::decode(read) {
+        Ok(text) => text,
+        Err(error) => return refused(format!("not text: {error}")),
+    };
+    match text.trim() {
+        "" => Outcome::Done(Payload::null()),
+        // The node's own parser, so that the node accepts whatever is accepted here.
+        text => Payload::parse(text).map_or_else(|error| refused(format!("{error}: {text:.200}")), Outcome::Done),
     }
 }
 

@@ -8,16 +8,16 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use serde::Serialize;
-use serde_json::value::RawValue;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio::time::sleep;
 use tokio_util::sync::CancellationToken;
+use workflow::value::Payload;
 
 use super::process::{Outcome, Process};
 use super::session::Session;
 use super::{Exec, InFlightTasks, Logger};
 use crate::client::responses::{ResultAnswer, Task, TaskAlive, Tasks};
-use crate::client::{Backoff, Call, Client, Idempotency};
+use crate::client::{self, Backoff, Call, Client, Idempotency};
 
 /// How long a poll waits for a task.
 const POLL: Duration = Duration::from_secs(20);
@@ -48,7 +48,7 @@ struct Poll {
 #[derive(Serialize)]
 struct Complete<'a> {
     token: &'a str,
-    output: &'a RawValue,
+    output: &'a Payload,
 }
 
 #[derive(Serialize)]
@@ -62,10 +62,18 @@ struct Fail<'a> {
 
 /// What is stopped may wait for its worker to say so before it undoes what may have happened (language L6); where
 /// nobody waits any more, the answer says that it does not count.
-fn stopped(token: &str) -> Call {
+fn stopped(token: &str) -> Fail<'_> {
     let (error_code, error_message) = ("STOPPED", "the command was stopped because the node asked for it");
-    let request = Fail { token, error_code, error_message, retryable: false, unknown: true };
-    Call::post(["v1", "tasks", "fail"], Idempotency::Idempotent).json(&request)
+    Fail { token, error_code, error_message, retryable: false, unknown: true }
+}
+
+/// The reason why a reported result does not count, if it does not.
+fn rejection(reported: Result<ResultAnswer, client::Error>) -> Option<String> {
+    match reported {
+        Ok(ResultAnswer { accepted: true, .. }) => None,
+        Ok(ResultAnswer { reason, .. }) => Some(reason.unwrap_or_default()),
+        Err(error) => Some(error.to_string()),
+    }
 }
 
 impl TaskRunner {
@@ -161,21 +169,16 @@ impl TaskRunner {
             never = self.send_task_heartbeats(&task, &stop) => match never {},
         };
         let (what, answered) = match &outcome {
-            Outcome::Done(output) => {
-                let request = Complete { token: &task.token, output };
-                let call = Call::post(["v1", "tasks", "complete"], Idempotency::Idempotent).json(&request);
-                ("succeeded".to_owned(), self.report(&call).await)
-            }
+            Outcome::Done(output) => self.complete(&task.token, output).await,
             Outcome::Failed { code, message, retryable, unknown } => {
                 let (retryable, unknown) = (*retryable, *unknown);
                 let request = Fail { token: &task.token, error_code: code, error_message: message, retryable, unknown };
-                let call = Call::post(["v1", "tasks", "fail"], Idempotency::Idempotent).json(&request);
-                (format!("failed with {code}"), self.report(&call).await)
+                self.fail(&request).await
             }
             // Another hand-over follows: this one is not reported.
             Outcome::Stopped if self.0.in_flight.is_shutting_down() => ("was stopped".to_owned(), None),
             Outcome::Stopped => {
-                self.report(&stopped(&task.token)).await;
+                self.fail(&stopped(&task.token)).await;
                 ("was stopped".to_owned(), None)
             }
         };
@@ -186,20 +189,36 @@ impl TaskRunner {
         self.0.log.line(format_args!("{execution_id} {step_id} ({task_name}, attempt {attempt}) {what}{but}"));
     }
 
-    /// Says a result until somebody has taken or refused it; why it does not count, if it does not.
-    async fn report(&self, call: &Call) -> Option<String> {
+    /// Reports a success. If the node refuses the output, the task fails: otherwise it would be lost and run again.
+    /// Returns the log text, and the reason if the result does not count.
+    async fn complete(&self, token: &str, output: &Payload) -> (String, Option<String>) {
+        let call = Call::post(["v1", "tasks", "complete"], Idempotency::Idempotent).json(&Complete { token, output });
+        let reported = self.report(&call).await;
+        let (error_code, error) = match &reported {
+            Err(error) if error.code() == Some("PAYLOAD_TOO_LARGE") => ("OUTPUT_TOO_LARGE", error),
+            Err(error) if error.code() == Some("INVALID_REQUEST") => ("OUTPUT_NOT_JSON", error),
+            _ => return ("succeeded".to_owned(), rejection(reported)),
+        };
+        let error_message = &format!("the command succeeded, but the node refused its output: {error}");
+        self.fail(&Fail { token, error_code, error_message, retryable: false, unknown: true }).await
+    }
+
+    /// Reports a failure. Returns the same as [`Self::complete`].
+    async fn fail(&self, request: &Fail<'_>) -> (String, Option<String>) {
+        let call = Call::post(["v1", "tasks", "fail"], Idempotency::Idempotent).json(request);
+        (format!("failed with {}", request.error_code), rejection(self.report(&call).await))
+    }
+
+    /// Sends a result until a node answers or refuses it.
+    async fn report(&self, call: &Call) -> Result<ResultAnswer, client::Error> {
         let mut backoff = Backoff::without_deadline();
         loop {
             match self.0.client.once(call).await {
-                Ok(answer) => match answer.read() {
-                    Ok(ResultAnswer { accepted: true, .. }) => return None,
-                    Ok(ResultAnswer { reason, .. }) => return Some(reason.unwrap_or_default()),
-                    Err(error) => return Some(error.to_string()),
-                },
+                Ok(answer) => return answer.read(),
                 // A token of this worker may be exchanged under way.
                 Err(error) if error.is_transient() || error.code() == Some("UNAUTHENTICATED") => {}
                 Err(error) if matches!(error.code(), Some("INTERNAL" | "STORAGE_ERROR")) => {}
-                Err(error) => return Some(error.to_string()),
+                Err(error) => return Err(error),
             }
             backoff.wait(None).await;
         }

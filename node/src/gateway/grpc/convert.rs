@@ -14,8 +14,8 @@ use crate::gateway::http::status_filter;
 /// JSON out of a message; nothing is `default`.
 pub(super) fn payload(field: &str, bytes: &Bytes, default: &str) -> Result<Payload> {
     let invalid = |reason: String| Error::new(Code::InvalidRequest, format!("`{field}` is not valid JSON: {reason}"));
-    let text = std::str::from_utf8(bytes).map_err(|error| invalid(error.to_string()))?;
-    Payload::parse(if text.is_empty() { default } else { text }).map_err(|error| invalid(error.to_string()))
+    let text = crate::encoding::decode(bytes).map_err(|error| invalid(error.to_string()))?;
+    Payload::parse(if text.is_empty() { default } else { &text }).map_err(|error| invalid(error.to_string()))
 }
 
 /// An answer as the JSON that HTTP has for it.

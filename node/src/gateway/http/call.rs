@@ -1,5 +1,6 @@
 //! A request as operations see it, with its body read.
 
+use std::borrow::Cow;
 use std::time::Duration;
 
 use axum::body::Body;
@@ -18,6 +19,7 @@ use workflow::value::Payload;
 use super::json::Input;
 use super::route::{BodyKind, Operation, Route};
 use super::{json, query};
+use crate::encoding;
 use crate::gateway::service::Limits;
 
 /// How long a body may take to arrive.
@@ -111,7 +113,7 @@ impl Call {
 
     /// The body as a JSON object.
     pub(super) fn json<T: DeserializeOwned>(&self) -> Result<T> {
-        json::object(if self.body.is_empty() { b"{}" } else { &self.body })
+        if self.body.is_empty() { json::object(b"{}") } else { json::object(text(&self.body)?.as_bytes()) }
     }
 
     /// The body as a payload.
@@ -119,19 +121,15 @@ impl Call {
         if self.body.is_empty() {
             return Ok(Input::default().0);
         }
-        json::any(&self.body).map(|Input(payload)| payload)
+        json::any(text(&self.body)?.as_bytes()).map(|Input(payload)| payload)
     }
 
     /// The body as a source of workflows.
-    pub(super) fn source(&self) -> Result<(&str, Format)> {
+    pub(super) fn source(&self) -> Result<(Cow<'_, str>, Format)> {
         if self.body.is_empty() {
-            return Ok(("{}", Format::Json));
+            return Ok(("{}".into(), Format::Json));
         }
-        let text = std::str::from_utf8(&self.body);
-        let text = text.map_err(|error| {
-            Error::new(Code::InvalidRequest, format!("the body is not UTF-8 from byte {} on", error.valid_up_to()))
-        })?;
-        Ok((text, self.format))
+        Ok((text(&self.body)?, self.format))
     }
 
     /// The caller's trace context, if it is one.
@@ -149,7 +147,15 @@ pub(super) async fn read_json<T: DeserializeOwned>(request: Request) -> Result<T
         return json::object(b"{}");
     }
     format(&parts.headers, BodyKind::Json)?;
-    json::object(&body)
+    json::object(text(&body)?.as_bytes())
+}
+
+fn text(body: &[u8]) -> Result<Cow<'_, str>> {
+    let invalid = |error: encoding::Error| {
+        let message = format!("{error} in the body after {} characters; send UTF-8", error.valid.chars().count());
+        Error::new(Code::InvalidRequest, message)
+    };
+    encoding::decode(body).map_err(invalid)
 }
 
 async fn read_body(headers: &HeaderMap, body: Body, bytes_max: usize) -> Result<(Bytes, BodyReservation)> {
@@ -194,13 +200,13 @@ fn format(headers: &HeaderMap, takes: BodyKind) -> Result<Format> {
     let written = headers.get(header::CONTENT_TYPE).and_then(|value| value.to_str().ok()).unwrap_or_default();
     let mut parts = written.split(';').map(|part| part.trim().to_ascii_lowercase());
     let essence = parts.next().unwrap_or_default();
-    let utf8 = parts.all(|parameter| match parameter.strip_prefix("charset=") {
-        Some(charset) => matches!(charset.trim_matches('"'), "utf-8" | "utf8"),
+    let is_unicode = parts.all(|parameter| match parameter.strip_prefix("charset=") {
+        Some(charset) => matches!(charset.trim_matches('"'), "utf-8" | "utf8" | "utf-16" | "utf-16le" | "utf-16be"),
         None => true,
     });
     match (essence.as_str(), takes) {
-        ("application/json", _) if utf8 => Ok(Format::Json),
-        ("application/yaml", BodyKind::Document) if utf8 => Ok(Format::Yaml),
+        ("application/json", _) if is_unicode => Ok(Format::Json),
+        ("application/yaml", BodyKind::Document) if is_unicode => Ok(Format::Yaml),
         _ => {
             let expected = match takes {
                 BodyKind::Document => "application/yaml or application/json",

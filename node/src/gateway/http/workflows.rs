@@ -15,7 +15,7 @@ use crate::gateway::caller::CALLER;
 pub(super) async fn deploy<E: Environment>(service: &Service<E>, call: &Call) -> Result<Response> {
     let Nothing {} = call.query()?;
     let (source, format) = call.source()?;
-    let registered = service.deploy(CALLER, source, format).await?;
+    let registered = service.deploy(CALLER, &source, format).await?;
     let new = registered.iter().any(|workflow| workflow.created);
     let status = if new { StatusCode::CREATED } else { StatusCode::OK };
     match registered.as_slice() {
