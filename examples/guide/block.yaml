@@ -23,5 +23,5 @@ steps:
     task: shops.create
     input:
       shop: "${input.shop}"
-      address: "${coalesce(steps.site.output.address, 'https://shops.example/' + input.shop)}"
+      address: "${coalesce(steps.site.output.address, 'https://shops.example/' + urlEncode(input.shop))}"
 result: "${steps.create.output}"

@@ -7,5 +7,4 @@
   expect: {status: completed, calls: {sms.send: 2}, not_before: 15m, ends_by: 16m}
 
 - name: no time
-  starts: [{id: p, input: {car: abc123, until: tomorrow}}]
-  expect: {of: p, status: failed, error: EXPRESSION_ERROR, calls: {sms.send: 0}}
+  starts: [{id: p, input: {car: abc123, until: tomorrow}, refused: INVALID_INPUT}]

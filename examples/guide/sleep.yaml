@@ -1,5 +1,6 @@
 name: parking-ticket
 version: 1.0.0
+check_formats: true
 input:
   type: object
   required: [car, until]
