@@ -13,6 +13,8 @@ use crate::contract::Contract;
 use crate::expression::{Expression, Template};
 use crate::value::Value;
 
+mod extensions;
+
 /// A registered workflow document, immutable.
 #[derive(Debug)]
 pub struct Definition {

@@ -15,6 +15,10 @@ use super::operator::{add, arithmetic, compare, equal, negate};
 use super::scope::{Operand, Scope};
 use crate::value::Value;
 
+mod macros;
+mod optional;
+mod search;
+
 /// One evaluation.
 pub(super) struct Evaluator<'e, 's> {
     program: &'e Program,
@@ -23,6 +27,8 @@ pub(super) struct Evaluator<'e, 's> {
     variables: Vec<Option<Operand<'s>>>,
     /// Loop variables, outermost first.
     locals: Vec<Operand<'s>>,
+    /// The slots of `cel.bind` variables whose value is an error. It is raised only if the variable is read.
+    failed_locals: Vec<(usize, EvalError)>,
     /// Patterns that were no literals; their compilation is paid for once.
     patterns: BTreeMap<Arc<str>, Regex>,
     meter: Meter,
@@ -33,7 +39,8 @@ type Evaluated<'s> = Result<Operand<'s>, EvalError>;
 impl<'e, 's> Evaluator<'e, 's> {
     pub(super) fn new(program: &'e Program, scope: &'s dyn Scope) -> Self {
         let variables = vec![None; program.variables.len()];
-        Evaluator { program, scope, variables, locals: Vec::new(), patterns: BTreeMap::new(), meter: Meter::new() }
+        let (locals, failed_locals) = (Vec::new(), Vec::new());
+        Evaluator { program, scope, variables, locals, failed_locals, patterns: BTreeMap::new(), meter: Meter::new() }
     }
 
     pub(super) fn evaluate(&mut self, node: &Node) -> Evaluated<'s> {
@@ -41,10 +48,9 @@ impl<'e, 's> Evaluator<'e, 's> {
         match node {
             Node::Literal(value) => Ok(Operand::Value(value.clone())),
             Node::Variable(place) => self.variable(*place),
-            // A loop binds its variable in the place that the parser has counted.
-            Node::Local(slot) => Ok(self.locals.get(*slot).cloned().unwrap_or_else(Operand::null)),
+            Node::Local(slot) => self.local(*slot),
             Node::Member(of, name) => self.member(of, name),
-            Node::Has(of, name) => self.has(of, name),
+            Node::Has(of, name) => Ok(truth(self.evaluate(of)?.has(name))),
             Node::Index(sides) => self.index(&sides[0], &sides[1]),
             Node::Not(of) => Ok(truth(!self.condition(of)?)),
             Node::Negate(of) => Ok(Operand::Value(negate(&self.value(of)?)?)),
@@ -56,6 +62,8 @@ impl<'e, 's> Evaluator<'e, 's> {
             Node::Call(function, arguments) => self.call(&function.call, arguments),
             Node::Matches { text, pattern } => self.matches(text, pattern),
             Node::Loop(loop_) => self.run_loop(loop_),
+            Node::Macro(macro_) => self.run_macro(macro_),
+            Node::Search(call) => self.search(call),
         }
     }
 
@@ -74,13 +82,18 @@ impl<'e, 's> Evaluator<'e, 's> {
     }
 
     fn whole_value(&mut self, operand: Operand<'s>) -> Result<Value, EvalError> {
-        let was_value = matches!(operand, Operand::Value(_));
-        let value = operand.into_value(&mut self.meter)?;
-        if !was_value {
-            // Making a value of views has cost about as much as it is wide.
-            self.meter.elements(width(&value, 3))?;
+        match operand {
+            Operand::Value(value) => Ok(value),
+            other => other.into_paid_value(&mut self.meter),
         }
-        Ok(value)
+    }
+
+    fn local(&self, slot: usize) -> Evaluated<'s> {
+        if let Some((_, error)) = self.failed_locals.iter().find(|(failed, _)| *failed == slot) {
+            return Err(error.clone());
+        }
+        // A loop binds its variable in the place that the parser has counted.
+        Ok(self.locals.get(slot).cloned().unwrap_or_else(Operand::null))
     }
 
     fn variable(&mut self, place: usize) -> Evaluated<'s> {
@@ -96,14 +109,6 @@ impl<'e, 's> Evaluator<'e, 's> {
         Ok(operand)
     }
 
-    fn has(&mut self, of: &Node, name: &str) -> Evaluated<'s> {
-        Ok(truth(match self.evaluate(of)? {
-            Operand::View(view) => view.has(name),
-            Operand::Value(value) => value.get(name).is_some(),
-            Operand::List(_) => false,
-        }))
-    }
-
     fn member(&mut self, of: &Node, name: &str) -> Evaluated<'s> {
         let of = self.evaluate(of)?;
         self.member_of(&of, name)
@@ -112,6 +117,9 @@ impl<'e, 's> Evaluator<'e, 's> {
     fn member_of(&mut self, of: &Operand<'s>, name: &str) -> Evaluated<'s> {
         match of {
             Operand::View(view) => {
+                if let Some(content) = view.as_optional() {
+                    return self.optional_member(content, name);
+                }
                 let member = view.member(name)?;
                 match &member {
                     Operand::List(elements) => self.meter.elements(elements.len())?,
@@ -131,6 +139,10 @@ impl<'e, 's> Evaluator<'e, 's> {
     fn index(&mut self, of: &Node, index: &Node) -> Evaluated<'s> {
         let of = self.evaluate(of)?;
         let index = self.value(index)?;
+        self.element_of(&of, &index)
+    }
+
+    fn element_of(&mut self, of: &Operand<'s>, index: &Value) -> Evaluated<'s> {
         let place = |index: &Value| match index {
             Value::Int(integer) => Ok(usize::try_from(*integer).ok()),
             // A whole one beyond i64 is beyond every list.
@@ -139,16 +151,17 @@ impl<'e, 's> Evaluator<'e, 's> {
             }
             other => Err(EvalError::new(format!("the index of a list is an integer, not {}", described(other)))),
         };
-        match &of {
+        match of {
             Operand::List(elements) => {
-                Ok(place(&index)?.and_then(|place| elements.get(place)).cloned().unwrap_or_else(Operand::null))
+                Ok(place(index)?.and_then(|place| elements.get(place)).cloned().unwrap_or_else(Operand::null))
             }
             Operand::Value(Value::List(values)) => {
-                Ok(Operand::Value(place(&index)?.and_then(|place| values.get(place)).cloned().unwrap_or_default()))
+                Ok(Operand::Value(place(index)?.and_then(|place| values.get(place)).cloned().unwrap_or_default()))
             }
-            Operand::Value(Value::Map(_) | Value::Null) | Operand::View(_) => match &index {
-                Value::String(name) => self.member_of(&of, name),
-                _ => Ok(Operand::null()),
+            Operand::Value(Value::Map(_) | Value::Null) | Operand::View(_) => match (index, of.as_optional()) {
+                (Value::String(name), _) => self.member_of(of, name),
+                (_, Some(content)) => self.optional_element(content, index),
+                (_, None) => Ok(Operand::null()),
             },
             other => Err(EvalError::new(format!("no index on a {}", other.kind()))),
         }
@@ -160,16 +173,20 @@ impl<'e, 's> Evaluator<'e, 's> {
     }
 
     fn call(&mut self, call: &Call, arguments: &[Node]) -> Evaluated<'s> {
-        match call {
+        let call = match call {
             Call::Operands(call) => {
                 let arguments = arguments.iter().map(|node| self.evaluate(node)).collect::<Result<Vec<_>, _>>()?;
-                call(arguments, &mut self.meter)
+                return call(arguments, &mut self.meter);
             }
-            Call::Values(call) => {
-                let arguments = arguments.iter().map(|node| self.value(node)).collect::<Result<Vec<_>, _>>()?;
-                call(&arguments, &mut self.meter).map(Operand::Value)
-            }
-        }
+            Call::Widened { extended, .. } if self.program.extension.is_some() => extended,
+            Call::Values(call) | Call::Widened { original: call, .. } => call,
+        };
+        let arguments = self.values(arguments)?;
+        call(&arguments, &mut self.meter).map(Operand::Value)
+    }
+
+    fn values(&mut self, nodes: &[Node]) -> Result<Vec<Value>, EvalError> {
+        nodes.iter().map(|node| self.value(node)).collect()
     }
 
     fn list(&mut self, nodes: &[Node]) -> Evaluated<'s> {
@@ -237,7 +254,7 @@ impl<'e, 's> Evaluator<'e, 's> {
                     return Ok(truth(regex.is_match(text)));
                 }
                 self.meter.steps(pattern::COST_TO_COMPILE)?;
-                let regex = pattern::compile(&source)?;
+                let regex = pattern::compile("matches", &source)?;
                 let matched = regex.is_match(text);
                 self.patterns.insert(source, regex);
                 Ok(truth(matched))
@@ -415,16 +432,6 @@ fn described(value: &Value) -> String {
     match value {
         Value::Double(double) => format!("{double}"),
         other => other.kind().to_owned(),
-    }
-}
-
-/// How many elements lie in the outer levels of a value.
-fn width(value: &Value, levels: usize) -> usize {
-    match value {
-        _ if levels == 0 => 1,
-        Value::List(values) => values.iter().map(|value| width(value, levels - 1)).sum::<usize>() + 1,
-        Value::Map(entries) => entries.values().map(|value| width(value, levels - 1)).sum::<usize>() + 1,
-        _ => 1,
     }
 }
 

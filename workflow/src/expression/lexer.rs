@@ -19,6 +19,8 @@ pub(super) enum Kind<'t> {
     Double(f64),
     Text(String),
     Name(&'t str),
+    /// A member name in backticks, without them.
+    QuotedName(&'t str),
     /// An operator or bracket.
     Symbol(&'static str),
     End,
@@ -84,19 +86,32 @@ impl<'t> Lexer<'t> {
         if first.is_ascii_alphabetic() || first == '_' {
             return Ok(Kind::Name(self.take(name_length(self.rest))));
         }
+        if first == '`' {
+            return self.quoted_name();
+        }
         match SYMBOLS.iter().find(|symbol| self.rest.starts_with(**symbol)) {
             Some(symbol) => {
                 self.take(symbol.len());
                 Ok(Kind::Symbol(symbol))
             }
             None => Err(match first {
+                '=' if second == Some('>') => {
+                    "unexpected `=>`: a macro takes its variable first, as in list.map(x, x.price)".to_owned()
+                }
                 '=' => "unexpected `=`: equality is `==`".to_owned(),
                 '&' => "unexpected `&`: and is `&&`".to_owned(),
                 '|' => "unexpected `|`: or is `||`".to_owned(),
-                '`' => "quoted names are not part of this language: write m['name']".to_owned(),
                 _ => format!("unexpected character {first:?}"),
             }),
         }
+    }
+
+    fn quoted_name(&mut self) -> Result<Kind<'t>, String> {
+        let length = self.rest[1..].find(|c: char| !c.is_ascii_alphanumeric() && !"_.-/ ".contains(c)).unwrap_or(0);
+        if length == 0 || !self.rest[1 + length..].starts_with('`') {
+            return Err("a name in backticks has only letters, digits, spaces and _ . - /: write m['name']".to_owned());
+        }
+        Ok(Kind::QuotedName(&self.take(length + 2)[1..=length]))
     }
 
     fn number(&mut self) -> Result<Kind<'t>, String> {

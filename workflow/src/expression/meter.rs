@@ -81,6 +81,22 @@ impl Meter {
         self.elements(elements)
     }
 
+    /// A key is looked up in a map, or inserted.
+    pub(super) fn map_entry(&mut self, key: &str) -> Result<(), EvalError> {
+        self.step()?;
+        self.bytes(key.len())
+    }
+
+    /// Appends to a text that is built in pieces, after paying for the piece.
+    pub(super) fn append(&mut self, text: &mut String, piece: &str) -> Result<(), EvalError> {
+        if text.len() + piece.len() > BYTES_MAX {
+            return Err(too_big());
+        }
+        self.bytes(piece.len())?;
+        text.push_str(piece);
+        Ok(())
+    }
+
     /// Every node and text byte of a value is walked, `rounds` times.
     pub(super) fn walk(&mut self, value: &Value, rounds: usize) -> Result<(), EvalError> {
         match value {

@@ -9,7 +9,9 @@
 //! - evaluating is a function of expression and scope alone: no clock, no randomness, no I/O, maps in key order;
 //! - it ends after at most [`STEPS_MAX`] steps, and builds no value over [`BYTES_MAX`];
 //! - no text, however hostile, overflows the stack or panics;
-//! - what leaves an expression is finite, normalised (a whole double within i64 is an integer) and can be stored.
+//! - what leaves an expression is finite, normalised (a whole double within i64 is an integer) and can be stored;
+//! - an expression that a release accepts keeps its value, error message and cost, because histories record them.
+//!   Functions and syntax added in 0.6.0 are *extensions*, which a cluster accepts only from format 3 on.
 //!
 //! ```text
 //! text ─ lexer ─▶ Token ─ parser (Names) ─▶ Node ─ evaluate (Scope, Meter) ─▶ Operand ─ normalize ─▶ Value
@@ -29,6 +31,7 @@ mod names;
 mod node;
 mod normalize;
 mod operator;
+mod optional;
 mod parser;
 mod references;
 mod scope;
@@ -108,6 +111,11 @@ impl Expression {
     /// What it mentions.
     pub fn references(&self) -> &References {
         &self.0.references
+    }
+
+    /// The first function or syntax in it that releases before 0.6.0 reject, worded for a message.
+    pub(crate) fn extension(&self) -> Option<&str> {
+        self.0.program.extension.as_deref()
     }
 
     /// The value of the expression, normalised.

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use regex::Regex;
 
-use super::function::Function;
+use super::function::{Function, Search};
 use crate::value::Value;
 
 /// The tree, and the free names that it reads by their place in `variables`.
@@ -12,6 +12,8 @@ use crate::value::Value;
 pub(super) struct Program {
     pub root: Node,
     pub variables: Vec<Arc<str>>,
+    /// The first function or syntax that releases before 0.6.0 reject.
+    pub extension: Option<String>,
 }
 
 /// One step of an evaluation each.
@@ -44,7 +46,66 @@ pub(super) enum Node {
         pattern: Pattern,
     },
     Loop(Box<Loop>),
+    Macro(Box<Macro>),
+    Search(Box<SearchCall>),
 }
+
+/// A call of a function that takes a regular expression.
+#[derive(Debug)]
+pub(super) struct SearchCall {
+    pub name: &'static str,
+    pub search: Search,
+    pub pattern: Pattern,
+    /// The text to search, then the arguments after the pattern.
+    pub arguments: Vec<Node>,
+}
+
+/// A macro other than CEL's standard ones, which are [`Loop`]s.
+#[derive(Debug)]
+pub(super) struct Macro {
+    pub name: &'static str,
+    pub kind: MacroKind,
+    /// The receiver, or the value of `cel.bind`.
+    pub over: Node,
+    /// The number of local variables that `filter` and `body` see in addition: 0, 1 or 2.
+    pub variables: usize,
+    pub filter: Option<Node>,
+    pub body: Node,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum MacroKind {
+    All,
+    Exists,
+    ExistsOne,
+    TransformList,
+    TransformMap,
+    TransformMapEntry,
+    SortBy,
+    GroupBy,
+    Bind,
+    OptMap,
+    OptFlatMap,
+    Or,
+    OrValue,
+}
+
+/// The names of the macros that are called as methods.
+pub(super) const MACROS: [(&str, MacroKind); 13] = [
+    ("all", MacroKind::All),
+    ("exists", MacroKind::Exists),
+    ("exists_one", MacroKind::ExistsOne),
+    ("existsOne", MacroKind::ExistsOne),
+    ("transformList", MacroKind::TransformList),
+    ("transformMap", MacroKind::TransformMap),
+    ("transformMapEntry", MacroKind::TransformMapEntry),
+    ("sortBy", MacroKind::SortBy),
+    ("groupBy", MacroKind::GroupBy),
+    ("optMap", MacroKind::OptMap),
+    ("optFlatMap", MacroKind::OptFlatMap),
+    ("or", MacroKind::Or),
+    ("orValue", MacroKind::OrValue),
+];
 
 #[derive(Debug)]
 pub(super) enum Pattern {

@@ -28,7 +28,7 @@ pub(super) fn size(value: &Value) -> Result<usize, EvalError> {
 fn measure(value: &Value, depth_left: usize, bytes: &mut usize) -> Result<(), EvalError> {
     let container = matches!(value, Value::List(_) | Value::Map(_));
     if container && depth_left == 0 {
-        return Err(EvalError::new(format!("a value nested more than {DEPTH_MAX} levels deep")));
+        return Err(too_deep());
     }
     *bytes += match value {
         Value::Null | Value::Bool(true) => 4,
@@ -52,6 +52,10 @@ fn measure(value: &Value, depth_left: usize, bytes: &mut usize) -> Result<(), Ev
         }),
         _ => Ok(()),
     }
+}
+
+pub(super) fn too_deep() -> EvalError {
+    EvalError::new(format!("a value nested more than {DEPTH_MAX} levels deep"))
 }
 
 /// No double prints longer than `-2.2250738585072014e-308`; most print shorter.

@@ -5,14 +5,20 @@
 //! logical      || over && over comparisons over + - over * / %   primary  literal, name, name(…), (…), […], {…}
 //! unary        ( ! | - )* postfix
 //! ```
+//!
+//! A `?` after `.` or `[` and before an element or entry is CEL's optional syntax. It compiles to function calls.
 
 use super::CompileError;
-use super::function::{self, Style, pattern};
 use super::lexer::{Kind, Token, tokens};
 use super::names::{Names, is_reserved};
-use super::node::{Loop, LoopKind, Node, Operator, Pattern, Program};
+use super::node::{Node, Operator, Program};
 use super::references::References;
 use crate::value::Value;
+
+mod access;
+mod call;
+mod collection;
+mod macros;
 
 /// How long the text of one expression may be, in bytes.
 pub const TEXT_BYTES_MAX: usize = 64 << 10;
@@ -33,13 +39,13 @@ pub(super) fn parse(text: &str) -> Result<(Program, References), CompileError> {
     if text.len() > TEXT_BYTES_MAX {
         return Err(CompileError::new(0, format!("an expression is at most {TEXT_BYTES_MAX} bytes long")));
     }
-    let mut parser = Parser { tokens: tokens(text)?, at: 0, depth: 0, names: Names::default() };
+    let mut parser = Parser { tokens: tokens(text)?, at: 0, depth: 0, names: Names::default(), extension: None };
     let root = parser.conditional()?.node;
     if !matches!(parser.kind(), Kind::End) {
         return Err(parser.unexpected("the end"));
     }
     let (variables, references) = parser.names.finish();
-    Ok((Program { root, variables }, references))
+    Ok((Program { root, variables, extension: parser.extension }, references))
 }
 
 /// A node and how deep it is. Evaluating recurses as deep as that, so it is bounded here.
@@ -56,6 +62,8 @@ struct Parser<'t> {
     /// How many brackets, conditionals and signs are open around the current token.
     depth: usize,
     names: Names<'t>,
+    /// See [`Program::extension`].
+    extension: Option<String>,
 }
 
 type Parsed<T = Part> = Result<T, CompileError>;
@@ -105,7 +113,7 @@ impl<'t> Parser<'t> {
             Kind::End => return CompileError::new(self.offset(), format!("ends where {expected} is expected")),
             Kind::Integer(_) | Kind::Unsigned(_) | Kind::Double(_) => "a number".to_owned(),
             Kind::Text(_) => "a string".to_owned(),
-            Kind::Name(name) => format!("`{name}`"),
+            Kind::Name(name) | Kind::QuotedName(name) => format!("`{name}`"),
             Kind::Symbol(symbol) => format!("`{symbol}`"),
         };
         let message = format!("{found} where {expected} is expected");
@@ -114,9 +122,25 @@ impl<'t> Parser<'t> {
             (_, Kind::Name("and" | "AND")) => ": and is `&&`",
             (_, Kind::Name("or" | "OR")) => ": or is `||`",
             (Some(Kind::Name("not" | "NOT")), _) => ": not is `!`",
+            (Some(Kind::Symbol("?")), Kind::Symbol("?")) => ": for a ?? b, write coalesce(a, b)",
+            (Some(Kind::Symbol("?")), Kind::Symbol(".")) => ": for a?.b, write a.b, which is null if a is null",
             _ => "",
         };
         CompileError::new(self.offset(), message + hint)
+    }
+
+    /// Notes a function or syntax that releases before 0.6.0 reject.
+    fn uses_extension(&mut self, what: std::fmt::Arguments<'_>) {
+        self.extension.get_or_insert_with(|| what.to_string());
+    }
+
+    /// Consumes the `?` of the optional syntax, if it is next.
+    fn eat_optional(&mut self) -> bool {
+        let found = self.eat("?");
+        if found {
+            self.uses_extension(format_args!("the optional syntax `?`"));
+        }
+        found
     }
 
     /// One level further in, for the parser's own recursion.
@@ -204,119 +228,6 @@ impl<'t> Parser<'t> {
         self.postfix(primary)
     }
 
-    fn postfix(&mut self, mut of: Part) -> Parsed {
-        loop {
-            let offset = self.offset();
-            if self.eat(".") {
-                of = self.member_or_method(of)?;
-            } else if self.eat("[") {
-                let index = self.nested(Self::conditional)?;
-                self.expect("]")?;
-                let depth = of.depth.max(index.depth);
-                let node = match index.node {
-                    // The same, and a step may be named so.
-                    Node::Literal(Value::String(name)) => self.names.member(of.node, name, of.offset),
-                    index => Node::Index(Box::new([of.node, index])),
-                };
-                of = above(depth, offset, of.offset, node)?;
-            } else {
-                return Ok(of);
-            }
-        }
-    }
-
-    fn member_or_method(&mut self, of: Part) -> Parsed {
-        let offset = self.offset();
-        let Kind::Name(name) = *self.kind() else {
-            return Err(if self.is("?") { not_ours(offset, "optional members") } else { self.unexpected("a name") });
-        };
-        if let "in" | "true" | "false" | "null" = name {
-            return Err(CompileError::new(offset, format!("`{name}` is no member name: write ['{name}']")));
-        }
-        self.next();
-        if !self.is("(") {
-            if self.is("{") && matches!(of.node, Node::Variable(_) | Node::Member(..)) {
-                return Err(not_ours(of.offset, "messages"));
-            }
-            return above(of.depth, offset, of.offset, self.names.member(of.node, name.into(), of.offset));
-        }
-        if self.names.is_steps(&of.node) {
-            return Err(steps_alone(of.offset));
-        }
-        self.next();
-        self.names.function(name, offset);
-        match LoopKind::named(name) {
-            Some(kind) => self.macro_(kind, of, offset),
-            None => self.method(name, of, offset),
-        }
-    }
-
-    /// The arguments of a call, behind its opening bracket.
-    fn arguments(&mut self) -> Parsed<Vec<Part>> {
-        let mut parts = Vec::new();
-        if self.eat(")") {
-            return Ok(parts);
-        }
-        loop {
-            parts.push(self.nested(Self::conditional)?);
-            if self.eat(")") {
-                return Ok(parts);
-            }
-            if !self.eat(",") {
-                return Err(self.unexpected("`,` or `)`"));
-            }
-        }
-    }
-
-    fn method(&mut self, name: &'t str, of: Part, offset: usize) -> Parsed {
-        let mut arguments = self.arguments()?;
-        let function = function::find(name, Style::Method, arguments.len())
-            .map_err(|message| CompileError::new(offset, message))?;
-        let start = of.offset;
-        let depth = arguments.iter().map(|part| part.depth).fold(of.depth, usize::max);
-        if name == "matches"
-            && let Some(argument) = arguments.pop()
-        {
-            let pattern = match argument.node {
-                Node::Literal(Value::String(text)) => Pattern::Fixed(
-                    pattern::compile(&text).map_err(|error| CompileError::new(argument.offset, error.message))?,
-                ),
-                node => Pattern::Computed(Box::new(node)),
-            };
-            return above(depth, offset, start, Node::Matches { text: Box::new(of.node), pattern });
-        }
-        let nodes = std::iter::once(of).chain(arguments).map(|part| part.node).collect();
-        above(depth, offset, start, Node::Call(function, nodes))
-    }
-
-    fn macro_(&mut self, kind: LoopKind, over: Part, offset: usize) -> Parsed {
-        let name = kind.name();
-        let shape = if kind == LoopKind::Map { "(x, value) or (x, condition, value)" } else { "(x, condition)" };
-        let fault = |offset| CompileError::new(offset, format!("`{name}` is a macro: .{name}{shape}, x a new name"));
-        let (Kind::Name(variable), Kind::Symbol(",")) = (self.kind().clone(), self.peek(1)) else {
-            return Err(fault(self.offset()));
-        };
-        if is_reserved(variable) {
-            return Err(reserved(self.offset(), variable));
-        }
-        if self.names.loops() == LOOPS_MAX {
-            return Err(CompileError::new(offset, format!("more than {LOOPS_MAX} macros inside each other")));
-        }
-        self.next();
-        self.next();
-        self.names.bind(variable);
-        let parts = self.arguments();
-        self.names.unbind();
-        let mut parts = parts?;
-        let depth = parts.iter().map(|part| part.depth).fold(over.depth, usize::max);
-        let (body, filter) = (parts.pop(), parts.pop());
-        let Some(body) = body.filter(|_| parts.is_empty() && (filter.is_none() || kind == LoopKind::Map)) else {
-            return Err(fault(offset));
-        };
-        let filter = filter.map(|part| part.node);
-        above(depth, offset, over.offset, Node::Loop(Box::new(Loop { kind, over: over.node, filter, body: body.node })))
-    }
-
     fn primary(&mut self) -> Parsed {
         let token = self.token().clone();
         let offset = token.offset;
@@ -337,7 +248,7 @@ impl<'t> Parser<'t> {
             }
             Kind::Symbol("[") => return self.list(),
             Kind::Symbol("{") => return self.map(),
-            Kind::Symbol(_) | Kind::End => return Err(self.unexpected("an expression")),
+            Kind::QuotedName(_) | Kind::Symbol(_) | Kind::End => return Err(self.unexpected("an expression")),
         };
         self.next();
         Ok(Part { node: Node::Literal(literal), depth: 1, offset })
@@ -354,75 +265,19 @@ impl<'t> Parser<'t> {
         if self.eat("(") {
             return self.function(name, offset);
         }
+        if let Some(qualified) = self.qualified_name(name) {
+            return self.qualified_call(qualified, offset);
+        }
         let node = self.names.read(name, offset);
         let names_a_step = matches!(
             (self.kind(), self.peek(1), self.peek(2)),
-            (Kind::Symbol("."), Kind::Name(_), _) | (Kind::Symbol("["), Kind::Text(_), Kind::Symbol("]"))
+            (Kind::Symbol("."), Kind::Name(_) | Kind::QuotedName(_), _)
+                | (Kind::Symbol("["), Kind::Text(_), Kind::Symbol("]"))
         );
         if self.names.is_steps(&node) && !names_a_step {
             return Err(steps_alone(offset));
         }
         Ok(Part { node, depth: 1, offset })
-    }
-
-    fn function(&mut self, name: &'t str, offset: usize) -> Parsed {
-        let mut arguments = self.arguments()?;
-        self.names.function(name, offset);
-        if name == "has" {
-            return match (arguments.pop(), arguments.is_empty()) {
-                (Some(Part { node: node @ Node::Member(..), depth, .. }), true) => {
-                    self.names.guard(&node);
-                    let Node::Member(of, member) = node else { return Err(not_ours(offset, "has() of this")) };
-                    self.names.guard(&of);
-                    Ok(Part { node: Node::Has(of, member), depth, offset })
-                }
-                _ => Err(CompileError::new(offset, "has() takes one member, as in has(m.k)")),
-            };
-        }
-        let function = function::find(name, Style::Function, arguments.len())
-            .map_err(|message| CompileError::new(offset, message))?;
-        if name == "coalesce" {
-            arguments.iter().for_each(|part| self.names.guard(&part.node));
-        }
-        let depth = arguments.iter().map(|part| part.depth).max().unwrap_or(0);
-        let nodes = arguments.into_iter().map(|part| part.node).collect();
-        above(depth, offset, offset, Node::Call(function, nodes))
-    }
-
-    fn list(&mut self) -> Parsed {
-        let offset = self.next().offset;
-        let (mut nodes, mut depth) = (Vec::new(), 0);
-        while !self.eat("]") {
-            if self.is("?") {
-                return Err(not_ours(self.offset(), "optional elements"));
-            }
-            let part = self.nested(Self::conditional)?;
-            depth = depth.max(part.depth);
-            nodes.push(part.node);
-            if !self.eat(",") && !self.is("]") {
-                return Err(self.unexpected("`,` or `]`"));
-            }
-        }
-        above(depth, offset, offset, Node::List(nodes))
-    }
-
-    fn map(&mut self) -> Parsed {
-        let offset = self.next().offset;
-        let (mut entries, mut depth) = (Vec::new(), 0);
-        while !self.eat("}") {
-            if self.is("?") {
-                return Err(not_ours(self.offset(), "optional entries"));
-            }
-            let key = self.nested(Self::conditional)?;
-            self.expect(":")?;
-            let value = self.nested(Self::conditional)?;
-            depth = depth.max(key.depth).max(value.depth);
-            entries.push([key.node, value.node]);
-            if !self.eat(",") && !self.is("}") {
-                return Err(self.unexpected("`,` or `}`"));
-            }
-        }
-        above(depth, offset, offset, Node::Map(entries))
     }
 }
 

@@ -41,6 +41,12 @@ pub trait View<'a> {
     ///
     /// It is no value, as `steps` itself.
     fn to_value(&self) -> Result<Value, EvalError>;
+
+    /// The content, if this is one of the evaluator's own optionals. Other views keep the default.
+    #[doc(hidden)]
+    fn as_optional(&self) -> Option<Option<&Operand<'a>>> {
+        None
+    }
 }
 
 /// What a part of an expression evaluates to.
@@ -109,8 +115,41 @@ impl<'a> Operand<'a> {
             }
             Operand::View(view) => {
                 meter.step()?;
-                view.to_value()
+                match view.as_optional() {
+                    Some(content) => content.map_or(Ok(Value::Null), |content| content.clone().into_value(meter)),
+                    None => view.to_value(),
+                }
             }
+        }
+    }
+
+    /// The value for an operator or function. Making a value of views costs about as much as it is wide.
+    pub(super) fn into_paid_value(self, meter: &mut Meter) -> Result<Value, EvalError> {
+        match self.without_optional() {
+            Operand::Value(value) => Ok(value),
+            views => {
+                let value = views.into_value(meter)?;
+                meter.elements(width(&value, 3))?;
+                Ok(value)
+            }
+        }
+    }
+
+    /// Whether it has a member of this name, null or not.
+    pub(super) fn has(&self, name: &str) -> bool {
+        match self {
+            Operand::View(view) => view.has(name),
+            Operand::Value(value) => value.get(name).is_some(),
+            Operand::List(_) => false,
+        }
+    }
+
+    /// The number of elements, if it is a list.
+    pub(super) fn list_length(&self) -> Option<usize> {
+        match self {
+            Operand::List(elements) => Some(elements.len()),
+            Operand::Value(value) => value.as_list().map(<[Value]>::len),
+            Operand::View(_) => None,
         }
     }
 
@@ -119,8 +158,19 @@ impl<'a> Operand<'a> {
         match self {
             Operand::Value(value) => value.kind(),
             Operand::List(_) => "list",
+            Operand::View(view) if view.as_optional().is_some() => "optional",
             Operand::View(_) => "map",
         }
+    }
+}
+
+/// How many elements lie in the outer levels of a value.
+fn width(value: &Value, levels: usize) -> usize {
+    match value {
+        _ if levels == 0 => 1,
+        Value::List(values) => values.iter().map(|value| width(value, levels - 1)).sum::<usize>() + 1,
+        Value::Map(entries) => entries.values().map(|value| width(value, levels - 1)).sum::<usize>() + 1,
+        _ => 1,
     }
 }
 

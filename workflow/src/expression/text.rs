@@ -5,6 +5,27 @@ use chrono::NaiveDate;
 /// The milliseconds of a duration like `250ms`, `30s`, `1.5s`, `1h30m`, `7d`: one or more numbers, each with its unit
 /// (`ms`, `s`, `m`, `h`, `d`), added up exactly and rounded down. None for anything else, or beyond u64.
 pub fn parse_duration_ms(text: &str) -> Option<u64> {
+    sum_ms(text, &UNITS[..5])
+}
+
+/// As [`parse_duration_ms`], with an optional sign and the units `us` and `ns`. It rounds towards zero.
+pub(super) fn parse_signed_duration_ms(text: &str) -> Option<i64> {
+    let ms = i64::try_from(sum_ms(text.strip_prefix(['-', '+']).unwrap_or(text), &UNITS)?).ok()?;
+    Some(if text.starts_with('-') { -ms } else { ms })
+}
+
+/// Each unit in milliseconds, as a factor and a divisor.
+const UNITS: [(&str, u128, u128); 7] = [
+    ("ms", 1, 1),
+    ("s", 1_000, 1),
+    ("m", 60_000, 1),
+    ("h", 3_600_000, 1),
+    ("d", 86_400_000, 1),
+    ("us", 1, 1_000),
+    ("ns", 1, 1_000_000),
+];
+
+fn sum_ms(text: &str, units: &[(&str, u128, u128)]) -> Option<u64> {
     // In billionths of a millisecond; further digits are cut off.
     let mut total: u128 = 0;
     let mut rest = text;
@@ -14,11 +35,10 @@ pub fn parse_duration_ms(text: &str) -> Option<u64> {
             Some(after) => digits(after)?,
             None => ("", after),
         };
-        let units = [("ms", 1), ("s", 1_000), ("m", 60_000), ("h", 3_600_000), ("d", 86_400_000)];
-        let (after, unit_ms) = units.iter().find_map(|(unit, ms)| Some((after.strip_prefix(unit)?, *ms)))?;
+        let (unit, factor, divisor) = units.iter().find(|(unit, ..)| after.starts_with(unit))?;
         let billionths: u128 = format!("{whole}{:0<9.9}", fraction).parse().ok()?;
-        total = total.checked_add(billionths.checked_mul(unit_ms)?)?;
-        rest = after;
+        total = total.checked_add(billionths.checked_mul(*factor)? / divisor)?;
+        rest = &after[unit.len()..];
     }
     u64::try_from(total / 1_000_000_000).ok()
 }

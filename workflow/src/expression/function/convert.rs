@@ -27,7 +27,8 @@ pub(super) fn size<'a>(arguments: Vec<Operand<'a>>, meter: &mut Meter) -> Result
 
 /// The first argument that is not null; null when all are.
 pub(super) fn coalesce<'a>(arguments: Vec<Operand<'a>>, _: &mut Meter) -> Result<Operand<'a>, EvalError> {
-    let found = arguments.into_iter().find(|operand| !matches!(operand, Operand::Value(Value::Null)));
+    let mut plain = arguments.into_iter().map(Operand::without_optional);
+    let found = plain.find(|operand| !matches!(operand, Operand::Value(Value::Null)));
     Ok(found.unwrap_or_else(Operand::null))
 }
 
@@ -72,7 +73,7 @@ pub(super) fn int(arguments: &[Value], meter: &mut Meter) -> Result<Value, EvalE
 }
 
 /// A double without fraction as an integer where it fits.
-fn integral(double: f64) -> Value {
+pub(super) fn integral(double: f64) -> Value {
     Value::Double(double).as_i64().map_or(Value::Double(double), Value::Int)
 }
 

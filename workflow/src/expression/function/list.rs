@@ -3,11 +3,11 @@
 use std::cmp::Ordering;
 use std::collections::BTreeSet;
 
-use super::{integer_in, list_in, text_in, wrong};
+use super::{integer_in, list_in, text_in, whole_in, wrong};
 use crate::expression::EvalError;
 use crate::expression::meter::Meter;
 use crate::expression::operator::{equal, exact, order};
-use crate::value::Value;
+use crate::value::{DEPTH_MAX, Value};
 
 /// Longest list that `range` makes.
 const RANGE_MAX: i64 = 1_000_000;
@@ -59,6 +59,19 @@ pub(super) fn sort(arguments: &[Value], meter: &mut Meter) -> Result<Value, Eval
     Ok(Value::from(sorted))
 }
 
+pub(super) fn is_sorted(arguments: &[Value], meter: &mut Meter) -> Result<Value, EvalError> {
+    let list = comparable(arguments, "isSorted", meter)?;
+    Ok(Value::Bool(list.is_sorted_by(|a, b| ordered(a, b).is_le())))
+}
+
+/// The indexes of a list of sort keys, in the order of the keys. The sort is stable.
+pub(in crate::expression) fn sorted_indexes(keys: &Value, meter: &mut Meter) -> Result<Vec<usize>, EvalError> {
+    let keys = comparable(std::slice::from_ref(keys), "sortBy", meter)?;
+    let mut indexes: Vec<_> = (0..keys.len()).collect();
+    indexes.sort_by(|a, b| ordered(&keys[*a], &keys[*b]));
+    Ok(indexes)
+}
+
 /// The list, if all its elements are numbers or all are strings; ordering them is paid for.
 fn comparable<'v>(arguments: &'v [Value], name: &str, meter: &mut Meter) -> Result<&'v [Value], EvalError> {
     let list = list_in(arguments, 0, name)?;
@@ -92,6 +105,36 @@ pub(super) fn flatten(arguments: &[Value], meter: &mut Meter) -> Result<Value, E
     Ok(Value::list(list.iter().flat_map(|value| value.as_list().unwrap_or(std::slice::from_ref(value))).cloned()))
 }
 
+/// `flatten`, repeated so many times.
+pub(super) fn flatten_levels(arguments: &[Value], meter: &mut Meter) -> Result<Value, EvalError> {
+    list_in(arguments, 0, "flatten")?;
+    let levels = usize::try_from(whole_in(arguments, 1, "flatten")?)
+        .map_err(|_| EvalError::new("flatten() needs a depth of at least 0"))?;
+    let mut list = arguments.first().cloned().unwrap_or_default();
+    for _ in 0..levels.min(DEPTH_MAX) {
+        let elements = list.as_list().unwrap_or_default();
+        meter.elements(elements.len())?;
+        if !elements.iter().any(|element| matches!(element, Value::List(_))) {
+            break;
+        }
+        list = flatten(&[list], meter)?;
+    }
+    Ok(list)
+}
+
+/// Compares two lists as sets.
+pub(super) fn sets(
+    arguments: &[Value],
+    name: &str,
+    meter: &mut Meter,
+    relation: for<'v> fn(&BTreeSet<Ordered<'v>>, &BTreeSet<Ordered<'v>>) -> bool,
+) -> Result<Value, EvalError> {
+    let (a, b) = (list_in(arguments, 0, name)?, list_in(arguments, 1, name)?);
+    let rounds = rounds(a.len() + b.len());
+    a.iter().chain(b).try_for_each(|value| meter.walk(value, rounds))?;
+    Ok(Value::Bool(relation(&a.iter().map(Ordered).collect(), &b.iter().map(Ordered).collect())))
+}
+
 /// The first of equal elements each, where it stood.
 pub(super) fn distinct(arguments: &[Value], meter: &mut Meter) -> Result<Value, EvalError> {
     let list = list_in(arguments, 0, "distinct")?;
@@ -102,7 +145,7 @@ pub(super) fn distinct(arguments: &[Value], meter: &mut Meter) -> Result<Value, 
 }
 
 /// Any values in some order that agrees with the language's equality.
-struct Ordered<'v>(&'v Value);
+pub(super) struct Ordered<'v>(&'v Value);
 
 impl Ord for Ordered<'_> {
     fn cmp(&self, other: &Self) -> Ordering {
@@ -159,7 +202,7 @@ pub(super) fn slice(arguments: &[Value], meter: &mut Meter) -> Result<Value, Eva
 
 pub(super) fn join(arguments: &[Value], meter: &mut Meter) -> Result<Value, EvalError> {
     let list = list_in(arguments, 0, "join")?;
-    let separator = text_in(arguments, 1, "join")?;
+    let separator = if arguments.len() > 1 { text_in(arguments, 1, "join")? } else { "" };
     meter.elements(list.len())?;
     let texts = list
         .iter()

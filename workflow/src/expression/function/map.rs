@@ -6,9 +6,12 @@ use std::sync::Arc;
 use super::wrong;
 use crate::expression::EvalError;
 use crate::expression::meter::Meter;
-use crate::value::Value;
+use crate::expression::normalize::too_deep;
+use crate::value::{DEPTH_MAX, Value};
 
-fn map_in<'v>(arguments: &'v [Value], name: &str) -> Result<&'v BTreeMap<Arc<str>, Value>, EvalError> {
+type Map = BTreeMap<Arc<str>, Value>;
+
+fn map_in<'v>(arguments: &'v [Value], name: &str) -> Result<&'v Map, EvalError> {
     let value = arguments.first().unwrap_or(&Value::Null);
     value.as_map().ok_or_else(|| wrong(name, "a map", value))
 }
@@ -22,6 +25,44 @@ pub(super) fn merge(arguments: &[Value], meter: &mut Meter) -> Result<Value, Eva
         merged.extend(entries.iter().map(|(key, value)| (Arc::clone(key), value.clone())));
     }
     Ok(Value::from(merged))
+}
+
+/// As `merge`, but two maps under the same key are merged in turn.
+pub(super) fn merge_deep(arguments: &[Value], meter: &mut Meter) -> Result<Value, EvalError> {
+    let mut merged = Map::new();
+    for argument in arguments {
+        let entries = argument.as_map().ok_or_else(|| wrong("mergeDeep", "maps", argument))?;
+        merge_into(&mut merged, entries, DEPTH_MAX, meter)?;
+    }
+    Ok(Value::from(merged))
+}
+
+fn merge_into(target: &mut Map, source: &Map, depth_left: usize, meter: &mut Meter) -> Result<(), EvalError> {
+    let depth_left = depth_left.checked_sub(1).ok_or_else(too_deep)?;
+    for (key, value) in source {
+        meter.map_entry(key)?;
+        if let (Some(Value::Map(inner)), Value::Map(entries)) = (target.get_mut(key), value) {
+            // Paid whether or not the map is shared and must be copied: the cost must not depend on that.
+            meter.list_of(inner.len())?;
+            merge_into(Arc::make_mut(inner), entries, depth_left, meter)?;
+        } else {
+            target.insert(Arc::clone(key), value.clone());
+        }
+    }
+    Ok(())
+}
+
+/// The map without some keys, given as strings or lists of strings.
+pub(super) fn without(arguments: &[Value], meter: &mut Meter) -> Result<Value, EvalError> {
+    let map = map_in(arguments, "without")?;
+    meter.list_of(map.len())?;
+    let mut kept = map.clone();
+    for key in arguments.iter().skip(1).flat_map(|keys| keys.as_list().unwrap_or(std::slice::from_ref(keys))) {
+        let key = key.as_str().ok_or_else(|| wrong("without", "strings", key))?;
+        meter.map_entry(key)?;
+        kept.remove(key);
+    }
+    Ok(Value::from(kept))
 }
 
 pub(super) fn keys(arguments: &[Value], meter: &mut Meter) -> Result<Value, EvalError> {

@@ -4,7 +4,7 @@ use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use sha2::{Digest, Sha256};
 
-use super::text_in;
+use super::{limit_in, text_in};
 use crate::expression::EvalError;
 use crate::expression::meter::Meter;
 use crate::expression::text::{parse_duration_ms, parse_timestamp_ms};
@@ -71,6 +71,23 @@ pub(super) fn split(arguments: &[Value], meter: &mut Meter) -> Result<Value, Eva
     Ok(Value::list(text.split(separator).map(Value::from)))
 }
 
+/// `split` into at most so many parts; the last one is the rest of the text.
+pub(super) fn split_at_most(arguments: &[Value], meter: &mut Meter) -> Result<Value, EvalError> {
+    let (text, separator) = (text_in(arguments, 0, "split")?, text_in(arguments, 1, "split")?);
+    let limit = limit_in(arguments, 2, "split")?;
+    meter.bytes(text.len() + separator.len())?;
+    if !separator.is_empty() {
+        meter.list_of(text.splitn(limit, separator).count())?;
+        return Ok(Value::list(text.splitn(limit, separator).map(Value::from)));
+    }
+    let count = text.chars().count().min(limit);
+    meter.list_of(count)?;
+    let parts = text.char_indices().zip(1..=count).map(|((start, character), number)| {
+        Value::from(if number == count { &text[start..] } else { &text[start..start + character.len_utf8()] })
+    });
+    Ok(Value::list(parts))
+}
+
 pub(super) fn lower_ascii(arguments: &[Value], meter: &mut Meter) -> Result<Value, EvalError> {
     let text = text_in(arguments, 0, "lowerAscii")?;
     meter.text_of(text.len())?;
@@ -83,14 +100,16 @@ pub(super) fn upper_ascii(arguments: &[Value], meter: &mut Meter) -> Result<Valu
     Ok(Value::from(text.to_ascii_uppercase()))
 }
 
-/// All of them; an empty part stands before, between and behind the characters.
+/// All of them, or up to a limit; an empty part stands before, between and behind the characters.
 pub(super) fn replace(arguments: &[Value], meter: &mut Meter) -> Result<Value, EvalError> {
     let text = text_in(arguments, 0, "replace")?;
     let (part, by) = (text_in(arguments, 1, "replace")?, text_in(arguments, 2, "replace")?);
+    let limit = limit_in(arguments, 3, "replace")?;
     meter.bytes(text.len())?;
-    let count = text.matches(part).count();
+    // A part that cannot occur is not paid for, so it must not be read.
+    let count = if part.len() > text.len() { 0 } else { text.matches(part).take(limit).count() };
     meter.text_of((text.len() - count * part.len()).saturating_add(count.saturating_mul(by.len())))?;
-    Ok(Value::from(text.replace(part, by)))
+    Ok(Value::from(if count == 0 { text.to_owned() } else { text.replacen(part, by, count) }))
 }
 
 /// Without the white space at both ends.

@@ -4,7 +4,7 @@ use super::*;
 use crate::expression::{DEPTH_MAX, LOOPS_MAX, NESTING_MAX, TEXT_BYTES_MAX};
 
 /// Runs with half the stack of a runtime thread.
-fn on_a_small_stack(run: impl FnOnce() + Send + 'static) {
+pub(super) fn on_a_small_stack(run: impl FnOnce() + Send + 'static) {
     std::thread::Builder::new().stack_size(1 << 20).spawn(run).unwrap().join().unwrap();
 }
 

@@ -1,6 +1,9 @@
 //! What the language says about expressions, a row each.
 
 mod bounds;
+mod compatibility;
+mod extension_bounds;
+mod extensions;
 mod language;
 mod random;
 mod templates;

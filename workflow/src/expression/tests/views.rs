@@ -104,6 +104,14 @@ fn views_are_read_lazily_and_become_values_where_needed() {
         ("steps.none['status']", r#""skipped""#),
         ("steps.none[1]", "null"),
         ("steps.none + 1", "error"),
+        ("[steps.ship.?status.value(), steps.ship.?nosuch.orValue(0)]", r#"["succeeded",0]"#),
+        ("[steps.ship.units[?2].output.value(), steps.ship.units[?3].output.orValue(0)]", "[3,0]"),
+        ("steps.none.?output.a.orValue(0)", "0"),
+        ("steps.ship.units.sortBy(u, -u.output).transformList(i, u, i + u.output)", "[3,3,3]"),
+        ("steps.ship.units.groupBy(u, u.status).failed", r#"[{"output":2,"status":"failed"}]"#),
+        ("steps.ship.units.last().output", "3"),
+        ("cel.bind(s, steps.none, s.transformList(k, v, v))", r#"[null,"skipped"]"#),
+        ("{?'s': optional.of(steps.none)}.s.status", r#""skipped""#),
     ] {
         let found = compile(text).evaluate(&run).map_or_else(|_| "error".to_owned(), |value| value.to_json());
         assert_eq!(found, expected, "{text}");

@@ -1,0 +1,139 @@
+//! Calls: `f(a)`, `a.f(b)` and `namespace.f(a)`.
+
+use super::{CompileError, Kind, Node, Parsed, Parser, Part, Value, above, not_ours};
+use crate::expression::function::{self, Callee, Style, pattern};
+use crate::expression::node::{Pattern, SearchCall};
+
+impl<'t> Parser<'t> {
+    /// The arguments of a call, behind its opening bracket.
+    pub(super) fn arguments(&mut self) -> Parsed<Vec<Part>> {
+        let mut parts = Vec::new();
+        if self.eat(")") {
+            return Ok(parts);
+        }
+        loop {
+            parts.push(self.nested(Self::conditional)?);
+            if self.eat(")") {
+                return Ok(parts);
+            }
+            if !self.eat(",") {
+                return Err(self.unexpected("`,` or `)`"));
+            }
+        }
+    }
+
+    /// `name(…)`, behind its opening bracket.
+    pub(super) fn function(&mut self, name: &str, offset: usize) -> Parsed {
+        let mut arguments = self.arguments()?;
+        self.names.function(name, offset);
+        if name == "has" {
+            return match (arguments.pop(), arguments.is_empty()) {
+                (Some(Part { node: node @ Node::Member(..), depth, .. }), true) => {
+                    self.names.guard(&node);
+                    let Node::Member(of, member) = node else { return Err(not_ours(offset, "has() of this")) };
+                    self.names.guard(&of);
+                    Ok(Part { node: Node::Has(of, member), depth, offset })
+                }
+                _ => Err(CompileError::new(offset, "has() takes one member, as in has(m.k)")),
+            };
+        }
+        if matches!(name, "coalesce" | "optional.ofNonZeroValue") {
+            arguments.iter().for_each(|part| self.names.guard(&part.node));
+        }
+        self.call(name, Style::Function, arguments, offset)
+    }
+
+    /// `of.name(…)`, behind its opening bracket.
+    pub(super) fn method(&mut self, name: &'t str, of: Part, offset: usize) -> Parsed {
+        self.names.function(name, offset);
+        if let Some(form) = self.macro_form(name) {
+            return self.macro_(form, of, offset);
+        }
+        if let Some(message) = function::misread_duration(name, &of.node) {
+            return Err(CompileError::new(offset, message));
+        }
+        let mut arguments = self.arguments()?;
+        arguments.insert(0, of);
+        self.call(name, Style::Method, arguments, offset)
+    }
+
+    /// The name of the function, if `namespace` and the next tokens call one such as `math.abs(`.
+    ///
+    /// Namespaces are not reserved. A variable named `regex` keeps `regex.replace(a, b)`, because only calls that
+    /// were invalid without the namespace refer to it.
+    pub(super) fn qualified_name(&self, namespace: &str) -> Option<String> {
+        let (Kind::Symbol("."), Kind::Name(name), Kind::Symbol("(")) = (self.kind(), self.peek(1), self.peek(2)) else {
+            return None;
+        };
+        if !function::NAMESPACES.contains(&namespace) {
+            return None;
+        }
+        let (qualified, arguments) = (format!("{namespace}.{name}"), self.count_arguments(3));
+        let is_method = if function::is_known(&qualified) {
+            function::find(name, Style::Method, arguments).is_ok_and(|found| !found.is_extension)
+        } else {
+            function::is_macro(name) || function::find(name, Style::Method, arguments).is_ok()
+        };
+        (!is_method).then_some(qualified)
+    }
+
+    /// The call that [`Self::qualified_name`] has found.
+    pub(super) fn qualified_call(&mut self, name: String, offset: usize) -> Parsed {
+        self.at += 3;
+        if name == function::BIND { self.bind(offset) } else { self.function(&name, offset) }
+    }
+
+    /// Counts the arguments that begin so many tokens ahead, without parsing them.
+    fn count_arguments(&self, ahead: usize) -> usize {
+        let (mut count, mut depth) = (0, 0_usize);
+        for token in self.tokens.iter().skip(self.at + ahead) {
+            match token.kind {
+                Kind::Symbol(")" | "]" | "}") if depth == 0 => break,
+                Kind::Symbol(")" | "]" | "}") => depth -= 1,
+                Kind::Symbol("(" | "[" | "{") => depth += 1,
+                Kind::Symbol(",") if depth == 0 => count += 1,
+                _ => {}
+            }
+            count = count.max(1);
+        }
+        count
+    }
+
+    /// Resolves a call. The receiver of a method is the first of `parts`.
+    fn call(&mut self, name: &str, style: Style, mut parts: Vec<Part>, offset: usize) -> Parsed {
+        let (arguments, start) = match (style, parts.first()) {
+            (Style::Method, Some(receiver)) => (parts.len() - 1, receiver.offset),
+            _ => (parts.len(), offset),
+        };
+        let found = function::find(name, style, arguments).map_err(|message| CompileError::new(offset, message))?;
+        if found.is_extension {
+            let plural = if arguments == 1 { "" } else { "s" };
+            self.uses_extension(format_args!("`{name}` with {arguments} argument{plural}"));
+        }
+        let depth = parts.iter().map(|part| part.depth).max().unwrap_or(0);
+        let nodes = |parts: Vec<Part>| parts.into_iter().map(|part| part.node).collect();
+        // The arities in the tables guarantee a text and a pattern.
+        let node = match found.callee {
+            Callee::Function(_) if name == "matches" => {
+                let pattern = compiled(name, parts.remove(1))?;
+                Node::Matches { text: Box::new(parts.remove(0).node), pattern }
+            }
+            Callee::Function(function) => Node::Call(function, nodes(parts)),
+            Callee::Search(name, search) => {
+                let pattern = compiled(name, parts.remove(1))?;
+                Node::Search(Box::new(SearchCall { name, search, pattern, arguments: nodes(parts) }))
+            }
+        };
+        above(depth, offset, start, node)
+    }
+}
+
+/// Compiles a pattern now if it is a literal.
+fn compiled(name: &str, argument: Part) -> Parsed<Pattern> {
+    match argument.node {
+        Node::Literal(Value::String(text)) => pattern::compile(name, &text)
+            .map(Pattern::Fixed)
+            .map_err(|error| CompileError::new(argument.offset, error.message)),
+        node => Ok(Pattern::Computed(Box::new(node))),
+    }
+}
