@@ -22,6 +22,7 @@ use workflow::expression::Template;
 use crate::api::{RegisteredWorkflow, StoredWorkflow, TaskVersion, WorkflowSummary};
 use crate::error::{Code, Error, Result};
 use crate::failure::of_storage;
+use crate::format;
 use crate::peer::PeerClient;
 use crate::storage::table;
 
@@ -256,8 +257,11 @@ impl<E: Environment> Definitions<E> {
         warnings: &impl Fn(&Definition) -> Vec<String>,
     ) -> Result<Option<Vec<RegisteredWorkflow>>> {
         self.catch_up().await?;
+        // Read after the catch-up, so that a format upgrade through any node counts at once.
+        let cluster = self.meta.read(|reader| reader.get(&table::cluster())).map_err(of_storage)?;
         let (mut part, mut registered) = (Part { kind: PART_DEFINITIONS, ..Part::default() }, Vec::new());
         for one in compiled {
+            format::check_definition(&one.definition, cluster.as_deref())?;
             self.check_children(&one.definition, compiled)?;
             let (name, version) = (&one.definition.name, one.definition.version.to_string());
             let known = self.record(name, &version)?;

@@ -4,6 +4,7 @@
 //!   format  since   what it adds
 //!   1       0.2.0   a node by itself: tables 1 to 16, 32 to 34
 //!   2       0.3.0   clusters: table 35, the nodes, and with it every message between nodes
+//!   3       0.6.0   definitions that use expression extensions, which earlier nodes cannot compile
 //! ```
 //!
 //! The format is in the cluster record in the metadata group. A new cluster starts with the newest. An operator
@@ -22,18 +23,21 @@ use orbit_raft::{FormatGate, GroupId, Part, SupportedFormats};
 use prost::Message;
 use tokio::sync::watch;
 use workflow::decide::RULES;
+use workflow::definition::Definition;
 
 use crate::error::{Code, Error, Result};
 use crate::failure::of_storage;
 
 /// The newest format that this version supports, used for new clusters.
-pub const NEWEST: u32 = 2;
+pub const NEWEST: u32 = 3;
 /// The format of clusters whose record has none.
 const FIRST: u32 = 1;
 /// The version that introduced each format.
-const SINCE: [&str; NEWEST as usize] = ["0.2.0", "0.3.0"];
+const SINCE: [&str; NEWEST as usize] = ["0.2.0", "0.3.0", "0.6.0"];
 /// The first format that allows more than one node.
 pub(crate) const CLUSTERS: u32 = 2;
+/// The first format whose definitions may use expression extensions.
+const EXPRESSION_EXTENSIONS: u32 = 3;
 /// The rules versions that this binary supports. They are part of the format: supporting a format implies supporting
 /// all rules that its runs may use.
 const RULES_KNOWN: [u32; 1] = [RULES];
@@ -92,6 +96,25 @@ pub(crate) fn check_rules(rules: u32) -> Result<()> {
     Err(Error::new(Code::ClusterFormat, message))
 }
 
+/// Checks that every node of a cluster can compile a definition. `cluster` is the row of the cluster record.
+///
+/// # Errors
+/// `CLUSTER_FORMAT`, with the function or syntax that needs a newer format.
+pub(crate) fn check_definition(definition: &Definition, cluster: Option<&[u8]>) -> Result<()> {
+    let format = cluster.map(parse).transpose()?.as_ref().map_or(FIRST, format_of);
+    let Some(extension) = definition.expression_extension().filter(|_| format < EXPRESSION_EXTENSIONS) else {
+        return Ok(());
+    };
+    let message = format!(
+        "{} {} uses {extension}, which needs cluster format {EXPRESSION_EXTENSIONS}, but the cluster has format \
+         {format}; once every node runs version {} or a newer one, run: orbit cluster raise",
+        definition.name,
+        definition.version,
+        SINCE[EXPRESSION_EXTENSIONS as usize - 1]
+    );
+    Err(Error::new(Code::ClusterFormat, message))
+}
+
 /// The reason why a node is incompatible with the cluster, if any. `who` names it in the message.
 pub(crate) fn incompatibility(who: &str, knows: &SupportedFormats, cluster: &ClusterRecord) -> Option<Error> {
     let (format, theirs) = (format_of(cluster), knows.format.max(FIRST));
@@ -138,15 +161,20 @@ pub(crate) fn encode(record: &ClusterRecord) -> Bytes {
     bytes.into()
 }
 
-/// Decodes a cluster record that any version wrote with [`encode`].
+/// Reads a cluster record that any version wrote with [`encode`].
+fn parse(row: &[u8]) -> Result<ClusterRecord> {
+    match row.split_first() {
+        Some((&(PLAIN | FENCED), record)) => ClusterRecord::decode(record).map_err(of_storage),
+        _ => Err(of_storage("the cluster record is corrupt, or was written by a much newer version")),
+    }
+}
+
+/// Reads a cluster record whose format `knows` supports.
 ///
 /// # Errors
 /// `CLUSTER_FORMAT` for an unsupported format, `STORAGE_ERROR` otherwise.
 fn decode(row: &[u8], knows: &SupportedFormats) -> Result<ClusterRecord> {
-    let record = match row.split_first() {
-        Some((&(PLAIN | FENCED), record)) => ClusterRecord::decode(record).map_err(of_storage)?,
-        _ => return Err(of_storage("the cluster record is corrupt, or was written by a much newer version")),
-    };
+    let record = parse(row)?;
     let (format, since) = (format_of(&record), &record.format_since);
     if format <= knows.format {
         return Ok(record);
@@ -239,8 +267,11 @@ mod tests {
         // As 0.1.0 and 0.2.0 wrote it.
         assert_eq!(*encode(&first), [0x01, 0x08, 0x10]);
         assert_eq!(decode(&[0x01, 0x08, 0x10], &knows()).unwrap(), first);
-        assert_eq!(*encode(&newest(16, &knows())), *b"\x02\x08\x10\x10\x02\x1a\x050.3.0");
-        assert_eq!(decode(b"\x02\x08\x10\x10\x02\x1a\x050.3.0", &knows()).unwrap(), newest(16, &knows()));
+        for (format, row) in [(2, b"\x02\x08\x10\x10\x02\x1a\x050.3.0"), (3, b"\x02\x08\x10\x10\x03\x1a\x050.6.0")] {
+            let record = newest(16, &SupportedFormats { format, ..knows() });
+            assert_eq!(*encode(&record), *row);
+            assert_eq!(decode(row, &knows()).unwrap(), record);
+        }
     }
 
     #[test]
@@ -273,7 +304,7 @@ mod tests {
     fn a_node_is_taken_only_if_it_knows_format_and_rules() {
         let old = SupportedFormats { version: "0.2.0".to_owned(), format: 1, rules: RULES_KNOWN.to_vec() };
         let message = incompatibility("node 3", &old, &newest(4, &knows())).unwrap().message;
-        assert!(message.contains("node 3 (version 0.2.0)") && message.contains("version 0.3.0"), "{message}");
+        assert!(message.contains("node 3 (version 0.2.0)") && message.contains("version 0.6.0"), "{message}");
         assert_eq!(incompatibility("node 3", &knows(), &newest(4, &knows())), None);
         assert_eq!(incompatibility("node 3", &old, &of_format(0)), None);
         let other = SupportedFormats { rules: vec![7], ..knows() };

@@ -7,6 +7,7 @@ use orbit_actors::format::{NEWEST, knows};
 use orbit_raft::network::GrpcTransport;
 use orbit_raft::{PeerAddress, SupportedFormats};
 use uuid::Uuid;
+use workflow::document::Format;
 
 use crate::support::nodes::Cluster;
 use crate::support::{begin, deploy, eventually, settings, start, within};
@@ -91,6 +92,36 @@ async fn the_format_is_raised_once_every_node_knows_it_and_until_then_one_goes_b
     cluster.restart(3, &address).await;
     cluster.settled(3).await;
     assert_eq!(cluster.node(3).show("mixed", None).await.unwrap().summary.status, "RUNNING");
+    cluster.end().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn expression_extensions_are_deployed_only_after_the_upgrade_from_format_2() {
+    const ROUNDS: &str = "{name: rounds, version: 1.0.0, steps: [{id: a, compute: 'math.round(2.5)'}]}";
+    let both = format!("{DOCUMENT}---\n{ROUNDS}");
+    let mut before = settings(3);
+    before.knows = SupportedFormats { version: "0.5.0".to_owned(), format: 2, ..knows() };
+    let mut cluster = Cluster::start(3, before).await;
+    for number in 1..=3 {
+        restart(&mut cluster, number, knows()).await;
+        // Also when every node is new: until the upgrade, any of them may be rolled back.
+        let error = cluster.node(number).deploy(&both, Format::Yaml).await.unwrap_err();
+        assert_eq!(error.code, Code::ClusterFormat, "{error}");
+        for part in ["rounds 1.0.0 uses `math.round`", "has format 2", "version 0.6.0", "orbit cluster raise"] {
+            assert!(error.message.contains(part), "{error}");
+        }
+    }
+    assert!(cluster.node(1).workflows().await.unwrap().is_empty(), "a refused source registers nothing");
+    deploy(cluster.node(1), DOCUMENT).await;
+
+    all_know(&cluster, [NEWEST; 3]).await;
+    let raised = cluster.node(1).upgrade_format(UpgradeMode::Do).await.unwrap();
+    assert_eq!(raised, FormatUpgrade { from: 2, to: NEWEST, raised: true });
+    deploy(cluster.node(3), &both).await;
+    assert!(begin(cluster.node(2), start("rounds", "rounded", "{}")).await);
+    let is_completed =
+        async || (cluster.node(1).show("rounded", None).await.ok()?.summary.status == "COMPLETED").then_some(());
+    eventually("the end of the execution", is_completed).await;
     cluster.end().await;
 }
 

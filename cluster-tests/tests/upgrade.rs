@@ -1,6 +1,6 @@
 //! Upgrades and rollbacks under load. `ORBIT_BIN_BEFORE` names the older binary; `make long PART=roll` builds it.
 //!
-//! The single-node test needs a release with cluster format 1, and the three-node test a release with format 2.
+//! The single-node test needs a release with cluster format 1, and the three-node test a release with a later one.
 
 use std::path::PathBuf;
 

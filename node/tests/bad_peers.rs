@@ -52,7 +52,7 @@ const GREETINGS: [Greeting; 6] = [
     Greeting {
         what: "that does not know the format of the cluster",
         change: |hello| hello.format = 0,
-        answer: "node 7 (version 0.0.1) supports formats up to 1, but the cluster has format 2: \
+        answer: "node 7 (version 0.0.1) supports formats up to 1, but the cluster has format 3: \
                  start it with a newer version",
     },
 ];
@@ -108,7 +108,7 @@ async fn hello(node: &Node) -> Hello {
         node_id: 7,
         incarnation: Uuid::from_u128(7).as_bytes().to_vec().into(),
         target_node_id: 1,
-        format: 2,
+        format: orbit_actors::format::NEWEST,
         rules: vec![1],
         version: "0.0.1".to_owned(),
         ..Hello::default()
@@ -247,7 +247,6 @@ async fn a_newer_start_of_a_peer_ends_what_the_older_one_holds_open() {
     let node = Node::start().await;
     let peer = node.server.addresses.peer;
     let started = |hello: Hello, starts: u64| Hello {
-        format: 2,
         starts,
         process: Uuid::from_u128(u128::from(starts)).as_bytes().to_vec().into(),
         ..hello

@@ -13,7 +13,8 @@ impl<E: Environment> Engine<E> {
     /// Registers all documents of a source or none.
     ///
     /// # Errors
-    /// `INVALID_IR` with every fault, `DEFINITION_CONFLICT`, `OVERLOADED` when the disks are nearly used up.
+    /// `INVALID_IR` with every fault, `DEFINITION_CONFLICT`, `OVERLOADED` when the disks are nearly used up,
+    /// `CLUSTER_FORMAT` when an expression needs a newer cluster format.
     pub async fn deploy(&self, source: &str, format: Format) -> Result<Vec<RegisteredWorkflow>> {
         let router = self.router()?;
         let voters = router.definitions.meta().status().voters;

@@ -22,7 +22,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use orbit_actors::engine::membership;
 use orbit_actors::error::Code;
-use orbit_actors::format::knows;
+use orbit_actors::format::{NEWEST, knows};
 use orbit_node::server::{Exposure, Server};
 use orbit_raft::disk::{KeyRange, View};
 use orbit_raft::network::GrpcTransport;
@@ -92,6 +92,9 @@ async fn every_store_that_a_release_left_is_opened_and_goes_on() {
         if is_since_0_2 {
             goes_on_since_0_2(&node).await;
         }
+        if version.join("histories/invoice.yaml").exists() {
+            goes_on_since_0_6(&node).await;
+        }
         goes_on(&node, is_since_0_2).await;
         assert_eq!(node.server.index_faults().unwrap(), Vec::<String>::new(), "{}", version.display());
         node.server.stop().await.unwrap();
@@ -132,14 +135,14 @@ async fn a_store_of_0_2_0_stays_one_until_its_format_is_raised() {
     assert!(refused.message.contains("orbit cluster raise"), "{refused}");
     let raise = "/v1/cluster/raise";
     let would = post(&node, raise, &json!({"dry_run": true})).await;
-    assert_eq!(would, json!({"from": 1, "to": 2, "raised": false}));
+    assert_eq!(would, json!({"from": 1, "to": NEWEST, "raised": false}));
     let Node { server, dir } = node;
     server.stop().await.unwrap();
     assert_eq!(record_and_nodes(&dir), (before, 0), "0.2.0 can open it again");
 
     let node = open(dir).await;
-    assert_eq!(post(&node, raise, &json!({})).await, json!({"from": 1, "to": 2, "raised": true}));
-    assert_eq!(post(&node, raise, &json!({})).await, json!({"from": 2, "to": 2, "raised": false}));
+    assert_eq!(post(&node, raise, &json!({})).await, json!({"from": 1, "to": NEWEST, "raised": true}));
+    assert_eq!(post(&node, raise, &json!({})).await, json!({"from": NEWEST, "to": NEWEST, "raised": false}));
     let said = async { while get(&node, "/v1/cluster").await["nodes"][0]["joined_at_ms"] == 0 {} };
     tokio::time::timeout(PATIENCE, said).await.expect("the node writes down who it is");
     let Node { server, dir } = node;
@@ -147,7 +150,7 @@ async fn a_store_of_0_2_0_stays_one_until_its_format_is_raised() {
     let (after, nodes) = record_and_nodes(&dir);
     assert_eq!((after[0], nodes), (2, 1));
     let node = open(dir).await;
-    assert_eq!(get(&node, "/v1/cluster").await["format"], 2);
+    assert_eq!(get(&node, "/v1/cluster").await["format"], NEWEST);
     node.server.stop().await.unwrap();
 }
 
@@ -191,6 +194,36 @@ async fn goes_on_since_0_2(node: &Node) {
     post(node, "/v1/executions/box-parked/redrive", &json!({"action": "resolve", "output": 1})).await;
     // `family-midway` adds the third.
     assert_eq!(get(node, "/v1/executions/box-b/queries/sum").await["value"], 0);
+}
+
+/// An open execution evaluates expression extensions from its stored definition.
+async fn goes_on_since_0_6(node: &Node) {
+    assert_eq!(get(node, "/v1/executions/invoice-open").await["status"], "RUNNING");
+    post(node, "/v1/executions/invoice-open/signals/paid", &json!({"reference": "payment 0042"})).await;
+    let ended = get(node, "/v1/executions/invoice-open/wait?timeout_ms=60000").await;
+    assert_eq!(ended["status"], "COMPLETED", "{ended}");
+    let output = json!({"line": "0042: 59.97 EUR, due 2026-03-29 03:30 CEST", "skus": ["cup", "rug"], "note": "none"});
+    assert_eq!(get(node, "/v1/executions/invoice-open").await["output"], output);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_store_of_0_5_0_accepts_expression_extensions_once_its_format_is_raised() {
+    let dir = tempfile::tempdir().unwrap();
+    copy(&compat().join("0.5.0/store"), &dir.path().join("data"));
+    let node = open(dir).await;
+    let deploy = async || node.ask(Ask::new("POST", "/v1/workflows").body("application/yaml", stories::INVOICE)).await;
+    let refused = deploy().await;
+    assert_eq!((refused.status, &refused.json()["error"]["code"]), (409, &json!("CLUSTER_FORMAT")));
+    assert!(
+        refused.text().contains("`math.round`") && refused.text().contains("orbit cluster raise"),
+        "{}",
+        refused.text()
+    );
+    assert_eq!(post(&node, "/v1/cluster/raise", &json!({})).await, json!({"from": 2, "to": NEWEST, "raised": true}));
+    assert_eq!(deploy().await.status, 201);
+    stories::since_0_6(&node).await;
+    goes_on_since_0_6(&node).await;
+    node.server.stop().await.unwrap();
 }
 
 async fn goes_on(node: &Node, is_since_0_2: bool) {
@@ -273,6 +306,7 @@ async fn a_release_leaves_what_it_made() {
     // What was left is what a later version finds.
     let node = open(dir).await;
     goes_on_since_0_2(&node).await;
+    goes_on_since_0_6(&node).await;
     goes_on(&node, true).await;
     node.server.stop().await.unwrap();
 }

@@ -6,13 +6,17 @@ use serde_json::{Value, json};
 
 use crate::support::{Ask, Node};
 
+/// The document that needs cluster format 3.
+pub const INVOICE: &str = include_str!("documents/invoice.yaml");
+
 /// The documents, by name.
-pub const DOCUMENTS: [(&str, &str); 5] = [
+pub const DOCUMENTS: [(&str, &str); 6] = [
     ("order", include_str!("documents/order.yaml")),
     ("nap", include_str!("documents/nap.yaml")),
     ("rounds", include_str!("documents/rounds.yaml")),
     ("tour", include_str!("documents/tour.yaml")),
     ("family", include_str!("documents/family.yaml")),
+    ("invoice", INVOICE),
 ];
 
 const DAY_MS: u64 = 86_400_000;
@@ -95,6 +99,13 @@ pub async fn play(node: &Node) {
     start(node, "nap", "nap-due", json!({"for_ms": 20_000})).await;
     start(node, "order", "order-queued", order("queued")).await;
     since_0_2(node, &worker).await;
+    since_0_6(node).await;
+}
+
+/// An execution that has evaluated expression extensions, and waits for a signal to evaluate more.
+pub async fn since_0_6(node: &Node) {
+    let lines = json!([{"sku": "rug", "price": 49.98}, {"sku": "cup", "price": 9.99}]);
+    start(node, "invoice", "invoice-open", json!({"issued": "2026-03-28T01:30:00Z", "lines": lines})).await;
 }
 
 /// Children, signals and their names, attributes, an operator's work: some of it over, some in the middle.
