@@ -68,7 +68,7 @@ fn every_example_of_the_language_does_what_its_cases_say() {
 
 #[test]
 fn every_example_of_the_guide_does_what_its_cases_say() {
-    assert_eq!(run_all("guide"), (97, 32), "cases and documents: none is lost");
+    assert_eq!(run_all("guide"), (98, 33), "cases and documents: none is lost");
 }
 
 #[test]
