@@ -4,7 +4,7 @@
 //!   format  since   what it adds
 //!   1       0.2.0   a node by itself: tables 1 to 16, 32 to 34
 //!   2       0.3.0   clusters: table 35, the nodes, and with it every message between nodes
-//!   3       0.6.0   definitions that use expression extensions, which earlier nodes cannot compile
+//!   3       0.6.0   definitions that use expression extensions or `check_formats`, which earlier nodes lack
 //! ```
 //!
 //! The format is in the cluster record in the metadata group. A new cluster starts with the newest. An operator
@@ -102,7 +102,8 @@ pub(crate) fn check_rules(rules: u32) -> Result<()> {
 /// `CLUSTER_FORMAT`, with the function or syntax that needs a newer format.
 pub(crate) fn check_definition(definition: &Definition, cluster: Option<&[u8]>) -> Result<()> {
     let format = cluster.map(parse).transpose()?.as_ref().map_or(FIRST, format_of);
-    let Some(extension) = definition.expression_extension().filter(|_| format < EXPRESSION_EXTENSIONS) else {
+    let used = definition.expression_extension().or_else(|| definition.checks_formats().then_some("`check_formats`"));
+    let Some(extension) = used.filter(|_| format < EXPRESSION_EXTENSIONS) else {
         return Ok(());
     };
     let message = format!(

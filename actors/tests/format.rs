@@ -111,6 +111,9 @@ async fn expression_extensions_are_deployed_only_after_the_upgrade_from_format_2
             assert!(error.message.contains(part), "{error}");
         }
     }
+    let formats = format!("check_formats: true\n{DOCUMENT}");
+    let error = cluster.node(1).deploy(&formats, Format::Yaml).await.unwrap_err();
+    assert!(error.code == Code::ClusterFormat && error.message.contains("uses `check_formats`"), "{error}");
     assert!(cluster.node(1).workflows().await.unwrap().is_empty(), "a refused source registers nothing");
     deploy(cluster.node(1), DOCUMENT).await;
 

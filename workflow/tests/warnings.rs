@@ -234,6 +234,26 @@ fn a_misspelt_field_wherever_a_contract_gives_the_shape() {
 }
 
 #[test]
+fn the_extensions_are_understood() {
+    warned(
+        "did you mean",
+        &[
+            "compute: input.?address.?§ctiy.orValue('')",
+            "compute: cel.bind(a, input.address, a.§ctiy)",
+            "compute: input.lines.sortBy(l, l.quantity).transformList(i, l, l.§quantiy)",
+            "compute: input.lines.first().optMap(l, l.§quantiy).orValue(0)",
+            "compute: regex.replace(input.file, 'a', input.address.§ctiy)",
+        ],
+    );
+    warned("div(a, b)", &["compute: input.?price.orValue(0) §/ 2", "compute: math.abs(input.price) §/ 2"]);
+    silent(&[
+        "compute: div(input.price, 2) / 2 + math.round(input.price * 100) / 100 + math.floor(input.price / 2)",
+        "compute: formatTime(timestamp(input.file))",
+        "task: pay\ninput: {url: 'https://host/${urlEncode(input.file)}'}",
+    ]);
+}
+
+#[test]
 fn a_field_with_a_hyphen_is_suggested_in_brackets() {
     for (step, suggestion) in [
         ("compute: input.order-id", Some("input['order-id']")),

@@ -54,8 +54,7 @@ impl Definition {
         let handlers = within("handlers", builder.handlers(document.get("handlers")))?;
         let steps: Option<Vec<Step>> = builder.steps.into_iter().collect();
         let Some(steps) = steps else { return wrong("a step is missing") };
-        let is_checked = document.get("check_formats") == Some(&Json::Bool(true));
-        let formats = if is_checked { Formats::Checked } else { Formats::Ignored };
+        let formats = formats(document);
         let mut definition = Definition {
             name: within("name", text(document, "name"))?,
             version: within("version", version(document, "version"))?,
@@ -81,6 +80,12 @@ impl Definition {
         };
         super::watches::find(&mut definition);
         Ok(definition)
+    }
+
+    /// Whether the document sets `check_formats`, which releases before 0.6.0 would ignore.
+    #[must_use]
+    pub fn checks_formats(&self) -> bool {
+        serde_json::from_str(&self.normal_form).is_ok_and(|document| formats(&document) == Formats::Checked)
     }
 }
 
@@ -196,6 +201,10 @@ impl Builder {
         let steps = within(name, self.list(Some(steps), None))?;
         Ok(Some(Block { steps, ..Block::default() }))
     }
+}
+
+fn formats(document: &Map<String, Json>) -> Formats {
+    if document.get("check_formats") == Some(&Json::Bool(true)) { Formats::Checked } else { Formats::Ignored }
 }
 
 fn contract(

@@ -9,7 +9,7 @@ use std::collections::HashSet;
 
 use super::Expression;
 use super::lexer::{Kind, Token, tokens};
-use super::node::{Loop, LoopKind, Node, Operator, Pattern};
+use super::node::{Loop, LoopKind, Macro, MacroKind, Node, Operator, Pattern, SearchCall};
 use crate::contract::Shape;
 use crate::document::nearest;
 use crate::value::Value;
@@ -132,6 +132,8 @@ impl<'a> Linter<'_, 'a> {
             Node::Map(entries) => self.map(entries),
             Node::Call(function, arguments) => self.call(function.name, arguments),
             Node::Loop(body) => self.each(body),
+            Node::Macro(call) => self.extension_macro(call),
+            Node::Search(call) => self.search(call),
         }
     }
 
@@ -145,7 +147,7 @@ impl<'a> Linter<'_, 'a> {
     fn member(&mut self, of: &Node, name: &str) -> Type<'a> {
         let owner = self.node(of);
         let token = self.advance(|before, token| match (before, token) {
-            (Kind::Symbol("." | "?"), Kind::Name(written)) => *written == name,
+            (Kind::Symbol("." | "?"), Kind::Name(written) | Kind::QuotedName(written)) => *written == name,
             (_, Kind::Text(written)) => written == name,
             _ => false,
         });
@@ -285,6 +287,33 @@ impl<'a> Linter<'_, 'a> {
             LoopKind::Filter => list,
             _ => Type::Unknown,
         }
+    }
+
+    /// An optional has the type of its value here.
+    fn extension_macro(&mut self, Macro { kind, over, variables, filter, body, .. }: &Macro) -> Type<'a> {
+        let (receiver, outer) = (self.node(over), self.locals.len());
+        match (kind, variables) {
+            (_, 0) => {}
+            (MacroKind::Bind | MacroKind::OptMap | MacroKind::OptFlatMap, _) => self.locals.push(receiver.clone()),
+            (_, 1) => self.locals.push(receiver.element()),
+            // The first variable is an index or a key.
+            _ => self.locals.extend([Type::Unknown, receiver.element()]),
+        }
+        self.untyped(filter);
+        let value = self.node(body);
+        self.locals.truncate(outer);
+        match kind {
+            MacroKind::Bind | MacroKind::OptMap | MacroKind::OptFlatMap => value,
+            MacroKind::Or | MacroKind::OrValue => receiver.either(value),
+            MacroKind::TransformList => Type::list(value),
+            MacroKind::SortBy => receiver,
+            _ => Type::Unknown,
+        }
+    }
+
+    fn search(&mut self, SearchCall { pattern, arguments, .. }: &SearchCall) -> Type<'a> {
+        let computed = if let Pattern::Computed(pattern) = pattern { Some(&**pattern) } else { None };
+        self.untyped(arguments.iter().take(1).chain(computed).chain(arguments.iter().skip(1)))
     }
 }
 

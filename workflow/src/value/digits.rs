@@ -17,6 +17,9 @@ pub(super) type LargeNumbers = HashMap<String, Vec<Range<usize>>>;
 /// Digits of the smallest integer beyond i64.
 const DIGITS_MIN: usize = 19;
 
+/// The start of the exponent of a large double, also after `urlEncode`.
+const EXPONENTS: [&str; 2] = ["e+", "e%2B"];
+
 /// The integers just below i64 round to its minimum, which prints without an exponent.
 const I64_MIN: &str = "-9223372036854775808";
 
@@ -53,24 +56,27 @@ fn is_integer(written: &str) -> bool {
 
 /// Whether a text printed from a [`Value`] may hold a double beyond i64.
 pub(crate) fn has_large_double(text: &str) -> bool {
-    text.contains("e+") || text.contains(I64_MIN)
+    EXPONENTS.iter().chain([&I64_MIN]).any(|mark| text.contains(mark))
 }
 
-/// The ranges of a text that may be a printed double beyond i64. They ascend, and longer alternatives come first.
-fn printed_doubles(text: &str) -> Vec<Range<usize>> {
+/// The ranges of a text that may be a printed double beyond i64, each with its plain form. They ascend, and longer
+/// alternatives come first.
+fn printed_doubles(text: &str) -> Vec<(Range<usize>, String)> {
     let minimums = text.match_indices(I64_MIN).map(|(at, found)| at..at + found.len());
-    let mut ranges: Vec<_> =
-        text.match_indices("e+").flat_map(|(at, _)| candidates(text, at)).chain(minimums).collect();
-    ranges.sort_by_key(|range| range.start);
-    ranges
+    let exponents = EXPONENTS.iter().flat_map(|mark| text.match_indices(mark));
+    let ranges = exponents.flat_map(|(at, mark)| candidates(text, at..at + mark.len())).chain(minimums);
+    let mut found: Vec<_> =
+        ranges.filter_map(|range| Some((range.clone(), text.get(range)?.replace("%2B", "+")))).collect();
+    found.sort_by_key(|(range, _)| range.start);
+    found
 }
 
-/// The ranges that a double printed around the `e+` at `at` may have. Inside a string, digits may touch either end.
-fn candidates(text: &str, at: usize) -> impl Iterator<Item = Range<usize>> {
-    let fraction = text[..at].trim_end_matches(|c: char| c.is_ascii_digit());
-    let start = fraction.strip_suffix('.').map(str::len);
-    let starts = start.into_iter().chain([at]).filter_map(|after_first_digit| after_first_digit.checked_sub(1));
-    starts.flat_map(move |start| [start..at + 5, start..at + 4]).filter(|range| text.get(range.clone()).is_some())
+/// The ranges that a double around the start of an exponent may have. Inside a string, digits may touch either end.
+fn candidates(text: &str, mark: Range<usize>) -> impl Iterator<Item = Range<usize>> {
+    let fraction = text[..mark.start].trim_end_matches(|c: char| c.is_ascii_digit());
+    let point = fraction.strip_suffix('.').map(str::len).filter(|point| mark.start - point <= DIGITS_MIN);
+    let starts = point.into_iter().chain([mark.start]).filter_map(|after_first_digit| after_first_digit.checked_sub(1));
+    starts.flat_map(move |start| [start..mark.end + 3, start..mark.end + 2])
 }
 
 /// A payload that an expression can read.
@@ -125,7 +131,7 @@ impl<'a> Digits<'a> {
     pub(crate) fn find(results: &[Payload], sources: &'a [Source]) -> Self {
         let mut printed = HashSet::new();
         for text in results.iter().map(Payload::as_str) {
-            printed.extend(printed_doubles(text).into_iter().map(|range| &text[range]));
+            printed.extend(printed_doubles(text).into_iter().map(|(_, double)| double));
         }
         let mut found: BTreeMap<String, Vec<Origin<'a>>> = BTreeMap::new();
         for source in sources {
@@ -134,7 +140,7 @@ impl<'a> Digits<'a> {
             let shared: Vec<_> = if numbers.len() < printed.len() {
                 numbers.iter().filter(|(double, _)| printed.contains(double.as_str())).collect()
             } else {
-                printed.iter().filter_map(|double| numbers.get_key_value(*double)).collect()
+                printed.iter().filter_map(|double| numbers.get_key_value(double)).collect()
             };
             for (double, ranges) in shared {
                 let origins = found.entry(double.clone()).or_default();
@@ -162,14 +168,14 @@ impl<'a> Digits<'a> {
     /// Different numbers were rounded to the same double. The message names the field of one.
     pub(crate) fn restore(&self, result: &Payload) -> Result<Payload, String> {
         let (text, mut restored, mut copied) = (result.as_str(), String::new(), 0);
-        for range in printed_doubles(text) {
-            let Some(origins) = self.0.get(&text[range.clone()]).filter(|_| range.start >= copied) else { continue };
+        for (range, double) in printed_doubles(text) {
+            let Some(origins) = self.0.get(&double).filter(|_| range.start >= copied) else { continue };
             match origins.as_slice() {
                 [origin] if is_integer(origin.written()) => {
                     restored.extend([&text[copied..range.start], origin.written()]);
                     copied = range.end;
                 }
-                origins => require_unrounded(&text[range], origins)?,
+                origins => require_unrounded(&double, origins)?,
             }
         }
         Ok(Payload::stored(&(restored + &text[copied..])))

@@ -35,6 +35,7 @@ fn an_integer_beyond_i64_keeps_its_digits() {
         assert_eq!(result("'${input}'", &input), input);
         assert_eq!(result("['${input.account}', '${1 + 1}']", &input), format!("[{number},2]"));
         assert_eq!(result("'id-${input.account}'", &input), format!(r#""id-{number}""#));
+        assert_eq!(result("'${urlEncode(string(input.account))}'", &input), format!(r#""{number}""#));
         assert_eq!(result("'${toJson([input.account])}'", &input), format!(r#""[{number}]""#));
         assert_eq!(result("'${json(input.text)}'", &format!(r#"{{"text":"{number}"}}"#)), number);
     }

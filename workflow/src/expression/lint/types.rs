@@ -137,7 +137,9 @@ impl<'a> Type<'a> {
     /// The type of a value that is one of the two.
     pub(super) fn either(self, other: Self) -> Self {
         match (self.scalar(), other.scalar()) {
-            (Type::Data, Type::Integer | Type::Double | Type::Number) => Type::Number,
+            (Type::Data, Type::Integer | Type::Double | Type::Number) | (Type::Integer | Type::Double, Type::Data) => {
+                Type::Number
+            }
             (Type::Data, _) | (_, Type::Data) => Type::Data,
             (Type::Text, _) | (_, Type::Text) => Type::Text,
             (Type::Integer, Type::Integer) => Type::Integer,
