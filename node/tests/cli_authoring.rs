@@ -88,7 +88,7 @@ async fn extensions_have_any_letter_case() {
     write(
         &node,
         "b.JSON",
-        r#"{"name": "b", "version": "1.0.0", "steps": [{"id": "a", "fail": {"code": "E", "message": "\ud83d\ude80"}}]}"#,
+        r#"{"name": "b", "version": "1.0.0", "steps": [{"id": "a", "sleep": "1s"}], "result": "\ud83d\ude80"}"#,
     );
     for path in ["Echo.YAML", "Echo.Test.YAML", "."] {
         assert!(succeeds(&node, &["test", path]).contains("1 passed"));

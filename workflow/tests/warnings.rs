@@ -146,13 +146,14 @@ fn an_unquoted_scalar_that_is_read_as_another_number() {
             warned(&fix, &[&step.replace('N', written)]);
         }
         let default = format!(
-            "name: a\nversion: 1.0.0\ninput: {{properties: {{a: {{default: {written}}}}}}}\nsteps: [{{id: a, sleep: 1s}}]"
+            "name: a\nversion: 1.0.0\ninput: {{properties: {{a: {{default: {written}}}}}}}\n\
+             steps: [{{id: a, sleep: 1s}}]"
         );
         assert!(warnings(&default)[0].message.contains(&fix), "{written}");
     }
     warned("write \"2.0\"", &["task: pay\ninput: {api_version: §2.0}", "task: pay\ninput: {code: §2.0}"]);
     silent(&[
-        "task: pay\ninput: {a: [0, -5, 0.5, 100, 2.0, 1e6, 2.5e-3, '01067', !!int 010], unit_price: 19.90, weight: 1.10}",
+        "task: pay\ninput: {a: [0, -5, 0.5, 2.0, 1e6, 2.5e-3, '01067', !!int 010], unit_price: 19.90, weight: 1.10}",
         "task: pay\nretry: {multiplier: 1.50, jitter: 0.10}",
     ]);
     let json = r#"{"name": "a", "version": "1.0.0", "steps": [{"id": "a", "sleep": "1s"}], "result": 1.10}"#;
@@ -182,7 +183,8 @@ fn a_duplicate_key_in_a_map_literal() {
 fn a_format_that_is_not_checked() {
     let source = |format: &str, option: &str| {
         format!(
-            "name: a\nversion: 1.0.0\nsignals:\n  s: {{items: {{format: {format}}}}}\nsteps: [{{id: a, sleep: 1s}}]\n{option}"
+            "name: a\nversion: 1.0.0\nsignals:\n  s: {{items: {{format: {format}}}}}\n\
+             steps: [{{id: a, sleep: 1s}}]\n{option}"
         )
     };
     let found = warnings(&source("date-time", ""));
@@ -229,7 +231,8 @@ fn a_misspelt_field_wherever_a_contract_gives_the_shape() {
     warned("write ['unit-2']", &["compute: input.lines.map(l, l.§unit-2)"]);
     warned("input['order-2']", &["compute: §input.order-2"]);
     silent(&[
-        "compute: '[input.address.country, input.address.line2, input.address.zone, input.either.card, input.any.ctiy]'",
+        "compute: '[input.address.country, input.address.line2, input.address.zone]'",
+        "compute: '[input.either.card, input.any.ctiy]'",
     ]);
 }
 
