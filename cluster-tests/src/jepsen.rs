@@ -13,6 +13,7 @@ use std::fmt::{self, Display};
 use serde_json::Value;
 
 use crate::operation::{Operation, Outcome};
+use crate::report::Run;
 
 /// All of them, one event a line.
 #[must_use]
@@ -22,6 +23,12 @@ pub fn history(operations: &[Operation]) -> String {
     events.sort_by_key(|event| (event.time_ns, event.kind == "invoke"));
     let line = |(index, event): (usize, &Event<'_>)| format!("{{:index {index}, {event}}}\n");
     events.iter().enumerate().map(line).collect()
+}
+
+/// The contents of `history.edn` for a fault-injection run.
+#[must_use]
+pub fn run_history(run: &Run) -> String {
+    history(&run.operations)
 }
 
 struct Event<'a> {

@@ -17,7 +17,8 @@
 //! - [`jepsen`]: the same for checkers of others;
 //! - [`log`]: the signals of an execution as a log in that sense, and [`register`]: its queries as one (I19, I20);
 //! - [`replica`]: what the replicas of a group say while they run (I1, I3–I5);
-//! - [`race`]: what came first, to see how much a run has tried.
+//! - [`race`]: what came first, to see how much a run has tried;
+//! - [`report`]: the record of a fault-injection run, and its HTML report.
 //!
 //! A checker is a function from what is there to its [`Fault`]s. It knows nothing of how the run was disturbed, so
 //! every suite uses the same ones: [`all`] for one history, [`ledger::Ledger::check`] for all of them together. The
@@ -43,6 +44,7 @@ pub mod pace;
 pub mod race;
 pub mod register;
 pub mod replica;
+pub mod report;
 pub mod runs;
 pub mod signal;
 pub mod timeouts;
