@@ -65,6 +65,15 @@ impl Links {
         self.change(|cuts| _ = cuts.insert(link(from, to), how))
     }
 
+    /// Cuts each of these links in one direction, given as `(from, to)`.
+    ///
+    /// # Errors
+    ///
+    /// Unknown names.
+    pub fn cut_each(&self, links: &[(&str, &str)], how: Cut) -> Result<(), Error> {
+        self.change(|cuts| cuts.extend(links.iter().map(|(from, to)| (link(from, to), how))))
+    }
+
     /// Cuts both directions between two places.
     ///
     /// # Errors

@@ -90,30 +90,47 @@ impl Namespace {
         setns(&self.link, CloneFlags::CLONE_NEWNET).map_err(Error::system("entering a network namespace"))
     }
 
-    /// Commands for `ip`, one a line.
-    pub(crate) fn ip(&self, commands: &str) -> Result<(), Error> {
-        self.feed("ip", &["-batch", "-"], commands)
+    /// Runs `ip` commands, one per line.
+    ///
+    /// # Errors
+    ///
+    /// A command fails.
+    pub fn ip(&self, commands: &str) -> Result<(), Error> {
+        self.output("ip", &["-batch", "-"], commands).map(drop)
     }
 
-    /// A script for `nft`; all of it counts, or nothing.
-    pub(crate) fn nft(&self, script: &str) -> Result<(), Error> {
-        self.feed("nft", &["-f", "-"], script)
+    /// Applies an `nft` script atomically.
+    ///
+    /// # Errors
+    ///
+    /// The script is rejected.
+    pub fn nft(&self, script: &str) -> Result<(), Error> {
+        self.output("nft", &["-f", "-"], script).map(drop)
     }
 
-    /// Runs a program in here with `input` on its standard input.
-    fn feed(&self, program: &'static str, arguments: &'static [&'static str], input: &str) -> Result<(), Error> {
+    /// Runs a program in the namespace with `input` on its standard input, and returns its standard output.
+    ///
+    /// # Errors
+    ///
+    /// The program cannot be started, or fails.
+    pub fn output(
+        &self,
+        program: &'static str,
+        arguments: &'static [&'static str],
+        input: &str,
+    ) -> Result<String, Error> {
         let input = input.to_owned();
         self.run(move || {
             let called = |source| Error::System { what: format!("calling {program}"), source };
             let mut command = Command::new(program);
-            command.args(arguments).stdin(Stdio::piped()).stdout(Stdio::null()).stderr(Stdio::piped());
+            command.args(arguments).stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped());
             let mut child = command.spawn().map_err(called)?;
             if let Some(mut stdin) = child.stdin.take() {
                 stdin.write_all(input.as_bytes()).map_err(called)?;
             }
             let output = child.wait_with_output().map_err(called)?;
             if output.status.success() {
-                return Ok(());
+                return Ok(String::from_utf8_lossy(&output.stdout).into_owned());
             }
             let said = format!("{} after the input:\n{input}", String::from_utf8_lossy(&output.stderr).trim());
             Err(Error::Program { command: format!("{program} {}", arguments.join(" ")), status: output.status, said })

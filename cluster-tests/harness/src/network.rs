@@ -17,6 +17,8 @@ use crate::{Error, Namespace};
 
 /// Where the clients of each world are: the test itself, its workers, the servers that it plays.
 pub const CLIENTS: Ipv4Addr = Ipv4Addr::new(10, 77, 0, 1);
+/// The name of the bridge device in the clients' namespace.
+pub const BRIDGE: &str = "bridge";
 /// How many nodes a world can have.
 pub const NODES_MAX: u8 = 100;
 
@@ -44,10 +46,19 @@ table inet orbit {
 /// Without the right to make one, or without `ip` and `nft`.
 pub fn bridge(name: &str) -> Result<Namespace, Error> {
     let namespace = Namespace::new(name)?;
-    namespace
-        .ip(&format!("link add bridge type bridge\naddress add {CLIENTS}/24 brd + dev bridge\nlink set bridge up\n"))?;
+    // By default a bridge takes the MAC address of a port. Changing its ports would then invalidate the ARP caches.
+    namespace.ip(&format!(
+        "link add {BRIDGE} address 02:00:00:00:00:01 type bridge\n\
+         address add {CLIENTS}/24 brd + dev {BRIDGE}\nlink set {BRIDGE} up\n"
+    ))?;
     namespace.nft(RULES)?;
     Ok(namespace)
+}
+
+/// The name of the bridge port that leads to the node with this address.
+#[must_use]
+pub fn port(address: Ipv4Addr) -> String {
+    format!("n{}", address.octets()[3].saturating_sub(10))
 }
 
 /// The end of the node with this number, from 1, on the bridge.
@@ -61,10 +72,10 @@ pub fn attach(bridge: &Namespace, name: &str, number: u8) -> Result<(Arc<Namespa
     }
     let namespace = Namespace::new(name)?;
     let address = Ipv4Addr::new(10, 77, 0, 10 + number);
-    let node = namespace.path().display();
+    let (node, port) = (namespace.path().display(), port(address));
     bridge.ip(&format!(
-        "link add n{number} type veth peer name eth0 netns {node}\n\
-         link set n{number} master bridge\nlink set n{number} up\n"
+        "link add {port} type veth peer name eth0 netns {node}\n\
+         link set {port} master {BRIDGE}\nlink set {port} up\n"
     ))?;
     namespace.ip(&format!("address add {address}/24 brd + dev eth0\nlink set eth0 up\n"))?;
     namespace.nft(RULES)?;

@@ -14,7 +14,9 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
-use orbit_cluster_tests::{History, all, check_generic, family, log, pace, register, runs};
+use orbit_cluster_tests::ledger::Ledger;
+use orbit_cluster_tests::operation::Operation;
+use orbit_cluster_tests::{Fault, History, all, check_generic, family, log, pace, register, runs};
 use tokio::sync::watch;
 use tokio::time::timeout;
 
@@ -35,8 +37,8 @@ pub use crate::deprecated::{Answer, Patient};
 /// How long anything may take here that is no hang.
 pub const PATIENCE: Duration = Duration::from_secs(120);
 
-/// How long an order of the operations on one execution is looked for.
-const ORDER_STEPS_MAX: u64 = 1_000_000;
+/// The most search steps for a linearization of the operations on one execution.
+pub const ORDER_STEPS_MAX: u64 = 1_000_000;
 
 /// What the participants share.
 #[derive(Debug)]
@@ -105,22 +107,12 @@ impl Shared {
     pub fn faults(&self, histories: &BTreeMap<String, History>) -> Vec<String> {
         let ledger = self.ledger();
         let (mut wrong, mut faults) = (self.surprises(), ledger.check(histories));
-        for (id, history) in histories {
-            let workflow = history.events.first().map_or("", |first| first.text("workflow"));
-            faults.extend(match random::is_one(workflow) {
-                true => check_generic(history),
-                false => all(history, workload::compensated(workflow)),
-            });
-            let end = history.end().map_or("", |end| end.kind());
-            let top = history.events.first().and_then(|first| first.0["parent"]["execution_id"].as_str());
-            if !workload::may_end(workflow, end, ledger.cancels.get(top.unwrap_or(id)) == Some(&true)) {
-                wrong.push(format!("{id} ({workflow}) ended {end:?}"));
-            }
-        }
+        wrong.extend(unexpected_ends(&ledger, histories));
+        faults.extend(history_faults(histories));
         match self.recorder.operations() {
-            Ok(mut operations) => {
+            Ok(operations) => {
                 faults.extend(pace::check(&operations, histories));
-                operations.retain(|operation| !workload::hears_others(&operation.key));
+                let operations = fully_observed(&operations);
                 faults.extend(log::faults(&operations, ORDER_STEPS_MAX));
                 faults.extend(register::faults(&operations, ORDER_STEPS_MAX));
             }
@@ -129,4 +121,36 @@ impl Shared {
         wrong.extend(faults.iter().map(ToString::to_string));
         wrong
     }
+}
+
+fn workflow_of(history: &History) -> &str {
+    history.events.first().map_or("", |first| first.text("workflow"))
+}
+
+/// Runs the checkers that need only one history on each history.
+#[must_use]
+pub fn history_faults(histories: &BTreeMap<String, History>) -> Vec<Fault> {
+    let check = |history| match workflow_of(history) {
+        workflow if random::is_one(workflow) => check_generic(history),
+        workflow => all(history, workload::compensated(workflow)),
+    };
+    histories.values().flat_map(check).collect()
+}
+
+/// Describes each execution that ended in a way that its workflow does not allow.
+#[must_use]
+pub fn unexpected_ends(ledger: &Ledger, histories: &BTreeMap<String, History>) -> Vec<String> {
+    let unexpected = |(id, history): (&String, &History)| {
+        let (workflow, end) = (workflow_of(history), history.end().map_or("", |end| end.kind()));
+        let top = history.events.first().and_then(|first| first.0["parent"]["execution_id"].as_str());
+        let cancelled = ledger.cancels.get(top.unwrap_or(id)) == Some(&true);
+        (!workload::may_end(workflow, end, cancelled)).then(|| format!("{id} ({workflow}) ended {end:?}"))
+    };
+    histories.iter().filter_map(unexpected).collect()
+}
+
+/// The operations on executions that get signals only from clients. Only these can be checked for linearizability.
+#[must_use]
+pub fn fully_observed(operations: &[Operation]) -> Vec<Operation> {
+    operations.iter().filter(|operation| !workload::hears_others(&operation.key)).cloned().collect()
 }
