@@ -1,7 +1,7 @@
 # Few verbs; the work itself is in scripts/ and ci/. A fresh machine needs nothing but rustup: `make demo`, `make test`.
 SHELL := bash
 .DEFAULT_GOAL := help
-.PHONY: help demo traces test quick check fix bench long package clean
+.PHONY: help demo traces test quick check fix bench chaos long package clean
 
 help: ## list the verbs
 	@grep -hE '^[a-z]+:.*## ' $(MAKEFILE_LIST) | sed -E 's/^([a-z]+):.*## /\1\t/' | expand -t 8
@@ -13,7 +13,7 @@ traces: ## run one order with a retry and compensations, and show its trace in J
 	@scripts/traces
 
 test: ## everything that CI demands: checks, tests in all languages, short forms of the slow suites
-	@ci/run-parts deps format lint clippy deny build test doctest planted kill harness cluster power sim linear model python tracing monitoring security helm \
+	@ci/run-parts deps format lint clippy deny build test doctest planted kill harness cluster power chaos sim linear model python tracing monitoring security helm \
 	  sdk-python sdk-go sdk-typescript sdk-java sdk-rust conformance polyglot examples demo
 
 quick: ## format, lints, house rules and the fast tests; run it before each commit
@@ -27,6 +27,10 @@ fix: ## format, and repair what clippy can repair
 
 bench: ## measure (criterion); BENCH=name for one
 	@scripts/bench $(BENCH)
+
+chaos: ## inject faults into real clusters for 15 minutes, with a report per run; MINUTES=…, SEED=first seed
+	@scripts/deps
+	@scripts/chaos many --minutes $(or $(MINUTES),15) --from $(or $(SEED),1)
 
 long: ## a suite in its full length: make long PART=name writes docs/runs/name.json; without PART lists them
 	@scripts/long $(PART)

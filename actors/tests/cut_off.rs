@@ -58,7 +58,7 @@ steps: [{id: only, task: work}]
 
 /// A leader proposed that a task goes to a worker, and the entry reached no majority for longer than anybody waits for
 /// a commit. It came through in the end. By then the leader had given it up: the task was with nobody, or was handed
-/// over once more as if for the first time. A simulation found it (`late-commit-forgotten` in `docs/reliability.md`).
+/// over once more as if for the first time. A simulation found it (`late-commit-forgotten` in `docs/simulation.md`).
 #[tokio::test(flavor = "multi_thread")]
 async fn what_is_committed_when_nobody_waits_any_more_is_carried_out() {
     // Each of the two leads a shard, so both vote on both.

@@ -1,0 +1,116 @@
+//! Runs one phase of a schedule.
+//!
+//! ```text
+//! start and probe each fault ─▶ hold, while the majority serves ─▶ heal in reverse ─▶ the cluster recovers
+//! ```
+//!
+//! Each step waits for progress, so a slow machine makes a phase longer and does not change its result.
+
+use std::time::Duration;
+
+use orbit_cluster_tests::report::{FaultWindow, Probe, Span};
+use rand::SeedableRng;
+use rand::rngs::SmallRng;
+use tokio::time::sleep;
+
+use crate::cluster::{Cluster, names};
+use crate::coverage::{self, Coverage};
+use crate::error::Result;
+use crate::leaders::Leaders;
+use crate::liveness::Majority;
+use crate::nemesis::{Chooser, Context, Family, Fault, Nemesis, Outage};
+use crate::schedule::Schedule;
+
+/// The end of a window whose fault was never healed.
+pub const NOT_HEALED: u64 = u64::MAX;
+/// Successful operations to wait for, both between phases and under a fault that leaves a majority.
+const OPERATIONS: u64 = 30;
+
+/// The faults of a run so far.
+#[derive(Debug, Default)]
+pub struct Observations {
+    pub windows: Vec<FaultWindow>,
+    pub coverage: Coverage,
+}
+
+/// Runs the phase with this index.
+pub async fn run(
+    context: &Context<'_>,
+    schedule: &Schedule,
+    index: usize,
+    leaders: &Leaders,
+    observations: &mut Observations,
+) -> Result<()> {
+    let (cluster, nemeses) = (&context.cluster, &schedule.phases[index].0);
+    progress(cluster, successes(cluster)).await?;
+    let voters = cluster.voters().await?;
+    let random = SmallRng::seed_from_u64(schedule.seed ^ ((index as u64 + 1) << 32));
+    let mut chooser = Chooser { random, nodes: cluster.nodes.clone(), leaders: Vec::new() };
+    let mut active = Vec::new();
+    for nemesis in nemeses {
+        chooser.leaders = leaders.current();
+        let mut fault = (nemesis.choose)(&mut chooser);
+        count_targets(nemesis, &*fault, &chooser.leaders, &mut observations.coverage);
+        let window = observations.windows.len();
+        let (targets, span) = (names(&fault.targets()), Span::new(cluster.now_ns(), NOT_HEALED));
+        let probe = Probe::unconfirmed("the probe saw no effect");
+        observations.windows.push(FaultWindow::new(nemesis.name, targets, span, probe));
+        fault.start(context).await?;
+        if let Some(effect) = effect_of(&mut *fault, context).await? {
+            observations.windows[window].probe = Probe::confirmed(effect);
+        }
+        active.push((fault, window));
+    }
+
+    let outages: Vec<_> = active.iter().map(|(fault, _)| (fault.outage(), names(&fault.targets()))).collect();
+    let (majority, before) = (Majority::of(&names(&cluster.nodes), &voters, &outages), successes(cluster));
+    sleep(nemeses.iter().map(|nemesis| nemesis.duration).max().unwrap_or(Duration::ZERO)).await;
+    if let Some(majority) = majority {
+        majority.serves(cluster, &format!("phase{index}")).await?;
+        observations.coverage.add(coverage::MAJORITY_CHECKS, 1);
+        if majority.shards.len() == voters.len() {
+            progress(cluster, before).await?;
+        }
+    }
+
+    for (mut fault, window) in active.into_iter().rev() {
+        fault.heal(context).await?;
+        observations.windows[window].span.end_ns = cluster.now_ns();
+    }
+    cluster.stable().await
+}
+
+async fn effect_of(fault: &mut dyn Fault, context: &Context<'_>) -> Result<Option<String>> {
+    let deadline = context.cluster.deadline();
+    loop {
+        let effect = fault.probe(context).await?;
+        if effect.is_some() || !deadline.tick().await {
+            return Ok(effect);
+        }
+    }
+}
+
+fn count_targets(nemesis: &Nemesis, fault: &dyn Fault, leaders: &[String], coverage: &mut Coverage) {
+    let targets = names(&fault.targets());
+    let hits = leaders.iter().filter(|leader| targets.contains(leader)).count() as u64;
+    let spared = leaders.len() as u64 - hits;
+    coverage.add(coverage::LEADERS_HIT, hits);
+    coverage.add(coverage::LEADERS_SPARED, spared);
+    if nemesis.family == Family::Partition && fault.outage() == Outage::Targets {
+        coverage.add(coverage::LEADERS_IN_MINORITY, hits);
+        coverage.add(coverage::LEADERS_IN_MAJORITY, spared);
+    }
+}
+
+fn successes(cluster: &Cluster) -> u64 {
+    cluster.shared.recorder.good().values().sum()
+}
+
+/// Waits until enough operations have succeeded since the count was `before`.
+async fn progress(cluster: &Cluster, before: u64) -> Result<()> {
+    let deadline = cluster.deadline();
+    while successes(cluster) < before + OPERATIONS {
+        deadline.retry("cluster", &format!("{OPERATIONS} client operations succeed")).await?;
+    }
+    Ok(())
+}

@@ -1,0 +1,94 @@
+//! The generator of client operations: the simulator's clients and workers, and [`registers`].
+
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
+
+use orbit_harness::Worker;
+use orbit_harness::load::{RetryingClient, Shared, caller, contest, random, workload};
+use rand::SeedableRng;
+use rand::rngs::SmallRng;
+use tokio::sync::watch;
+use tokio::task::JoinSet;
+use tokio::time::timeout;
+
+use crate::cluster::Cluster;
+use crate::error::{Error, Result};
+use crate::schedule::Schedule;
+
+mod registers;
+
+/// Each client runs one execution at a time. These few leave two cores mostly idle.
+const CALLERS: usize = 3;
+const CONTESTANTS: usize = 2;
+const RANDOM_WORKFLOWS: usize = 4;
+
+#[derive(Debug)]
+pub struct Workload {
+    shared: Arc<Shared>,
+    clients: JoinSet<()>,
+    /// Dropping them stops the workers.
+    _workers: JoinSet<()>,
+}
+
+impl Workload {
+    /// Deploys the workflows and starts the workers and clients.
+    pub async fn start(cluster: &Cluster, schedule: &Schedule) -> Self {
+        let shared = &cluster.shared;
+        let mut random = SmallRng::seed_from_u64(schedule.seed);
+        let mut fork = || SmallRng::from_rng(&mut random);
+        let mut client = RetryingClient::of(shared, 0);
+        client.deploy(workload::DOCUMENTS).await;
+        client.deploy(contest::DOCUMENTS).await;
+        let mut clients = JoinSet::new();
+        for number in 0..CALLERS {
+            clients.spawn(caller::run(Arc::clone(shared), number, fork()));
+        }
+        for number in CALLERS..CALLERS + CONTESTANTS {
+            clients.spawn(contest::run(Arc::clone(shared), number, fork()));
+        }
+        clients.spawn(registers::run(Arc::clone(shared), fork()));
+        // Random workflows may use constructs that the previous release lacks.
+        if !schedule.upgrades() {
+            client.deploy(&random::documents(schedule.seed, RANDOM_WORKFLOWS)).await;
+            clients.spawn(random::run(Arc::clone(shared), CALLERS + CONTESTANTS, fork(), RANDOM_WORKFLOWS));
+        }
+        Self { shared: Arc::clone(shared), clients, _workers: start_workers(shared) }
+    }
+
+    /// Starts no more executions, and waits until the clients have seen the end of theirs.
+    pub async fn finish(&mut self, cluster: &Cluster) -> Result<()> {
+        self.shared.closing.store(true, Ordering::SeqCst);
+        let all = async {
+            while let Some(joined) = self.clients.join_next().await {
+                joined.unwrap_or_else(|error| self.shared.surprise(format!("a client gave up: {error}")));
+            }
+        };
+        let bound = cluster.settings.bound();
+        timeout(bound, all).await.map_err(|_| {
+            let ledger = self.shared.ledger();
+            // Registers are followed only at the end.
+            let unfinished = |id: &&String| !ledger.ends.contains_key(*id) && !id.starts_with(registers::PREFIX);
+            let open: Vec<_> = ledger.starts.keys().filter(unfinished).collect();
+            let subject = open.first().map_or("clients", |id| id.as_str());
+            Error::timeout(subject, &format!("all executions finish after healing; still open: {open:?}"), bound)
+        })
+    }
+}
+
+/// One worker starts at each node. The first polls over HTTP, and the others use streams.
+fn start_workers(shared: &Shared) -> JoinSet<()> {
+    let tasks = [workload::TASKS.as_slice(), &contest::TASKS, &random::TASKS].concat();
+    let mut nodes = shared.at.borrow().clone();
+    let mut workers = JoinSet::new();
+    for number in 0..nodes.len() {
+        let worker = Worker::new(&format!("worker-{number}"), &tasks).plan(workload::plan);
+        let (notebook, (_, addresses)) = (Arc::clone(&shared.notebook), watch::channel(nodes.clone()));
+        if number == 0 {
+            workers.spawn(worker.poll(notebook, addresses));
+        } else {
+            workers.spawn(worker.stream(notebook, addresses));
+        }
+        nodes.rotate_left(1);
+    }
+    workers
+}
