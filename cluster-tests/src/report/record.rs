@@ -45,6 +45,12 @@ impl Run {
     pub fn new(seed: u64, commit: impl Into<String>, command: impl Into<String>) -> Self {
         Self { seed, commit: commit.into(), command: command.into(), ..Self::default() }
     }
+
+    /// The end of the run: its duration, or the last operation or fault if that is later.
+    pub(crate) fn end_ns(&self) -> u64 {
+        let operations = self.operations.iter().map(|operation| Span::of(operation).end_ns);
+        operations.chain(self.faults.iter().map(|fault| fault.span.end_ns)).fold(self.duration_ns, u64::max)
+    }
 }
 
 /// The verdict of a checker or a run. The order is by severity, so `max` combines verdicts.
@@ -86,6 +92,23 @@ impl Span {
     #[must_use]
     pub fn new(start_ns: u64, end_ns: u64) -> Self {
         Self { start_ns, end_ns }
+    }
+
+    /// From an operation's invocation to its completion. Only the invocation if it never completed.
+    pub(crate) fn of(operation: &Operation) -> Self {
+        Self::new(operation.call_ns, operation.return_ns.unwrap_or(0).max(operation.call_ns))
+    }
+
+    pub(crate) fn length_ns(self) -> u64 {
+        self.end_ns.saturating_sub(self.start_ns)
+    }
+
+    pub(crate) fn contains(self, time_ns: u64) -> bool {
+        (self.start_ns..=self.end_ns).contains(&time_ns)
+    }
+
+    pub(crate) fn overlaps(self, other: Self) -> bool {
+        self.start_ns <= other.end_ns && other.start_ns <= self.end_ns
     }
 }
 
