@@ -7,6 +7,7 @@ use std::path::PathBuf;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
+use futures::future::join_all;
 use orbit_harness::load::Shared;
 use orbit_harness::{Config, Launch, Node, NodeOptions, Recorder, World};
 use reqwest::RequestBuilder;
@@ -214,13 +215,15 @@ impl Cluster {
     pub async fn voters(&self) -> Result<BTreeMap<u64, BTreeSet<String>>> {
         let deadline = self.deadline();
         loop {
+            let members = self.members(&self.nodes[0]).await;
+            let preview = async |member: &Value| {
+                self.get(&self.nodes[0], &format!("/v1/cluster/plan?without={}", member["id"])).await
+            };
             let mut voters: BTreeMap<u64, BTreeSet<String>> = BTreeMap::new();
-            for (node, other) in self.nodes.iter().zip(self.nodes.iter().cycle().skip(1)) {
-                let id = self.id(node).await?;
-                let plan = self.get(other, &format!("/v1/cluster/plan?without={id}")).await;
+            for (member, plan) in members.iter().zip(join_all(members.iter().map(preview)).await) {
                 let demotions = items(&plan["moves"]).filter(|step| step["kind"] == "stop_voting");
                 for shard in demotions.filter_map(|step| step["shard"].as_u64()) {
-                    voters.entry(shard).or_default().insert(node.name().to_owned());
+                    voters.entry(shard).or_default().extend(member["name"].as_str().map(ToOwned::to_owned));
                 }
             }
             if (0..SHARDS).all(|shard| voters.get(&shard).is_some_and(|names| names.len() == VOTERS_PER_SHARD)) {

@@ -96,7 +96,10 @@ async fn complete_one(cluster: &Cluster, nodes: &[Node], shard: u64, label: &str
         Some(state)
     };
     match timeout(bound, run).await {
-        Ok(Some(state)) if state["status"] == "COMPLETED" => Ok(()),
+        Ok(Some(state)) if state["status"] == "COMPLETED" => {
+            cluster.shared.ledger().ends.insert(id, "WorkflowCompleted".to_owned());
+            Ok(())
+        }
         Ok(Some(state)) => Err(Error::violation("I8", &id, format!("the execution did not complete: {state}"))),
         _ => Err(Error::timeout(&id, &format!("shard {shard} completes an execution via {:?}", names(nodes)), bound)),
     }
