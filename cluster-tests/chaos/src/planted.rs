@@ -36,7 +36,7 @@ pub const ALL: &[Planted] = &[
     planted("lost-signal", "kill", &["I8"]),
     planted("second-token", "kill", &["I7", "I15", "I26"]),
     planted("orphan-child", "kill,pause", &["I23"]),
-    planted("timer-after-cancel", "kill,pause", &["I7", "I18"]),
+    planted("timer-after-cancel", "kill", &["I7", "I18"]),
     planted("history-gap", "kill", &["I8", "I13"]),
     planted("dedup-forgotten", "kill-all,half-open,kill-all,half-open", &["I17"]),
 ];

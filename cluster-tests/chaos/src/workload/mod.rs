@@ -1,4 +1,4 @@
-//! The generator of client operations: the simulator's clients and workers, and [`registers`].
+//! The generator of client operations: the simulator's clients and workers, [`registers`] and [`timers`].
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -16,6 +16,7 @@ use crate::error::{Error, Result};
 use crate::schedule::Schedule;
 
 mod registers;
+mod timers;
 
 /// Each client runs one execution at a time. These few leave two cores mostly idle.
 const CALLERS: usize = 3;
@@ -39,7 +40,9 @@ impl Workload {
         let mut client = RetryingClient::of(shared, 0);
         client.deploy(workload::DOCUMENTS).await;
         client.deploy(contest::DOCUMENTS).await;
+        client.deploy(timers::DOCUMENT).await;
         let mut clients = JoinSet::new();
+        clients.spawn(timers::run(Arc::clone(shared)));
         for number in 0..CALLERS {
             clients.spawn(caller::run(Arc::clone(shared), number, fork()));
         }
