@@ -11,8 +11,8 @@ const NODE_COLOURS: [&str; 10] =
     ["#8ec1ea", "#f6c177", "#97d3a5", "#c7aee6", "#f2a7b8", "#7fd3d0", "#d9d47a", "#c9ab94", "#a9b4f5", "#c2e69a"];
 const OTHER_NODE: Style<'static> = Style { colour: "#aab2bc", label: "" };
 const NO_LEADER: Style<'static> = Style { colour: INK, label: "" };
-const CONFIRMED: Style<'static> = Style { colour: "#66758a", label: "" };
-const UNCONFIRMED: Style<'static> = Style { colour: "#f0b429", label: "" };
+const CONFIRMED: &str = "#a7b3c4";
+const UNCONFIRMED: &str = "#f0b429";
 
 /// The colour of an interval, and the text inside it if there is room.
 #[derive(Debug, Clone, Copy, PartialEq)]
@@ -40,25 +40,26 @@ impl<'a> Lane<'a> {
 }
 
 pub(super) fn faults(canvas: &mut Canvas, faults: &[FaultWindow]) {
-    let mut by_nemesis: BTreeMap<&str, Vec<&FaultWindow>> = BTreeMap::new();
-    for fault in faults.iter().filter(|fault| fault.span.overlaps(canvas.view)) {
-        by_nemesis.entry(&fault.nemesis).or_default().push(fault);
+    let targets: Vec<_> = faults.iter().map(|fault| fault.targets.join(" ")).collect();
+    let mut by_nemesis: BTreeMap<&str, Vec<(Span, Style<'_>)>> = BTreeMap::new();
+    for (fault, label) in faults.iter().zip(&targets).filter(|(fault, _)| fault.span.overlaps(canvas.view)) {
+        let colour = if fault.probe.confirmed { CONFIRMED } else { UNCONFIRMED };
+        by_nemesis.entry(&fault.nemesis).or_default().push((fault.span, Style { colour, label }));
     }
     let mut nemeses: Vec<_> = by_nemesis.into_iter().collect();
-    nemeses.sort_by_cached_key(|(_, faults)| faults.iter().map(|fault| fault.span.start_ns).min());
-    let interval = |fault: &&FaultWindow| (fault.span, if fault.probe.confirmed { CONFIRMED } else { UNCONFIRMED });
-    let lanes =
-        nemeses.iter().take(LANES_MAX).map(|(name, faults)| Lane::new(canvas, name, faults.iter().map(interval)));
+    nemeses.sort_by_cached_key(|(_, intervals)| intervals.iter().map(|(span, _)| span.start_ns).min());
+    let total = nemeses.len();
+    let lanes = nemeses.into_iter().take(LANES_MAX).map(|(name, intervals)| Lane::new(canvas, name, intervals));
     let lanes: Vec<_> = lanes.collect();
 
-    let mut legend = vec![(Symbol::Square(CONFIRMED.colour), "confirmed by probe")];
+    let mut legend = vec![(Symbol::Square(CONFIRMED), "confirmed by probe")];
     if faults.iter().any(|fault| !fault.probe.confirmed) {
-        legend.push((Symbol::Square(UNCONFIRMED.colour), "unconfirmed"));
+        legend.push((Symbol::Square(UNCONFIRMED), "unconfirmed"));
     }
     if canvas.has_failure() {
         legend.push((Symbol::Line(RED), "shortest failing window"));
     }
-    draw(canvas, "Faults", &legend, &lanes, nemeses.len());
+    draw(canvas, "Faults", &legend, &lanes, total);
 }
 
 pub(super) fn leaders(canvas: &mut Canvas, run: &Run) {
