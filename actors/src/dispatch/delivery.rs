@@ -50,6 +50,7 @@ impl State {
             transport,
             bytes: 0,
             suspended_slots: None,
+            lent: false,
         };
         self.channels.insert(id, channel);
         if let Some(session) = self.sessions.get_mut(session) {

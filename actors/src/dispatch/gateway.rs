@@ -13,6 +13,13 @@ use super::{Connection, Dispatcher, Poll};
 use crate::api::{Alive, Delivery, Register, Registered, WorkerSummary};
 use crate::error::{Code, Error, Result};
 
+/// The sender of a poll.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Origin {
+    Worker,
+    Peer,
+}
+
 impl Dispatcher {
     /// Registers a worker or resumes its session. Tasks of the session that the request does not list are requeued.
     pub(crate) fn register(
@@ -71,13 +78,17 @@ impl Dispatcher {
     /// Opens a poll for up to `max_tasks`. For a result with free slots, open it before the result is decided, so that
     /// the next dispatch shares the commit.
     pub(crate) fn open_poll(&self, session: &str, max_tasks: u32, now: Instant) -> Result<Poll> {
-        let poll = self.open_remote_poll(session, max_tasks, now)?;
+        let poll = self.poll(session, max_tasks, Origin::Worker, now)?;
         self.touch(session, now);
         Ok(poll)
     }
 
     /// Opens a poll for slots that are idle on another node.
     pub(crate) fn open_remote_poll(&self, session: &str, max_tasks: u32, now: Instant) -> Result<Poll> {
+        self.poll(session, max_tasks, Origin::Peer, now)
+    }
+
+    fn poll(&self, session: &str, max_tasks: u32, origin: Origin, now: Instant) -> Result<Poll> {
         let wanted = usize::try_from(max_tasks).unwrap_or(usize::MAX);
         let (channel, wake) = self.with(|state| {
             state.reject_built_in(session)?;
@@ -90,6 +101,9 @@ impl Dispatcher {
             }
             let (transport, wake) = poll_transport();
             let channel = state.open_channel(no, transport);
+            if let Some(channel) = state.channels.get_mut(&channel) {
+                channel.lent = origin == Origin::Peer;
+            }
             let slots = state.slots_allowed(channel, wanted);
             if slots == 0 && wanted > 0 {
                 state.close_channel(channel);

@@ -11,7 +11,7 @@
 //! same rules as for local workers. Failed deliveries and stream cancellations are forwarded, because only the worker's
 //! node has the connection.
 
-use std::collections::{BTreeMap, HashMap};
+use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::fmt;
 use std::sync::Arc;
 
@@ -324,16 +324,32 @@ impl State {
         }
     }
 
+    /// True if the session's next idle slot was lent by a peer. Such a slot serves only local tasks: the worker's node
+    /// may not reach a third node, and the task's result and heartbeats would then never arrive there.
+    fn next_slot_is_lent(&self, no: SessionNo) -> bool {
+        let channel = self.sessions.get(no).and_then(|session| self.channels.get(session.idle_channels.first()?));
+        channel.is_some_and(|channel| channel.lent)
+    }
+
     /// Reserves idle slots for a peer's queue.
     fn serve_remote(&mut self, node: NodeId, queue: &Queue) {
         let Some(task_queue) = self.queues.find(queue) else { return };
         let mut slots: BTreeMap<SessionNo, Vec<Grant>> = BTreeMap::new();
+        let mut skipped = BTreeSet::new();
         while self.demands.0.get(&node).and_then(|queues| queues.get(queue)).is_some_and(|demand| demand.count > 0) {
             let Some(no) = self.idle_session(task_queue) else { break };
-            let Some(grant) = self.reserve(no, None) else { break };
             if let Some(task_queue) = self.queues.get_mut(task_queue) {
                 task_queue.served(no);
             }
+            if self.next_slot_is_lent(no) {
+                // The round-robin has passed every session once it returns to this one without finding a slot.
+                if skipped.insert(no) {
+                    continue;
+                }
+                break;
+            }
+            skipped.clear();
+            let Some(grant) = self.reserve(no, None) else { break };
             self.demands.take_one(node, queue);
             slots.entry(no).or_default().push(grant);
         }
@@ -344,7 +360,7 @@ impl State {
 
     /// The oldest remote demand that a session can serve, if it is older than the local `head`.
     pub(super) fn oldest_remote(&self, no: SessionNo, head: Option<Order>) -> Option<(NodeId, Queue)> {
-        if self.demands.0.is_empty() {
+        if self.demands.0.is_empty() || self.next_slot_is_lent(no) {
             return None;
         }
         let session = self.sessions.get(no).filter(|session| !session.is_built_in())?;

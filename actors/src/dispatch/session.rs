@@ -171,6 +171,8 @@ pub(super) struct WorkerChannel {
     pub(super) bytes: usize,
     /// The slots that a suspended stream gets back when it resumes.
     pub(super) suspended_slots: Option<usize>,
+    /// Its slots belong to a worker that is connected to a peer.
+    pub(super) lent: bool,
 }
 
 #[derive(Debug)]

@@ -268,3 +268,31 @@ async fn a_freed_slot_goes_to_the_node_with_the_oldest() {
     }
     assert_eq!(order, [3, 1, 2]);
 }
+
+/// In a bridge partition, the bridge passed a slot from one side on to a leader on the other side. The worker got the
+/// task but could not report its result, so the task waited for a whole session timeout.
+#[tokio::test(start_paused = true)]
+async fn a_slot_lent_by_a_peer_is_not_passed_on() {
+    const THIRD: NodeId = NodeId(3);
+    let (dispatcher, others) = one_of_several();
+    introduce(&dispatcher, session("remote", &[]));
+    // The demand arrives first, and then again while the poll is open.
+    dispatcher.set_peer_demand(THIRD, demand(1));
+    let _poll = dispatcher.open_remote_poll("remote", 1, Instant::now()).unwrap();
+    assert_eq!(others.fetched().len(), 0);
+    dispatcher.set_peer_demand(THIRD, demand(1));
+    assert_eq!(others.fetched().len(), 0);
+
+    // The lent slot does not hide a local worker's slot.
+    dispatcher.set_peer_demand(THIRD, Vec::new());
+    let _worker = stream(&dispatcher, "local", &["pay"], 2);
+    dispatcher.set_peer_demand(THIRD, vec![Demand { count: 3, ..demand(1).remove(0) }]);
+    let fetched = std::mem::take(&mut *others.fetched.lock().unwrap());
+    let summary: Vec<_> = fetched.iter().map(|(node, session, slots)| (*node, session.as_str(), slots.len())).collect();
+    assert_eq!(summary, [(THIRD, "local", 2)]);
+
+    let shard = lead(&dispatcher, 1);
+    dispatcher.restore_in_flight(1, vec![], Instant::now());
+    dispatcher.enqueue(1, ready("pay", "1/local", 2));
+    assert_eq!(shard.names(), ["1/local"]);
+}
