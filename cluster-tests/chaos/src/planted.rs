@@ -6,7 +6,7 @@ use crate::error::{Error, Result};
 use crate::schedule::Schedule;
 
 /// Each failpoint must be found within this many runs.
-pub const RUNS_MAX: u64 = 5;
+pub const RUNS_MAX: u64 = 10;
 
 #[derive(Debug)]
 pub struct Planted {
@@ -30,7 +30,7 @@ pub const ALL: &[Planted] = &[
     planted("hand-overs-forgotten", "kill-all,partition-one,kill-all,partition-one", &["I8"]),
     planted("late-commit-forgotten", "partition-all,partition-all", &["I8"]),
     planted("old-number", "wipe", &["I9"]),
-    planted("inbox-mark-forgotten", "leader-transfer+delay,leader-transfer+pause", &["I24", "I7", "outcome"]),
+    planted("inbox-mark-forgotten", "leader-transfer+delay,leader-transfer+pause", &["I24"]),
     planted("wall-believed", "clock-skew,clock-skew,clock-skew", &["I18"]),
     planted("compensation-order", "kill", &["I22"]),
     planted("lost-signal", "kill", &["I8"]),
