@@ -101,6 +101,16 @@ impl MountedDisk {
     ///
     /// As for [`fill`](Self::fill).
     pub fn fill_to(&self, percent: u64) -> Result<(), Error> {
+        match self.resize_ballast(percent) {
+            // The node took space between the measurement and the allocation.
+            Err(Error::System { source, .. }) if source.kind() == ErrorKind::StorageFull => {
+                self.resize_ballast(percent)
+            }
+            result => result,
+        }
+    }
+
+    fn resize_ballast(&self, percent: u64) -> Result<(), Error> {
         if self.kind == Disk::Folder {
             let why = "is a folder on the machine's own disk, which is not filled; ask for a tmpfs".to_owned();
             return Err(Error::File { path: self.path.clone(), why });
