@@ -1,4 +1,4 @@
-//! The two reasons for which a run ends early, and a polling loop that ends with one of them.
+//! The reasons for which a run ends early, and the time limit of polling loops.
 
 use std::time::Duration;
 
@@ -17,6 +17,9 @@ pub enum Error {
     /// Orbit broke an invariant, so the verdict is invalid.
     #[error("{} {}: {}", .0.invariant, .0.subject, .0.message)]
     Violation(Violation),
+    /// A client got an impossible response, which its checker reports.
+    #[error("the run stopped after an impossible response")]
+    Stopped,
 }
 
 impl Error {

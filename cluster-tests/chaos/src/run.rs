@@ -130,6 +130,7 @@ fn judge(
             run.checkers.push(CheckerResult::new("liveness", extent, vec![violation]));
             run.checkers.push(CheckerResult::unknown("histories", "the run ended before all executions did"));
         }
+        Err(error @ Error::Stopped) => run.checkers.push(CheckerResult::unknown("histories", error.to_string())),
         Err(Error::Harness(reason)) => run.checkers.push(CheckerResult::unknown("harness", reason)),
     }
 

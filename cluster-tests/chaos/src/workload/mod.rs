@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
+use std::time::Duration;
 
 use orbit_harness::Worker;
 use orbit_harness::load::{RetryingClient, Shared, caller, contest, random, workload};
@@ -22,6 +23,8 @@ mod timers;
 const CALLERS: usize = 3;
 const CONTESTANTS: usize = 2;
 const RANDOM_WORKFLOWS: usize = 4;
+/// The time that clients get to finish in a run that is already invalid.
+const GRACE: Duration = Duration::from_secs(10);
 
 #[derive(Debug)]
 pub struct Workload {
@@ -66,6 +69,10 @@ impl Workload {
                 joined.unwrap_or_else(|error| self.shared.surprise(format!("a client gave up: {error}")));
             }
         };
+        // After an impossible response, a client may wait for an execution that it failed to signal.
+        if !cluster.shared.surprises().is_empty() {
+            return timeout(GRACE, all).await.map_err(|_| Error::Stopped);
+        }
         let bound = cluster.settings.bound();
         timeout(bound, all).await.map_err(|_| {
             let ledger = self.shared.ledger();
