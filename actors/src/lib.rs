@@ -33,6 +33,9 @@ pub mod error;
 mod execution;
 mod failure;
 pub mod format;
+#[cfg(any(test, feature = "fuzz"))]
+#[doc(hidden)]
+pub mod fuzz;
 pub mod health;
 pub mod history;
 mod id;

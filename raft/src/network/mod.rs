@@ -19,6 +19,9 @@
 mod append;
 mod call;
 mod client;
+#[cfg(any(test, feature = "fuzz"))]
+#[doc(hidden)]
+pub mod fuzz;
 mod grpc;
 mod link;
 mod log_throttle;

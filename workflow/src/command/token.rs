@@ -76,7 +76,26 @@ impl FromStr for Token {
 
 #[cfg(test)]
 mod tests {
+    use proptest::prelude::*;
+
     use super::*;
+
+    proptest! {
+        #[test]
+        fn a_token_has_exactly_one_text(
+            (execution_id, run, seq, nonce) in any::<(String, u32, u64, [u8; 8])>(),
+            (at, replacement) in (any::<prop::sample::Index>(), "[ -~ä]{0,2}"),
+        ) {
+            let token = Token { execution_id, run, seq, nonce };
+            let mut text = token.to_string();
+            prop_assert_eq!(text.parse(), Ok(token));
+            let at = at.index(text.len());
+            text.replace_range(at..=at, &replacement);
+            if let Ok(other) = text.parse::<Token>() {
+                prop_assert_eq!(other.to_string(), text);
+            }
+        }
+    }
 
     #[test]
     fn a_token_is_the_same_after_a_round_trip() {

@@ -1,0 +1,199 @@
+//! Checks of this crate's decoders on arbitrary bytes, shared by the fuzz targets and the property tests.
+//!
+//! A decoder may reject its input but must not panic. Whatever it accepts must survive encoding and decoding again.
+
+use std::sync::{Arc, OnceLock};
+
+use bytes::Bytes;
+use orbit_proto::node::{self, answer, question};
+use prost::Message;
+use workflow::definition::Definition;
+use workflow::state::{Execution, ReadRows, RowError, RowKind, StoredRow};
+
+use crate::error::{Code, Error, Result};
+use crate::history;
+use crate::routing::wire;
+use crate::storage::{expiry, search_index, table};
+
+/// Resolves every hash to one definition.
+struct OneDefinition;
+
+impl wire::DefinitionLookup for OneDefinition {
+    fn find(&self, _: &str) -> Result<Arc<Definition>> {
+        static DEFINITION: OnceLock<Option<Arc<Definition>>> = OnceLock::new();
+        let definition = DEFINITION.get_or_init(|| {
+            let source = "{name: a, version: 1.0.0, steps: [{id: a, sleep: 1s}]}";
+            let compiled = workflow::document::compile(source, workflow::document::Format::Yaml).ok()?.pop()?;
+            Some(Arc::new(compiled.definition))
+        });
+        definition.clone().ok_or_else(|| Error::new(Code::Internal, "the definition does not compile"))
+    }
+}
+
+/// Returns true if `input` is accepted. `recode` decodes its argument and encodes the result.
+fn is_stable<T: Clone + PartialEq + std::fmt::Debug>(input: T, recode: impl Fn(T) -> Option<T>) -> bool {
+    let Some(canonical) = recode(input) else { return false };
+    assert_eq!(recode(canonical.clone()), Some(canonical), "changed by a round trip");
+    true
+}
+
+/// Decodes a frame body as a forwarded request and as the response to one. Returns true if it is either.
+pub fn frame_body(body: &Bytes) -> bool {
+    let request = |ask: node::Ask| {
+        let request = wire::decode_request(ask.what?, &ask.execution_id, &OneDefinition).ok()?;
+        Some(wire::encode_request(&ask.execution_id, &request))
+    };
+    let response = |answer| wire::decode_response(answer).ok().map(wire::encode_response);
+    let is_request = match node::Question::decode(body.clone()).unwrap_or_default().what {
+        Some(question::What::Ask(ask)) => is_stable(ask, request),
+        _ => false,
+    };
+    let is_response = match node::Answer::decode(body.clone()).unwrap_or_default().what {
+        Some(answer::What::Ask(answer)) => is_stable(answer, response),
+        _ => false,
+    };
+    is_request || is_response
+}
+
+/// Decodes a row as a history event. Returns true if it is one.
+pub fn event(value: &Bytes) -> bool {
+    is_stable(value.clone(), |value| history::decode(1, &value).ok().map(|event| history::encode(&event)))
+}
+
+/// Decodes a key as that of every index. Returns true if it is the key of a ready task or a timer.
+pub fn key(key: &[u8]) -> bool {
+    let _ = (table::outbox_parts(key), table::inbox_parts(key), table::list_parts(key), table::definition_parts(key));
+    let _ = (table::batch_id(key), table::in_flight_id(key), table::unfinished_id(key));
+    let _ = (expiry::subject(key), search_index::status_parts(key), search_index::execution_of(key));
+    let ready = |key: Vec<u8>| table::ready_parts(&key).map(|(queue, order, unit)| table::ready(&queue, &order, &unit));
+    let timer = |key: Vec<u8>| table::Timer::from_key(&key).map(|timer| timer.key());
+    is_stable(key.to_vec(), ready) | is_stable(key.to_vec(), timer)
+}
+
+/// A run in which every table has the same single row.
+#[derive(Debug)]
+struct SameRow {
+    head: Vec<u8>,
+    row: Vec<u8>,
+}
+
+impl ReadRows for SameRow {
+    fn get(&self, kind: RowKind, _: &[u8]) -> Result<Option<Vec<u8>>, RowError> {
+        Ok(Some(if kind == RowKind::Head { &self.head } else { &self.row }.clone()))
+    }
+
+    fn scan(&self, _: RowKind, _: &[u8]) -> Result<Vec<StoredRow>, RowError> {
+        // Eight bytes are valid as a unit key and as a sequence number.
+        Ok(vec![(b"eight_by".to_vec(), self.row.clone())])
+    }
+
+    fn fail(&self, _: RowError) {}
+
+    fn failure(&self) -> Option<RowError> {
+        None
+    }
+}
+
+/// Decodes a row as every kind of run state. Returns true if it is one of them.
+pub fn state_row(value: &[u8]) -> bool {
+    let load = |head: Vec<u8>| {
+        let rows: Arc<dyn ReadRows> = Arc::new(SameRow { head, row: value.to_vec() });
+        Execution::asleep(&rows).ok().flatten()
+    };
+    let head_of = |mut run: Execution| run.take_changes().into_iter().find(|row| row.kind == RowKind::Head)?.value;
+    let is_head = is_stable(value.to_vec(), |head| load(head).and_then(head_of));
+    let Some(run) = head_of(Execution::default()).and_then(load) else { unreachable!("an empty head is readable") };
+    let counts = [
+        run.units.len(),
+        run.items.len(),
+        run.timers.len(),
+        run.closings.len(),
+        run.undo_lists.len(),
+        run.undos.len(),
+        run.handlers.len(),
+        run.hand_overs.len(),
+        run.signals.len(),
+    ];
+    is_head || counts.contains(&1)
+}
+
+#[cfg(test)]
+mod tests {
+    use proptest::prelude::*;
+    use proptest::sample::{Index, select};
+    use workflow::command::Token;
+
+    use super::*;
+    use crate::storage::{Order, UnitRef};
+
+    /// Copies of `bytes` for each edit: cut off, and with one byte replaced.
+    fn damaged(bytes: &[u8], edits: [(Index, u8); 8]) -> impl Iterator<Item = Bytes> {
+        edits.into_iter().flat_map(|(at, byte)| {
+            let (mut replaced, at) = (bytes.to_vec(), at.index(bytes.len()));
+            replaced[at] = byte;
+            [bytes[..at].to_vec(), replaced].map(Bytes::from)
+        })
+    }
+
+    fn golden_state_rows() -> Vec<Vec<u8>> {
+        let bytes = |hex: &str| (0..hex.len()).step_by(2).map(|at| u8::from_str_radix(&hex[at..at + 2], 16)).collect();
+        // First results are read by the commands that need them, not through a table of the run.
+        let lines = include_str!("../../workflow/tests/golden/rows.txt").lines();
+        let rows = lines.filter(|line| !line.starts_with("FirstResult")).filter_map(|line| line.rsplit(' ').next());
+        rows.map(bytes).collect::<Result<_, _>>().unwrap()
+    }
+
+    fn frames() -> Vec<Vec<u8>> {
+        use node::ask::What;
+        let token = Token { execution_id: "a".into(), run: 1, seq: 5, nonce: [7; 8] }.to_string();
+        let json = Bytes::from_static(br#"{"a": [1, "\u00e4"]}"#);
+        let start = node::Start { input: json.clone(), priority: Some(3), ..Default::default() };
+        let requests = [
+            What::Signal(node::Signal { name: "s".into(), payload: json.clone(), dedup_id: None, start: Some(start) }),
+            What::Complete(node::Complete { token: token.clone(), output: json.clone(), free: None }),
+            What::Fail(node::Fail { token, details: Some(json.clone()), ..Default::default() }),
+            What::Redrive(node::Redrive { action: "retry".into(), ..Default::default() }),
+        ];
+        let ask = |what| question::What::Ask(node::Ask { execution_id: "a".into(), what: Some(what) });
+        let tasks = vec![orbit_proto::worker::Task { input: json, ..Default::default() }];
+        let result =
+            node::ask_answer::What::Result(orbit_proto::worker::ResultResponse { tasks, ..Default::default() });
+        let answer = node::Answer { what: Some(answer::What::Ask(node::AskAnswer { what: Some(result) })) };
+        let questions = requests.map(|what| node::Question { what: Some(ask(what)) }.encode_to_vec());
+        questions.into_iter().chain([answer.encode_to_vec()]).collect()
+    }
+
+    proptest! {
+        #[test]
+        fn damaged_calls_are_rejected_or_round_trip(body in select(frames()), edits in any::<[(Index, u8); 8]>()) {
+            prop_assert!(frame_body(&body.clone().into()));
+            for body in damaged(&body, edits) {
+                frame_body(&body);
+            }
+        }
+
+        #[test]
+        fn damaged_state_rows_do_not_panic(row in select(golden_state_rows()), edits in any::<[(Index, u8); 8]>()) {
+            prop_assert!(state_row(&row));
+            for row in damaged(&row, edits) {
+                state_row(&row);
+            }
+        }
+
+        #[test]
+        fn damaged_keys_are_rejected_or_round_trip(
+            (id, due_ms, run) in ("[a-zä:]{1,9}", any::<u64>(), any::<u32>()),
+            edits in any::<[(Index, u8); 8]>(),
+        ) {
+            let unit = UnitRef { execution_id: id.as_str().into(), run, unit: "ship[3]".into() };
+            let queue = workflow::event::Queue { task: id, version: None, language: None };
+            let ready = table::ready(&queue, &Order { priority: 3, turn: 0, ready_at_ms: due_ms, seq: 9 }, &unit);
+            for intact in [ready, table::Timer { due_ms, kind: table::TimerKind::Attempt, unit }.key()] {
+                prop_assert!(key(&intact));
+                for damaged in damaged(&intact, edits) {
+                    key(&damaged);
+                }
+            }
+        }
+    }
+}
