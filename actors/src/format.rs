@@ -4,7 +4,7 @@
 //!   format  since   what it adds
 //!   1       0.2.0   a node by itself: tables 1 to 16, 32 to 34
 //!   2       0.3.0   clusters: table 35, the nodes, and with it every message between nodes
-//!   3       0.6.0   definitions that use expression extensions or `check_formats`, which earlier nodes lack
+//!   3       0.6.0   definitions with expression extensions or `check_formats`; a row for a large input
 //! ```
 //!
 //! The format is in the cluster record in the metadata group. A new cluster starts with the newest. An operator

@@ -105,7 +105,9 @@ pub async fn play(node: &Node) {
 /// An execution that has evaluated expression extensions, and waits for a signal to evaluate more.
 pub async fn since_0_6(node: &Node) {
     let lines = json!([{"sku": "rug", "price": 49.98}, {"sku": "cup", "price": 9.99}]);
-    start(node, "invoice", "invoice-open", json!({"issued": "2026-03-28T01:30:00Z", "lines": lines})).await;
+    // Large enough to be stored in a row of its own.
+    let input = json!({"issued": "2026-03-28T01:30:00Z", "lines": lines, "terms": "net 1 day. ".repeat(100)});
+    start(node, "invoice", "invoice-open", input).await;
 }
 
 /// Children, signals and their names, attributes, an operator's work: some of it over, some in the middle.
