@@ -90,6 +90,12 @@ fn a_division_that_depends_on_the_notation_of_its_operands() {
 }
 
 #[test]
+fn a_search_in_a_string_without_a_start() {
+    warned("`indexOf(part, 0)`", &["compute: input.file.§indexOf('.')"]);
+    silent(&["compute: input.file.indexOf('.', 0)", "compute: input.lines.indexOf(1) + input.any.indexOf(1)"]);
+}
+
+#[test]
 fn a_timestamp_that_becomes_text() {
     warned(
         "formatTime",

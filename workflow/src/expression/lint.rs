@@ -268,6 +268,15 @@ impl<'a> Linter<'_, 'a> {
             let quotient = self.division(sides, Rounding::Explicit);
             return calls::result(name, vec![quotient]);
         }
+        if let ("indexOf", [receiver, part], None) = (name, arguments, self.expression.extension()) {
+            let is_text = matches!(self.node(receiver).scalar(), Type::Text | Type::SafeText);
+            let token = self.advance(|_, token| *token == Kind::Name("indexOf"));
+            if is_text {
+                self.warn(token, "`indexOf` with one argument needs a list; for a string, write `indexOf(part, 0)`");
+            }
+            self.node(part);
+            return Type::Integer;
+        }
         let string = (name == "string").then(|| self.advance(|_, token| *token == Kind::Name("string")));
         let arguments: Vec<_> = arguments.iter().map(|argument| self.node(argument)).collect();
         if let (Some(token), [Type::Timestamp]) = (string, arguments.as_slice()) {
