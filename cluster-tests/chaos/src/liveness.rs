@@ -14,6 +14,16 @@ use crate::cluster::{Cluster, SHARDS, VOTERS_PER_SHARD, id_on, items, names};
 use crate::error::{Error, Result};
 use crate::nemesis::Outage;
 
+/// The checks have their own task, with a worker pinned to every node. The other workers move between nodes and may
+/// all be on the minority side.
+pub const DOCUMENT: &str = "
+name: liveness
+version: 1.0.0
+tasks: {live.step: {version: 1.0.0}}
+steps: [{id: task, task: live.step}, {id: timer, after: [task], sleep: 30ms}]
+";
+pub const TASKS: [(&str, &str); 1] = [("live.step", "1.0.0")];
+const WORKFLOW: &str = "liveness";
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(5);
 const WAIT: Duration = Duration::from_secs(2);
 
@@ -86,9 +96,9 @@ async fn complete_one(cluster: &Cluster, nodes: &[Node], shard: u64, label: &str
     let addresses: Vec<_> = nodes.iter().map(Node::addresses).collect();
     let mut client = Client::patient(&cluster.shared.recorder, REQUEST_TIMEOUT)?;
     let run = async {
-        let (_, mut state) = client.settle(&addresses, &Request::start("leaf", &id, &json!({})), bound).await.ok()?;
+        let (_, mut state) = client.settle(&addresses, &Request::start(WORKFLOW, &id, &json!({})), bound).await.ok()?;
         if state["execution_id"] == *id {
-            record_start(&cluster.shared, &id, "leaf", json!({}), &state);
+            record_start(&cluster.shared, &id, WORKFLOW, json!({}), &state);
         }
         while state["error"].is_null() && (state["status"].is_null() || state["status"] == "RUNNING") {
             (_, state) = client.settle(&addresses, &Request::wait(&id, WAIT), bound).await.ok()?;

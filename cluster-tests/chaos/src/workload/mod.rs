@@ -14,6 +14,7 @@ use tokio::time::timeout;
 
 use crate::cluster::Cluster;
 use crate::error::{Error, Result};
+use crate::liveness;
 use crate::schedule::Schedule;
 
 mod registers;
@@ -44,6 +45,7 @@ impl Workload {
         client.deploy(workload::DOCUMENTS).await;
         client.deploy(contest::DOCUMENTS).await;
         client.deploy(timers::DOCUMENT).await;
+        client.deploy(liveness::DOCUMENT).await;
         let mut clients = JoinSet::new();
         clients.spawn(timers::run(Arc::clone(shared)));
         for number in 0..CALLERS {
@@ -85,7 +87,8 @@ impl Workload {
     }
 }
 
-/// One worker starts at each node. The first polls over HTTP, and the others use streams.
+/// One worker starts at each node. The first polls over HTTP, and the others use streams. Each node also has a
+/// pinned worker for the [`liveness`] checks.
 fn start_workers(shared: &Shared) -> JoinSet<()> {
     let tasks = [workload::TASKS.as_slice(), &contest::TASKS, &random::TASKS].concat();
     let mut nodes = shared.at.borrow().clone();
@@ -98,6 +101,8 @@ fn start_workers(shared: &Shared) -> JoinSet<()> {
         } else {
             workers.spawn(worker.stream(notebook, addresses));
         }
+        let pinned = Worker::new(&format!("pinned-{number}"), &liveness::TASKS);
+        workers.spawn(pinned.stream(Arc::clone(&shared.notebook), watch::channel(nodes[..1].to_vec()).1));
         nodes.rotate_left(1);
     }
     workers
