@@ -18,7 +18,7 @@ use serde::ser::{Serialize, Serializer};
 mod digits;
 mod payload;
 
-pub(crate) use digits::{Digits, Source, has_large_double, with_numbers_of};
+pub(crate) use digits::{Digits, Source, Strings, has_large_double, with_numbers_of};
 pub use payload::{Payload, PayloadError};
 
 /// How deep lists and maps may lie in each other in a JSON text: serde_json's own bound.

@@ -9,7 +9,7 @@ use serde_json::Value as Json;
 
 use crate::expression::text::parse_duration_ms;
 use crate::expression::{Expression, References, Scope, Template};
-use crate::value::{Digits, Payload, Source, with_numbers_of};
+use crate::value::{Digits, Payload, Source, Strings, with_numbers_of};
 
 /// What the expressions of a mocked outcome may look at.
 const OUTCOME_NAMES: [&str; 4] = ["input", "attempt", "unit", "call"];
@@ -178,7 +178,8 @@ impl Output {
     pub(super) fn evaluate(&self, scope: &dyn Scope, input: Payload) -> Result<Payload, String> {
         let value = self.template.evaluate(scope).map_err(|error| error.message)?;
         let results = [with_numbers_of(&Json::from(&value), self.written.as_str())];
-        Digits::find(&results, &[Source { name: "input".to_owned(), payload: input }]).restore(&results[0])
+        Digits::find(&results, &[Source { name: "input".to_owned(), payload: input }], Strings::Opaque)
+            .restore(&results[0])
     }
 }
 

@@ -8,7 +8,7 @@ use crate::decide::{RULES, StartScope};
 use crate::definition::AttributeKind;
 use crate::event::{Parent, SignalReceived, WorkflowCreated, WorkflowStarted};
 use crate::state::Execution;
-use crate::value::{Digits, Payload, Source, Value, has_large_double};
+use crate::value::{Digits, Payload, Source, Strings, Value, has_large_double};
 
 /// The first command of a run.
 #[derive(Debug)]
@@ -175,7 +175,7 @@ fn with_digits(value: Value, input: &Payload) -> Result<Value, String> {
         return Ok(value);
     }
     let (results, sources) = ([Payload::from(value)], [Source { name: "input".to_owned(), payload: input.clone() }]);
-    Digits::find(&results, &sources).restore(&results[0]).map(|restored| restored.value())
+    Digits::find(&results, &sources, Strings::Parsed).restore(&results[0]).map(|restored| restored.value())
 }
 
 fn typed(kind: AttributeKind, value: Value) -> Result<Value, String> {

@@ -8,7 +8,7 @@ use super::{PAYLOAD_BYTES_MAX, Walk};
 use crate::contract::{Contract, ValueFault};
 use crate::event::TaskError;
 use crate::expression::{Expression, Template};
-use crate::value::{Digits, Payload, Source, Value, has_large_double};
+use crate::value::{Digits, Payload, Source, Strings, Value, has_large_double};
 
 /// Selects between the corrected decisions and those that older histories hold (decision 0210).
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -60,7 +60,7 @@ impl Walk<'_> {
     pub(super) fn with_digits_of(&self, copy: Payload, original: Option<&Payload>) -> Payload {
         let Some(original) = original.filter(|_| self.corrections == Corrections::Applied) else { return copy };
         let sources = [Source { name: String::new(), payload: original.clone() }];
-        Digits::find(slice::from_ref(&copy), &sources).restore(&copy).unwrap_or(copy)
+        Digits::find(slice::from_ref(&copy), &sources, Strings::Opaque).restore(&copy).unwrap_or(copy)
     }
 
     /// Gives the integers beyond i64 that `expressions` copied into `results` their digits back.
@@ -74,13 +74,13 @@ impl Walk<'_> {
             return Ok(());
         }
         let expressions: Vec<_> = expressions.into_iter().collect();
-        let sources = scope.sources(&expressions);
+        let (sources, strings) = (scope.sources(&expressions), Expression::use_of_strings(&expressions));
         // As doubles, `x + 1` equals `x`. The digits of `x` would be wrong for it.
         for expression in expressions.iter().filter(|expression| expression.may_add()) {
             let result = Payload::from(expression.evaluate(scope).map_err(TaskError::expression)?);
-            Digits::find(&[result], &sources).require_unrounded().map_err(TaskError::expression)?;
+            Digits::find(&[result], &sources, strings).require_unrounded().map_err(TaskError::expression)?;
         }
-        let (digits, mut bytes) = (Digits::find(results, &sources), 0);
+        let (digits, mut bytes) = (Digits::find(results, &sources, strings), 0);
         for result in results {
             *result = digits.restore(result).map_err(TaskError::expression)?;
             bytes += result.len();

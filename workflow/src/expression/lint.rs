@@ -12,7 +12,7 @@ use super::lexer::{Kind, Token, tokens};
 use super::node::{Loop, LoopKind, Macro, MacroKind, Node, Operator, Pattern, SearchCall};
 use crate::contract::Shape;
 use crate::document::nearest;
-use crate::value::Value;
+use crate::value::{Strings, Value};
 
 mod calls;
 mod types;
@@ -59,6 +59,13 @@ impl Expression {
             findings: Vec::new(),
         };
         (linter.node(&self.0.program.root), linter.findings)
+    }
+
+    /// Whether any of the expressions can read an integer from a string.
+    pub(crate) fn use_of_strings(expressions: &[&Self]) -> Strings {
+        let parses = |token: &Token<'_>| matches!(token.kind, Kind::Name("json" | "int"));
+        let any = expressions.iter().any(|expression| tokens(expression.text()).unwrap_or_default().iter().any(parses));
+        if any { Strings::Parsed } else { Strings::Opaque }
     }
 
     /// Whether the expression has a `+`, a `-` or a sum.

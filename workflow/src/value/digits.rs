@@ -12,7 +12,21 @@ use serde_json::value::RawValue;
 use super::{Payload, Value, whole};
 
 /// The numbers beyond i64 in one payload, by the printed form of their double. Signs are not included.
-pub(super) type LargeNumbers = HashMap<String, Vec<Range<usize>>>;
+pub(super) type LargeNumbers = HashMap<String, Vec<Spelling>>;
+
+/// Where a number is written in a payload.
+#[derive(Clone, Debug)]
+pub(super) struct Spelling {
+    range: Range<usize>,
+    in_string: bool,
+}
+
+/// Whether an expression can turn the digits inside a string into an integer, as `json()` and `int()` do.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Strings {
+    Parsed,
+    Opaque,
+}
 
 /// Digits of the smallest integer beyond i64.
 const DIGITS_MIN: usize = 19;
@@ -26,9 +40,14 @@ const I64_MIN: &str = "-9223372036854775808";
 /// Finds the numbers beyond i64 in a JSON text. Strings are searched too, because `json()` and `int()` read them.
 pub(super) fn large_numbers(text: &str) -> LargeNumbers {
     let (mut found, mut start) = (LargeNumbers::new(), 0);
+    let (mut in_quotes, mut after_backslash) = (false, false);
     for run in text.as_bytes().split(|byte| !matches!(byte, b'0'..=b'9' | b'.' | b'e' | b'E' | b'+')) {
         let range = start..start + run.len();
         start = range.end + 1;
+        let in_string = in_quotes;
+        let separator = text.as_bytes().get(range.end).filter(|_| !(after_backslash && run.is_empty()));
+        in_quotes ^= separator == Some(&b'"');
+        after_backslash = separator == Some(&b'\\');
         if !run.first().is_some_and(|first| matches!(first, b'1'..=b'9')) {
             continue;
         }
@@ -42,8 +61,9 @@ pub(super) fn large_numbers(text: &str) -> LargeNumbers {
             let (double, range) = if is_minimum { (-double, range.start - 1..range.end) } else { (double, range) };
             let spellings = found.entry(Value::Double(double).to_json()).or_default();
             // Two spellings are enough to show that the double is ambiguous.
-            if spellings.len() < 2 && spellings.iter().all(|known| text[known.clone()] != text[range.clone()]) {
-                spellings.push(range);
+            let alike = || spellings.iter().filter(|known| known.in_string == in_string);
+            if alike().count() < 2 && alike().all(|known| text[known.range.clone()] != text[range.clone()]) {
+                spellings.push(Spelling { range, in_string });
             }
         }
     }
@@ -56,7 +76,14 @@ fn is_integer(written: &str) -> bool {
 
 /// Whether a text printed from a [`Value`] may hold a double beyond i64.
 pub(crate) fn has_large_double(text: &str) -> bool {
-    EXPONENTS.iter().chain([&I64_MIN]).any(|mark| text.contains(mark))
+    // Text such as Base64 often has an `e+`, and a match makes the caller load every payload that it can read.
+    let is_exponent = |(at, mark): (usize, &str)| {
+        let exponent = text.as_bytes()[at + mark.len()..].first_chunk::<2>();
+        text[..at].ends_with(|c: char| c.is_ascii_digit())
+            && exponent.is_some_and(|two| two.iter().all(u8::is_ascii_digit))
+    };
+    text.contains(I64_MIN)
+        || EXPONENTS.iter().any(|mark| text.contains(mark) && text.match_indices(mark).any(is_exponent))
 }
 
 /// The ranges of a text that may be a printed double beyond i64, each with its plain form. They ascend, and longer
@@ -128,7 +155,7 @@ pub(crate) struct Digits<'a>(BTreeMap<String, Vec<Origin<'a>>>);
 
 impl<'a> Digits<'a> {
     /// Looks up each large double of `results` in `sources`.
-    pub(crate) fn find(results: &[Payload], sources: &'a [Source]) -> Self {
+    pub(crate) fn find(results: &[Payload], sources: &'a [Source], strings: Strings) -> Self {
         let mut printed = HashSet::new();
         for text in results.iter().map(Payload::as_str) {
             printed.extend(printed_doubles(text).into_iter().map(|(_, double)| double));
@@ -142,9 +169,10 @@ impl<'a> Digits<'a> {
             } else {
                 printed.iter().filter_map(|double| numbers.get_key_value(double)).collect()
             };
-            for (double, ranges) in shared {
+            for (double, spellings) in shared {
                 let origins = found.entry(double.clone()).or_default();
-                for origin in ranges.iter().map(|range| Origin { source, range: range.clone() }) {
+                let readable = spellings.iter().filter(|spelling| !spelling.in_string || strings == Strings::Parsed);
+                for origin in readable.map(|spelling| Origin { source, range: spelling.range.clone() }) {
                     if origins.len() < 2 && origins.iter().all(|known| known.written() != origin.written()) {
                         origins.push(origin);
                     }
@@ -235,7 +263,7 @@ mod tests {
     fn restored(input: &str, result: &Value) -> Result<String, String> {
         let sources = [Source { name: "input".to_owned(), payload: Payload::parse(input).unwrap() }];
         let results = [Payload::from(result)];
-        Digits::find(&results, &sources).restore(&results[0]).map(|payload| payload.to_string())
+        Digits::find(&results, &sources, Strings::Opaque).restore(&results[0]).map(|payload| payload.to_string())
     }
 
     proptest! {
@@ -252,6 +280,20 @@ mod tests {
             let value = Value::from(text.as_str());
             prop_assert_eq!(restored(&value.to_json(), &value), Ok(value.to_json()));
         }
+    }
+
+    #[test]
+    fn digits_in_a_string_are_not_the_origin_of_a_double() {
+        let value = Value::from_json("12345678901234567891").unwrap();
+        assert_eq!(restored(r#"["\"12345678901234567891"]"#, &value), Ok(value.to_json()));
+        let both = r#"["12345678901234567891\\", 12345678901234567891]"#;
+        assert_eq!(restored(both, &value).unwrap(), "12345678901234567891");
+    }
+
+    #[test]
+    fn ordinary_text_is_not_taken_for_a_double() {
+        assert!(!has_large_double(r#"["joe+12@example.com", "3e+x", "3e+1"]"#));
+        assert!(has_large_double("1e+20") && has_large_double(r#""1.5e%2B19""#));
     }
 
     #[test]

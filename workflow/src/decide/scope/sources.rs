@@ -17,7 +17,8 @@ impl BlockScope<'_> {
         let value = expression.evaluate(self)?;
         let result = Payload::from(&value);
         if has_large_double(result.as_str()) {
-            Digits::find(&[result], &self.0.sources(&[expression])).require_unrounded().map_err(EvalError::new)?;
+            let (sources, strings) = (self.0.sources(&[expression]), Expression::use_of_strings(&[expression]));
+            Digits::find(&[result], &sources, strings).require_unrounded().map_err(EvalError::new)?;
         }
         Ok(value)
     }
