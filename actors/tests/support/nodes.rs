@@ -10,7 +10,7 @@ use orbit_actors::disk::{DiskProbe, DiskSpace};
 use orbit_actors::engine::membership::{self, JoinResponse};
 use orbit_actors::engine::{Engine, Settings};
 use orbit_actors::error::Result;
-use orbit_raft::disk::FatalHook;
+use orbit_raft::disk::{Disk, FatalHook};
 use orbit_raft::network::{GrpcPeerService, GrpcTransport};
 use orbit_raft::{Identity, NodeId, Parts, PeerAddress, RaftNode, Storage};
 use tempfile::TempDir;
@@ -72,6 +72,7 @@ impl Member {
             Some(identity) => Storage::create(&path, identity).unwrap(),
             None => Storage::open(&path, None).unwrap(),
         };
+        let closed = futures::future::join(storage.log.closed(), storage.state.closed());
         let parts = Parts::<World> {
             identity: storage.identity,
             settings: orbit_raft::Settings { knows: settings.knows.clone(), ..Default::default() },
@@ -91,8 +92,15 @@ impl Member {
             tokio::select! { biased; _ = stopped => {} served = serve => served.unwrap() }
         });
         let create = create.then(|| PeerAddress(address.clone()));
-        let engine = within(20, "the groups", Engine::open(node, settings, create)).await?;
-        Ok(Self { engine, address, stop })
+        match within(20, "the groups", Engine::open(node, settings, create)).await {
+            Ok(engine) => Ok(Self { engine, address, stop }),
+            Err(error) => {
+                // The node's tasks release its databases in the background, and the test may open them again.
+                drop(stop);
+                within(20, "closing the databases", closed).await;
+                Err(error)
+            }
+        }
     }
 
     async fn stop(self) {
