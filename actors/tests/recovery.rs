@@ -7,6 +7,7 @@ use orbit_actors::api::{ListExecutions, SendSignal};
 use orbit_actors::recovery::{Recovery, Report};
 use orbit_raft::Storage;
 use orbit_raft::disk::{Batch, Disk, KeyRange};
+use orbit_raft::state_store::key::{SLOTS, slot_of};
 use tempfile::TempDir;
 use uuid::Uuid;
 use workflow::value::Payload;
@@ -50,6 +51,10 @@ async fn until_quiet(node: &Node) -> Vec<String> {
         (in_outboxes == 0 && running.iter().all(|id| id == "ear")).then_some(running)
     })
     .await
+}
+
+fn group_of(id: &str) -> usize {
+    1 + usize::from(slot_of(id.as_bytes()) / (SLOTS / SHARDS))
 }
 
 fn copy(from: &Path, to: &Path) {
@@ -127,7 +132,7 @@ async fn executions_finish_wherever_the_shards_have_stopped() {
     };
     let recording = Recording::of(prepare, scenario).await;
     let Recording { before, after, .. } = &recording;
-    let parent = (0..before.len()).max_by_key(|group| after[*group] - before[*group]).unwrap();
+    let parent = group_of("p");
     let mut reasons = BTreeSet::new();
     // The parent's shard stops at each of its entries. The others are complete, lack their last entries, or have none.
     for (last, lag) in (before[parent]..=after[parent]).flat_map(|last| [0, 3, u64::MAX].map(|lag| (last, lag))) {
@@ -165,5 +170,25 @@ async fn an_execution_continues_once_its_lost_definition_is_deployed_again() {
     deploy(&node, WORKFLOWS).await;
     signal(&node, "ear").await;
     assert_eq!(end(&node, "ear").await, "COMPLETED");
+    assert_consistent(node).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn finished_children_of_a_lost_parent_are_reported() {
+    let scenario = async |node: &Node| {
+        node.start(start("parent", "p", "{}")).await.unwrap();
+        signal(node, "p").await;
+        end(node, "p").await;
+        until_quiet(node).await;
+    };
+    let recording = Recording::of(async |node| deploy(node, WORKFLOWS).await, scenario).await;
+    let (parent, mut received) = (group_of("p"), recording.after.clone());
+    received[parent] = recording.before[parent];
+    let (_dir, node, report) = recording.recover(&received).await;
+    let survivors = node.list(ListExecutions { limit: 100, ..ListExecutions::default() }).await.unwrap().executions;
+    let survivors: BTreeSet<_> = survivors.iter().map(|summary| &summary.execution_id).collect();
+    let orphans = report.affected.iter().filter(|one| one.reason == "parent_lost");
+    assert!(!survivors.is_empty());
+    assert_eq!(orphans.map(|one| &one.execution_id).collect::<BTreeSet<_>>(), survivors);
     assert_consistent(node).await;
 }

@@ -32,16 +32,21 @@ pub(super) async fn reconcile(meta: &Group, shards: &[Replica], lost: &[LostSend
     let mut repairs = Repairs { meta, shards, resends: BTreeMap::new(), affected: BTreeSet::new() };
     let mut lost_sources = BTreeMap::<u16, Vec<ShardId>>::new();
     lost.iter().for_each(|lost| lost_sources.entry(lost.slot).or_default().push(lost.source));
+    let complete_until_ms = shards.iter().map(|replica| replica.last_write_ms).min().unwrap_or(0);
     for replica in shards {
-        let is_wanted = |id: &str, row: &ListRow| {
-            matches!(row.status(), Status::Running | Status::Paused) || lost_sources.contains_key(&table::slot(id))
+        let is_wanted = |created_at_ms: u64, id: &str, row: &ListRow| {
+            matches!(row.status(), Status::Running | Status::Paused)
+                || lost_sources.contains_key(&table::slot(id))
+                || created_at_ms + CLOCK_SKEW_MS >= complete_until_ms
         };
         for (id, run) in list(&replica.group, is_wanted)? {
             let Some(state) = repairs.load(&id, run)? else { continue };
             for source in lost_sources.get(&table::slot(&id)).into_iter().flatten() {
                 repairs.check_received(&id, &state, *source);
             }
-            if !state.is_over() {
+            if state.is_over() {
+                state.head.parent.iter().try_for_each(|parent| repairs.check_finished_child(&id, parent))?;
+            } else {
                 repairs.check_definition(&id, run)?;
                 repairs.check_waits(&id, &state)?;
                 state.head.parent.iter().try_for_each(|parent| repairs.check_parent(&id, &state, parent))?;
@@ -55,12 +60,12 @@ pub(super) async fn reconcile(meta: &Group, shards: &[Replica], lost: &[LostSend
 }
 
 /// The ids and newest runs of some executions of a shard.
-fn list(group: &Group, is_wanted: impl Fn(&str, &ListRow) -> bool) -> Result<Vec<(Arc<str>, u32)>> {
+fn list(group: &Group, is_wanted: impl Fn(u64, &str, &ListRow) -> bool) -> Result<Vec<(Arc<str>, u32)>> {
     let mut found = Vec::new();
     let visit = |key: &[u8], value: &[u8]| {
         // `admin check` reports rows that cannot be read.
-        if let (Some((_, id)), Ok(row)) = (table::list_parts(key), table::decode::<ListRow>("list", value))
-            && is_wanted(id, &row)
+        if let (Some((created_at_ms, id)), Ok(row)) = (table::list_parts(key), table::decode::<ListRow>("list", value))
+            && is_wanted(created_at_ms, id, &row)
         {
             found.push((Arc::from(id), row.run));
         }
@@ -140,12 +145,33 @@ impl<'a> Repairs<'a> {
                 (_, Some(_)) => ("result_resent", format!("step {unit} gets the result of its child {target} again")),
                 (_, None) => {
                     outbox::stop_request(id, state, unit).iter().for_each(|stop| self.resend(stop));
-                    ("child_restarted", format!("its child {target} is lost and starts again; tasks may repeat"))
+                    (
+                        "child_restarted",
+                        format!("its child {target} is lost and starts again, with new idempotency keys"),
+                    )
                 }
             };
             self.report(id, reason, message);
         }
         Ok(())
+    }
+
+    /// A parent that starts again is another execution, so it cannot take back the children of the lost one.
+    fn check_finished_child(&mut self, id: &str, parent: &Parent) -> Result<()> {
+        let parent_id = &parent.execution_id;
+        let last_write_ms = self.shards[usize::from(self.shard(parent_id))].last_write_ms;
+        // An older parent that is missing was deleted, not lost.
+        if parent.created_at_ms + CLOCK_SKEW_MS >= last_write_ms
+            && self.group(parent_id).read(|reader| reader.position(parent_id.as_bytes())).map_err(of_storage)?.is_none()
+        {
+            self.report_lost_parent(id, parent_id);
+        }
+        Ok(())
+    }
+
+    fn report_lost_parent(&mut self, id: &str, parent_id: &str) {
+        let message = format!("the run of {parent_id} that started it is lost; a new {parent_id} cannot reuse it");
+        self.report(id, "parent_lost", message);
     }
 
     /// Compares a running child with the step that started it.
@@ -168,7 +194,10 @@ impl<'a> Repairs<'a> {
             None if state.is_some() => {
                 ("parent_behind", format!("its parent {parent_id} takes it back on reaching step {step} again"))
             }
-            None => ("parent_lost", format!("the run of {parent_id} that started it is lost; cancel it or let it end")),
+            None => {
+                self.report_lost_parent(id, parent_id);
+                return Ok(());
+            }
         };
         self.report(id, reason, message);
         Ok(())
