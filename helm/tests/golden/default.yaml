@@ -315,7 +315,7 @@ spec:
 apiVersion: batch/v1
 kind: Job
 metadata:
-  name: orbit-init-ee9ec37d
+  name: orbit-init-c71b3569
   namespace: "workflows"
   labels:
     app.kubernetes.io/name: orbit
