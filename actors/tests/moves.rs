@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
-use orbit_actors::api::ClusterPlan;
+use orbit_actors::api::{ClusterPlan, Transferred};
 use orbit_actors::error::Code;
 use tokio::task::JoinHandle;
 
@@ -187,13 +187,24 @@ async fn who_leaves_goes_though_the_node_that_was_asked_is_lost_meanwhile() {
     cluster.end().await;
 }
 
+/// Transfers a leadership once the target is a voter and the current leader, which may be new, knows its progress.
+async fn transfer_when_caught_up(node: &Node, shard: Option<u32>, to: u64) -> Transferred {
+    let transfer = async || match node.transfer(shard, to, HOUR).await {
+        Err(error) if error.message.contains("until it has caught up") || error.message.contains("does not vote") => {
+            None
+        }
+        result => Some(result.unwrap()),
+    };
+    eventually("a voter that has caught up", transfer).await
+}
+
 #[tokio::test(flavor = "multi_thread")]
 async fn a_leadership_that_is_given_stays_until_its_node_stops() {
     let mut cluster = Cluster::start(3, settings(3)).await;
     deploy(cluster.node(1), QUICK).await;
     let led = cluster.node(1).shards()[0].leader.unwrap();
     let other = led % 3 + 1;
-    let given = cluster.node(led % 3 + 1).transfer(Some(0), other, HOUR).await.unwrap();
+    let given = transfer_when_caught_up(cluster.node(other), Some(0), other).await;
     assert_eq!((given.shard, given.from, given.to), (Some(0), led, other));
     for number in 1..=3 {
         let held = async || Some(plan(cluster.node(number)).await).filter(|plan| !plan.held.is_empty());
@@ -208,8 +219,8 @@ async fn a_leadership_that_is_given_stays_until_its_node_stops() {
     })
     .await;
     // The group above the shards, and a node that stops: what it kept goes with it.
-    cluster.node(1).transfer(None, other, HOUR).await.unwrap();
-    cluster.node(1).transfer(Some(0), other, HOUR).await.unwrap();
+    transfer_when_caught_up(cluster.node(1), None, other).await;
+    transfer_when_caught_up(cluster.node(1), Some(0), other).await;
     let address = cluster.address(other);
     cluster.stop(other).await;
     cluster.restart(other, &address).await;
