@@ -12,6 +12,7 @@ use orbit_actors::api::{
 };
 use orbit_actors::engine::{Connection, Settings};
 use orbit_actors::error::{Code, Result};
+use orbit_raft::NodeId;
 use workflow::document::Format;
 
 use crate::support::nodes::{Cluster, leads};
@@ -261,6 +262,14 @@ async fn a_dropped_transfer_moves_the_leadership() {
     at_each_point("transfer", &cluster, async |node, _, point| {
         let to = (1..=3).find(|number| leads(cluster.node(*number)) == 0).unwrap();
         cluster.assert_equal().await;
+        // A new leader refuses a transfer until it knows the target's progress.
+        let knows_target = |number: u64| {
+            let replicas = cluster.node(number).replicas();
+            let mut led = replicas.iter().filter(|(_, status)| status.leader == Some(NodeId(number)));
+            number == to || led.all(|(_, status)| status.matched.contains_key(&NodeId(to)))
+        };
+        let is_ready = || (1..=3).all(knows_target);
+        eventually("the target's progress", async || is_ready().then_some(())).await;
         let finished = drop_at(point, node.transfer(Some(0), to, Duration::from_secs(3_600))).await;
         let moved = || (1..=3).all(|number| leads(cluster.node(number)) == usize::from(number == to));
         eventually("the transfer", async || moved().then_some(())).await;
