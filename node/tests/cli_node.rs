@@ -142,14 +142,31 @@ fn a_node_whose_input_ends_stops_in_order() {
 }
 
 #[test]
+fn a_bench_measures_large_payloads_and_timer_storms() {
+    let home = tempfile::tempdir().expect("a directory");
+    let short = ["--chain", "1", "--shards", "2", "--time", "2s", "--warm-up", "0"];
+    let (report, err, code) = bench_in(home.path(), &[&short[..], &["--payload-bytes", "100000"]].concat());
+    assert_eq!((err.as_str(), code), ("", 0), "{report}");
+    assert!(report["written_bytes_per_execution"].as_f64() > Some(200_000.0), "{report}");
+    assert!(report["leader_changes"].is_u64(), "{report}");
+    let (report, err, code) = bench_in(home.path(), &[&short[..], &["--timers", "300", "--within", "2s"]].concat());
+    assert_eq!((err.as_str(), code, &report["timer_late_ms"]["count"]), ("", 0, &300.into()), "{report}");
+    for name in ["execution_ms", "execution_before_ms"] {
+        assert!(report[name]["count"].as_u64() > Some(0), "{name}: {report}");
+    }
+}
+
+fn bench_in(home: &std::path::Path, arguments: &[&str]) -> (Value, String, i32) {
+    let all = [&["bench", "--data-dir", ".", "--output", "json", "--callers", "4"][..], arguments].concat();
+    let (out, err, code) = run(orbit(&all).current_dir(home));
+    let report: Value = serde_json::from_str(&out).unwrap_or_else(|_| panic!("{out}{err}"));
+    (report, err, code)
+}
+
+#[test]
 fn a_bench_starts_its_own_node_and_counts_what_the_kernel_saw() {
     let home = tempfile::tempdir().expect("a directory");
-    let bench = |arguments: &[&str]| {
-        let all = [&["bench", "--data-dir", ".", "--output", "json", "--callers", "4"][..], arguments].concat();
-        let (out, err, code) = run(orbit(&all).current_dir(home.path()));
-        let report: Value = serde_json::from_str(&out).unwrap_or_else(|_| panic!("{out}{err}"));
-        (report, err, code)
-    };
+    let bench = |arguments: &[&str]| bench_in(home.path(), arguments);
     for hands in [&[][..], &["--poll"]] {
         let arguments = [&["--chain", "2", "--time", "5s", "--warm-up", "500ms"], hands].concat();
         let (report, err, code) = bench(&arguments);

@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use bytes::Bytes;
 use orbit_proto::api::orbit_service_client::OrbitServiceClient;
 use orbit_proto::api::{
     ExecutionState, GetHistoryRequest, RegisterWorkflowsRequest, StartExecutionRequest, WaitExecutionRequest,
@@ -108,10 +109,10 @@ impl Caller {
         self.0.register_workflows(request).await.map(drop).map_err(Error::call("registering a workflow"))
     }
 
-    pub(super) async fn start(&mut self, workflow: &str, id: &str, input: String) -> Result<(), StartError> {
+    pub(super) async fn start(&mut self, workflow: &str, id: &str, input: Bytes) -> Result<(), StartError> {
         let request = StartExecutionRequest {
             workflow: workflow.to_owned(),
-            input: input.into_bytes().into(),
+            input,
             execution_id: Some(id.to_owned()),
             ..StartExecutionRequest::default()
         };

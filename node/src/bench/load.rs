@@ -4,6 +4,7 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
+use bytes::Bytes;
 use hdrhistogram::Histogram;
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep};
@@ -114,25 +115,25 @@ impl Tally {
 pub(super) fn call(
     connection: &Connection,
     callers: u32,
-    workflow: &str,
+    (workflow, input): (&str, &Bytes),
     tally: &Arc<Tally>,
     receipts: &Arc<Receipts>,
 ) -> JoinSet<()> {
     let mut all = JoinSet::new();
     for number in 0..callers {
-        let (caller, workflow) = (connection.caller(number), workflow.to_owned());
+        let (caller, workflow, input) = (connection.caller(number), workflow.to_owned(), input.clone());
         let (tally, receipts) = (Arc::clone(tally), Arc::clone(receipts));
-        all.spawn(async move { one(caller, &workflow, &tally, &receipts).await });
+        all.spawn(async move { one(caller, &workflow, &input, &tally, &receipts).await });
     }
     all
 }
 
-async fn one(mut caller: Caller, workflow: &str, tally: &Tally, receipts: &Receipts) {
+async fn one(mut caller: Caller, workflow: &str, input: &Bytes, tally: &Tally, receipts: &Receipts) {
     while !tally.stopped.load(Ordering::Relaxed) {
         let number = tally.next.fetch_add(1, Ordering::Relaxed);
         let id = receipts.id(number, tally.measuring.load(Ordering::Relaxed));
         let began = Instant::now();
-        match start(&mut caller, workflow, &id, "{}", tally).await {
+        match start(&mut caller, workflow, &id, input, tally).await {
             Ok(()) => {}
             Err(status) => {
                 tally.failed(format!("{id} was not started: {status}"));
@@ -153,11 +154,11 @@ pub(super) async fn start(
     caller: &mut Caller,
     workflow: &str,
     id: &str,
-    input: &str,
+    input: &Bytes,
     tally: &Tally,
 ) -> Result<(), Box<tonic::Status>> {
     loop {
-        match caller.start(workflow, id, input.to_owned()).await {
+        match caller.start(workflow, id, input.clone()).await {
             Ok(()) => return Ok(()),
             Err(StartError::Busy) => tally.was_busy(),
             Err(StartError::Refused(status)) => return Err(status),
@@ -183,7 +184,7 @@ pub(super) async fn start_all(
             loop {
                 let next = left.lock().unwrap_or_else(PoisonError::into_inner).next();
                 let Some((id, input)) = next else { return };
-                if let Err(status) = start(&mut caller, &workflow, &id, &input, &tally).await {
+                if let Err(status) = start(&mut caller, &workflow, &id, &input.into(), &tally).await {
                     tally.failed(format!("{id} was not started: {status}"));
                 }
             }

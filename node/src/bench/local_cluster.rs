@@ -16,7 +16,7 @@ use tokio::time::{Instant, sleep, timeout};
 
 use super::variant::Setup;
 use super::{Error, Options};
-use crate::client::{Call, Client, Idempotency};
+use crate::client::{Call, Client, Credentials, Idempotency};
 
 /// Startup timeout.
 const START: Duration = Duration::from_secs(60);
@@ -55,6 +55,7 @@ impl Drop for TempDir {
 struct Addresses {
     http: String,
     grpc: String,
+    health: String,
 }
 
 impl LocalCluster {
@@ -103,6 +104,19 @@ impl LocalCluster {
 
     pub(super) fn grpc(&self) -> Vec<String> {
         self.nodes.iter().map(|node| node.at.grpc.clone()).collect()
+    }
+
+    /// The number of times that a node has become the leader of a shard, according to the metrics.
+    pub(super) async fn leaderships(&self) -> Option<u64> {
+        let mut total = 0;
+        for node in &self.nodes {
+            let client = Client::new(&node.at.health, &Credentials::default(), START).ok()?;
+            let metrics = client.once(&Call::get(["metrics"])).await.ok()?.text;
+            for series in metrics.lines().filter(|line| line.starts_with("orbit_leader_changes_total")) {
+                total += series.rsplit(' ').next()?.parse::<u64>().ok()?;
+            }
+        }
+        Some(total)
     }
 
     pub(super) fn pids(&self) -> Vec<u32> {

@@ -8,7 +8,7 @@
 //! - [`worker`]: the worker, which does nothing but answer
 //! - [`load`]: callers, who start executions and wait for their end
 //! - [`readiness`]: how long a task that could be done waited for a worker
-//! - [`throughput`], [`sleepers`], [`timers`]: what is measured
+//! - [`throughput`], [`sleepers`], [`timers`], [`storm`]: what is measured
 //! - [`report`]: the figures
 //!
 //! The load is closed: each caller starts the next execution when the one before is over. It runs in one process and on
@@ -29,6 +29,7 @@ mod local_cluster;
 mod readiness;
 mod report;
 mod sleepers;
+mod storm;
 mod target;
 mod throughput;
 mod timers;
@@ -65,6 +66,8 @@ pub(crate) enum Workload {
     Sleepers(u32),
     /// How late this many timers fire that are due within a while.
     Timers { count: u32, within: Duration },
+    /// Executions, first alone and then while such timers fire.
+    Storm { shape: Shape, count: u32, within: Duration },
 }
 
 /// A running node that the benchmark did not start.
@@ -84,6 +87,8 @@ pub(crate) struct Options {
     pub(crate) variant: Variant,
     pub(crate) callers: u32,
     pub(crate) slots: u32,
+    /// The size of the execution input, and of each task's input and output.
+    pub(crate) payload_bytes: Option<u32>,
     pub(crate) delivery: DeliveryMode,
     pub(crate) time: Duration,
     pub(crate) warm_up: Duration,
@@ -127,6 +132,7 @@ pub(crate) async fn run(options: &Options, nodes: u16) -> Result<Report, Error> 
         Workload::Throughput(shape) => throughput::measure(options, shape, &node).await,
         Workload::Sleepers(count) => sleepers::measure(options, count, &node).await,
         Workload::Timers { count, within } => timers::measure(options, count, within, &node).await,
+        Workload::Storm { shape, count, within } => storm::measure(options, shape, count, within, &node).await,
     };
     let version = node.version().await;
     node.stop().await;

@@ -60,6 +60,9 @@ pub(crate) struct Report {
     /// From the call that starts it to the answer that says that it is over.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) execution_ms: Option<Percentiles>,
+    /// For a timer storm: the execution latency before the timers were due.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) execution_before_ms: Option<Percentiles>,
     /// From `StepScheduled` in the history to the worker.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) ready_to_worker_ms: Option<Percentiles>,
@@ -85,6 +88,9 @@ pub(crate) struct Report {
     pub(crate) rss_bytes_per_execution: Option<f64>,
     /// Starts that the node asked to repeat later.
     pub(crate) busy: u64,
+    /// Times that a shard got a new leader under the load, including the warm-up.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) leader_changes: Option<u64>,
     pub(crate) failures: u64,
     /// Some of them in words.
     pub(crate) failed: Vec<String>,

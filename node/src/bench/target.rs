@@ -92,6 +92,11 @@ impl Target {
         Ok(Some(active))
     }
 
+    /// The number of shard leaderships that have begun, if the nodes were started here.
+    pub(super) async fn leaderships(&self) -> Option<u64> {
+        self.local_cluster.as_ref()?.leaderships().await
+    }
+
     /// What it says it is.
     pub(super) async fn version(&self) -> String {
         let health = self.clients[0].once(&Call::get(["v1", "health"])).await.and_then(|answer| answer.read::<Value>());

@@ -50,8 +50,21 @@ impl Span {
 }
 
 pub(super) async fn measure(options: &Options, shape: Shape, node: &Target) -> Result<Report, Error> {
+    let (warm_up, period) = (async { sleep(options.warm_up).await }, async { sleep(options.time).await });
+    measure_between(options, shape, node, warm_up, period).await
+}
+
+/// Runs the load. It is measured from the end of `warm_up` to the end of `period`, which starts then.
+pub(super) async fn measure_between(
+    options: &Options,
+    shape: Shape,
+    node: &Target,
+    warm_up: impl Future<Output = ()>,
+    period: impl Future<Output = ()>,
+) -> Result<Report, Error> {
     let connection = Connection::open(node, options.callers).await?;
-    let document = documents::of_tasks(shape);
+    let document = documents::of_tasks(shape, options.payload_bytes.is_some());
+    let payload = documents::payload(options.payload_bytes);
     connection.caller(0).register(&document).await?;
     let tally = Arc::new(Tally::new());
     let receipts = Arc::new(Receipts::new(prefix()));
@@ -62,7 +75,8 @@ pub(super) async fn measure(options: &Options, shape: Shape, node: &Target) -> R
     for at in 0..nodes {
         let slots = options.slots.div_ceil(u32::try_from(nodes).unwrap_or(1));
         let (connection, recorder, known) = (connection.clone(), recorder.clone(), known.clone());
-        working.spawn(work(Worker { connection, at, slots, recorder, known }, options.delivery));
+        working
+            .spawn(work(Worker { connection, at, slots, output: payload.clone(), recorder, known }, options.delivery));
     }
     let ended = |ended: Option<Result<Error, JoinError>>| match ended {
         Some(Ok(error)) => error,
@@ -77,9 +91,10 @@ pub(super) async fn measure(options: &Options, shape: Shape, node: &Target) -> R
         }
         error = working.join_next() => return Err(ended(error)),
     }
-    let mut callers = call(&connection, options.callers, &document.name, &tally, &receipts);
+    let leaderships = node.leaderships().await;
+    let mut callers = call(&connection, options.callers, (&document.name, &payload), &tally, &receipts);
     let (took, counts) = tokio::select! {
-        measured = window(options, node, &tally) => measured?,
+        measured = window(node, &tally, warm_up, period) => measured?,
         error = working.join_next() => return Err(ended(error)),
     };
     if timeout(LAST, async { while callers.join_next().await.is_some() {} }).await.is_err() {
@@ -91,6 +106,7 @@ pub(super) async fn measure(options: &Options, shape: Shape, node: &Target) -> R
     #[allow(clippy::cast_precision_loss)] // a figure for people
     let tasks_per_s = tally.tasks() as f64 / took.as_secs_f64();
     report.tasks_per_s = Some(tasks_per_s);
+    report.leader_changes = node.leaderships().await.zip(leaderships).map(|(now, then)| now.saturating_sub(then));
     report.execution_ms = Some(tally.times());
     report.ready_to_worker_ms = Some(receipts.compare(&mut connection.caller(0)).await?);
     (report.busy, report.failures, report.failed) = (tally.busy(), tally.failures(), tally.failure_messages());
@@ -98,11 +114,16 @@ pub(super) async fn measure(options: &Options, shape: Shape, node: &Target) -> R
 }
 
 /// Warms up, measures, and tells the callers to come to an end.
-async fn window(options: &Options, node: &Target, tally: &Tally) -> Result<(Duration, Counts), Error> {
-    sleep(options.warm_up).await;
+async fn window(
+    node: &Target,
+    tally: &Tally,
+    warm_up: impl Future<Output = ()>,
+    period: impl Future<Output = ()>,
+) -> Result<(Duration, Counts), Error> {
+    warm_up.await;
     let span = Span::begin(node).await?;
     tally.begin();
-    sleep(options.time).await;
+    period.await;
     tally.end();
     span.end(node).await
 }
@@ -122,5 +143,6 @@ fn what(options: &Options, shape: Shape, nodes: usize) -> String {
         DeliveryMode::Poll => "polls",
     };
     let of = if nodes == 1 { String::new() } else { format!("{nodes} nodes, ") };
-    format!("{of}{shape}, {} callers, {} slots over {delivery}", options.callers, options.slots)
+    let payload = options.payload_bytes.map(|bytes| format!(", payloads of {bytes} bytes")).unwrap_or_default();
+    format!("{of}{shape}{payload}, {} callers, {} slots over {delivery}", options.callers, options.slots)
 }

@@ -20,38 +20,74 @@ const LEAD: Duration = Duration::from_secs(3);
 const STARTS_PER_MS: u32 = 1;
 
 pub(super) async fn measure(options: &Options, count: u32, within: Duration, node: &Target) -> Result<Report, Error> {
-    let connection = Connection::open(node, options.callers).await?;
-    let (document, tally, prefix) = (documents::timer(), Arc::new(Tally::new()), prefix());
-    connection.caller(0).register(&document).await?;
-    let lead_ms = u64::try_from(LEAD.as_millis()).unwrap_or_default() + u64::from(count / STARTS_PER_MS);
-    let first_ms = wall_us() / 1_000 + lead_ms;
-    let within_ms = u64::try_from(within.as_millis()).unwrap_or(u64::MAX);
-    let ids: Vec<_> = (0..count)
-        .map(|number| {
-            let at_ms = first_ms + within_ms * u64::from(number) / u64::from(count.max(1));
-            (format!("{prefix}-{number}"), format!("{{\"at\":{at_ms}}}"))
-        })
-        .collect();
-    let names = ids.iter().map(|(id, _)| id.clone()).collect::<Vec<_>>();
+    let timers = Timers::new(options, node).await?;
     let span = Span::begin(node).await?;
-    start_all(&connection, options.callers, &document.name, ids, &tally).await;
-    if wall_us() / 1_000 >= first_ms {
-        return Err(Error::TooSlow(format!("timers were due before {count} executions had started; use fewer timers")));
-    }
-    let late = Arc::new(TimerDelays { names: Mutex::new(names.into_iter()), times: Mutex::new(histogram()) });
-    let mut all = JoinSet::new();
-    for number in 0..options.callers {
-        let (caller, late, tally) = (connection.caller(number), Arc::clone(&late), Arc::clone(&tally));
-        all.spawn(async move { late.listen(caller, &tally).await });
-    }
-    while all.join_next().await.is_some() {}
+    let (ids, _) = timers.start(count, within, Duration::ZERO).await?;
+    let delays = timers.delays(ids).await;
     let (took, counts) = span.end(node).await?;
-    let what = format!("{count} timers within {} ms, {} callers", within_ms, options.callers);
+    let what = format!("{count} timers within {} ms, {} callers", within.as_millis(), options.callers);
     let mut report = Report::about(what, node);
     report.count(u64::from(count), took, counts);
-    report.timer_late_ms = Some(Percentiles::of(&late.times.lock().unwrap_or_else(PoisonError::into_inner)));
+    report.timer_late_ms = Some(delays);
+    let tally = &timers.tally;
     (report.busy, report.failures, report.failed) = (tally.busy(), tally.failures(), tally.failure_messages());
     Ok(report)
+}
+
+/// Starts and inspects executions that each wait for one timer.
+pub(super) struct Timers {
+    connection: Connection,
+    callers: u32,
+    workflow: String,
+    pub(super) tally: Arc<Tally>,
+}
+
+impl Timers {
+    pub(super) async fn new(options: &Options, node: &Target) -> Result<Self, Error> {
+        let (connection, document) = (Connection::open(node, options.callers).await?, documents::timer());
+        connection.caller(0).register(&document).await?;
+        Ok(Self { connection, callers: options.callers, workflow: document.name, tally: Arc::new(Tally::new()) })
+    }
+
+    /// Starts `count` executions. Returns their ids in due order, and the time until the first timer is due, which is
+    /// at least `pause`.
+    pub(super) async fn start(
+        &self,
+        count: u32,
+        within: Duration,
+        pause: Duration,
+    ) -> Result<(Vec<String>, Duration), Error> {
+        let millis = |time: Duration| u64::try_from(time.as_millis()).unwrap_or(u64::MAX);
+        let first_ms = wall_us() / 1_000 + millis(LEAD + pause) + u64::from(count / STARTS_PER_MS);
+        let prefix = prefix();
+        let starts: Vec<_> = (0..count)
+            .map(|number| {
+                let at_ms = first_ms + millis(within) * u64::from(number) / u64::from(count.max(1));
+                (format!("{prefix}-{number}"), format!("{{\"at\":{at_ms}}}"))
+            })
+            .collect();
+        let ids = starts.iter().map(|(id, _)| id.clone()).collect();
+        start_all(&self.connection, self.callers, &self.workflow, starts, &self.tally).await;
+        let left = Duration::from_millis(first_ms.saturating_sub(wall_us() / 1_000));
+        if left <= pause {
+            return Err(Error::TooSlow(format!(
+                "timers were due before {count} executions had started; use fewer timers"
+            )));
+        }
+        Ok((ids, left))
+    }
+
+    /// Waits until these executions have finished, and returns how late their timers were.
+    pub(super) async fn delays(&self, ids: Vec<String>) -> Percentiles {
+        let late = Arc::new(TimerDelays { names: Mutex::new(ids.into_iter()), times: Mutex::new(histogram()) });
+        let mut all = JoinSet::new();
+        for number in 0..self.callers {
+            let (caller, late, tally) = (self.connection.caller(number), Arc::clone(&late), Arc::clone(&self.tally));
+            all.spawn(async move { late.listen(caller, &tally).await });
+        }
+        while all.join_next().await.is_some() {}
+        Percentiles::of(&late.times.lock().unwrap_or_else(PoisonError::into_inner))
+    }
 }
 
 /// Executions to inspect and the delays of their timers, in µs.

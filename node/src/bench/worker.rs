@@ -4,6 +4,7 @@ use std::collections::HashSet;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
+use bytes::Bytes;
 use orbit_proto::worker::{
     CompleteRequest, HeartbeatRequest, NodeMessage, PollRequest, RegisterRequest, RegisterResponse,
     Result as TaskResult, Task, TaskContract, Tokens, WorkerMessage, result,
@@ -20,6 +21,8 @@ use super::{DeliveryMode, Error};
 
 /// Messages that may wait to be sent.
 const MESSAGES_MAX: usize = 1_024;
+/// Results with a larger output are sent one per message, so that no message exceeds the size limit.
+const BATCHED_OUTPUT_BYTES_MAX: usize = 256;
 /// Codes after which a result is said again.
 const AGAIN: [&str; 3] = ["NO_LEADER", "OVERLOADED", "OUTCOME_UNKNOWN"];
 
@@ -36,6 +39,8 @@ pub(super) struct Worker {
     /// Which node.
     pub(super) at: usize,
     pub(super) slots: u32,
+    /// The output of every task.
+    pub(super) output: Bytes,
     pub(super) recorder: Recorder,
     /// One more once it is registered.
     pub(super) known: watch::Sender<usize>,
@@ -63,12 +68,12 @@ fn registration(worker: &Worker) -> RegisterRequest {
     }
 }
 
-fn success(token: String) -> CompleteRequest {
-    CompleteRequest { token, output: "{}".into(), ..CompleteRequest::default() }
+fn success(token: String, output: &Bytes) -> CompleteRequest {
+    CompleteRequest { token, output: output.clone(), ..CompleteRequest::default() }
 }
 
-fn succeeded(token: String) -> TaskResult {
-    TaskResult { result: Some(result::Result::Complete(success(token))) }
+fn succeeded(token: String, output: &Bytes) -> TaskResult {
+    TaskResult { result: Some(result::Result::Complete(success(token, output))) }
 }
 
 /// Takes tasks from one stream. Receipts, results and new slots for all that came together go back together.
@@ -99,7 +104,7 @@ async fn stream(worker: &Worker) -> Result<(), Error> {
         let mut answer = WorkerMessage::default();
         for ack in acks {
             match ack.error_code.as_deref() {
-                Some(code) if AGAIN.contains(&code) => answer.results.push(succeeded(ack.token)),
+                Some(code) if AGAIN.contains(&code) => answer.results.push(succeeded(ack.token, &worker.output)),
                 code => {
                     held.remove(&ack.token);
                     if !ack.accepted {
@@ -114,10 +119,15 @@ async fn stream(worker: &Worker) -> Result<(), Error> {
             held.insert(task.token.clone());
             answer.slots += 1;
             answer.receipts.push(task.token.clone());
-            answer.results.push(succeeded(task.token));
+            answer.results.push(succeeded(task.token, &worker.output));
         }
+        let is_large = worker.output.len() > BATCHED_OUTPUT_BYTES_MAX;
+        let separate = if is_large { std::mem::take(&mut answer.results) } else { Vec::new() };
         if answer.slots > 0 || !answer.results.is_empty() {
             send.send(answer).await.map_err(closed)?;
+        }
+        for result in separate {
+            send.send(WorkerMessage { results: vec![result], ..WorkerMessage::default() }).await.map_err(closed)?;
         }
     }
 }
@@ -132,8 +142,8 @@ async fn poll(worker: &Worker) -> Result<(), Error> {
     let mut asking = tokio::task::JoinSet::new();
     for _ in 0..worker.slots {
         let (workers, session) = (worker.connection.workers(worker.at), session.clone());
-        let (recorder, held) = (worker.recorder.clone(), Arc::clone(&held));
-        asking.spawn(async move { poll_slot(workers, session, &recorder, &held).await });
+        let (recorder, held, output) = (worker.recorder.clone(), Arc::clone(&held), worker.output.clone());
+        asking.spawn(async move { poll_slot(workers, session, &output, &recorder, &held).await });
     }
     let mut beat = interval(Duration::from_millis(registered.heartbeat_interval_ms.max(100)));
     loop {
@@ -156,6 +166,7 @@ async fn poll(worker: &Worker) -> Result<(), Error> {
 async fn poll_slot(
     mut workers: Workers,
     session: String,
+    output: &Bytes,
     recorder: &Recorder,
     held: &Mutex<HashSet<String>>,
 ) -> Result<(), Error> {
@@ -172,7 +183,7 @@ async fn poll_slot(
         held.lock().unwrap_or_else(PoisonError::into_inner).insert(task.token.clone());
         let token = task.token.clone();
         let (worker_session_id, free_slots) = (Some(session.clone()), Some(1));
-        let request = CompleteRequest { worker_session_id, free_slots, ..success(task.token) };
+        let request = CompleteRequest { worker_session_id, free_slots, ..success(task.token, output) };
         let answer = workers.complete(request).await.map_err(Error::call("a result"))?.into_inner();
         held.lock().unwrap_or_else(PoisonError::into_inner).remove(&token);
         if !answer.accepted {

@@ -32,12 +32,16 @@ pub(crate) struct Bench {
     #[arg(long, value_name = "TASKS", conflicts_with = "chain")]
     #[arg(value_parser = clap::value_parser!(u32).range(1..=100_000))]
     fan_out: Option<u32>,
+    /// Size of the execution input, and of each task's input and output; by default they are empty.
+    #[arg(long, value_name = "BYTES", conflicts_with_all = ["sleepers", "timers"])]
+    #[arg(value_parser = clap::value_parser!(u32).range(16..=2_097_152))]
+    payload_bytes: Option<u32>,
     /// Measure the memory used by this many executions that sleep for an hour.
     #[arg(long, value_name = "EXECUTIONS", conflicts_with_all = ["chain", "fan_out"])]
     #[arg(value_parser = clap::value_parser!(u32).range(1..))]
     sleepers: Option<u32>,
-    /// Measure the firing delay of this many timers.
-    #[arg(long, value_name = "TIMERS", conflicts_with_all = ["chain", "fan_out", "sleepers"])]
+    /// Measure the firing delay of this many timers; with --chain or --fan-out, also their effect on that workload.
+    #[arg(long, value_name = "TIMERS", conflicts_with = "sleepers")]
     #[arg(value_parser = clap::value_parser!(u32).range(1..))]
     timers: Option<u32>,
     /// Time window in which all timers are due.
@@ -111,11 +115,12 @@ impl Bench {
     }
 
     fn options(&self, variant: bench::Variant) -> Options {
-        let what = match (self.sleepers, self.timers, self.fan_out) {
+        let shape = self.fan_out.map(Shape::FanOut).or(self.chain.map(Shape::Chain));
+        let what = match (self.sleepers, self.timers, shape) {
             (Some(count), ..) => Workload::Sleepers(count),
-            (None, Some(count), _) => Workload::Timers { count, within: self.within },
-            (None, None, Some(tasks)) => Workload::Throughput(Shape::FanOut(tasks)),
-            (None, None, None) => Workload::Throughput(Shape::Chain(self.chain.unwrap_or(5))),
+            (None, Some(count), None) => Workload::Timers { count, within: self.within },
+            (None, Some(count), Some(shape)) => Workload::Storm { shape, count, within: self.within },
+            (None, None, shape) => Workload::Throughput(shape.unwrap_or(Shape::Chain(5))),
         };
         let node = self.address.clone().zip(self.grpc_address.clone()).map(|(address, grpc_address)| ExternalTarget {
             address,
@@ -128,6 +133,7 @@ impl Bench {
             variant,
             callers: self.callers,
             slots: self.slots,
+            payload_bytes: self.payload_bytes,
             delivery: if self.poll { DeliveryMode::Poll } else { DeliveryMode::Stream },
             time: self.time,
             warm_up: self.warm_up,
@@ -148,6 +154,7 @@ fn print(report: &Report, output: &mut Output) {
     }
     let spreads = [
         ("execution", &report.execution_ms),
+        ("before the timers", &report.execution_before_ms),
         ("ready to worker", &report.ready_to_worker_ms),
         ("timer late", &report.timer_late_ms),
     ];
@@ -178,6 +185,9 @@ fn print(report: &Report, output: &mut Output) {
         row("processor", format!("{each:.3} ms per execution"));
     }
     row("busy answers", report.busy.to_string());
+    if let Some(changes) = report.leader_changes {
+        row("leader changes", changes.to_string());
+    }
     row("failures", report.failures.to_string());
     let nodes = match &report.server_pids[..] {
         [] => "unknown".to_owned(),
