@@ -28,7 +28,7 @@ pub(crate) fn of_proposal(id: &str, error: &ProposeError) -> Error {
     };
     match code {
         Code::OutcomeUnknown => outcome_unknown(id),
-        Code::NoLeader => Error::new(code, "the shard currently has no leader; retry the request"),
+        Code::NoLeader => no_leader(),
         _ => Error::new(code, error.to_string()),
     }
 }
@@ -37,6 +37,11 @@ pub(crate) fn of_proposal(id: &str, error: &ProposeError) -> Error {
 pub(crate) fn outcome_unknown(id: &str) -> Error {
     let message = "the outcome of the request is unknown; check the execution, or retry with its id";
     Error::new(Code::OutcomeUnknown, message).with_details(json!({ "execution_id": id }))
+}
+
+/// No leader is known; nothing was done.
+pub(crate) fn no_leader() -> Error {
+    Error::new(Code::NoLeader, "the shard currently has no leader; retry the request")
 }
 
 /// Another node leads, or none; nothing was done.
@@ -66,7 +71,7 @@ pub(crate) fn shutting_down() -> Error {
 pub(crate) fn of_read(error: &ReadError) -> Error {
     match error {
         ReadError::Overloaded => Error::new(Code::Overloaded, "too many reads are queued; retry later"),
-        _ => Error::new(Code::NoLeader, "the shard currently has no leader; retry the request"),
+        _ => no_leader(),
     }
 }
 

@@ -17,7 +17,7 @@ use tokio::sync::watch;
 use tokio::time::Instant;
 
 use crate::error::{Code, Error, Result};
-use crate::failure::{of_proposal, of_read, outcome_unknown};
+use crate::failure::{no_leader, of_proposal, of_read, outcome_unknown};
 use crate::health::ClusterHealth;
 
 /// Delay before a retry, unless the leader changes first.
@@ -220,7 +220,6 @@ pub(crate) async fn until_deposed<T>(
 
 /// Waits briefly for a leader change. Returns `NO_LEADER` after the deadline.
 pub(crate) async fn wait_for_leader(mut leadership: watch::Receiver<Leadership>, until: Instant) -> Result<()> {
-    let no_leader = || Error::new(Code::NoLeader, "the shard currently has no leader; retry the request");
     if Instant::now() >= until || *leadership.borrow_and_update() == Leadership::Stopped {
         return Err(no_leader());
     }

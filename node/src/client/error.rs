@@ -105,7 +105,8 @@ impl ApiError {
     fn hint(&self) -> &'static str {
         match self.code.as_str() {
             "UNAUTHENTICATED" => "; give a token with --token or ORBIT_TOKEN",
-            "NO_LEADER" | "OVERLOADED" => "; nothing was done, try again",
+            "NO_LEADER" => ". Nothing was done. If this persists, run `orbit cluster` to see which nodes are down",
+            "OVERLOADED" => ". Nothing was done",
             _ => "",
         }
     }

@@ -393,7 +393,7 @@ impl<T: Transport, D: StateDisk> Client<T, D> {
         produced?;
         match reply?.outcome {
             Some(snapshot_reply::Outcome::Vote(vote)) => Ok(vote_in(vote)),
-            Some(snapshot_reply::Outcome::Refused(reason)) => Err(Error::Refused(reason)),
+            Some(snapshot_reply::Outcome::Refused(reason)) => Err(Error::refused_by_peer(reason.as_bytes())),
             None => Err(Error::Protocol("an empty answer to a snapshot".into())),
         }
     }

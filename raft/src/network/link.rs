@@ -146,7 +146,7 @@ impl<T: Transport> Link<T> {
             let answer = answer.frames.into_iter().next().ok_or_else(|| Error::Protocol("an empty greeting".into()))?;
             match answer.kind() {
                 FrameKind::Hello => self.accept(answer.body).map(|()| pipe),
-                FrameKind::Refused => Err(Error::Refused(String::from_utf8_lossy(&answer.body).into_owned())),
+                FrameKind::Refused => Err(Error::refused_by_peer(&answer.body)),
                 FrameKind::Stale => {
                     let why = String::from_utf8_lossy(&answer.body).into_owned();
                     self.handshake.stale.send_replace(Some(why.clone()));
@@ -296,7 +296,7 @@ impl Connection {
             let Some(reply) = self.unanswered.remove(&frame.seq) else { continue };
             let answer = match frame.kind() {
                 FrameKind::Reply => Ok(frame.body),
-                FrameKind::Refused => Err(Error::Refused(String::from_utf8_lossy(&frame.body).into_owned())),
+                FrameKind::Refused => Err(Error::refused_by_peer(&frame.body)),
                 other => Err(Error::Protocol(format!("{} as an answer", other.as_str_name()))),
             };
             let _ = reply.send(answer);

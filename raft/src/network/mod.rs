@@ -104,6 +104,14 @@ pub enum Error {
     Protocol(String),
 }
 
+impl Error {
+    /// The error for a refusal that a peer has sent. Its text may be a formatted [`Error::Refused`] already.
+    fn refused_by_peer(text: &[u8]) -> Self {
+        let text = String::from_utf8_lossy(text);
+        Self::Refused(text.trim_start_matches("the peer refused: ").to_owned())
+    }
+}
+
 /// The messages that come in on a connection.
 pub type Incoming = BoxStream<'static, Result<peer::FrameBatch, Error>>;
 
@@ -139,4 +147,15 @@ pub trait Transport: Send + Sync + 'static {
         address: &PeerAddress,
         question: bytes::Bytes,
     ) -> impl Future<Output = Result<bytes::Bytes, Error>> + Send;
+}
+
+#[cfg(test)]
+mod tests {
+    use super::Error;
+
+    #[test]
+    fn a_refusal_reads_the_same_on_both_nodes() {
+        let sent = Error::Refused("this node is starting".into()).to_string();
+        assert_eq!(Error::refused_by_peer(sent.as_bytes()).to_string(), sent);
+    }
 }
