@@ -12,12 +12,14 @@ mod batch;
 mod check;
 mod node;
 mod queue;
+mod runs;
 
 pub use batch::{BatchAction, BatchFault, BatchStarted, BatchState, StartBatch};
 pub use check::CHECK_RULES;
 pub use check::{CheckReport, Finding, ReplicaCheck, ShardCheck};
 pub use node::{ClusterPlan, HeldLeadership, NodeCondition, NodeSummary, PlannedMove, ShardHealth, Transferred};
 pub use queue::{QueueSummary, Queues};
+pub use runs::RunPage;
 
 /// Starts an execution.
 #[derive(Clone, Debug, Default)]

@@ -123,6 +123,13 @@ steps:
     node.start(start("hurry", "a", r#"{"left": 1000}"#)).await.unwrap();
     assert_eq!(end(&node, "a").await, "COMPLETED");
     assert_eq!(node.runs("a").await.unwrap().len(), 1_001);
+    for (from, first, count, next) in
+        [(0, Some(1), 600, Some(601)), (601, Some(601), 401, None), (1_002, None, 0, None)]
+    {
+        let page = node.runs_page("a", from, 600).await.unwrap();
+        assert_eq!((page.runs.first().map(|run| run.run), page.runs.len(), page.next), (first, count, next));
+    }
+    assert_eq!(node.runs_page("b", 0, 600).await.unwrap_err().code, Code::NotFound);
     active(&node, 0).await;
     close(node).await;
 }

@@ -9,7 +9,7 @@ use workflow::value::Payload;
 
 use super::Engine;
 use crate::api::{
-    ExecutionPage, ExecutionState, HistoryPage, ListExecutions, RunSummary, StartExecution, Started, UnitPage,
+    ExecutionPage, ExecutionState, HistoryPage, ListExecutions, RunPage, RunSummary, StartExecution, Started, UnitPage,
 };
 use crate::error::Result;
 use crate::execution::request::Start;
@@ -135,7 +135,15 @@ impl<E: Environment> Engine<E> {
     /// # Errors
     /// `NOT_FOUND`.
     pub async fn runs(&self, id: &str) -> Result<Vec<RunSummary>> {
-        self.shard(id)?.runs(id).await
+        Ok(self.shard(id)?.runs(id, 0, usize::MAX).await?.runs)
+    }
+
+    /// Up to `limit` runs starting at run `from`, within the response size limit.
+    ///
+    /// # Errors
+    /// `NOT_FOUND`.
+    pub async fn runs_page(&self, id: &str, from: u32, limit: usize) -> Result<RunPage> {
+        self.shard(id)?.runs(id, from, limit.clamp(1, RunPage::RUNS_MAX)).await
     }
 
     /// The state once the execution has finished, or at the timeout. Follows continued runs.

@@ -16,7 +16,7 @@ use workflow::value::Payload;
 
 use super::ShardClient;
 use super::wait::is_over;
-use crate::api::{ErrorSummary, ExecutionState, HistoryPage, RunSummary, UnitPage};
+use crate::api::{ErrorSummary, ExecutionState, HistoryPage, RunPage, UnitPage};
 use crate::error::{Code, Result};
 use crate::failure::of_storage;
 use crate::history;
@@ -84,8 +84,8 @@ impl<E: Environment> ShardClient<E> {
         read::history(group, id, read::run_number(group, id, run)?, from, limit)
     }
 
-    pub(crate) async fn runs(&self, id: &str) -> Result<Vec<RunSummary>> {
-        read::runs(self.up_to_date().await?, id)
+    pub(crate) async fn runs(&self, id: &str, from: u32, limit: usize) -> Result<RunPage> {
+        read::runs(self.up_to_date().await?, id, from, limit)
     }
 
     pub(crate) async fn workflow_of(&self, id: &str) -> Result<String> {

@@ -16,7 +16,7 @@ use workflow::value::{Payload, Value};
 
 use super::ANSWER_BYTES_MAX;
 use super::size::{self, Budget};
-use crate::api::{ErrorSummary, ExecutionState, RunSummary, StatusWord, Summary, UnitPage, UnitState};
+use crate::api::{ErrorSummary, ExecutionState, RunPage, RunSummary, StatusWord, Summary, UnitPage, UnitState};
 use crate::error::{Code, Error, Result};
 use crate::failure::of_storage;
 use crate::storage::rows::RowSubset;
@@ -300,33 +300,31 @@ pub(crate) fn payload_of<E: Environment>(
     Ok(which(&load(group, id, run, None)?.state).unwrap_or_default())
 }
 
-/// All runs of an execution, oldest first.
-pub(crate) fn runs<E: Environment>(group: &Group<E>, id: &str) -> Result<Vec<RunSummary>> {
+/// Up to `limit` runs of an execution, starting at run `from`.
+pub(crate) fn runs<E: Environment>(group: &Group<E>, id: &str, from: u32, limit: usize) -> Result<RunPage> {
     // One snapshot, so that a continued run always has its successor.
-    let heads = group.read(|reader| {
-        let rows = reader.range(&table::runs(id), usize::MAX)?;
-        let head = |run| {
-            let mut some = RowSubset::default();
-            some.load_head(reader, id, run).map(|()| (run, some))
-        };
-        rows.iter().filter_map(|(key, _)| table::run_of(key)).map(head).collect()
-    });
-    let heads: std::result::Result<Vec<_>, orbit_raft::state_store::Error> = heads;
-    let heads = heads.map_err(of_storage)?;
-    if heads.is_empty() {
-        return Err(not_found(id, None));
-    }
-    let mut runs = Vec::with_capacity(heads.len());
-    for (run, some) in heads {
-        let state = state_from_rows(some)?;
-        runs.push(RunSummary {
-            run,
-            status: status_name(status(&state)),
-            created_at_ms: state.head.created_at_ms,
-            finished_at_ms: state.is_over().then_some(state.head.updated_at_ms),
-        });
-    }
-    Ok(runs)
+    group.read(|reader| {
+        let range = KeyRange { from: table::run(id, from), ..table::runs(id) };
+        let rows = reader.range(&range, limit.saturating_add(1)).map_err(of_storage)?;
+        if rows.is_empty() && reader.range(&table::runs(id), 1).map_err(of_storage)?.is_empty() {
+            return Err(not_found(id, None));
+        }
+        let mut numbers = rows.iter().filter_map(|(key, _)| table::run_of(key));
+        let runs = numbers.by_ref().take(limit).map(|run| run_summary(reader, id, run)).collect::<Result<_>>()?;
+        Ok(RunPage { runs, next: numbers.next() })
+    })
+}
+
+fn run_summary(reader: &Reader<'_>, id: &str, run: u32) -> Result<RunSummary> {
+    let mut rows = RowSubset::default();
+    rows.load_head(reader, id, run).map_err(of_storage)?;
+    let state = state_from_rows(rows)?;
+    Ok(RunSummary {
+        run,
+        status: status_name(status(&state)),
+        created_at_ms: state.head.created_at_ms,
+        finished_at_ms: state.is_over().then_some(state.head.updated_at_ms),
+    })
 }
 
 /// The finished runs of an execution, with their end times.
