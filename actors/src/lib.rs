@@ -11,6 +11,7 @@
 //! - `shard`: the shard actor, and recovery after an election
 //! - `execution`: the execution actor, which decides and commits
 //! - `context`: state that these two actors share
+//! - `budget`: node-wide limits on background work and on large payloads
 //! - `telemetry`: metrics and traces
 //! - `dispatch`: task queues and worker sessions
 //! - `definitions`: deployed workflows
@@ -22,6 +23,7 @@
 
 pub mod api;
 mod background;
+mod budget;
 mod cluster;
 mod consistency;
 mod context;

@@ -4,6 +4,7 @@
 mod support;
 
 mod batches;
+mod budgets;
 mod check;
 mod children;
 mod commands;

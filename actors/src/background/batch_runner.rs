@@ -168,6 +168,7 @@ async fn apply_chunk<E: Environment>(
         return (0, record.under_way.iter().map(unknown).collect());
     };
     let acts = record.under_way.iter().cloned().map(|id: String| async move {
+        let _share = router.budgets.background.acquire(1).await;
         let outcome = apply_with_retries(router, batch, action, &id).await;
         (id, outcome)
     });

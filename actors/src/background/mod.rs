@@ -5,6 +5,8 @@
 //! - `batch_runner`: applies batch operations
 //! - `registration_pruner`: deletes the registrations of ended worker sessions
 //! - `trace_exporter`: derives spans from the log
+//!
+//! The first three share the node's background budget with timers.
 
 use std::sync::Arc;
 

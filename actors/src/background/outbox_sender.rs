@@ -129,7 +129,10 @@ impl<E: Environment> OutboxSender<E> {
     async fn deliver(&self, outbox_batch: OutboxBatch) -> u16 {
         let OutboxBatch { slot, to, keys, batch } = outbox_batch;
         let remove = |key| -> Write { table::delete(key) };
-        let arrived = match self.router.shard(&to).send_messages(&to, batch).await {
+        let share = self.router.budgets.background.acquire(1).await;
+        let sent = self.router.shard(&to).send_messages(&to, batch).await;
+        drop(share);
+        let arrived = match sent {
             Ok(()) => {
                 let writes = keys.into_iter().map(remove).collect();
                 let part = Part { kind: PART_DELIVERED, writes, ..Part::default() };

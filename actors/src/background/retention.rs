@@ -86,6 +86,7 @@ async fn expire_chunk<E: Environment>(shard: &Arc<Shard<E>>, from: &[u8], now_ms
     let hints = group.read(|reader| reader.range(&range, CHUNK_SIZE)).map_err(of_storage)?;
     let last = hints.last().map(|(key, _)| key.clone()).filter(|_| hints.len() == CHUNK_SIZE);
     let done = futures::future::join_all(hints.into_iter().map(|(key, value)| async move {
+        let _share = shard.context.budgets.background.acquire(1).await;
         let writes = expire(shard, &key, &value).await;
         (key, writes)
     }));

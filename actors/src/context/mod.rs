@@ -14,6 +14,7 @@ use orbit_raft::{Environment, Group};
 use tokio::sync::{Notify, Semaphore, watch};
 use tokio::time::Instant;
 
+use crate::budget::Budgets;
 use crate::definitions::Definitions;
 use crate::dispatch::Dispatcher;
 use crate::error::Result;
@@ -51,6 +52,7 @@ pub(crate) struct Services<E: Environment> {
     pub(crate) telemetry: Arc<Telemetry>,
     pub(crate) health: ClusterHealth,
     pub(crate) formats: Formats,
+    pub(crate) budgets: Arc<Budgets>,
 }
 
 /// State that a shard shares with its executions.
@@ -63,6 +65,8 @@ pub(crate) struct Context<E: Environment> {
     pub(crate) definitions: Definitions<E>,
     pub(crate) remote_sessions: Arc<dyn RemoteSessions>,
     pub(crate) formats: Formats,
+    /// Shared by all shards of the node.
+    pub(crate) budgets: Arc<Budgets>,
     pub(crate) timers: Timers,
     pub(crate) heartbeats: HeartbeatTimeouts,
     /// Callers waiting for an execution to finish.
@@ -114,6 +118,7 @@ impl<E: Environment> Context<E> {
             definitions: services.definitions.clone(),
             remote_sessions: Arc::clone(&services.remote_sessions),
             formats: services.formats.clone(),
+            budgets: Arc::clone(&services.budgets),
             timers: Timers::default(),
             heartbeats: HeartbeatTimeouts::default(),
             waiters: Waiters::default(),

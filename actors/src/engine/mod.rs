@@ -163,6 +163,8 @@ impl<E: Environment> Engine<E> {
 
     /// The shard of an execution or batch, after validating its id.
     fn shard(&self, id: &str) -> Result<ShardClient<E>> {
-        Ok(self.running()?.router.shard(&valid_id(id.to_owned())?))
+        let router = &self.running()?.router;
+        router.budgets.background.note_request();
+        Ok(router.shard(&valid_id(id.to_owned())?))
     }
 }

@@ -102,6 +102,7 @@ fn build_router<E: Environment>(
         telemetry,
         health: peers.health.clone(),
         formats: formats.clone(),
+        budgets: Arc::default(),
     };
     // Shard ids are `u16`.
     let count = groups.shards.len() as u16;

@@ -4,13 +4,12 @@ use std::collections::HashMap;
 
 use orbit_proto::engine::SignalRecord;
 use orbit_raft::Part;
-use tokio::sync::OwnedSemaphorePermit;
 use workflow::command::Token;
 use workflow::event::Recorded;
 use workflow::key::Key;
 
 use super::Response;
-use super::mailbox::{Input, Reply};
+use super::mailbox::{Input, Permit, Reply};
 use crate::dispatch::Slot;
 use crate::error::Error;
 use crate::storage::index::Change;
@@ -50,7 +49,7 @@ pub(crate) struct CommitBatch {
     /// Dispatches whose result is in this batch. Their workers need no cancel.
     pub(crate) reported: Vec<Token>,
     /// Released when the batch is finished.
-    pub(crate) permits: Vec<OwnedSemaphorePermit>,
+    pub(crate) permits: Vec<Permit>,
     /// Runs begun after the first.
     pub(crate) runs_begun: usize,
     /// Number of inputs handled.

@@ -9,6 +9,7 @@ use workflow::event::Queue;
 
 use super::observe::request_span;
 use super::{Request, Response};
+use crate::budget::Share;
 use crate::dispatch::Slot;
 use crate::error::{Error, Result};
 use crate::storage::Ready;
@@ -64,19 +65,31 @@ impl Input {
     }
 }
 
+/// Counts an input towards its limits until it is handled.
+#[derive(Debug)]
+pub(crate) struct Permit {
+    _of_shard: OwnedSemaphorePermit,
+    _of_node: Option<Share>,
+}
+
+impl Permit {
+    pub(crate) fn new(of_shard: OwnedSemaphorePermit, of_node: Option<Share>) -> Self {
+        Self { _of_shard: of_shard, _of_node: of_node }
+    }
+}
+
 /// An input in an execution's queue.
 #[derive(Debug)]
 pub(crate) struct Envelope {
     pub(crate) input: Input,
     pub(crate) reply: Option<Reply>,
-    /// Counts towards the shard's limit until the input is handled.
-    pub(crate) permit: Option<OwnedSemaphorePermit>,
+    pub(crate) permit: Option<Permit>,
     /// The span of the request, if it is sampled.
     pub(crate) span: Option<tracing::Span>,
 }
 
 impl Envelope {
-    pub(crate) fn new(input: Input, reply: Option<Reply>, permit: Option<OwnedSemaphorePermit>) -> Self {
+    pub(crate) fn new(input: Input, reply: Option<Reply>, permit: Option<Permit>) -> Self {
         Self { input, reply, permit, span: request_span() }
     }
 
@@ -90,6 +103,7 @@ impl Envelope {
 
 /// A message to a shard actor.
 #[derive(Debug)]
+#[allow(clippy::large_enum_variant)] // the large variant is the common one
 pub(crate) enum ShardMsg {
     /// An input for an execution.
     Deliver { id: Arc<str>, envelope: Envelope },
@@ -105,7 +119,7 @@ pub(crate) enum ShardMsg {
 
 impl ShardMsg {
     /// An input that needs no response.
-    pub(crate) fn notify(id: Arc<str>, input: Input, permit: Option<OwnedSemaphorePermit>) -> Self {
+    pub(crate) fn notify(id: Arc<str>, input: Input, permit: Option<Permit>) -> Self {
         Self::Deliver { id, envelope: Envelope::new(input, None, permit) }
     }
 }

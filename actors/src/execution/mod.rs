@@ -16,6 +16,7 @@ use std::time::Duration;
 
 use orbit_raft::failpoint::{self, Failpoint};
 use orbit_raft::{Applied, Environment, Part, ProposeError, Term};
+use prost::Message as _;
 use ractor::{Actor, ActorProcessingErr, ActorRef};
 use workflow::command::Cancel;
 
@@ -42,13 +43,15 @@ pub(crate) mod request;
 mod signal;
 mod start;
 
-pub(crate) use mailbox::{Envelope, Eviction, Input, ShardMsg};
+pub(crate) use mailbox::{Envelope, Eviction, Input, Permit, ShardMsg};
 pub(crate) use request::{FreeSlots, Request, Response};
 
 /// Heartbeat details are written with the next commit, or after this delay at the latest.
 const FLUSH_DELAY: Duration = Duration::from_secs(5);
 /// Queued requests are rejected after this many consecutive commits that could take no input.
 const BUSY_COMMITS_MAX: u32 = 200;
+/// A large commit is discarded after waiting this long for the node's byte budget.
+const BUDGET_TIMEOUT: Duration = Duration::from_secs(10);
 /// Delay before internal inputs are retried after a failed commit.
 const RETRY_DELAY: Duration = Duration::from_secs(1);
 
@@ -296,7 +299,12 @@ impl<E: Environment> ExecutionActorState<E> {
         let (context, term, myself) = (Arc::clone(&self.context), self.term, myself.clone());
         tokio::spawn(async move {
             let late = || drop(myself.cast(Msg::CommitOverdue));
-            let outcome = context.group.propose_in(term, parts, late).await;
+            let bytes = parts.iter().map(Part::encoded_len).sum();
+            let outcome = match tokio::time::timeout(BUDGET_TIMEOUT, context.budgets.bytes.reserve_commit(bytes)).await
+            {
+                Ok(_reservation) => context.group.propose_in(term, parts, late).await,
+                Err(_) => Err(ProposeError::Overloaded),
+            };
             drop(span);
             // The actor may have stopped.
             let _ = myself.cast(Msg::Committed(outcome));

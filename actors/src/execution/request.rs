@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use prost::Message as _;
 use workflow::command::{self, HeartbeatAnswer, Token};
 use workflow::definition::Definition;
 use workflow::event::{RedriveAction, TaskError, UncertainReason};
@@ -69,6 +70,25 @@ impl Request {
     pub(crate) fn redrive(request: &api::Redrive) -> Result<Self> {
         let steps = request.steps.as_ref().map(|steps| steps.iter().map(|step| Key::from(step.as_str())).collect());
         Ok(Self::Redrive { steps, action: redrive_action(request)?, output: request.output.clone() })
+    }
+
+    /// The size of the payloads that the request carries.
+    pub(crate) fn payload_bytes(&self) -> usize {
+        let optional = |payload: &Option<Payload>| payload.as_ref().map_or(0, Payload::len);
+        match self {
+            Self::Start(start) => start.request.input.len(),
+            Self::Signal(signal) => {
+                signal.payload.len() + signal.start.as_ref().map_or(0, |start| start.request.input.len())
+            }
+            Self::Complete { output, .. } => output.len(),
+            Self::Fail { error: TaskError { details: payload, .. }, .. } | Self::Redrive { output: payload, .. } => {
+                optional(payload)
+            }
+            Self::Messages(batch) => batch.messages.iter().map(|(_, message)| message.encoded_len()).sum(),
+            // Details stay in memory until the next commit, and a heartbeat must not wait.
+            Self::TaskHeartbeat { .. } => 0,
+            Self::Cancel { .. } | Self::Pause | Self::Resume | Self::Remove | Self::Requeue { .. } => 0,
+        }
     }
 
     /// True if the request can be retried after a lost response.

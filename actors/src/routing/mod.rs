@@ -11,6 +11,7 @@ use std::sync::Arc;
 
 use orbit_raft::Environment;
 
+use crate::budget::Budgets;
 use crate::context::Services;
 use crate::definitions::Definitions;
 use crate::dispatch::Dispatcher;
@@ -40,6 +41,7 @@ pub(crate) struct Router<E: Environment> {
     pub(crate) peers: PeerClient<E>,
     pub(crate) definitions: Definitions<E>,
     pub(crate) dispatcher: Dispatcher,
+    pub(crate) budgets: Arc<Budgets>,
     pub(crate) workers: Arc<WorkerDirectory<E>>,
     /// Indexed by shard id, because every node has a replica of every shard.
     replicas: Vec<Arc<Shard<E>>>,
@@ -52,8 +54,8 @@ impl<E: Environment> Router<E> {
         workers: Arc<WorkerDirectory<E>>,
         replicas: Vec<Arc<Shard<E>>>,
     ) -> Arc<Self> {
-        let Services { definitions, dispatcher, .. } = services;
-        let router = Arc::new(Self { peers, definitions, dispatcher, workers, replicas });
+        let Services { definitions, dispatcher, budgets, .. } = services;
+        let router = Arc::new(Self { peers, definitions, dispatcher, budgets, workers, replicas });
         router.workers.attach(Arc::downgrade(&router));
         router
     }

@@ -4,12 +4,12 @@ use std::sync::Arc;
 
 use orbit_raft::{Applied, Environment, Leadership, Part, ProposeError};
 use ractor::ActorRef;
-use tokio::sync::{OwnedSemaphorePermit, oneshot, watch};
+use tokio::sync::{oneshot, watch};
 
 use super::read_only::{ReadOnlyPolicy, policy_for};
 use crate::context::Context;
 use crate::error::{Code, Error, Result};
-use crate::execution::{Envelope, Input, Request, Response, ShardMsg};
+use crate::execution::{Envelope, Input, Permit, Request, Response, ShardMsg};
 use crate::failure::{self, not_leader, outcome_unknown, shutting_down};
 use crate::settings::Settings;
 
@@ -57,6 +57,10 @@ impl<E: Environment> Shard<E> {
         if !self.is_leader() {
             return Err(not_leader());
         }
+        let (budgets, bytes) = (&self.context.budgets, request.payload_bytes());
+        if !matches!(request, Request::Messages(_)) {
+            budgets.background.note_request();
+        }
         let input = Input::Request(request);
         if self.context.is_read_only() {
             match policy_for(&input) {
@@ -66,6 +70,10 @@ impl<E: Environment> Shard<E> {
                 ReadOnlyPolicy::Accept | ReadOnlyPolicy::Discard => {}
             }
         }
+        if input.may_be_shed() && !budgets.bytes.has_room_for(bytes) {
+            return Err(Error::new(Code::Overloaded, "too many large payloads are queued on this node; retry later"));
+        }
+        let _reservation = budgets.bytes.reserve_request(bytes).await;
         let permits = Arc::clone(&self.context.permits);
         let permit = if input.may_be_shed() {
             let full = |_| Error::new(Code::Overloaded, "too many requests are queued on this shard; retry later");
@@ -73,11 +81,11 @@ impl<E: Environment> Shard<E> {
         } else {
             permits.acquire_owned().await.map_err(|_| outcome_unknown(id))?
         };
-        self.call(id, input, Some(permit)).await
+        self.call(id, input, Some(Permit::new(permit, None))).await
     }
 
     /// Queues an input without admission checks and waits for the response.
-    pub(crate) async fn call(&self, id: &str, input: Input, permit: Option<OwnedSemaphorePermit>) -> Result<Response> {
+    pub(crate) async fn call(&self, id: &str, input: Input, permit: Option<Permit>) -> Result<Response> {
         let (reply, response) = oneshot::channel();
         self.send(id, Envelope::new(input, Some(reply), permit))?;
         response.await.unwrap_or_else(|_| Err(outcome_unknown(id)))

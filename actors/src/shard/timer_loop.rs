@@ -7,8 +7,10 @@ use orbit_raft::Environment;
 use ractor::ActorRef;
 
 use crate::context::Context;
-use crate::execution::{Input, ShardMsg};
+use crate::execution::{Input, Permit, ShardMsg};
 
+/// Timers that take the node's background budget together, and so tend to share a log entry.
+const CHUNK_SIZE: usize = 32;
 /// The log clock is checked at least this often.
 const SLEEP_MAX: Duration = Duration::from_secs(60);
 
@@ -19,14 +21,20 @@ pub(crate) async fn run<E: Environment>(context: Arc<Context<E>>, shard: ActorRe
         // Due timers fire once the shard is writable.
         context.until_writable().await;
         let now_ms = context.group.now_ms();
-        let places = timers.permits.available_permits();
-        for timer in timers.take_due(&context.group, now_ms, places) {
+        let due = timers.take_due(&context.group, now_ms, timers.permits.available_permits().min(CHUNK_SIZE));
+        let mut share = None;
+        if !due.is_empty() {
+            share = Some(context.budgets.background.acquire(due.len()).await);
+        }
+        for timer in due {
             let Ok(permit) = Arc::clone(&timers.permits).acquire_owned().await else { return };
+            let permit = Permit::new(permit, share.clone());
             let id = Arc::clone(&timer.unit.execution_id);
             if shard.cast(ShardMsg::notify(id, Input::Timer(timer), Some(permit))).is_err() {
                 return;
             }
         }
+        drop(share);
         for token in context.heartbeats.take_due(now_ms) {
             let id = Arc::from(token.execution_id.as_str());
             if shard.cast(ShardMsg::notify(id, Input::HeartbeatTimeout(token), None)).is_err() {

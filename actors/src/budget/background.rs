@@ -1,0 +1,72 @@
+//! The budget for work that no caller waits for.
+//!
+//! A request waits for the CPU and the log behind all work in progress. Its latency therefore depends on the amount of
+//! concurrent background work, not on the backlog. While the node serves requests, it allows less of that work.
+
+use std::sync::{Mutex, PoisonError};
+use std::time::Duration;
+
+use tokio::time::Instant;
+
+use super::{Pool, Share};
+
+/// Concurrent operations on a node without requests.
+const IDLE_CONCURRENCY: u32 = 512;
+/// Concurrent operations on a node that serves requests.
+const BUSY_CONCURRENCY: u32 = 64;
+/// A node counts as busy for this long after a request.
+const BUSY_FOR: Duration = Duration::from_secs(5);
+/// Longer than a healthy commit.
+const LEASE: Duration = Duration::from_millis(250);
+
+/// Limits the concurrent background operations of a node.
+#[derive(Debug)]
+pub(crate) struct BackgroundBudget {
+    pool: Pool,
+    last_request: Mutex<Option<Instant>>,
+}
+
+impl Default for BackgroundBudget {
+    fn default() -> Self {
+        Self { pool: Pool::new(IDLE_CONCURRENCY, LEASE), last_request: Mutex::default() }
+    }
+}
+
+impl BackgroundBudget {
+    /// Records that a client or worker is using this node.
+    pub(crate) fn note_request(&self) {
+        *self.last_request.lock().unwrap_or_else(PoisonError::into_inner) = Some(Instant::now());
+    }
+
+    /// Waits until `operations` more may run. An operation is about one commit of one execution.
+    pub(crate) async fn acquire(&self, operations: usize) -> Share {
+        let last_request = *self.last_request.lock().unwrap_or_else(PoisonError::into_inner);
+        let is_busy = last_request.is_some_and(|at| at.elapsed() < BUSY_FOR);
+        let cost = if is_busy { IDLE_CONCURRENCY / BUSY_CONCURRENCY } else { 1 };
+        self.pool.acquire(operations * cost as usize).await
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// The number of operations that can start without waiting.
+    async fn concurrency(budget: &BackgroundBudget) -> u32 {
+        let mut shares = Vec::new();
+        while let Ok(share) = tokio::time::timeout(LEASE / 10, budget.acquire(1)).await {
+            shares.push(share);
+        }
+        u32::try_from(shares.len()).unwrap()
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn requests_reduce_the_concurrency_for_a_while() {
+        let budget = BackgroundBudget::default();
+        assert_eq!(concurrency(&budget).await, IDLE_CONCURRENCY);
+        budget.note_request();
+        assert_eq!(concurrency(&budget).await, BUSY_CONCURRENCY);
+        tokio::time::sleep(BUSY_FOR).await;
+        assert_eq!(concurrency(&budget).await, IDLE_CONCURRENCY);
+    }
+}

@@ -1,0 +1,82 @@
+//! Node-wide limits on the work in progress, so that no workload starves requests or Raft heartbeats.
+//!
+//! - `background`: timers, messages, batch operations and retention
+//! - `bytes`: large requests and large commits
+//!
+//! All shards use the same budgets, so a stalled shard must not keep its share. A share therefore expires, and the work
+//! continues without it.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use tokio::sync::{Semaphore, oneshot};
+
+mod background;
+mod bytes;
+
+pub(crate) use background::BackgroundBudget;
+pub(crate) use bytes::ByteBudget;
+
+/// The budgets of a node.
+#[derive(Debug, Default)]
+pub(crate) struct Budgets {
+    pub(crate) background: BackgroundBudget,
+    pub(crate) bytes: ByteBudget,
+}
+
+/// A share of a budget. It is returned when its last clone is dropped, or when it expires.
+#[derive(Clone, Debug)]
+pub(crate) struct Share {
+    _alive: Arc<oneshot::Sender<()>>,
+}
+
+/// Permits that are granted in the order of the calls, each for a limited time.
+#[derive(Debug)]
+struct Pool {
+    permits: Arc<Semaphore>,
+    capacity: u32,
+    lease: Duration,
+}
+
+impl Pool {
+    fn new(capacity: u32, lease: Duration) -> Self {
+        Self { permits: Arc::new(Semaphore::new(capacity as usize)), capacity, lease }
+    }
+
+    /// Waits for `amount` permits, or for all of them if there are fewer.
+    async fn acquire(&self, amount: usize) -> Share {
+        let amount = u32::try_from(amount).unwrap_or(u32::MAX).min(self.capacity);
+        // The semaphore is never closed.
+        let permit = Arc::clone(&self.permits).acquire_many_owned(amount).await.ok();
+        let (alive, dropped) = oneshot::channel();
+        let released = tokio::time::timeout(self.lease, dropped);
+        tokio::spawn(async move {
+            let _ = released.await;
+            drop(permit);
+        });
+        Share { _alive: Arc::new(alive) }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use tokio::time::Instant;
+
+    use super::*;
+
+    const LEASE: Duration = Duration::from_secs(1);
+
+    #[tokio::test(start_paused = true)]
+    async fn a_share_returns_with_its_last_clone_or_when_it_expires() {
+        let (pool, began) = (Pool::new(4, LEASE), Instant::now());
+        let first = pool.acquire(100).await;
+        let clone = first.clone();
+        drop(first);
+        assert!(tokio::time::timeout(LEASE / 4, pool.acquire(1)).await.is_err());
+        drop(clone);
+        let _stalled = pool.acquire(4).await;
+        assert_eq!(began.elapsed(), LEASE / 4);
+        pool.acquire(4).await;
+        assert_eq!(began.elapsed(), LEASE / 4 + LEASE);
+    }
+}
