@@ -70,8 +70,12 @@ impl<E: Environment> PeerClient<E> {
     }
 
     pub(crate) async fn call(&self, to: NodeId, what: question::What) -> Result<answer::What, RpcError> {
-        let question = Question { what: Some(what) };
-        let bytes = match self.caller.call(to, question.encode_to_vec().into()).await {
+        // A peer whose health probes time out counts as down.
+        let is_probe = matches!(what, question::What::Standing(_));
+        let question = Question { what: Some(what) }.encode_to_vec().into();
+        let response =
+            if is_probe { self.caller.probe(to, question).await } else { self.caller.call(to, question).await };
+        let bytes = match response {
             Ok(bytes) => bytes,
             Err(CallError::NotAsked { .. }) => return Err(RpcError::NotSent),
             Err(CallError::NoAnswer { .. }) => return Err(RpcError::Unknown),

@@ -1,4 +1,4 @@
-//! Node-wide budgets for large payloads and for background work.
+//! Protection against heavy workloads: node-wide budgets, and a separate connection for control traffic.
 
 use futures::StreamExt;
 use futures::stream::FuturesUnordered;
@@ -82,4 +82,18 @@ async fn a_timer_storm_is_committed_in_small_steps_while_the_node_serves_request
     // A stalled disk lets shares expire, so a few entries may be larger.
     let in_small_entries: usize = sizes.iter().filter(|parts| **parts <= 65).sum();
     assert!(in_small_entries > TIMERS / 2, "parts per entry: {sizes:?}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn votes_and_health_probes_never_queue_behind_entries() {
+    let cluster = Cluster::start(2, settings(2)).await;
+    let all_kinds_seen = async || {
+        let traffic = cluster.wires.traffic();
+        let is_seen = |kind| traffic.iter().any(|kinds| kinds.contains(kind));
+        ["entries", "vote", "probe"].into_iter().all(is_seen).then(|| traffic.clone())
+    };
+    for kinds in eventually("each kind of request", all_kinds_seen).await {
+        assert!(!(kinds.contains("entries") && (kinds.contains("vote") || kinds.contains("probe"))), "{kinds:?}");
+    }
+    cluster.end().await;
 }

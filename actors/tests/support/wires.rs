@@ -5,6 +5,7 @@ use std::sync::{Arc, Mutex};
 
 use bytes::Bytes;
 use futures::StreamExt;
+use orbit_proto::node::{Question, question};
 use orbit_proto::peer::{AppendRequest, Frame, FrameBatch, FrameKind, SnapshotChunk, SnapshotReply};
 use orbit_raft::PeerAddress;
 use orbit_raft::network::{Error, GrpcTransport, Pipe, Transport};
@@ -22,6 +23,22 @@ struct State {
     cut: watch::Sender<BTreeSet<(u64, u64)>>,
     /// Groups whose entries are lost on their way, once some were. `None`: entries arrive.
     lost: watch::Sender<Option<BTreeSet<u32>>>,
+    /// The kinds of request that each connection has carried.
+    traffic: Mutex<Vec<BTreeSet<&'static str>>>,
+}
+
+fn has_entries(frame: &Frame) -> bool {
+    AppendRequest::decode(frame.body.clone()).is_ok_and(|append| !append.entries.is_empty())
+}
+
+fn kind_of(frame: &Frame) -> &'static str {
+    let call = || Question::decode(frame.body.clone()).ok()?.what;
+    match frame.kind() {
+        FrameKind::Append if has_entries(frame) => "entries",
+        FrameKind::Vote | FrameKind::PreVote => "vote",
+        FrameKind::Call if matches!(call(), Some(question::What::Standing(_))) => "probe",
+        _ => "other",
+    }
 }
 
 impl State {
@@ -29,7 +46,7 @@ impl State {
         if self.lost.borrow().is_none() || frame.kind != i32::from(FrameKind::Append) {
             return true;
         }
-        let entries = AppendRequest::decode(frame.body.clone()).is_ok_and(|append| !append.entries.is_empty());
+        let entries = has_entries(frame);
         if entries {
             self.lost.send_modify(|lost| _ = lost.as_mut().is_some_and(|groups| groups.insert(frame.group)));
         }
@@ -65,6 +82,11 @@ impl Wires {
     /// on to.
     pub fn lose_entries(&self) {
         self.0.lost.send_replace(Some(BTreeSet::new()));
+    }
+
+    /// The kinds of request that each connection has carried.
+    pub fn traffic(&self) -> Vec<BTreeSet<&'static str>> {
+        self.0.traffic.lock().unwrap().clone()
     }
 
     /// Entries of so many groups were lost.
@@ -109,8 +131,14 @@ impl Transport for Wire {
         let Pipe { outgoing: wire, incoming } = self.unless_cut(address, GrpcTransport.connect(address)).await?;
         let (outgoing, mut sent) = mpsc::channel::<FrameBatch>(1);
         let state = Arc::clone(&self.wires.0);
+        let number = {
+            let mut traffic = state.traffic.lock().unwrap();
+            traffic.push(BTreeSet::new());
+            traffic.len() - 1
+        };
         tokio::spawn(async move {
             while let Some(mut batch) = sent.recv().await {
+                state.traffic.lock().unwrap()[number].extend(batch.frames.iter().map(kind_of));
                 batch.frames.retain(|frame| state.arrives(frame));
                 if wire.send(batch).await.is_err() {
                     return;

@@ -74,10 +74,20 @@ impl<E: Environment> fmt::Debug for Caller<E> {
 impl<E: Environment> Caller<E> {
     /// Asks a member. Dropped, nobody waits for the answer, and what was asked is done all the same.
     pub async fn call(&self, to: NodeId, question: Bytes) -> Result<Bytes, CallError> {
+        self.call_over(Traffic::General, to, question).await
+    }
+
+    /// Like [`Caller::call`], but never queued behind appends or other calls. Request and response must be small.
+    #[doc(hidden)]
+    pub async fn probe(&self, to: NodeId, question: Bytes) -> Result<Bytes, CallError> {
+        self.call_over(Traffic::Control, to, question).await
+    }
+
+    async fn call_over(&self, traffic: Traffic, to: NodeId, question: Bytes) -> Result<Bytes, CallError> {
         let not_asked = |reason: &str| CallError::NotAsked { to, reason: reason.to_owned() };
         let peers = self.peers.upgrade().ok_or_else(|| not_asked("this node is stopping"))?;
         let address = self.address(to).ok_or_else(|| not_asked("it is no member"))?;
-        let link = peers.link::<E::Runtime>(to, &address, Traffic::General);
+        let link = peers.link::<E::Runtime>(to, &address, traffic);
         drop(peers);
         let answer = link.ask(NO_GROUP, FrameKind::Call, question).await.map_err(|e| not_asked(&e.to_string()))?;
         match answer.await.unwrap_or(Err(Error::Interrupted)) {

@@ -62,7 +62,7 @@ impl<RT: Runtime, T: Transport, D: StateDisk> RaftNetworkFactory<Types<RT>> for 
     }
 
     async fn new_heartbeat_client(&mut self, target: NodeId, node: &PeerAddress) -> Client<T, D> {
-        self.client::<RT>(target, node, Traffic::Heartbeats)
+        self.client::<RT>(target, node, Traffic::Control)
     }
 
     async fn new_snapshot_client(&mut self, target: NodeId, node: &PeerAddress) -> Client<T, D> {
@@ -120,8 +120,12 @@ impl<T: Transport, D: StateDisk> Client<T, D> {
         body: Bytes,
         option: &RPCOption,
     ) -> Result<Bytes, RPCError<Types<RT>>> {
+        let link = match kind {
+            FrameKind::Vote | FrameKind::PreVote => self.peers.link::<RT>(self.target, &self.address, Traffic::Control),
+            _ => self.link.clone(),
+        };
         let asked = async {
-            let answer = self.link.ask(self.group, kind, body).await?;
+            let answer = link.ask(self.group, kind, body).await?;
             answer.await.unwrap_or(Err(Error::Interrupted))
         };
         match RT::timeout(option.soft_ttl(), asked).await {

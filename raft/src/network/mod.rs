@@ -8,10 +8,11 @@
 //!   snapshot ──────────────── a stream of its own ────────────────▶ installed as a whole
 //! ```
 //!
-//! Each node opens two streams to a peer, shared by all groups: one for heartbeats, one for all other requests.
-//! Responses return on the same stream. Frames that are ready together are sent as one message.
-//! Appends of a group are pipelined and taken in order. Nothing is accepted before both sides have said which cluster
-//! and which node they are. The layers above ask each other over the same stream, by [`Caller`] and [`CallHandler`].
+//! Each node opens two streams to a peer, shared by all groups: one for heartbeats, votes and health probes, and one
+//! for all other requests. Responses return on the same stream. Frames that are ready together are sent as one
+//! message. Appends of a group are pipelined and handled in order. Nothing is accepted before both sides have named
+//! their cluster and node. The layers above call each other over the same streams, with
+//! [`Caller`] and [`CallHandler`].
 //!
 //! [`Transport`] is the way the bytes take: [`GrpcTransport`] in production, [`StreamTransport`] over whatever stream a
 //! simulation offers.

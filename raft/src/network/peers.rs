@@ -14,10 +14,11 @@ use crate::types::{NodeId, PeerAddress};
 /// Each peer gets one connection per class of traffic.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Traffic {
-    /// Appends, votes and forwarded requests.
+    /// Appends, leadership transfers and forwarded requests.
     General,
-    /// Heartbeats, which must wait neither for large appends nor for the follower to sync them.
-    Heartbeats,
+    /// Heartbeats, votes and health probes. They are small and have short timeouts, so they must not wait behind large
+    /// appends.
+    Control,
 }
 
 type Links = BTreeMap<(NodeId, Traffic), (watch::Sender<PeerAddress>, PeerLink)>;
