@@ -65,7 +65,7 @@ impl RocksDisk {
     }
 
     fn open_with(path: &Path, role: RocksRole, create: bool) -> Result<Self, Error> {
-        let mut options = options(role);
+        let mut options = options(role)?;
         options.create_if_missing(create);
         size_thread_pools()?;
         if create {
@@ -102,7 +102,7 @@ impl RocksDisk {
         &self.inner.scratch
     }
 
-    pub(super) fn options(&self) -> Options {
+    pub(super) fn options(&self) -> Result<Options, Error> {
         options(self.inner.role)
     }
 

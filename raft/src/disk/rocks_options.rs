@@ -9,6 +9,11 @@ use super::{Error, RocksRole};
 /// Databases per node: the log and the state.
 const DATABASES: i32 = 2;
 
+/// Keeps large rows out of unrelated reads, which run on runtime threads. A large row starts a new block, and the index
+/// holds each block's first key. Otherwise a seek reads the next block of every table, which may have megabytes. The
+/// Rust bindings have no setters for these options.
+const LARGE_ROWS: &str = "block_based_table_factory={block_size_deviation=99;index_type=kBinarySearchWithFirstKey}";
+
 static STATE_CACHE_BYTES: AtomicUsize = AtomicUsize::new(64 << 20);
 
 /// Sizes the block cache of the state databases that this process opens from now on.
@@ -25,13 +30,15 @@ pub(super) fn size_thread_pools() -> Result<(), Error> {
     Ok(())
 }
 
-pub(super) fn options(role: RocksRole) -> Options {
+pub(super) fn options(role: RocksRole) -> Result<Options, Error> {
     let mut options = Options::default();
     options.set_paranoid_checks(true);
     options.set_track_and_verify_wals_in_manifest(true);
     options.set_max_background_jobs(2);
     options.set_keep_log_file_num(4);
     options.set_max_open_files(512);
+    // Otherwise the last reader of a compacted table deletes it, on a runtime thread.
+    options.set_avoid_unnecessary_blocking_io(true);
     options.set_bytes_per_sync(1 << 20);
     let mut table = BlockBasedOptions::default();
     // Readers of old versions must be able to take in what newer ones make, so the table format is pinned.
@@ -55,5 +62,5 @@ pub(super) fn options(role: RocksRole) -> Options {
         }
     }
     options.set_block_based_table_factory(&table);
-    options
+    options.get_options_from_string(LARGE_ROWS).map_err(|error| Error::failed("configuring the store", error))
 }

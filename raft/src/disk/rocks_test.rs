@@ -1,12 +1,14 @@
-//! Crash recovery and write stalls on real RocksDB files.
+//! Crash recovery, write stalls and read costs on real RocksDB files.
 
 use std::collections::BTreeMap;
 use std::fs;
+use std::ops::ControlFlow;
 use std::path::{Path, PathBuf};
 
+use rocksdb::perf::{PerfContext, PerfMetric, PerfStatsLevel, set_perf_stats};
 use tempfile::TempDir;
 
-use super::{Batch, Disk, Error, RocksDisk, RocksRole, StateDisk, View};
+use super::{Batch, Disk, Error, KeyRange, RocksDisk, RocksRole, StateDisk, View};
 
 fn row(key: u8) -> Batch {
     let mut batch = Batch::default();
@@ -140,4 +142,38 @@ async fn a_stalled_write_does_not_block_other_tasks() {
     });
     write.await.unwrap().unwrap();
     assert_eq!(keys(&disk), [0, 1, 2]);
+}
+
+#[test]
+fn reads_do_not_load_the_large_rows_next_to_them() {
+    let dir = tempfile::tempdir().unwrap();
+    // The log does not compress, so the bytes read are those of the rows.
+    let disk = RocksDisk::create(dir.path(), RocksRole::Log).unwrap();
+    let mut batch = Batch::default();
+    batch.put(b"a".to_vec(), vec![1; 500]);
+    batch.put(b"m".to_vec(), vec![2; 1 << 20]);
+    disk.write(batch).unwrap();
+    disk.db().flush().unwrap();
+
+    set_perf_stats(PerfStatsLevel::EnableCount);
+    let mut counters = PerfContext::default();
+    counters.reset();
+    assert_eq!(disk.get(b"a").unwrap().unwrap().len(), 500);
+    disk.scan(&KeyRange::prefix(b"k"), &mut |_, _| ControlFlow::Break(())).unwrap();
+    let small = counters.metric(PerfMetric::BlockReadByte);
+    assert_eq!(disk.get(b"m").unwrap().unwrap().len(), 1 << 20);
+    let large = counters.metric(PerfMetric::BlockReadByte) - small;
+    assert!(small < 16 << 10 && large > 1 << 20, "{small} bytes for the small reads, {large} for the large row");
+}
+
+#[test]
+fn the_table_options_include_those_with_and_without_setters() {
+    let dir = tempfile::tempdir().unwrap();
+    let _disk = RocksDisk::create(dir.path(), RocksRole::State).unwrap();
+    let is_options = |path: &Path| path.file_name().unwrap().to_str().unwrap().starts_with("OPTIONS");
+    let (_, options) = files(dir.path()).into_iter().rfind(|(path, _)| is_options(path)).unwrap();
+    let options = String::from_utf8(options).unwrap();
+    for option in ["format_version=5", "filter_policy=bloomfilter", "index_type=kBinarySearchWithFirstKey"] {
+        assert!(options.contains(option), "{option} is missing from {options}");
+    }
 }
