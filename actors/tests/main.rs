@@ -24,3 +24,4 @@ mod recovery;
 mod registration;
 mod sizes;
 mod sleep;
+mod split_decisions;

@@ -56,6 +56,8 @@ pub(crate) struct CommitBatch {
     pub(crate) inputs: usize,
     /// Approximate size of the events.
     pub(crate) bytes: usize,
+    /// It continues a decision that was split over commits.
+    pub(crate) continues_decision: bool,
     /// Write heartbeat details even without events.
     pub(crate) flush: bool,
     /// Set if the decisions must not be committed.

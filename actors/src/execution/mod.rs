@@ -183,6 +183,11 @@ impl<E: Environment> ExecutionActorState<E> {
     /// Processes commit batches until one is in flight or the queue is empty.
     fn process_queue(&mut self, myself: &ActorRef<Msg>) {
         while self.in_flight.is_none() {
+            // The stored run may be in the middle of a split decision, which no input may overtake. A read error is
+            // reported when the input is handled.
+            if !self.waiting.is_empty() {
+                let _ = self.load();
+            }
             if self.is_blocked() {
                 return;
             }
@@ -219,6 +224,7 @@ impl<E: Environment> ExecutionActorState<E> {
     /// Handles queued inputs. Returns false if there is nothing to do.
     fn fill_batch(&mut self, commit: &mut CommitBatch) -> bool {
         if self.loaded.as_ref().is_some_and(|loaded| loaded.unfinished) {
+            commit.continues_decision = true;
             let interrupt = self.take_interrupt(commit);
             self.reject_starved();
             self.proceed(commit, interrupt);
@@ -369,10 +375,26 @@ impl<E: Environment> ExecutionActorState<E> {
     }
 
     /// Discards uncommitted decisions and the resulting state.
-    fn discard(&mut self, commit: CommitBatch, error: &Error) {
+    fn discard(&mut self, mut commit: CommitBatch, error: &Error) {
+        if commit.continues_decision {
+            self.postpone_decision(&mut commit, error);
+        }
         self.started = None;
         self.loaded = None;
         self.finish(commit, Some(error));
+    }
+
+    /// Schedules another attempt at a split decision. The inputs behind it leave the queue, so that a lasting failure
+    /// is not retried in a tight loop.
+    fn postpone_decision(&mut self, commit: &mut CommitBatch, error: &Error) {
+        // These inputs were not decided, so their outcome is known.
+        let error = if error.code == Code::OutcomeUnknown { not_leader() } else { error.clone() };
+        commit.retries.push(Input::Proceed);
+        for envelope in self.waiting.drain(..) {
+            self.handled += 1;
+            commit.retries.extend(envelope.input.for_retry().filter(|input| !matches!(input, Input::Proceed)));
+            envelope.reject(error.clone());
+        }
     }
 
     fn finish(&mut self, mut commit: CommitBatch, failed: Option<&Error>) {
