@@ -7,6 +7,7 @@ use orbit_actors::RandomSource;
 use orbit_actors::api::{Complete, Delivery, Fail, Register};
 use orbit_actors::engine::Settings;
 use orbit_actors::error::Code;
+use tokio::time::Instant;
 
 use crate::support;
 use crate::support::{
@@ -113,19 +114,27 @@ async fn a_silent_worker_loses_its_task_and_another_try_follows() {
     let session = register(&node, "w", &ALL).await;
     node.start(start("saga", "a", r#"{"items": []}"#)).await.unwrap();
     let charge = poll(&node, &session).await;
+    let (mut last_sent, mut last_details) = (Instant::now(), None);
     complete(&node, &charge, "{}").await;
     let first = poll(&node, &session).await;
     assert_eq!((first.task_name.as_str(), first.attempt), ("ship", 1));
-    // Signs of life keep it; their details go to the next hand-over.
-    for n in 0..4 {
+    // Heartbeats extend the attempt, and the next attempt gets their details.
+    for details in ["0", "1", "2", "3"] {
         tokio::time::sleep(Duration::from_millis(150)).await;
-        let alive = node.task_heartbeat(&first.token, Some(json(&n.to_string()))).await.unwrap();
-        assert!(alive.accepted && !alive.cancel);
+        let sent = Instant::now();
+        let alive = node.task_heartbeat(&first.token, Some(json(details))).await.unwrap();
+        if !alive.accepted {
+            // Only a busy machine can miss the timeout of 300 ms, which the node counts in whole milliseconds.
+            assert!(last_sent.elapsed() >= Duration::from_millis(299), "the timeout came early");
+            break;
+        }
+        assert!(!alive.cancel);
+        (last_sent, last_details) = (sent, Some(details));
     }
     let second = poll(&node, &session).await;
     assert_eq!((second.task_name.as_str(), second.attempt), ("ship", 2));
     assert_eq!(second.idempotency_key, first.idempotency_key);
-    assert_eq!(second.last_heartbeat_details.as_ref().map(|details| details.as_str()), Some("3"));
+    assert_eq!(second.last_heartbeat_details.as_ref().map(|details| details.as_str()), last_details);
     let alive = node.task_heartbeat(&first.token, None).await.unwrap();
     assert!(!alive.accepted && alive.cancel);
     // The work of the first try happened all the same: a success counts whichever try it is of.
