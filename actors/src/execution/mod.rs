@@ -18,6 +18,7 @@ use orbit_raft::failpoint::{self, Failpoint};
 use orbit_raft::{Applied, Environment, Part, ProposeError, Term};
 use prost::Message as _;
 use ractor::{Actor, ActorProcessingErr, ActorRef};
+use tokio::time::Instant;
 use workflow::command::Cancel;
 
 use crate::context::Context;
@@ -107,6 +108,8 @@ pub(crate) struct ExecutionActorState<E: Environment> {
     /// Consecutive commits that could take no input.
     busy_commits: u32,
     flush: Flush,
+    /// The time of the scheduled attempt to continue a split decision whose commit failed.
+    continues_at: Option<Instant>,
     /// Waiting for the shard to become writable.
     blocked: bool,
     /// Another node leads its shard.
@@ -146,6 +149,7 @@ impl<E: Environment> Actor for ExecutionActor<E> {
             handled: 0,
             busy_commits: 0,
             flush: Flush::No,
+            continues_at: None,
             blocked: false,
             resigned: false,
         })
@@ -183,9 +187,9 @@ impl<E: Environment> ExecutionActorState<E> {
     /// Processes commit batches until one is in flight or the queue is empty.
     fn process_queue(&mut self, myself: &ActorRef<Msg>) {
         while self.in_flight.is_none() {
-            // The stored run may be in the middle of a split decision, which no input may overtake. A read error is
-            // reported when the input is handled.
-            if !self.waiting.is_empty() {
+            // The stored run may be in the middle of a split decision, which no command may overtake. A removal does
+            // not wait, because it frees space on a read-only shard. A read error is reported with the input.
+            if self.waiting.front().is_some_and(|envelope| !envelope.input.is_removal()) {
                 let _ = self.load();
             }
             if self.is_blocked() {
@@ -304,11 +308,14 @@ impl<E: Environment> ExecutionActorState<E> {
     fn propose(&self, myself: &ActorRef<Msg>, parts: Vec<Part>, span: Option<tracing::Span>) {
         let (context, term, myself) = (Arc::clone(&self.context), self.term, myself.clone());
         tokio::spawn(async move {
-            let late = || drop(myself.cast(Msg::CommitOverdue));
             let bytes = parts.iter().map(Part::encoded_len).sum();
             let outcome = match tokio::time::timeout(BUDGET_TIMEOUT, context.budgets.bytes.reserve_commit(bytes)).await
             {
-                Ok(_reservation) => context.group.propose_in(term, parts, late).await,
+                Ok(reservation) => {
+                    // An overdue commit leaves the backlog, so that a stalled shard does not fill it.
+                    let late = || drop((reservation, myself.cast(Msg::CommitOverdue)));
+                    context.group.propose_in(term, parts, late).await
+                }
                 Err(_) => Err(ProposeError::Overloaded),
             };
             drop(span);
@@ -387,9 +394,19 @@ impl<E: Environment> ExecutionActorState<E> {
     /// Schedules another attempt at a split decision. The inputs behind it leave the queue, so that a lasting failure
     /// is not retried in a tight loop.
     fn postpone_decision(&mut self, commit: &mut CommitBatch, error: &Error) {
-        // These inputs were not decided, so their outcome is known.
-        let error = if error.code == Code::OutcomeUnknown { not_leader() } else { error.clone() };
-        commit.retries.push(Input::Proceed);
+        // These inputs were not decided, so their callers can always retry.
+        let error = match error.code {
+            Code::NoLeader | Code::OutcomeUnknown => not_leader(),
+            _ => Error::new(
+                Code::Overloaded,
+                format!("the execution cannot commit an earlier decision: {}", error.message),
+            ),
+        };
+        let now = Instant::now();
+        if self.continues_at.is_none_or(|at| at <= now) {
+            self.continues_at = Some(now + RETRY_DELAY);
+            commit.retries.push(Input::Proceed);
+        }
         for envelope in self.waiting.drain(..) {
             self.handled += 1;
             commit.retries.extend(envelope.input.for_retry().filter(|input| !matches!(input, Input::Proceed)));

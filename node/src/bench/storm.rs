@@ -16,7 +16,7 @@ const LAST_TIMERS: usize = 256;
 /// Timers whose delay is read from the history.
 const SAMPLE_SIZE: usize = 1_000;
 /// Time to end the first measurement and to prepare the second.
-const CHANGEOVER: Duration = Duration::from_secs(2);
+const CHANGEOVER: Duration = Duration::from_secs(5);
 
 pub(super) async fn measure(
     options: &Options,
@@ -31,6 +31,11 @@ pub(super) async fn measure(
     let due = Instant::now() + until_due;
     sleep_until(due - pause).await;
     let before = throughput::measure(options, shape, node).await?;
+    if Instant::now() >= due {
+        return Err(Error::TooSlow(
+            "the timers were due before the first measurement ended; use fewer callers".to_owned(),
+        ));
+    }
 
     let last = ids[ids.len().saturating_sub(LAST_TIMERS)..].to_vec();
     let storm = async { _ = timers.delays(last).await };
