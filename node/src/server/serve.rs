@@ -21,8 +21,11 @@ use super::connection::Connection;
 use super::handshake::{Handshake, Stream};
 use crate::gateway::shutdown::REQUEST_GRACE;
 
-/// How long a client may take for the head of a request.
-const HEAD_TIME_MAX: Duration = Duration::from_secs(15);
+/// Time for a new connection to finish its handshake and begin its first request.
+const BEGIN_TIME_MAX: Duration = Duration::from_secs(15);
+/// Time that an HTTP/1 connection may wait for the complete head of its next request. Load balancers commonly reuse a
+/// connection for 60 s, and a request fails if the node closes it first.
+const IDLE_TIME_MAX: Duration = Duration::from_secs(75);
 /// Longest head of an HTTP/1 request where a credential is needed. HTTP/2 allows 16 KiB.
 const HEAD_BYTES_MAX: usize = 64 << 10;
 /// How often an idle HTTP/2 connection is asked whether anybody is there, and how long an answer may take.
@@ -50,7 +53,7 @@ pub(super) enum ListenerKind {
 
 fn builder(kind: ListenerKind, handshake: &Handshake) -> Builder<TokioExecutor> {
     let mut builder = Builder::new(TokioExecutor::new());
-    builder.http1().timer(TokioTimer::new()).header_read_timeout(HEAD_TIME_MAX);
+    builder.http1().timer(TokioTimer::new()).header_read_timeout(IDLE_TIME_MAX);
     if handshake.is_guarded {
         builder.http1().max_buf_size(HEAD_BYTES_MAX);
     }
@@ -137,7 +140,7 @@ pub(super) async fn serve(
             let _place = place;
             let begun = async { begin(handshake.accept(stream, &connection).await?).await.ok() };
             // A silent client would hold its place for ever.
-            let begun = stop.run_until_cancelled(tokio::time::timeout(HEAD_TIME_MAX, begun)).await;
+            let begun = stop.run_until_cancelled(tokio::time::timeout(BEGIN_TIME_MAX, begun)).await;
             let Some(Ok(Some(stream))) = begun else { return };
             let served = watcher.watch(builder.serve_connection(TokioIo::new(stream), service).into_owned());
             tokio::select! {
@@ -151,4 +154,30 @@ pub(super) async fn serve(
         tracing::warn!(connections = connections.len(), "closing connections that did not finish");
     }
     connections.shutdown().await;
+}
+
+#[cfg(test)]
+mod tests {
+    use tokio::io::AsyncWriteExt;
+    use tokio::time::{Instant, sleep};
+
+    use super::*;
+
+    #[tokio::test(start_paused = true)]
+    async fn an_idle_connection_stays_open_for_75_seconds() {
+        let (mut client, server) = tokio::io::duplex(1_024);
+        let builder = builder(ListenerKind::Http, &Handshake::default());
+        let service = TowerToHyperService::new(Router::new());
+        tokio::spawn(builder.serve_connection(TokioIo::new(server), service).into_owned());
+        let mut response = [0; 1_024];
+        for idle_seconds in [0, 74] {
+            sleep(Duration::from_secs(idle_seconds)).await;
+            client.write_all(b"GET / HTTP/1.1\r\nhost: localhost\r\n\r\n").await.unwrap();
+            let length = client.read(&mut response).await.unwrap();
+            assert!(response[..length].starts_with(b"HTTP/1.1 404"));
+        }
+        let idle_since = Instant::now();
+        assert_eq!(client.read(&mut response).await.unwrap(), 0, "the node closes the connection");
+        assert_eq!(idle_since.elapsed().as_secs(), 75);
+    }
 }
