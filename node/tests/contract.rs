@@ -56,13 +56,14 @@ async fn every_body_is_looked_at() {
     let node = Node::start().await;
     for route in ROUTES.iter().filter(|route| route.takes != BodyKind::Nothing) {
         let what = |fault: &str| format!("{} {}: {fault}", route.method, route.path);
-        for media_type in ["text/plain", "text/yaml", "", "application/json; charset=latin1", "multipart/form-data"] {
+        for media_type in ["text/plain", "text/html", "", "application/json; charset=latin1", "multipart/form-data"] {
             let text = ask(route).body(media_type, "{}");
             expect(&node, &what(media_type), text, 415, "UNSUPPORTED_MEDIA_TYPE").await;
         }
         if route.takes != BodyKind::Document {
-            let yaml = ask(route).body("application/yaml", "{}");
-            expect(&node, &what("YAML"), yaml, 415, "UNSUPPORTED_MEDIA_TYPE").await;
+            for yaml in ["application/yaml", "application/x-yaml", "text/yaml"] {
+                expect(&node, &what(yaml), ask(route).body(yaml, "{}"), 415, "UNSUPPORTED_MEDIA_TYPE").await;
+            }
         }
         let packed = ask(route).json("{}").header("content-encoding", "gzip");
         expect(&node, &what("a compressed body"), packed, 415, "UNSUPPORTED_MEDIA_TYPE").await;
@@ -75,14 +76,14 @@ async fn every_body_is_looked_at() {
         let chunked = ask(route).body("application/json", chunk).header("transfer-encoding", "chunked");
         expect(&node, &what("a long body of unknown length"), chunked, 413, "PAYLOAD_TOO_LARGE").await;
 
-        for body in [&b"{"[..], b"[]", b"null", b"\"text\"", b"{\"a\": \"\xff\"}", b"{} {}", b"\0", b"{\"a\": 1,}"] {
+        for body in [&b"{"[..], b"[]", b"true", b"\"text\"", b"{\"a\": \"\xff\"}", b"{} {}", b"\0", b"{\"a\": 1,}"] {
             let shown = String::from_utf8_lossy(body).into_owned();
             let answer = node.ask(ask(route).body("application/json", body)).await;
             let code = answer.code();
             let expected: &[(u16, &str)] = match route.takes {
                 BodyKind::Document => &[(400, "INVALID_IR"), (400, "INVALID_REQUEST")],
                 // These are payloads, for an execution that is not there.
-                BodyKind::Payload if [&b"[]"[..], b"null", b"\"text\""].contains(&body) => &[(404, "NOT_FOUND")],
+                BodyKind::Payload if [&b"[]"[..], b"true", b"\"text\""].contains(&body) => &[(404, "NOT_FOUND")],
                 _ => &[(400, "INVALID_REQUEST")],
             };
             assert!(expected.contains(&(answer.status, code.as_str())), "{}: {code}", what(&shown));
@@ -103,7 +104,7 @@ async fn unknown_fields_are_refused_by_name_except_from_workers() {
         assert_eq!(refused, route.takes == BodyKind::Json, "{} {}: {}", route.method, route.path, answer.text());
         if refused {
             assert_eq!((answer.status, answer.code().as_str()), (400, "INVALID_REQUEST"));
-            let known = ["expected `", "expected one of `", "there are no fields"];
+            let known = ["expected `", "expected one of `", "this route takes none"];
             let names_the_known = known.iter().any(|known| answer.text().contains(known));
             assert!(names_the_known, "{} {}: {}", route.method, route.path, answer.text());
         }
@@ -118,7 +119,7 @@ async fn unknown_fields_are_refused_by_name_except_from_workers() {
 async fn every_path_and_every_answer_is_stamped() {
     let node = Node::start().await;
     for path in
-        ["/", "/v1", "/v2/health", "/v1/executions/", "/v1/executions/a/b/c", "/v1/Health", "/../etc/passwd", "/ui"]
+        ["/", "/v1", "/v2/health", "/v1/executions//", "/v1/executions/a/b/c", "/v1/Health", "/../etc/passwd", "/ui"]
     {
         expect(&node, path, Ask::new("GET", path), 404, "NOT_FOUND").await;
     }

@@ -67,10 +67,8 @@ impl Held {
         let described = self.document["paths"][path][method.to_lowercase()].clone();
         let responses = described["responses"].as_object().unwrap();
         let status = answer.status.to_string();
-        let response = responses.get(&status).unwrap_or_else(|| {
-            assert!(answer.status >= 400, "{method} {target} answers {status}, which stands nowhere");
-            &responses["default"]
-        });
+        let response = responses.get(&status).unwrap_or_else(|| panic!("{method} {target}: {status} is undocumented"));
+        let response = resolve(&self.document, response).clone();
         if answer.status < 400 {
             self.seen.insert((format!("{method} {path}"), status));
             if let Some(body) = body {
@@ -97,8 +95,8 @@ impl Held {
         self.ask("GET", path, target, None).await
     }
 
-    async fn post(&mut self, path: &str, body: Value) -> Value {
-        let answer = self.ask("POST", path, path, Some(body)).await;
+    async fn post(&mut self, target: &str, body: Value) -> Value {
+        let answer = self.ask("POST", target.split('?').next().unwrap(), target, Some(body)).await;
         if answer.body.is_empty() { Value::Null } else { answer.json() }
     }
 }
@@ -168,10 +166,10 @@ async fn workflows(held: &mut Held) {
         .into_iter()
         .collect();
     // A body of JSON is one document; several are YAML.
-    held.post("/v1/workflows", two[0].clone()).await;
-    held.post("/v1/workflows", two[0].clone()).await;
+    held.post("/v1/workflows?form=list", two[0].clone()).await;
+    held.post("/v1/workflows?form=list", two[0].clone()).await;
     let several = held.node.ask(deploy(&format!("{}\n---\n{}\n", two[0], two[1]))).await;
-    held.holds("several", &json!({"$ref": "#/components/schemas/Registered"}), &several.json());
+    held.holds("several", &json!({"$ref": "#/components/schemas/RegisteredWorkflows"}), &several.json());
     assert_eq!(several.json()["workflows"].as_array().map(Vec::len), Some(2));
     held.get("/v1/workflows", "/v1/workflows").await;
     held.get("/v1/workflows/{name}", "/v1/workflows/order").await;
@@ -184,23 +182,24 @@ async fn tasks(held: &mut Held) {
     let contracts = json!([{"task_name": "pay.charge", "contract_version": "1.0.0"}]);
     let register = json!({"worker_id": "w", "runtime": "rust", "sdk": "none", "slots": 3, "contracts": contracts});
     let session = held.post("/v1/workers/register", register).await["worker_session_id"].clone();
-    let first = held.post("/v1/workers/poll", json!({"worker_session_id": session})).await;
+    let first = held.post("/v1/workers/poll", json!({"worker_session_id": session, "max_tasks": 1})).await;
     let second = held.post("/v1/workers/poll", json!({"worker_session_id": session, "max_tasks": 5})).await;
-    let tokens = json!([first["token"], second["tasks"][0]["token"]]);
+    let tokens = json!([first["tasks"][0]["token"], second["tasks"][0]["token"]]);
     held.post("/v1/workers/heartbeat", json!({"worker_session_id": session, "tokens": tokens})).await;
     held.get("/v1/workers", "/v1/workers").await;
     held.post("/v1/tasks/heartbeat", json!({"token": tokens[0], "details": {"at": 1}})).await;
     let fail = json!({"token": tokens[0], "error_code": "NO_MONEY", "error_message": "later", "retryable": true,
         "unknown": false, "details": [1]});
     held.post("/v1/tasks/fail", fail).await;
-    let again = held.post("/v1/workers/poll", json!({"worker_session_id": session, "wait_ms": 30_000})).await;
+    let poll = |wait_ms: u64| json!({"worker_session_id": session, "max_tasks": 1, "wait_ms": wait_ms});
+    let again = held.post("/v1/workers/poll", poll(30_000)).await["tasks"][0].take();
     assert_eq!((&again["attempt"], &again["last_heartbeat_details"]), (&json!(2), &json!({"at": 1})), "{again}");
     let fail = json!({"token": again["token"], "error_code": "NO_MONEY", "retryable": false, "details": "none"});
     held.post("/v1/tasks/fail", fail).await;
     let complete = json!({"token": tokens[1], "output": {"ok": true}, "worker_session_id": session, "free_slots": 1});
     held.post("/v1/tasks/complete", complete.clone()).await;
     held.post("/v1/tasks/complete", json!({"token": tokens[1], "output": 2})).await;
-    held.post("/v1/workers/poll", json!({"worker_session_id": session, "wait_ms": 1})).await;
+    held.post("/v1/workers/poll", poll(1)).await;
     held.post("/v1/workers/unregister", json!({"worker_session_id": session})).await;
     let gone = held.post("/v1/workers/poll", json!({"worker_session_id": session})).await;
     assert_eq!(gone["error"]["code"], "UNKNOWN_SESSION");
@@ -230,7 +229,7 @@ async fn commands(held: &mut Held) {
     let steps = json!([{"id": "s", "await": {"signal": "tell"}}, {"id": "f", "after": ["s"], "fail": {"code": "NO"}}]);
     let document = json!({"name": "ask", "version": "1.0.0", "signals": {"tell": {}},
         "queries": {"told": "steps.s.output"}, "steps": steps});
-    held.post("/v1/workflows", document).await;
+    held.post("/v1/workflows?form=list", document).await;
     let path = "/v1/executions/{id}/signals/{name}:start";
     let start = json!({"workflow": "ask", "version": "1.0.0", "input": {"a": 1}, "payload": {"n": 1}, "dedup_id": "d"});
     for _ in 0..2 {
@@ -258,7 +257,9 @@ async fn commands(held: &mut Held) {
 }
 
 async fn many(held: &mut Held) {
-    held.get("/v1/executions", "/v1/executions?attr.who=ann").await;
+    let dotted = held.get("/v1/executions", "/v1/executions?attr.who=ann").await.json();
+    let repeatable = held.get("/v1/executions", "/v1/executions?attr=who:ann").await.json();
+    assert_eq!((&repeatable["executions"], dotted["executions"].as_array().unwrap().len()), (&dotted["executions"], 1));
     held.get("/v1/executions:count", "/v1/executions:count?attr.who=ann").await;
     let batch = "/v1/executions:batch";
     let filter = json!({"workflow": "order", "since": 0, "attention": false, "attr.who": "ann"});
@@ -293,7 +294,7 @@ async fn every_route_its_parameters_and_its_fields_stand_there_and_no_others() {
             ask = ask.json("{}");
         }
         let known = named(&held.node.ask(ask).await);
-        let refer = |parameter: &Value| resolve(&held.document, parameter);
+        let refer = |parameter| resolve(&held.document, parameter);
         let parameters = described["parameters"].as_array().into_iter().flatten().map(refer);
         let query: BTreeSet<_> = parameters.filter(|p| p["in"] == "query").map(|p| text(&p["name"])).collect();
         // A filter has a limit that a count refuses.
@@ -301,7 +302,8 @@ async fn every_route_its_parameters_and_its_fields_stand_there_and_no_others() {
             "/v1/executions:count" => known.into_iter().filter(|name| name != "limit" && name != "cursor").collect(),
             _ => known,
         };
-        assert_eq!(query, known, "{what}");
+        // OpenAPI cannot describe a family of names, so the description of `attr` mentions them.
+        assert_eq!(query, &known - &BTreeSet::from(["attr.NAME".to_owned()]), "{what}");
         let shape = &described["requestBody"]["content"]["application/json"]["schema"];
         let fields = |shape: &Value| -> BTreeSet<String> {
             resolve(&held.document, shape)["properties"].as_object().unwrap().keys().cloned().collect()
@@ -325,8 +327,8 @@ async fn every_route_its_parameters_and_its_fields_stand_there_and_no_others() {
     held.node.server.stop().await.unwrap();
 }
 
-fn resolve<'a>(document: &'a Value, reference: &Value) -> &'a Value {
-    document.pointer(reference["$ref"].as_str().unwrap().trim_start_matches('#')).unwrap()
+pub fn resolve<'a>(document: &'a Value, value: &'a Value) -> &'a Value {
+    value["$ref"].as_str().map_or(value, |target| document.pointer(target.trim_start_matches('#')).unwrap())
 }
 
 fn text(value: &Value) -> String {

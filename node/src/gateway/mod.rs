@@ -12,6 +12,7 @@
 //! - `audit`: the audit log;
 //! - `shutdown`: responds to requests that outlast the node;
 //! - [`status`]: what a code is in HTTP and in gRPC;
+//! - `parse_error`: messages about requests that cannot be parsed;
 //! - [`guard`]: requests that a web page made a browser send;
 //! - [`counters`] and `request_span`: metrics and spans;
 //! - [`http`]: the routes, as one table;
@@ -27,6 +28,7 @@ pub mod counters;
 pub mod grpc;
 pub mod guard;
 pub mod http;
+mod parse_error;
 mod permission;
 mod request_span;
 mod scope;

@@ -10,12 +10,13 @@ use workflow::value::Payload;
 use crate::gateway::batch::Fields;
 use crate::gateway::cluster::ClusterState;
 use crate::gateway::http::status_filter;
+use crate::gateway::parse_error;
 
 /// JSON out of a message; nothing is `default`.
 pub(super) fn payload(field: &str, bytes: &Bytes, default: &str) -> Result<Payload> {
     let invalid = |reason: String| Error::new(Code::InvalidRequest, format!("`{field}` is not valid JSON: {reason}"));
     let text = crate::encoding::decode(bytes).map_err(|error| invalid(error.to_string()))?;
-    Payload::parse(if text.is_empty() { default } else { &text }).map_err(|error| invalid(error.to_string()))
+    Payload::parse(if text.is_empty() { default } else { &text }).map_err(|error| invalid(parse_error::of_json(&error)))
 }
 
 /// An answer as the JSON that HTTP has for it.

@@ -10,7 +10,7 @@ use workflow::value::Payload;
 
 use super::call::Call;
 use super::filter::Filter;
-use super::json::given;
+use super::json::{Input, given};
 use super::query::Nothing;
 use super::response::json;
 use crate::gateway::Service;
@@ -22,14 +22,13 @@ use crate::gateway::caller::CALLER;
 struct BatchBody {
     filter: Filter,
     action: String,
-    #[serde(default)]
-    dry_run: bool,
+    dry_run: Option<bool>,
     reason: Option<String>,
     force: Option<bool>,
     steps: Option<Vec<String>>,
     redrive_action: Option<String>,
-    #[serde(default, deserialize_with = "given")]
-    output: Option<Payload>,
+    // Null is also the default output.
+    output: Option<Input>,
     signal: Option<String>,
     #[serde(default, deserialize_with = "given")]
     payload: Option<Payload>,
@@ -41,17 +40,20 @@ impl BatchBody {
             let message = "a batch is not paginated; remove `limit` and `cursor` from `filter`";
             return Err(Error::new(Code::InvalidRequest, message));
         }
+        // Only a signal has a payload. For other actions, null means that the field is unset.
+        let payload = self.payload.filter(|payload| self.action == "signal" || payload.as_str() != "null");
         let fields = Fields {
             action: self.action,
             reason: self.reason,
             force: self.force,
             steps: self.steps,
             redrive_action: self.redrive_action,
-            output: self.output,
+            output: self.output.map(|Input(output)| output),
             signal: self.signal,
-            payload: self.payload,
+            payload,
         };
-        Ok(StartBatch { filter: self.filter.request()?, action: fields.action()?, dry_run: self.dry_run })
+        let dry_run = self.dry_run.unwrap_or_default();
+        Ok(StartBatch { filter: self.filter.request()?, action: fields.action()?, dry_run })
     }
 }
 

@@ -207,7 +207,7 @@ fn format(headers: &HeaderMap, takes: BodyKind) -> Result<Format> {
     });
     match (essence.as_str(), takes) {
         ("application/json", _) if is_unicode => Ok(Format::Json),
-        ("application/yaml", BodyKind::Document) if is_unicode => Ok(Format::Yaml),
+        ("application/yaml" | "application/x-yaml" | "text/yaml", BodyKind::Document) if is_unicode => Ok(Format::Yaml),
         _ => {
             let expected = match takes {
                 BodyKind::Document => "application/yaml or application/json",

@@ -20,8 +20,7 @@ use crate::server::InitResponse;
 #[serde(deny_unknown_fields)]
 struct LeaveBody {
     node_id: Number,
-    #[serde(default)]
-    lost: bool,
+    lost: Option<bool>,
 }
 
 #[derive(Deserialize)]
@@ -35,8 +34,7 @@ struct TransferBody {
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
 struct RaiseBody {
-    #[serde(default)]
-    dry_run: bool,
+    dry_run: Option<bool>,
 }
 
 pub(super) async fn get<E: Environment>(service: &Service<E>, call: &Call) -> Result<Response> {
@@ -58,7 +56,7 @@ pub(super) async fn plan<E: Environment>(service: &Service<E>, call: &Call) -> R
 pub(super) async fn leave<E: Environment>(service: &Service<E>, call: &Call) -> Result<Response> {
     let Nothing {} = call.query()?;
     let body: LeaveBody = call.json()?;
-    service.leave(CALLER, body.node_id.0, body.lost).await?;
+    service.leave(CALLER, body.node_id.0, body.lost.unwrap_or_default()).await?;
     json(StatusCode::OK, &service.cluster(CALLER).await?)
 }
 
@@ -72,7 +70,8 @@ pub(super) async fn transfer<E: Environment>(service: &Service<E>, call: &Call) 
 pub(super) async fn upgrade_format<E: Environment>(service: &Service<E>, call: &Call) -> Result<Response> {
     let Nothing {} = call.query()?;
     let body: RaiseBody = call.json()?;
-    let FormatUpgrade { from, to, raised } = service.upgrade_format(CALLER, intent(body.dry_run)).await?;
+    let mode = intent(body.dry_run.unwrap_or_default());
+    let FormatUpgrade { from, to, raised } = service.upgrade_format(CALLER, mode).await?;
     json(StatusCode::OK, &serde_json::json!({ "from": from, "to": to, "raised": raised }))
 }
 

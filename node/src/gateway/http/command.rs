@@ -6,10 +6,9 @@ use orbit_actors::api::{Redrive, SendSignal, StartExecution};
 use orbit_actors::error::Result;
 use orbit_raft::Environment;
 use serde::Deserialize;
-use workflow::value::Payload;
 
 use super::call::Call;
-use super::json::{Input, given};
+use super::json::Input;
 use super::query::{Dedup, Nothing, QueryOptions};
 use super::response::{empty, json};
 use crate::gateway::Service;
@@ -18,10 +17,8 @@ use crate::gateway::caller::CALLER;
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
 struct CancelBody {
-    #[serde(default)]
-    reason: String,
-    #[serde(default)]
-    force: bool,
+    reason: Option<String>,
+    force: Option<bool>,
 }
 
 #[derive(Deserialize)]
@@ -41,14 +38,14 @@ struct SignalWithStartBody {
 struct RedriveBody {
     steps: Option<Vec<String>>,
     action: Option<String>,
-    // A unit may be resolved with null.
-    #[serde(default, deserialize_with = "given")]
-    output: Option<Payload>,
+    // Null is also the default output.
+    output: Option<Input>,
 }
 
 pub(super) async fn cancel<E: Environment>(service: &Service<E>, call: &Call) -> Result<Response> {
     let Nothing {} = call.query()?;
     let CancelBody { reason, force } = call.json()?;
+    let (reason, force) = (reason.unwrap_or_default(), force.unwrap_or_default());
     json(StatusCode::OK, &service.cancel(CALLER, call.path("id"), &reason, force).await?)
 }
 
@@ -67,6 +64,7 @@ pub(super) async fn resume<E: Environment>(service: &Service<E>, call: &Call) ->
 pub(super) async fn redrive<E: Environment>(service: &Service<E>, call: &Call) -> Result<Response> {
     let Nothing {} = call.query()?;
     let RedriveBody { steps, action, output } = call.json()?;
+    let output = output.map(|Input(output)| output);
     let request = Redrive { execution_id: call.path("id").to_owned(), steps, action, output };
     json(StatusCode::OK, &service.redrive(CALLER, request).await?)
 }

@@ -1,19 +1,18 @@
 //! Which executions are wanted: the parameters of a list, and the `filter` of a batch.
 
-use std::collections::BTreeMap;
-use std::collections::btree_map::Entry;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 
 use chrono::DateTime;
 use orbit_actors::api::{ListExecutions, StatusWord};
 use orbit_actors::error::{Code, Error, Result};
-use serde::de::{self, Deserialize, Deserializer, MapAccess, Visitor};
+use serde::de::{self, Deserialize, Deserializer, MapAccess, SeqAccess, Visitor};
 
 use super::number::Number;
 
 /// What a filter may name; behind `attr.` stands the name of an attribute.
-const NAMES: [&str; 9] =
-    ["status", "workflow", "version", "since", "until", "attention", "limit", "cursor", "attr.NAME"];
+const NAMES: [&str; 10] =
+    ["status", "workflow", "version", "since", "until", "attention", "limit", "cursor", "attr", "attr.NAME"];
 
 fn invalid(message: impl Into<String>) -> Error {
     Error::new(Code::InvalidRequest, message)
@@ -34,6 +33,13 @@ pub(super) struct Filter {
 }
 
 impl Filter {
+    fn add_attribute<E: de::Error>(&mut self, name: &str, value: String) -> Result<(), E> {
+        match self.attributes.insert(name.to_owned(), value) {
+            None => Ok(()),
+            Some(_) => Err(E::custom(format_args!("duplicate field `attr.{name}`"))),
+        }
+    }
+
     pub(super) fn request(self) -> Result<ListExecutions> {
         let attention = match self.attention.as_deref() {
             None | Some("false") => false,
@@ -91,42 +97,71 @@ impl<'de> Visitor<'de> for Reader {
     }
 
     fn visit_map<A: MapAccess<'de>>(self, mut members: A) -> Result<Filter, A::Error> {
-        let mut filter = Filter::default();
+        let (mut filter, mut seen) = (Filter::default(), BTreeSet::new());
         while let Some(name) = members.next_key::<String>()? {
-            let taken = match name.as_str() {
-                "status" => once(&mut filter.status, members.next_value::<Word>()?.0),
-                "workflow" => once(&mut filter.workflow, members.next_value::<Word>()?.0),
-                "version" => once(&mut filter.version, members.next_value::<Word>()?.0),
-                "since" => once(&mut filter.since, members.next_value::<Word>()?.0),
-                "until" => once(&mut filter.until, members.next_value::<Word>()?.0),
-                "attention" => once(&mut filter.attention, members.next_value::<Word>()?.0),
-                "limit" => once(&mut filter.limit, members.next_value()?),
-                "cursor" => once(&mut filter.cursor, members.next_value::<Word>()?.0),
-                other => {
-                    let Some(attribute) = other.strip_prefix("attr.") else {
-                        return Err(de::Error::unknown_field(other, &NAMES));
-                    };
-                    let value = members.next_value::<Word>()?.0;
-                    match filter.attributes.entry(attribute.to_owned()) {
-                        Entry::Occupied(_) => false,
-                        Entry::Vacant(place) => {
-                            place.insert(value);
-                            true
-                        }
+            if name != "attr" && !seen.insert(name.clone()) {
+                return Err(de::Error::custom(format_args!("duplicate field `{name}`")));
+            }
+            let mut optional = || members.next_value::<Option<Word>>().map(|word| word.map(|word| word.0));
+            match name.as_str() {
+                "status" => filter.status = optional()?,
+                "workflow" => filter.workflow = optional()?,
+                "version" => filter.version = optional()?,
+                "since" => filter.since = optional()?,
+                "until" => filter.until = optional()?,
+                "attention" => filter.attention = optional()?,
+                "cursor" => filter.cursor = optional()?,
+                "limit" => filter.limit = members.next_value()?,
+                "attr" => {
+                    for (name, value) in members.next_value::<Option<Pairs>>()?.into_iter().flat_map(|pairs| pairs.0) {
+                        filter.add_attribute(&name, value)?;
                     }
                 }
-            };
-            if !taken {
-                return Err(de::Error::custom(format_args!("duplicate field `{name}`")));
+                other => {
+                    let name = other.strip_prefix("attr.").ok_or_else(|| de::Error::unknown_field(other, &NAMES))?;
+                    // Null is refused: no typed client leaves this key unset, and dropping it would widen a batch.
+                    filter.add_attribute(name, members.next_value::<Word>()?.0)?;
+                }
             }
         }
         Ok(filter)
     }
 }
 
-/// Puts a value where none is yet; tells whether it could.
-fn once<T>(place: &mut Option<T>, value: T) -> bool {
-    place.replace(value).is_none()
+/// The value of `attr`: `NAME:VALUE`, or a list of those.
+struct Pairs(Vec<(String, String)>);
+
+impl<'de> Deserialize<'de> for Pairs {
+    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
+        deserializer.deserialize_any(PairsReader)
+    }
+}
+
+struct PairsReader;
+
+impl<'de> Visitor<'de> for PairsReader {
+    type Value = Pairs;
+
+    fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("one or more strings of the form NAME:VALUE")
+    }
+
+    fn visit_str<E: de::Error>(self, text: &str) -> Result<Pairs, E> {
+        let (name, value) = text.split_once(':').ok_or_else(|| E::invalid_value(de::Unexpected::Str(text), &self))?;
+        Ok(Pairs(vec![(name.to_owned(), value.to_owned())]))
+    }
+
+    fn visit_seq<A: SeqAccess<'de>>(self, mut items: A) -> Result<Pairs, A::Error> {
+        let mut pairs = Vec::new();
+        while let Some(text) = items.next_element::<String>()? {
+            pairs.extend(PairsReader.visit_str::<A::Error>(&text)?.0);
+        }
+        // A list that came out empty by mistake must not widen a batch.
+        if pairs.is_empty() {
+            return Err(de::Error::invalid_value(de::Unexpected::Other("an empty list"), &self));
+        }
+        Ok(Pairs(pairs))
+    }
 }
 
 /// A text, or a JSON number or truth value as the text that a query would have for it.
@@ -198,6 +233,23 @@ mod tests {
         assert_eq!((page.limit, page.cursor.as_deref()), (Some(Number(u64::MAX)), Some("c")));
     }
 
+    proptest::proptest! {
+        #[test]
+        fn all_spellings_of_an_attribute_filter_agree(
+            attributes in proptest::collection::btree_map("[a-z_]{1,4}", "[a-z:&=+%, é]{0,8}", 1..5)
+        ) {
+            let encode = |pairs: Vec<(String, String)>| serde_urlencoded::to_string(pairs).unwrap();
+            let pairs: Vec<_> = attributes.iter().map(|(name, value)| format!("{name}:{value}")).collect();
+            let dotted = attributes.iter().map(|(name, value)| (format!("attr.{name}"), value.clone())).collect();
+            let repeated = pairs.iter().map(|pair| ("attr".to_owned(), pair.clone())).collect();
+            let body = serde_json::json!({"attr": pairs}).to_string();
+            let expected = Ok(ListExecutions { attributes, ..ListExecutions::default() });
+            assert_eq!(filter(&encode(dotted)), expected);
+            assert_eq!(filter(&encode(repeated)), expected);
+            assert_eq!(serde_json::from_str::<Filter>(&body).unwrap().request(), expected);
+        }
+    }
+
     #[test]
     fn what_is_not_known_is_refused_by_name() {
         for (query, name) in [
@@ -211,7 +263,9 @@ mod tests {
             ("colour=red", "colour"),
             ("status=RUNNING&status=FAILED", "status"),
             ("attr.a=1&attr.b=1&attr.a=2", "`attr.a`"),
-            ("attr=1", "attr.NAME"),
+            ("attr=1", "NAME:VALUE"),
+            ("attr=a:1&attr=a:2", "`attr.a`"),
+            ("attr=a:1&attr.a=1", "`attr.a`"),
         ] {
             let error = filter(query).unwrap_err();
             assert!(error.code == Code::InvalidRequest && error.message.contains(name), "{query}: {error}");
@@ -231,7 +285,9 @@ mod tests {
         };
         assert_eq!(filter.request(), Ok(expected));
         for (text, said) in [
-            (r#"{"status": null}"#, "a string, a number"),
+            (r#"{"attr.a": null}"#, "a string, a number"),
+            (r#"{"attr": []}"#, "an empty list"),
+            (r#"{"status": null, "status": "running"}"#, "`status`"),
             (r#"{"attr.a": [1]}"#, "a string, a number"),
             (r#"{"attr.a": 1, "attr.a": 1}"#, "`attr.a`"),
             (r#"["status"]"#, "an object of filters"),

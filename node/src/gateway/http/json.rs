@@ -9,19 +9,25 @@ use serde::de::{self, DeserializeOwned, DeserializeSeed, Deserializer, MapAccess
 use serde_json::value::RawValue;
 use workflow::value::Payload;
 
-/// Reads a body that must be one JSON object.
+use crate::gateway::parse_error;
+
+/// Reads a body that must be one JSON object. Typed clients send `null` for an unset body, so that is `{}`.
 pub(super) fn object<T: DeserializeOwned>(body: &[u8]) -> Result<T> {
-    let first = body.iter().find(|byte| !byte.is_ascii_whitespace());
-    if first != Some(&b'{') {
-        return Err(Error::new(Code::InvalidRequest, "the body is not a JSON object"));
+    match body.trim_ascii() {
+        b"null" => any(b"{}"),
+        [b'{', ..] => any(body),
+        _ => Err(Error::new(Code::InvalidRequest, "the body is not a JSON object")),
     }
-    any(body)
 }
 
 /// Reads a body of any JSON.
 pub(super) fn any<T: DeserializeOwned>(body: &[u8]) -> Result<T> {
-    let invalid = |error| Error::new(Code::InvalidRequest, format!("invalid request body: {error}"));
-    serde_json::from_slice(body).map_err(invalid)
+    serde_json::from_slice(body).map_err(|error| {
+        // Tracking the path allocates, so only an invalid body is read a second time to find it.
+        let tracked = serde_path_to_error::deserialize::<_, T>(&mut serde_json::Deserializer::from_slice(body));
+        let path = tracked.err().map(|error| error.path().to_string()).unwrap_or_default();
+        Error::new(Code::InvalidRequest, parse_error::of_body(&path, &error))
+    })
 }
 
 /// A payload of a client: kept byte for byte, and refused where two readers could understand it differently.
@@ -151,14 +157,11 @@ mod tests {
         assert!(refused("[1]").contains("not a JSON object"));
         assert!(refused("").contains("not a JSON object"));
         assert!(refused("{\"colour\": 1}").contains("unknown field `colour`"));
-        assert!(refused("{\"input\": 1, \"input\": 2}").contains("duplicate field `input`"));
+        assert!(refused("{\"input\": 1, \"input\": 2}").contains("`input` is given twice"));
         assert!(refused("{\"input\": {\"a\": [{\"b\": 1, \"b\": 2}]}}").contains("duplicate key \"b\""));
-        assert!(
-            refused(&format!("{{\"input\": {}}}", "[".repeat(100_000))).contains("invalid request body"),
-            "cut off"
-        );
+        assert!(refused(&format!("{{\"input\": {}}}", "[".repeat(100_000))).contains("not valid JSON"), "cut off");
         let deep = format!("{{\"input\": {}{}}}", "[".repeat(10_000), "]".repeat(10_000));
-        assert!(refused(&deep).contains("recursion limit"));
+        assert!(refused(&deep).contains("nested deeper than 127 levels"));
         assert!(refused("{\"input\": 1e999}").contains("number out of range"));
         assert!(refused("{} {}").contains("trailing"));
     }

@@ -4,7 +4,7 @@
 //! - `operation`: maps each operation to its handler;
 //! - `node`, `workflows`, `executions`, `command`, `batch`, `cluster`, `admin`, `workers`: the handlers;
 //! - `call`, `json`, `query`, `filter`, `number`: request parsing;
-//! - `response`: response and error encoding;
+//! - `response`, `compression`: response and error encoding;
 //! - `openapi`: the OpenAPI document.
 //!
 //! Every request passes [`guard`](super::guard) first. Every response carries the API version and a request id.
@@ -15,13 +15,14 @@ use std::sync::Arc;
 use axum::Router;
 use axum::extract::rejection::RawPathParamsRejection;
 use axum::extract::{MatchedPath, RawPathParams, Request, State};
-use axum::http::{HeaderName, HeaderValue, Method, header};
+use axum::http::{HeaderName, HeaderValue, Method, Uri, header};
 use axum::middleware::{Next, from_fn_with_state};
 use axum::response::Response;
 use axum::routing::{MethodFilter, get, on, post};
 use futures::FutureExt;
 use orbit_actors::error::{Code, Error};
 use orbit_raft::Environment;
+use tower::ServiceExt;
 use tracing::Instrument;
 use uuid::Uuid;
 
@@ -30,6 +31,7 @@ mod batch;
 mod call;
 mod cluster;
 mod command;
+mod compression;
 mod executions;
 mod filter;
 mod json;
@@ -78,7 +80,7 @@ pub(crate) fn secured_router<E: Environment>(service: Service<E>, names: Names, 
                             request: Request| handle(service, *route, path, request);
         router = router.route(route.path, on(filter, handler));
     }
-    router
+    let router = router
         // A node that waits for a cluster takes it; `orbit join` does not know which it asks.
         .route(
             "/v1/cluster/join",
@@ -98,7 +100,30 @@ pub(crate) fn secured_router<E: Environment>(service: Service<E>, names: Names, 
             error_response(&Error::new(Code::MethodNotAllowed, "method not allowed; see the `allow` header"))
         })
         .layer(from_fn_with_state(state, middleware))
-        .with_state(service)
+        .with_state(service);
+    accept_trailing_slash(router)
+}
+
+/// Removes the slash before routing, so permissions, metrics and the audit log see one path per route.
+fn accept_trailing_slash(router: Router) -> Router {
+    Router::new().fallback_service(router.map_request(|mut request: Request| {
+        if let Some(uri) = without_trailing_slash(request.uri()) {
+            *request.uri_mut() = uri;
+        }
+        request
+    }))
+}
+
+fn without_trailing_slash(uri: &Uri) -> Option<Uri> {
+    with_path(uri, uri.path().strip_suffix('/').filter(|path| !path.is_empty())?)
+}
+
+/// Replaces the path of a URI. The authority stays, because the host check reads it.
+pub(super) fn with_path(uri: &Uri, path: &str) -> Option<Uri> {
+    let target = uri.query().map_or_else(|| path.to_owned(), |query| format!("{path}?{query}"));
+    let mut parts = uri.clone().into_parts();
+    parts.path_and_query = Some(target.parse().ok()?);
+    Uri::from_parts(parts).ok()
 }
 
 async fn handle<E: Environment>(
@@ -145,15 +170,15 @@ fn into_response(result: Result<Response, Error>) -> Response {
 /// Protects the routes of a node without data. Without credentials, they answer under any host name.
 pub(crate) fn protect(router: Router, names: Names, access: Arc<AccessControl>) -> Router {
     if access.authenticator.is_none() {
-        return router;
+        return accept_trailing_slash(router);
     }
     let check = |State((names, access)), request: Request, next| async move {
         into_response(admit(&names, &access, permission(&request), request, next).await)
     };
-    router.layer(from_fn_with_state((names, access), check))
+    accept_trailing_slash(router.layer(from_fn_with_state((names, access), check)))
 }
 
-/// Applies the host check and access control, catches panics, records the request and sets the common headers.
+/// Applies the host check and access control, catches panics, records the request, and finishes the response.
 async fn middleware<E: Environment>(
     State(state): State<Arc<MiddlewareState<E>>>,
     request: Request,
@@ -165,6 +190,7 @@ async fn middleware<E: Environment>(
     let route = request.extensions().get::<MatchedPath>().map_or("none", MatchedPath::as_str).to_owned();
     let span = request_span::http(state.service.counters(), request.headers(), &method, &route);
     let permission = permission(&request);
+    let encoding = compression::Encoding::accepted(request.headers());
     let response = admit(&state.names, &state.access, permission, request, next);
     let response = state.service.before_shutdown(permission, response).map(into_response).instrument(span.clone());
     let mut response = AssertUnwindSafe(response).catch_unwind().await.unwrap_or_else(|_| {
@@ -189,5 +215,5 @@ async fn middleware<E: Environment>(
     }
     headers.insert(header::X_CONTENT_TYPE_OPTIONS, HeaderValue::from_static("nosniff"));
     headers.entry(header::CACHE_CONTROL).or_insert(HeaderValue::from_static("no-store"));
-    response
+    encoding.apply::<E>(response).await
 }

@@ -1,7 +1,9 @@
 //! What the routes take and answer, as an OpenAPI document: made from the table of routes, with the shapes of bodies
 //! and answers from `openapi.json`. A test holds both to what a node really answers.
 //!
-//! Answers may get further fields in later versions; so their shapes do not forbid them.
+//! Responses may gain fields in later versions, so their schemas do not forbid them. For the sake of client generators,
+//! every integer has a `format`, optional request fields are nullable, defaults appear only in descriptions, and each
+//! response has one shape.
 
 #![deny(clippy::wildcard_enum_match_arm, clippy::match_wildcard_for_single_variants)]
 
@@ -9,16 +11,38 @@ use serde_json::{Map, Value, json};
 
 use super::route::{BodyKind, Operation as Op, ROUTES, Route};
 use crate::gateway::API_VERSION;
+use crate::gateway::permission::Permission;
 
 /// Parameters and shapes, by name.
 const COMPONENTS: &str = include_str!("openapi.json");
+
+const DESCRIPTION: &str = "Durable workflows. An optional request field that is null counts as absent, except for a \
+    payload. `maxLength` limits are enforced in bytes of UTF-8. See docs/api.md for errors, limits and retries.";
+
+/// Client errors: status, component name and description.
+const CLIENT_ERRORS: [(u16, &str, &str); 9] = [
+    (400, "BadRequest", "A parameter or the body is invalid"),
+    (401, "Unauthenticated", "The credential is missing or invalid"),
+    (403, "Forbidden", "The caller lacks a permission, or the Host or Origin header is not allowed"),
+    (404, "NotFound", "Something that the request names does not exist"),
+    (409, "Conflict", "The request conflicts with the current state"),
+    (413, "PayloadTooLarge", "A payload or the request exceeds a size limit"),
+    (415, "UnsupportedMediaType", "The content type is wrong, or the body is compressed"),
+    (422, "ExpressionError", "The query failed on the current state"),
+    (429, "Overloaded", "The request had no effect; retry it later"),
+];
 
 /// The document.
 ///
 /// # Errors
 /// What is built in is no JSON.
 pub(super) fn document() -> serde_json::Result<Value> {
-    let components: Value = serde_json::from_str(COMPONENTS)?;
+    let mut components: Value = serde_json::from_str(COMPONENTS)?;
+    for (_, name, description) in CLIENT_ERRORS {
+        components["responses"][name] = response(description, &ResponseBody::Json("Error"));
+    }
+    components["responses"]["Overloaded"]["headers"]["retry-after"] =
+        json!({"description": "Seconds to wait.", "schema": {"type": "integer", "format": "int64"}});
     let mut paths = Map::new();
     for route in ROUTES {
         let path = paths.entry(route.path).or_insert_with(|| json!({}));
@@ -27,9 +51,18 @@ pub(super) fn document() -> serde_json::Result<Value> {
     let info = json!({
         "title": "Orbit",
         "version": API_VERSION,
-        "description": "Durable workflows. See docs/api.md for errors, limits and retries.",
+        "description": DESCRIPTION,
+        "license": {"name": "Apache-2.0", "identifier": "Apache-2.0"},
     });
-    Ok(json!({"openapi": "3.1.0", "info": info, "paths": paths, "components": components}))
+    Ok(json!({
+        "openapi": "3.1.0",
+        "info": info,
+        "servers": [{"url": "http://127.0.0.1:7400", "description": "The default address of a node"}],
+        // The empty alternative is a node without credentials, or a client certificate.
+        "security": [{"bearer": []}, {}],
+        "paths": paths,
+        "components": components,
+    }))
 }
 
 fn operation(route: &Route) -> Value {
@@ -39,6 +72,12 @@ fn operation(route: &Route) -> Value {
         "summary": summary(route.operation),
         "responses": responses(route.operation),
     });
+    for (status, name, _) in CLIENT_ERRORS.into_iter().filter(|(status, ..)| can_fail_with(route, *status)) {
+        operation["responses"][status.to_string()] = json!({"$ref": format!("#/components/responses/{name}")});
+    }
+    if Permission::of(route.operation) == Permission::Public {
+        operation["security"] = json!([]);
+    }
     let parameters = parameters(route.operation);
     if !parameters.is_empty() {
         let refer = |name| json!({"$ref": format!("#/components/parameters/{name}")});
@@ -48,6 +87,26 @@ fn operation(route: &Route) -> Value {
         operation["requestBody"] = body;
     }
     operation
+}
+
+fn can_fail_with(route: &Route, status: u16) -> bool {
+    let op = route.operation;
+    match status {
+        401 | 429 => Permission::of(op) != Permission::Public,
+        404 => {
+            route.path.contains('{')
+                || matches!(op, Op::Start | Op::Plan | Op::Transfer | Op::Leave | Op::Check)
+                || matches!(op, Op::Heartbeat | Op::Poll | Op::Complete | Op::Fail)
+        }
+        409 => {
+            matches!(op, Op::Deploy | Op::Start | Op::Signal | Op::SignalWithStart | Op::Cancel | Op::Pause)
+                || matches!(op, Op::Redrive | Op::Delete | Op::StartBatch)
+                || matches!(op, Op::Init | Op::Transfer | Op::Leave | Op::Raise | Op::Check)
+        }
+        413 | 415 => route.takes != BodyKind::Nothing,
+        422 => op == Op::Query,
+        _ => true,
+    }
 }
 
 fn summary(operation: Op) -> &'static str {
@@ -102,10 +161,11 @@ fn summary(operation: Op) -> &'static str {
 /// Component names of the path, query and header parameters, in that order.
 fn parameters(operation: Op) -> &'static [&'static str] {
     match operation {
+        Op::Deploy => &["list_form"],
         Op::LatestWorkflow => &["name", "form"],
         Op::Workflow => &["name", "version", "form"],
         Op::Start => &["traceparent"],
-        Op::SignalWithStart => &["id", "signal", "traceparent"],
+        Op::SignalWithStart => &["new_id", "signal", "traceparent"],
         Op::Signal => &["id", "signal", "dedup_id"],
         Op::Query => &["id", "query", "wait_ms"],
         Op::List => {
@@ -119,7 +179,7 @@ fn parameters(operation: Op) -> &'static [&'static str] {
         Op::Runs | Op::Cancel | Op::Pause | Op::Resume | Op::Redrive | Op::Delete => &["id"],
         Op::Batch | Op::StopBatch => &["batch_id"],
         Op::Plan => &["without", "lost"],
-        Op::Health | Op::Metrics | Op::OpenApi | Op::Deploy | Op::Workflows | Op::StartBatch => &[],
+        Op::Health | Op::Metrics | Op::OpenApi | Op::Workflows | Op::StartBatch => &[],
         Op::Cluster | Op::Init | Op::Transfer | Op::Leave | Op::Raise | Op::Drain | Op::Check => &[],
         Op::Workers | Op::Register | Op::Heartbeat | Op::Poll | Op::Unregister => &[],
         Op::Complete | Op::Fail | Op::TaskHeartbeat => &[],
@@ -143,7 +203,7 @@ fn body(route: &Route) -> Option<Value> {
         Op::Leave => ("LeaveBody", REQUIRED),
         Op::Transfer => ("TransferBody", REQUIRED),
         Op::Check => ("CheckBody", OPTIONAL),
-        Op::Raise => ("RaiseBody", REQUIRED),
+        Op::Raise => ("RaiseBody", OPTIONAL),
         Op::Register => ("RegisterRequest", REQUIRED),
         Op::Heartbeat => ("HeartbeatRequest", REQUIRED),
         Op::Poll => ("PollRequest", REQUIRED),
@@ -183,7 +243,7 @@ fn responses(operation: Op) -> Value {
         Op::Health => vec![(200, Json("Health")), (503, Json("Health"))],
         Op::Metrics => vec![(200, Text)],
         Op::OpenApi => vec![(200, Json("Document"))],
-        Op::Deploy => vec![(200, Json("Registered")), (201, Json("Registered"))],
+        Op::Deploy => vec![(200, Json("RegisteredWorkflows")), (201, Json("RegisteredWorkflows"))],
         Op::Workflows => vec![(200, Json("Workflows"))],
         Op::LatestWorkflow | Op::Workflow => vec![(200, JsonOrText("Document"))],
         Op::Start => vec![(200, Json("Started")), (201, Json("Started"))],
@@ -210,12 +270,12 @@ fn responses(operation: Op) -> Value {
         Op::Workers => vec![(200, Json("Workers"))],
         Op::Register => vec![(200, Json("RegisterResponse"))],
         Op::Heartbeat => vec![(200, Json("HeartbeatResponse"))],
-        Op::Poll => vec![(200, Json("Polled")), (204, Nothing)],
+        Op::Poll => vec![(200, Json("Tasks")), (204, Nothing)],
         Op::Unregister => vec![(200, Json("UnregisterResponse"))],
         Op::Complete | Op::Fail => vec![(200, Json("ResultResponse"))],
         Op::TaskHeartbeat => vec![(200, Json("TaskHeartbeatResponse"))],
     };
-    let mut responses = json!({"default": response("Refused", &Json("Error"))});
+    let mut responses = json!({"default": response("Any other error", &Json("Error"))});
     for (status, answer) in answers {
         let description = match status {
             201 => "Created",

@@ -1,16 +1,17 @@
 //! What may stand behind the question mark. What is not named here is refused.
 
-use axum::extract::Query;
 use axum::http::Uri;
 use orbit_actors::error::{Code, Error, Result};
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
 
 use super::number::Number;
+use crate::gateway::parse_error;
 
 pub(super) fn read<T: DeserializeOwned>(uri: &Uri) -> Result<T> {
-    let read = Query::try_from_uri(uri).map(|Query(query)| query);
-    read.map_err(|rejection| invalid(rejection.body_text()))
+    let pairs = url::form_urlencoded::parse(uri.query().unwrap_or_default().as_bytes());
+    serde_path_to_error::deserialize(serde_urlencoded::Deserializer::new(pairs))
+        .map_err(|error| invalid(parse_error::of_query(&error.path().to_string(), &error.inner().to_string())))
 }
 
 fn invalid(message: impl Into<String>) -> Error {
@@ -35,6 +36,15 @@ impl Form {
             None | Some("ir") => Ok(false),
             Some("source") => Ok(true),
             Some(other) => Err(invalid(format!("`form` is {other:?}; expected `ir` or `source`"))),
+        }
+    }
+
+    /// Whether a deployment must return a list even for one document.
+    pub(super) fn is_list(&self) -> Result<bool> {
+        match self.form.as_deref() {
+            None => Ok(false),
+            Some("list") => Ok(true),
+            Some(other) => Err(invalid(format!("`form` is {other:?}; expected `list`"))),
         }
     }
 }

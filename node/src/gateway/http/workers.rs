@@ -41,8 +41,7 @@ struct RegisterBody {
     worker_id: String,
     runtime: String,
     sdk: Option<String>,
-    #[serde(default)]
-    contracts: Vec<Contract>,
+    contracts: Option<Vec<Contract>>,
     slots: Option<Number>,
     tokens: Option<Vec<String>>,
     worker_session_id: Option<String>,
@@ -55,7 +54,7 @@ impl From<RegisterBody> for Register {
             worker_id: body.worker_id,
             runtime: body.runtime,
             sdk: body.sdk,
-            contracts: body.contracts.into_iter().map(contract).collect(),
+            contracts: body.contracts.into_iter().flatten().map(contract).collect(),
             slots: body.slots.map(Number::small),
             tokens: body.tokens.unwrap_or_default(),
             worker_session_id: body.worker_session_id,
@@ -139,8 +138,7 @@ pub(super) async fn complete<E: Environment>(service: &Service<E>, call: &Call) 
 struct FailBody {
     token: String,
     error_code: String,
-    #[serde(default)]
-    error_message: String,
+    error_message: Option<String>,
     retryable: Option<bool>,
     unknown: Option<bool>,
     details: Option<Payload>,
@@ -154,7 +152,7 @@ pub(super) async fn fail<E: Environment>(service: &Service<E>, call: &Call) -> R
     let request = Fail {
         token: body.token,
         error_code: body.error_code,
-        error_message: body.error_message,
+        error_message: body.error_message.unwrap_or_default(),
         retryable: body.retryable.unwrap_or(true),
         unknown: body.unknown.unwrap_or(false),
         details: body.details,

@@ -13,13 +13,13 @@ use crate::gateway::Service;
 use crate::gateway::caller::CALLER;
 
 pub(super) async fn deploy<E: Environment>(service: &Service<E>, call: &Call) -> Result<Response> {
-    let Nothing {} = call.query()?;
+    let is_list = call.query::<Form>()?.is_list()?;
     let (source, format) = call.source()?;
     let registered = service.deploy(CALLER, &source, format).await?;
     let new = registered.iter().any(|workflow| workflow.created);
     let status = if new { StatusCode::CREATED } else { StatusCode::OK };
     match registered.as_slice() {
-        [one] => json(status, one),
+        [one] if !is_list => json(status, one),
         several => json(status, &json!({"workflows": several})),
     }
 }
