@@ -269,7 +269,10 @@ async fn reflection_answers_in_both_of_its_forms() {
             "grpc.reflection.v1alpha.ServerReflection",
             "orbit.api.v1.OrbitService",
             "orbit.api.v1.PayloadService",
+            "orbit.api.v1.json.OrbitService",
+            "orbit.api.v1.json.PayloadService",
             "orbit.worker.v1.WorkerService",
+            "orbit.worker.v1.json.WorkerService",
         ];
         assert_eq!(*services, served.map(str::to_owned).into(), "and not what only nodes ask of each other");
         let file = prost_types::FileDescriptorProto::decode(file[0].as_slice()).unwrap();

@@ -26,6 +26,7 @@ mod compat;
 mod container;
 mod contract;
 mod dev;
+mod grpc_standards;
 mod http_conventions;
 mod http_task;
 mod http_task_compensation;

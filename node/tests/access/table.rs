@@ -48,6 +48,7 @@ async fn every_route_and_method_follows_the_table() {
             let response = call(&node, caller, &route, Value::Null);
             assert_eq!(response.json()["error"]["code"].as_str().and_then(refusal), expected, "{caller:?} {route}");
             assert_eq!(call(&node, caller, &route.replace("GET", "HEAD"), Value::Null).status, response.status);
+            assert_eq!(call(&node, caller, &route.replace('?', "/?"), Value::Null).status, response.status);
             let service = match row[3] {
                 "anyone" => "grpc.health.v1.Health",
                 "any caller" => "grpc.reflection.v1.ServerReflection",
@@ -58,10 +59,13 @@ async fn every_route_and_method_follows_the_table() {
             for method in row[2].split(", ").filter(|method| !method.is_empty()) {
                 let token = bearer(caller);
                 let headers = Vec::from_iter((!caller.is_empty()).then_some(("authorization", token.as_str())));
-                let ended =
-                    raw_call(&mut channel, &format!("/{service}/{method}"), frame(0, 1, &[0xff]), &headers).await;
-                assert_ne!(ended.code, tonic::Code::Unimplemented, "{method}");
-                assert_eq!(ended.orbit.as_deref().and_then(refusal), expected, "{caller:?} {method}");
+                let json_text = service.starts_with("orbit.").then(|| service.replace(".v1.", ".v1.json."));
+                for service in json_text.as_deref().into_iter().chain([service]) {
+                    let path = format!("/{service}/{method}");
+                    let ended = raw_call(&mut channel, &path, frame(0, 1, &[0xff]), &headers).await;
+                    assert_ne!(ended.code, tonic::Code::Unimplemented, "{path}");
+                    assert_eq!(ended.orbit.as_deref().and_then(refusal), expected, "{caller:?} {path}");
+                }
             }
         }
     }

@@ -3,7 +3,9 @@
 //! - `error`: errors with their code in `google.rpc.ErrorInfo` and in metadata;
 //! - `convert`: messages to requests, answers to messages;
 //! - `worker` and `stream`: the calls of workers, and all of them over one connection;
-//! - `orbit` and `payload`: the calls of clients.
+//! - `orbit` and `payload`: the calls of clients;
+//! - `json_text`: the same services with payloads as strings;
+//! - `health`: the standard health service.
 
 use std::sync::Arc;
 
@@ -17,16 +19,19 @@ use orbit_proto::worker::worker_service_server::WorkerServiceServer;
 use orbit_raft::Environment;
 use tonic::Status;
 use tonic::service::Routes;
-use tonic_health::server::{HealthReporter, health_reporter};
 use tracing::Instrument;
 
 mod convert;
 mod error;
+mod health;
+mod json_text;
 pub(crate) mod methods;
 mod orbit;
 mod payload;
 mod stream;
 mod worker;
+
+pub use health::HealthPublisher;
 
 use super::access::{AccessControl, MiddlewareState};
 use super::caller::Action;
@@ -40,36 +45,18 @@ use super::{Service, request_span};
 #[doc(hidden)]
 pub use crate::deprecated::Serving;
 
-/// Names of the services whose health is told, beside the node as a whole (the empty name).
-const SERVICES: [&str; 4] =
-    ["", "orbit.api.v1.OrbitService", "orbit.api.v1.PayloadService", "orbit.worker.v1.WorkerService"];
+/// Orbit's public services.
+const SERVICES: [&str; 3] =
+    ["orbit.api.v1.OrbitService", "orbit.api.v1.PayloadService", "orbit.worker.v1.WorkerService"];
+
+/// The public services and their JSON text variants.
+fn service_names() -> impl Iterator<Item = String> {
+    SERVICES.into_iter().flat_map(|name| [name.to_owned(), json_text::in_json_package(name)])
+}
 
 /// Services that any server of gRPC may have.
 const STANDARD: [&str; 3] =
     ["grpc.health.v1.Health", "grpc.reflection.v1.ServerReflection", "grpc.reflection.v1alpha.ServerReflection"];
-
-/// Longest health request. It needs no credential, and holds only a service name.
-const HEALTH_BYTES_MAX: usize = 1_024;
-
-/// Publishes the node's readiness through `grpc.health.v1`.
-#[derive(Clone)]
-pub struct HealthPublisher(HealthReporter);
-
-impl std::fmt::Debug for HealthPublisher {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.write_str("Serving")
-    }
-}
-
-impl HealthPublisher {
-    /// Sets the serving status.
-    pub async fn set(&self, serving: bool) {
-        use tonic_health::ServingStatus::{NotServing, Serving};
-        for service in SERVICES {
-            self.0.set_service_status(service, if serving { Serving } else { NotServing }).await;
-        }
-    }
-}
 
 /// Why the services cannot be put together.
 #[derive(Debug, thiserror::Error)]
@@ -77,10 +64,12 @@ impl HealthPublisher {
 pub struct DescriptorError(#[from] tonic_reflection::server::Error);
 
 /// What a node says of itself: the services of this port, and no others of which it knows the descriptors.
-fn reflection() -> tonic_reflection::server::Builder<'static> {
+fn reflection() -> Result<tonic_reflection::server::Builder<'static>, tonic_reflection::server::Error> {
     use tonic_reflection::pb::{v1, v1alpha};
     let descriptors = [
         orbit_proto::DESCRIPTORS,
+        // The details of errors, such as `google.rpc.ErrorInfo`.
+        tonic_types::pb::FILE_DESCRIPTOR_SET,
         tonic_health::pb::FILE_DESCRIPTOR_SET,
         v1::FILE_DESCRIPTOR_SET,
         v1alpha::FILE_DESCRIPTOR_SET,
@@ -88,8 +77,9 @@ fn reflection() -> tonic_reflection::server::Builder<'static> {
     let builder = tonic_reflection::server::Builder::configure().include_reflection_service(false);
     let builder =
         descriptors.into_iter().fold(builder, |builder, set| builder.register_encoded_file_descriptor_set(set));
-    let ours = SERVICES.into_iter().filter(|name| !name.is_empty());
-    ours.chain(STANDARD).fold(builder, tonic_reflection::server::Builder::with_service_name)
+    let builder = builder.register_file_descriptor_set(json_text::descriptors()?);
+    let names = service_names().chain(STANDARD.map(str::to_owned));
+    Ok(names.fold(builder, tonic_reflection::server::Builder::with_service_name))
 }
 
 /// All services.
@@ -106,20 +96,20 @@ pub(crate) fn secured_router<E: Environment>(
     access: Arc<AccessControl>,
 ) -> Result<(Router, HealthPublisher), DescriptorError> {
     let bytes_max = service.limits().request_bytes_max;
-    let (reporter, health) = health_reporter();
+    let (publisher, health) = health::service();
     let worker = WorkerServiceServer::new(worker::Workers(service.clone())).max_decoding_message_size(bytes_max);
     let payloads = PayloadServiceServer::new(orbit::Clients(service.clone())).max_decoding_message_size(bytes_max);
     let orbit = OrbitServiceServer::new(orbit::Clients(service.clone())).max_decoding_message_size(bytes_max);
     // Both, for many clients still know the older one only.
-    let (newer, older) = (reflection().build_v1()?, reflection().build_v1alpha()?);
-    let routes = Routes::new(worker).add_service(orbit).add_service(health.max_decoding_message_size(HEALTH_BYTES_MAX));
+    let (newer, older) = (reflection()?.build_v1()?, reflection()?.build_v1alpha()?);
+    let routes = Routes::new(worker).add_service(orbit).add_service(health);
     let routes = routes.add_service(payloads).add_service(newer).add_service(older).prepare();
     let state = Arc::new(MiddlewareState { service, names, access });
     let router = routes
         .into_axum_router()
         .layer(map_response(|response| async { error::with_error_code(response) }))
         .layer(from_fn_with_state(state, middleware));
-    Ok((router, HealthPublisher(reporter)))
+    Ok((json_text::add_routes(router), publisher))
 }
 
 /// Applies the host check and access control, and records the request.
