@@ -123,6 +123,7 @@ async fn over_http() {
     let (_, history) = get(&node, "/v1/executions/o-1/history").await;
     assert!(history["events"].as_array().unwrap().len() > 6, "{history}");
     assert_eq!(get(&node, "/v1/executions/o-1/runs").await.1["runs"][0]["status"], "COMPLETED");
+    assert_eq!(get(&node, "/v1/executions/o-1/runs?from=2&limit=5").await.1, serde_json::json!({"runs": []}));
     let (_, units) = get(&node, "/v1/executions/o-1/units?prefix=pa").await;
     assert_eq!(units["units"].as_object().unwrap().keys().collect::<Vec<_>>(), ["pack"], "{units}");
     let (status, late) = post(&node, "/v1/executions/o-1/cancel", &json!({})).await;

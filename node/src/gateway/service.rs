@@ -4,8 +4,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use orbit_actors::api::{
-    ExecutionPage, ExecutionState, HistoryPage, ListExecutions, NodeCondition, QueryAnswer, RunSummary, ShardHealth,
-    StoredWorkflow, UnitPage, WorkflowSummary,
+    ExecutionPage, ExecutionState, HistoryPage, ListExecutions, NodeCondition, QueryAnswer, RunPage, RunSummary,
+    ShardHealth, StoredWorkflow, UnitPage, WorkflowSummary,
 };
 use orbit_actors::engine::Engine;
 use orbit_actors::error::{Code, Error, Result};
@@ -26,6 +26,7 @@ pub use crate::deprecated::Standing;
 /// How many executions or events a page holds when nothing is said, and at most.
 const LIST: (u64, u64) = (50, 1_000);
 const HISTORY: (u64, u64) = (1_000, 10_000);
+const RUNS: (u64, u64) = (RunPage::RUNS_MAX as u64, RunPage::RUNS_MAX as u64);
 /// How long a call waits when nothing is said, and at most, in ms.
 const WAIT_MS: (u64, u64) = (30_000, 300_000);
 const QUERY_MS: (u64, u64) = (0, 300_000);
@@ -293,6 +294,12 @@ impl<E: Environment> Service<E> {
     pub async fn runs(&self, _: Caller, id: &str) -> Result<Vec<RunSummary>> {
         self.check_execution(id).await?;
         self.engine().runs(id).await
+    }
+
+    pub(crate) async fn runs_page(&self, id: &str, from: Option<u32>, limit: Option<u64>) -> Result<RunPage> {
+        self.check_execution(id).await?;
+        let limit = within("limit", limit, RUNS)?;
+        self.engine().runs_page(id, from.unwrap_or(1), limit as usize).await
     }
 
     pub async fn wait(&self, _: Caller, id: &str, timeout_ms: Option<u64>) -> Result<ExecutionState> {

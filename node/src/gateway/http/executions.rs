@@ -13,7 +13,7 @@ use super::call::Call;
 use super::filter::Filter;
 use super::json::Input;
 use super::number::Number;
-use super::query::{History, Nothing, Run, Units, Wait};
+use super::query::{History, Nothing, Run, Runs, Units, Wait};
 use super::response::{json, raw};
 use crate::gateway::Service;
 use crate::gateway::caller::CALLER;
@@ -103,8 +103,8 @@ pub(super) async fn history<E: Environment>(service: &Service<E>, call: &Call) -
 }
 
 pub(super) async fn runs<E: Environment>(service: &Service<E>, call: &Call) -> Result<Response> {
-    let Nothing {} = call.query()?;
-    json(StatusCode::OK, &json!({"runs": service.runs(CALLER, call.path("id")).await?}))
+    let Runs { from, limit } = call.query()?;
+    json(StatusCode::OK, &service.runs_page(call.path("id"), from.map(Number::small), limit.map(|n| n.0)).await?)
 }
 
 pub(super) async fn wait<E: Environment>(service: &Service<E>, call: &Call) -> Result<Response> {

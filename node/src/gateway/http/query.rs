@@ -72,6 +72,13 @@ pub(super) struct Units {
 
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
+pub(super) struct Runs {
+    pub(super) from: Option<Number>,
+    pub(super) limit: Option<Number>,
+}
+
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
 pub(super) struct History {
     pub(super) run: Option<Number>,
     pub(super) from: Option<Number>,
