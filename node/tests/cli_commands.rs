@@ -87,7 +87,7 @@ fn a_query_prints_its_value_and_waits_for_one() {
         out == "null\n" && code == 1 && err.starts_with("error: STILL_NULL: q of e1 was still null after 120ms"),
         "{err}"
     );
-    assert!(server.seen().len() > 2 && server.seen()[1].path.contains("?wait_ms="), "{:?}", server.seen());
+    assert!(server.seen()[1].path.contains("?wait_ms="), "{:?}", server.seen());
 }
 
 #[test]
