@@ -52,7 +52,9 @@ fn one_survivor_of_three_forms_a_cluster_that_new_nodes_join() {
     assert_eq!(report["groups"].as_array().unwrap().len(), 3);
     assert!(recover(&survivor, "").unwrap_err().contains("NOT_CONFIRMED"));
     assert_eq!(files(&survivor), before);
-    assert!(recover(&survivor, "--yes").unwrap().contains("LAST WRITE"));
+    let report = recover(&survivor, "--yes").unwrap();
+    assert!(report.contains("If a shard had writes after the time shown, they are lost, even if acknowledged:\n"));
+    assert!(report.contains("LAST WRITE"), "{report}");
 
     let settings = format!("{DATA} --cluster-seeds={}", survivor.peer);
     survivor.start("server", &settings);
