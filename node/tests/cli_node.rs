@@ -6,7 +6,8 @@ use std::time::{Duration, Instant};
 
 use serde_json::Value;
 
-use crate::fake::{Running, orbit, run};
+use crate::fake::{Fake, Running, ok, orbit, run};
+use crate::process::NodeProcess;
 
 /// Longest wait for anything that is bound to happen.
 const SOON: Duration = Duration::from_secs(60);
@@ -139,6 +140,18 @@ fn a_node_whose_input_ends_stops_in_order() {
     let ended = node.wait_with_output().expect("its end");
     let log = String::from_utf8_lossy(&ended.stderr);
     assert!(ended.status.success() && log.contains("stopping") && !log.contains("stopped immediately"), "{log}");
+}
+
+#[test]
+fn a_bench_asks_a_running_node_for_its_grpc_port() {
+    let node = NodeProcess::dev("");
+    let (out, err, _) = run(&mut node.client(&format!("--address {} bench --timers 3 --within 1s -o json", node.http)));
+    let report: Value = serde_json::from_str(&out).unwrap_or_else(|_| panic!("{out}{err}"));
+    assert_eq!(report["timer_late_ms"]["count"], 3, "{report}");
+
+    let older = Fake::new(|_| ok("{}"));
+    let (_, err, code) = older.orbit(&["bench", "--address", &older.address.to_string()]);
+    assert!(code == 1 && err.contains("--grpc-address is needed"), "{err}");
 }
 
 #[test]

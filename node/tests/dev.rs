@@ -88,6 +88,7 @@ fn it_says_where_to_look_and_stops_cleanly() {
             assert!(running.said.contains(&format!("{scheme}{address}")), "{surface}: {}", running.said);
             assert!(!address.ends_with(":0"), "a real port");
         }
+        assert!(running.said.contains("Authentication is off, and only this machine can connect."), "{}", running.said);
         let (status, health) = get(&at["http"], "/v1/health");
         assert!(status == 200 && health.contains("\"status\":\"ok\""), "{health}");
         for path in ["/startupz", "/livez", "/readyz"] {
@@ -159,6 +160,7 @@ fn addresses_that_others_reach_need_a_word() {
                 .stdout(Stdio::piped())
                 .stderr(Stdio::piped()),
         );
+        assert_eq!(running.said.contains("anyone who can connect"), surface != "health", "{}", running.said);
         let (code, error) = running.stop("TERM");
         assert!(code == 0 && error.contains("anyone who can reach this address"), "{error}");
     }

@@ -64,9 +64,9 @@ pub(crate) struct Bench {
     #[arg(long, value_name = "COUNT", default_value_t = 1, value_parser = clap::value_parser!(u16).range(1..=100))]
     rounds: u16,
     /// Address of a running node to measure; by default a temporary node is started.
-    #[arg(long, value_name = "URL", requires = "grpc_address")]
+    #[arg(long, value_name = "URL")]
     address: Option<String>,
-    /// The gRPC address of that node.
+    /// The gRPC address of that node; defaults to the same host and the port that the node reports.
     #[arg(long, value_name = "HOST:PORT", requires = "address")]
     grpc_address: Option<String>,
     /// Process id of that node, used to read kernel counters.
@@ -78,7 +78,7 @@ pub(crate) struct Bench {
     #[arg(long, value_name = "DIR", conflicts_with = "address")]
     data_dir: Option<PathBuf>,
     /// Output format.
-    #[arg(long, value_enum, default_value_t = OutputFormat::Table)]
+    #[arg(short, long, value_enum, default_value_t = OutputFormat::Table)]
     output: OutputFormat,
 }
 
@@ -117,9 +117,9 @@ impl Bench {
             (None, None, Some(tasks)) => Workload::Throughput(Shape::FanOut(tasks)),
             (None, None, None) => Workload::Throughput(Shape::Chain(self.chain.unwrap_or(5))),
         };
-        let node = self.address.clone().zip(self.grpc_address.clone()).map(|(address, grpc_address)| ExternalTarget {
+        let node = self.address.clone().map(|address| ExternalTarget {
             address,
-            grpc_address,
+            grpc_address: self.grpc_address.clone().unwrap_or_default(),
             credentials: self.credentials.clone(),
             pid: self.server_pid,
         });

@@ -33,7 +33,7 @@ pub(crate) struct BulkOptions {
     #[arg(long, value_name = "KEY=VALUE,…", value_parser = filter::parse)]
     filter: Vec<filter::Conditions>,
     /// Do not ask for confirmation.
-    #[arg(long, requires = "filter")]
+    #[arg(short, long, requires = "filter")]
     yes: bool,
     /// Print the batch id and do not wait for the batch to finish.
     #[arg(long, requires = "filter")]

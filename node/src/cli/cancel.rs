@@ -2,15 +2,16 @@
 
 use serde::Serialize;
 
-use super::Error;
 use super::bulk::{BulkAction, BulkOptions};
 use super::print::Output;
 use super::remote::{self, Remote, RemoteCommand};
+use super::{Error, help};
 use crate::client::responses::State;
 use crate::client::{Call, Client, Idempotency};
 
 /// Cancel an execution and run its compensations.
 #[derive(Debug, clap::Args)]
+#[command(after_help = help::CANCEL)]
 pub(crate) struct Cancel {
     /// Execution id.
     #[arg(value_parser = remote::execution_id, required_unless_present = "filter")]

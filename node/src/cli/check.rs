@@ -1,6 +1,6 @@
 //! `orbit check F…`: compiles documents and shows every fault with its place.
 
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::sync::Arc;
 
 use serde::Serialize;
@@ -12,17 +12,16 @@ use super::order::children_first;
 use super::print::{Output, OutputFormat};
 use super::{Error, counted, source};
 
-/// Validate workflow documents and show every error with its location.
+/// Validate workflow documents and test case files, and show every error with its location.
 #[derive(Debug, clap::Args)]
 pub(crate) struct Check {
-    /// Workflow documents (.yaml, .yml, .json); test case files are also checked.
-    #[arg(required = true, value_name = "FILE")]
-    files: Vec<PathBuf>,
+    #[command(flatten)]
+    files: source::Files,
     /// Exit with code 1 if there are warnings.
     #[arg(long)]
     deny_warnings: bool,
     /// Output format.
-    #[arg(long, value_enum, default_value_t = OutputFormat::Table)]
+    #[arg(short, long, value_enum, default_value_t = OutputFormat::Table)]
     output: OutputFormat,
 }
 
@@ -63,7 +62,7 @@ impl Check {
     pub(crate) fn run(&self, output: &mut Output) -> Vec<Error> {
         let mut errors: Vec<Error> = Vec::new();
         let mut found = Report::default();
-        for path in &self.files {
+        for path in self.files.paths() {
             if let Err(error) = found.add(path) {
                 errors.push(error.into());
             }

@@ -7,6 +7,7 @@ use serde::Deserialize;
 use serde_json::json;
 use tokio::time::sleep;
 
+use super::leave::Leave;
 use super::moves::{self, Plan, PlanResponse, Transfer};
 use super::print::{Output, OutputFormat};
 use super::recover::Recover;
@@ -41,8 +42,7 @@ pub(crate) struct Drain {
     remote: Remote,
 }
 
-/// List the cluster's nodes, show or transfer shard leadership, upgrade the cluster format, or recover from a lost
-/// quorum.
+/// List the cluster's nodes, or manage its membership, leadership and format.
 #[derive(Debug, clap::Args)]
 #[command(args_conflicts_with_subcommands = true)]
 pub(crate) struct Cluster {
@@ -58,6 +58,10 @@ pub(crate) struct Cluster {
 /// Cluster-wide operations.
 #[derive(Debug, clap::Subcommand)]
 pub(crate) enum Change {
+    Init(Init),
+    Join(Join),
+    Leave(Leave),
+    Drain(Drain),
     Plan(Plan),
     Transfer(Transfer),
     Raise(Raise),
@@ -246,6 +250,10 @@ impl RemoteCommand for Raise {
 impl Cluster {
     pub(crate) fn run(&self, output: &mut Output) -> Vec<Error> {
         match &self.change {
+            Some(Change::Init(init)) => init.run(output),
+            Some(Change::Join(join)) => join.run(output),
+            Some(Change::Leave(leave)) => leave.run(output),
+            Some(Change::Drain(drain)) => drain.run(output),
             Some(Change::Plan(plan)) => plan.run(output),
             Some(Change::Transfer(transfer)) => transfer.run(output),
             Some(Change::Raise(raise)) => raise.run(output),

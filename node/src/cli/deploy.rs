@@ -12,16 +12,16 @@ use super::check::{LocalDefinitions, print_warning};
 use super::order::children_first;
 use super::print::{Output, OutputFormat};
 use super::remote::{Remote, RemoteCommand};
-use super::{Error, counted, source};
+use super::{Error, counted, help, source};
 use crate::client::responses::RegisteredWorkflow;
 use crate::client::{self, Call, Client, Idempotency, Response};
 
-/// Register workflows, children first. Each file is registered atomically.
+/// Register workflows, children first. Each file is registered atomically; test case files are skipped.
 #[derive(Debug, clap::Args)]
+#[command(after_help = help::DEPLOY)]
 pub(crate) struct Deploy {
-    /// Workflow documents (.yaml, .yml, .json); test case files are skipped.
-    #[arg(required = true, value_name = "FILE")]
-    files: Vec<PathBuf>,
+    #[command(flatten)]
+    files: source::Files,
     /// Register nothing if `orbit check` has warnings for these files.
     #[arg(long)]
     deny_warnings: bool,
@@ -82,7 +82,7 @@ impl Deploy {
     /// Nothing is registered while anything has a fault.
     fn compile(&self, output: &mut Output) -> Result<Vec<File>, Error> {
         let (mut files, mut faults, mut faulty) = (Vec::new(), 0, 0);
-        for path in &self.files {
+        for path in self.files.paths() {
             let name = path.display().to_string();
             // `deploy *.yaml` means the documents among them.
             if source::is_cases(path) {

@@ -1,6 +1,7 @@
 //! `orbit dev`: a node with nothing to configure.
 
 use std::collections::BTreeMap;
+use std::net::{Ipv4Addr, Ipv6Addr, SocketAddr};
 use std::path::PathBuf;
 
 use orbit_raft::StillOpen;
@@ -9,9 +10,10 @@ use orbit_raft::disk::end_process;
 use super::Error;
 use super::nodes::DevCluster;
 use super::print::Output;
+use super::remote::DEFAULT_ADDRESS;
 use super::shutdown::Signals;
 use crate::config::{self, Config, Flags, Options};
-use crate::server::{Exposure, Extensions, Security, Server, files, log};
+use crate::server::{Exposure, Extensions, Security, Server, deferred_log, files, log};
 use crate::telemetry::{self, Exporters, Telemetry};
 
 /// Run a standalone development node, with its data in ./.orbit.
@@ -32,10 +34,12 @@ pub(crate) struct Dev {
 
 impl Dev {
     pub(crate) fn run(&self, output: &mut Output) -> Vec<Error> {
+        deferred_log::start();
         let ended = match self.nodes {
             1 => self.serve(output),
             count => self.serve_many(count, output),
         };
+        deferred_log::release();
         ended.err().into_iter().collect()
     }
 
@@ -140,6 +144,7 @@ pub(super) async fn until_stopped(
 
 /// Stops a node; `ended` is why it does.
 pub(super) async fn stopped(server: Server, signals: &mut Signals, ended: Result<(), Error>) -> Result<(), Error> {
+    deferred_log::release();
     tracing::info!("stopping; a second signal stops immediately");
     tokio::select! {
         closed = server.stop() => match closed {
@@ -167,14 +172,32 @@ fn print_banner(config: &Config, options: &Options, server: &Server, output: &mu
     output.line(format_args!("  gRPC    {scheme}://{}", at.grpc));
     output.line(format_args!("  health  http://{}/readyz", at.health));
     output.line(format_args!("  metrics http://{}/metrics", at.health));
-    if options.security.has_credentials() {
-        output.line("Authentication is on. Ctrl-C stops it.");
-        return output.flush();
+    let is_local = [at.http, at.grpc].iter().all(|address| address.ip().to_canonical().is_loopback());
+    output.line(match (options.security.has_credentials(), is_local) {
+        (true, _) => "Authentication is on. Ctrl-C stops it.",
+        (false, true) => "Authentication is off, and only this machine can connect. Ctrl-C stops it.",
+        (false, false) => "Authentication is off: anyone who can connect has full access. Ctrl-C stops it.",
+    });
+    finish_banner(scheme, at.http, output);
+    if !options.security.has_credentials() {
+        tracing::info!(node = config.node_name, cluster = config.cluster_name, http = %at.http, grpc = %at.grpc, "open \
+            to whoever reaches it: there is no credential");
     }
-    output.line("No credential is asked for: only this machine reaches it. Ctrl-C stops it.");
+}
+
+/// Prints the command to run next, and then the log of the start.
+pub(super) fn finish_banner(scheme: &str, mut http: SocketAddr, output: &mut Output) {
+    // A node refuses requests for the host 0.0.0.0.
+    match http {
+        _ if !http.ip().is_unspecified() => {}
+        SocketAddr::V4(_) => http.set_ip(Ipv4Addr::LOCALHOST.into()),
+        SocketAddr::V6(_) => http.set_ip(Ipv6Addr::LOCALHOST.into()),
+    }
+    let address = format!("{scheme}://{http}");
+    let option = if address == DEFAULT_ADDRESS { String::new() } else { format!(" --address {address}") };
+    output.line(format_args!("Next, in another terminal: orbit{option} deploy FILE\n"));
     output.flush();
-    tracing::info!(node = config.node_name, cluster = config.cluster_name, http = %at.http, grpc = %at.grpc, "open to \
-        whoever reaches it: there is no credential");
+    deferred_log::release();
 }
 
 pub(super) fn environment() -> BTreeMap<String, String> {

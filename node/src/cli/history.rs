@@ -6,6 +6,7 @@ use serde_json::value::RawValue;
 use super::event::{Line, values};
 use super::print::{Output, OutputFormat};
 use super::remote::{self, Remote, RemoteCommand};
+use super::watch::Watch;
 use super::{Error, table, time};
 use crate::client::responses::{HistoryPage, State};
 use crate::client::{Call, Client};
@@ -25,6 +26,9 @@ pub(crate) struct History {
     /// Also show inputs and outputs; long values are truncated.
     #[arg(short, long)]
     verbose: bool,
+    /// Follow the events until the execution finishes, like `orbit watch`.
+    #[arg(short, long, conflicts_with_all = ["from", "verbose"])]
+    follow: bool,
     #[command(flatten)]
     remote: Remote,
 }
@@ -75,6 +79,10 @@ impl RemoteCommand for History {
     }
 
     async fn execute(&self, client: &Client, output: &mut Output) -> Result<(), Error> {
+        if self.follow {
+            let watch = Watch { id: self.id.clone(), run: self.run, remote: self.remote.clone() };
+            return watch.execute(client, output).await;
+        }
         let history = all(client, &self.id, self.run, self.from).await?;
         if self.remote.output == OutputFormat::Table {
             return self.print(&history, output);

@@ -2,9 +2,7 @@
 
 use std::path::PathBuf;
 
-use clap::CommandFactory as _;
-
-use super::{Arguments, Error};
+use super::{Error, definition};
 
 /// Write a manual page for each command.
 #[derive(Debug, clap::Args)]
@@ -16,7 +14,7 @@ pub(crate) struct Man {
 impl Man {
     pub(crate) fn run(&self) -> Vec<Error> {
         let written =
-            std::fs::create_dir_all(&self.dir).and_then(|()| clap_mangen::generate_to(Arguments::command(), &self.dir));
+            std::fs::create_dir_all(&self.dir).and_then(|()| clap_mangen::generate_to(definition(), &self.dir));
         let failed =
             |error: std::io::Error| Error::Output { file: self.dir.display().to_string(), error: error.to_string() };
         written.map_err(failed).err().into_iter().collect()

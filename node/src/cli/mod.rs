@@ -6,7 +6,7 @@
 //! - [`test`]: runs test cases with mocked tasks and skipped time
 //! - [`proto`]: writes the `.proto` files of the gRPC services
 //! - [`conformance`]: tests a worker
-//! - [`completion`]: for shells
+//! - [`completion`]: shell completion
 //!
 //! [`dev`] is a node with nothing to configure. Commands that speak to one; what they have in common stands in
 //! [`remote`]:
@@ -19,9 +19,11 @@
 //! - [`cluster`], [`leave`], [`moves`], [`admin`]: the nodes, and what the shards do when one comes or goes
 //! - [`worker`]: a worker without code
 //! - [`bench`]: measures a node
+//! - [`version`]: the versions of this program and of the node
 //!
 //! What they use:
 //!
+//! - [`syntax`], [`help`]: global options, `kubectl` and `gh` spellings, and the top-level help
 //! - [`source`], [`order`]: files as they are named on the command line, and documents in order of registration
 //! - [`follow`], [`event`], [`event_details`]: waiting for executions and printing events
 //! - [`print`], [`table`], [`json`], [`time`], [`suggestion`]: everything that is printed
@@ -30,9 +32,10 @@
 //! Exit codes: 0 done, 1 refused or failed, 2 wrong usage, which includes files that are not there, 3 nobody was
 //! reached or nobody knows what came of it.
 
+use std::ffi::OsString;
 use std::process::ExitCode;
 
-use clap::{Parser, Subcommand};
+use clap::{CommandFactory as _, FromArgMatches as _, Parser, Subcommand};
 
 mod admin;
 mod batch;
@@ -52,6 +55,7 @@ mod event;
 mod event_details;
 mod filter;
 mod follow;
+mod help;
 mod history;
 mod json;
 mod junit;
@@ -80,9 +84,11 @@ mod signal;
 mod source;
 mod start;
 mod suggestion;
+mod syntax;
 mod table;
 mod test;
 mod time;
+mod version;
 mod watch;
 mod worker;
 mod workers;
@@ -95,6 +101,7 @@ use remote::RemoteCommand as _;
 /// Durable workflows that must finish, whatever fails.
 #[derive(Debug, Parser)]
 #[command(name = "orbit", version = env!("ORBIT_VERSION"), subcommand_required = true, arg_required_else_help = true)]
+#[command(after_help = help::OVERVIEW)]
 struct Arguments {
     #[command(subcommand)]
     command: Command,
@@ -116,11 +123,15 @@ enum Command {
     Token(credentials::Token),
     Tls(credentials::Tls),
     Test(test::Test),
+    #[command(visible_alias = "apply")]
     Deploy(deploy::Deploy),
     Workflows(workflows::Workflows),
     Start(start::Start),
+    #[command(alias = "ls")]
     List(list::List),
+    #[command(visible_alias = "describe", alias = "view")]
     Show(show::Show),
+    #[command(visible_alias = "logs")]
     History(history::History),
     Watch(watch::Watch),
     Signal(signal::Signal),
@@ -142,6 +153,7 @@ enum Command {
     Man(man::Man),
     #[command(visible_alias = "completions")]
     Completion(completion::Completion),
+    Version(version::Version),
 }
 
 impl Command {
@@ -185,6 +197,7 @@ impl Command {
             Self::Bench(bench) => bench.run(output),
             Self::Proto(proto) => proto.run(output),
             Self::Completion(completion) => completion.run(output),
+            Self::Version(version) => version.run(output),
         }
     }
 }
@@ -319,9 +332,28 @@ impl Error {
     }
 }
 
+/// The complete definition of the command line.
+fn definition() -> clap::Command {
+    Arguments::command().args(syntax::global_options())
+}
+
+fn parse(words: &[OsString]) -> Result<Arguments, clap::Error> {
+    let mut definition = help::with_overview(definition());
+    let line = syntax::normalize(words);
+    let matches = definition.try_get_matches_from_mut(&line).map_err(|error| help::with_tip(error, &line))?;
+    Arguments::from_arg_matches(&matches).map_err(|error| error.format(&mut definition))
+}
+
 /// Runs the command that the arguments name.
 pub fn run() -> ExitCode {
-    let arguments = match Arguments::try_parse() {
+    let words: Vec<_> = std::env::args_os().collect();
+    if let [_, command, request @ ..] = &words[..]
+        && command == completion::CALLBACK
+    {
+        completion::respond(request);
+        return ExitCode::SUCCESS;
+    }
+    let arguments = match parse(&words) {
         Ok(arguments) => arguments,
         Err(error) => {
             // Help and version go to stdout and are no errors; a closed pipe is nobody's fault.

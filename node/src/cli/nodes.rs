@@ -1,7 +1,8 @@
 //! `orbit dev --nodes N`: a cluster on one machine, for trying out. Each node is a process of its own, so that killing
 //! one is as on many machines; one that ends by itself is started again.
 
-use std::net::SocketAddr;
+use std::io::Write as _;
+use std::net::{SocketAddr, TcpListener};
 use std::path::{Path, PathBuf};
 use std::process::Stdio;
 use std::time::Duration;
@@ -13,10 +14,12 @@ use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
 
 use super::Error;
+use super::dev::finish_banner;
 use super::print::Output;
 use super::shutdown::Signals;
 use crate::client::{Call, Client, Credentials, Idempotency};
 use crate::config::{Config, Flags};
+use crate::server::{self, deferred_log};
 
 /// From one node to the next.
 const PORTS_APART: u16 = 10;
@@ -36,6 +39,8 @@ pub(super) struct DevCluster {
 struct Node {
     name: String,
     http: SocketAddr,
+    /// Each listen address, with the first part of its configuration key.
+    listeners: Vec<(&'static str, SocketAddr)>,
     arguments: Vec<String>,
 }
 
@@ -49,7 +54,29 @@ impl DevCluster {
     ) -> Result<Self, Error> {
         let program = std::env::current_exe().map_err(Error::Runtime)?;
         let nodes = (0..count).map(|number| Node::new(config, file, flags, insecure_listen, (number, count)));
-        Ok(Self { program, data_dir: config.data_dir.clone(), all: nodes.collect::<Result<_, _>>()? })
+        let cluster = Self { program, data_dir: config.data_dir.clone(), all: nodes.collect::<Result<_, _>>()? };
+        cluster.check_ports()?;
+        Ok(cluster)
+    }
+
+    /// Fails if a node could not listen, because it would then be restarted for ever.
+    fn check_ports(&self) -> Result<(), Error> {
+        let listeners = self.all.iter().flat_map(|node| node.listeners.iter().map(|(key, at)| (&node.name, *key, *at)));
+        let listeners: Vec<_> = listeners.collect();
+        for (index, (node, key, address)) in listeners.iter().enumerate() {
+            if let Some((other_node, other_key, _)) = listeners[..index].iter().find(|other| overlap(other.2, *address))
+            {
+                return Err(Error::Usage(format!(
+                    "{other_key}.listen of {other_node} and {key}.listen of {node} would both use port {}; each node \
+                     adds {PORTS_APART} to the ports of the previous one, so choose ports that do not overlap",
+                    address.port()
+                )));
+            }
+        }
+        for (_, key, address) in listeners {
+            TcpListener::bind(address).map_err(|source| server::Error::Listen { key, address, source })?;
+        }
+        Ok(())
     }
 
     /// Runs them until somebody wants them to stop.
@@ -62,18 +89,19 @@ impl DevCluster {
         let running = join_all(running);
         tokio::pin!(running);
         let made = tokio::select! {
-            made = self.all[0].init() => made,
-            _ = &mut running => Ok(()),
-            () = signals.stop() => Ok(()),
+            made = self.all[0].init() => Some(made),
+            _ = &mut running => None,
+            () = signals.stop() => None,
         };
-        if made.is_ok() {
+        if matches!(made, Some(Ok(()))) {
             self.print_banner(output, &pids.borrow());
             tokio::select! { _ = &mut running => {} () = signals.stop() => {} }
         }
+        deferred_log::release();
         tracing::info!("stopping all nodes");
         stop.cancel();
         running.await;
-        made
+        made.unwrap_or(Ok(()))
     }
 
     fn print_banner(&self, output: &mut Output, pids: &[u32]) {
@@ -86,7 +114,7 @@ impl DevCluster {
             output.line(format_args!("  {}  http://{}  process {pid}", node.name, node.http));
         }
         output.line("Any of them answers anything. Kill one (kill -9): the others go on. Ctrl-C stops them all.");
-        output.flush();
+        finish_banner("http", self.all[0].http, output);
     }
 }
 
@@ -100,11 +128,13 @@ impl Node {
     ) -> Result<Self, Error> {
         let name = format!("orbit-{}", number + 1);
         let ports = [
-            ("http-listen", config.http_listen),
-            ("grpc-listen", config.grpc_listen),
-            ("peer-listen", config.peer_listen),
-            ("health-listen", config.health_listen),
+            ("http", config.http_listen),
+            ("grpc", config.grpc_listen),
+            ("peer", config.peer_listen),
+            ("health", config.health_listen),
         ];
+        let listeners = ports.into_iter().map(|(key, address)| Ok((key, at(address, number)?)));
+        let listeners = listeners.collect::<Result<Vec<_>, Error>>()?;
         let mut arguments = vec!["server".to_owned(), "--until-stdin-ends".to_owned()];
         arguments.extend(file.map(|file| format!("--config={}", file.display())));
         arguments.extend(insecure_listen.then(|| "--insecure-listen".to_owned()));
@@ -114,14 +144,12 @@ impl Node {
         );
         arguments.push(format!("--node-name={name}"));
         arguments.push(format!("--data-dir={}", config.data_dir.join(&name).display()));
-        for (flag, address) in ports {
-            arguments.push(format!("--{flag}={}", at(address, number)?));
-        }
+        arguments.extend(listeners.iter().map(|(key, address)| format!("--{key}-listen={address}")));
         let seeds = (0..count).map(|other| Ok(at(config.peer_listen, other)?.to_string()));
         arguments.push(format!("--cluster-seeds={}", seeds.collect::<Result<Vec<_>, Error>>()?.join(",")));
         // The last word on a key counts, so what is said once for all nodes gives way.
         let arguments = keep_last_flags(arguments);
-        Ok(Self { name, http: at(config.http_listen, number)?, arguments })
+        Ok(Self { name, http: at(config.http_listen, number)?, listeners, arguments })
     }
 
     /// Runs the node and restarts it until shutdown.
@@ -153,13 +181,18 @@ impl Node {
             let Some(log) = log else { return };
             let mut lines = log.lines();
             while let Ok(Some(line)) = lines.next_line().await {
-                eprintln!("{} {line}", self.name);
+                // A closed stderr must not stop the nodes.
+                let _ = deferred_log::Writer.write_all(format!("{} {line}\n", self.name).as_bytes());
             }
         };
         let ended = async {
             tokio::select! {
                 ended = child.wait() => match ended {
-                    Ok(status) => tracing::warn!(node = self.name, %status, "a node exited; restarting it"),
+                    Ok(status) => {
+                        // The node's own log says why.
+                        deferred_log::release();
+                        tracing::warn!(node = self.name, %status, "a node exited; restarting it");
+                    }
                     Err(error) => tracing::warn!(node = self.name, %error, "failed to wait for a node process"),
                 },
                 () = stop.cancelled() => {
@@ -187,6 +220,13 @@ fn at(address: SocketAddr, number: u16) -> Result<SocketAddr, Error> {
         Error::Usage("--nodes requires fixed ports, so that restarted nodes can find each other".to_owned())
     })?;
     Ok(SocketAddr::new(address.ip(), port))
+}
+
+/// True if two listeners cannot both be bound.
+fn overlap(one: SocketAddr, other: SocketAddr) -> bool {
+    // `::` also covers the IPv4 addresses.
+    let covers = |any: SocketAddr, other: SocketAddr| any.ip().is_unspecified() && (any.is_ipv6() || other.is_ipv4());
+    one.port() == other.port() && (one.ip() == other.ip() || covers(one, other) || covers(other, one))
 }
 
 /// Keeps the last value of each repeated flag.

@@ -11,21 +11,25 @@ use workflow::value::Payload;
 use super::json::Json;
 use super::print::{Output, OutputFormat};
 use super::{Error, source};
-use crate::client::{self, ApiError, Client, Credentials, Response};
+use crate::client::{self, ApiError, Client, Credentials, GLOBAL_OPTIONS, Response};
+
+/// The HTTP address of a node with the default configuration.
+pub(super) const DEFAULT_ADDRESS: &str = "http://127.0.0.1:7400";
 
 /// Connection and output options.
-#[derive(Debug, clap::Args)]
+#[derive(Clone, Debug, clap::Args)]
 pub(crate) struct Remote {
     /// Node address, or comma-separated addresses in one cluster; unreachable nodes are skipped.
-    #[arg(long, env = "ORBIT_ADDRESS", default_value = "http://127.0.0.1:7400", value_name = "URL")]
+    #[arg(long, env = "ORBIT_ADDRESS", default_value = DEFAULT_ADDRESS, value_name = "URL")]
+    #[arg(help_heading = GLOBAL_OPTIONS)]
     address: String,
     #[command(flatten)]
     credentials: Credentials,
     /// Maximum time to retry a request while no node can accept it.
-    #[arg(long, default_value = "5s", value_parser = duration, value_name = "DURATION")]
+    #[arg(long, default_value = "5s", value_parser = duration, value_name = "DURATION", help_heading = GLOBAL_OPTIONS)]
     retry_for: Duration,
     /// Output format.
-    #[arg(long, value_enum, default_value_t = OutputFormat::Table)]
+    #[arg(short, long, value_enum, default_value_t = OutputFormat::Table, help_heading = GLOBAL_OPTIONS)]
     pub(crate) output: OutputFormat,
 }
 
@@ -33,6 +37,11 @@ impl Remote {
     /// Builds the client.
     pub(crate) fn client(&self) -> Result<Client, client::Error> {
         Client::new(&self.address, &self.credentials, self.retry_for)
+    }
+
+    /// Builds a client that tries each address once.
+    pub(crate) fn client_without_retries(&self) -> Result<Client, client::Error> {
+        Client::new(&self.address, &self.credentials, Duration::ZERO)
     }
 
     /// Shows an answer: what the node said, or what `table` makes of it.

@@ -9,12 +9,13 @@ use workflow::case;
 use super::json::members;
 use super::print::{Output, OutputFormat};
 use super::remote::{self, Remote, RemoteCommand};
-use super::{Error, table, time};
+use super::{Error, help, table, time};
 use crate::client::responses::{ErrorSummary, State, Unit, UnitPage};
 use crate::client::{self, Call, Client};
 
-/// Show the state of an execution.
+/// Show the state of an execution and its steps, and what it is waiting for.
 #[derive(Debug, clap::Args)]
+#[command(after_help = help::SHOW)]
 pub(crate) struct Show {
     /// Execution id.
     #[arg(value_parser = remote::execution_id)]

@@ -13,6 +13,23 @@ const CASES: &str = ".test.yaml";
 /// Endings of documents.
 const ENDINGS: [&str; 3] = [".yaml", ".yml", ".json"];
 
+/// File arguments, with or without `-f`.
+#[derive(Debug, clap::Args)]
+pub(crate) struct Files {
+    /// Workflow documents (.yaml, .yml, .json).
+    #[arg(required_unless_present = "filename", value_name = "FILE")]
+    files: Vec<PathBuf>,
+    /// The same as a FILE argument; may be repeated.
+    #[arg(short, long, alias = "file", value_name = "FILE")]
+    filename: Vec<PathBuf>,
+}
+
+impl Files {
+    pub(crate) fn paths(&self) -> impl Iterator<Item = &PathBuf> {
+        self.filename.iter().chain(&self.files)
+    }
+}
+
 /// A file cannot be used.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum Error {

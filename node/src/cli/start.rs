@@ -5,12 +5,13 @@ use workflow::value::Payload;
 
 use super::print::{Output, OutputFormat};
 use super::remote::{self, Remote, RemoteCommand, payload};
-use super::{Error, follow, suggestion};
+use super::{Error, follow, help, suggestion};
 use crate::client::responses::{Started, State, Workflows};
 use crate::client::{self, Call, Client, Idempotency};
 
 /// Start an execution of a workflow.
 #[derive(Debug, clap::Args)]
+#[command(after_help = help::START)]
 pub(crate) struct Start {
     /// Workflow name.
     #[arg(value_parser = remote::name)]

@@ -24,12 +24,12 @@ const WHY_MAX: usize = 300;
 pub(crate) struct Watch {
     /// Execution id.
     #[arg(value_parser = remote::execution_id)]
-    id: String,
+    pub(super) id: String,
     /// First run to show; defaults to the latest.
     #[arg(long)]
-    run: Option<u32>,
+    pub(super) run: Option<u32>,
     #[command(flatten)]
-    remote: Remote,
+    pub(super) remote: Remote,
 }
 
 /// Position of a watcher in the history.

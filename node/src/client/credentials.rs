@@ -8,22 +8,25 @@ use rustls::ClientConfig;
 use crate::tls::{self, pem};
 use crate::util::read_text;
 
+/// Help heading of the options that may also precede the command.
+pub(crate) const GLOBAL_OPTIONS: &str = "Global options";
+
 #[derive(Clone, Default, clap::Args)]
 pub(crate) struct Credentials {
     /// Authentication token.
-    #[arg(long, env = "ORBIT_TOKEN", hide_env_values = true)]
+    #[arg(long, env = "ORBIT_TOKEN", hide_env_values = true, help_heading = GLOBAL_OPTIONS)]
     pub(crate) token: Option<String>,
     /// File that holds the token; it is read for each request, unless a token is given directly.
-    #[arg(long, env = "ORBIT_TOKEN_FILE", value_name = "FILE")]
+    #[arg(long, env = "ORBIT_TOKEN_FILE", value_name = "FILE", help_heading = GLOBAL_OPTIONS)]
     pub(crate) token_file: Option<PathBuf>,
     /// CA certificates (PEM) that verify an https address; defaults to the system's.
-    #[arg(long, env = "ORBIT_CA", value_name = "FILE")]
+    #[arg(long, env = "ORBIT_CA", value_name = "FILE", help_heading = GLOBAL_OPTIONS)]
     pub(crate) ca: Option<PathBuf>,
     /// Client certificate (PEM).
-    #[arg(long, env = "ORBIT_CLIENT_CERT", value_name = "FILE", requires = "client_key")]
+    #[arg(long, env = "ORBIT_CLIENT_CERT", value_name = "FILE", requires = "client_key", help_heading = GLOBAL_OPTIONS)]
     pub(crate) client_cert: Option<PathBuf>,
     /// Private key (PEM) of the client certificate.
-    #[arg(long, env = "ORBIT_CLIENT_KEY", value_name = "FILE", requires = "client_cert")]
+    #[arg(long, env = "ORBIT_CLIENT_KEY", value_name = "FILE", requires = "client_cert", help_heading = GLOBAL_OPTIONS)]
     pub(crate) client_key: Option<PathBuf>,
 }
 

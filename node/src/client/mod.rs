@@ -15,6 +15,8 @@ use reqwest::Url;
 use serde::de::DeserializeOwned;
 use tokio::time::Instant;
 
+use crate::server::GRPC_PORT_HEADER;
+
 mod backoff;
 mod call;
 mod credentials;
@@ -23,7 +25,7 @@ pub(crate) mod responses;
 
 pub(crate) use backoff::Backoff;
 pub(crate) use call::{Call, Idempotency};
-pub(crate) use credentials::Credentials;
+pub(crate) use credentials::{Credentials, GLOBAL_OPTIONS};
 pub(crate) use error::{ApiError, Error};
 
 /// Connection timeout.
@@ -47,6 +49,8 @@ pub(crate) struct Client {
 pub(crate) struct Response {
     pub(crate) status: u16,
     pub(crate) text: String,
+    /// The gRPC port of the node. Only health responses have it.
+    grpc_port: Option<u16>,
 }
 
 impl Response {
@@ -83,6 +87,14 @@ impl Client {
 
     fn base(&self) -> &Url {
         &self.bases[self.at.load(Ordering::Relaxed) % self.bases.len()]
+    }
+
+    /// The gRPC `host:port` of the node: the host of its HTTP address, and the port that it reports.
+    pub(crate) async fn grpc_address(&self) -> Result<String, Error> {
+        let Some(port) = self.send(&Call::get(["v1", "health"])).await?.grpc_port else {
+            return Err(Error::NotUnderstood { why: "it names no gRPC port, so --grpc-address is needed".to_owned() });
+        };
+        Ok(format!("{}:{port}", self.base().host_str().unwrap_or_default()))
     }
 
     /// Sends a request, with retries where they are safe.
@@ -155,10 +167,11 @@ impl Client {
             body.extend_from_slice(&chunk);
         }
         let text = String::from_utf8_lossy(&body).into_owned();
-        if status.is_success() {
-            return Ok(Response { status: status.as_u16(), text });
-        }
         let header = |name: &str| headers.get(name).and_then(|value| value.to_str().ok());
+        if status.is_success() {
+            let grpc_port = header(GRPC_PORT_HEADER).and_then(|port| port.parse().ok());
+            return Ok(Response { status: status.as_u16(), text, grpc_port });
+        }
         let retry_after = header("retry-after").and_then(|seconds| seconds.parse().ok()).map(Duration::from_secs);
         Err(match ApiError::read(text, retry_after) {
             Some(refusal) => Error::from(refusal),

@@ -4,6 +4,10 @@ use std::io::{self, ErrorKind};
 use std::net::SocketAddr;
 use std::path::Path;
 
+use axum::Router;
+use axum::http::Uri;
+use axum::middleware::map_response;
+use axum::response::Response;
 use serde::Serialize;
 use tokio::net::TcpListener;
 
@@ -33,6 +37,19 @@ pub(super) struct Listeners {
 }
 
 const FILE: &str = "addresses.json";
+
+/// Header of health responses that names the node's gRPC port.
+pub(crate) const GRPC_PORT_HEADER: &str = "x-orbit-grpc-port";
+
+/// Adds [`GRPC_PORT_HEADER`], so that a client needs only the HTTP address.
+pub(super) fn advertise_grpc_port(router: Router, port: u16) -> Router {
+    router.layer(map_response(move |uri: Uri, mut response: Response| async move {
+        if uri.path() == "/v1/health" {
+            response.headers_mut().insert(GRPC_PORT_HEADER, port.into());
+        }
+        response
+    }))
+}
 
 /// Refuses an address other than loopback unless it needs a credential, or the exposure allows it.
 pub(super) fn check(config: &Config, security: &Security, exposure: Exposure, peers: Exposure) -> Result<(), Error> {

@@ -5,11 +5,14 @@ use std::sync::{Mutex, OnceLock, PoisonError};
 
 use orbit_actors::error::{Code, Error, Result};
 use orbit_raft::telemetry::SPAN_TARGET;
+use tracing::Level;
 use tracing_subscriber::filter::{LevelFilter, filter_fn};
+use tracing_subscriber::fmt::writer::MakeWriterExt;
 use tracing_subscriber::layer::{Layered, SubscriberExt};
 use tracing_subscriber::util::SubscriberInitExt;
 use tracing_subscriber::{EnvFilter, Layer, Registry, reload};
 
+use super::deferred_log::{self, Writer};
 use crate::config::{Config, LogFormat};
 
 /// A further consumer of log records or spans.
@@ -28,7 +31,12 @@ pub fn start(config: &Config) {
 pub(crate) fn start_with(config: &Config, mut layers: Vec<ExtraLayer>) {
     // Validated when the configuration was read.
     let (filter, handle) = reload::Layer::new(filter(&config.log_level).unwrap_or_else(|| EnvFilter::new("info")));
-    let stderr = tracing_subscriber::fmt::layer().with_writer(io::stderr);
+    // An error ends the deferral, because the process may exit right after it.
+    let errors = || {
+        deferred_log::release();
+        io::stderr()
+    };
+    let stderr = tracing_subscriber::fmt::layer().with_writer(errors.with_max_level(Level::ERROR).or_else(|| Writer));
     let stderr = match config.log_format {
         LogFormat::Text => stderr.with_ansi(io::IsTerminal::is_terminal(&io::stderr())).boxed(),
         LogFormat::Json => stderr.json().flatten_event(true).boxed(),

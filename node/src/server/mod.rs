@@ -12,7 +12,7 @@
 //! - `disk`: how full the disk is;
 //! - `files`: how many files and connections may be open;
 //! - `health`: the port for probes;
-//! - [`log`]: the log.
+//! - [`log`] and `deferred_log`: the log.
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;
@@ -35,6 +35,7 @@ pub mod addresses;
 mod bootstrap;
 mod challenge;
 pub(crate) mod connection;
+pub(crate) mod deferred_log;
 mod disk;
 mod error;
 pub(crate) mod files;
@@ -52,6 +53,7 @@ use bootstrap::{Bootstrap, BootstrapOutcome};
 pub use error::Error;
 use listeners::RunningListeners;
 
+pub(crate) use addresses::GRPC_PORT_HEADER;
 pub(crate) use bootstrap::InitResponse;
 pub(crate) use security::Security;
 
@@ -253,7 +255,8 @@ impl Server {
         let names = names(config);
         let (grpc_router, serving) =
             grpc::secured_router(service.clone(), names.clone(), with.security.access.clone())?;
-        open.http_switch.set(http::secured_router(service.clone(), names, with.security.access));
+        let http_router = http::secured_router(service.clone(), names, with.security.access);
+        open.http_switch.set(addresses::advertise_grpc_port(http_router, open.addresses.grpc.port()));
         open.grpc_switch.set(grpc_router);
         let telling = tokio::spawn(publish_readiness(engine.ready(), serving.clone()));
         // Set once: this is the only place.

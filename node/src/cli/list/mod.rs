@@ -1,20 +1,24 @@
 //! `orbit list`: finds executions, newest first.
 
+mod merge;
+
 use serde::Serialize;
 use serde_json::value::RawValue;
 
 use super::print::{Output, OutputFormat};
 use super::remote::{Remote, RemoteCommand};
-use super::{Error, table, time};
+use super::{Error, help, table, time};
 use crate::client::responses::{ExecutionPage, Summary};
 use crate::client::{self, Call, Client, Response};
 
 /// List executions, newest first.
 #[derive(Debug, clap::Args)]
+#[command(after_help = help::LIST)]
 pub(crate) struct List {
-    /// Filter by status.
-    #[arg(long)]
-    status: Option<String>,
+    /// Filter by status: running, paused, completed, failed, cancelled, timed_out or continued. Repeat it, or use
+    /// commas, to match any of several.
+    #[arg(long, value_delimiter = ',')]
+    status: Vec<String>,
     /// Filter by workflow name.
     #[arg(long, value_name = "NAME")]
     workflow: Option<String>,
@@ -27,7 +31,7 @@ pub(crate) struct List {
     /// Only executions created before this time.
     #[arg(long, value_name = "TIME", value_parser = time::moment)]
     until: Option<String>,
-    /// Only executions with a unit that is waiting for an operator.
+    /// Only executions with a suspended step, which waits for an operator to redrive or cancel it.
     #[arg(long)]
     attention: bool,
     /// Filter by attribute value; if repeated, all must match.
@@ -46,31 +50,52 @@ pub(crate) struct List {
     remote: Remote,
 }
 
+/// Execution statuses, the unfinished ones first.
+pub(super) const STATUSES: [&str; 7] =
+    ["running", "paused", "completed", "failed", "cancelled", "timed_out", "continued"];
+
 /// A page when all are wanted: the largest that there is.
 const LIMIT_OF_ALL: u32 = 1_000;
 
 /// Several pages as one.
 #[derive(Serialize)]
-struct All {
+struct Joined {
     executions: Vec<Box<RawValue>>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    next_cursor: Option<String>,
     as_of_ms: u64,
 }
 
 impl List {
-    async fn page(&self, client: &Client, cursor: Option<&String>) -> Result<Response, client::Error> {
+    /// The request for a page, without its cursor.
+    fn call(&self, status: Option<&String>, until: Option<&String>) -> Call {
         let mut call = Call::get(["v1", "executions"])
-            .query("status", self.status.as_ref())
+            .query("status", status)
             .query("workflow", self.workflow.as_ref())
             .query("version", self.version.as_ref())
             .query("since", self.since.as_ref())
-            .query("until", self.until.as_ref())
+            .query("until", until)
             .query("attention", self.attention.then_some("true"))
-            .query("limit", self.limit.or(self.all.then_some(LIMIT_OF_ALL)))
-            .query("cursor", cursor);
+            .query("limit", self.limit.or(self.all.then_some(LIMIT_OF_ALL)));
         for (name, value) in &self.attributes {
             call = call.query(format!("attr.{name}"), Some(value));
         }
-        client.send(&call).await
+        call
+    }
+
+    async fn page(&self, client: &Client, cursor: Option<&String>) -> Result<Response, client::Error> {
+        let call = self.call(self.status.first(), self.until.as_ref());
+        client.send(&call.query("cursor", cursor)).await
+    }
+
+    fn show(&self, page: ExecutionPage, output: &mut Output) -> Result<(), Error> {
+        if self.remote.output == OutputFormat::Table {
+            return print(page, output);
+        }
+        let joined = Joined { executions: page.executions, next_cursor: page.next_cursor, as_of_ms: page.as_of_ms };
+        let text = serde_json::to_string(&joined).map_err(|error| Error::System(error.to_string()))?;
+        self.remote.show_text(self.remote.output, &text, output);
+        Ok(())
     }
 }
 
@@ -80,6 +105,9 @@ impl RemoteCommand for List {
     }
 
     async fn execute(&self, client: &Client, output: &mut Output) -> Result<(), Error> {
+        if self.status.len() > 1 {
+            return self.show(merge::page(self, client).await?, output);
+        }
         let answer = self.page(client, self.cursor.as_ref()).await?;
         if !self.all {
             match self.remote.output {
@@ -94,13 +122,7 @@ impl RemoteCommand for List {
             page.executions.extend(next.executions);
             page.next_cursor = next.next_cursor;
         }
-        if self.remote.output == OutputFormat::Table {
-            return print(page, output);
-        }
-        let all = All { executions: page.executions, as_of_ms: page.as_of_ms };
-        let text = serde_json::to_string(&all).map_err(|error| Error::System(error.to_string()))?;
-        self.remote.show_text(self.remote.output, &text, output);
-        Ok(())
+        self.show(page, output)
     }
 }
 

@@ -1,0 +1,195 @@
+//! Habits from `kubectl` and `gh`: options, spellings and help.
+
+use serde_json::{Value, json};
+
+use crate::fake::{Fake, ok, refusal, run};
+use crate::process::{NodeProcess, eventually, orbit};
+
+/// No worker serves its task, so its executions are stuck.
+pub const ORDER: &str = "{name: order, version: 1.0.0, tasks: {pay: {version: 1.0.0}}, steps: [{id: pay, task: pay}]}";
+
+/// Runs `orbit` with no environment.
+fn offline(line: &str) -> (String, String, i32) {
+    run(orbit().args(line.split_whitespace()))
+}
+
+fn against(server: &Fake, line: &str) -> (String, String, i32) {
+    server.orbit(&line.split_whitespace().collect::<Vec<_>>())
+}
+
+#[test]
+fn the_examples_in_the_help_lead_from_deploying_to_cancelling() {
+    let node = NodeProcess::dev("");
+    node.write("order.yaml", ORDER);
+    let (help, ..) = offline("--help");
+    let examples = help.split_once("Examples:\n").unwrap().1.lines().map_while(|line| line.strip_prefix("  orbit "));
+    let examples = examples.map(|line| line.split('#').next().unwrap().trim().replace('\'', ""));
+    let (mut id, mut transcript) = (String::new(), String::new());
+    for example in examples.filter(|example| example != "dev") {
+        let out = node.cli(&example.replace("ID", &id)).unwrap();
+        if let Some(started) = out.strip_suffix(" started\n") {
+            started.clone_into(&mut id);
+        }
+        transcript += &out;
+    }
+    for expected in [&format!("{id}  order 1.0.0  RUNNING"), "waits for pay SCHEDULED", "BACKLOG"] {
+        assert!(transcript.contains(expected), "{expected} in {transcript}");
+    }
+    eventually("the cancellation", || node.cli(&format!("show {id}")).ok().filter(|out| out.contains(": CANCELLED")));
+}
+
+#[test]
+fn spellings_of_kubectl_and_gh_do_the_same_as_the_commands() {
+    let node = NodeProcess::dev("");
+    node.write("order.yaml", ORDER);
+    assert!(node.cli("apply -f order.yaml").unwrap().contains("registered"));
+    assert_eq!(node.cli("workflow run order --id a").unwrap(), "a started\n");
+    node.cli("run cancel a --force").unwrap();
+    for (guess, command) in [
+        ("check --filename=order.yaml -o yaml", "check order.yaml --output yaml"),
+        ("get executions -o wide", "list"),
+        ("run list", "list"),
+        ("get workflows -ojson", "workflows --output json"),
+        ("get execution a", "show a"),
+        ("-o yaml get a", "show a --output yaml"),
+        ("describe a", "show a"),
+        ("logs a", "history a"),
+    ] {
+        assert_eq!(node.cli(guess).unwrap(), node.cli(command).unwrap(), "{guess}");
+    }
+    assert_eq!(node.cli("logs -f a").unwrap_err(), node.cli("watch a").unwrap_err());
+}
+
+#[test]
+fn other_guesses_point_to_the_command() {
+    for (guess, tip) in [
+        ("get", "takes executions, workflows"),
+        ("create -f order.yaml", "`orbit deploy FILE`"),
+        ("run order", "`orbit start NAME`"),
+        ("-o json terminate a", "`orbit cancel ID`"),
+        ("list --json", "`-o json`"),
+        ("get executions -n default", "no namespaces"),
+    ] {
+        let (out, err, code) = offline(guess);
+        assert!(out.is_empty() && code == 2 && err.contains(tip), "{guess}: {err}");
+    }
+    assert!(!offline("cluster status").1.contains("orbit list"));
+}
+
+#[test]
+fn global_options_go_before_or_after_the_command() {
+    let server = Fake::new(|_| ok(r#"{"moves":[],"held":[]}"#));
+    let options = format!("--address {} --token=t -o yaml --retry-for 0", server.address);
+    for line in ["OPTIONS cluster plan", "cluster OPTIONS plan", "cluster plan OPTIONS"] {
+        assert_eq!(
+            offline(&line.replace("OPTIONS", &options)),
+            ("moves: []\nheld: []\n".to_owned(), String::new(), 0),
+            "{line}"
+        );
+        assert_eq!(server.seen().pop().unwrap().authorization, "Bearer t");
+    }
+    let (_, err, code) = offline("--token t token new");
+    assert!(code == 2 && err.contains("unexpected argument '--token'"), "{err}");
+    assert_eq!(offline("-o json").2, 2);
+    let (_, err, code) = run(orbit().args(["token", "new"]).env("ORBIT_CLIENT_CERT", "without-a-key"));
+    assert_eq!((err.as_str(), code), ("", 0));
+}
+
+#[test]
+fn version_includes_the_node_if_it_responds() {
+    let own = offline("--version").0;
+    let server = Fake::new(|_| ok(r#"{"runtime_version":"9.9.9"}"#));
+    assert_eq!(against(&server, "version --client"), (own.clone(), String::new(), 0));
+    assert!(server.seen().is_empty());
+    assert_eq!(against(&server, "version"), (format!("{own}node 9.9.9\n"), String::new(), 0));
+    let versions: Value = serde_json::from_str(&against(&server, "version -o json").0).unwrap();
+    assert_eq!(versions, json!({"client": own.trim().strip_prefix("orbit "), "node": "9.9.9"}));
+    let (out, err, code) = against(&Fake::new(|_| None), "version");
+    assert!(out == own && code == 0 && err.contains("UNREACHABLE"), "{err}");
+}
+
+#[test]
+fn membership_commands_are_also_under_cluster() {
+    for command in ["init", "join --seed a:1", "leave --node 2", "drain"] {
+        let server = Fake::new(|_| refusal(400, "INVALID_REQUEST", "no"));
+        assert_eq!(against(&server, &format!("cluster {command}")), against(&server, command));
+        let requests: Vec<_> = server.seen().into_iter().filter(|seen| seen.method == "POST").collect();
+        let [nested, plain] = &requests[..] else { panic!("{requests:?}") };
+        assert_eq!((&nested.path, &nested.body), (&plain.path, &plain.body));
+    }
+}
+
+#[test]
+fn help_is_wrapped_and_lists_every_command() {
+    let help = |line: &str, columns: usize| run(orbit().args(line.split(' ')).env("COLUMNS", columns.to_string())).0;
+    for line in ["--help", "list --help", "cancel -h", "dev --help", "cluster --help", "worker exec --help"] {
+        let widest = |columns| help(line, columns).lines().map(|line| line.chars().count()).max().unwrap();
+        assert!(widest(80) <= 80 && widest(200) > 80, "{}", help(line, 80));
+    }
+    let (overview, commands) = (help("--help", 80), run(orbit().args(["__complete", "orbit "])).0);
+    assert!(commands.lines().count() > 30, "{commands}");
+    for (command, _) in commands.lines().filter_map(|line| line.split_once('\t')).filter(|(name, _)| *name != "help") {
+        assert_eq!(overview.matches(&format!("\n  {command}  ")).count(), 1, "{command} in {overview}");
+    }
+}
+
+fn ids(page: &Value) -> Vec<String> {
+    let executions = page["executions"].as_array().unwrap().iter();
+    executions.map(|execution| execution["execution_id"].as_str().unwrap().to_owned()).collect()
+}
+
+#[test]
+fn several_statuses_are_merged_into_one_list() {
+    let node = NodeProcess::dev("");
+    node.deploy(ORDER);
+    for (id, action) in ["", "pause", "cancel --force", "pause", "", "", "cancel --force", "pause"].iter().enumerate() {
+        node.cli(&format!("start order --id e{id}")).unwrap();
+        if !action.is_empty() {
+            node.cli(&format!("{action} e{id}")).unwrap();
+        }
+    }
+    let list = |options: &str| serde_json::from_str(&node.cli(&format!("list -o json {options}")).unwrap()).unwrap();
+    let mut expected = ids(&list(""));
+    expected.retain(|id| id != "e2" && id != "e6");
+    for options in ["--status running --status PAUSED", "--status paused,running,paused --limit 2 --all"] {
+        assert_eq!(ids(&list(options)), expected, "{options}");
+    }
+    for limit in [1, 3, 4, 6] {
+        assert_eq!(all_pages(|cursor| list(&format!("--status running,paused --limit {limit} {cursor}"))), expected);
+    }
+    assert!(node.cli("list --status running,stuck").unwrap_err().contains("expected one of RUNNING"));
+    assert!(node.cli("list --status running,paused --cursor 00").unwrap_err().contains("INVALID_USAGE"));
+}
+
+/// Follows the cursors. `list` gets the cursor option.
+fn all_pages(list: impl Fn(&str) -> Value) -> Vec<String> {
+    let mut page = list("");
+    let mut all = ids(&page);
+    while let Some(cursor) = page["next_cursor"].as_str() {
+        page = list(&format!("--cursor {cursor}"));
+        all.extend(ids(&page));
+    }
+    all
+}
+
+#[test]
+fn a_merged_list_survives_empty_pages_and_equal_times() {
+    let server = Fake::new(|seen| {
+        let (status, ids, next_cursor) = match (seen.path.contains("running"), seen.path.contains("cursor")) {
+            (true, false) => ("RUNNING", vec![], Some("more")),
+            (true, true) => ("RUNNING", vec!["a", "c", "d"], None),
+            // `c` failed between the requests.
+            (false, false) => ("FAILED", vec!["b", "c"], Some("more")),
+            (false, true) => ("FAILED", vec!["e"], None),
+        };
+        let execution =
+            |id| json!({"execution_id": id, "workflow": "w", "version": "1", "status": status, "created_at_ms": 5});
+        let executions: Vec<_> = ids.into_iter().map(execution).collect();
+        ok(&json!({"executions": executions, "next_cursor": next_cursor}).to_string())
+    });
+    for limit in 1..=6 {
+        let list =
+            |cursor: &str| against(&server, &format!("list -o json --status failed,running --limit {limit} {cursor}"));
+        assert_eq!(all_pages(|cursor| serde_json::from_str(&list(cursor).0).unwrap()), ["a", "b", "c", "d", "e"]);
+    }
+}
