@@ -21,8 +21,8 @@ const REQUEST_BYTES: u32 = 2 << 20;
 const COMMIT_BYTES: u32 = 2 << 20;
 /// Payloads and commits that are waiting or in progress, beyond which new work is rejected.
 const BACKLOG_BYTES: usize = 32 << 20;
-/// Longer than a healthy commit of the largest size.
-const LEASE: Duration = Duration::from_secs(2);
+/// Longer than the largest commit takes on an overloaded node. An earlier expiry would add to the overload.
+const LEASE: Duration = Duration::from_secs(5);
 
 /// Limits the bytes that the shard leaders on a node process at a time.
 #[derive(Debug)]
