@@ -88,7 +88,7 @@ fn it_says_where_to_look_and_stops_cleanly() {
             assert!(running.said.contains(&format!("{scheme}{address}")), "{surface}: {}", running.said);
             assert!(!address.ends_with(":0"), "a real port");
         }
-        assert!(running.said.contains("Authentication is off, and only this machine can connect."), "{}", running.said);
+        assert!(running.said.contains("No credential is asked for: only this machine reaches it."), "{}", running.said);
         let (status, health) = get(&at["http"], "/v1/health");
         assert!(status == 200 && health.contains("\"status\":\"ok\""), "{health}");
         for path in ["/startupz", "/livez", "/readyz"] {

@@ -175,13 +175,13 @@ fn print_banner(config: &Config, options: &Options, server: &Server, output: &mu
     let is_local = [at.http, at.grpc].iter().all(|address| address.ip().to_canonical().is_loopback());
     output.line(match (options.security.has_credentials(), is_local) {
         (true, _) => "Authentication is on. Ctrl-C stops it.",
-        (false, true) => "Authentication is off, and only this machine can connect. Ctrl-C stops it.",
+        (false, true) => "No credential is asked for: only this machine reaches it. Ctrl-C stops it.",
         (false, false) => "Authentication is off: anyone who can connect has full access. Ctrl-C stops it.",
     });
     finish_banner(scheme, at.http, output);
     if !options.security.has_credentials() {
-        tracing::info!(node = config.node_name, cluster = config.cluster_name, http = %at.http, grpc = %at.grpc, "open \
-            to whoever reaches it: there is no credential");
+        tracing::info!(node = config.node_name, cluster = config.cluster_name, http = %at.http, grpc = %at.grpc, 
+            "authentication is off");
     }
 }
 
