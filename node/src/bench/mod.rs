@@ -74,7 +74,8 @@ pub(crate) enum Workload {
 #[derive(Clone, Debug)]
 pub(crate) struct ExternalTarget {
     pub(crate) address: String,
-    pub(crate) grpc_address: String,
+    /// If absent, the node is asked for it.
+    pub(crate) grpc_address: Option<String>,
     pub(crate) credentials: client::Credentials,
     /// Its process, if it runs on this machine.
     pub(crate) pid: Option<u32>,

@@ -32,10 +32,12 @@ impl Target {
         let Some(foreign) = &options.node else { return Self::start(options, nodes).await };
         let client = Client::new(&foreign.address, &foreign.credentials, PATIENCE)?;
         client.send(&Call::get(["v1", "health"])).await?;
-        let grpc = match foreign.grpc_address.as_str() {
-            "" => client.grpc_address().await?,
+        let grpc = match foreign.grpc_address.as_deref() {
+            None => client.grpc_address().await?,
             // With or without the scheme, as a node prints it and as it is written in `addresses.json`.
-            given => given.trim_start_matches("http://").trim_start_matches("https://").trim_end_matches('/').into(),
+            Some(given) => {
+                given.trim_start_matches("http://").trim_start_matches("https://").trim_end_matches('/').into()
+            }
         };
         let tls = foreign.credentials.expects_tls() || foreign.address.starts_with("https://");
         let pids = foreign.pid.into_iter().collect();

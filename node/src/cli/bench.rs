@@ -124,7 +124,7 @@ impl Bench {
         };
         let node = self.address.clone().map(|address| ExternalTarget {
             address,
-            grpc_address: self.grpc_address.clone().unwrap_or_default(),
+            grpc_address: self.grpc_address.clone(),
             credentials: self.credentials.clone(),
             pid: self.server_pid,
         });

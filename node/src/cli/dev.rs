@@ -180,7 +180,7 @@ fn print_banner(config: &Config, options: &Options, server: &Server, output: &mu
     });
     finish_banner(scheme, at.http, output);
     if !options.security.has_credentials() {
-        tracing::info!(node = config.node_name, cluster = config.cluster_name, http = %at.http, grpc = %at.grpc, 
+        tracing::info!(node = config.node_name, cluster = config.cluster_name, http = %at.http, grpc = %at.grpc,
             "authentication is off");
     }
 }
