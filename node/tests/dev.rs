@@ -100,7 +100,7 @@ fn it_says_where_to_look_and_stops_cleanly() {
 
         let (code, error) = running.stop(signal);
         assert_eq!(code, 0, "{error}");
-        assert!(error.contains("there is no credential"), "{error}");
+        assert!(error.contains("authentication is off"), "{error}");
         assert!(!error.contains("in time"), "it stopped by itself: {error}");
     }
 }
