@@ -218,6 +218,10 @@ impl Run {
         if groups.len() < 3 || world.acknowledged.len() < before + 5 {
             return false;
         }
+        // A node can have applied entries before a leader has told it the cluster's commit index.
+        if groups.iter().any(|group| group.status().committed.is_none()) {
+            return false;
+        }
         let hashes: Vec<_> = groups.iter().map(|g| g.state_hash().unwrap()).collect();
         let upto = world.acknowledged.iter().map(|(_, index, _)| *index).max();
         let caught_up = hashes.iter().all(|h| h.applied.map(|a| a.log_id.index) >= upto);
