@@ -1,6 +1,6 @@
 //! The bytes that large payloads cost in storage and in responses.
 
-use orbit_actors::api::{Fail, RunPage, RunSummary};
+use orbit_actors::api::Fail;
 
 use crate::support::{close, complete, deploy, end, json, log_entries, open, poll, register, settings, start};
 
@@ -84,16 +84,4 @@ async fn responses_fit_the_limit_and_their_pages_are_complete() {
         assert_eq!(events, state.last_seq);
         close(node).await;
     }
-}
-
-#[test]
-fn a_full_page_of_runs_fits_the_limit() {
-    let far_future_ms = 99_999_999_999_999;
-    let run = RunSummary {
-        run: u32::MAX,
-        status: "CONTINUED_AS_NEW",
-        created_at_ms: far_future_ms,
-        finished_at_ms: Some(far_future_ms),
-    };
-    assert_fits(&vec![run; RunPage::RUNS_MAX]);
 }

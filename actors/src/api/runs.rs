@@ -16,6 +16,6 @@ pub struct RunPage {
 }
 
 impl RunPage {
-    /// Runs per page. This many fit into the response size limit.
-    pub const RUNS_MAX: usize = 25_000;
+    /// Runs read for one page. The response size limit ends a page before this does.
+    pub const RUNS_MAX: usize = 50_000;
 }

@@ -18,7 +18,7 @@ use crate::failure::unexpected_response;
 use crate::id::valid_new_id;
 use crate::routing::Router;
 use crate::routing::wait::WaitCondition;
-use crate::storage::read::Page;
+use crate::storage::read::{Page, fit_runs};
 
 impl<E: Environment> Engine<E> {
     /// Starts an execution. Idempotent if the request has an id.
@@ -143,7 +143,7 @@ impl<E: Environment> Engine<E> {
     /// # Errors
     /// `NOT_FOUND`.
     pub async fn runs_page(&self, id: &str, from: u32, limit: usize) -> Result<RunPage> {
-        self.shard(id)?.runs(id, from, limit.clamp(1, RunPage::RUNS_MAX)).await
+        self.shard(id)?.runs(id, from, limit.clamp(1, RunPage::RUNS_MAX)).await.map(fit_runs)
     }
 
     /// The state once the execution has finished, or at the timeout. Follows continued runs.

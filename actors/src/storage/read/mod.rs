@@ -12,6 +12,7 @@ pub(crate) use history::history;
 pub(crate) use inbox::{decode_inbox_number, inbox_numbers};
 pub(crate) use list::{count, page};
 pub(crate) use queues::{QueueBacklog, backlogs, queues};
+pub(crate) use size::fit_runs;
 pub(crate) use state::{
     Page, attribute_rows, ended_runs, load, load_for_show, not_found, parse_status, payload_of, run_number, runs, show,
     status, summary, units, units_total,

@@ -6,7 +6,7 @@ use std::io;
 use serde::Serialize;
 
 use super::ANSWER_BYTES_MAX;
-use crate::api::{ExecutionState, UnitState};
+use crate::api::{ExecutionState, RunPage, UnitState};
 
 /// Room for the fields that are not measured, such as counts and cursors.
 const RESERVED_BYTES: usize = 16 << 10;
@@ -54,6 +54,12 @@ pub(super) fn json_bytes(value: &impl Serialize) -> usize {
     counter.0
 }
 
+/// Moves the runs that do not fit to the next page.
+pub(crate) fn fit_runs(mut page: RunPage) -> RunPage {
+    let rest = page.runs.split_off(Budget::leading(&page.runs));
+    RunPage { next: rest.first().map(|run| run.run).or(page.next), ..page }
+}
+
 /// Removes what does not fit. The error is kept first, then unfinished units, other units, the output and the input.
 /// Returns the number of units removed.
 pub(super) fn fit_state(state: &mut ExecutionState) -> usize {
@@ -70,4 +76,24 @@ pub(super) fn fit_state(state: &mut ExecutionState) -> usize {
     state.omitted.extend((!keeps_output).then_some("output"));
     (state.input, state.output) = (input.filter(|_| keeps_input), output.filter(|_| keeps_output));
     total - state.units.len()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::api::RunSummary;
+
+    fn page(runs: usize) -> RunPage {
+        let at_ms = 1_800_000_000_000;
+        let run = |run| RunSummary { run, status: "CONTINUED", created_at_ms: at_ms, finished_at_ms: Some(at_ms) };
+        RunPage { runs: (1..).take(runs).map(run).collect(), next: None }
+    }
+
+    #[test]
+    fn a_list_of_runs_is_cut_only_at_the_size_limit() {
+        assert_eq!(fit_runs(page(30_000)), page(30_000));
+        let cut = fit_runs(page(RunPage::RUNS_MAX));
+        assert!(json_bytes(&cut) <= ANSWER_BYTES_MAX);
+        assert_eq!(cut.next, cut.runs.last().map(|last| last.run + 1));
+    }
 }
