@@ -3,12 +3,13 @@
 //! A request waits for the CPU and the log behind all work in progress. Its latency therefore depends on the amount of
 //! concurrent background work, not on the backlog. While the node serves requests, it allows less of that work.
 
-use std::sync::{Mutex, PoisonError};
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use tokio::time::Instant;
 
 use super::{Pool, Share};
+use crate::settings::millis;
 
 /// Concurrent operations on a node without requests.
 const IDLE_CONCURRENCY: u32 = 512;
@@ -23,25 +24,26 @@ const LEASE: Duration = Duration::from_millis(250);
 #[derive(Debug)]
 pub(crate) struct BackgroundBudget {
     pool: Pool,
-    last_request: Mutex<Option<Instant>>,
+    created: Instant,
+    /// Milliseconds after `created`.
+    busy_until_ms: AtomicU64,
 }
 
 impl Default for BackgroundBudget {
     fn default() -> Self {
-        Self { pool: Pool::new(IDLE_CONCURRENCY, LEASE), last_request: Mutex::default() }
+        Self { pool: Pool::new(IDLE_CONCURRENCY, LEASE), created: Instant::now(), busy_until_ms: AtomicU64::new(0) }
     }
 }
 
 impl BackgroundBudget {
     /// Records that a client or worker is using this node.
     pub(crate) fn note_request(&self) {
-        *self.last_request.lock().unwrap_or_else(PoisonError::into_inner) = Some(Instant::now());
+        self.busy_until_ms.store(millis(self.created.elapsed() + BUSY_FOR), Ordering::Relaxed);
     }
 
     /// Waits until `operations` more may run. An operation is about one commit of one execution.
     pub(crate) async fn acquire(&self, operations: usize) -> Share {
-        let last_request = *self.last_request.lock().unwrap_or_else(PoisonError::into_inner);
-        let is_busy = last_request.is_some_and(|at| at.elapsed() < BUSY_FOR);
+        let is_busy = millis(self.created.elapsed()) < self.busy_until_ms.load(Ordering::Relaxed);
         let cost = if is_busy { IDLE_CONCURRENCY / BUSY_CONCURRENCY } else { 1 };
         self.pool.acquire(operations * cost as usize).await
     }
