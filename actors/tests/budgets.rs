@@ -1,13 +1,14 @@
 //! Protection against heavy workloads: node-wide budgets, and a separate connection for control traffic.
 
+use std::time::Duration;
+
 use futures::StreamExt;
 use futures::stream::FuturesUnordered;
 use orbit_actors::error::Code;
-use orbit_proto::store::{Entry, LogRecord, log_record};
-use prost::Message;
+use tokio::time::Instant;
 
 use crate::support::nodes::Cluster;
-use crate::support::{begin, deploy, eventually, log_entries, poll, register, settings, start, within};
+use crate::support::{begin, deploy, eventually, poll, register, settings, start, within};
 
 const SLEEPER: &str = "{name: sleeper, version: 1.0.0, steps: [{id: nap, sleep: 1h}]}";
 const WATCHED: &str = "{name: watched, version: 1.0.0, tasks: {work: {version: 1.0.0}},
@@ -50,38 +51,39 @@ async fn large_starts_beyond_the_backlog_are_rejected_without_effect() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_timer_storm_is_committed_in_small_steps_while_the_node_serves_requests() {
-    const TIMERS: usize = 4_000;
-    let mut cluster = Cluster::start(1, settings(1)).await;
-    let node = cluster.node(1);
-    deploy(node, SLEEPER).await;
-    deploy(node, WATCHED).await;
+async fn due_timers_start_only_as_the_budget_allows_while_the_node_serves_requests() {
+    const WATCHERS: u64 = 8;
+    let cluster = Cluster::start(2, settings(2)).await;
+    let nodes = [cluster.node(1), cluster.node(2)];
+    deploy(nodes[0], SLEEPER).await;
+    deploy(nodes[0], WATCHED).await;
     let starts =
-        (0..TIMERS).map(|number| async move { begin(node, start("sleeper", &number.to_string(), "{}")).await });
-    futures::stream::iter(starts).buffer_unordered(500).count().await;
-    let started_ms = node.list(Default::default()).await.unwrap().as_of_ms;
+        (0..1_000).map(|id: u32| async move { begin(nodes[0], start("sleeper", &id.to_string(), "{}")).await });
+    futures::stream::iter(starts).buffer_unordered(200).count().await;
+    // Tasks with a heartbeat timeout keep the timer loops awake, so that these notice the jump in time.
+    let session = register(nodes[0], "w", &["work"]).await;
+    for number in 0..WATCHERS {
+        begin(nodes[0], start("watched", &format!("task-{number}"), "{}")).await;
+        poll(nodes[0], &session).await;
+    }
+    // An execution is in memory from when its timer starts. Each look is also a request to both nodes.
+    let in_memory = async || {
+        futures::future::join_all(nodes.map(|node| node.runs("0"))).await;
+        nodes[0].awake_executions().max(nodes[1].awake_executions())
+    };
+    eventually("eviction", async || (in_memory().await <= WATCHERS).then_some(())).await;
 
-    cluster.suspend(1, 2 * HOUR_MS);
-    // A dispatch with a heartbeat timeout wakes the timer loop.
-    begin(node, start("watched", "task", "{}")).await;
-    poll(node, &register(node, "w", &["work"]).await).await;
-    // These reads are the requests.
-    let fired = async || (node.show("task", None).await.is_ok() && node.active_executions() <= 1).then_some(());
-    eventually("the last timer", fired).await;
-    cluster.stop(1).await;
+    // Nothing commits, so 64 timers start only each time their shares expire, after 250 ms.
+    cluster.wires.lose_entries();
+    let due = Instant::now();
+    [1, 2].into_iter().for_each(|number| cluster.suspend(number, 2 * HOUR_MS));
+    eventually("the fifth round of timers", async || (in_memory().await > 4 * 64 + WATCHERS).then_some(())).await;
+    assert!(due.elapsed() >= Duration::from_secs(1), "five rounds started within {:?}", due.elapsed());
 
-    // Each record follows a format byte.
-    let entries = log_entries(&cluster.path(1), 0).into_iter().filter_map(|record| {
-        match LogRecord::decode(&record[1..]).unwrap().payload? {
-            log_record::Payload::Entry(entry) => Some(Entry::decode(entry).unwrap()),
-            _ => None,
-        }
-    });
-    let sizes: Vec<_> =
-        entries.filter(|entry| entry.time_ms > started_ms + HOUR_MS).map(|entry| entry.parts.len()).collect();
-    // A stalled disk lets shares expire, so a few entries may be larger.
-    let in_small_entries: usize = sizes.iter().filter(|parts| **parts <= 65).sum();
-    assert!(in_small_entries > TIMERS / 2, "parts per entry: {sizes:?}");
+    cluster.wires.heal();
+    let active = || nodes[0].active_executions() + nodes[1].active_executions();
+    eventually("the last timer", async || (active() <= WATCHERS).then_some(())).await;
+    cluster.end().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
