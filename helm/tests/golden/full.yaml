@@ -9,7 +9,7 @@ metadata:
     app.kubernetes.io/name: orbit
     app.kubernetes.io/instance: "orbit"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: orbit-0.6.0
+    helm.sh/chart: orbit-0.7.0
     team: platform
 spec:
   podSelector:
@@ -53,7 +53,7 @@ metadata:
     app.kubernetes.io/name: orbit
     app.kubernetes.io/instance: "orbit"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: orbit-0.6.0
+    helm.sh/chart: orbit-0.7.0
     team: platform
 spec:
   maxUnavailable: 1
@@ -74,7 +74,7 @@ metadata:
     app.kubernetes.io/name: orbit
     app.kubernetes.io/instance: "orbit"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: orbit-0.6.0
+    helm.sh/chart: orbit-0.7.0
     team: platform
 automountServiceAccountToken: false
 
@@ -89,7 +89,7 @@ metadata:
     app.kubernetes.io/name: orbit
     app.kubernetes.io/instance: "orbit"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: orbit-0.6.0
+    helm.sh/chart: orbit-0.7.0
     team: platform
   annotations:
     example.com/internal: "true"
@@ -115,7 +115,7 @@ metadata:
     app.kubernetes.io/name: orbit
     app.kubernetes.io/instance: "orbit"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: orbit-0.6.0
+    helm.sh/chart: orbit-0.7.0
     team: platform
     app.kubernetes.io/component: peers
 spec:
@@ -142,7 +142,7 @@ metadata:
     app.kubernetes.io/name: orbit
     app.kubernetes.io/instance: "orbit"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: orbit-0.6.0
+    helm.sh/chart: orbit-0.7.0
     team: platform
 spec:
   replicas: 5
@@ -375,7 +375,7 @@ metadata:
     app.kubernetes.io/name: orbit
     app.kubernetes.io/instance: "orbit"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: orbit-0.6.0
+    helm.sh/chart: orbit-0.7.0
     team: platform
 spec:
   template:
@@ -482,7 +482,7 @@ metadata:
     app.kubernetes.io/name: orbit
     app.kubernetes.io/instance: "orbit"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: orbit-0.6.0
+    helm.sh/chart: orbit-0.7.0
     team: platform
 spec:
   secretName: orbit-tls
@@ -514,7 +514,7 @@ metadata:
     app.kubernetes.io/name: orbit
     app.kubernetes.io/instance: "orbit"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: orbit-0.6.0
+    helm.sh/chart: orbit-0.7.0
     team: platform
     release: prometheus
 spec:
@@ -541,7 +541,7 @@ metadata:
     app.kubernetes.io/name: orbit
     app.kubernetes.io/instance: "orbit"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: orbit-0.6.0
+    helm.sh/chart: orbit-0.7.0
     team: platform
     app.kubernetes.io/component: test
   annotations:
