@@ -68,12 +68,79 @@ fn other_guesses_point_to_the_command() {
         ("run order", "`orbit start NAME`"),
         ("-o json terminate a", "`orbit cancel ID`"),
         ("list --json", "`-o json`"),
+        ("list --stuck", "`orbit queues`"),
+        ("start -f order.yaml", "`--input @FILE`"),
+        ("cancel a -f", "`--force`"),
+        ("cancel --all", "`--filter workflow=order`"),
         ("get executions -n default", "no namespaces"),
     ] {
         let (out, err, code) = offline(guess);
         assert!(out.is_empty() && code == 2 && err.contains(tip), "{guess}: {err}");
     }
     assert!(!offline("cluster status").1.contains("orbit list"));
+}
+
+#[test]
+fn searches_for_a_stuck_execution_lead_to_the_missing_worker() {
+    let node = NodeProcess::dev("");
+    node.deploy(ORDER);
+    node.deploy(&ORDER.replace("order,", "other, input: {type: object, required: [n]},").replace("pay", "ship"));
+    node.cli("start order --id order-1").unwrap();
+    node.cli(r#"start other --input {"n":1}"#).unwrap();
+    let cli = |line: &str| run(&mut node.client(line));
+
+    let (out, err, code) = cli("show order-1");
+    assert!(code == 0 && !out.contains("tip"), "{out}");
+    assert_eq!(err, "tip: no worker is connected for the task pay 1.0.0; `orbit queues` shows its backlog\n");
+    assert_eq!(cli("show order-1 -o json").1, "");
+    for (line, hint) in [
+        ("list --attention", "`orbit queues`"),
+        ("list --status Stuck", "`orbit queues`"),
+        ("show order", "pass the whole id"),
+        ("start other", "--input @FILE"),
+    ] {
+        assert!(cli(line).1.contains(hint), "{line}: {:?}", cli(line));
+    }
+    assert!(!cli("start other --input {}").1.contains("--input"));
+    node.cli("pause order-1").unwrap();
+    assert_eq!(cli("show order-1").1, "");
+}
+
+#[test]
+fn several_ids_are_handled_in_turn() {
+    let node = NodeProcess::dev("");
+    node.deploy(ORDER);
+    for id in ["a", "b", "order"] {
+        node.cli(&format!("start order --id {id}")).unwrap();
+    }
+    let cli = |line: &str| run(&mut node.client(line));
+    assert_eq!(node.cli("pause a b").unwrap().matches(" PAUSED").count(), 2);
+    assert_eq!(node.cli("resume executions a b").unwrap(), "a RUNNING\nb RUNNING\n");
+
+    let (out, err, code) = cli("cancel --force a missing b order");
+    assert_eq!((out.as_str(), code), ("a CANCELLED\nb CANCELLED\norder CANCELLED\n", 1));
+    assert!(err.starts_with("error: NOT_FOUND: there is no execution missing") && err.lines().count() == 1, "{err}");
+
+    assert_eq!(cli("delete workflow order").2, 2);
+    assert_eq!(node.cli("delete a b").unwrap(), "a deleted\nb deleted\n");
+    assert_eq!(ids(&serde_json::from_str(&node.cli("list -o json").unwrap()).unwrap()), ["order"]);
+}
+
+#[test]
+fn several_ids_print_one_value_each_and_stop_without_a_response() {
+    let server = Fake::new(|seen| match seen.path.split('/').nth(3) {
+        Some("refused") => refusal(404, "NOT_FOUND", "no"),
+        Some("lost") => None,
+        id => ok(&json!({"execution_id": id}).to_string()),
+    });
+    let (out, _, code) = against(&server, "cancel a refused b -o json");
+    let values: Vec<Value> = out.lines().map(|line| serde_json::from_str(line).unwrap()).collect();
+    assert_eq!((values.len(), &values[1]["error"]["code"], code), (3, &json!("NOT_FOUND"), 1));
+    assert_eq!(against(&server, "cancel a b -o yaml").0, "---\nexecution_id: a\n---\nexecution_id: b\n");
+
+    let (_, err, code) = against(&server, "cancel lost c d --retry-for 0");
+    assert!(code == 3 && err.contains("skipped 2 executions, starting at c"), "{err}");
+    assert!(server.seen().pop().unwrap().path.contains("lost"));
 }
 
 #[test]

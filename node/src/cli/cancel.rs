@@ -1,10 +1,11 @@
-//! `orbit cancel ID`: asks an execution to stop and undo what it did.
+//! `orbit cancel ID…`: stops executions and runs their compensations.
 
 use serde::Serialize;
 
-use super::bulk::{BulkAction, BulkOptions};
+use super::bulk::BulkAction;
 use super::print::Output;
-use super::remote::{self, Remote, RemoteCommand};
+use super::remote::{Remote, RemoteCommand};
+use super::targets::Targets;
 use super::{Error, help};
 use crate::client::responses::State;
 use crate::client::{Call, Client, Idempotency};
@@ -13,9 +14,6 @@ use crate::client::{Call, Client, Idempotency};
 #[derive(Debug, clap::Args)]
 #[command(after_help = help::CANCEL)]
 pub(crate) struct Cancel {
-    /// Execution id.
-    #[arg(value_parser = remote::execution_id, required_unless_present = "filter")]
-    id: Option<String>,
     /// Human-readable reason.
     #[arg(long)]
     reason: Option<String>,
@@ -25,7 +23,7 @@ pub(crate) struct Cancel {
     #[command(flatten)]
     remote: Remote,
     #[command(flatten)]
-    bulk: BulkOptions,
+    targets: Targets,
 }
 
 #[derive(Serialize)]
@@ -42,11 +40,15 @@ impl RemoteCommand for Cancel {
     }
 
     async fn execute(&self, client: &Client, output: &mut Output) -> Result<(), Error> {
-        let Some(id) = self.bulk.single_id(self.id.as_ref())? else {
-            let (reason, force) = (self.reason.as_deref(), self.force);
-            let action = BulkAction { action: "cancel", reason, force, ..BulkAction::default() };
-            return self.bulk.act(&self.remote, client, output, &action).await;
-        };
+        let (reason, force) = (self.reason.as_deref(), self.force);
+        let action = BulkAction { action: "cancel", reason, force, ..BulkAction::default() };
+        let one = async |id: &str, output: &mut Output| self.cancel(client, id, output).await;
+        self.targets.act(&self.remote, client, output, &action, one).await
+    }
+}
+
+impl Cancel {
+    async fn cancel(&self, client: &Client, id: &str, output: &mut Output) -> Result<(), Error> {
         let request = Request { reason: self.reason.as_deref(), force: self.force };
         let call = Call::post(["v1", "executions", id, "cancel"], Idempotency::Idempotent).json(&request);
         let answer = client.send(&call).await.map_err(|error| Error::from(error).about(id))?;

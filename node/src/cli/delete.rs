@@ -1,21 +1,19 @@
-//! `orbit delete ID`: removes an execution that is over.
+//! `orbit delete ID…`: removes finished executions.
 
 use super::Error;
-use super::bulk::{BulkAction, BulkOptions};
+use super::bulk::BulkAction;
 use super::print::{Output, OutputFormat};
-use super::remote::{self, Remote, RemoteCommand};
+use super::remote::{Remote, RemoteCommand};
+use super::targets::Targets;
 use crate::client::{Call, Client};
 
 /// Delete a finished execution with all its runs and histories; child executions are kept.
 #[derive(Debug, clap::Args)]
 pub(crate) struct Delete {
-    /// Execution id.
-    #[arg(value_parser = remote::execution_id, required_unless_present = "filter")]
-    id: Option<String>,
     #[command(flatten)]
     remote: Remote,
     #[command(flatten)]
-    bulk: BulkOptions,
+    targets: Targets,
 }
 
 impl RemoteCommand for Delete {
@@ -24,10 +22,14 @@ impl RemoteCommand for Delete {
     }
 
     async fn execute(&self, client: &Client, output: &mut Output) -> Result<(), Error> {
-        let Some(id) = self.bulk.single_id(self.id.as_ref())? else {
-            let action = BulkAction { action: "delete", ..BulkAction::default() };
-            return self.bulk.act(&self.remote, client, output, &action).await;
-        };
+        let action = BulkAction { action: "delete", ..BulkAction::default() };
+        let one = async |id: &str, output: &mut Output| self.delete(client, id, output).await;
+        self.targets.act(&self.remote, client, output, &action, one).await
+    }
+}
+
+impl Delete {
+    async fn delete(&self, client: &Client, id: &str, output: &mut Output) -> Result<(), Error> {
         let next = || format!("check with `orbit show {id}` whether it still exists");
         let deleted = client.send(&Call::delete(["v1", "executions", id])).await;
         deleted.map_err(|error| Error::from(error).with_next_step(next))?;

@@ -66,9 +66,15 @@ To give up, run `orbit cancel ID`.";
 pub(super) const CANCEL: &str = "\
 Examples:
   orbit cancel order-17 --reason 'customer left'
+  orbit cancel order-18 order-19
   orbit cancel --filter workflow=order,attention=true
 
-Compensations are tasks, so they need workers. Without those, use --force.";
+The execution stays RUNNING until workers have run its compensations. --force skips them and ends it at once.";
+
+/// The hint for a search that suggests that the user is looking for stuck executions.
+pub(super) const STUCK: &str = "\
+to find stuck executions, use `orbit list --attention` (suspended steps), `orbit queues` (tasks without a worker) or \
+`orbit list --status running --until 1h` (old ones)";
 
 /// Replaces the flat list of commands by groups. Clap renders each group, so it wraps like the rest.
 pub(super) fn with_overview(definition: Command) -> Command {
@@ -104,8 +110,9 @@ pub(super) fn with_tip(mut error: clap::Error, line: &[OsString]) -> clap::Error
     let is_unknown = matches!(error.kind(), ErrorKind::InvalidSubcommand | ErrorKind::UnknownArgument);
     // The tips for commands apply only to the top level.
     let applies = |word: &String| word.starts_with('-') || line.get(1).is_some_and(|command| command == word.as_str());
-    if let Some(tip) = word.filter(|_| is_unknown).map(ToString::to_string).filter(applies).and_then(|word| tip(&word))
-    {
+    let command = line.get(1).and_then(|command| command.to_str()).unwrap_or_default();
+    let word = word.filter(|_| is_unknown).map(ToString::to_string).filter(applies);
+    if let Some(tip) = word.and_then(|word| tip(command, &word)) {
         error.remove(ContextKind::SuggestedSubcommand);
         error.remove(ContextKind::SuggestedArg);
         error.insert(ContextKind::Suggested, ContextValue::StyledStrs(vec![tip.into()]));
@@ -113,7 +120,7 @@ pub(super) fn with_tip(mut error: clap::Error, line: &[OsString]) -> clap::Error
     error
 }
 
-fn tip(word: &str) -> Option<&'static str> {
+fn tip(command: &str, word: &str) -> Option<&'static str> {
     Some(match word {
         "get" => "`orbit get` takes executions, workflows, workers, queues, nodes or an execution id",
         "create" | "run" | "submit" | "register" | "workflow" => {
@@ -131,7 +138,14 @@ fn tip(word: &str) -> Option<&'static str> {
             "choose the node with --address or ORBIT_ADDRESS, and authenticate with --token or ORBIT_TOKEN"
         }
         "--json" | "--yaml" | "--format" => "use `-o json` or `-o yaml`",
-        "--stuck" => "`orbit list --attention` finds suspended steps, and `orbit queues` finds tasks without workers",
+        "--stuck" | "stuck" => STUCK,
+        "-f" | "--file" | "--filename" if command == "start" => {
+            "register a workflow file with `orbit deploy FILE`, then start it by name; `--input @FILE` reads the input"
+        }
+        "-f" if command == "cancel" => "`--force` cancels without running compensations",
+        "--all" if matches!(command, "cancel" | "pause" | "resume" | "delete" | "redrive") => {
+            "`--filter` selects many executions, for example `--filter workflow=order`"
+        }
         "--watch" | "-w" => "`orbit watch ID` follows an execution",
         "--selector" | "-l" => "`orbit list --attr NAME=VALUE` filters by attribute",
         "--namespace" | "-n" | "--all-namespaces" | "-A" => "Orbit has no namespaces",

@@ -86,6 +86,7 @@ mod start;
 mod suggestion;
 mod syntax;
 mod table;
+mod targets;
 mod test;
 mod time;
 mod version;
@@ -286,6 +287,9 @@ enum Error {
     NotReady(String),
     #[error("RUNTIME: cannot set up threads or signal handlers: {0}; check the process's resource limits")]
     Runtime(std::io::Error),
+    /// The errors of a command that continued after the first. Each is reported separately.
+    #[error("{}", .0.iter().map(ToString::to_string).collect::<Vec<_>>().join("; "))]
+    Several(Vec<Self>),
 }
 
 impl Error {
@@ -319,6 +323,21 @@ impl Error {
             }
             other => other,
         }
+    }
+
+    /// Appends a hint to the message of a refusal with this code.
+    fn with_hint(mut self, code: &str, hint: &str) -> Self {
+        if let Self::Client(client::Error::Refused(refusal)) = &mut self
+            && refusal.code == code
+        {
+            refusal.message = format!("{}; {hint}", refusal.message);
+        }
+        self
+    }
+
+    /// Other tools accept the prefix of an id.
+    fn with_id_hint(self) -> Self {
+        self.with_hint("NOT_FOUND", "pass the whole id, as `orbit list` shows it")
     }
 
     /// Replaces the default advice of an unknown outcome.

@@ -1,34 +1,29 @@
-//! `orbit pause ID` and `orbit resume ID`: halt an execution, and let it go on.
+//! `orbit pause ID…` and `orbit resume ID…`.
 
 use super::Error;
-use super::bulk::{BulkAction, BulkOptions};
+use super::bulk::BulkAction;
 use super::print::Output;
-use super::remote::{self, Remote, RemoteCommand};
+use super::remote::{Remote, RemoteCommand};
+use super::targets::Targets;
 use crate::client::responses::State;
 use crate::client::{Call, Client, Idempotency, Response};
 
 /// Pause an execution: it makes no progress and dispatches no tasks until it is resumed.
 #[derive(Debug, clap::Args)]
 pub(crate) struct Pause {
-    /// Execution id.
-    #[arg(value_parser = remote::execution_id, required_unless_present = "filter")]
-    id: Option<String>,
     #[command(flatten)]
     remote: Remote,
     #[command(flatten)]
-    bulk: BulkOptions,
+    targets: Targets,
 }
 
 /// Resume a paused execution.
 #[derive(Debug, clap::Args)]
 pub(crate) struct Resume {
-    /// Execution id.
-    #[arg(value_parser = remote::execution_id, required_unless_present = "filter")]
-    id: Option<String>,
     #[command(flatten)]
     remote: Remote,
     #[command(flatten)]
-    bulk: BulkOptions,
+    targets: Targets,
 }
 
 impl RemoteCommand for Pause {
@@ -37,14 +32,14 @@ impl RemoteCommand for Pause {
     }
 
     async fn execute(&self, client: &Client, output: &mut Output) -> Result<(), Error> {
-        let Some(id) = self.bulk.single_id(self.id.as_ref())? else {
-            let action = BulkAction { action: "pause", ..BulkAction::default() };
-            return self.bulk.act(&self.remote, client, output, &action).await;
+        let action = BulkAction { action: "pause", ..BulkAction::default() };
+        let one = async |id: &str, output: &mut Output| {
+            let answer = send(client, id, "pause").await?;
+            self.remote.show(&answer, output, |output, State { execution_id, status, .. }: State| {
+                output.line(format_args!("{execution_id} {status}; `orbit resume {execution_id}` lets it go on"));
+            })
         };
-        let answer = send(client, id, "pause").await?;
-        self.remote.show(&answer, output, |output, State { execution_id, status, .. }: State| {
-            output.line(format_args!("{execution_id} {status}; `orbit resume {execution_id}` lets it go on"));
-        })
+        self.targets.act(&self.remote, client, output, &action, one).await
     }
 }
 
@@ -54,18 +49,18 @@ impl RemoteCommand for Resume {
     }
 
     async fn execute(&self, client: &Client, output: &mut Output) -> Result<(), Error> {
-        let Some(id) = self.bulk.single_id(self.id.as_ref())? else {
-            let action = BulkAction { action: "resume", ..BulkAction::default() };
-            return self.bulk.act(&self.remote, client, output, &action).await;
+        let action = BulkAction { action: "resume", ..BulkAction::default() };
+        let one = async |id: &str, output: &mut Output| {
+            let answer = send(client, id, "resume").await?;
+            self.remote.show(&answer, output, |output, State { execution_id, status, .. }: State| {
+                output.line(format_args!("{execution_id} {status}"));
+            })
         };
-        let answer = send(client, id, "resume").await?;
-        self.remote.show(&answer, output, |output, State { execution_id, status, .. }: State| {
-            output.line(format_args!("{execution_id} {status}"));
-        })
+        self.targets.act(&self.remote, client, output, &action, one).await
     }
 }
 
-/// Twice is the same as once.
+/// Both requests are idempotent.
 async fn send(client: &Client, id: &str, what: &str) -> Result<Response, Error> {
     let call = Call::post(["v1", "executions", id, what], Idempotency::Idempotent);
     let next = || format!("check with `orbit show {id}`; retrying is safe");

@@ -11,7 +11,7 @@ use workflow::value::Payload;
 use super::json::Json;
 use super::print::{Output, OutputFormat};
 use super::{Error, source};
-use crate::client::{self, ApiError, Client, Credentials, GLOBAL_OPTIONS, Response};
+use crate::client::{self, Client, Credentials, GLOBAL_OPTIONS, Response};
 
 /// The HTTP address of a node with the default configuration.
 pub(super) const DEFAULT_ADDRESS: &str = "http://127.0.0.1:7400";
@@ -66,8 +66,9 @@ impl Remote {
         }
     }
 
-    /// Shows what a refusal says beside its sentence: faults that do not stand in it.
-    fn show_refusal(&self, refusal: &ApiError, output: &mut Output) {
+    /// If the error is a refusal, shows its response, or in a table the faults that its message omits.
+    pub(super) fn show_refusal(&self, error: &Error, output: &mut Output) {
+        let Error::Client(client::Error::Refused(refusal)) = error else { return };
         match self.output {
             OutputFormat::Table => {
                 let faults = refusal.faults().into_iter().filter(|fault| !refusal.message.contains(&fault.message));
@@ -93,10 +94,14 @@ pub(crate) trait RemoteCommand {
             Ok(client) => block_on(self.execute(&client, output)).and_then(|asked| asked),
             Err(error) => Err(error.into()),
         };
-        if let Err(Error::Client(client::Error::Refused(refusal))) = &asked {
-            self.remote().show_refusal(refusal, output);
+        match asked {
+            Ok(()) => Vec::new(),
+            Err(Error::Several(errors)) => errors,
+            Err(error) => {
+                self.remote().show_refusal(&error, output);
+                vec![error]
+            }
         }
-        asked.err().into_iter().collect()
     }
 }
 

@@ -9,7 +9,7 @@ use workflow::case;
 use super::json::members;
 use super::print::{Output, OutputFormat};
 use super::remote::{self, Remote, RemoteCommand};
-use super::{Error, help, table, time};
+use super::{Error, help, queues, table, time};
 use crate::client::responses::{ErrorSummary, State, Unit, UnitPage};
 use crate::client::{self, Call, Client};
 
@@ -40,10 +40,15 @@ impl RemoteCommand for Show {
 
     async fn execute(&self, client: &Client, output: &mut Output) -> Result<(), Error> {
         let call = Call::get(["v1", "executions", &self.id]).query("run", self.run);
-        let answer = client.send(&call).await?;
+        let answer = client.send(&call).await.map_err(Error::from);
+        let answer = if self.run.is_none() { answer.map_err(Error::with_id_hint)? } else { answer? };
         let form = self.remote.output;
         if self.units.is_none() && !self.all {
-            return self.remote.show(&answer, output, print);
+            self.remote.show(&answer, output, print)?;
+            if form == OutputFormat::Table {
+                queues::note_missing_workers(client, &answer.read()?, output).await;
+            }
+            return Ok(());
         }
         let mut state: State = answer.read()?;
         let units = self.all_units(client, state.run).await?;

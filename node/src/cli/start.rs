@@ -75,7 +75,11 @@ impl RemoteCommand for Start {
         let call = Call::post(["v1", "executions"], Idempotency::Idempotent).json(&request);
         let answer = match client.send(&call).await {
             Ok(answer) => answer,
-            Err(error) => return Err(Error::from(explain(error, &self.name, client).await).about(&id)),
+            Err(error) => {
+                let error = Error::from(explain(error, &self.name, client).await).about(&id);
+                let hint = "pass the input with --input JSON or --input @FILE";
+                return Err(if self.input.is_none() { error.with_hint("INVALID_INPUT", hint) } else { error });
+            }
         };
         if !self.wait {
             return self.remote.show(&answer, output, |output, started: Started| output.line(self.describe(&started)));

@@ -11,7 +11,7 @@ use clap::{Arg, Args as _, Command};
 
 use super::remote::Remote;
 
-/// Commands, with their aliases, whose only positional argument is an execution id.
+/// Commands, with their aliases, whose only positional arguments are execution ids.
 const ID_COMMANDS: [&str; 11] =
     ["show", "describe", "view", "history", "logs", "watch", "cancel", "pause", "resume", "redrive", "delete"];
 
@@ -78,7 +78,7 @@ fn respell<'w>(words: &[&'w str]) -> Option<(usize, &'w str)> {
         [noun, "list" | "ls"] => Some((2, list_command(noun)?)),
         ["executions"] => Some((1, "list")),
         ["workflow", "run" | "start", ..] => Some((2, "start")),
-        [verb, "execution" | "executions", _] if ID_COMMANDS.contains(&verb) => Some((2, verb)),
+        [verb, "execution" | "executions", _, ..] if ID_COMMANDS.contains(&verb) => Some((2, verb)),
         [noun, verb, ..] if is_execution(noun) && ID_COMMANDS.contains(&verb) => Some((2, verb)),
         [noun, verb @ ("start" | "signal" | "query"), ..] if is_execution(noun) => Some((2, verb)),
         _ => None,
@@ -90,7 +90,7 @@ fn is_execution(noun: &str) -> bool {
 }
 
 /// The command that lists a kind of object, named in the singular or plural.
-fn list_command(noun: &str) -> Option<&'static str> {
+pub(super) fn list_command(noun: &str) -> Option<&'static str> {
     match noun.strip_suffix('s').unwrap_or(noun) {
         "execution" | "run" => Some("list"),
         "workflow" => Some("workflows"),
@@ -128,6 +128,7 @@ mod tests {
             ("run view a", "view a"),
             ("workflow run w", "start w"),
             ("describe execution a", "describe a"),
+            ("cancel executions a b", "cancel a b"),
         ] {
             assert_eq!(normalize(&words(given)), words(expected), "{given}");
         }

@@ -56,11 +56,8 @@ fn with_completer(command: &str, argument: Arg, globals: &[OsString]) -> Arg {
         _ => return argument,
     };
     // Only the first word of `signal` is an id.
-    argument.num_args(1).add(ArgValueCompleter::new(FromNode {
-        source,
-        globals: globals.to_vec(),
-        files: command == "replay",
-    }))
+    let argument = if command == "signal" { argument.num_args(1) } else { argument };
+    argument.add(ArgValueCompleter::new(FromNode { source, globals: globals.to_vec(), files: command == "replay" }))
 }
 
 fn statuses() -> Vec<CompletionCandidate> {

@@ -54,6 +54,9 @@ pub(crate) struct List {
 pub(super) const STATUSES: [&str; 7] =
     ["running", "paused", "completed", "failed", "cancelled", "timed_out", "continued"];
 
+/// Words that users try as a status when they look for stuck executions.
+const STUCK_STATUSES: [&str; 7] = ["stuck", "blocked", "pending", "queued", "scheduled", "suspended", "waiting"];
+
 /// A page when all are wanted: the largest that there is.
 const LIMIT_OF_ALL: u32 = 1_000;
 
@@ -90,7 +93,12 @@ impl List {
 
     fn show(&self, page: ExecutionPage, output: &mut Output) -> Result<(), Error> {
         if self.remote.output == OutputFormat::Table {
-            return print(page, output);
+            let is_empty = page.executions.is_empty() && page.next_cursor.is_none();
+            print(page, output)?;
+            if self.attention && is_empty {
+                output.note("tip: a task without a worker is not suspended; `orbit queues` shows such tasks");
+            }
+            return Ok(());
         }
         let joined = Joined { executions: page.executions, next_cursor: page.next_cursor, as_of_ms: page.as_of_ms };
         let text = serde_json::to_string(&joined).map_err(|error| Error::System(error.to_string()))?;
@@ -105,13 +113,24 @@ impl RemoteCommand for List {
     }
 
     async fn execute(&self, client: &Client, output: &mut Output) -> Result<(), Error> {
+        let listed = self.list(client, output).await;
+        let is_guess = |status: &String| STUCK_STATUSES.iter().any(|guess| status.eq_ignore_ascii_case(guess));
+        if self.status.iter().any(is_guess) {
+            return listed.map_err(|error| error.with_hint("INVALID_REQUEST", help::STUCK));
+        }
+        listed
+    }
+}
+
+impl List {
+    async fn list(&self, client: &Client, output: &mut Output) -> Result<(), Error> {
         if self.status.len() > 1 {
             return self.show(merge::page(self, client).await?, output);
         }
         let answer = self.page(client, self.cursor.as_ref()).await?;
         if !self.all {
             match self.remote.output {
-                OutputFormat::Table => print(answer.read()?, output)?,
+                OutputFormat::Table => self.show(answer.read()?, output)?,
                 form => self.remote.show_text(form, &answer.text, output),
             }
             return Ok(());

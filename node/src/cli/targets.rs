@@ -1,0 +1,62 @@
+//! The executions that a command acts on: those with the given ids, or those that match a filter.
+
+use super::bulk::{BulkAction, BulkOptions};
+use super::print::{Output, OutputFormat};
+use super::remote::{self, Remote};
+use super::{Error, counted, syntax};
+use crate::client::{self, Client};
+
+/// Execution ids, or a filter.
+#[derive(Debug, clap::Args)]
+pub(super) struct Targets {
+    /// Execution ids.
+    #[arg(id = "id", value_name = "ID", value_parser = remote::execution_id, required_unless_present = "filter")]
+    ids: Vec<String>,
+    #[command(flatten)]
+    bulk: BulkOptions,
+}
+
+impl Targets {
+    /// Starts a batch of `action` for a filter, or calls `one` for each id.
+    ///
+    /// A refused id does not stop the others. Any other error does, because each further id would wait for a node again.
+    pub(super) async fn act(
+        &self,
+        remote: &Remote,
+        client: &Client,
+        output: &mut Output,
+        action: &BulkAction<'_>,
+        one: impl AsyncFn(&str, &mut Output) -> Result<(), Error>,
+    ) -> Result<(), Error> {
+        if self.bulk.single_id(self.ids.first())?.is_none() {
+            return self.bulk.act(remote, client, output, action).await;
+        }
+        self.refuse_a_kind_of_object()?;
+        let mut errors = Vec::new();
+        for (index, id) in self.ids.iter().enumerate() {
+            if self.ids.len() > 1 && remote.output == OutputFormat::Yaml {
+                output.line("---");
+            }
+            let Err(error) = one(id, output).await else { continue };
+            let refused = matches!(error, Error::Client(client::Error::Refused(_)));
+            remote.show_refusal(&error, output);
+            errors.push(error.with_id_hint());
+            let rest = &self.ids[index + 1..];
+            if !refused && let Some(next) = rest.first() {
+                output.note(format_args!("skipped {}, starting at {next}", counted(rest.len(), "execution")));
+                break;
+            }
+        }
+        if errors.is_empty() { Ok(()) } else { Err(Error::Several(errors)) }
+    }
+
+    /// `orbit delete workflow order` must not delete the execution with the id `order`.
+    fn refuse_a_kind_of_object(&self) -> Result<(), Error> {
+        match &self.ids[..] {
+            [first, _, ..] if first == "batch" || syntax::list_command(first).is_some() => Err(Error::Usage(format!(
+                "this command takes execution ids or --filter, not a kind of object; if `{first}` is an id, pass it alone"
+            ))),
+            _ => Ok(()),
+        }
+    }
+}
