@@ -15,6 +15,8 @@
 
 use std::path::PathBuf;
 use std::process::ExitCode;
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
 use clap::{Args, Parser};
@@ -85,6 +87,9 @@ struct Many {
     /// No run starts after this time.
     #[arg(long, default_value_t = 15)]
     minutes: u32,
+    /// The number of runs at a time. Each needs about one core.
+    #[arg(long, default_value_t = 1, value_parser = clap::value_parser!(u8).range(1..))]
+    jobs: u8,
     /// The first seed. The default is the one after those in the record.
     #[arg(long)]
     from: Option<u64>,
@@ -143,19 +148,31 @@ fn one(One { seed, nodes, faults, failpoint, settings }: One) -> Result<bool> {
     Ok(execute(&schedule, &settings)?.verdict == Verdict::Valid)
 }
 
-fn many(Many { minutes, from, record, figures, settings }: &Many) -> Result<bool> {
-    let mut series = record.as_deref().map(Series::load).transpose()?.unwrap_or_default();
-    let (nemeses, start, mut passed) = (available(settings), Instant::now(), true);
-    for seed in from.unwrap_or(series.next_seed())..=u64::MAX {
-        let schedule = Schedule::generate(seed, Schedule::default_nodes(seed), &nemeses);
-        let run = execute(&schedule, settings)?;
-        passed &= run.verdict == Verdict::Valid;
-        series.add(&schedule, &run);
-        figures.as_deref().map(|path| series.save(path)).transpose()?;
-        if start.elapsed() >= Duration::from_mins(u64::from(*minutes)) {
-            break;
+fn many(Many { minutes, jobs, from, record, figures, settings }: &Many) -> Result<bool> {
+    let series = record.as_deref().map(Series::load).transpose()?.unwrap_or_default();
+    let (earlier_runs, next_seed) = (series.runs.len(), AtomicU64::new(from.unwrap_or(series.next_seed())));
+    let (nemeses, start, series) = (available(settings), Instant::now(), Mutex::new(series));
+    let job = || -> Result<()> {
+        loop {
+            let seed = next_seed.fetch_add(1, Ordering::Relaxed);
+            let schedule = Schedule::generate(seed, Schedule::default_nodes(seed), &nemeses);
+            let run = execute(&schedule, settings)?;
+            let mut series = series.lock().unwrap_or_else(PoisonError::into_inner);
+            series.add(&schedule, &run);
+            figures.as_deref().map(|path| series.save(path)).transpose()?;
+            if start.elapsed() >= Duration::from_mins(u64::from(*minutes)) {
+                return Ok(());
+            }
         }
-    }
+    };
+    std::thread::scope(|scope| {
+        let threads: Vec<_> = (0..*jobs).map(|_| scope.spawn(job)).collect();
+        threads
+            .into_iter()
+            .try_for_each(|thread| thread.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic)))
+    })?;
+    let series = series.into_inner().unwrap_or_else(PoisonError::into_inner);
+    let passed = series.runs[earlier_runs..].iter().all(|entry| entry.verdict == Verdict::Valid);
     let verdicts: Vec<_> = series.verdicts.iter().map(|(verdict, count)| format!("{count} {verdict}")).collect();
     println!("{} runs in {} minutes: {}", series.runs.len(), series.seconds / 60, verdicts.join(", "));
     let missing = series.missing(&nemeses);
@@ -195,6 +212,8 @@ fn execute(schedule: &Schedule, settings: &Settings) -> Result<Run> {
     schedule.validate(settings).map_err(Error::Harness)?;
     println!("{}", schedule.command());
     let run = run::run(schedule, settings)?;
+    // Keeps the lines of concurrent runs apart.
+    let _stdout = std::io::stdout().lock();
     for window in &run.faults {
         let length = seconds(window.span.end_ns - window.span.start_ns);
         println!("  {:<20}{length:>3} s  {:<15} {}", window.nemesis, window.targets.join(" "), window.probe.detail);
