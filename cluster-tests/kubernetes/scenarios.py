@@ -1,6 +1,7 @@
 """Faults and operations on the release `orbit`. They follow docs/kubernetes-runbooks.md."""
 
 import json
+import re
 from typing import Any
 
 from kube import (
@@ -132,6 +133,28 @@ def lost_volume(_: Workload) -> None:
     wait_for("the new node to join", lambda: len(ORBIT.orbit("cluster", pod=1)["nodes"]) == 4)
     run(f"kubectl exec orbit-1 -- orbit leave --node {lost} --lost")
     wait_for_output(INIT_LOG, "The cluster exists")
+
+
+def lost_quorum(_: Workload) -> None:
+    """Follows docs/quorum-recovery.md on a second release, because a recovery may lose acknowledged writes."""
+    release = Release("orbit-quorum")
+    release.install("--set shards=2")
+    release.wait_healthy()
+    release.test()
+    old_cluster, executions = release.orbit("cluster")["cluster"], release.orbit("list", pod=1)["executions"]
+    assert executions
+
+    runbook = re.sub(r"orbit(?=-\d)|(?<=statefulset )orbit", release.name, documented("quorum-recovery.md", "On Kubernetes"))
+    stop, dry_run, start = re.split(r"(?m)^(?=kubectl run|kubectl scale .*=3)", runbook)
+    shell(stop)
+    assert "WRITES LOST" in shell(dry_run)
+    shell(dry_run.replace("--dry-run", "--yes") + start)
+
+    release.wait_healthy()
+    assert release.orbit("cluster")["cluster"] != old_cluster
+    assert release.orbit("list")["executions"] == executions
+    release.test()
+    release.uninstall()
 
 
 def scale(load: Workload) -> None:

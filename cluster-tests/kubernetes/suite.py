@@ -29,6 +29,7 @@ ALL: list[Scenario] = [
     scenarios.lost_machine,
     scenarios.cut_link,
     scenarios.lost_volume,
+    scenarios.lost_quorum,
     scenarios.reinstall,
     tls_scenarios.enable_tls,
     tls_scenarios.rotate_certificates,
