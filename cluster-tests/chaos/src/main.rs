@@ -214,6 +214,7 @@ fn execute(schedule: &Schedule, settings: &Settings) -> Result<Run> {
     let run = run::run(schedule, settings)?;
     // Keeps the lines of concurrent runs apart.
     let _stdout = std::io::stdout().lock();
+    println!("seed {}:", schedule.seed);
     for window in &run.faults {
         let length = seconds(window.span.end_ns - window.span.start_ns);
         println!("  {:<20}{length:>3} s  {:<15} {}", window.nemesis, window.targets.join(" "), window.probe.detail);

@@ -1,13 +1,14 @@
 //! A node: its process, its disk, its configuration, its place on the network.
 
-use std::collections::BTreeMap;
+use std::collections::HashMap;
 use std::net::Ipv4Addr;
 use std::path::{Path, PathBuf};
 use std::process::ExitStatus;
-use std::sync::{Arc, Mutex};
+use std::sync::{Arc, LazyLock, Mutex};
 use std::time::Duration;
 
 use rustix::process::Signal;
+use tokio::runtime;
 use tokio::time::{Instant, interval, timeout};
 
 use crate::{Addresses, Config, Disk, Error, Launch, MountedDisk, Namespace, Process, lock};
@@ -19,13 +20,17 @@ const ASK_EVERY: Duration = Duration::from_millis(20);
 /// How much of a log an error shows.
 const LOG_SHOWN_BYTES: usize = 3_000;
 
-/// When the last process that listened at an address had ended.
-static ENDS: Mutex<BTreeMap<String, Instant>> = Mutex::new(BTreeMap::new());
+/// When the last process at an address exited. All worlds use the same addresses, so the key includes a world's runtime.
+static ENDS: LazyLock<Mutex<HashMap<(runtime::Id, String), Instant>>> = LazyLock::new(Mutex::default);
+
+fn in_this_world(address: &str) -> (runtime::Id, String) {
+    (runtime::Handle::current().id(), address.to_owned())
+}
 
 /// Whether the process that listened at this address of HTTP has ended since. That a connection is over is said once,
 /// and on a busy machine that may be lost: whoever had asked something waits in vain.
 pub(crate) fn has_ended_since(address: &str, since: Instant) -> bool {
-    lock(&ENDS).get(address).is_some_and(|ended| *ended > since)
+    lock(&ENDS).get(&in_this_world(address)).is_some_and(|ended| *ended > since)
 }
 
 /// What a node is made of.
@@ -265,7 +270,7 @@ impl Node {
     /// When it was never started.
     pub async fn ended(&self) -> Result<ExitStatus, Error> {
         let status = self.process()?.ended().await?;
-        lock(&ENDS).insert(self.addresses().http, Instant::now());
+        lock(&ENDS).insert(in_this_world(&self.addresses().http), Instant::now());
         Ok(status)
     }
 
