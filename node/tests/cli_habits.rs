@@ -96,7 +96,7 @@ fn searches_for_a_stuck_execution_lead_to_the_missing_worker() {
     for (line, hint) in [
         ("list --attention", "`orbit queues`"),
         ("list --status Stuck", "`orbit queues`"),
-        ("show order", "pass the whole id"),
+        ("show order", "a prefix is not enough"),
         ("start other", "--input @FILE"),
     ] {
         assert!(cli(line).1.contains(hint), "{line}: {:?}", cli(line));
@@ -117,6 +117,7 @@ fn several_ids_are_handled_in_turn() {
     assert_eq!(node.cli("pause a b").unwrap().matches(" PAUSED").count(), 2);
     assert_eq!(node.cli("resume executions a b").unwrap(), "a RUNNING\nb RUNNING\n");
 
+    assert!(cli("delete a b").1.contains("\nerror: EXECUTION_RUNNING: b: "));
     let (out, err, code) = cli("cancel --force a missing b order");
     assert_eq!((out.as_str(), code), ("a CANCELLED\nb CANCELLED\norder CANCELLED\n", 1));
     assert!(err.starts_with("error: NOT_FOUND: there is no execution missing") && err.lines().count() == 1, "{err}");
@@ -131,6 +132,7 @@ fn several_ids_print_one_value_each_and_stop_without_a_response() {
     let server = Fake::new(|seen| match seen.path.split('/').nth(3) {
         Some("refused") => refusal(404, "NOT_FOUND", "no"),
         Some("lost") => None,
+        Some("leaderless") => refusal(503, "NO_LEADER", "no"),
         id => ok(&json!({"execution_id": id}).to_string()),
     });
     let (out, _, code) = against(&server, "cancel a refused b -o json");
@@ -141,6 +143,7 @@ fn several_ids_print_one_value_each_and_stop_without_a_response() {
     let (_, err, code) = against(&server, "cancel lost c d --retry-for 0");
     assert!(code == 3 && err.contains("skipped 2 executions, starting at c"), "{err}");
     assert!(server.seen().pop().unwrap().path.contains("lost"));
+    assert!(against(&server, "cancel leaderless c --retry-for 0").1.contains("skipped 1 execution, starting at c"));
 }
 
 #[test]

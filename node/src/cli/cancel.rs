@@ -51,7 +51,8 @@ impl Cancel {
     async fn cancel(&self, client: &Client, id: &str, output: &mut Output) -> Result<(), Error> {
         let request = Request { reason: self.reason.as_deref(), force: self.force };
         let call = Call::post(["v1", "executions", id, "cancel"], Idempotency::Idempotent).json(&request);
-        let answer = client.send(&call).await.map_err(|error| Error::from(error).about(id))?;
+        let next = || format!("check with `orbit show {id}`; retrying is safe");
+        let answer = client.send(&call).await.map_err(|error| Error::from(error).with_next_step(next))?;
         self.remote.show(&answer, output, |output, state: State| {
             let State { execution_id, status, .. } = &state;
             let doing = if state.is_over() { "" } else { ", is being cancelled; `orbit watch` shows how" };

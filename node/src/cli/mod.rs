@@ -337,7 +337,7 @@ impl Error {
 
     /// Other tools accept the prefix of an id.
     fn with_id_hint(self) -> Self {
-        self.with_hint("NOT_FOUND", "pass the whole id, as `orbit list` shows it")
+        self.with_hint("NOT_FOUND", "`orbit list` shows the ids, and a prefix is not enough")
     }
 
     /// Replaces the default advice of an unknown outcome.

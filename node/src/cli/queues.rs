@@ -30,7 +30,8 @@ impl RemoteCommand for Queues {
     }
 }
 
-/// If the execution waits for a worker, names the queued tasks of its workflow that have none.
+/// If the execution waits for a worker, names the queued tasks that have none and that its workflow uses, in any
+/// version.
 ///
 /// The note is optional, so errors are ignored: the caller may lack the permission, or a node may be slow.
 pub(super) async fn note_missing_workers(client: &Client, state: &State, output: &mut Output) {

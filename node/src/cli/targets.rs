@@ -19,7 +19,7 @@ pub(super) struct Targets {
 impl Targets {
     /// Starts a batch of `action` for a filter, or calls `one` for each id.
     ///
-    /// A refused id does not stop the others. Any other error does, because each further id would wait for a node again.
+    /// An error about one id does not stop the others. Any other error does, because each further id would get it too.
     pub(super) async fn act(
         &self,
         remote: &Remote,
@@ -38,11 +38,12 @@ impl Targets {
                 output.line("---");
             }
             let Err(error) = one(id, output).await else { continue };
-            let refused = matches!(error, Error::Client(client::Error::Refused(_)));
+            let may_continue = concerns_one_execution(&error);
             remote.show_refusal(&error, output);
+            let error = if self.ids.len() > 1 { naming(id, error) } else { error };
             errors.push(error.with_id_hint());
             let rest = &self.ids[index + 1..];
-            if !refused && let Some(next) = rest.first() {
+            if !may_continue && let Some(next) = rest.first() {
                 output.note(format_args!("skipped {}, starting at {next}", counted(rest.len(), "execution")));
                 break;
             }
@@ -59,4 +60,19 @@ impl Targets {
             _ => Ok(()),
         }
     }
+}
+
+fn concerns_one_execution(error: &Error) -> bool {
+    let Error::Client(error @ client::Error::Refused(refusal)) = error else { return false };
+    !error.is_transient() && refusal.code != "UNAUTHENTICATED"
+}
+
+/// Adds the id to a refusal. `NOT_FOUND` already has it.
+fn naming(id: &str, mut error: Error) -> Error {
+    if let Error::Client(client::Error::Refused(refusal)) = &mut error
+        && refusal.code != "NOT_FOUND"
+    {
+        refusal.message = format!("{id}: {}", refusal.message);
+    }
+    error
 }
