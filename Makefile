@@ -1,12 +1,12 @@
-# Few verbs; the work itself is in scripts/ and ci/. A fresh machine needs nothing but rustup: `make demo`, `make test`.
+# The targets call the scripts in scripts/ and ci/. A fresh machine needs nothing but rustup: `make demo`, `make test`.
 SHELL := bash
 .DEFAULT_GOAL := help
 .PHONY: help demo traces test quick check fix bench chaos long package clean
 
-help: ## list the verbs
+help: ## list the targets
 	@grep -hE '^[a-z]+:.*## ' $(MAKEFILE_LIST) | sed -E 's/^([a-z]+):.*## /\1\t/' | expand -t 8
 
-demo: ## build orbit and show four stories: orders that succeed, one undone, a killed worker, a killed node; NODES=3
+demo: ## build orbit and run four scenarios: successful orders, a compensated one, a killed worker, a killed node; NODES=3
 	@NODES=$(or $(NODES),1) scripts/demo
 
 traces: ## run one order with a retry and compensations, and show its trace in Jaeger until Ctrl-C

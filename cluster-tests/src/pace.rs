@@ -40,7 +40,7 @@ pub fn check(operations: &[Operation], histories: &BTreeMap<String, History>) ->
         let says_ms = last.at_ms().saturating_sub(first.at_ms());
         if lasted_ms + EARLY_MAX_MS < says_ms {
             let mut faults = Faults::of(id);
-            faults.add("I18", format!("its history tells of {says_ms} ms, and it took {lasted_ms}"));
+            faults.add("I18", format!("its history spans {says_ms} ms, but it took {lasted_ms}"));
             found.extend(faults.found());
         }
     }

@@ -27,7 +27,7 @@ pub fn check(history: &History, compensated: &[&str]) -> Vec<Fault> {
         let due = due(history, compensated, until);
         // A history that has not come so far shows nothing yet.
         if (!started.is_empty() || history.end().is_some()) && !history.is_forced() && listed != due {
-            faults.add("I22", format!("it undoes {listed:?}, due is {due:?}"));
+            faults.add("I22", format!("it compensates {listed:?}, expected {due:?}"));
         }
     }
     each_once_in_order(history, &listed, &mut faults);

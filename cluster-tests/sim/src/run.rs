@@ -131,7 +131,7 @@ fn unfold(world: &mut World, plan: &Plan, state: &RunState) -> Result<(), String
     let mut began = None;
     let (mut next, mut lasting) = (plan.faults.iter().peekable(), BTreeMap::new());
     loop {
-        let finished = world.sim.step().map_err(|error| format!("it did not come to its end: {error}"))?;
+        let finished = world.sim.step().map_err(|error| format!("the run aborted: {error}"))?;
         if finished {
             return Ok(());
         }
@@ -334,7 +334,7 @@ impl RunState {
     /// What should be over and is not.
     async fn late(&self) -> Vec<String> {
         self.shared.closing.store(true, Ordering::SeqCst);
-        let mut late = vec![format!("not everything is over {ENDS_WITHIN:?} after all was healed")];
+        let mut late = vec![format!("work is unfinished {ENDS_WITHIN:?} after healing")];
         let plan = self.plan().await;
         if plan["moves"] != json!([]) {
             late.push(format!("moves of groups are left: {plan}"));
@@ -406,6 +406,6 @@ impl RunState {
             }
             sleep(LOOK).await;
         }
-        vec!["I7: the nodes do not come to hold the same".to_owned()]
+        vec!["I7: the replicas did not converge".to_owned()]
     }
 }

@@ -211,7 +211,7 @@ pub const KEYS: &[Key] = &[
         name: "limits.disk_read_only_percent",
         kind: Kind::Number,
         default: "95",
-        help: "Disk usage, in percent; a shard accepts only deletions if a quorum exceeds it with under 4 GiB free",
+        help: "Disk usage in percent. A shard accepts only deletions if a quorum is fuller and has under 4 GiB free",
         set: |config, text| number(text, 1, 100).map(|percent| config.disk_limits.read_only_percent = percent as u8),
     },
     Key {

@@ -65,7 +65,7 @@ const OTLP_KEYS: &[Key<Options>] = &[
         name: "otlp.signals",
         kind: Kind::List,
         default: "",
-        help: "Signals to export, of traces, metrics and logs; defaults to traces,metrics",
+        help: "Signals to export: any of traces, metrics and logs; defaults to traces,metrics",
         set: |options, text| signals(text).map(|signals| options.otlp.signals = signals),
     },
     Key {

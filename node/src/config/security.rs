@@ -196,7 +196,7 @@ pub(super) const SECURITY_KEYS: &[Key<Options>] = &[
         name: "cluster.secret",
         kind: Kind::Text,
         default: "",
-        help: "Secret that nodes prove to each other without TLS; prefer cluster.secret_file",
+        help: "Shared secret that authenticates nodes without TLS; prefer cluster.secret_file",
         set: |options, text| required(&mut options.security.cluster_secret.value, text),
     },
     Key {

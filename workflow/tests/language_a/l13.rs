@@ -12,7 +12,7 @@ const LANGUAGE: &str = include_str!("../../../docs/language.md");
 /// The reference itself is read, so that no code is left out on either side.
 #[test]
 fn orbits_codes_are_those_of_the_reference() {
-    let chapter = LANGUAGE.split_once("## L13 Codes Orbit makes").unwrap().1.trim_start();
+    let chapter = LANGUAGE.split_once("## L13 Reserved error codes").unwrap().1.trim_start();
     let listed: Vec<&str> = chapter.split_once('.').unwrap().0.split_whitespace().collect();
     assert_eq!(listed, CODES);
     assert_eq!(listed, OWN_CODES);
