@@ -144,7 +144,9 @@ def lost_quorum(_: Workload) -> None:
     old_cluster, executions = release.orbit("cluster")["cluster"], release.orbit("list", pod=1)["executions"]
     assert executions
 
-    runbook = re.sub(r"orbit(?=-\d)|(?<=statefulset )orbit", release.name, documented("quorum-recovery.md", "On Kubernetes"))
+    runbook = re.sub(
+        r"orbit(?=-\d)|(?<=statefulset )orbit", release.name, documented("quorum-recovery.md", "On Kubernetes")
+    )
     stop, dry_run, start = re.split(r"(?m)^(?=kubectl run|kubectl scale .*=3)", runbook)
     shell(stop)
     assert "WRITES LOST" in shell(dry_run)
