@@ -140,8 +140,12 @@ fn tip(command: &str, word: &str) -> Option<&'static str> {
         "--json" | "--yaml" | "--format" => "use `-o json` or `-o yaml`",
         "--stuck" | "stuck" => STUCK,
         "-f" | "--file" | "--filename" if command == "start" => {
-            "register a workflow file with `orbit deploy FILE`, then start it by name; `--input @FILE` reads the input"
+            "register a workflow file with `orbit deploy FILE`, then start it by name with `--input JSON` or \
+             `--input @FILE`"
         }
+        "--dry-run" if matches!(command, "deploy" | "apply") => "`orbit check FILE` validates without deploying",
+        "-f" | "--filename" if command == "delete" => "`orbit delete` takes execution ids; workflows cannot be deleted",
+        "-L" => "use `--limit`",
         "-f" if command == "cancel" => "`--force` cancels without running compensations",
         "--all" if matches!(command, "cancel" | "pause" | "resume" | "delete" | "redrive") => {
             "`--filter` selects many executions, for example `--filter workflow=order`"

@@ -96,7 +96,7 @@ impl List {
             let is_empty = page.executions.is_empty() && page.next_cursor.is_none();
             print(page, output)?;
             if self.attention && is_empty {
-                output.note("tip: a task without a worker is not suspended; `orbit queues` shows such tasks");
+                output.note("tip: --attention finds only failed steps; `orbit queues` finds tasks that have no worker");
             }
             return Ok(());
         }
