@@ -76,7 +76,7 @@ fn faults_that_the_sentence_says_already_are_not_said_again() {
                 .to_owned(),
         ))
     });
-    let (out, err, _) = server.orbit(&["start", "w"]);
+    let (out, err, _) = server.orbit(&["start", "w", "--input", "{}"]);
     assert_eq!((out.as_str(), err.as_str()), ("", "error: INVALID_INPUT: /n: is no integer\n"));
 }
 
