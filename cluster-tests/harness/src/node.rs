@@ -20,7 +20,7 @@ const ASK_EVERY: Duration = Duration::from_millis(20);
 /// How much of a log an error shows.
 const LOG_SHOWN_BYTES: usize = 3_000;
 
-/// When the last process at an address exited. All worlds use the same addresses, so the key includes a world's runtime.
+/// When the last process at an address exited. Worlds share addresses, so the key includes a world's runtime.
 static ENDS: LazyLock<Mutex<HashMap<(runtime::Id, String), Instant>>> = LazyLock::new(Mutex::default);
 
 fn in_this_world(address: &str) -> (runtime::Id, String) {

@@ -55,7 +55,7 @@ impl Targets {
     fn refuse_a_kind_of_object(&self) -> Result<(), Error> {
         match &self.ids[..] {
             [first, _, ..] if first == "batch" || syntax::list_command(first).is_some() => Err(Error::Usage(format!(
-                "this command takes execution ids or --filter, not a kind of object; if `{first}` is an id, pass it alone"
+                "expected execution ids or --filter, not a kind of object; if `{first}` is an id, pass it alone"
             ))),
             _ => Ok(()),
         }
