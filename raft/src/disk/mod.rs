@@ -11,6 +11,7 @@
 //! lose exactly what was written and not synced. What ends a node is told to a [`FatalHook`].
 
 mod batch;
+mod blocking;
 mod error;
 mod fatal;
 mod memory;
@@ -19,6 +20,9 @@ mod rocks;
 mod rocks_held;
 mod rocks_image;
 mod rocks_options;
+mod rocks_read;
+#[cfg(test)]
+mod rocks_read_test;
 #[cfg(test)]
 mod rocks_test;
 

@@ -1,7 +1,6 @@
 //! A disk in RocksDB.
 
 use std::fmt;
-use std::ops::ControlFlow;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, PoisonError, RwLock};
 
@@ -9,14 +8,15 @@ use bytes::Bytes;
 use futures::FutureExt;
 use futures::future::BoxFuture;
 use rocksdb::checkpoint::Checkpoint;
-use rocksdb::{DB, DBPinnableSlice, DBRawIterator, ErrorKind, Options, Range, ReadOptions, WriteBatch, WriteOptions};
-use tokio::runtime::{Handle, RuntimeFlavor};
+use rocksdb::{DB, ErrorKind, Options, Range, WriteBatch, WriteOptions};
 use tokio::sync::watch;
 
+use super::blocking::{block_in_place, spawn_blocking};
 use super::recovery::{self, SyncMarker};
 use super::rocks_held::RocksHeld;
 use super::rocks_image::{RocksFrozen, SstFile, SstWriter};
 use super::rocks_options::{options, size_thread_pools};
+use super::rocks_read::{SnapshotView, bounded, get, read_error};
 use super::{Batch, Disk, Error, KeyRange, Op, StateDisk, View, Visit};
 
 /// What a database is used for; it is tuned accordingly.
@@ -129,11 +129,7 @@ impl RocksDisk {
             }
         }
         options.set_no_slowdown(false);
-        let write = || self.inner.db.write_opt(write_batch(batch), &options).map_err(failed);
-        match Handle::try_current().map(|runtime| runtime.runtime_flavor()) {
-            Ok(RuntimeFlavor::MultiThread) => tokio::task::block_in_place(write),
-            _ => write(),
-        }
+        block_in_place(|| self.inner.db.write_opt(write_batch(batch), &options).map_err(failed))
     }
 }
 
@@ -147,14 +143,6 @@ fn write_batch(batch: &Batch) -> WriteBatch {
         }
     }
     rows
-}
-
-/// Runs disk I/O on the blocking thread pool.
-pub(super) async fn spawn_blocking<R: Send + 'static>(
-    what: &'static str,
-    job: impl FnOnce() -> Result<R, Error> + Send + 'static,
-) -> Result<R, Error> {
-    tokio::task::spawn_blocking(job).await.map_err(|e| Error::failed(what, e))?
 }
 
 /// Images that a crash left half made are of no use to anyone.
@@ -182,65 +170,13 @@ pub(super) fn open_error(path: &Path, error: &rocksdb::Error) -> Error {
     }
 }
 
-pub(super) fn read_options(range: &KeyRange) -> ReadOptions {
-    let mut options = ReadOptions::default();
-    // A bounded iterator stops at the end of its range instead of walking over what was deleted behind it.
-    options.set_iterate_lower_bound(range.from.clone());
-    options.set_iterate_upper_bound(range.to.clone());
-    options
-}
-
-pub(super) fn got(value: Result<Option<DBPinnableSlice<'_>>, rocksdb::Error>) -> Result<Option<Bytes>, Error> {
-    match value {
-        Ok(value) => Ok(value.map(|v| Bytes::copy_from_slice(&v))),
-        Err(error) => Err(read_error(&error)),
-    }
-}
-
-pub(super) fn read_error(error: &rocksdb::Error) -> Error {
-    match error.kind() {
-        ErrorKind::Corruption => Error::damaged(error.to_string()),
-        _ => Error::failed("reading the store", error),
-    }
-}
-
-pub(super) fn visit_all(mut rows: DBRawIterator<'_>, visit: &mut Visit<'_>) -> Result<(), Error> {
-    rows.seek_to_first();
-    while let Some((key, value)) = rows.item() {
-        if let ControlFlow::Break(()) = visit(key, value) {
-            return Ok(());
-        }
-        rows.next();
-    }
-    rows.status().map_err(|e| read_error(&e))
-}
-
 impl View for RocksDisk {
     fn get(&self, key: &[u8]) -> Result<Option<Bytes>, Error> {
-        got(self.inner.db.get_pinned(key))
+        get(|options| self.inner.db.get_pinned_opt(key, &options))
     }
 
     fn scan(&self, range: &KeyRange, visit: &mut Visit<'_>) -> Result<(), Error> {
-        visit_all(self.inner.db.raw_iterator_opt(read_options(range)), visit)
-    }
-}
-
-/// A point-in-time view of the database.
-pub(super) struct SnapshotView<'a>(rocksdb::Snapshot<'a>);
-
-impl<'a> SnapshotView<'a> {
-    pub(super) fn of(disk: &'a RocksDisk) -> Self {
-        SnapshotView(disk.inner.db.snapshot())
-    }
-}
-
-impl View for SnapshotView<'_> {
-    fn get(&self, key: &[u8]) -> Result<Option<Bytes>, Error> {
-        got(self.0.get_pinned(key))
-    }
-
-    fn scan(&self, range: &KeyRange, visit: &mut Visit<'_>) -> Result<(), Error> {
-        visit_all(self.0.raw_iterator_opt(read_options(range)), visit)
+        SnapshotView::of(self).scan(range, visit)
     }
 }
 
@@ -259,8 +195,8 @@ impl Disk for RocksDisk {
     }
 
     fn last(&self, range: &KeyRange) -> Result<Option<(Vec<u8>, Bytes)>, Error> {
-        let mut rows = self.inner.db.raw_iterator_opt(read_options(range));
-        rows.seek_to_last();
+        let mut rows = self.inner.db.raw_iterator_opt(bounded(&range.from, &range.to));
+        block_in_place(|| rows.seek_to_last());
         let last = rows.item().map(|(key, value)| (key.to_vec(), Bytes::copy_from_slice(value)));
         rows.status().map_err(|e| read_error(&e))?;
         Ok(last)

@@ -8,7 +8,7 @@ use std::thread;
 
 use tokio::sync::oneshot;
 
-use super::rocks::SnapshotView;
+use super::rocks_read::SnapshotView;
 use super::{Error, HeldRows, RocksDisk, View};
 
 type Job = Box<dyn FnOnce(&dyn View) + Send>;

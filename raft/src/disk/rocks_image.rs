@@ -12,7 +12,7 @@ use tokio::runtime::Handle;
 use uuid::Uuid;
 use xxhash_rust::xxh3::Xxh3;
 
-use super::rocks::spawn_blocking;
+use super::blocking::spawn_blocking;
 use super::rocks_held::RocksHeld;
 use super::{Error, FrozenRows, HeldRows, ImageBody, ImageWriter, KeyRange, RocksDisk, View};
 

@@ -9,9 +9,9 @@ use super::{Error, RocksRole};
 /// Databases per node: the log and the state.
 const DATABASES: i32 = 2;
 
-/// Keeps large rows out of unrelated reads, which run on runtime threads. A large row starts a new block, and the index
-/// holds each block's first key. Otherwise a seek reads the next block of every table, which may have megabytes. The
-/// Rust bindings have no setters for these options.
+/// Keeps large rows out of unrelated reads. A large row starts a new block, and the index holds each block's first key.
+/// Otherwise a seek reads the next block of every table, which may have megabytes. The Rust bindings have no setters
+/// for these options.
 const LARGE_ROWS: &str = "block_based_table_factory={block_size_deviation=99;index_type=kBinarySearchWithFirstKey}";
 
 static STATE_CACHE_BYTES: AtomicUsize = AtomicUsize::new(64 << 20);
