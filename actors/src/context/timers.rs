@@ -4,8 +4,10 @@
 //! fires once. Timers armed behind the cursor are due or nearly due, and are kept in memory.
 
 use std::collections::BTreeSet;
+use std::ops::ControlFlow;
 use std::sync::{Arc, Mutex, PoisonError};
 
+use orbit_raft::disk::KeyRange;
 use orbit_raft::{Environment, Group};
 use tokio::sync::{Notify, Semaphore};
 
@@ -36,6 +38,52 @@ struct TimerState {
     behind: BTreeSet<Timer>,
     /// The due time of the first row in front of the cursor, if there is one and it is known.
     next_ms: Option<u64>,
+    /// Identifies the scan whose result is still wanted.
+    scan_id: u64,
+    /// Timers armed during the current scan, which may miss them. `None` between scans.
+    deferred: Option<Vec<Timer>>,
+}
+
+impl TimerState {
+    /// Returns true if the timer loop must recompute its deadline.
+    fn arm(&mut self, timer: Timer) -> bool {
+        if let Some(deferred) = &mut self.deferred {
+            deferred.push(timer);
+            return false;
+        }
+        if self.cursor.as_ref().is_some_and(|cursor| timer.key() < *cursor) {
+            self.behind.insert(timer);
+            return true;
+        }
+        let is_next = self.next_ms.is_none_or(|next_ms| timer.due_ms < next_ms);
+        if is_next {
+            self.next_ms = Some(timer.due_ms);
+        }
+        is_next
+    }
+
+    /// The id and the range of a new scan, if a row is due.
+    fn begin_scan(&mut self, now_ms: u64) -> Option<(u64, KeyRange)> {
+        self.next_ms.filter(|next_ms| *next_ms <= now_ms)?;
+        self.scan_id += 1;
+        self.deferred.get_or_insert_default();
+        let all = table::all_timers();
+        Some((self.scan_id, KeyRange { from: self.cursor.clone().unwrap_or(all.from), to: all.to }))
+    }
+
+    /// Moves the cursor past the first `limit` timers of `stored` that are due, and returns them.
+    fn finish_scan(&mut self, mut stored: Vec<Timer>, now_ms: u64, limit: usize) -> Vec<Timer> {
+        let due = stored.partition_point(|timer| timer.due_ms <= now_ms).min(limit);
+        self.next_ms = stored.get(due).map(|timer| timer.due_ms);
+        stored.truncate(due);
+        if let Some(last) = stored.last() {
+            self.cursor = Some([last.key(), vec![0]].concat());
+        }
+        for timer in self.deferred.take().into_iter().flatten().filter(|timer| !stored.contains(timer)) {
+            self.arm(timer);
+        }
+        stored
+    }
 }
 
 impl Timers {
@@ -45,26 +93,16 @@ impl Timers {
 
     /// A timer has been written.
     pub(crate) fn arm(&self, timer: Timer) {
-        let wake = self.with(|armed| {
-            let known = armed.behind.first().map(|timer| timer.due_ms).min(armed.next_ms).or(armed.next_ms);
-            let due_ms = timer.due_ms;
-            if armed.cursor.as_ref().is_some_and(|cursor| timer.key() < *cursor) {
-                armed.behind.insert(timer);
-                return true;
-            }
-            if armed.next_ms.is_none_or(|next| due_ms < next) {
-                armed.next_ms = Some(due_ms);
-            }
-            known.is_none_or(|known| due_ms < known)
-        });
-        if wake {
+        if self.with(|armed| armed.arm(timer)) {
             self.changed.notify_one();
         }
     }
 
     /// Resets the cursor, so that all stored due timers fire again.
     pub(crate) fn restart(&self) {
-        self.with(|armed| *armed = TimerState { next_ms: Some(0), ..TimerState::default() });
+        self.with(|armed| {
+            *armed = TimerState { next_ms: Some(0), scan_id: armed.scan_id + 1, ..TimerState::default() }
+        });
         self.changed.notify_one();
     }
 
@@ -73,56 +111,41 @@ impl Timers {
         self.changed.notify_one();
     }
 
-    /// Takes up to `limit` due timers.
-    pub(crate) fn take_due<E: Environment>(&self, group: &Group<E>, now_ms: u64, limit: usize) -> Vec<Timer> {
-        let cursor = self.with(|armed| armed.next_ms.filter(|next| *next <= now_ms).map(|_| armed.cursor.clone()));
-        let mut due = Vec::new();
-        if let Some(cursor) = cursor {
-            due = self.read_due(group, cursor, now_ms, limit);
-        }
+    /// Takes up to `limit` due timers. Returns `None` if the timers were restarted meanwhile.
+    pub(crate) fn take_due<E: Environment>(&self, group: &Group<E>, now_ms: u64, limit: usize) -> Option<Vec<Timer>> {
+        self.take_due_from(now_ms, limit, |range, limit| {
+            let mut stored = Vec::new();
+            let visit = |key: &[u8], _: &[u8]| {
+                stored.extend(Timer::from_key(key));
+                if stored.len() < limit { ControlFlow::Continue(()) } else { ControlFlow::Break(()) }
+            };
+            if let Err(error) = group.read(|reader| reader.scan(range, visit)) {
+                tracing::error!(%error, "timers cannot be read");
+            }
+            stored
+        })
+    }
+
+    /// `scan` may wait for the disk, so it runs without the lock.
+    fn take_due_from(
+        &self,
+        now_ms: u64,
+        limit: usize,
+        scan: impl FnOnce(&KeyRange, usize) -> Vec<Timer>,
+    ) -> Option<Vec<Timer>> {
+        // One extra row gives the next due time.
+        let scanned = self.with(|armed| armed.begin_scan(now_ms)).map(|(id, range)| (id, scan(&range, limit + 1)));
         self.with(|armed| {
+            let mut due = match scanned {
+                Some((id, _)) if id != armed.scan_id => return None,
+                Some((_, stored)) => armed.finish_scan(stored, now_ms, limit),
+                None => Vec::new(),
+            };
             while due.len() < limit && armed.behind.first().is_some_and(|timer| timer.due_ms <= now_ms) {
                 due.extend(armed.behind.pop_first());
             }
-        });
-        due
-    }
-
-    fn read_due<E: Environment>(
-        &self,
-        group: &Group<E>,
-        cursor: Option<Vec<u8>>,
-        now_ms: u64,
-        limit: usize,
-    ) -> Vec<Timer> {
-        let mut range = table::all_timers();
-        if let Some(cursor) = cursor {
-            range.from = cursor;
-        }
-        // One extra row gives the next due time. A timer armed concurrently is either behind the new cursor or lowers
-        // `next_ms`.
-        let rows = self.with(|armed| {
-            let rows = group.read(|reader| reader.range(&range, limit + 1)).unwrap_or_else(|error| {
-                tracing::error!(%error, "timers cannot be read");
-                Vec::new()
-            });
-            let upto = table::due(None, now_ms);
-            let (taken, rest): (Vec<_>, Vec<_>) =
-                rows.into_iter().take(limit + 1).partition(|(key, _)| key[..] < upto.to[..]);
-            let (taken, rest) = if taken.len() > limit {
-                let mut taken = taken;
-                let first = taken.split_off(limit);
-                (taken, first)
-            } else {
-                (taken, rest)
-            };
-            if let Some((last, _)) = taken.last() {
-                armed.cursor = Some([last, &[0][..]].concat());
-            }
-            armed.next_ms = rest.first().and_then(|(key, _)| Timer::from_key(key)).map(|timer| timer.due_ms);
-            taken
-        });
-        rows.iter().filter_map(|(key, _)| Timer::from_key(key)).collect()
+            Some(due)
+        })
     }
 
     pub(crate) fn next_ms(&self) -> Option<u64> {
@@ -130,5 +153,46 @@ impl Timers {
             let behind = armed.behind.first().map(|timer| timer.due_ms);
             behind.into_iter().chain(armed.next_ms).min()
         })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::storage::UnitRef;
+    use crate::storage::table::TimerKind;
+
+    fn timer(due_ms: u64) -> Timer {
+        Timer { due_ms, kind: TimerKind::Timer, unit: UnitRef { execution_id: "a".into(), run: 1, unit: "nap".into() } }
+    }
+
+    /// Takes the timers that are due at `now_ms`. `meanwhile` runs after the scan has read `stored`.
+    fn take(timers: &Timers, now_ms: u64, stored: &[u64], meanwhile: impl FnOnce()) -> Option<Vec<u64>> {
+        let due = timers.take_due_from(now_ms, 10, |range, limit| {
+            assert!(timers.state.try_lock().is_ok(), "the scan holds the lock");
+            meanwhile();
+            stored.iter().copied().map(timer).filter(|timer| timer.key() >= range.from).take(limit).collect()
+        });
+        Some(due?.iter().map(|timer| timer.due_ms).collect())
+    }
+
+    #[test]
+    fn timers_armed_during_a_scan_fire_once() {
+        let timers = Timers::default();
+        timers.restart();
+        let arm = || [10, 20, 40].map(timer).into_iter().for_each(|timer| timers.arm(timer));
+        // The scan sees 20, and misses one timer on each side of the new cursor.
+        assert_eq!(take(&timers, 30, &[20, 50], arm), Some(vec![20, 10]));
+        assert_eq!(timers.next_ms(), Some(40));
+        assert_eq!(take(&timers, 50, &[10, 20, 40, 50], || {}), Some(vec![40, 50]));
+        assert_eq!(timers.next_ms(), None);
+    }
+
+    #[test]
+    fn a_scan_that_overlaps_a_restart_takes_nothing() {
+        let timers = Timers::default();
+        timers.restart();
+        assert_eq!(take(&timers, 30, &[20], || timers.restart()), None);
+        assert_eq!(take(&timers, 30, &[20], || {}), Some(vec![20]));
     }
 }

@@ -21,7 +21,12 @@ pub(crate) async fn run<E: Environment>(context: Arc<Context<E>>, shard: ActorRe
         // Due timers fire once the shard is writable.
         context.until_writable().await;
         let now_ms = context.group.now_ms();
-        let due = timers.take_due(&context.group, now_ms, timers.permits.available_permits().min(CHUNK_SIZE));
+        let limit = timers.permits.available_permits().min(CHUNK_SIZE);
+        let Some(due) = timers.take_due(&context.group, now_ms, limit) else {
+            // If this loop was aborted, yielding ends it before it takes the timers of a new term.
+            tokio::task::yield_now().await;
+            continue;
+        };
         let mut share = None;
         if !due.is_empty() {
             share = Some(context.budgets.background.acquire(due.len()).await);

@@ -375,12 +375,6 @@ impl Timer {
     }
 }
 
-/// Timers from a key on that are due at or before `upto_ms`.
-pub(crate) fn due(from: Option<Vec<u8>>, upto_ms: u64) -> KeyRange {
-    let from = from.unwrap_or_else(|| ordered(TIMER, &[]));
-    KeyRange { from, to: ordered(TIMER, &upto_ms.saturating_add(1).to_be_bytes()) }
-}
-
 /// All timers.
 pub(crate) fn all_timers() -> KeyRange {
     KeyRange::prefix(&ordered(TIMER, &[]))
@@ -451,7 +445,6 @@ mod tests {
         let (early, late) = (at(5, TimerKind::Queue), at(256, TimerKind::Timer));
         assert!(early.key() < late.key());
         assert_eq!(Timer::from_key(&late.key()), Some(late.clone()));
-        assert!(due(None, 256).contains(&late.key()) && !due(None, 255).contains(&late.key()));
         assert!(all_timers().contains(&late.key()));
     }
 
