@@ -167,8 +167,11 @@ impl<E: Environment> Cluster<E> {
 impl<E: Environment> Cluster<E> {
     /// True if a node has left and is no longer a member of any group.
     pub(crate) fn is_removed(&self, node: NodeId) -> Result<bool> {
-        let has_left = members::nodes(self.meta())?.get(&node).is_some_and(|one| one.left_at_ms.is_some());
-        Ok(has_left && !self.groups().any(|group| group.members().contains_key(&node)))
+        // Checked first, so that the health probes of members never wait for the disk.
+        if self.groups().any(|group| group.members().contains_key(&node)) {
+            return Ok(false);
+        }
+        Ok(members::nodes(self.meta())?.get(&node).is_some_and(|one| one.left_at_ms.is_some()))
     }
 
     /// Nodes that have left but are still members of some group.
