@@ -24,6 +24,8 @@ struct Deadlines {
     by_token: HashMap<String, (u64, u64, Token)>,
     by_time: BTreeSet<(u64, String)>,
     checked_at_ms: u64,
+    /// The limits of tasks that are due, until their execution handles the timeout.
+    due: HashMap<String, u64>,
 }
 
 impl Deadlines {
@@ -70,10 +72,20 @@ impl HeartbeatTimeouts {
     /// Restarts the timeout after a heartbeat.
     pub(crate) fn reset(&self, token: &Token, now_ms: u64) {
         self.with(|watched| {
-            if let Some((limit_ms, token)) = watched.remove(&token.to_string()) {
-                watched.set(&token, limit_ms, now_ms);
+            let text = token.to_string();
+            if let Some(limit_ms) = watched.remove(&text).map(|(limit_ms, _)| limit_ms).or(watched.due.remove(&text)) {
+                watched.set(token, limit_ms, now_ms);
             }
         });
+    }
+
+    /// Whether a task from [`Self::take_due`] times out. It does not if a heartbeat was queued ahead of the timeout.
+    pub(crate) fn confirm(&self, token: &Token) -> bool {
+        let text = token.to_string();
+        self.with(|watched| {
+            watched.due.remove(&text);
+            !watched.by_token.contains_key(&text)
+        })
     }
 
     pub(crate) fn forget(&self, token: &Token) {
@@ -90,7 +102,9 @@ impl HeartbeatTimeouts {
             watched.advance(now_ms);
             let mut due = Vec::new();
             while let Some((_, text)) = watched.by_time.first().cloned().filter(|(at_ms, _)| *at_ms <= now_ms) {
-                due.extend(watched.remove(&text).map(|(_, token)| token));
+                let Some((limit_ms, token)) = watched.remove(&text) else { break };
+                watched.due.insert(text, limit_ms);
+                due.push(token);
             }
             due
         })
@@ -122,6 +136,19 @@ mod tests {
         assert_eq!(silence.next_ms(), Some(160));
         silence.forget(&token(1));
         assert_eq!((silence.next_ms(), silence.take_due(1_000)), (None, vec![]));
+    }
+
+    #[test]
+    fn a_heartbeat_that_is_handled_first_cancels_a_due_timeout() {
+        let timeouts = HeartbeatTimeouts::default();
+        timeouts.watch(&token(1), 100, 0);
+        timeouts.watch(&token(2), 100, 0);
+        assert_eq!(timeouts.take_due(100).len(), 2);
+        timeouts.reset(&token(1), 110);
+        assert_eq!([1, 2].map(|seq| timeouts.confirm(&token(seq))), [false, true]);
+        timeouts.reset(&token(2), 110);
+        assert!(timeouts.confirm(&token(2)), "a timeout is retried if its commit fails");
+        assert_eq!(first_timeout(&timeouts, 110), 210);
     }
 
     /// Checks as the timer loop does, from `now_ms` on. Returns the time of the first timeout.

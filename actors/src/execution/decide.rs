@@ -266,6 +266,10 @@ impl<E: Environment> ExecutionActorState<E> {
     }
 
     fn heartbeat_timed_out(&mut self, commit: &mut CommitBatch, token: &Token) {
+        if !self.context.heartbeats.confirm(token) {
+            // The timer loop may be asleep without a deadline for this task.
+            return self.context.timers.wake();
+        }
         let in_flight = |loaded: &mut LoadedRun| {
             let unit = loaded.run.dispatch_of(token).map(|dispatch| dispatch.unit.clone())?;
             let is_held = loaded.run.state().unit(&unit).is_some_and(|unit| unit.token == Some(token.seq));
