@@ -2,8 +2,6 @@
 
 use std::fs::File;
 use std::os::unix::fs::FileExt;
-use std::path::{Path, PathBuf};
-use std::process::Command;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -13,6 +11,8 @@ use orbit_harness::{
 };
 use serde_json::{Value, json};
 use tokio::time::{Instant, interval, timeout};
+
+use crate::support::preload;
 
 const PATIENCE: Duration = Duration::from_secs(90);
 const SHARDS: usize = 6;
@@ -238,15 +238,6 @@ fn disks_fill_up_and_are_freed_and_nothing_is_lost() {
     });
 }
 
-/// Makes the library through which a node sees a wrong wall clock.
-fn library(dir: &Path) -> PathBuf {
-    let source = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/support/wrong_clock.c");
-    let made = dir.join("wrong_clock.so");
-    let built = Command::new("cc").args(["-O1", "-shared", "-fPIC", "-o"]).arg(&made).arg(source).status();
-    assert!(built.unwrap().success(), "{source} is not compiled");
-    made
-}
-
 #[test]
 fn a_wrong_clock_fires_nothing_early_and_holds_nothing_up() {
     let world = World::new(env!("CARGO_TARGET_TMPDIR"), "clocks").unwrap();
@@ -258,7 +249,7 @@ fn a_wrong_clock_fires_nothing_early_and_holds_nothing_up() {
         file.write_all_at(&(ahead_s * 1_000_000_000).to_ne_bytes(), 0).unwrap();
     };
     (0..3).for_each(|node| set(node, 0));
-    let library = library(world.dir());
+    let library = preload::compile("wrong_clock", world.dir());
     let launches = files.each_ref().map(|file| {
         let launch = Launch::server(binary().unwrap()).arg("--insecure-listen");
         launch.env("LD_PRELOAD", &library).env("ORBIT_TEST_CLOCK", file)

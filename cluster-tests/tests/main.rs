@@ -8,5 +8,6 @@ mod condition;
 mod disk_full;
 mod kill;
 mod power_cut;
+mod slow_reads;
 mod term;
 mod upgrade;

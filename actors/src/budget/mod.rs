@@ -2,9 +2,10 @@
 //!
 //! - `background`: timers, messages, batch operations and retention
 //! - `bytes`: large requests and large commits
+//! - `reads`: reads of stored state
 //!
-//! All shards use the same budgets, so a stalled shard must not keep its share. A share therefore expires, and the work
-//! continues without it.
+//! All shards use the same budgets, so a shard that cannot commit must not keep its share. A share of the first two
+//! therefore expires, and the work continues without it.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -13,15 +14,18 @@ use tokio::sync::{Semaphore, oneshot};
 
 mod background;
 mod bytes;
+mod reads;
 
 pub(crate) use background::BackgroundBudget;
 pub(crate) use bytes::ByteBudget;
+pub(crate) use reads::ReadBudget;
 
 /// The budgets of a node.
 #[derive(Debug, Default)]
 pub(crate) struct Budgets {
     pub(crate) background: BackgroundBudget,
     pub(crate) bytes: ByteBudget,
+    pub(crate) reads: ReadBudget,
 }
 
 /// A share of a budget. It is returned when its last clone is dropped, or when it expires.

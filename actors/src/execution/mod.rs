@@ -178,7 +178,13 @@ impl<E: Environment> Actor for ExecutionActor<E> {
         if state.overdue {
             state.reject_waiting();
         }
-        state.process_queue(&myself);
+        // An input may have to load rows. The outcome of a commit never waits for the budget.
+        if state.in_flight.is_none() && !state.waiting.is_empty() {
+            let context = Arc::clone(&state.context);
+            context.budgets.reads.for_execution(|| state.process_queue(&myself)).await;
+        } else {
+            state.process_queue(&myself);
+        }
         Ok(())
     }
 }

@@ -23,14 +23,15 @@ impl<E: Environment> Router<E> {
             // Lists are ordered by the creation of the first run.
             Ok(Summary { created_at_ms: stored.state.head.first_created_at_ms, ..read::summary(id, &stored)? })
         };
-        let (executions, next_cursor) = read::page(self.groups(), filter, workflows, summarize)?;
+        let (executions, next_cursor) =
+            self.budgets.reads.for_client(|| read::page(self.groups(), filter, workflows, summarize)).await?;
         Ok(ExecutionPage { executions, next_cursor, as_of_ms })
     }
 
     /// The number of matching executions, and true if that is only a lower bound.
     pub(crate) async fn count(&self, filter: &ListExecutions, workflows: Option<&[String]>) -> Result<(u64, bool)> {
         self.catch_up().await?;
-        read::count(self.groups(), filter, workflows)
+        self.budgets.reads.for_client(|| read::count(self.groups(), filter, workflows)).await
     }
 
     /// Waits until the local replicas have applied every acknowledged write.

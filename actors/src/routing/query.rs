@@ -27,11 +27,14 @@ impl<E: Environment> ShardClient<E> {
     pub(crate) async fn query(&self, id: &Arc<str>, query: &str) -> Result<(Value, Position)> {
         let group = self.up_to_date().await?;
         let position = || group.read(|reader| reader.position(id.as_bytes())).map_err(of_storage);
-        for _ in 0..ATTEMPTS_MAX {
+        let attempt = || {
             let before = position()?;
             let value = evaluate(&self.local, id, query);
-            if position()? == before {
-                return value.map(|value| (value, before));
+            (position()? == before).then(|| value.map(|value| (value, before))).transpose()
+        };
+        for _ in 0..ATTEMPTS_MAX {
+            if let Some(result) = self.read_local(attempt).await? {
+                return Ok(result);
             }
             tokio::task::yield_now().await;
         }

@@ -36,17 +36,31 @@ impl<E: Environment> ShardClient<E> {
         Ok(self.group())
     }
 
+    /// Reads from the local replica once it is up to date.
+    async fn read<T>(&self, read: impl FnOnce(&Group<E>) -> Result<T>) -> Result<T> {
+        let group = self.up_to_date().await?;
+        self.read_local(|| read(group)).await
+    }
+
+    /// Reads for a client, without catching up.
+    pub(super) async fn read_local<T>(&self, read: impl FnOnce() -> T) -> T {
+        self.router.budgets.reads.for_client(read).await
+    }
+
     /// The state of a run, by default the newest.
     pub(crate) async fn state(&self, id: &str, run: Option<u32>) -> Result<ExecutionState> {
         let leader = self.router.peers.read_index(self.group(), Some(id)).await?;
-        self.local_state(id, run, leader)
+        self.read_local(|| self.local_state(id, run, leader)).await
     }
 
     /// The state of an execution if it has ended, or else if `deadline` has passed.
     pub(crate) async fn final_state(&self, id: &str, deadline: Instant) -> Result<Option<ExecutionState>> {
         let leader = self.router.peers.read_index(self.group(), Some(id)).await?;
-        let is_final = is_over(self.group(), id)? || Instant::now() >= deadline;
-        is_final.then(|| self.local_state(id, None, leader)).transpose()
+        let state = || {
+            let is_final = is_over(self.group(), id)? || Instant::now() >= deadline;
+            is_final.then(|| self.local_state(id, None, leader)).transpose()
+        };
+        self.read_local(state).await
     }
 
     fn local_state(&self, id: &str, run: Option<u32>, leader: LeaderInfo) -> Result<ExecutionState> {
@@ -66,30 +80,29 @@ impl<E: Environment> ShardClient<E> {
     }
 
     pub(crate) async fn units(&self, id: &str, run: Option<u32>, page: Page<'_>) -> Result<UnitPage> {
-        let mut stored = read::load(self.up_to_date().await?, id, run, Some(page))?;
+        let mut stored = self.read(|group| read::load(group, id, run, Some(page))).await?;
         stored.definition = self.router.definitions.by_hash(&stored.record.definition_hash)?;
         Ok(read::units(&stored))
     }
 
     pub(crate) async fn input(&self, id: &str, run: Option<u32>) -> Result<Payload> {
-        read::payload_of(self.up_to_date().await?, id, run, |state| state.head.input.clone())
+        self.read(|group| read::payload_of(group, id, run, |state| state.head.input.clone())).await
     }
 
     pub(crate) async fn output(&self, id: &str, run: Option<u32>) -> Result<Payload> {
-        read::payload_of(self.up_to_date().await?, id, run, |state| state.head.output.clone())
+        self.read(|group| read::payload_of(group, id, run, |state| state.head.output.clone())).await
     }
 
     pub(crate) async fn history(&self, id: &str, run: Option<u32>, from: u64, limit: usize) -> Result<HistoryPage> {
-        let group = self.up_to_date().await?;
-        read::history(group, id, read::run_number(group, id, run)?, from, limit)
+        self.read(|group| read::history(group, id, read::run_number(group, id, run)?, from, limit)).await
     }
 
     pub(crate) async fn runs(&self, id: &str, from: u32, limit: usize) -> Result<RunPage> {
-        read::runs(self.up_to_date().await?, id, from, limit)
+        self.read(|group| read::runs(group, id, from, limit)).await
     }
 
     pub(crate) async fn workflow_of(&self, id: &str) -> Result<String> {
-        let row = self.up_to_date().await?.read(|reader| reader.get(&table::start(id))).map_err(of_storage)?;
+        let row = self.read(|group| group.read(|reader| reader.get(&table::start(id))).map_err(of_storage)).await?;
         let row = row.ok_or_else(|| read::not_found(id, None))?;
         Ok(table::decode::<StartRecord>("starts", &row).map_err(of_storage)?.workflow)
     }
@@ -109,10 +122,12 @@ impl<E: Environment> ShardClient<E> {
 
     /// Reads data that never changes, so only a miss needs an up-to-date replica.
     async fn read_immutable<T>(&self, lookup: impl Fn() -> Result<Option<T>>) -> Result<Option<T>> {
-        if let Some(found) = lookup()? {
+        let budget = &self.router.budgets.reads;
+        if let Some(found) = budget.for_execution(&lookup).await? {
             return Ok(Some(found));
         }
-        self.up_to_date().await.and_then(|_| lookup())
+        self.up_to_date().await?;
+        budget.for_execution(lookup).await
     }
 
     pub(super) async fn backlogs(&self) -> Result<Vec<read::QueueBacklog>> {
@@ -143,11 +158,11 @@ impl<E: Environment> ShardClient<E> {
 
     /// A batch as stored, for [`Self::write_batch`], and decoded.
     pub(crate) async fn batch(&self, id: &str) -> Result<(Bytes, BatchRecord)> {
-        batch::read(self.up_to_date().await?, id)
+        self.read(|group| batch::read(group, id)).await
     }
 
     pub(crate) async fn open_batches(&self) -> Result<usize> {
-        batch::count_open(self.up_to_date().await?)
+        self.read(batch::count_open).await
     }
 
     // ---- consistency checks

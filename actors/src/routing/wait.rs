@@ -87,11 +87,11 @@ async fn wait_as_leader<E: Environment>(
     let waiters = if matches!(wanted, WaitCondition::End) { &context.waiters } else { &context.changes };
     let mut waiter = waiters.wait(id);
     // Check after subscribing, so that no change is missed.
-    let has_happened = match wanted {
-        WaitCondition::End => is_over(&context.group, id)?,
-        WaitCondition::Change(seen) => position(&context.group, id)? != *seen,
+    let has_happened = || match wanted {
+        WaitCondition::End => is_over(&context.group, id),
+        WaitCondition::Change(seen) => Ok(position(&context.group, id)? != *seen),
     };
-    if !has_happened && shard.is_leader() {
+    if !context.budgets.reads.for_client(has_happened).await? && shard.is_leader() {
         let _ = tokio::time::timeout_at(until, waiter.woken()).await;
     }
     Ok(())

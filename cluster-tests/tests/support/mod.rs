@@ -3,6 +3,7 @@
 
 pub mod load;
 pub mod node;
+pub mod preload;
 
 use std::ops::{Deref, DerefMut};
 use std::path::PathBuf;

@@ -34,6 +34,10 @@ pub struct Phases {
 
 /// Starts a process that may or may not come up. What it says goes into `log` in `dir`.
 pub fn spawn(dir: &Path, data: &Path) -> Child {
+    command(dir, data).spawn().unwrap()
+}
+
+fn command(dir: &Path, data: &Path) -> Command {
     let log = OpenOptions::new().create(true).append(true).open(dir.join("log")).unwrap();
     let phase = File::create(dir.join("phase")).unwrap();
     phase.write_all_at(&[0; 2 + SHARDS], 0).unwrap();
@@ -48,13 +52,18 @@ pub fn spawn(dir: &Path, data: &Path) -> Child {
     }
     command.env("ORBIT_PHASE_FILE", dir.join("phase")).env("ORBIT_SNAPSHOT_EVERY", "50").env("RUST_BACKTRACE", "1");
     command.stdin(Stdio::null()).stdout(Stdio::piped()).stderr(log).kill_on_drop(true);
-    command.spawn().unwrap()
+    command
 }
 
 impl Node {
     /// Starts one and waits until it says that it runs.
     pub async fn start(dir: &Path, data: &Path) -> Result<Self, String> {
-        let mut child = spawn(dir, data);
+        Self::start_with(dir, data, &[]).await
+    }
+
+    /// Like [`Node::start`], with additional environment variables.
+    pub async fn start_with(dir: &Path, data: &Path, variables: &[(&str, &str)]) -> Result<Self, String> {
+        let mut child = command(dir, data).envs(variables.iter().copied()).spawn().unwrap();
         let mut lines = BufReader::new(child.stdout.take().unwrap()).lines();
         let runs = async {
             while let Some(line) = lines.next_line().await.unwrap() {
