@@ -9,6 +9,7 @@ use orbit_proto::api::{
 };
 use orbit_proto::worker::worker_service_client::WorkerServiceClient;
 use serde_json::Value;
+use tokio::time::{Instant, sleep};
 use tonic::metadata::AsciiMetadataValue;
 use tonic::service::Interceptor;
 use tonic::service::interceptor::InterceptedService;
@@ -24,6 +25,8 @@ use crate::{client, tls};
 const CALLERS_PER_CONNECTION: u32 = 128;
 /// How long a node is asked to wait for the end of an execution at a time.
 const WAIT: Duration = Duration::from_secs(60);
+/// The pause before a read is retried.
+const RETRY_DELAY: Duration = Duration::from_millis(50);
 /// Longest message: an answer of a node is at most 3 MiB.
 const MESSAGE_BYTES_MAX: usize = 4 << 20;
 
@@ -132,9 +135,7 @@ impl Caller {
                     return Ok(summary.status);
                 }
                 Ok(_) => {}
-                Err(status) if matches!(code(&status), "OVERLOADED" | "NO_LEADER") => {
-                    tokio::time::sleep(Duration::from_millis(50)).await;
-                }
+                Err(status) if is_transient(&status) => sleep(RETRY_DELAY).await,
                 Err(status) => return Err(Box::new(status)),
             }
         }
@@ -145,7 +146,11 @@ impl Caller {
         let (mut events, mut from) = (Vec::new(), Some(1));
         while from.is_some() {
             let request = GetHistoryRequest { execution_id: id.to_owned(), run: None, from, limit: Some(10_000) };
-            let page = self.0.get_history(request).await.map_err(Error::call("reading a history"))?.into_inner();
+            let page = retry(|| {
+                let (mut api, request) = (self.0.clone(), request.clone());
+                async move { api.get_history(request).await }
+            });
+            let page = page.await.map_err(Error::call("reading a history"))?.into_inner();
             events.extend(page.events.iter().filter_map(|event| serde_json::from_slice::<Value>(event).ok()));
             from = page.next;
         }
@@ -153,7 +158,48 @@ impl Caller {
     }
 }
 
+/// Repeats a read that fails transiently, for up to [`WAIT`].
+async fn retry<T, F: Future<Output = Result<T, Status>>>(mut read: impl FnMut() -> F) -> Result<T, Status> {
+    let deadline = Instant::now() + WAIT;
+    loop {
+        match read().await {
+            Err(status) if is_transient(&status) && Instant::now() < deadline => sleep(RETRY_DELAY).await,
+            result => return result,
+        }
+    }
+}
+
+fn is_transient(status: &Status) -> bool {
+    matches!(code(status), "OVERLOADED" | "NO_LEADER")
+}
+
 /// Orbit's own code of an error.
 fn code(status: &Status) -> &str {
     status.metadata().get("orbit-error-code").and_then(|value| value.to_str().ok()).unwrap_or_default()
+}
+
+#[cfg(test)]
+mod tests {
+    use std::future::ready;
+    use std::iter::repeat;
+
+    use super::*;
+
+    /// The error code of a read whose first attempts fail with `codes`.
+    async fn outcome(mut codes: impl Iterator<Item = &'static str>) -> Option<String> {
+        let failure = |code| {
+            let mut status = Status::unknown("");
+            status.metadata_mut().insert("orbit-error-code", AsciiMetadataValue::from_static(code));
+            Err(status)
+        };
+        let result = retry(|| ready(codes.next().map_or(Ok(()), failure))).await;
+        result.err().map(|status| code(&status).to_owned())
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_read_is_retried_after_transient_errors_for_a_limited_time() {
+        assert_eq!(outcome(["NO_LEADER", "OVERLOADED"].into_iter()).await, None);
+        assert_eq!(outcome(["NO_LEADER", "NOT_FOUND"].into_iter()).await.unwrap(), "NOT_FOUND");
+        assert_eq!(outcome(repeat("NO_LEADER")).await.unwrap(), "NO_LEADER");
+    }
 }

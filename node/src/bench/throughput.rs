@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use tokio::sync::watch;
 use tokio::task::{JoinError, JoinSet};
+use tokio::time::error::Elapsed;
 use tokio::time::{Instant, sleep, timeout};
 
 use super::connection::Connection;
@@ -16,8 +17,8 @@ use super::target::Target;
 use super::worker::{Recorder, Worker, work};
 use super::{DeliveryMode, Error, Options, Shape, documents};
 
-/// How long executions under way may take to end.
-const LAST: Duration = Duration::from_secs(60);
+/// After the measurement, how long it may take until the next execution ends.
+const DRAIN_STALL_MAX: Duration = Duration::from_secs(60);
 /// How long the worker may take to become known.
 const KNOWN: Duration = Duration::from_secs(30);
 
@@ -97,8 +98,8 @@ pub(super) async fn measure_between(
         measured = window(node, &tally, warm_up, period) => measured?,
         error = working.join_next() => return Err(ended(error)),
     };
-    if timeout(LAST, async { while callers.join_next().await.is_some() {} }).await.is_err() {
-        tally.failed(format!("executions were still running {} s after the last start", LAST.as_secs()));
+    if drain(&mut callers).await.is_err() {
+        tally.failed(format!("executions were still running, and none had ended for {} s", DRAIN_STALL_MAX.as_secs()));
     }
     working.abort_all();
     let mut report = Report::about(what(options, shape, nodes), node);
@@ -128,6 +129,12 @@ async fn window(
     span.end(node).await
 }
 
+/// Waits for the callers as long as they keep finishing.
+async fn drain(callers: &mut JoinSet<()>) -> Result<(), Elapsed> {
+    while timeout(DRAIN_STALL_MAX, callers.join_next()).await?.is_some() {}
+    Ok(())
+}
+
 /// Ids of this run begin with it.
 pub(super) fn prefix() -> String {
     format!("bench-{}", uuid::Uuid::now_v7().simple())
@@ -145,4 +152,16 @@ fn what(options: &Options, shape: Shape, nodes: usize) -> String {
     let of = if nodes == 1 { String::new() } else { format!("{nodes} nodes, ") };
     let payload = options.payload_bytes.map(|bytes| format!(", payloads of {bytes} bytes")).unwrap_or_default();
     format!("{of}{shape}{payload}, {} callers, {} slots over {delivery}", options.callers, options.slots)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[tokio::test(start_paused = true)]
+    async fn a_slow_drain_fails_only_if_it_stalls() {
+        let callers = |ends: [u32; 3]| ends.into_iter().map(|thirds| sleep(DRAIN_STALL_MAX * thirds / 3)).collect();
+        assert!(drain(&mut callers([2, 4, 6])).await.is_ok());
+        assert!(drain(&mut callers([1, 2, 6])).await.is_err());
+    }
 }
