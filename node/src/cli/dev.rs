@@ -109,7 +109,7 @@ pub(super) fn scheme(options: &Options) -> &'static str {
 
 /// Runs a node to its end.
 pub(super) fn run_node(node: impl Future<Output = Result<(), Error>>) -> Result<(), Error> {
-    let runtime = tokio::runtime::Builder::new_multi_thread().enable_all().build().map_err(Error::Runtime)?;
+    let runtime = super::runtime::build().map_err(Error::Runtime)?;
     let ended = runtime.block_on(node);
     // Nothing of the node is left; what still waits, waits for nothing.
     runtime.shutdown_background();

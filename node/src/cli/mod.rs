@@ -77,6 +77,7 @@ mod recover;
 mod redrive;
 mod remote;
 mod replay;
+mod runtime;
 mod server;
 mod show;
 mod shutdown;

@@ -1,0 +1,42 @@
+//! The async runtime of a node.
+
+use std::{env, io, thread};
+
+use tokio::runtime::{Builder, Runtime};
+
+/// A large payload occupies a worker for tens of milliseconds, and tokio does not preempt it. With spare workers, the
+/// operating system does, so Raft heartbeats do not queue behind payloads on a machine with few cores.
+const WORKERS_MIN: usize = 8;
+
+/// Builds the runtime. Tokio's own `TOKIO_WORKER_THREADS` overrides the number of workers.
+pub(super) fn build() -> io::Result<Runtime> {
+    let mut builder = Builder::new_multi_thread();
+    if env::var_os("TOKIO_WORKER_THREADS").is_none() {
+        builder.worker_threads(thread::available_parallelism().map_or(1, usize::from).max(WORKERS_MIN));
+    }
+    builder.enable_all().build()
+}
+
+#[cfg(test)]
+mod tests {
+    use std::sync::mpsc;
+    use std::time::Duration;
+
+    use super::*;
+
+    #[test]
+    fn tasks_that_do_not_yield_leave_room_for_others() {
+        let runtime = build().unwrap();
+        let (started, starts) = mpsc::channel();
+        let mut releases = Vec::new();
+        for busy in 0..8 {
+            let (started, (release, released)) = (started.clone(), mpsc::channel::<()>());
+            releases.push(release);
+            runtime.spawn(async move {
+                started.send(()).unwrap();
+                released.recv()
+            });
+            assert!(starts.recv_timeout(Duration::from_secs(60)).is_ok(), "no task starts beside {busy} busy ones");
+        }
+    }
+}
