@@ -54,6 +54,7 @@ mod storage;
 #[doc(hidden)]
 pub mod telemetry;
 
+pub use budget::parse_within_budget;
 #[doc(hidden)]
 #[allow(deprecated)]
 pub use deprecated::{Dice, condition};

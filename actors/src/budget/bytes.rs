@@ -14,7 +14,7 @@ use std::time::Duration;
 use super::{Pool, Share};
 
 /// The largest request payload or commit that is not counted.
-const SMALL_BYTES: usize = 16 << 10;
+pub(super) const SMALL_BYTES: usize = 16 << 10;
 /// Payloads that are being decided or committed. More than this adds no throughput, and delays Raft heartbeats.
 const REQUEST_BYTES: u32 = 2 << 20;
 /// Commits that are being replicated. A larger commit runs alone.

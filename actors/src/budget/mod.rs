@@ -2,6 +2,7 @@
 //!
 //! - `background`: timers, messages, batch operations and retention
 //! - `bytes`: large requests and large commits
+//! - `parsing`: large JSON in requests
 //! - `reads`: reads of stored state
 //!
 //! All shards use the same budgets, so a shard that cannot commit must not keep its share. A share of the first two
@@ -14,10 +15,12 @@ use tokio::sync::{Semaphore, oneshot};
 
 mod background;
 mod bytes;
+mod parsing;
 mod reads;
 
 pub(crate) use background::BackgroundBudget;
 pub(crate) use bytes::ByteBudget;
+pub use parsing::parse_within_budget;
 pub(crate) use reads::ReadBudget;
 
 /// The budgets of a node.
@@ -60,6 +63,16 @@ impl Pool {
         });
         Share { _alive: Arc::new(alive) }
     }
+}
+
+/// Runs synchronous work once it has a permit.
+async fn with_permit<T>(permits: &Semaphore, work: impl FnOnce() -> T) -> T {
+    // Unlike `acquire`, `try_acquire` never yields while a permit is free. The semaphore is never closed.
+    let _permit = match permits.try_acquire() {
+        Ok(permit) => Some(permit),
+        Err(_) => permits.acquire().await.ok(),
+    };
+    work()
 }
 
 #[cfg(test)]

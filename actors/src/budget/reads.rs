@@ -6,6 +6,8 @@
 
 use tokio::sync::Semaphore;
 
+use super::with_permit;
+
 /// Each of these reads can hold a response of several megabytes.
 const CLIENT_READS_MAX: usize = 32;
 const EXECUTION_READS_MAX: usize = 128;
@@ -34,13 +36,4 @@ impl ReadBudget {
     pub(crate) async fn for_execution<T>(&self, read: impl FnOnce() -> T) -> T {
         with_permit(&self.executions, read).await
     }
-}
-
-async fn with_permit<T>(permits: &Semaphore, read: impl FnOnce() -> T) -> T {
-    // Unlike `acquire`, `try_acquire` never yields while a permit is free. The semaphore is never closed.
-    let _permit = match permits.try_acquire() {
-        Ok(permit) => Some(permit),
-        Err(_) => permits.acquire().await.ok(),
-    };
-    read()
 }

@@ -12,6 +12,7 @@ use workflow::definition::Definition;
 
 use super::results::with_tasks;
 use super::{ShardClient, wire};
+use crate::budget::parse_within_budget;
 use crate::definitions::Definitions;
 use crate::error::{Code, Error, Result};
 use crate::execution::outbox::MessageBatch;
@@ -24,11 +25,12 @@ impl<E: Environment> ShardClient<E> {
         let node::Ask { execution_id: id, what } = forwarded;
         let what = what.ok_or_else(|| Error::new(Code::InvalidRequest, "the request is empty"))?;
         let definitions = &self.router.definitions;
-        let request = match wire::decode_request(what.clone(), &id, definitions) {
+        let decode = || wire::decode_request(what.clone(), &id, definitions);
+        let request = match parse_within_budget(what.encoded_len(), decode).await {
             // It was deployed a moment ago, through another node.
             Err(error) if error.code == Code::WorkflowNotFound => {
                 definitions.catch_up().await?;
-                wire::decode_request(what, &id, definitions)?
+                parse_within_budget(what.encoded_len(), decode).await?
             }
             request => request?,
         };

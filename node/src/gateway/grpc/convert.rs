@@ -1,9 +1,10 @@
 //! Messages to requests, answers to messages.
 
 use bytes::Bytes;
-use orbit_actors::api;
 use orbit_actors::error::{Code, Error, Result};
+use orbit_actors::{api, parse_within_budget};
 use orbit_proto::{api as clients, worker as workers};
+use prost::Message;
 use serde::Serialize;
 use workflow::value::Payload;
 
@@ -11,6 +12,11 @@ use crate::gateway::batch::Fields;
 use crate::gateway::cluster::ClusterState;
 use crate::gateway::http::status_filter;
 use crate::gateway::parse_error;
+
+/// Converts a message that can hold large payloads, within the node's budget for parsing.
+pub(super) async fn within_budget<M: Message, T>(message: M, convert: impl FnOnce(M) -> Result<T>) -> Result<T> {
+    parse_within_budget(message.encoded_len(), || convert(message)).await
+}
 
 /// JSON out of a message; nothing is `default`.
 pub(super) fn payload(field: &str, bytes: &Bytes, default: &str) -> Result<Payload> {

@@ -85,7 +85,8 @@ impl<E: Environment> OrbitService for Clients<E> {
         let service = for_caller(&self.0, &request)?;
         let traceparent = traceparent(&request);
         let request = request.into_inner();
-        let input = convert::payload("input", &request.input, "{}").map_err(|error| status(&error))?;
+        let input = convert::within_budget(request.input, |input| convert::payload("input", &input, "{}"));
+        let input = input.await.map_err(|error| status(&error))?;
         let started = service.start(
             CALLER,
             StartExecution {
@@ -154,7 +155,8 @@ impl<E: Environment> OrbitService for Clients<E> {
     async fn signal_execution(&self, request: Request<SignalExecutionRequest>) -> RpcResult<SignalExecutionResponse> {
         let service = for_caller(&self.0, &request)?;
         let traceparent = traceparent(&request);
-        let request = convert::signal(request.into_inner(), traceparent).map_err(|error| status(&error))?;
+        let request = convert::within_budget(request.into_inner(), |request| convert::signal(request, traceparent));
+        let request = request.await.map_err(|error| status(&error))?;
         respond(service.signal(CALLER, request).await.map(convert::signalled))
     }
 
@@ -178,7 +180,8 @@ impl<E: Environment> OrbitService for Clients<E> {
 
     async fn redrive_execution(&self, request: Request<RedriveExecutionRequest>) -> RpcResult<ExecutionState> {
         let service = for_caller(&self.0, &request)?;
-        let request = convert::redrive(request.into_inner()).map_err(|error| status(&error))?;
+        let request =
+            convert::within_budget(request.into_inner(), convert::redrive).await.map_err(|error| status(&error))?;
         respond(service.redrive(CALLER, request).await.and_then(|state| convert::state(&state)))
     }
 
@@ -190,7 +193,8 @@ impl<E: Environment> OrbitService for Clients<E> {
 
     async fn start_batch(&self, request: Request<StartBatchRequest>) -> RpcResult<StartBatchResponse> {
         let service = for_caller(&self.0, &request)?;
-        let request = convert::start_batch(request.into_inner()).map_err(|error| status(&error))?;
+        let request =
+            convert::within_budget(request.into_inner(), convert::start_batch).await.map_err(|error| status(&error))?;
         respond(service.start_batch(CALLER, request).await.map(|started| StartBatchResponse {
             batch_id: started.batch_id,
             total: started.total,

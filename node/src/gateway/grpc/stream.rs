@@ -26,6 +26,7 @@ use orbit_proto::worker::{
     Ack, NodeMessage, Result as WorkerResult, TaskHeartbeatRequest, WorkerMessage, result::Result as Outcome,
 };
 use orbit_raft::Environment;
+use prost::Message;
 use tokio::sync::mpsc;
 use tokio_stream::wrappers::ReceiverStream;
 use tonic::{Status, Streaming};
@@ -293,11 +294,24 @@ async fn task_heartbeat<E: Environment>(service: &Service<E>, heartbeat: &TaskHe
     }
 }
 
+/// Converts a result within the node's budget for parsing. A stream is not polled while its worker does not read, so a
+/// wait for the budget moves to a task of its own. Otherwise it would hold up other requests.
+async fn convert_result<M: Message + 'static, T: Send + 'static>(
+    result: M,
+    convert: fn(M) -> Result<T, Error>,
+) -> Result<T, Error> {
+    let mut converted = convert::within_budget(result, convert).boxed();
+    match (&mut converted).now_or_never() {
+        Some(converted) => converted,
+        None => tokio::spawn(converted).await.map_err(|_| Error::new(Code::Internal, "parsing the result failed"))?,
+    }
+}
+
 async fn result_of<E: Environment>(service: &Service<E>, result: WorkerResult) -> Ack {
     let (token, answer) = match result.result {
         Some(Outcome::Complete(complete)) => {
             let token = complete.token.clone();
-            let answer = match convert::complete(complete) {
+            let answer = match convert_result(complete, convert::complete).await {
                 Ok(request) => service.complete(CALLER, request).await,
                 Err(error) => Err(error),
             };
@@ -305,7 +319,7 @@ async fn result_of<E: Environment>(service: &Service<E>, result: WorkerResult) -
         }
         Some(Outcome::Fail(fail)) => {
             let token = fail.token.clone();
-            let answer = match convert::fail(fail) {
+            let answer = match convert_result(fail, convert::fail).await {
                 Ok(request) => service.fail(CALLER, request).await,
                 Err(error) => Err(error),
             };

@@ -50,14 +50,16 @@ impl<E: Environment> WorkerService for Workers<E> {
 
     async fn complete(&self, request: Request<CompleteRequest>) -> Result<Response<ResultResponse>, Status> {
         let service = for_caller(&self.0, &request)?;
-        let request = convert::complete(request.into_inner()).map_err(|error| status(&error))?;
+        let request =
+            convert::within_budget(request.into_inner(), convert::complete).await.map_err(|error| status(&error))?;
         let answer = service.complete(CALLER, request).await;
         answer.map(|answer| Response::new(convert::result(answer))).map_err(|error| status(&error))
     }
 
     async fn fail(&self, request: Request<FailRequest>) -> Result<Response<ResultResponse>, Status> {
         let service = for_caller(&self.0, &request)?;
-        let request = convert::fail(request.into_inner()).map_err(|error| status(&error))?;
+        let request =
+            convert::within_budget(request.into_inner(), convert::fail).await.map_err(|error| status(&error))?;
         let answer = service.fail(CALLER, request).await;
         answer.map(|answer| Response::new(convert::result(answer))).map_err(|error| status(&error))
     }
@@ -67,9 +69,10 @@ impl<E: Environment> WorkerService for Workers<E> {
         request: Request<TaskHeartbeatRequest>,
     ) -> Result<Response<TaskHeartbeatResponse>, Status> {
         let service = for_caller(&self.0, &request)?;
-        let TaskHeartbeatRequest { token, details } = request.into_inner();
-        let details = details.as_ref().map(|details| payload("details", details, "null")).transpose();
-        let details = details.map_err(|error| status(&error))?;
+        let heartbeat = convert::within_budget(request.into_inner(), |TaskHeartbeatRequest { token, details }| {
+            Ok((token, details.map(|details| payload("details", &details, "null")).transpose()?))
+        });
+        let (token, details) = heartbeat.await.map_err(|error| status(&error))?;
         let alive = service.task_heartbeat(CALLER, &token, details).await.map_err(|error| status(&error))?;
         Ok(Response::new(TaskHeartbeatResponse { accepted: alive.accepted, cancel: alive.cancel }))
     }

@@ -23,7 +23,7 @@ struct CheckBody {
 
 pub(super) async fn check<E: Environment>(service: &Service<E>, call: &Call) -> Result<Response> {
     let Nothing {} = call.query()?;
-    let body: CheckBody = call.json()?;
+    let body: CheckBody = call.json().await?;
     json(StatusCode::OK, &service.check(CALLER, body.shard.map(Number::small)).await?)
 }
 

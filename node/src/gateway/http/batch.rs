@@ -59,7 +59,7 @@ impl BatchBody {
 
 pub(super) async fn start<E: Environment>(service: &Service<E>, call: &Call) -> Result<Response> {
     let Nothing {} = call.query()?;
-    let started = service.start_batch(CALLER, call.json::<BatchBody>()?.request()?).await?;
+    let started = service.start_batch(CALLER, call.json::<BatchBody>().await?.request()?).await?;
     let status = if started.batch_id.is_some() { StatusCode::ACCEPTED } else { StatusCode::OK };
     json(status, &started)
 }
@@ -71,6 +71,6 @@ pub(super) async fn get<E: Environment>(service: &Service<E>, call: &Call) -> Re
 
 pub(super) async fn stop<E: Environment>(service: &Service<E>, call: &Call) -> Result<Response> {
     let Nothing {} = call.query()?;
-    let Nothing {} = call.json()?;
+    let Nothing {} = call.json().await?;
     json(StatusCode::OK, &service.stop_batch(CALLER, call.path("id")).await?)
 }

@@ -11,6 +11,7 @@ use axum::http::{HeaderMap, header};
 use bytes::Bytes;
 use http_body_util::{BodyExt, LengthLimitError, Limited};
 use orbit_actors::error::{Code, Error, Result};
+use orbit_actors::parse_within_budget;
 use serde::de::DeserializeOwned;
 use tokio::sync::{Semaphore, SemaphorePermit};
 use workflow::document::Format;
@@ -112,16 +113,18 @@ impl Call {
     }
 
     /// The body as a JSON object.
-    pub(super) fn json<T: DeserializeOwned>(&self) -> Result<T> {
-        if self.body.is_empty() { json::object(b"{}") } else { json::object(text(&self.body)?.as_bytes()) }
+    pub(super) async fn json<T: DeserializeOwned>(&self) -> Result<T> {
+        let body = if self.body.is_empty() { b"{}".as_slice() } else { &self.body };
+        parse_within_budget(body.len(), || json::object(text(body)?.as_bytes())).await
     }
 
     /// The body as a payload.
-    pub(super) fn payload(&self) -> Result<Payload> {
+    pub(super) async fn payload(&self) -> Result<Payload> {
         if self.body.is_empty() {
             return Ok(Input::default().0);
         }
-        json::any(text(&self.body)?.as_bytes()).map(|Input(payload)| payload)
+        let parse = || json::any(text(&self.body)?.as_bytes()).map(|Input(payload)| payload);
+        parse_within_budget(self.body.len(), parse).await
     }
 
     /// The body as a source of workflows.

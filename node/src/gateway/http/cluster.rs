@@ -42,9 +42,9 @@ pub(super) async fn get<E: Environment>(service: &Service<E>, call: &Call) -> Re
     json(StatusCode::OK, &service.cluster(CALLER).await?)
 }
 
-pub(super) fn init<E: Environment>(service: &Service<E>, call: &Call) -> Result<Response> {
+pub(super) async fn init<E: Environment>(service: &Service<E>, call: &Call) -> Result<Response> {
     let Nothing {} = call.query()?;
-    let Nothing {} = call.json()?;
+    let Nothing {} = call.json().await?;
     json(StatusCode::OK, &InitResponse::from(&service.identity(CALLER)?))
 }
 
@@ -55,29 +55,29 @@ pub(super) async fn plan<E: Environment>(service: &Service<E>, call: &Call) -> R
 
 pub(super) async fn leave<E: Environment>(service: &Service<E>, call: &Call) -> Result<Response> {
     let Nothing {} = call.query()?;
-    let body: LeaveBody = call.json()?;
+    let body: LeaveBody = call.json().await?;
     service.leave(CALLER, body.node_id.0, body.lost.unwrap_or_default()).await?;
     json(StatusCode::OK, &service.cluster(CALLER).await?)
 }
 
 pub(super) async fn transfer<E: Environment>(service: &Service<E>, call: &Call) -> Result<Response> {
     let Nothing {} = call.query()?;
-    let TransferBody { shard, to, hold_ms } = call.json()?;
+    let TransferBody { shard, to, hold_ms } = call.json().await?;
     let (shard, hold_ms) = (shard.map(Number::small), hold_ms.map(|time| time.0));
     json(StatusCode::OK, &service.transfer(CALLER, shard, to.0, hold_ms).await?)
 }
 
 pub(super) async fn upgrade_format<E: Environment>(service: &Service<E>, call: &Call) -> Result<Response> {
     let Nothing {} = call.query()?;
-    let body: RaiseBody = call.json()?;
+    let body: RaiseBody = call.json().await?;
     let mode = intent(body.dry_run.unwrap_or_default());
     let FormatUpgrade { from, to, raised } = service.upgrade_format(CALLER, mode).await?;
     json(StatusCode::OK, &serde_json::json!({ "from": from, "to": to, "raised": raised }))
 }
 
-pub(super) fn drain<E: Environment>(service: &Service<E>, call: &Call) -> Result<Response> {
+pub(super) async fn drain<E: Environment>(service: &Service<E>, call: &Call) -> Result<Response> {
     let Nothing {} = call.query()?;
-    let Nothing {} = call.json()?;
+    let Nothing {} = call.json().await?;
     service.drain(CALLER)?;
     json(StatusCode::ACCEPTED, &serde_json::json!({}))
 }

@@ -44,26 +44,26 @@ struct RedriveBody {
 
 pub(super) async fn cancel<E: Environment>(service: &Service<E>, call: &Call) -> Result<Response> {
     let Nothing {} = call.query()?;
-    let CancelBody { reason, force } = call.json()?;
+    let CancelBody { reason, force } = call.json().await?;
     let (reason, force) = (reason.unwrap_or_default(), force.unwrap_or_default());
     json(StatusCode::OK, &service.cancel(CALLER, call.path("id"), &reason, force).await?)
 }
 
 pub(super) async fn pause<E: Environment>(service: &Service<E>, call: &Call) -> Result<Response> {
     let Nothing {} = call.query()?;
-    let Nothing {} = call.json()?;
+    let Nothing {} = call.json().await?;
     json(StatusCode::OK, &service.pause(CALLER, call.path("id")).await?)
 }
 
 pub(super) async fn resume<E: Environment>(service: &Service<E>, call: &Call) -> Result<Response> {
     let Nothing {} = call.query()?;
-    let Nothing {} = call.json()?;
+    let Nothing {} = call.json().await?;
     json(StatusCode::OK, &service.resume(CALLER, call.path("id")).await?)
 }
 
 pub(super) async fn redrive<E: Environment>(service: &Service<E>, call: &Call) -> Result<Response> {
     let Nothing {} = call.query()?;
-    let RedriveBody { steps, action, output } = call.json()?;
+    let RedriveBody { steps, action, output } = call.json().await?;
     let output = output.map(|Input(output)| output);
     let request = Redrive { execution_id: call.path("id").to_owned(), steps, action, output };
     json(StatusCode::OK, &service.redrive(CALLER, request).await?)
@@ -80,7 +80,7 @@ pub(super) async fn signal<E: Environment>(service: &Service<E>, call: &Call) ->
     let request = SendSignal {
         execution_id: call.path("id").to_owned(),
         signal: call.path("name").to_owned(),
-        payload: call.payload()?,
+        payload: call.payload().await?,
         dedup_id,
         start: None,
     };
@@ -89,7 +89,7 @@ pub(super) async fn signal<E: Environment>(service: &Service<E>, call: &Call) ->
 
 pub(super) async fn signal_with_start<E: Environment>(service: &Service<E>, call: &Call) -> Result<Response> {
     let Nothing {} = call.query()?;
-    let body: SignalWithStartBody = call.json()?;
+    let body: SignalWithStartBody = call.json().await?;
     let id = call.path("id").to_owned();
     let start = StartExecution {
         workflow: body.workflow,

@@ -32,7 +32,7 @@ struct StartBody {
 
 pub(super) async fn start<E: Environment>(service: &Service<E>, call: &Call) -> Result<Response> {
     let Nothing {} = call.query()?;
-    let body: StartBody = call.json()?;
+    let body: StartBody = call.json().await?;
     let request = StartExecution {
         workflow: body.workflow,
         version: body.version,

@@ -64,7 +64,7 @@ impl From<RegisterBody> for Register {
 
 pub(super) async fn register<E: Environment>(service: &Service<E>, call: &Call) -> Result<Response> {
     let Nothing {} = call.query()?;
-    let body: RegisterBody = call.json()?;
+    let body: RegisterBody = call.json().await?;
     json(StatusCode::OK, &service.register(CALLER, body.into()).await?)
 }
 
@@ -76,7 +76,7 @@ struct HeartbeatBody {
 
 pub(super) async fn heartbeat<E: Environment>(service: &Service<E>, call: &Call) -> Result<Response> {
     let Nothing {} = call.query()?;
-    let HeartbeatBody { worker_session_id, tokens } = call.json()?;
+    let HeartbeatBody { worker_session_id, tokens } = call.json().await?;
     json(StatusCode::OK, &service.heartbeat(CALLER, &worker_session_id, tokens.as_deref()).await?)
 }
 
@@ -95,7 +95,7 @@ struct Tasks<'a> {
 
 pub(super) async fn poll<E: Environment>(service: &Service<E>, call: &Call) -> Result<Response> {
     let Nothing {} = call.query()?;
-    let PollBody { worker_session_id, wait_ms, max_tasks } = call.json()?;
+    let PollBody { worker_session_id, wait_ms, max_tasks } = call.json().await?;
     let (max, wait_ms) = (max_tasks.map(|count| count.0), wait_ms.map(|time| time.0));
     let tasks = service.poll(CALLER, &worker_session_id, max, wait_ms).await?;
     match tasks.as_slice() {
@@ -112,7 +112,7 @@ struct UnregisterBody {
 
 pub(super) async fn unregister<E: Environment>(service: &Service<E>, call: &Call) -> Result<Response> {
     let Nothing {} = call.query()?;
-    let UnregisterBody { worker_session_id } = call.json()?;
+    let UnregisterBody { worker_session_id } = call.json().await?;
     service.unregister(CALLER, &worker_session_id).await?;
     json(StatusCode::OK, &json!({"accepted": true}))
 }
@@ -128,7 +128,7 @@ struct CompleteBody {
 
 pub(super) async fn complete<E: Environment>(service: &Service<E>, call: &Call) -> Result<Response> {
     let Nothing {} = call.query()?;
-    let CompleteBody { token, output, worker_session_id, free_slots } = call.json()?;
+    let CompleteBody { token, output, worker_session_id, free_slots } = call.json().await?;
     let free_slots = free_slots.map_or(0, Number::small);
     let request = Complete { token, output, worker_session_id, free_slots };
     json(StatusCode::OK, &service.complete(CALLER, request).await?)
@@ -148,7 +148,7 @@ struct FailBody {
 
 pub(super) async fn fail<E: Environment>(service: &Service<E>, call: &Call) -> Result<Response> {
     let Nothing {} = call.query()?;
-    let body: FailBody = call.json()?;
+    let body: FailBody = call.json().await?;
     let request = Fail {
         token: body.token,
         error_code: body.error_code,
@@ -170,6 +170,6 @@ struct TaskHeartbeatBody {
 
 pub(super) async fn task_heartbeat<E: Environment>(service: &Service<E>, call: &Call) -> Result<Response> {
     let Nothing {} = call.query()?;
-    let TaskHeartbeatBody { token, details } = call.json()?;
+    let TaskHeartbeatBody { token, details } = call.json().await?;
     json(StatusCode::OK, &service.task_heartbeat(CALLER, &token, details).await?)
 }
