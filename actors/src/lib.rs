@@ -11,7 +11,7 @@
 //! - `shard`: the shard actor, and recovery after an election
 //! - `execution`: the execution actor, which decides and commits
 //! - `context`: state that these two actors share
-//! - `budget`: node-wide limits on background work and on large payloads
+//! - `budget`: node-wide limits on background work, large payloads and reads
 //! - `telemetry`: metrics and traces
 //! - `dispatch`: task queues and worker sessions
 //! - `definitions`: deployed workflows
@@ -54,6 +54,7 @@ mod storage;
 #[doc(hidden)]
 pub mod telemetry;
 
+#[doc(hidden)]
 pub use budget::parse_within_budget;
 #[doc(hidden)]
 #[allow(deprecated)]

@@ -25,12 +25,14 @@ impl<E: Environment> ShardClient<E> {
         let node::Ask { execution_id: id, what } = forwarded;
         let what = what.ok_or_else(|| Error::new(Code::InvalidRequest, "the request is empty"))?;
         let definitions = &self.router.definitions;
+        // Heartbeats must stay timely and in order.
+        let bytes = if matches!(what, node::ask::What::TaskHeartbeat(_)) { 0 } else { what.encoded_len() };
         let decode = || wire::decode_request(what.clone(), &id, definitions);
-        let request = match parse_within_budget(what.encoded_len(), decode).await {
+        let request = match parse_within_budget(bytes, decode).await {
             // It was deployed a moment ago, through another node.
             Err(error) if error.code == Code::WorkflowNotFound => {
                 definitions.catch_up().await?;
-                parse_within_budget(what.encoded_len(), decode).await?
+                parse_within_budget(bytes, decode).await?
             }
             request => request?,
         };

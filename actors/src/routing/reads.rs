@@ -121,13 +121,13 @@ impl<E: Environment> ShardClient<E> {
     }
 
     /// Reads data that never changes, so only a miss needs an up-to-date replica.
+    ///
+    /// It takes no permit. A worker stream stops polling while its worker does not read, and would keep the permit.
     async fn read_immutable<T>(&self, lookup: impl Fn() -> Result<Option<T>>) -> Result<Option<T>> {
-        let budget = &self.router.budgets.reads;
-        if let Some(found) = budget.for_execution(&lookup).await? {
+        if let Some(found) = lookup()? {
             return Ok(Some(found));
         }
-        self.up_to_date().await?;
-        budget.for_execution(lookup).await
+        self.up_to_date().await.and_then(|_| lookup())
     }
 
     pub(super) async fn backlogs(&self) -> Result<Vec<read::QueueBacklog>> {

@@ -4,15 +4,15 @@ use std::{env, io, thread};
 
 use tokio::runtime::{Builder, Runtime};
 
-/// A large payload occupies a worker for tens of milliseconds, and tokio does not preempt it. With spare workers, the
+/// A large payload occupies a thread for tens of milliseconds, and tokio does not preempt it. With spare threads, the
 /// operating system does, so Raft heartbeats do not queue behind payloads on a machine with few cores.
-const WORKERS_MIN: usize = 8;
+const WORKER_THREADS_MIN: usize = 8;
 
-/// Builds the runtime. Tokio's own `TOKIO_WORKER_THREADS` overrides the number of workers.
+/// Builds the runtime. Tokio's own `TOKIO_WORKER_THREADS` overrides the number of threads.
 pub(super) fn build() -> io::Result<Runtime> {
     let mut builder = Builder::new_multi_thread();
     if env::var_os("TOKIO_WORKER_THREADS").is_none() {
-        builder.worker_threads(thread::available_parallelism().map_or(1, usize::from).max(WORKERS_MIN));
+        builder.worker_threads(thread::available_parallelism().map_or(1, usize::from).max(WORKER_THREADS_MIN));
     }
     builder.enable_all().build()
 }

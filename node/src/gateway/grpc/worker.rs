@@ -69,10 +69,9 @@ impl<E: Environment> WorkerService for Workers<E> {
         request: Request<TaskHeartbeatRequest>,
     ) -> Result<Response<TaskHeartbeatResponse>, Status> {
         let service = for_caller(&self.0, &request)?;
-        let heartbeat = convert::within_budget(request.into_inner(), |TaskHeartbeatRequest { token, details }| {
-            Ok((token, details.map(|details| payload("details", &details, "null")).transpose()?))
-        });
-        let (token, details) = heartbeat.await.map_err(|error| status(&error))?;
+        let TaskHeartbeatRequest { token, details } = request.into_inner();
+        let details = details.as_ref().map(|details| payload("details", details, "null")).transpose();
+        let details = details.map_err(|error| status(&error))?;
         let alive = service.task_heartbeat(CALLER, &token, details).await.map_err(|error| status(&error))?;
         Ok(Response::new(TaskHeartbeatResponse { accepted: alive.accepted, cancel: alive.cancel }))
     }

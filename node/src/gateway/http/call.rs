@@ -114,8 +114,12 @@ impl Call {
 
     /// The body as a JSON object.
     pub(super) async fn json<T: DeserializeOwned>(&self) -> Result<T> {
-        let body = if self.body.is_empty() { b"{}".as_slice() } else { &self.body };
-        parse_within_budget(body.len(), || json::object(text(body)?.as_bytes())).await
+        parse_within_budget(self.body.len(), || self.json_now()).await
+    }
+
+    /// Like [`Self::json`], without waiting for the node's budget. Heartbeats must stay timely and in order.
+    pub(super) fn json_now<T: DeserializeOwned>(&self) -> Result<T> {
+        if self.body.is_empty() { json::object(b"{}") } else { json::object(text(&self.body)?.as_bytes()) }
     }
 
     /// The body as a payload.

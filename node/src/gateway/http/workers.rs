@@ -76,7 +76,7 @@ struct HeartbeatBody {
 
 pub(super) async fn heartbeat<E: Environment>(service: &Service<E>, call: &Call) -> Result<Response> {
     let Nothing {} = call.query()?;
-    let HeartbeatBody { worker_session_id, tokens } = call.json().await?;
+    let HeartbeatBody { worker_session_id, tokens } = call.json_now()?;
     json(StatusCode::OK, &service.heartbeat(CALLER, &worker_session_id, tokens.as_deref()).await?)
 }
 
@@ -170,6 +170,6 @@ struct TaskHeartbeatBody {
 
 pub(super) async fn task_heartbeat<E: Environment>(service: &Service<E>, call: &Call) -> Result<Response> {
     let Nothing {} = call.query()?;
-    let TaskHeartbeatBody { token, details } = call.json().await?;
+    let TaskHeartbeatBody { token, details } = call.json_now()?;
     json(StatusCode::OK, &service.task_heartbeat(CALLER, &token, details).await?)
 }
