@@ -152,9 +152,12 @@ async fn nothing_is_found_while_everything_moves() {
     let moving = async || (done.load(Ordering::Relaxed) > 20).then_some(());
     eventually("some work", moving).await;
     let mut seen = 0;
-    for round in 0..3 {
-        let node = cluster.node(1 + round);
-        let report = assert_clean(node).await;
+    // Every node checks once. The checks continue until the load has progressed, however slow the machine is.
+    for round in 0..100 {
+        if round >= 3 && done.load(Ordering::Relaxed) > 40 && seen > 20 {
+            break;
+        }
+        let report = assert_clean(cluster.node(1 + round % 3)).await;
         assert_eq!(report.shards.len(), 6);
         for shard in &report.shards {
             let hashes: Vec<_> = shard.replicas.iter().map(|one| one.hash.clone()).collect();

@@ -235,6 +235,8 @@ async fn a_leadership_that_is_given_stays_until_its_node_stops() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_leadership_is_given_to_nobody_who_could_not_lead() {
     let mut cluster = Cluster::start(4, settings(6)).await;
+    // A shard has four voters while one of them is being replaced.
+    nothing_to_do(cluster.node(1)).await;
     let refused = async |shard: Option<u32>, to: u64, hold: Duration| {
         let error = cluster.node(1).transfer(shard, to, hold).await.unwrap_err();
         (error.code, error.message)
