@@ -1,7 +1,7 @@
-//! What groups cost that do nothing.
+//! Benchmark of the cost of idle groups.
 //!
-//! `cargo bench -p orbit-raft --bench idle` lets three nodes in one process hold 64 groups, and says what share of one
-//! core they use and how many messages they send.
+//! `cargo bench -p orbit-raft --bench idle` runs three nodes with 64 groups in one process, and reports their CPU usage
+//! and message rate.
 #![allow(clippy::unwrap_used, clippy::expect_used, clippy::print_stdout, missing_docs)]
 
 #[path = "../tests/support/counted.rs"]
@@ -18,7 +18,7 @@ use tokio::runtime::Runtime;
 const GROUPS: u16 = 64;
 const MEASURED: Duration = Duration::from_secs(20);
 
-/// The time this process has used on all cores.
+/// CPU time used by this process, over all cores.
 fn cpu_seconds() -> f64 {
     let used = clock_gettime(ClockId::ProcessCPUTime);
     used.tv_sec as f64 + used.tv_nsec as f64 / 1e9

@@ -1,8 +1,8 @@
-//! How many rows a second one node takes, every one of them synced before it is acknowledged.
+//! Benchmark of one node's write throughput, with every row synced before it is acknowledged.
 //!
-//! `cargo bench -p orbit-raft --bench puts` measures one writer, 64 and 256, each waiting for its answer before it
-//! proposes the next row of 256 bytes. One iteration is one row. Beside that it measures what the disk alone takes for
-//! the same row, written and synced, and says how many rows shared an entry and how many entries a sync.
+//! `cargo bench -p orbit-raft --bench puts` runs 1, 64 and 256 writers. Each waits for its response before it proposes
+//! the next 256-byte row. One iteration is one row. The benchmark also reports rows per entry, entries per sync, and
+//! the time that the disk alone needs to write and sync such a row.
 #![allow(clippy::unwrap_used, clippy::expect_used, clippy::print_stdout, missing_docs)]
 
 #[path = "../tests/support/mod.rs"]
@@ -65,7 +65,7 @@ async fn start(path: &std::path::Path, syncs: Arc<AtomicU64>) -> (RaftNode<Env>,
     (node, group)
 }
 
-/// Writes `rows` rows with that many writers at once and returns how long it took.
+/// Writes `rows` rows with `writers` concurrent writers and returns the elapsed time.
 async fn write(group: &Group<Env>, writers: u64, rows: u64) -> Duration {
     let left = Arc::new(AtomicU64::new(rows));
     #[allow(clippy::disallowed_methods, reason = "what is measured is real time")]
@@ -87,7 +87,7 @@ async fn write(group: &Group<Env>, writers: u64, rows: u64) -> Duration {
     begin.elapsed()
 }
 
-/// What the disk takes for a row alone.
+/// Baseline: writes and syncs one row directly on the disk.
 fn disk_alone(c: &mut Criterion) {
     let dir = tempfile::tempdir().unwrap();
     let disk = RocksDisk::create(dir.path(), RocksRole::Log).unwrap();

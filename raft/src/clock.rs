@@ -1,8 +1,7 @@
-//! The time that counts is in the log.
+//! Log time: the clock that all replicas agree on.
 //!
-//! Every entry carries a time, and whatever is due is due by the time of an entry, so that all replicas agree. The
-//! leader makes that time out of two clocks of its machine: the *wall clock*, which people set, and the *monotonic*
-//! one, which only counts on, also while the machine sleeps:
+//! Every entry carries a timestamp, and timers are due by those timestamps. The leader derives them from two local
+//! clocks: the *wall clock*, which can be set, and the *monotonic clock*, which only advances, even during suspend:
 //!
 //! ```text
 //!   time of the next entry = max(wall, last + elapsed / 2)
@@ -11,21 +10,23 @@
 //!     log ahead of the wall     the log goes on at half speed until the wall has caught up
 //! ```
 //!
-//! so it never stands still and never goes back. A wall clock that jumps, against the monotonic one, by more than
-//! 500 ms is not believed: until the jump is confirmed, the wall as it was goes on by the monotonic clock. A jump is
-//! confirmed when the median of the peers' wall clocks says the same, as measured on the links to them; of two in the
-//! middle both, or one for a minute. A node without peers believes what has stood for a minute.
+//! Log time therefore never stops and never decreases.
 //!
-//! A new start of the process knows of no time that it believed. A node without peers believes what it finds. Among
-//! peers it goes on from the time of the log until most clocks, its own among them, agree with it: one that is an hour
-//! ahead would have every timer of that hour fire. As the log was not written while all nodes were down, its time is
-//! behind by then, and what is begun by it would be over too early once the log follows the wall again. So nobody leads
-//! before that, unless it takes long ([`ClockWait`]). Then the median of all clocks is the time. Where only two are
-//! left and differ, nobody can say which is wrong; but time does not go back, so it is the earlier one, or the later
-//! one if that would be before the log.
+//! **Jumps.** A wall clock that jumps by more than 500 ms relative to the monotonic clock is not trusted. Until the
+//! jump is confirmed, the last trusted reading is extrapolated with the monotonic clock. A jump is confirmed when the
+//! median of the peers' wall clocks, measured over the peer links, agrees with it. If there are two middle clocks,
+//! either both must agree, or one must agree and the jump must have persisted for a minute. A node without peers trusts
+//! a jump that has persisted for a minute.
 //!
-//! [`LogClock`] is pure: it is told both clocks, and what the peers say, with every call. So is [`ClockSkew`], the rule
-//! by which a node finds that its own clock is the one that is wrong.
+//! **Restarts.** A new process has no trusted reading. Without peers, it trusts its wall clock. With peers, it
+//! continues from the log's time until a majority of clocks, including its own, agree: a clock that is an hour ahead
+//! would otherwise fire an hour's worth of timers. However, log time lags by the time for which all nodes were down, so
+//! a timer started then would fire early once the log catches up. A new leader therefore waits, for a limited time,
+//! until its clock is confirmed ([`ClockWait`]). After that it uses the median of all clocks. If there are only two and
+//! they differ, either may be wrong. It then uses the earlier one, unless that is before the log's time.
+//!
+//! [`LogClock`] is pure: each call passes in both clocks and the peers' verdict. [`ClockSkew`], which detects that the
+//! node's own clock is wrong, is also pure.
 
 use std::collections::BTreeSet;
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -42,17 +43,17 @@ use crate::types::{GroupId, NodeId};
 #[doc(hidden)]
 pub use crate::deprecated::{Ahead, STANDING, Witness};
 
-/// The greatest jump of the wall clock that is believed at once.
+/// Largest wall clock jump that is trusted immediately.
 pub const JUMP_MAX: Duration = Duration::from_millis(500);
 /// Time for which a larger jump must persist.
 pub const JUMP_CONFIRM_AFTER: Duration = Duration::from_secs(60);
 
-/// Both clocks of a machine at one moment.
+/// A simultaneous reading of the wall clock and the monotonic clock.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Reading {
-    /// Since 1970, as people set it.
+    /// Time since the Unix epoch. It can jump.
     pub wall: Duration,
-    /// Since some moment in the past, counting on while the machine sleeps.
+    /// Time since an arbitrary origin. It also advances during suspend.
     pub monotonic: Duration,
 }
 
@@ -65,22 +66,22 @@ pub enum PeerClockVerdict {
     Silent,
     /// One peer replied, and forms a majority with this node. If they differ, either may be wrong.
     Other {
-        /// By how much its wall clock is ahead of this one, in microseconds.
+        /// Offset of the peer's wall clock from this node's, in microseconds; positive if the peer is ahead.
         us: i128,
     },
-    /// By how much the median of their wall clocks is ahead of this one; of an even number both in the middle.
+    /// Offset of the peers' median wall clock from this node's. An even number of peers has two middle values.
     Median {
-        /// The smaller one, in microseconds.
+        /// The lower middle value, in microseconds.
         low_us: i128,
-        /// The greater one.
+        /// The upper middle value, in microseconds.
         high_us: i128,
     },
 }
 
 impl PeerClockVerdict {
-    /// By how much the wall clock of this node is ahead of the median of all, its own among them, in microseconds;
-    /// unknown unless enough peers were heard. Of two in the middle it is the one nearer to the own clock, so that one
-    /// wrong clock of three is never taken for two.
+    /// Offset of this node's wall clock from the median of all clocks, including its own, in microseconds. `None`
+    /// unless enough peers have replied. Of two middle clocks, the one nearer to this node's is used, so that one wrong
+    /// clock out of three never makes a second one look wrong.
     #[must_use]
     pub fn ahead_us(&self) -> Option<i64> {
         let (low_us, high_us) = self.middle_us()?;
@@ -88,7 +89,7 @@ impl PeerClockVerdict {
         Some(i64::try_from(-behind).unwrap_or(if behind < 0 { i64::MAX } else { i64::MIN }))
     }
 
-    /// By how much the one or two clocks in the middle of the others are ahead of this one, in microseconds.
+    /// Offsets of the peers' one or two middle clocks from this node's, in microseconds.
     fn middle_us(&self) -> Option<(i128, i128)> {
         match *self {
             PeerClockVerdict::Alone | PeerClockVerdict::Silent => None,
@@ -116,20 +117,20 @@ impl ClockSkew {
         self.us = us;
     }
 
-    /// By how much it is ahead of the median, in microseconds; `None` without peers, or while too few are heard.
+    /// Offset from the median, in microseconds; positive if ahead. `None` without peers, or if too few have replied.
     #[must_use]
     pub fn us(&self) -> Option<i64> {
         self.us
     }
 
-    /// Whether it is off.
+    /// Returns true if the skew is too large.
     #[must_use]
     pub fn is_off(&self) -> bool {
         self.off
     }
 }
 
-/// Where readings come from.
+/// A source of clock readings.
 pub trait Clock: Send + Sync + 'static {
     /// Reads both clocks.
     fn read(&self) -> Reading;
@@ -144,22 +145,22 @@ impl Clock for SystemClock {
     fn read(&self) -> Reading {
         let boot = clock_gettime(ClockId::Boottime);
         Reading {
-            // Before 1970 there was no Orbit: such a clock is unset, and zero says so.
+            // A clock before 1970 is unset, and reads as zero.
             wall: SystemTime::now().duration_since(SystemTime::UNIX_EPOCH).unwrap_or_default(),
             monotonic: Duration::new(boot.tv_sec.unsigned_abs(), u32::try_from(boot.tv_nsec).unwrap_or_default()),
         }
     }
 }
 
-/// Makes the times of entries. See the module for the rule.
+/// Generates the timestamps of log entries. The module documentation describes the rule.
 #[derive(Debug, Clone)]
 pub struct LogClock {
-    /// The last time given or seen, in microseconds since 1970.
+    /// The last time generated or observed, in microseconds since 1970.
     last_us: u64,
     last_read: Duration,
-    /// A moment at which the wall clock was believed.
+    /// The last trusted reading.
     believed: Reading,
-    /// Since the start of the process no reading of the wall clock was believed.
+    /// True until this process first trusts its wall clock.
     fresh: bool,
     doubted: Option<UnconfirmedJump>,
 }
@@ -168,20 +169,20 @@ pub struct LogClock {
 #[derive(Debug, Clone, Copy)]
 struct UnconfirmedJump {
     since: Duration,
-    /// Wall minus monotonic clock, which stays the same while a jump stands.
+    /// Wall clock minus monotonic clock. Constant while the jump persists.
     offset_us: i128,
 }
 
 impl LogClock {
-    /// Starts at a new start of the process. `last_ms` is the time of the last entry, in milliseconds since 1970.
+    /// Creates the clock at process start. `last_ms` is the time of the last entry, in milliseconds since 1970.
     pub fn new(now: Reading, last_ms: u64) -> Self {
         let believed = Reading { wall: Duration::from_millis(last_ms), monotonic: now.monotonic };
         let last_us = last_ms.saturating_mul(1000);
         LogClock { last_us, last_read: now.monotonic, believed, fresh: true, doubted: None }
     }
 
-    /// The time of an entry proposed now, in milliseconds since 1970; no later entry gets a smaller one. The peers are
-    /// asked only after a jump.
+    /// The timestamp for an entry proposed now, in milliseconds since 1970. It never decreases. `peers` is called only
+    /// after a jump.
     pub fn now_ms(&mut self, now: Reading, peers: impl FnOnce() -> PeerClockVerdict) -> u64 {
         let wall = self.wall_us(now, peers);
         let elapsed = micros(now.monotonic.saturating_sub(self.last_read));
@@ -190,11 +191,11 @@ impl LogClock {
         self.last_us / 1000
     }
 
-    /// An entry with this time was applied here.
+    /// Records the timestamp of an applied entry.
     pub fn observe(&mut self, now: Reading, time_ms: u64) {
         let time_us = time_ms.saturating_mul(1000);
         if self.fresh && time_us > micros(self.expected(now)) {
-            // Whoever leads knows better than this node, which has just begun.
+            // This process has no trusted reading yet, so it adopts the leader's time.
             self.believed = Reading { wall: Duration::from_micros(time_us), ..now };
         }
         if time_us > self.last_us {
@@ -203,17 +204,17 @@ impl LogClock {
         }
     }
 
-    /// Whether a reading of the wall clock was believed since the start of the process.
+    /// Returns true once this process has trusted its wall clock.
     pub fn is_settled(&self) -> bool {
         !self.fresh
     }
 
-    /// Whether the wall clock has jumped and the jump is not believed yet.
+    /// Returns true while a wall clock jump is unconfirmed.
     pub fn doubts_wall(&self) -> bool {
         self.doubted.is_some()
     }
 
-    /// The wall clock as it would read now had it kept its pace since it was last believed.
+    /// The last trusted wall clock reading, extrapolated with the monotonic clock.
     fn expected(&self, now: Reading) -> Duration {
         self.believed.wall + now.monotonic.saturating_sub(self.believed.monotonic)
     }
@@ -236,19 +237,19 @@ impl LogClock {
 
     fn confirmed(&mut self, now: Reading, peers: PeerClockVerdict) -> bool {
         let near = |us: i128| us.unsigned_abs() <= JUMP_MAX.as_micros();
-        // How long it stands is counted in any case: the last peer may leave.
+        // Always track how long the jump has persisted, because the last peer may leave.
         let stands = self.stands(now);
         if peers == PeerClockVerdict::Alone {
             return self.fresh || stands;
         }
-        // One clock among the others: one that stays wrong must not speak against every correction. After a start there
-        // is no time of its own that speaks against it, either.
+        // One agreeing middle clock is enough for a persistent jump: otherwise a peer with a wrong clock would block
+        // every correction. It is also enough after a start, when there is no trusted reading to contradict it.
         let is_the_median = peers.ahead_us().is_some_and(|us| near(us.into()));
         let all_agree = peers.middle_us().is_some_and(|(low_us, high_us)| near(low_us) && near(high_us));
         all_agree || is_the_median && (self.fresh || stands)
     }
 
-    /// Whether the jump seen now has stood for long enough. One that moves on begins anew.
+    /// Returns true if the current jump has persisted long enough. A further jump restarts the wait.
     fn stands(&mut self, now: Reading) -> bool {
         let offset_us = i128::from(micros(now.wall)) - i128::from(micros(now.monotonic));
         let same = self.doubted.filter(|d| d.offset_us.abs_diff(offset_us) <= JUMP_MAX.as_micros());
@@ -258,11 +259,10 @@ impl LogClock {
     }
 }
 
-/// How far the log may be ahead of a clock that is right: it followed others, each of which was a little ahead.
+/// Maximum lead of the log over a correct clock. It comes from earlier leaders whose clocks were slightly ahead.
 const LOG_AHEAD_MAX: Duration = Duration::from_secs(5);
 
-/// The best guess of the time while nobody confirms the clock of a node that has just started, in microseconds; never
-/// before `log`.
+/// Estimates the time, in microseconds, for a restarted node whose clock is unconfirmed. Never earlier than `log`.
 fn guess_us(log: Duration, wall: Duration, peers: PeerClockVerdict) -> u64 {
     let log_us = micros(log);
     let Some(ahead_us) = peers.ahead_us() else { return log_us };
@@ -270,7 +270,8 @@ fn guess_us(log: Duration, wall: Duration, peers: PeerClockVerdict) -> u64 {
     let others_us = own_us.saturating_add_signed(ahead_us.saturating_neg());
     let guess_us = match peers {
         PeerClockVerdict::Other { .. } => {
-            // The later one of two may be wrong by an hour, whose timers would all fire. But time does not go back.
+            // Prefer the earlier clock: if the later one is wrong, it fires timers early. But a clock that is well
+            // before the log must be the wrong one.
             let earlier_us = own_us.min(others_us);
             let possible = earlier_us.saturating_add(micros(LOG_AHEAD_MAX)) >= log_us;
             if possible { earlier_us } else { own_us.max(others_us) }
@@ -290,18 +291,18 @@ pub(crate) struct GroupClock {
     group: GroupId,
     me: NodeId,
     clocks: PeerClocks,
-    /// How many voters the group has besides this node; [`UNKNOWN`] as long as nobody knows.
+    /// Number of voters other than this node, or [`UNKNOWN`].
     peers: AtomicUsize,
     time: Mutex<Time>,
 }
 
-/// No node has so many peers.
+/// The value of `peers` while the membership is unknown.
 const UNKNOWN: usize = usize::MAX;
 
 #[derive(Debug)]
 struct Time {
     log: LogClock,
-    /// Against the wall clock of this node.
+    /// Skew of log time from this node's wall clock.
     ahead: ClockSkew,
 }
 
@@ -311,8 +312,8 @@ impl GroupClock {
         GroupClock { group, me, clocks, peers: AtomicUsize::new(UNKNOWN), time: Mutex::new(time) }
     }
 
-    /// These decide in the group. Only their number counts: whoever has a majority of them goes on, and so must its
-    /// time, however many other nodes are away. Whose clocks are heard does not matter.
+    /// Sets the group's voters. Only their number matters: a quorum of voters can make progress, so that many clocks
+    /// must be enough, however many other nodes are down. The clocks may be those of any nodes.
     pub(crate) fn set_voters(&self, voters: &BTreeSet<NodeId>) {
         let others = voters.iter().filter(|voter| **voter != self.me).count();
         self.peers.store(if voters.is_empty() { UNKNOWN } else { others }, Ordering::Relaxed);
@@ -322,12 +323,12 @@ impl GroupClock {
         self.look().0
     }
 
-    /// The time of the log now, and whether the wall clock was believed since the start of the process.
+    /// Returns the current log time, and true if this process has trusted its wall clock.
     fn look(&self) -> (u64, bool) {
         let peers = self.peers.load(Ordering::Relaxed);
         self.with(|time, now| {
             let now_ms = time.log.now_ms(now, || match peers {
-                // A node that learns the group does not know yet who belongs to it: others do.
+                // A joining node does not know the membership yet, but it does have peers.
                 UNKNOWN => PeerClockVerdict::Silent,
                 peers => self.clocks.verdict(now, peers),
             });
@@ -339,7 +340,8 @@ impl GroupClock {
         })
     }
 
-    /// Says it when the time of the group leaves the wall clock, by which people expect their timers, and comes back.
+    /// Logs when log time diverges from the wall clock and when it returns, because users expect timers to follow the
+    /// wall clock.
     fn compare(&self, ahead: &mut ClockSkew, now_ms: u64, now: Reading) {
         let before = ahead.is_off();
         let ahead_ms = now_ms.cast_signed() - (micros(now.wall) / 1000).cast_signed();
@@ -362,14 +364,14 @@ impl GroupClock {
     }
 
     fn with<R>(&self, use_it: impl FnOnce(&mut Time, Reading) -> R) -> R {
-        // Read under the lock: readings reach the pure clock in their order.
+        // Read under the lock, so that readings reach the pure clock in order.
         let mut time = self.time.lock().unwrap_or_else(PoisonError::into_inner);
         let now = self.clocks.read();
         use_it(&mut time, now)
     }
 }
 
-/// How long a node that has just started waits for the others to agree with its clock, when it is to lead.
+/// Maximum time that a restarted node, once elected, waits for its peers to confirm its clock.
 pub(crate) const SETTLE_MAX: Duration = Duration::from_secs(5);
 
 /// Delays a new leader until its clock is confirmed, for at most [`SETTLE_MAX`] and once per process. After that it

@@ -1,4 +1,4 @@
-//! The rule of the clock, moment by moment.
+//! Log time under clock jumps, skew and restarts.
 
 use std::collections::BTreeSet;
 use std::sync::{Arc, Mutex};
@@ -12,14 +12,14 @@ use crate::clock::{
 use crate::peer_clocks::PeerClocks;
 use crate::types::{GroupId, NodeId};
 
-/// 2023, in milliseconds.
+/// A time in 2023, in milliseconds since 1970.
 const WALL: u64 = 1_700_000_000_000;
 
 fn at(wall_ms: u64, monotonic_ms: u64) -> Reading {
     Reading { wall: Duration::from_millis(wall_ms), monotonic: Duration::from_millis(monotonic_ms) }
 }
 
-/// A clock that has believed the wall already, alone as it was then.
+/// A clock that has already trusted its wall clock, while it had no peers.
 fn begun(now: Reading, last_ms: u64) -> LogClock {
     let mut clock = LogClock::new(now, last_ms);
     clock.now_ms(now, || PeerClockVerdict::Alone);
@@ -27,14 +27,14 @@ fn begun(now: Reading, last_ms: u64) -> LogClock {
 }
 
 #[test]
-fn it_follows_the_wall() {
+fn log_time_follows_the_wall_clock() {
     let mut clock = begun(at(WALL, 10), 0);
     assert_eq!(clock.now_ms(at(WALL + 5, 15), || PeerClockVerdict::Alone), WALL + 5);
     assert_eq!(clock.now_ms(at(WALL + 1000, 1010), || PeerClockVerdict::Alone), WALL + 1000);
 }
 
 #[test]
-fn ahead_of_the_wall_it_goes_at_half_speed_until_the_wall_has_caught_up() {
+fn log_time_runs_at_half_speed_while_ahead_of_the_wall_clock() {
     let mut clock = begun(at(WALL, 0), WALL + 1000);
     assert_eq!(clock.now_ms(at(WALL + 100, 100), || PeerClockVerdict::Alone), WALL + 1050);
     assert_eq!(clock.now_ms(at(WALL + 1000, 1000), || PeerClockVerdict::Alone), WALL + 1500);
@@ -43,7 +43,7 @@ fn ahead_of_the_wall_it_goes_at_half_speed_until_the_wall_has_caught_up() {
 }
 
 #[test]
-fn a_small_step_of_the_wall_is_followed_at_once() {
+fn small_jump_is_followed_immediately() {
     let mut clock = begun(at(WALL, 0), 0);
     assert_eq!(clock.now_ms(at(WALL + 500, 0), || PeerClockVerdict::Alone), WALL + 500);
     assert_eq!(
@@ -55,7 +55,7 @@ fn a_small_step_of_the_wall_is_followed_at_once() {
 }
 
 #[test]
-fn a_jump_of_the_wall_is_followed_after_it_has_stood_for_a_minute() {
+fn large_jump_without_peers_is_followed_after_a_minute() {
     for jump in [3_600_000_i64, -3_600_000] {
         let mut clock = begun(at(WALL, 0), 0);
         let jumped = |ms: u64| at((WALL + ms).checked_add_signed(jump).unwrap(), ms);
@@ -72,7 +72,7 @@ fn a_jump_of_the_wall_is_followed_after_it_has_stood_for_a_minute() {
 }
 
 #[test]
-fn among_peers_a_jump_is_followed_when_their_median_confirms_it_and_only_then() {
+fn large_jump_with_peers_is_followed_only_when_their_median_confirms_it() {
     const HOUR: i64 = 3_600_000;
     let off = |low_ms: i64, high_ms: i64| PeerClockVerdict::Median {
         low_us: i128::from(low_ms) * 1000,
@@ -81,7 +81,7 @@ fn among_peers_a_jump_is_followed_when_their_median_confirms_it_and_only_then() 
     for jump in [HOUR, -HOUR] {
         let jumped = |ms: u64| at((WALL + ms).checked_add_signed(jump).unwrap(), ms);
         let mut clock = begun(at(WALL, 0), 0);
-        // However long it stands: the peers still have the old time, or are not heard.
+        // The jump is never trusted while the peers have the old time or do not reply.
         let behind = off((-jump).min(-jump.signum() * 501), (-jump).max(-jump.signum() * 501));
         for (second, peers) in (1..600).zip([off(-jump, -jump), behind, PeerClockVerdict::Silent].iter().cycle()) {
             assert_eq!(clock.now_ms(jumped(second * 1000), || *peers), WALL + second * 1000, "{peers:?}");
@@ -94,10 +94,10 @@ fn among_peers_a_jump_is_followed_when_their_median_confirms_it_and_only_then() 
     }
 }
 
-/// The clock of one of three nodes was an hour slow. That of the leader slipped by three seconds and was set right; but
-/// as one peer always disagreed, its shards stayed three seconds behind until the slow clock was set, too.
+/// The leader's clock is corrected by three seconds while one of its two peers is an hour slow. Log time must not stay
+/// three seconds behind because that peer always disagrees.
 #[test]
-fn one_clock_that_stays_wrong_does_not_speak_against_a_correction_for_ever() {
+fn one_wrong_peer_clock_does_not_block_a_correction_forever() {
     let one_agrees = PeerClockVerdict::Median { low_us: -3_600_000_000, high_us: 0 };
     let mut clock = begun(at(WALL - 3_000, 0), 0);
     let right = |second: u64| at(WALL + second * 1000, second * 1000);
@@ -108,7 +108,7 @@ fn one_clock_that_stays_wrong_does_not_speak_against_a_correction_for_ever() {
 }
 
 #[test]
-fn the_peers_are_not_asked_while_the_wall_keeps_its_pace() {
+fn peers_are_not_consulted_without_a_jump() {
     let mut clock = begun(at(WALL, 0), 0);
     for second in 1..100 {
         clock.now_ms(at(WALL + second * 1000, second * 1000), || panic!("asked without need"));
@@ -132,7 +132,7 @@ impl Clock for SetClock {
 }
 
 #[test]
-fn the_median_of_the_peers_judges_a_jump_by_what_was_measured_before_it() {
+fn peer_verdict_uses_measurements_from_before_the_jump() {
     let clock = SetClock::default();
     clock.set(WALL, 1000);
     let peers = PeerClocks::new(clock.clone());
@@ -154,7 +154,7 @@ fn the_median_of_the_peers_judges_a_jump_by_what_was_measured_before_it() {
 
     clock.set(WALL + 3_600_200, 1200);
     assert_eq!(verdict(4), PeerClockVerdict::Median { low_us: -3_599_993_000, high_us: -3_599_993_000 });
-    // An answer that took long says too little, and after half a minute none counts any more.
+    // A slow reply is too imprecise to count, and all measurements expire after 30 seconds.
     peers.record(NodeId(5), at(WALL, 600), WALL * 1000);
     assert_eq!(verdict(4), PeerClockVerdict::Median { low_us: -3_599_993_000, high_us: -3_599_993_000 });
     clock.set(WALL + 40_000, 41_000);
@@ -162,18 +162,18 @@ fn the_median_of_the_peers_judges_a_jump_by_what_was_measured_before_it() {
 }
 
 #[test]
-fn a_jump_that_is_taken_back_leaves_no_trace() {
+fn reverted_jump_has_no_effect() {
     let mut clock = begun(at(WALL, 0), 0);
     assert_eq!(clock.now_ms(at(WALL + 3_600_000, 1000), || PeerClockVerdict::Alone), WALL + 1000);
     assert_eq!(clock.now_ms(at(WALL + 59_000, 59_000), || PeerClockVerdict::Alone), WALL + 59_000);
-    // A second jump begins its own minute.
+    // A second jump restarts the one-minute wait.
     assert_eq!(clock.now_ms(at(WALL + 3_660_000, 60_000), || PeerClockVerdict::Alone), WALL + 60_000);
     assert_eq!(clock.now_ms(at(WALL + 3_719_000, 119_000), || PeerClockVerdict::Alone), WALL + 119_000);
     assert!(clock.doubts_wall());
 }
 
 #[test]
-fn a_wall_that_keeps_jumping_is_never_believed() {
+fn wall_clock_that_keeps_jumping_is_never_trusted() {
     let mut clock = begun(at(WALL, 0), 0);
     for second in 1..300 {
         assert_eq!(
@@ -184,50 +184,49 @@ fn a_wall_that_keeps_jumping_is_never_believed() {
 }
 
 #[test]
-fn a_new_start_without_peers_believes_the_wall() {
+fn restart_without_peers_trusts_the_wall_clock() {
     let mut clock = LogClock::new(at(WALL + 3_600_000, 7), WALL);
     assert_eq!(clock.now_ms(at(WALL + 3_600_001, 8), || PeerClockVerdict::Alone), WALL + 3_600_001);
 }
 
 #[test]
-fn a_new_start_among_peers_goes_on_from_the_log_until_they_confirm_the_wall() {
+fn restart_with_peers_continues_from_the_log_until_they_confirm_the_wall_clock() {
     const HOUR: u64 = 3_600_000;
     let median = |us: i128| PeerClockVerdict::Median { low_us: us, high_us: us };
-    // Its clock is an hour ahead of theirs.
+    // This node's clock is an hour ahead of its peers'.
     let mut clock = LogClock::new(at(WALL + HOUR, 0), WALL);
     assert_eq!(clock.now_ms(at(WALL + HOUR + 100, 100), || PeerClockVerdict::Silent), WALL + 100);
     assert_eq!(clock.now_ms(at(WALL + HOUR + 200, 200), || median(-3_600_000_000)), WALL + 200);
-    // What others have led to meanwhile is where it goes on from.
+    // It continues from the entries that another leader has written meanwhile.
     clock.observe(at(WALL + HOUR + 300, 300), WALL + 60_000);
     assert_eq!(clock.now_ms(at(WALL + HOUR + 400, 400), || PeerClockVerdict::Silent), WALL + 60_100);
-    // However long it stands.
+    // Time alone does not confirm the clock.
     assert_eq!(clock.now_ms(at(WALL + 2 * HOUR, HOUR), || PeerClockVerdict::Silent), WALL + 60_000 + HOUR - 300);
 
-    // All were off for an hour, and their clocks agree.
+    // All nodes were down for an hour, and their clocks agree.
     let mut clock = LogClock::new(at(WALL + HOUR, 0), WALL);
     assert_eq!(clock.now_ms(at(WALL + HOUR + 100, 100), || median(3_000)), WALL + HOUR + 100);
     assert!(!clock.doubts_wall());
 }
 
-/// Three nodes were started after a power cut, the clock of one an hour ahead. The leader, whose own was right, never
-/// had it confirmed: of the two others one always disagreed. So its log stayed behind by the time that all were down,
-/// until that clock was set.
+/// Three nodes restart after a power cut, one with a clock that is an hour ahead. That peer must not prevent the
+/// confirmation of the leader's correct clock, or log time would lag by the length of the outage.
 #[test]
-fn a_new_start_believes_the_wall_when_one_of_two_peers_agrees_with_it() {
+fn restart_trusts_the_wall_clock_when_one_of_two_peers_agrees() {
     let one_agrees = PeerClockVerdict::Median { low_us: 3_000, high_us: 3_600_000_000 };
     let mut clock = LogClock::new(at(WALL + 60_000, 0), WALL);
     assert_eq!(clock.now_ms(at(WALL + 60_100, 100), || PeerClockVerdict::Silent), WALL + 100);
     assert!(!clock.is_settled());
     assert_eq!(clock.now_ms(at(WALL + 60_200, 200), || one_agrees), WALL + 60_200);
     assert!(clock.is_settled());
-    // From then on there is a time of its own that speaks against a jump.
+    // The clock now has a trusted reading, so one peer no longer confirms a jump immediately.
     assert_eq!(clock.now_ms(at(WALL + 70_000, 300), || one_agrees), WALL + 60_300);
 }
 
-/// After a power cut only two nodes came back, and the clock of one was wrong. By the log, which was behind by the time
-/// that all were down, executions were begun that were eight seconds older as soon as that clock was set.
+/// Only two nodes return after a power cut, one with a wrong clock. The log lags by the eight-second outage, so
+/// executions started by its time would age eight seconds as soon as that clock is corrected.
 #[test]
-fn of_two_clocks_that_differ_a_new_start_takes_the_earlier_one_that_is_not_before_the_log() {
+fn restart_with_two_differing_clocks_uses_the_earliest_not_before_the_log() {
     const OFF: u64 = 8_000;
     let time = |own_ms: i64, other_ms: i64| {
         let wall = |ms: u64| at((WALL + OFF + ms).checked_add_signed(own_ms).unwrap(), ms);
@@ -247,24 +246,24 @@ fn of_two_clocks_that_differ_a_new_start_takes_the_earlier_one_that_is_not_befor
 }
 
 #[test]
-fn of_three_clocks_a_new_start_takes_the_median_when_its_own_is_wrong() {
+fn restart_with_a_wrong_clock_uses_the_median_of_three() {
     let mut clock = LogClock::new(at(WALL + 1_000, 0), WALL);
     let others = PeerClockVerdict::Median { low_us: 7_000_000, high_us: 7_000_300 };
     assert_eq!(clock.now_ms(at(WALL + 1_100, 100), || others), WALL + 8_100);
     assert!(!clock.is_settled());
 }
 
-/// A group as node 1 has it.
+/// The clock of a group on node 1.
 fn group_of<const N: usize>(voters: [u64; N], peers: PeerClocks) -> GroupClock {
     let group = GroupClock::new(GroupId::new(7).unwrap(), NodeId(1), peers, WALL);
     group.set_voters(&BTreeSet::from(voters.map(NodeId)));
     group
 }
 
-/// Of six nodes three came back after a power cut. They were a majority of the shard's voters and served it, by a time
-/// that was behind by as long as all were down, because three clocks of six are no majority.
+/// Three of six nodes return after a power cut. They are a quorum of the shard's voters and serve it, so their clocks
+/// must be enough to confirm the time, although they are not a majority of all nodes.
 #[test]
-fn the_clocks_of_a_quorum_of_the_voters_are_enough() {
+fn quorum_of_voter_clocks_confirms_the_time() {
     let clock = SetClock::default();
     clock.set(WALL + 60_000, 0);
     let peers = PeerClocks::new(clock.clone());
@@ -274,15 +273,15 @@ fn the_clocks_of_a_quorum_of_the_voters_are_enough() {
     assert_eq!((shard.now_ms(), learner.now_ms()), (WALL + 60_000, WALL), "two clocks: of three, and of four");
     peers.record(NodeId(6), clock.read(), (WALL + 60_000) * 1000);
     assert_eq!(learner.now_ms(), WALL + 60_000);
-    // One that decides alone needs nobody; one that learns from a single voter is not alone.
+    // A sole voter needs no confirmation, but a learner of a sole voter does.
     let peers = PeerClocks::new(clock);
     assert_eq!(group_of([1], peers.clone()).now_ms(), WALL + 60_000);
     assert_eq!(group_of([2], peers).now_ms(), WALL);
 }
 
-/// A node was replaced, and for half a minute its clock, which was an hour ahead, counted for the old one and the new.
+/// The clock of a replaced node, here an hour ahead, must not count under both its old and its new id.
 #[test]
-fn the_clock_of_a_node_that_is_gone_does_not_count() {
+fn removed_node_does_not_count_towards_the_median() {
     let clock = SetClock::default();
     clock.set(WALL, 0);
     let peers = PeerClocks::new(clock.clone());
@@ -294,10 +293,10 @@ fn the_clock_of_a_node_that_is_gone_does_not_count() {
     assert_eq!(peers.judge(2).ahead_us(), Some(0));
 }
 
-/// A sleep of two seconds ended after 1.7: it had begun by the time of a log that was behind, because nothing was
-/// written while all nodes were down, and then the log followed the wall again.
+/// After a full outage, log time lags the wall clock. A sleep started before the clock is confirmed would end early
+/// when log time catches up.
 #[test]
-fn whoever_is_chosen_after_a_start_leads_once_others_agree_with_its_clock_or_after_a_while() {
+fn restarted_leader_waits_for_clock_confirmation_or_a_timeout() {
     let (wall, clock) = (|ms: u64| WALL + 60_000 + ms, SetClock::default());
     clock.set(wall(0), 0);
     let begun = || {
@@ -313,7 +312,7 @@ fn whoever_is_chosen_after_a_start_leads_once_others_agree_with_its_clock_or_aft
     assert!(settling.is_over());
     assert_eq!(group.now_ms(), wall(200), "whatever begins now begins by the wall");
 
-    // Nobody agrees: it goes on by the log, and does not wait again.
+    // No peer agrees: after the timeout, the leader continues from the log's time.
     clock.set(wall(0), 0);
     let (peers, group, mut settling) = begun();
     clock.set(wall(60_000), 60_000);
@@ -327,7 +326,7 @@ fn whoever_is_chosen_after_a_start_leads_once_others_agree_with_its_clock_or_aft
 }
 
 #[test]
-fn a_clock_is_off_where_the_median_of_all_is_far_from_it() {
+fn clock_is_off_when_far_from_the_median() {
     const HOUR: i128 = 3_600_000_000;
     let ahead = |low_us, high_us| PeerClockVerdict::Median { low_us, high_us }.ahead_us();
     assert_eq!((PeerClockVerdict::Alone.ahead_us(), PeerClockVerdict::Silent.ahead_us()), (None, None));
@@ -349,14 +348,14 @@ fn a_clock_is_off_where_the_median_of_all_is_far_from_it() {
 }
 
 #[test]
-fn sleep_counts() {
-    // The monotonic clock goes on while the machine sleeps, so there is no jump to doubt.
+fn suspend_is_not_a_jump() {
+    // The monotonic clock also advances during suspend.
     let mut clock = begun(at(WALL, 0), 0);
     assert_eq!(clock.now_ms(at(WALL + 28_800_000, 28_800_000), || PeerClockVerdict::Alone), WALL + 28_800_000);
 }
 
 #[test]
-fn what_was_applied_here_is_never_undercut() {
+fn log_time_is_never_before_an_applied_entry() {
     let mut clock = begun(at(WALL, 0), 0);
     clock.observe(at(WALL, 0), WALL + 700);
     assert_eq!(clock.now_ms(at(WALL + 100, 100), || PeerClockVerdict::Alone), WALL + 750);
@@ -366,7 +365,7 @@ fn what_was_applied_here_is_never_undercut() {
 
 proptest! {
     #[test]
-    fn it_never_goes_back_and_never_stands_still(
+    fn log_time_never_decreases_or_stops(
         steps in proptest::collection::vec((1_u64..100_000, -5_000_000_i64..5_000_000, 0_u64..2), 1..200)
     ) {
         let (mut monotonic, mut offset) = (0, 0_i64);
@@ -383,7 +382,7 @@ proptest! {
     }
 
     #[test]
-    fn once_the_wall_is_left_alone_the_log_comes_to_it(jump in -5_000_000_i64..5_000_000) {
+    fn log_time_converges_on_a_steady_wall_clock(jump in -5_000_000_i64..5_000_000) {
         let mut clock = begun(at(WALL, 0), 0);
         clock.now_ms(at(WALL + 1000, 1000), || PeerClockVerdict::Alone);
         let standing = u64::try_from(JUMP_CONFIRM_AFTER.as_millis()).unwrap();

@@ -1,6 +1,6 @@
-//! The border to the consensus library: its types named once, and converted by hand.
+//! The openraft type configuration, and conversions between openraft's types and Orbit's.
 //!
-//! Nothing outside this crate sees a type of the library, and nothing durable or on the wire is one.
+//! No openraft type is used outside this crate, stored on disk or sent over the network.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
@@ -15,15 +15,15 @@ use orbit_proto::store;
 use crate::state_store::PartOutcome;
 use crate::types::{LogId, NodeId, PeerAddress};
 
-/// What runs tasks, sleeps and rolls dice. Tokio in production; a simulation wraps it to make the dice repeatable.
+/// Provides tasks, timers and randomness. Production uses Tokio; a simulation wraps it to seed the randomness.
 pub trait Runtime: openraft::AsyncRuntime + Send + Sync {}
 
 impl<T: openraft::AsyncRuntime + Send + Sync> Runtime for T {}
 
-/// The types of the consensus library for one runtime.
+/// The openraft type configuration for one runtime.
 pub struct Types<RT>(PhantomData<fn() -> RT>);
 
-/// What the library carries for us: an encoded entry, or nothing of ours.
+/// The application data of a log entry: an encoded `Entry`, opaque to openraft.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Proposal(pub Bytes);
 
@@ -33,7 +33,7 @@ impl fmt::Display for Proposal {
     }
 }
 
-/// What applying an entry says to its proposer.
+/// The result of applying an entry, returned to its proposer.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Reply {
     pub time_ms: u64,
@@ -74,7 +74,7 @@ impl<RT: Runtime> RaftTypeConfig for Types<RT> {
     type ErrorSource = AnyError;
 }
 
-// The library asks its marker type for these; there is only one value of it.
+// openraft requires these traits of its marker type, which has only one value.
 impl<RT> fmt::Debug for Types<RT> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str("Types")
@@ -108,13 +108,13 @@ impl<RT> Ord for Types<RT> {
     }
 }
 
-/// A record cannot be what was written.
+/// A record cannot be decoded.
 #[derive(Debug, thiserror::Error)]
 #[error("a record of kind {kind} cannot be read: {reason}; it is damaged, or a newer version wrote it")]
 pub struct Unreadable {
-    /// What it should have been.
+    /// The expected record type.
     pub kind: &'static str,
-    /// What is wrong with it.
+    /// The decoding error.
     pub reason: String,
 }
 
@@ -159,7 +159,7 @@ pub(crate) fn membership_in(membership: store::Membership) -> Result<RaftMembers
     let members = membership.members.into_iter().map(|m| (NodeId(m.node_id), PeerAddress(m.address)));
     let members: BTreeMap<_, _> = members.collect();
     if membership.voters.is_empty() && members.is_empty() {
-        // The one a group has before it is initialized; the library only makes it by default.
+        // The empty membership of an uninitialized group, which openraft creates only through `default`.
         return Ok(RaftMembership::default());
     }
     RaftMembership::new(membership.voters.into_iter().map(set).collect(), members)
@@ -185,7 +185,7 @@ pub(crate) fn entry_in(index: u64, record: store::LogRecord) -> Result<RaftEntry
     Ok(RaftEntry { log_id: log_id_in(store::LogId { term: record.term, index }), payload })
 }
 
-/// How many bytes an entry carries, about.
+/// Approximate size of an entry.
 pub(crate) fn entry_bytes(entry: &RaftEntry) -> usize {
     match &entry.payload {
         EntryPayload::Normal(proposal) => proposal.0.len() + 16,

@@ -1,4 +1,4 @@
-//! Every durable record, byte for byte. A released format never changes: what is red here breaks old data.
+//! Golden bytes of every durable record. Released formats never change: a failure here means that old data breaks.
 
 use bytes::Bytes;
 use orbit_proto::store::{self, log_record, precondition, write};
@@ -56,7 +56,7 @@ fn entry() -> store::Entry {
 }
 
 #[test]
-fn keys_of_the_log() {
+fn log_keys_are_stable() {
     assert_eq!(hex(log_key::meta(GROUP, log_key::MetaKey::Vote)), "01020001");
     assert_eq!(hex(log_key::meta(GROUP, log_key::MetaKey::Committed)), "01020002");
     assert_eq!(hex(log_key::meta(GROUP, log_key::MetaKey::Purged)), "01020003");
@@ -66,7 +66,7 @@ fn keys_of_the_log() {
 }
 
 #[test]
-fn keys_of_the_state() {
+fn state_keys_are_stable() {
     assert_eq!(key::slot_of(b"order-1"), 0x0876);
     assert_eq!(hex(key::full(GROUP, &key::position(b"ab"))), format!("0102010000{:04x}616200", key::slot_of(b"ab")));
     let event = format!("020000{:04x}616200{:08x}{:016x}", key::slot_of(b"ab"), 1, 300);
@@ -79,14 +79,14 @@ fn keys_of_the_state() {
 }
 
 #[test]
-fn marks_of_the_log() {
+fn log_metadata_encoding_is_stable() {
     let vote = store::Vote { term: 3, node_id: 2, committed: true };
     assert_eq!(hex(log_key::encode(&vote)), "01080310021801");
     assert_eq!(hex(log_key::encode(&log_id())), "01080310ac02");
 }
 
 #[test]
-fn entries_of_the_log() {
+fn log_record_encoding_is_stable() {
     let record = |payload| store::LogRecord { term: 3, payload: Some(payload) };
     assert_eq!(hex(log_key::encode(&record(log_record::Payload::Blank(store::Blank {})))), "0108031200");
     let bytes = record(log_record::Payload::Entry(Bytes::from_static(b"\x08\x01")));
@@ -96,7 +96,7 @@ fn entries_of_the_log() {
 }
 
 #[test]
-fn entries_of_parts() {
+fn entry_and_part_encoding_is_stable() {
     let expected = concat!(
         "08011080d095ffbc311a41080712016518012206",
         "0a04080110022202120022091a070a016b1202017722032201",
@@ -108,7 +108,7 @@ fn entries_of_parts() {
 }
 
 #[test]
-fn rows_of_the_state() {
+fn state_row_encoding_is_stable() {
     let at = store::Position { run: 1, seq: 300 };
     assert_eq!(hex(log_key::encode(&at)), "01080110ac02");
     let applied = store::Applied {
@@ -122,7 +122,7 @@ fn rows_of_the_state() {
 }
 
 #[test]
-fn head_of_a_snapshot() {
+fn snapshot_header_encoding_is_stable() {
     let header = store::SnapshotHeader {
         format: 1,
         group: 258,
@@ -136,7 +136,7 @@ fn head_of_a_snapshot() {
 }
 
 #[test]
-fn identity_file() {
+fn identity_file_encoding_is_stable() {
     let identity = Identity { cluster: Uuid::from_u128(1), node: NodeId(2), incarnation: Uuid::from_u128(3) };
     let expected = concat!(
         "4f52424954494401",

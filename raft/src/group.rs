@@ -1,4 +1,4 @@
-//! One replication group on this node, as the layers above use it.
+//! The handle to one Raft group on this node.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
@@ -39,29 +39,30 @@ type ChangeResult<C> = Result<ClientWriteResponse<C>, RaftError<C, ClientWriteEr
 /// Delay between attempts at a membership change.
 const RETRY_DELAY: Duration = Duration::from_millis(100);
 
-/// Whether this node leads a group.
+/// This node's role in a group.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Leadership {
-    /// It leads, and has applied an entry of this term: its state holds all that any leader before acknowledged.
+    /// This node leads and has applied an entry of its term, so its state has every write that earlier leaders
+    /// acknowledged.
     Leader {
-        /// The term. What is decided from the state now is proposed in this term.
+        /// The leader's term. Changes computed from the current state must be proposed in this term.
         term: Term,
     },
-    /// It does not lead, or may not decide yet.
+    /// This node is not the leader, or is not ready to act as leader yet.
     Follower {
-        /// Who leads, if known; this node itself while it may not decide yet.
+        /// The leader, if known. It can be this node, if it was elected but is not ready yet.
         leader: Option<NodeId>,
     },
     /// The group has stopped on this node.
     Stopped,
 }
 
-/// Where a group stands on this node, for display and tests. The marks may lag a little.
+/// The status of a group on this node, for display and tests. The log positions may lag slightly.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct GroupStatus {
     /// The term.
     pub term: Term,
-    /// Who leads, if known.
+    /// The leader, if known.
     pub leader: Option<NodeId>,
     /// The index of the last entry in the log.
     pub last_index: Option<u64>,
@@ -73,30 +74,30 @@ pub struct GroupStatus {
     pub snapshot: Option<LogId>,
     /// The last entry purged.
     pub purged: Option<LogId>,
-    /// The voters; while they change, those before and those after.
+    /// The voters. During joint consensus, both the old and the new ones.
     pub voters: BTreeSet<NodeId>,
-    /// Sets of voters, of each of which more than half must agree: one, or two while the voters change. A change whose
-    /// leader was lost stays half done until [`Group::change_voters`] names the last of them.
+    /// The voter sets: one, or two during joint consensus. A quorum needs a majority of each. If the leader fails
+    /// during a change, the group stays in joint consensus until [`Group::change_voters`] is called with the last set.
     pub majorities: Vec<BTreeSet<NodeId>>,
-    /// Those that only learn.
+    /// The learners.
     pub learners: BTreeSet<NodeId>,
-    /// On the leader: how far the log of each member is known to agree.
+    /// The match index of each member. Set only on the leader.
     pub matched: BTreeMap<NodeId, u64>,
 }
 
-/// A change of the members did not come through.
+/// A membership change failed.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum MembershipError {
     /// This node does not lead.
     #[error("this node does not lead the group; ask node {}", .leader.map_or("unknown".into(), |n| n.to_string()))]
     NotLeader {
-        /// Who may lead.
+        /// The presumed leader, if known.
         leader: Option<NodeId>,
     },
-    /// It is not allowed.
+    /// The change is not allowed.
     #[error("invalid membership change: {0}")]
     Refused(String),
-    /// It may be done or not.
+    /// The change may or may not have taken effect.
     #[error("the outcome is unknown; check the membership before retrying")]
     OutcomeUnknown,
     /// The group has stopped on this node.
@@ -104,7 +105,7 @@ pub enum MembershipError {
     Stopped,
 }
 
-/// One group on this node. A clone is another handle to the same.
+/// A handle to one Raft group on this node. Clones refer to the same group.
 pub struct Group<E: Environment>(Arc<Inner<E>>);
 
 pub(crate) struct Inner<E: Environment> {
@@ -120,11 +121,12 @@ pub(crate) struct Inner<E: Environment> {
     pub(crate) instruments: Instruments,
     pub(crate) leadership: watch::Receiver<Leadership>,
     pub(crate) deadline: Duration,
-    /// How long a transfer of the leadership may hold up proposals: for what is under way, and for the other to lead.
+    /// Time limit for each stage of a leadership transfer, such as draining in-flight proposals or waiting for the new
+    /// leader. New proposals wait meanwhile.
     pub(crate) transfer_time: Duration,
 }
 
-/// A group that others keep, if they still do.
+/// A handle that does not keep the group alive.
 pub(crate) struct WeakGroup<E: Environment>(Weak<Inner<E>>);
 
 impl<E: Environment> WeakGroup<E> {
@@ -150,20 +152,20 @@ impl<E: Environment> Group<E> {
         Group(Arc::new(inner))
     }
 
-    /// Which group it is.
+    /// The group's id.
     pub fn id(&self) -> GroupId {
         self.0.id
     }
 
-    /// Proposes parts and waits until they are applied here, whoever waits with them. They go into one entry, in the
-    /// term in which this node leads when the entry is made.
+    /// Proposes parts and waits until they are applied on this node. They go into one entry, possibly with other
+    /// proposals, in whichever term this node leads when the entry is built.
     pub async fn propose(&self, parts: Vec<store::Part>) -> Result<Applied, ProposeError> {
         self.0.proposals.propose::<E::Runtime>(parts, self.0.deadline).await
     }
 
-    /// Like [`Group::propose`], and refused unless this node leads in `term`: the term in which the state was read
-    /// that the parts were decided from. It waits for the outcome however long that takes, so that what follows from it
-    /// can be done; `late` is called when whoever else waits had better be told that nobody knows.
+    /// Like [`Group::propose`], but fails unless this node leads in `term`, the term in which the caller read the
+    /// state. It waits for the outcome without a time limit, so that the caller can perform the side effects. `late` is
+    /// called at the deadline, so that the caller can report an unknown outcome to its own clients.
     pub async fn propose_in(
         &self,
         term: Term,
@@ -176,17 +178,18 @@ impl<E: Environment> Group<E> {
         Ok(applied)
     }
 
-    /// Whether this node leads. The receiver sees every change, if it looks in time, and always the last one.
+    /// Watches this node's role. A slow receiver may miss intermediate values, but always sees the latest.
     pub fn leadership(&self) -> watch::Receiver<Leadership> {
         self.0.leadership.clone()
     }
 
-    /// Makes sure that a read of the state that begins after this sees all that was acknowledged before this began.
+    /// Waits until a read of the local state is linearizable: it sees every write acknowledged before this call.
     pub async fn read_index(&self) -> Result<LogId, ReadError> {
         self.0.reads.wait::<E::Runtime>(self.0.deadline).await
     }
 
-    /// Reads the applied state as of one moment. Call [`Group::read_index`] before it unless old state will do.
+    /// Reads a point-in-time view of the applied state. Call [`Group::read_index`] first unless a stale read is
+    /// acceptable.
     pub fn read<R>(&self, reader: impl FnOnce(&Reader<'_>) -> R) -> R {
         self.0.state.read(|view| reader(&Reader::new(self.0.id, view)))
     }
@@ -211,14 +214,13 @@ impl<E: Environment> Group<E> {
         self.0.barriers.watch(barrier)
     }
 
-    /// The time of the log now, in milliseconds since 1970. Every entry proposed after this has this time or a later
-    /// one. It means something only on the leader.
+    /// The current log time, in milliseconds since 1970. Entries proposed afterwards have this time or a later one.
+    /// Meaningful only on the leader.
     pub fn now_ms(&self) -> u64 {
         self.0.clock.now_ms()
     }
 
-    /// Gives a new group its first members. Refused if it has some. Exactly one node calls this, once in the life of
-    /// the group.
+    /// Sets the initial membership of a new group. Fails if it already has members. Exactly one node calls this, once.
     pub async fn initialize(&self, members: BTreeMap<NodeId, PeerAddress>) -> Result<(), MembershipError> {
         match self.0.raft.initialize(members).await {
             Ok(()) => Ok(()),
@@ -227,28 +229,29 @@ impl<E: Environment> Group<E> {
         }
     }
 
-    /// Whether the group has members.
+    /// Returns true if the group has members.
     pub async fn is_initialized(&self) -> Result<bool, MembershipError> {
         self.0.raft.is_initialized().await.map_err(|_| MembershipError::Stopped)
     }
 
-    /// Adds a node that learns, and waits until it has caught up.
+    /// Adds a learner and waits until it has caught up.
     pub async fn add_learner(&self, node: NodeId, address: PeerAddress) -> Result<(), MembershipError> {
         self.retry_change(|| self.0.raft.add_learner(node, address.clone(), true)).await
     }
 
-    /// Writes down where members are reached now. Who they are does not change: whoever answers there shows it.
+    /// Updates the addresses of members. This cannot substitute one node for another, because the handshake verifies
+    /// the peer's identity.
     pub async fn set_addresses(&self, addresses: BTreeMap<NodeId, PeerAddress>) -> Result<(), MembershipError> {
         self.change(ChangeMembers::SetNodes(addresses), true).await
     }
 
-    /// Changes who votes. Those named must be members; those no longer named go on to learn: so they hear that they
-    /// vote no more, and stand for no election. [`Group::remove_learners`] lets them go.
+    /// Replaces the voters, which must all be members. Former voters become learners, so that they receive the change
+    /// and start no elections. [`Group::remove_learners`] then removes them.
     pub async fn change_voters(&self, voters: BTreeSet<NodeId>) -> Result<(), MembershipError> {
         self.change(ChangeMembers::ReplaceAllVoters(voters), true).await
     }
 
-    /// Removes members that do not vote.
+    /// Removes learners from the group.
     pub async fn remove_learners(&self, learners: BTreeSet<NodeId>) -> Result<(), MembershipError> {
         self.change(ChangeMembers::RemoveNodes(learners), false).await
     }
@@ -267,7 +270,7 @@ impl<E: Environment> Group<E> {
         loop {
             let error = match attempt().await {
                 Ok(done) if done.membership.is_some() => return Ok(()),
-                // The outcome of an entry that took the place of the change, as of proposals.
+                // This result belongs to another entry that replaced the change, as can happen to proposals.
                 Ok(_) => return Err(MembershipError::OutcomeUnknown),
                 Err(error) => error,
             };
@@ -283,8 +286,9 @@ impl<E: Environment> Group<E> {
         }
     }
 
-    /// Asks another voter to lead, and waits for a moment until it does; [`Group::leadership`] shows whether it does.
-    /// What is proposed meanwhile waits for it, so that its outcome is known: it goes on here, or was not done.
+    /// Transfers leadership to another voter and waits briefly for it to take over. [`Group::leadership`] shows the
+    /// result. New proposals wait meanwhile, so that their outcome is never unknown: they either proceed here or are
+    /// rejected.
     pub async fn transfer_leadership(&self, to: NodeId) -> Result<(), MembershipError> {
         let held_up = self.0.proposals.pause::<E::Runtime>(self.0.transfer_time).await;
         transfer::start(self, to, self.0.transfer_time).await?;
@@ -295,8 +299,8 @@ impl<E: Environment> Group<E> {
         Ok(())
     }
 
-    /// Whether this node stands for election when it misses the leader. It votes for others either way, and takes a
-    /// leadership that is transferred to it.
+    /// Enables or disables elections after a leader timeout. Either way, this node still votes and accepts leadership
+    /// transfers.
     pub fn stand_for_election(&self, stands: bool) {
         self.0.raft.runtime_config().elect(stands);
     }
@@ -306,18 +310,18 @@ impl<E: Environment> Group<E> {
         self.0.raft.trigger().snapshot().await.map_err(|_| MembershipError::Stopped)
     }
 
-    /// Purges the log up to an index, as far as the state is durable.
+    /// Purges the log up to an index, but never beyond the durable state.
     pub async fn purge_log(&self, upto: u64) -> Result<(), MembershipError> {
         let Some(last) = self.0.durable.next().checked_sub(1) else { return Ok(()) };
         self.0.raft.trigger().purge_log(upto.min(last)).await.map_err(|_| MembershipError::Stopped)
     }
 
-    /// How far the state is durable: the first entry that need not be in it.
+    /// Index of the first entry that may be missing from the durable state.
     pub(crate) fn durable_next(&self) -> u64 {
         self.0.durable.next()
     }
 
-    /// Does not keep the group.
+    /// Returns a handle that does not keep the group alive.
     pub(crate) fn downgrade(&self) -> WeakGroup<E> {
         WeakGroup(Arc::downgrade(&self.0))
     }
@@ -326,19 +330,19 @@ impl<E: Environment> Group<E> {
         &self.0.raft
     }
 
-    /// All members, voters and learners, and where they are reached.
+    /// All voters and learners, with their addresses.
     pub fn members(&self) -> BTreeMap<NodeId, PeerAddress> {
         let metrics = self.0.raft.metrics();
         let metrics = metrics.borrow_watched();
         metrics.membership_config.nodes().map(|(node, address)| (*node, address.clone())).collect()
     }
 
-    /// Where the group stands.
+    /// The group's current status.
     pub fn status(&self) -> GroupStatus {
         status(&self.0.raft.metrics().borrow_watched())
     }
 
-    /// Waits until the status is as wanted; `None` if the group stops before.
+    /// Waits until the status satisfies `wanted`. Returns `None` if the group stops first.
     pub async fn wait_for(&self, mut wanted: impl FnMut(&GroupStatus) -> bool) -> Option<GroupStatus> {
         let mut metrics = self.0.raft.metrics();
         loop {
@@ -350,30 +354,31 @@ impl<E: Environment> Group<E> {
         }
     }
 
-    /// Another node says that it leads the group in this term, and may not reach this one to say so itself. One that
-    /// leads in an earlier term has been replaced.
+    /// Records that another node leads in `term`, for when that leader's heartbeats do not reach this node. If this
+    /// node leads in an earlier term, it steps down.
     pub async fn is_led_by(&self, leader: NodeId, term: Term) {
-        // Asked once a second for every group that others lead, so no whole status is made for it.
+        // Called once a second for every group led elsewhere, so avoid building a full status.
         let (known, is_led) = {
             let metrics = self.0.raft.metrics();
             let now = metrics.borrow_watched();
             (Term(now.current_term), now.current_leader.is_some())
         };
-        // In the same term a node may know only that there is a leader: it was refused its vote.
+        // This node can be in the leader's term without knowing the leader, for example after it lost that election.
         if known > term || known == term && is_led {
             return;
         }
-        // What the leader itself would say, had it nothing to add.
+        // Deliver an empty heartbeat on the leader's behalf.
         let vote = RaftVote::new_committed(term.0, leader);
         let heartbeat = AppendEntriesRequest { vote, prev_log_id: None, leader_commit: None, entries: Vec::new() };
-        // A group that has stopped needs no leader.
+        // This fails only if the group has stopped.
         let _ = self.0.raft.append_entries(heartbeat).await;
     }
 
-    /// Lets the followers know that this node leads, if it does. Never waits.
+    /// Triggers a heartbeat if this node leads. Never blocks.
     pub(crate) fn beat(&self) {
         if self.0.raft.metrics().borrow_watched().state == ServerState::Leader {
-            // Outside of the budget of the task: with many groups it would run out, and the rest would not beat.
+            // Bypass Tokio's cooperative budget. With many groups it would run out, and the rest would send no
+            // heartbeat.
             let _ = tokio::task::unconstrained(self.0.raft.trigger().heartbeat()).now_or_never();
         }
     }
@@ -384,13 +389,13 @@ impl<E: Environment> Group<E> {
     }
 }
 
-/// Ends the process when a group fails inside. It would answer nothing any more while the others take the node for
-/// alive; a new process reads all that is on disk.
+/// Calls the fatal hook if the group fails internally. Otherwise the group would stay unresponsive on a node that looks
+/// alive. A restarted process recovers from disk.
 pub(crate) fn watch_failure<E: Environment>(group: &Group<E>, fatal: FatalHook) {
     let (id, mut metrics, group) = (group.id(), group.raft().metrics(), group.downgrade());
     drop(E::Runtime::spawn(async move {
         while metrics.changed().await.is_ok() {}
-        // Where nobody uses the group any more it was stopped.
+        // A group without handles was stopped deliberately.
         let Some(group) = group.upgrade() else { return };
         match group.raft().is_initialized().await {
             Ok(_) | Err(Fatal::Stopped) => {}
@@ -446,10 +451,10 @@ fn leadership<RT: crate::consensus::Runtime>(metrics: &openraft::RaftMetrics<Typ
     }
 }
 
-/// How often a clock that is not believed yet is looked at, on a node that was chosen to lead.
-const SETTLE_LOOK: Duration = Duration::from_millis(20);
+/// Interval at which an elected node rechecks its unconfirmed clock.
+const CLOCK_POLL_INTERVAL: Duration = Duration::from_millis(20);
 
-/// Keeps a watch of the leadership until the group stops. One that was chosen leads once its clock is settled.
+/// Publishes this node's role until the group stops. An elected node becomes leader only after its [`ClockWait`].
 pub(crate) fn watch_leadership<E: Environment>(raft: &Raft<E>, clock: Arc<GroupClock>) -> watch::Receiver<Leadership> {
     let (mut metrics, mut settling) = (raft.metrics(), ClockWait::new(clock));
     let (sender, receiver) = watch::channel(Leadership::Follower { leader: None });
@@ -460,7 +465,7 @@ pub(crate) fn watch_leadership<E: Environment>(raft: &Raft<E>, clock: Arc<GroupC
             let now = if waits { Leadership::Follower { leader: None } } else { chosen };
             sender.send_if_modified(|known| std::mem::replace(known, now) != now);
             let changed = match waits {
-                true => E::Runtime::timeout(SETTLE_LOOK, metrics.changed()).await.unwrap_or(Ok(())),
+                true => E::Runtime::timeout(CLOCK_POLL_INTERVAL, metrics.changed()).await.unwrap_or(Ok(())),
                 false => metrics.changed().await,
             };
             if changed.is_err() {

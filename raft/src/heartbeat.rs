@@ -1,4 +1,4 @@
-//! The heartbeats of all groups that this node leads, at the same moments.
+//! Sends the heartbeats of all groups that this node leads at the same time.
 //!
 //! ```text
 //!   group 1 ──♥───────♥───────♥──           group 1 ──♥────────♥──
@@ -6,10 +6,9 @@
 //!   group 3 ♥───────♥───────♥────           group 3 ──♥────────♥──
 //! ```
 //!
-//! Left to itself each group beats at a phase of its own, so that with many groups every heartbeat is a message, and a
-//! wake-up on both sides. Here the node beats for all of them, and what is ready together travels together (see
-//! [`network`](crate::network)). The beat never waits for a group: one whose queue is full is busy, and its followers
-//! hear from it by what it is busy with.
+//! With a timer per group, each heartbeat would be a separate message and a wake-up on both nodes. One node-wide timer
+//! lets the [`network`](crate::network) batch them. The timer never waits for a group: if a group's queue is full, its
+//! followers are already receiving its appends.
 
 use std::collections::BTreeMap;
 use std::sync::{Mutex, PoisonError, Weak};
@@ -24,7 +23,7 @@ use crate::types::GroupId;
 
 type Groups<E> = Mutex<BTreeMap<GroupId, Group<E>>>;
 
-/// Beats until the groups are gone.
+/// Triggers heartbeats until the groups are dropped.
 pub(crate) async fn beat<E: Environment>(groups: Weak<Groups<E>>, every: Duration) {
     let mut next = <E::Runtime as AsyncRuntime>::Instant::now();
     loop {

@@ -1,19 +1,19 @@
-//! Whose data a directory holds.
+//! The identity of a data directory.
 //!
 //! ```text
 //!   <data>/IDENTITY    "ORBITID" │ format u8 = 1 │ length u32 │ protobuf │ XXH3-64 of all before, u64    big-endian
-//!   <data>/STARTS      how often the node was started, in digits; then the UUIDs of its last processes, newest first
-//!   <data>/STALE       why it must not be started again, once others have said so
+//!   <data>/STARTS      the start count, in decimal; then the UUIDs of the latest processes, newest first
+//!   <data>/STALE       the reason why a peer rejected this data as stale; blocks further starts
 //!   <data>/log/        RocksDB, with the same record in a row of its own
 //!   <data>/state/      RocksDB, with the same record in a row of its own
 //! ```
 //!
-//! A node *is* its disk: what it has promised — votes, entries — is there. So its identity lies beside the data and in
-//! both databases, and a directory in which these do not agree is not opened. Nothing is ever deleted or made anew to
-//! repair it: a missing file is damage.
+//! A node's votes and entries are on its disk, so the disk defines the node. The identity is stored in a file and in
+//! both databases, and the directory is not opened unless all three agree. Nothing is ever deleted or recreated as a
+//! repair: a missing file counts as damage.
 //!
-//! Creating writes the file `CREATING` first, then the databases, then `IDENTITY`, then removes `CREATING`. Whoever
-//! finds `CREATING` without `IDENTITY` may create again: before that nothing was promised.
+//! Creation writes the file `CREATING`, then the databases, then `IDENTITY`, and finally removes `CREATING`. A
+//! directory with `CREATING` but no `IDENTITY` may be created again, because it holds no votes or entries yet.
 
 use std::fs::{self, File};
 use std::io::{self, Write};
@@ -32,33 +32,34 @@ use crate::types::NodeId;
 
 const MAGIC: &[u8; 8] = b"ORBITID\x01";
 
-/// Who a node is.
+/// The identity of a node.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Identity {
     /// The cluster.
     pub cluster: Uuid,
-    /// The number of the node in it.
+    /// The node id.
     pub node: NodeId,
-    /// This life of the node. One that lost its disk is another node, whatever its name.
+    /// The incarnation. A node that lost its disk gets a new one and counts as a different node, even under the same
+    /// name.
     pub incarnation: Uuid,
 }
 
-/// Which start of a node this is. By it the others know an older copy of its data, or a second process with the same.
+/// Identifies one start of a node. Peers use it to detect a stale copy of the data, or a second process on a copy.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct Start {
-    /// How often it was started, this time included; 0: nobody has counted.
+    /// The start count, including this start. 0 if starts are not counted.
     pub number: u64,
-    /// This process.
+    /// The id of this process.
     pub process: Uuid,
-    /// Those before it, the newest first, as far as they are remembered. An older copy that is started often enough has
-    /// counted as much as the original; it is known by what it does not remember.
+    /// Ids of recent earlier processes, newest first. A stale copy that is restarted often enough reaches the
+    /// original's start count, but this list lacks the original's processes.
     pub before: Vec<Uuid>,
 }
 
-/// How many earlier processes a node remembers.
+/// Maximum number of process ids that a node stores.
 const REMEMBERED_MAX: usize = 64;
 
-/// A directory is not opened. Nothing in it was changed.
+/// A data directory cannot be opened or created. Nothing in it was changed.
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
     /// There is no data.
@@ -67,7 +68,7 @@ pub enum Error {
         /// The directory.
         path: PathBuf,
     },
-    /// There is data, but not (only) that of Orbit.
+    /// The directory is not empty, but has no identity.
     #[error(
         "{path} is not empty and has no readable IDENTITY; if it is the data of a node, restore that file from a \
              copy or replace the node; otherwise choose an empty directory"
@@ -89,40 +90,40 @@ pub enum Error {
     OtherCluster {
         /// The directory.
         path: PathBuf,
-        /// Whose it is.
+        /// The cluster that the data belongs to.
         found: Uuid,
-        /// Whose it should be.
+        /// The expected cluster.
         expected: Uuid,
     },
-    /// Log and state are not of one node.
+    /// A database belongs to a different node than its directory.
     #[error(
         "{path} belongs to node {found:?}, the directory it is in to {expected:?}; restore this node's own database"
     )]
     Mixed {
         /// The database.
         path: PathBuf,
-        /// Whose it is.
+        /// The identity in the database.
         found: Identity,
-        /// Whose it should be.
+        /// The identity of the directory.
         expected: Identity,
     },
-    /// There is data already.
+    /// The directory already holds a node's data.
     #[error("{path} holds the data of node {} already; open it instead", .found.node)]
     Exists {
         /// The directory.
         path: PathBuf,
-        /// Whose it is.
+        /// The identity of that node.
         found: Identity,
     },
-    /// A database does not open.
+    /// A database cannot be opened.
     #[error("{path} does not open: {source}")]
     Disk {
         /// The database.
         path: PathBuf,
-        /// Why.
+        /// The cause.
         source: crate::disk::Error,
     },
-    /// Others know this node with newer data.
+    /// A peer has seen this node with newer data.
     #[error("STALE_DATA: {0}")]
     Stale(String),
     /// A file cannot be read or written.
@@ -130,15 +131,15 @@ pub enum Error {
     Io {
         /// The file.
         path: PathBuf,
-        /// Why.
+        /// The cause.
         source: io::Error,
     },
 }
 
-/// The databases of a node, opened and found to belong together.
+/// The open databases of a node, with verified identities.
 #[derive(Debug)]
 pub struct Storage {
-    /// Who the node is.
+    /// The node's identity.
     pub identity: Identity,
     /// Its log.
     pub log: RocksDisk,
@@ -147,7 +148,7 @@ pub struct Storage {
 }
 
 impl Storage {
-    /// Creates the data of a new node in a directory that is empty or not there.
+    /// Creates the data of a new node in an empty or missing directory.
     pub fn create(path: &Path, identity: Identity) -> Result<Self, Error> {
         if let Some(found) = read_identity(path)? {
             return Err(Error::Exists { path: path.to_owned(), found });
@@ -177,7 +178,7 @@ impl Storage {
         Ok(Storage { identity, log, state })
     }
 
-    /// Opens the data of a node. With `cluster` it must belong to that one.
+    /// Opens the data of a node. If `cluster` is given, the data must belong to that cluster.
     pub fn open(path: &Path, cluster: Option<Uuid>) -> Result<Self, Error> {
         let Some(identity) = read_identity(path)? else {
             let path = path.to_owned();
@@ -205,7 +206,7 @@ impl Storage {
         Ok(Storage { identity, log: open("log", RocksRole::Log)?, state: open("state", RocksRole::State)? })
     }
 
-    /// Opens the data if there is some, and creates it with `identity` if the directory is empty or not there.
+    /// Opens existing data, or creates it with `identity` if the directory is empty or missing.
     pub fn open_or_create(path: &Path, identity: impl FnOnce() -> Identity) -> Result<Self, Error> {
         match Self::open(path, None) {
             Err(Error::Missing { .. }) => Self::create(path, identity()),
@@ -214,10 +215,10 @@ impl Storage {
     }
 }
 
-/// Counts a start before the node speaks with anybody.
+/// Durably increments the start count. Call this before contacting any peer.
 ///
 /// # Errors
-/// Others have said that the data is an older copy, or it cannot be written.
+/// Fails if the data is marked as stale, or if the count cannot be read or written.
 pub fn count_start(path: &Path) -> Result<Start, Error> {
     if let Some(why) = read_if_there(&path.join("STALE"))? {
         return Err(Error::Stale(why.trim().to_owned()));
@@ -239,10 +240,10 @@ pub fn count_start(path: &Path) -> Result<Start, Error> {
     Ok(start)
 }
 
-/// Others have said that the data is an older copy: no later start may take it for good.
+/// Records that a peer rejected the data as stale, so that every later start fails.
 ///
 /// # Errors
-/// It cannot be written.
+/// Fails if the marker cannot be written.
 pub fn mark_stale(path: &Path, why: &str) -> Result<(), Error> {
     write_synced(&path.join("STALE"), format!("{why}\n").as_bytes())
 }
@@ -271,7 +272,7 @@ fn identity_of(record: &store::Identity) -> Option<Identity> {
     })
 }
 
-/// The file that says whose a directory is.
+/// Encodes the `IDENTITY` file.
 pub(crate) fn file(identity: &Identity) -> Vec<u8> {
     let body = record(identity).encode_to_vec();
     let mut bytes = MAGIC.to_vec();
@@ -305,19 +306,20 @@ fn parse(bytes: &[u8]) -> Result<Identity, &'static str> {
     identity_of(&record).ok_or("it is not complete")
 }
 
-/// What may lie in a directory without data: mounted file systems bring the first along, and a node that waits to join
-/// a cluster writes the others.
-const BESIDE: [&str; 5] = ["lost+found", "addresses.json", "addresses.json.new", "joining.json", "joining.json.new"];
+/// Entries that an otherwise empty directory may contain. The file system creates the first, and a node that is waiting
+/// to join a cluster writes the others.
+const IGNORED_ENTRIES: [&str; 5] =
+    ["lost+found", "addresses.json", "addresses.json.new", "joining.json", "joining.json.new"];
 
 fn is_empty(path: &Path) -> Result<bool, Error> {
     match fs::read_dir(path) {
-        Ok(entries) => Ok(entries.flatten().all(|entry| BESIDE.iter().any(|name| entry.file_name() == *name))),
+        Ok(entries) => Ok(entries.flatten().all(|entry| IGNORED_ENTRIES.iter().any(|name| entry.file_name() == *name))),
         Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(true),
         Err(source) => Err(Error::Io { path: path.to_owned(), source }),
     }
 }
 
-/// Writes a file so that it is there as a whole or not at all, also after a power cut.
+/// Writes a file atomically and durably.
 pub(crate) fn write_synced(path: &Path, bytes: &[u8]) -> Result<(), Error> {
     let write = || {
         let new = path.with_extension("new");

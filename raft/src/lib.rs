@@ -1,33 +1,33 @@
-//! Replication: what was acknowledged once stays, whichever minority of the nodes fails.
+//! Raft replication: an acknowledged write survives the failure of any minority of nodes.
 //!
-//! A [`RaftNode`] holds many [`Group`]s. A group takes *parts* — what must hold, and what to write then — puts those
-//! that wait together into one entry of its log, has a quorum of nodes save it, and applies it on every replica. It
-//! knows nothing of workflows.
+//! A [`RaftNode`] hosts many [`Group`]s. A group accepts *parts*, each a set of preconditions and writes. It batches
+//! waiting parts into one log entry, commits that entry on a quorum, and applies it on every replica. This crate knows
+//! nothing about workflows.
 //!
 //! Read the modules in this order:
 //!
-//! - [`types`]: the names everything else speaks in;
-//! - [`disk`]: rows that are written or synced, in RocksDB or in memory;
-//! - [`identity`]: whose data a directory holds, and when it is not opened;
-//! - [`log_store`]: the log of all groups and its one writer;
-//! - [`clock`]: the time that entries carry;
-//! - `peer_clocks`: what the clocks of the peers say of it;
-//! - [`state_store`]: keys and rows, applying, reading, snapshots;
+//! - [`types`]: ids, terms and addresses;
+//! - [`disk`]: the key-value store, in RocksDB or in memory;
+//! - [`identity`]: the identity of a data directory, and the checks on opening it;
+//! - [`log_store`]: the log of all groups and its single writer;
+//! - [`clock`]: the timestamps of entries;
+//! - `peer_clocks`: measurements of the peers' clocks;
+//! - [`state_store`]: the state machine, with its keys, reads and snapshots;
 //! - [`format_gate`]: checks proposals and peers against the cluster format;
-//! - [`network`]: the peers and how they are asked;
-//! - [`propose`]: many proposals become few entries;
-//! - [`read_index`]: reads that miss nothing acknowledged;
+//! - [`network`]: peer connections and RPCs;
+//! - [`propose`]: batches proposals into entries;
+//! - [`read_index`]: linearizable reads;
 //! - `log_retention`: snapshot and purge policy;
-//! - `heartbeat` and `runtime`: the groups of a node beat together, and wake up together;
-//! - [`group`]: one group as the layers above use it;
-//! - [`node`]: the groups of a node together;
-//! - [`settings`] and [`production`]: what is tuned, and what a node stands on;
+//! - `heartbeat` and `runtime`: batched heartbeats and timer coalescing;
+//! - [`group`]: the handle to one group;
+//! - [`node`]: all groups of a node;
+//! - [`settings`] and [`production`]: tuning, and the production environment;
 //! - `quorum_recovery`: turns one surviving node into a cluster of its own;
 //! - `log_reader` and `telemetry`: reading the retained log; metrics and span sampling;
-//! - [`phase`]: what a test that kills the process learns of it;
+//! - [`phase`]: tells crash tests which operation a kill interrupted;
 //! - [`failpoint`]: deliberate bugs for testing the simulator.
 //!
-//! What holds between them, at every moment and on every node:
+//! These log positions are always ordered as follows on every node. *Saved* means synced to stable storage.
 //!
 //! ```text
 //!   purged ≤ snapshot ≤ applied ≤ committed ≤ written          saved ≤ written

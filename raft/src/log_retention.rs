@@ -45,7 +45,7 @@ struct Pins {
 
 impl SnapshotTransfers {
     fn lock(&self) -> MutexGuard<'_, Pins> {
-        // Every change below is complete before the guard goes.
+        // Every update completes while the guard is held, so a poisoned lock is still consistent.
         self.pins.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
@@ -106,7 +106,7 @@ impl<E: Environment> LogRetention<E> {
 
     /// Spawns the retention task, which ends when the group stops or is dropped.
     pub(crate) fn start(mut self, group: &Group<E>) {
-        // Unlike the metrics, these do not change while the group does nothing.
+        // Unlike the metrics, these do not change while the group is idle.
         let (mut applied, mut snapshot) = (group.raft().watch_apply_progress(), group.raft().watch_snapshot_progress());
         let group = group.downgrade();
         drop(E::Runtime::spawn(async move {
@@ -163,7 +163,7 @@ mod tests {
     }
 
     #[test]
-    fn of_entries_and_bytes_what_keeps_less_decides() {
+    fn purge_follows_the_stricter_of_the_entry_and_byte_limits() {
         let end = |durable, by_bytes| purge_end(&settings(), 50, durable, by_bytes, None);
         assert_eq!(end(200, 50), 100, "too many entries");
         assert_eq!(end(200, 180), 180, "too many bytes, and too many entries");
@@ -173,7 +173,7 @@ mod tests {
     }
 
     #[test]
-    fn nothing_goes_that_is_not_durable() {
+    fn purge_never_passes_the_durable_state() {
         let all = Settings { log_kept: 0, purge_batch: 1, ..settings() };
         assert_eq!(purge_end(&all, 0, 0, 0, None), 0);
         assert_eq!(purge_end(&all, 10, 30, 500, None), 30);
@@ -181,7 +181,7 @@ mod tests {
     }
 
     #[test]
-    fn what_follows_on_a_snapshot_under_way_stays() {
+    fn snapshot_transfer_pins_the_entries_after_it() {
         let all = Settings { log_kept: 0, purge_batch: 1, ..settings() };
         let transfers = Arc::<SnapshotTransfers>::default();
         let end = |transfers: &SnapshotTransfers| purge_end(&all, 10, 300, 300, transfers.first_needed());

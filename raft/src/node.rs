@@ -1,4 +1,4 @@
-//! The groups of one node over one log, one state and the links to the peers.
+//! A Raft node: many groups that share one log database, one state database and the peer links.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -33,23 +33,23 @@ use crate::state_store::{self, Barriers, DurableIndex, StateMachine};
 use crate::telemetry::Instruments;
 use crate::types::GroupId;
 
-/// How long closing the databases may take once the groups have stopped.
+/// Time limit for closing the databases after the groups have stopped.
 const CLOSE_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// A node's runtime, disks, transport and clock. Production uses tokio, RocksDB, gRPC and the system clocks.
 pub trait Environment: Sized + Send + Sync + 'static {
-    /// Runs tasks.
+    /// The async runtime.
     type Runtime: Runtime;
-    /// Keeps the log.
+    /// The disk that stores the log.
     type LogDisk: Disk;
-    /// Keeps the state.
+    /// The disk that stores the state.
     type StateDisk: StateDisk;
-    /// Reaches the peers.
+    /// The transport to the peers.
     type Transport: Transport;
-    /// Tells the time.
+    /// The source of time.
     type Clock: Clock + Clone;
 
-    /// Runs the writer of the log, best on a thread of its own: it blocks while it syncs.
+    /// Runs the log writer, preferably on its own thread, because it blocks during syncs.
     fn run_writer(writer: impl Future<Output = ()> + Send + 'static) -> std::io::Result<()>;
 
     /// Runs blocking or CPU-heavy work outside the async runtime. Returns `None` if it panicked. A simulation runs it
@@ -68,32 +68,32 @@ pub trait Environment: Sized + Send + Sync + 'static {
     }
 }
 
-/// What a node is made of.
+/// The components needed to start a node.
 #[derive(Debug)]
 pub struct Parts<E: Environment> {
-    /// Who it is.
+    /// The node's identity.
     pub identity: Identity,
-    /// How it is tuned.
+    /// Raft settings.
     pub settings: Settings,
-    /// Its log.
+    /// The log database.
     pub log: E::LogDisk,
-    /// Its state.
+    /// The state database.
     pub state: E::StateDisk,
-    /// Its way to the peers.
+    /// The transport to the peers.
     pub transport: E::Transport,
-    /// Its clocks.
+    /// The source of time.
     pub clock: E::Clock,
-    /// What to do when its storage fails.
+    /// Called after a storage failure.
     pub fatal: FatalHook,
 }
 
-/// A node or a group does not start.
+/// A node or a group failed to start.
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
-    /// The settings do not fit each other.
+    /// The settings are inconsistent.
     #[error("inconsistent settings: {0}")]
     Settings(#[from] ConfigError),
-    /// The disk does not work.
+    /// The disk failed.
     #[error(transparent)]
     Disk(#[from] crate::disk::Error),
     /// The log cannot be used.
@@ -102,26 +102,26 @@ pub enum Error {
     /// The state cannot be used.
     #[error(transparent)]
     State(#[from] state_store::Error),
-    /// Something that was promised is gone.
+    /// Durable data has been lost.
     #[error(transparent)]
     Inconsistent(#[from] Inconsistent),
-    /// The writer of the log does not start.
+    /// The log writer failed to start.
     #[error("the log writer failed to start: {0}")]
     Writer(std::io::Error),
     /// The group is open already.
     #[error("group {0} is open already")]
     AlreadyOpen(GroupId),
-    /// The group does not start.
+    /// The group failed to start.
     #[error("group {group} does not start: {reason}")]
     Group {
         /// The group.
         group: GroupId,
-        /// Why.
+        /// The cause.
         reason: String,
     },
 }
 
-/// A node has stopped, and its databases are not closed.
+/// The node has stopped, but its databases are still open.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 #[error("the node has stopped, but something still holds its databases open")]
 pub struct StillOpen;
@@ -160,7 +160,7 @@ impl<E: Environment> RaftNode<E> {
     pub async fn start_instrumented(parts: Parts<E>, instruments: Instruments) -> Result<Self, Error> {
         let Parts { identity, settings, log, state, transport, clock, fatal } = parts;
         settings.consensus()?;
-        // What was applied and not synced before the last end counts as a snapshot from now on, so it must be durable.
+        // State that was applied but not synced before the restart now counts as a snapshot, so it must be durable.
         state.make_durable().await?;
         let (log, writer) = Log::open_instrumented(log, fatal.clone(), instruments.clone());
         let (ended, writer_ended) = watch::channel(());
@@ -220,12 +220,12 @@ impl<E: Environment> RaftNode<E> {
         &self.instruments
     }
 
-    /// Who this node is.
+    /// This node's identity.
     pub fn identity(&self) -> &Identity {
         &self.identity
     }
 
-    /// Answers the peers of this node; to be put behind a listener.
+    /// The server for peer requests, which the caller attaches to a listener.
     pub fn peer_server(&self) -> Arc<PeerServer<E>> {
         Arc::clone(&self.server)
     }
@@ -240,27 +240,27 @@ impl<E: Environment> RaftNode<E> {
         self.gate.set(gate);
     }
 
-    /// Becomes the reason why this node must not go on with its data, once a peer knows it with newer ones.
+    /// Receives the reason once a peer reports that this node's data is stale. The node must then stop.
     pub fn stale(&self) -> watch::Receiver<Option<String>> {
         self.stale.subscribe()
     }
 
-    /// Reads the state of a group as it lies on disk, also before the group is opened: nothing is sent or written.
+    /// Reads a group's stored state, even before the group is opened. It sends and writes nothing.
     pub fn read<R>(&self, group: GroupId, reader: impl FnOnce(&Reader<'_>) -> R) -> R {
         self.state.read(|view| reader(&Reader::new(group, view)))
     }
 
-    /// The way to the other nodes.
+    /// A handle for calling other nodes.
     pub fn caller(&self) -> Caller<E> {
         Caller { peers: Arc::downgrade(&self.peers), groups: Arc::downgrade(&self.groups) }
     }
 
-    /// What the clocks of the peers say, as measured on the links to them.
+    /// Measurements of the peers' clocks.
     pub fn peer_clocks(&self) -> PeerClocks {
         self.clocks.clone()
     }
 
-    /// Opens a group. It takes part at once; a new one waits for its first members.
+    /// Opens a group, which starts participating in Raft immediately. A new group waits for its initial membership.
     pub async fn open_group(&self, id: GroupId) -> Result<Group<E>, Error> {
         if self.group(id).is_some() {
             return Err(Error::AlreadyOpen(id));
@@ -277,14 +277,14 @@ impl<E: Environment> RaftNode<E> {
         let barriers = machine.barriers();
         let durable = machine.durable();
         let transfers = Arc::<SnapshotTransfers>::default();
-        let keeper = LogRetention::<E>::new(log.clone(), Arc::clone(&transfers), self.settings.clone());
+        let retention = LogRetention::<E>::new(log.clone(), Arc::clone(&transfers), self.settings.clone());
         let clients = Clients { group: id, peers: Arc::clone(&self.peers), transfers, _disk: PhantomData };
         let config = Arc::new(self.settings.consensus()?);
         let raft = Raft::<E>::new(self.identity.node, config, clients, log.clone(), machine).await;
         let raft = raft.map_err(|e| Error::Group { group: id, reason: e.to_string() })?;
         self.server.add(id, raft.clone());
         let group = self.handle(id, raft, log, clock, barriers, durable);
-        keeper.start(&group);
+        retention.start(&group);
         group::watch_failure(&group, self.fatal.clone());
         self.groups.lock().unwrap_or_else(PoisonError::into_inner).insert(id, group.clone());
         Ok(group)
@@ -325,16 +325,15 @@ impl<E: Environment> RaftNode<E> {
         })
     }
 
-    /// A group that is open.
+    /// The group with this id, if it is open.
     pub fn group(&self, id: GroupId) -> Option<Group<E>> {
         self.groups.lock().unwrap_or_else(PoisonError::into_inner).get(&id).cloned()
     }
 
-    /// Stops all groups and returns once the log is written and both databases are closed. Members stay members.
+    /// Stops all groups, and returns once the log is written and both databases are closed. Memberships are unchanged.
     ///
-    /// Whoever holds a [`Group`] or a disk of this node keeps the databases open, so they must be gone before. After
-    /// [`StillOpen`] something is left behind: end the process by [`end_process`](crate::disk::end_process), because
-    /// an ordinary exit may then turn into an abort.
+    /// Drop every [`Group`] and disk handle of this node first, because they keep the databases open. After
+    /// [`StillOpen`], exit with [`end_process`](crate::disk::end_process), because a normal exit may abort.
     pub async fn shutdown(self) -> Result<(), StillOpen> {
         self.server.close();
         let groups = std::mem::take(&mut *self.groups.lock().unwrap_or_else(PoisonError::into_inner));
@@ -346,7 +345,7 @@ impl<E: Environment> RaftNode<E> {
         let mut writer_ended = self.writer_ended.clone();
         drop(self);
         let closed = async {
-            // Fails once the writer is gone, which is what is waited for.
+            // Returns when the writer exits and drops its sender.
             let _ = writer_ended.changed().await;
             log_closed.await;
             state_closed.await;

@@ -1,12 +1,12 @@
-//! What the clocks of the peers say, measured on the links.
+//! Measures the peers' clocks over the peer links.
 //!
 //! ```text
-//!   sent ─────────▶ wall clock of the peer ─────────▶ heard           the peer's clock belongs to the middle between
-//!     own monotonic clock ───────────────────────────────▶             sent and heard; a slow answer says too little
+//!   sent ─────────▶ wall clock of the peer ─────────▶ heard           the reading is assigned to the midpoint, so
+//!     own monotonic clock ───────────────────────────────▶             a slow round trip is too imprecise
 //! ```
 //!
-//! A peer's wall clock is kept as its distance from the own *monotonic* clock. So what was measured before the own wall
-//! clock jumped judges the jump as well as what is measured after it.
+//! A peer's wall clock is stored as an offset from this node's *monotonic* clock. Measurements therefore stay valid
+//! when this node's wall clock jumps.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -16,17 +16,17 @@ use std::time::Duration;
 use crate::clock::{Clock, PeerClockVerdict, Reading, micros};
 use crate::types::NodeId;
 
-/// How often a peer is asked.
+/// Interval between clock requests to a peer.
 pub(crate) const ASK_EVERY: Duration = Duration::from_secs(5);
-/// … and one of which nothing is known yet on this connection.
+/// The interval until a connection has its first usable measurement.
 pub(crate) const ASK_FIRST_EVERY: Duration = Duration::from_millis(250);
-/// How long an answer counts.
-const COUNTS_FOR: Duration = Duration::from_secs(30);
-/// An answer that took longer says too little: it may be wrong by half of this, which must be well below
-/// [`JUMP_MAX`](crate::clock::JUMP_MAX). Nodes that are further apart could never confirm each other's clocks.
+/// Lifetime of a measurement.
+const MEASUREMENT_TTL: Duration = Duration::from_secs(30);
+/// Slowest usable round trip. The error is up to half the round trip, and must stay well below
+/// [`JUMP_MAX`](crate::clock::JUMP_MAX). Nodes that are further apart can never confirm each other's clocks.
 const ROUND_TRIP_MAX: Duration = Duration::from_millis(500);
 
-/// The clocks of the peers of one node. A clone is another handle to the same.
+/// The latest measurement of each peer's clock. Clones share the measurements.
 #[derive(Clone)]
 pub struct PeerClocks {
     clock: Arc<dyn Clock>,
@@ -51,13 +51,13 @@ impl PeerClocks {
         PeerClocks { clock: Arc::new(clock), measured: Arc::default() }
     }
 
-    /// What the peers say of the wall clock of this node as it reads now. `peers` is how many there are.
+    /// Compares this node's current wall clock with the peers'. `peers` is their number.
     #[must_use]
     pub fn judge(&self, peers: usize) -> PeerClockVerdict {
         self.verdict(self.read(), peers)
     }
 
-    /// The own clocks now.
+    /// Reads this node's clocks.
     pub(crate) fn read(&self) -> Reading {
         self.clock.read()
     }
@@ -76,7 +76,7 @@ impl PeerClocks {
         true
     }
 
-    /// The peer is gone: another node answers at its address, and its clock must not count twice.
+    /// Discards a peer's measurement. Another node may now serve its address, and that clock must not count twice.
     pub(crate) fn forget(&self, peer: NodeId) {
         self.measured.lock().unwrap_or_else(PoisonError::into_inner).remove(&peer);
     }
@@ -86,7 +86,7 @@ impl PeerClocks {
     pub(crate) fn verdict(&self, now: Reading, peers: usize) -> PeerClockVerdict {
         let own_us = i128::from(micros(now.wall)) - i128::from(micros(now.monotonic));
         let measured = self.measured.lock().unwrap_or_else(PoisonError::into_inner);
-        let fresh = measured.values().filter(|m| now.monotonic.saturating_sub(m.at) <= COUNTS_FOR);
+        let fresh = measured.values().filter(|m| now.monotonic.saturating_sub(m.at) <= MEASUREMENT_TTL);
         let mut off_us: Vec<i128> = fresh.map(|m| m.ahead_us - own_us).collect();
         if 2 * (off_us.len() + 1) <= peers + 1 {
             return PeerClockVerdict::Silent;
@@ -95,7 +95,7 @@ impl PeerClocks {
         match off_us[..] {
             [] => PeerClockVerdict::Alone,
             [us] => PeerClockVerdict::Other { us },
-            // Of an even number there are two in the middle, and both must agree.
+            // An even number of peers has two middle values.
             _ => PeerClockVerdict::Median { low_us: off_us[(off_us.len() - 1) / 2], high_us: off_us[off_us.len() / 2] },
         }
     }

@@ -1,25 +1,25 @@
-//! What this process is in the middle of, for tests that kill it and ask afterwards what they hit.
+//! Records the operation in progress, so that crash tests can tell what a kill interrupted.
 //!
-//! Only with the feature `phase`, which no released binary has; without it all of this compiles to nothing. The file
-//! named by `ORBIT_PHASE_FILE` is written in place, so what stands there outlives a kill:
+//! This needs the `phase` feature, which releases do not have. Without it, the module compiles to nothing. The file
+//! named by `ORBIT_PHASE_FILE` is written in place, so its content survives a kill:
 //!
 //! ```text
 //!   byte 0          1 while a round of the log is written and its sync has not returned
 //!   byte 1 + group  1 while a snapshot of that group is made durable
 //! ```
 //!
-//! `ORBIT_SNAPSHOT_EVERY=n` makes snapshots, and with them purges, so frequent that a short run meets them.
+//! `ORBIT_SNAPSHOT_EVERY=n` takes a snapshot every n entries, so that short runs include snapshots and purges.
 
 use crate::settings::Settings;
 use crate::types::GroupId;
 
-/// Something that a kill may fall into.
+/// An operation that a kill may interrupt.
 #[derive(Debug, Clone, Copy)]
 #[cfg_attr(not(feature = "phase"), allow(dead_code))]
 pub(crate) enum Phase {
     /// The log is written and not synced.
     Unsynced,
-    /// A snapshot of this group is made.
+    /// A snapshot of this group is being built.
     Snapshot(GroupId),
 }
 
@@ -29,7 +29,7 @@ pub(crate) enum Phase {
 pub(crate) struct PhaseGuard(#[cfg_attr(not(feature = "phase"), allow(dead_code))] Phase);
 
 impl PhaseGuard {
-    /// Ends it.
+    /// Ends the phase.
     pub(crate) fn end(self) {}
 }
 
@@ -47,7 +47,7 @@ impl Drop for PhaseGuard {
     }
 }
 
-/// The settings, as the environment of a test changes them.
+/// Applies the overrides that a test sets in environment variables.
 #[must_use]
 pub fn tuned(settings: Settings) -> Settings {
     #[cfg(feature = "phase")]
@@ -76,7 +76,7 @@ mod file {
             Phase::Snapshot(group) => 1 + u64::from(group.get()),
         };
         if let Some(file) = &*FILE {
-            // A test whose file cannot be written counts no hits, and fails for that.
+            // If this write fails, the test counts no hits and fails.
             let _ = file.write_at(&[u8::from(on)], at);
         }
     }

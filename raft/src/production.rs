@@ -1,4 +1,4 @@
-//! What a node stands on in production.
+//! The production environment.
 
 use std::future::Future;
 use std::thread;

@@ -1,14 +1,14 @@
-//! From many proposals to few entries.
+//! Batches proposals into log entries.
 //!
 //! ```text
-//!   propose ─┐                 ┌── entry n   ─▶ log of a quorum ─▶ applied ─▶ each proposer its outcome
+//!   propose ─┐                 ┌── entry n   ─▶ log of a quorum ─▶ applied ─▶ reply to each proposer
 //!   propose ─┼─▶ bounded queue ┤
-//!   propose ─┘                 └── entry n+1, gathered while n is under way
+//!   propose ─┘                 └── entry n+1, collected while n is in flight
 //! ```
 //!
-//! A round takes everything that waits, up to a count and a size, into one entry and gives it the time of the log. It
-//! is bound to the term in which this node leads: should another leader have been in between, nothing of it is
-//! appended, so what a proposer decided from the state of that term cannot land in another.
+//! Each round puts all queued proposals, up to a count and a size, into one entry and stamps it with the log time. The
+//! entry is bound to the leader's current term and is not appended in any other. Changes computed from the state of one
+//! term therefore cannot be committed in another.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -32,50 +32,51 @@ use crate::state_store::part::{encode_entry, validate};
 use crate::state_store::{Malformed, PartOutcome};
 use crate::types::{GroupId, LogId, NodeId, Term};
 
-/// What became of a proposal: it is in the log of a quorum, on disk, and applied here.
+/// The result of a proposal that is durable on a quorum and applied on this node.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Applied {
     /// The entry that carried it.
     pub log_id: LogId,
     /// The time of that entry, in milliseconds since 1970.
     pub time_ms: u64,
-    /// What became of each part, in their order.
+    /// The outcome of each part, in order.
     pub outcomes: Vec<PartOutcome>,
 }
 
-/// A proposal did not come through, or nobody knows.
+/// A proposal failed, or its outcome is unknown. Every variant except `OutcomeUnknown` means that it had no effect.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum ProposeError {
-    /// Nothing was done: this node does not lead, or no longer in that term.
+    /// This node is not the leader, or not in the requested term.
     #[error("this node does not lead the group; ask node {}", .leader.map_or("unknown".into(), |n| n.to_string()))]
     NotLeader {
-        /// Who may lead.
+        /// The presumed leader, if known.
         leader: Option<NodeId>,
     },
-    /// It may be done or not, now or later. Read the state to know; what is repeated must tolerate both.
+    /// The proposal may have been applied, or may be applied later. Read the state to find out. A retry must be safe in
+    /// both cases.
     #[error("the outcome is unknown: the proposal may or may not be applied; read the state before repeating it")]
     OutcomeUnknown,
-    /// Nothing was done: too much waits already.
+    /// The proposal queue is full.
     #[error("too many proposals are waiting; retry later")]
     Overloaded,
-    /// Nothing was done: the group has stopped on this node.
+    /// The group has stopped on this node.
     #[error("the group has stopped on this node")]
     Stopped,
-    /// Nothing was done: it is larger than an entry may be.
+    /// The proposal exceeds the size limit of an entry.
     #[error("the proposal has {size_bytes} bytes, an entry at most {max_bytes}; split it")]
     TooLarge {
-        /// Its size.
+        /// The proposal's size.
         size_bytes: usize,
-        /// What an entry holds.
+        /// The size limit.
         max_bytes: usize,
     },
-    /// Nothing was done: not every node of the cluster can read it yet.
+    /// The cluster format does not allow the proposal yet.
     #[error("{reason}")]
     NotYet {
-        /// What it is, and what to do.
+        /// The reason and the remedy.
         reason: String,
     },
-    /// Nothing was done: a part asks for what no part may do.
+    /// A part is invalid.
     #[error("a part is malformed: {0}")]
     Malformed(#[from] Malformed),
 }
@@ -86,7 +87,7 @@ type Outcome = Result<Applied, ProposeError>;
 #[derive(Debug)]
 struct Responder {
     reply: oneshot::Sender<Outcome>,
-    /// It has waited as long as it wants to for something to be appended.
+    /// Set when the proposer's deadline has passed.
     late: Arc<AtomicBool>,
 }
 
@@ -96,7 +97,7 @@ impl Responder {
     }
 
     fn answer(self, outcome: Outcome) {
-        // Who no longer waits does not need to know.
+        // The send fails if the caller was cancelled.
         let _ = self.reply.send(outcome);
     }
 }
@@ -110,7 +111,7 @@ struct QueuedProposal {
     reply: Responder,
 }
 
-/// Where proposals of a group go.
+/// The proposal queue of a group.
 #[derive(Debug, Clone)]
 pub(crate) struct Proposals {
     queue: mpsc::Sender<QueuedProposal>,
@@ -123,9 +124,9 @@ pub(crate) struct Proposals {
 /// Counts pauses and entries in flight. Proposals stay queued during a pause.
 #[derive(Debug, Default)]
 struct FlowControl {
-    /// How many hold them up.
+    /// Number of active pauses.
     pauses: watch::Sender<usize>,
-    /// Entries under way.
+    /// Number of entries in flight.
     in_flight: watch::Sender<usize>,
 }
 
@@ -140,18 +141,18 @@ impl Drop for PauseGuard {
 }
 
 impl Proposals {
-    /// Makes no more entries, and waits until those under way have come to their end, or for so long.
+    /// Stops creating entries, and waits up to `at_most` for those in flight to finish.
     pub(crate) async fn pause<RT: Runtime>(&self, at_most: Duration) -> PauseGuard {
         self.flow.pauses.send_modify(|holders| *holders += 1);
         let pauses = PauseGuard(Arc::clone(&self.flow));
         let mut in_flight = self.flow.in_flight.subscribe();
-        // Those that do not end in time have an unknown outcome, as they would have had otherwise.
+        // Entries that miss the timeout may get an unknown outcome, as they would without a pause.
         let ended = async { drop(in_flight.wait_for(|entries| *entries == 0).await) };
         let _ = RT::timeout(at_most, ended).await;
         pauses
     }
 
-    /// Proposes parts and waits until they are applied, or for so long.
+    /// Proposes parts and waits up to `deadline` for them to be applied.
     pub(crate) async fn propose<RT: Runtime>(&self, parts: Vec<store::Part>, deadline: Duration) -> Outcome {
         let (mut outcome, _) = self.enqueue::<RT>(None, parts, deadline).await?;
         match RT::timeout(deadline, &mut outcome).await {
@@ -160,8 +161,8 @@ impl Proposals {
         }
     }
 
-    /// Proposes parts in a term and waits for what becomes of them, however long that takes. `late` is called once if
-    /// it takes longer than the deadline; what is not appended by then is not done.
+    /// Proposes parts in a term and waits for the outcome without a time limit. `late` is called once when the deadline
+    /// passes. An entry that openraft refuses is not resubmitted once all its proposers are late.
     pub(crate) async fn propose_in<RT: Runtime>(
         &self,
         term: Term,
@@ -206,7 +207,7 @@ impl Proposals {
     }
 }
 
-/// The task that makes entries of proposals.
+/// The task that batches proposals into entries.
 pub(crate) struct Proposer<RT: Runtime, D: StateDisk> {
     pub(crate) raft: RaftOf<RT, D>,
     pub(crate) clock: Arc<GroupClock>,
@@ -220,7 +221,7 @@ pub(crate) struct Proposer<RT: Runtime, D: StateDisk> {
 struct ProposalBatch {
     term: Term,
     proposal: Proposal,
-    /// How many of the parts belong to each proposer, in order.
+    /// Each proposer's number of parts and its responder, in order.
     proposers: Vec<(usize, Responder)>,
 }
 
@@ -231,7 +232,7 @@ struct InFlightBatch<RT: Runtime> {
 }
 
 impl<RT: Runtime, D: StateDisk> Proposer<RT, D> {
-    /// Starts the task. It ends when the last handle is gone.
+    /// Spawns the task, which ends when the last handle is dropped.
     pub(crate) fn start(self) -> Proposals {
         let (queue, waiting) = mpsc::channel(self.settings.proposals_waiting_max);
         let entry_bytes_max = self.settings.entry_bytes_max;
@@ -251,7 +252,7 @@ impl<RT: Runtime, D: StateDisk> Proposer<RT, D> {
             let room = flows && in_flight.len() < self.settings.entries_under_way_max;
             tokio::select! {
                 biased;
-                // Its sender lives as long as this task.
+                // This cannot fail, because the task itself owns the sender.
                 _ = pauses.changed() => {}
                 Some(retry) = in_flight.next(), if !in_flight.is_empty() => {
                     if let Some(round) = retry {
@@ -268,7 +269,7 @@ impl<RT: Runtime, D: StateDisk> Proposer<RT, D> {
         while in_flight.next().await.is_some() {}
     }
 
-    /// Takes what waits into a round, up to the bounds of an entry. What does not fit any more is held for the next.
+    /// Collects queued proposals up to the limits of an entry. A proposal that does not fit is held for the next round.
     fn gather(
         &self,
         first: QueuedProposal,
@@ -319,10 +320,10 @@ impl<RT: Runtime, D: StateDisk> Proposer<RT, D> {
         self.submit(ProposalBatch { term, proposal, proposers }).await
     }
 
-    /// Submits once more an entry that was refused before it was appended, with a new time.
+    /// Resubmits, with a new timestamp, an entry that was refused before it was appended.
     async fn again(&self, round: ProposalBatch) -> Option<InFlightBatch<RT>> {
         RT::sleep(self.settings.heartbeat / 4).await;
-        // What was encoded here a moment ago can be decoded.
+        // Decoding cannot fail, because this task encoded the entry.
         let parts = store::Entry::decode(round.proposal.0).ok()?.parts;
         let proposal = Proposal(encode_entry(self.clock.now_ms(), parts));
         self.submit(ProposalBatch { proposal, ..round }).await
@@ -342,11 +343,10 @@ impl<RT: Runtime, D: StateDisk> Proposer<RT, D> {
 }
 
 impl ProposalBatch {
-    /// Tells the proposers what applying the entry at `log_id` came to.
+    /// Sends each proposer the outcomes of its parts in the entry at `log_id`.
     ///
-    /// After a change of the leader that may be an entry of the next one: it has the place of this one, which is
-    /// nowhere then. An entry that only begins a term has no parts, none of which failed: taken for the outcome of this
-    /// one, that would be a success.
+    /// After a leader change, `log_id` may be the next leader's entry, which replaced this one. That is typically a
+    /// blank entry without parts, and so without failures, which must not be mistaken for success.
     fn end(self, log_id: LogId, reply: Reply) {
         if log_id.term != self.term.0 {
             return self.fail(&ProposeError::NotLeader { leader: None });
@@ -377,13 +377,13 @@ fn answer_all(round: Vec<QueuedProposal>, error: &ProposeError) {
     round.into_iter().for_each(|waiting| waiting.reply.answer(Err(error.clone())));
 }
 
-/// Waits for the result of an entry and tells it to its proposers. Returns the round if it must be submitted again.
+/// Waits for an entry's result and answers its proposers. Returns the batch if it must be resubmitted.
 async fn finish<RT: Runtime>(entry: InFlightBatch<RT>) -> Option<ProposalBatch> {
     let InFlightBatch { round, result } = entry;
     match result.await {
         Ok(Ok(response)) => round.end(log_id_public(&response.log_id), response.data),
-        // Only the lease has run out: this node still leads and nothing was appended, so it is no reason to turn to
-        // somebody else. For those who have stopped waiting nothing is proposed any more.
+        // Only the lease has expired. This node still leads and nothing was appended, so retry here, unless all
+        // proposers are past their deadline.
         Ok(Err(ClientWriteError::ForwardToLeader(forward))) if forward.reason == ForwardReason::LeaseExpired => {
             if round.proposers.iter().any(|(_, proposer)| !proposer.is_late()) {
                 return Some(round);
@@ -402,7 +402,7 @@ async fn finish<RT: Runtime>(entry: InFlightBatch<RT>) -> Option<ProposalBatch> 
 mod tests {
     use super::*;
 
-    /// Two proposers with two parts and one, in an entry of term 3, and what they hear.
+    /// The outcomes of two proposers, with two parts and one, whose term-3 entry is answered by an entry of `term`.
     fn heard(term: u64, outcomes: usize) -> Vec<Result<usize, ProposeError>> {
         let (replies, heard): (Vec<_>, Vec<_>) = (0..2).map(|_| oneshot::channel()).unzip();
         let proposed = |reply| Responder { reply, late: Arc::default() };
@@ -412,18 +412,17 @@ mod tests {
         heard.into_iter().map(|mut one| one.try_recv().unwrap().map(|applied| applied.outcomes.len())).collect()
     }
 
-    /// A worker reported a result to a leader that was being replaced, and was told that it counts. No node had it: in
-    /// the next place of the log stood the entry with which the next leader began its term. That the outcome of that
-    /// entry, which is nothing, was taken for the own is what explains it; it was not seen to happen again.
+    /// When a leader is replaced, its successor's first entry can take the index of a pending entry. Mistaking that
+    /// entry's result for success would acknowledge a write that no node has.
     #[test]
-    fn the_outcome_of_an_entry_that_took_the_place_is_not_taken_for_the_own() {
+    fn replaced_entry_fails_with_not_leader() {
         let nothing_done = Err(ProposeError::NotLeader { leader: None });
         assert_eq!(heard(4, 0), [nothing_done.clone(), nothing_done.clone()]);
         assert_eq!(heard(4, 3), [nothing_done.clone(), nothing_done]);
     }
 
     #[test]
-    fn each_proposer_gets_the_outcomes_of_its_parts_or_hears_that_nobody_knows() {
+    fn proposer_gets_the_outcomes_of_its_parts_or_outcome_unknown() {
         assert_eq!(heard(3, 3), [Ok(2), Ok(1)]);
         assert_eq!(heard(3, 2), [Err(ProposeError::OutcomeUnknown), Err(ProposeError::OutcomeUnknown)]);
     }

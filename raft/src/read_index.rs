@@ -1,9 +1,9 @@
-//! Reads that see everything acknowledged before they began.
+//! Linearizable reads with Raft's ReadIndex.
 //!
-//! A leader may have been deposed without knowing. Before it answers from its state it asks a quorum whether it still
-//! leads, and waits until it has applied what was committed when the read began; a new leader first applies an entry
-//! of its own term. All who wait share one such question. The lease is not relied on: a follower that restarted
-//! quickly has forgotten it.
+//! A leader may have been deposed without knowing it. Before a read, it confirms its leadership with a quorum, and
+//! waits until it has applied everything that was committed when the read began. A new leader first applies an entry of
+//! its own term. All waiting reads share one confirmation. Lease reads are not used, because a follower that restarts
+//! quickly forgets the lease.
 
 use openraft::ReadPolicy;
 use openraft::async_runtime::WatchReceiver;
@@ -16,22 +16,22 @@ use crate::failpoint::{self, Failpoint};
 use crate::group::RaftOf;
 use crate::types::{LogId, NodeId};
 
-/// How many reads may wait in a group.
+/// Maximum number of queued reads per group.
 const QUEUE: usize = 4096;
 
-/// A read was not let through.
+/// A linearizable read failed.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum ReadError {
     /// This node does not lead.
     #[error("this node does not lead the group; ask node {}", .leader.map_or("unknown".into(), |n| n.to_string()))]
     NotLeader {
-        /// Who may lead.
+        /// The presumed leader, if known.
         leader: Option<NodeId>,
     },
     /// A quorum did not answer.
     #[error("no quorum answered; retry the read")]
     NoQuorum,
-    /// Too many reads wait already.
+    /// The read queue is full.
     #[error("too many reads are waiting; retry later")]
     Overloaded,
     /// The group has stopped on this node.
@@ -41,7 +41,7 @@ pub enum ReadError {
 
 type Outcome = Result<LogId, ReadError>;
 
-/// Where reads of a group wait.
+/// The read queue of a group.
 #[derive(Debug, Clone)]
 pub(crate) struct Reads(mpsc::Sender<oneshot::Sender<Outcome>>);
 
@@ -70,7 +70,7 @@ async fn serve<RT: Runtime, D: StateDisk>(raft: RaftOf<RT, D>, mut queue: mpsc::
     while queue.recv_many(&mut waiting, QUEUE).await > 0 {
         let outcome = probe(&raft).await;
         for reply in waiting.drain(..) {
-            // Who no longer waits does not need to know.
+            // The send fails if the caller was cancelled.
             let _ = reply.send(outcome.clone());
         }
     }

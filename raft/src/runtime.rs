@@ -93,7 +93,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn long_waits_end_at_lines_and_short_ones_when_they_are_over() {
+    fn long_sleeps_are_rounded_up_and_short_ones_are_exact() {
         let now = TokioInstant::now();
         let ms = |ms| now + Duration::from_millis(ms);
         assert_eq!([60, 61, 79, 80, 81].map(|after| coalesce(ms(after), now, now)), [60, 80, 80, 80, 100].map(ms));
@@ -102,7 +102,7 @@ mod tests {
     }
 
     #[test]
-    fn it_is_tokio() {
+    fn coalescing_runtime_passes_the_openraft_suite() {
         openraft_rt::testing::Suite::<CoalescingRuntime>::test_all();
     }
 }

@@ -1,4 +1,4 @@
-//! What can be tuned.
+//! Raft settings.
 
 use std::time::Duration;
 
@@ -10,38 +10,37 @@ use crate::identity::Start;
 /// The settings of all groups of a node. The defaults fit nodes in one data centre.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Settings {
-    /// How often a leader lets its followers know that it lives. Less than the shortest election time-out.
+    /// Interval between a leader's heartbeats. Must be less than `election_min`.
     pub heartbeat: Duration,
-    /// The shortest election time-out. A follower campaigns after the longest plus a random time between the two.
+    /// Minimum election timeout. A follower campaigns after `election_max` plus a random time between the two.
     pub election_min: Duration,
-    /// The longest election time-out; also how long a leader's lease lasts.
+    /// Maximum election timeout, and the duration of a leader's lease.
     pub election_max: Duration,
-    /// After how many entries a group makes its state durable, so that its log may be purged.
+    /// Number of entries between snapshots. A snapshot makes the state durable, so that the log can be purged.
     pub snapshot_every: u64,
-    /// After about how many bytes of entries it does, if that comes first.
+    /// Approximate size of the entries between snapshots, if that limit is reached first.
     pub snapshot_every_bytes: u64,
-    /// How many entries stay in the log behind that, for followers that lag.
+    /// Number of entries retained before the snapshot, for lagging followers.
     pub log_kept: u64,
-    /// About how many bytes of them stay, if that is less. Each group has a log, so this counts as often as there are
-    /// groups.
+    /// Approximate size of the retained entries, if that limit is stricter. It applies to each group separately.
     pub log_kept_bytes: u64,
-    /// How many entries are purged at once at least, where their number is what there is too much of.
+    /// Minimum number of entries in a purge triggered by `log_kept`.
     pub purge_batch: u64,
-    /// How long installing a snapshot may take, beside a second per MiB for sending it.
+    /// Time limit for installing a snapshot, in addition to one second per MiB for sending it.
     pub install_timeout: Duration,
-    /// How long a proposal or a read may take before its outcome is called unknown.
+    /// Time limit of a proposal or a read. After it, a proposal's outcome is reported as unknown.
     pub deadline: Duration,
-    /// How many parts one entry holds at most.
+    /// Maximum number of parts per entry.
     pub entry_parts_max: usize,
-    /// About how many bytes one entry holds at most; a part that is larger than this alone is refused.
+    /// Approximate size limit of an entry. A larger proposal is rejected.
     pub entry_bytes_max: usize,
-    /// How many entries a group proposes before the first of them is applied.
+    /// Maximum number of entries per group that are proposed but not yet applied.
     pub entries_under_way_max: usize,
-    /// How many proposals may wait in a group.
+    /// Capacity of each group's proposal queue.
     pub proposals_waiting_max: usize,
-    /// What the node tells its peers that it knows.
+    /// The supported formats, sent to peers in the handshake.
     pub knows: SupportedFormats,
-    /// Which start of the node this is.
+    /// Identifies this start of the node.
     pub start: Start,
 }
 
@@ -73,34 +72,34 @@ fn ms(duration: Duration) -> u64 {
 }
 
 impl Settings {
-    /// The settings as the consensus library takes them. Fails if the times do not fit each other.
+    /// Converts the settings to an openraft configuration. Fails if the timeouts are inconsistent.
     pub(crate) fn consensus(&self) -> Result<Config, ConfigError> {
         let lease_and_election = self.election_max * 2;
         let config = Config {
             cluster_name: "orbit".into(),
-            // The node beats for all of its groups, so that their heartbeats travel together. What is left of this
-            // interval is how long one message with entries may take, and a fifth of it how often a group looks
-            // whether to campaign: with many groups that do nothing, that alone would be most of what they cost.
+            // The node sends the heartbeats of all its groups together. `heartbeat_interval` then only sets the time
+            // limit of an append message and, at a fifth of it, how often a group checks its election timeout. It is
+            // long because those checks would otherwise dominate the cost of idle groups.
             enable_heartbeat: false,
             heartbeat_interval: ms(self.election_min * 4 / 5),
             election_timeout_min: ms(self.election_min),
             election_timeout_max: ms(self.election_max),
             install_snapshot_timeout: ms(self.install_timeout),
             max_payload_entries: 256,
-            // A follower takes entries as long as the log has them, and a snapshot only when it has not.
+            // Send a snapshot only when the entries that a follower needs have been purged.
             replication_lag_threshold: u64::MAX,
             snapshot_policy: SnapshotPolicy::LogsSinceLast(self.snapshot_every),
-            // What is purged is decided by `log_kept`: the library counts entries only.
+            // `log_retention` triggers all purges, because openraft can only count entries.
             max_in_snapshot_log_to_keep: u64::MAX,
             api_channel_size: Some(4_096),
             quorum_loss_probe_interval: Some(ms(lease_and_election)),
-            // A node that was cut off must not disturb a leader that lives.
+            // A node that was partitioned must not disrupt a healthy leader.
             enable_pre_vote: Some(true),
-            // A leader that restarts is elected again: only then is its state known to be up to date.
+            // A restarted leader must be elected again: only then is its state known to be up to date.
             enable_leader_restore: Some(false),
-            // A log that went back has lost what it promised. Whoever was started with an older copy of its data is not
-            // spoken with (`network::peer_identities`). Where that does not show, the group must not be held up by it:
-            // without this its leader sends the same for ever.
+            // A follower whose log shrinks has lost acknowledged entries. The handshake rejects a stale copy of the
+            // data (`network::peer_identities`). If it misses one, the group must still make progress: without this
+            // option, the leader would resend the same entries forever.
             allow_log_reversion: Some(true),
             ..Config::default()
         };

@@ -1,4 +1,4 @@
-//! The test suite of the consensus library, on both disks.
+//! Runs openraft's storage test suite on both disks.
 
 use std::sync::{Arc, Mutex};
 use std::thread::JoinHandle;
@@ -21,8 +21,7 @@ type C = Types<TokioRuntime>;
 
 const GROUP: GroupId = GroupId::new(7).unwrap();
 
-/// What outlives a store. Its end waits until the store is closed: a process that ends while a database is being
-/// closed runs into locks that are destroyed already, and aborts.
+/// Waits on drop until the store is closed. A process that exits while RocksDB is closing aborts on destroyed locks.
 struct Guard {
     writer: Option<JoinHandle<()>>,
     closed: Mutex<BoxFuture<'static, ()>>,
@@ -33,7 +32,7 @@ impl Drop for Guard {
     fn drop(&mut self) {
         let ended = self.writer.take().map(JoinHandle::join);
         futures::executor::block_on(self.closed.get_mut().unwrap());
-        // A failing test says why already.
+        // Do not panic again in a test that is already failing.
         assert!(matches!(ended, Some(Ok(()))) || std::thread::panicking(), "the writer of the log failed");
     }
 }
@@ -71,11 +70,11 @@ impl StoreBuilder<C, GroupLog<RocksDisk>, StateMachine<RocksDisk>, Guard> for Ro
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn the_library_accepts_the_memory_store() {
+async fn memory_store_passes_the_openraft_suite() {
     Suite::test_all(Memory).await.unwrap();
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn the_library_accepts_the_rocksdb_store() {
+async fn rocksdb_store_passes_the_openraft_suite() {
     Suite::test_all(Rocks).await.unwrap();
 }

@@ -19,7 +19,7 @@ pub fn seconds(meter: &Meter, name: &'static str, description: &'static str, buc
     meter.f64_histogram(name).with_unit("s").with_description(description).with_boundaries(buckets.to_vec()).build()
 }
 
-/// Whether a uniformly distributed number falls into the sampled fraction.
+/// Returns true if a uniformly distributed number falls into the sampled fraction.
 pub fn is_sampled(number: u64, ratio: f64) -> bool {
     // 53 bits convert to a float exactly.
     ((number >> 11) as f64) < ratio * (1_u64 << 53) as f64

@@ -1,10 +1,10 @@
-//! The names that the other modules speak in. None of them knows the consensus library.
+//! Ids, terms and addresses. These types do not depend on openraft.
 
 use std::fmt;
 
 use orbit_proto::store;
 
-/// A replication group: a shard, or the group above the shards. It is the first part of every key.
+/// The id of a Raft group: a shard or the metadata group. It is the prefix of every key.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct GroupId(u16);
 
@@ -12,7 +12,7 @@ impl GroupId {
     /// Rows under this prefix belong to the node itself, not to a group.
     pub(crate) const NODE: GroupId = GroupId(u16::MAX);
 
-    /// Names a group. `None` for 65535, under which a node keeps its own rows.
+    /// Creates a group id. `None` for 65535, which is reserved for node-local rows.
     pub const fn new(id: u16) -> Option<GroupId> {
         if id == u16::MAX { None } else { Some(GroupId(id)) }
     }
@@ -29,7 +29,7 @@ impl fmt::Display for GroupId {
     }
 }
 
-/// The number of a node. It stands for one disk with one log for ever, and is never given to another.
+/// The id of a node. It permanently identifies one disk and its log, and is never reused.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct NodeId(pub u64);
 
@@ -45,7 +45,7 @@ impl fmt::Display for NodeId {
     }
 }
 
-/// The number of an election. There is at most one leader per term and group.
+/// A Raft term. A group has at most one leader per term.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Term(pub u64);
 
@@ -55,7 +55,7 @@ impl fmt::Display for Term {
     }
 }
 
-/// The place of an entry in the log of its group.
+/// Identifies an entry in a group's log.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct LogId {
     /// The term of the leader that appended it.

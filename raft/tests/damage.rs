@@ -1,4 +1,5 @@
-//! Damaged and missing files: refused with a reason, or good. Never lost in silence, never deleted.
+//! A store with damaged or missing files either opens with all its data or is refused with a reason. It never loses
+//! data silently, and a refused store is never deleted.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
@@ -15,7 +16,7 @@ use uuid::Uuid;
 use crate::support;
 use crate::support::{GROUP, identity, leads, open_storage, parts, put, row, within};
 
-/// How many stores are damaged.
+/// Number of damaged stores to try.
 const TRIALS: usize = 60;
 const ROWS: usize = 150;
 
@@ -31,7 +32,7 @@ fn settings() -> Settings {
     }
 }
 
-/// Fills a store in three lives, so that it has tables as well as write-ahead logs.
+/// Fills a store across three starts, so that it has both SST files and WALs.
 async fn fill(path: &Path) {
     for life in 0..3 {
         let storage = open_storage(path, 1);
@@ -62,7 +63,7 @@ fn files(path: &Path) -> Vec<PathBuf> {
     found
 }
 
-/// Files that hold data; the others are notes of the database for people.
+/// The files that hold data, without RocksDB's lock, info log and options files.
 fn data_files(path: &Path) -> Vec<PathBuf> {
     let notes = ["LOCK", "LOG", "OPTIONS"];
     let is_note = |f: &Path| notes.iter().any(|n| f.file_name().unwrap().to_str().unwrap().starts_with(n));
@@ -77,12 +78,12 @@ fn copy(from: &Path, to: &Path) {
     }
 }
 
-fn damage(file: &Path, dice: &mut SmallRng) -> String {
+fn damage(file: &Path, rng: &mut SmallRng) -> String {
     let mut bytes = fs::read(file).unwrap();
-    let at = dice.random_range(0..bytes.len().max(1));
-    let what = match dice.random_range(0..4) {
+    let at = rng.random_range(0..bytes.len().max(1));
+    let what = match rng.random_range(0..4) {
         0 | 1 if !bytes.is_empty() => {
-            bytes[at] ^= 1 << dice.random_range(0..8);
+            bytes[at] ^= 1 << rng.random_range(0..8);
             fs::write(file, &bytes).unwrap();
             format!("a bit flipped at {at} of {}", bytes.len())
         }
@@ -99,7 +100,7 @@ fn damage(file: &Path, dice: &mut SmallRng) -> String {
     format!("{}: {what}", file.file_name().unwrap().display())
 }
 
-/// Opens a store. `Err` says how it was refused; otherwise everything acknowledged is there.
+/// Opens a store and asserts that it has every acknowledged row. `Err` is the reason if the store was refused.
 async fn open(path: &Path) -> Result<(), String> {
     let storage = Storage::open(path, Some(support::CLUSTER)).map_err(|e| e.to_string())?;
     let closed = futures::future::join(storage.log.closed(), storage.state.closed());
@@ -128,17 +129,17 @@ async fn open_node(storage: Storage) -> Result<(), String> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_damaged_store_is_refused_or_good_and_nothing_is_deleted() {
+async fn damaged_store_opens_intact_or_is_refused_without_deleting_files() {
     let dir = tempfile::tempdir().unwrap();
     let whole = dir.path().join("whole");
     fill(&whole).await;
-    let mut dice = SmallRng::seed_from_u64(4);
+    let mut rng = SmallRng::seed_from_u64(4);
     let (mut refused, mut good) = (BTreeSet::new(), 0);
     for trial in 0..TRIALS {
         let path = dir.path().join(format!("trial{trial}"));
         copy(&whole, &path);
         let candidates = data_files(&path);
-        let what = damage(&candidates[dice.random_range(0..candidates.len())], &mut dice);
+        let what = damage(&candidates[rng.random_range(0..candidates.len())], &mut rng);
         let before = data_files(&path);
         let opened = tokio::spawn({
             let path = path.clone();
@@ -147,7 +148,7 @@ async fn a_damaged_store_is_refused_or_good_and_nothing_is_deleted() {
         match opened.await.unwrap_or_else(|e| panic!("trial {trial}, {what}: {e}")) {
             Ok(()) => good += 1,
             Err(reason) => {
-                // A database that opens may tidy itself up; the one that does not must stay as it is.
+                // A database that opens may delete obsolete files. One that does not must keep all its files.
                 let after = data_files(&path);
                 let closed =
                     |f: &PathBuf| reason.starts_with(&format!("{} does not open", f.parent().unwrap().display()));
@@ -163,7 +164,7 @@ async fn a_damaged_store_is_refused_or_good_and_nothing_is_deleted() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_store_of_others_is_refused_and_says_whose_it_is() {
+async fn foreign_store_is_refused_and_its_owner_is_named() {
     let dir = tempfile::tempdir().unwrap();
     let (one, two) = (dir.path().join("one"), dir.path().join("two"));
     drop(Storage::create(&one, identity(1)).unwrap());
@@ -178,7 +179,7 @@ async fn a_store_of_others_is_refused_and_says_whose_it_is() {
     assert!(in_use.to_string().contains("in use"), "{in_use}");
     drop(held);
 
-    // A state that was put into another node's directory.
+    // A missing state database, then one from another node.
     fs::rename(one.join("state"), dir.path().join("kept")).unwrap();
     let missing = Storage::open(&one, None).unwrap_err();
     assert!(matches!(missing, Error::Disk { .. }), "{missing}");
@@ -187,13 +188,13 @@ async fn a_store_of_others_is_refused_and_says_whose_it_is() {
     let mixed = Storage::open(&one, None).unwrap_err();
     assert!(matches!(mixed, Error::Mixed { .. }), "{mixed}");
 
-    // Without IDENTITY the data is not taken for nothing.
+    // A directory without `IDENTITY` is not treated as empty.
     fs::remove_file(two.join("IDENTITY")).unwrap();
     assert!(matches!(Storage::open(&two, None).unwrap_err(), Error::NotEmpty { .. }));
     assert!(matches!(Storage::create(&two, other).unwrap_err(), Error::NotEmpty { .. }));
     assert!(matches!(Storage::open_or_create(&two, || other).unwrap_err(), Error::NotEmpty { .. }));
 
-    // Creation that was cut short is done again.
+    // An interrupted creation is repeated.
     fs::write(two.join("CREATING"), "").unwrap();
     drop(Storage::open_or_create(&two, || other).unwrap());
     drop(Storage::open(&two, Some(other.cluster)).unwrap());

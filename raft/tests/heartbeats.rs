@@ -7,11 +7,11 @@ use crate::support::within;
 const GROUPS: u16 = 24;
 
 #[tokio::test(flavor = "multi_thread")]
-async fn heartbeats_of_many_groups_travel_together() {
+async fn heartbeats_of_many_groups_are_batched() {
     let dir = tempfile::tempdir().unwrap();
     let mut three = Three::start(dir.path(), GROUPS).await;
     let wait = |frames: u64| move |counts: &counted::Counts| counts.frames >= frames;
-    // What elections and first entries left behind comes first.
+    // Skip the traffic of the elections and first entries.
     let settled = three.counts.borrow().frames + 300;
     within(60, "settling", three.counts.wait_for(wait(settled))).await.unwrap();
     let before = *three.counts.borrow();

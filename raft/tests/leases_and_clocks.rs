@@ -11,7 +11,7 @@ use crate::sim;
 use crate::sim::{Disks, NODES, Runtime, SimClock, Simulated, serve, start};
 use crate::support::{get, put};
 
-/// What the nodes and the test tell each other.
+/// State shared between the nodes and the test.
 #[derive(Default)]
 struct World {
     groups: Vec<Option<Group<Simulated>>>,
@@ -21,7 +21,7 @@ struct World {
 
 type Shared = Arc<Mutex<World>>;
 
-/// Proposes what it is told.
+/// Runs a node that proposes the ids that the test sends it.
 async fn run_node(index: usize, clock: SimClock, world: Shared) -> turmoil::Result {
     let fatal = FatalHook::new(|reason| panic!("{reason}"));
     let (node, group) = start(index, Disks::default(), clock, Settings::default(), fatal).await?;
@@ -93,7 +93,7 @@ impl Run {
         panic!("nobody leads");
     }
 
-    /// The time of an entry that is proposed now.
+    /// Proposes an entry and returns its timestamp.
     fn time_ms(&mut self, index: usize, id: &'static str) -> u64 {
         self.propose(index, id);
         self.step(500);
@@ -111,7 +111,7 @@ impl Run {
 }
 
 #[test]
-fn what_is_proposed_while_the_lease_has_lapsed_comes_through_in_the_same_term() {
+fn proposal_during_an_expired_lease_commits_in_the_same_term() {
     for seed in 1..=5 {
         let mut run = Run::new(seed);
         let (leader, term) = run.elect();
@@ -119,7 +119,7 @@ fn what_is_proposed_while_the_lease_has_lapsed_comes_through_in_the_same_term() 
         run.step(200);
         assert!(matches!(run.outcome("before"), Some(Ok(_))), "seed {seed}");
 
-        // Nothing reaches or leaves the leader for longer than a lease, and not long enough for the others to elect.
+        // Isolate the leader for longer than its lease, but not long enough for an election.
         for peer in (0..3).filter(|peer| *peer != leader) {
             run.sim.hold(NODES[leader], NODES[peer]);
         }
@@ -139,7 +139,7 @@ fn what_is_proposed_while_the_lease_has_lapsed_comes_through_in_the_same_term() 
 }
 
 #[test]
-fn a_jump_of_the_leaders_clock_is_followed_once_the_peers_have_it_too() {
+fn leader_clock_jump_is_followed_once_the_peers_jump_too() {
     const HOUR_MS: u64 = 3_600_000;
     let mut run = Run::new(1);
     let (leader, _) = run.elect();

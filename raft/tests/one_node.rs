@@ -1,4 +1,4 @@
-//! A cluster of one node is the same code with one voter.
+//! A single-node cluster, which runs the same code with one voter.
 
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
@@ -28,7 +28,7 @@ async fn one(path: &std::path::Path) -> Served {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn everything_acknowledged_is_there_after_a_restart() {
+async fn acknowledged_writes_survive_a_restart() {
     let dir = tempfile::tempdir().unwrap();
     let served = one(dir.path()).await;
     for n in 0..200 {
@@ -46,7 +46,7 @@ async fn everything_acknowledged_is_there_after_a_restart() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_part_that_fails_is_skipped_whole_and_the_others_stand() {
+async fn failed_part_is_skipped_entirely_and_the_others_are_applied() {
     let dir = tempfile::tempdir().unwrap();
     let served = one(dir.path()).await;
     let group = &served.group;
@@ -79,7 +79,7 @@ async fn a_part_that_fails_is_skipped_whole_and_the_others_stand() {
         assert_eq!(reader.position(b"a").unwrap(), Some(store::Position { run: 2, seq: 1 }));
     });
 
-    // Removing a range counts for what comes behind it in the same entry.
+    // A range deletion is visible to later parts of the same entry.
     let range = key::events(b"a", 1);
     let range = store::KeyRange { from: range.from.into(), to: range.to.into() };
     let remove = store::Write { op: Some(store::write::Op::DeleteRange(range)) };
@@ -95,7 +95,7 @@ async fn a_part_that_fails_is_skipped_whole_and_the_others_stand() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_proposal_of_another_term_or_out_of_bounds_is_refused_before_it_is_in_the_log() {
+async fn proposal_that_is_stale_too_large_or_malformed_is_not_appended() {
     let dir = tempfile::tempdir().unwrap();
     let served = one(dir.path()).await;
     let term = leads(&served.group).await;
@@ -114,7 +114,7 @@ async fn a_proposal_of_another_term_or_out_of_bounds_is_refused_before_it_is_in_
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn reads_wait_for_what_was_acknowledged_and_marks_stay_in_order() {
+async fn reads_see_acknowledged_writes_and_log_positions_stay_ordered() {
     let dir = tempfile::tempdir().unwrap();
     let served = one(dir.path()).await;
     for n in 0..50 {
@@ -131,15 +131,15 @@ async fn reads_wait_for_what_was_acknowledged_and_marks_stay_in_order() {
     assert!(status.snapshot <= status.applied && status.applied <= status.committed, "{status:?}");
     assert!(status.committed.map(|c| c.index) <= status.last_index, "{status:?}");
     served.stop().await;
-    // What is purged is not needed to open again.
+    // A restart does not need the purged entries.
     let served = one(dir.path()).await;
     assert_eq!(get(&served.group, "n").as_deref(), Some("49"));
     served.stop().await;
 }
 
-// Paused time passes by itself once all tasks wait, so nobody waits for long here.
+// Paused time advances whenever all tasks are idle, so the close timeout takes no real time.
 #[tokio::test(start_paused = true)]
-async fn a_node_whose_database_is_held_says_so_and_closes_it_later() {
+async fn shutdown_reports_a_held_database_which_closes_on_release() {
     let dir = tempfile::tempdir().unwrap();
     let storage = open_storage(dir.path(), 1);
     let closed = futures::future::join(storage.log.closed(), storage.state.closed());
@@ -185,7 +185,7 @@ impl Disk for Gated {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn what_finds_the_queue_full_until_its_deadline_is_refused_and_never_done() {
+async fn proposal_that_times_out_on_a_full_queue_is_rejected_and_never_applied() {
     let dir = tempfile::tempdir().unwrap();
     let storage = open_storage(dir.path(), 1);
     let (gate, open) = watch::channel(true);
@@ -201,7 +201,7 @@ async fn what_finds_the_queue_full_until_its_deadline_is_refused_and_never_done(
     group.initialize(support::members(&addresses)).await.unwrap();
     within(10, "an election", leads(&group)).await;
 
-    // The disk hangs with one entry under way; of those behind it one may wait, and nobody else.
+    // The disk hangs with one entry in flight. The queue has room for only one more proposal.
     let last = group.status().last_index;
     gate.send_replace(false);
     let under_way = tokio::spawn({
@@ -226,7 +226,7 @@ async fn what_finds_the_queue_full_until_its_deadline_is_refused_and_never_done(
     node.shutdown().await.unwrap();
 }
 
-/// A disk on which each sync takes long.
+/// A disk with slow syncs.
 #[derive(Debug, Clone)]
 struct Slow(RocksDisk, Duration);
 
@@ -257,7 +257,7 @@ impl Disk for Slow {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn with_one_voter_too_no_answer_comes_before_the_sync() {
+async fn single_voter_acknowledges_only_after_the_sync() {
     let dir = tempfile::tempdir().unwrap();
     let storage = open_storage(dir.path(), 1);
     let delay = Duration::from_millis(300);
@@ -276,10 +276,9 @@ async fn with_one_voter_too_no_answer_comes_before_the_sync() {
     node.shutdown().await.unwrap();
 }
 
-/// Rows that ask for a number lie in the order of the log, two of one entry too, and none of them takes the place of
-/// another.
+/// Numbered rows sort in log order, even within one entry, and never overwrite each other.
 #[tokio::test(flavor = "multi_thread")]
-async fn numbered_rows_lie_in_the_order_in_which_they_were_committed() {
+async fn numbered_rows_sort_in_commit_order() {
     let dir = tempfile::tempdir().unwrap();
     let served = one(dir.path()).await;
     let numbered = |value: &'static [u8]| {

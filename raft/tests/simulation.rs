@@ -1,7 +1,7 @@
 //! Three simulated nodes with crashes, lost writes, failed syncs and a broken network, repeatable from a seed.
 //!
-//! Every node runs what it runs in production, on a simulated network, clock and disk; the disk loses what was written
-//! and not synced. A failing seed is run again with `ORBIT_SEED=<n> cargo test -p orbit-raft simulation::`.
+//! The nodes run production code on a simulated network, clock and disk. A crash loses unsynced writes. To repeat a
+//! failing seed, run `ORBIT_SEED=<n> cargo test -p orbit-raft simulation::`.
 
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
@@ -19,10 +19,10 @@ use crate::sim;
 use crate::sim::{Disks, NODES, Runtime, SimClock, Simulated, serve, start};
 use crate::support::{put, row};
 
-/// How many faults a run has.
+/// Number of faults per run.
 const FAULTS: usize = 10;
 
-/// What outlives the simulated nodes, and what they tell.
+/// Observations shared by the nodes and the test. They survive node crashes.
 #[derive(Default)]
 struct World {
     trace: String,
@@ -57,7 +57,7 @@ async fn run_node(index: usize, disks: Disks, world: Shared) -> turmoil::Result 
     serve(&node).await
 }
 
-/// Gives the leadership away again and again, also while proposals are under way that do not come through.
+/// Transfers leadership repeatedly, even while proposals are stuck in flight.
 async fn give_away(index: usize, group: Group<Simulated>) {
     let mut leadership = group.leadership();
     for round in 0.. {
@@ -70,7 +70,7 @@ async fn give_away(index: usize, group: Group<Simulated>) {
     }
 }
 
-/// Proposes one row after the other while this node leads, and notes what is acknowledged.
+/// Proposes rows one at a time while this node leads, and records those that are acknowledged.
 async fn work(index: usize, worker: usize, group: Group<Simulated>, world: Shared) {
     let mut leadership = group.leadership();
     loop {
@@ -92,7 +92,7 @@ async fn work(index: usize, worker: usize, group: Group<Simulated>, world: Share
                 world.acknowledged.push((id, applied.log_id.index, applied.time_ms));
             }
         }
-        // Some time to think: what is looked for is in the order of things, not in their number.
+        // Pause between proposals: the bugs of interest depend on ordering, not on volume.
         tokio::time::sleep(Duration::from_millis(50)).await;
     }
 }
@@ -101,7 +101,7 @@ async fn work(index: usize, worker: usize, group: Group<Simulated>, world: Share
 struct Run {
     seed: u64,
     sim: turmoil::Sim<'static>,
-    dice: SmallRng,
+    rng: SmallRng,
     world: Shared,
     disks: [Disks; 3],
 }
@@ -109,7 +109,7 @@ struct Run {
 fn run(seed: u64) -> String {
     let mut run = Run::new(seed);
     for _ in 0..FAULTS {
-        let quiet = run.dice.random_range(200..900);
+        let quiet = run.rng.random_range(200..900);
         run.step(quiet);
         run.fault();
         run.restart_failed();
@@ -140,7 +140,7 @@ impl Run {
                 DeterministicRng::<Runtime>::scope(seed, run_node(index, disks.clone(), Arc::clone(&world)))
             });
         }
-        Run { seed, sim, dice: SmallRng::seed_from_u64(seed), world, disks }
+        Run { seed, sim, rng: SmallRng::seed_from_u64(seed), world, disks }
     }
 
     fn step(&mut self, steps: u64) {
@@ -149,19 +149,19 @@ impl Run {
         }
     }
 
-    /// The power of a node goes: of what is written and not synced only a beginning stays, maybe none of it.
+    /// Cuts a node's power. Only a prefix of its unsynced writes survives, possibly an empty one.
     fn crash(&mut self, index: usize) {
         self.world.lock().unwrap().groups.remove(&index);
         self.sim.crash(NODES[index]);
         let (log, state) = (&self.disks[index].log.rows, &self.disks[index].state);
         let (unsynced, applied) = (log.unsynced_batches(), state.unsynced_batches());
-        log.cut_power(self.dice.random_range(0..=unsynced));
-        state.cut_power(self.dice.random_range(0..=applied));
+        log.cut_power(self.rng.random_range(0..=unsynced));
+        state.cut_power(self.rng.random_range(0..=applied));
         let trace = &mut self.world.lock().unwrap().trace;
         writeln!(trace, "crash n{index}, {unsynced} and {applied} batches unsynced").unwrap();
     }
 
-    /// A node whose storage failed has ended; it starts again with what its disk has.
+    /// Restarts the nodes that stopped after a storage failure.
     fn restart_failed(&mut self) {
         let failed = std::mem::take(&mut self.world.lock().unwrap().failed);
         for index in failed {
@@ -171,33 +171,33 @@ impl Run {
     }
 
     fn fault(&mut self) {
-        let victim = self.dice.random_range(0..3_usize);
-        let other = (victim + self.dice.random_range(1..3_usize)) % 3;
-        match self.dice.random_range(0..5) {
+        let victim = self.rng.random_range(0..3_usize);
+        let other = (victim + self.rng.random_range(1..3_usize)) % 3;
+        match self.rng.random_range(0..5) {
             0 | 1 => {
                 self.crash(victim);
-                let away = self.dice.random_range(50..1500);
+                let away = self.rng.random_range(50..1500);
                 self.step(away);
                 self.sim.bounce(NODES[victim]);
             }
             2 => self.disks[victim].log.fails.store(true, Ordering::Relaxed),
             3 => {
                 self.sim.partition_oneway(NODES[victim], NODES[other]);
-                let broken = self.dice.random_range(100..2500);
+                let broken = self.rng.random_range(100..2500);
                 self.step(broken);
                 self.sim.repair_oneway(NODES[victim], NODES[other]);
             }
             _ => {
                 let peers = (0..3).filter(|peer| *peer != victim);
                 peers.clone().for_each(|peer| self.sim.partition(NODES[victim], NODES[peer]));
-                let broken = self.dice.random_range(100..2500);
+                let broken = self.rng.random_range(100..2500);
                 self.step(broken);
                 peers.for_each(|peer| self.sim.repair(NODES[victim], NODES[peer]));
             }
         }
     }
 
-    /// After the last heal all nodes come to the same state, and everything acknowledged is in it.
+    /// Asserts that, after the last fault, all nodes converge on one state that has every acknowledged write.
     fn settle(&mut self) {
         let before = self.world.lock().unwrap().acknowledged.len();
         for _ in 0..200 {
@@ -253,7 +253,7 @@ fn seeds() -> Vec<u64> {
 }
 
 #[test]
-fn what_was_acknowledged_survives_crashes_and_a_broken_network() {
+fn acknowledged_writes_survive_crashes_and_partitions() {
     let traces: Vec<String> = std::thread::scope(|scope| {
         let (even, odd): (Vec<_>, Vec<_>) = seeds().into_iter().partition(|seed| seed % 2 == 0);
         let halves = [even, odd].map(|seeds| scope.spawn(|| seeds.into_iter().map(run_or_tell).collect::<Vec<_>>()));
@@ -273,7 +273,7 @@ fn run_or_tell(seed: u64) -> String {
 }
 
 #[test]
-fn the_same_seed_runs_the_same() {
+fn same_seed_produces_the_same_trace() {
     for seed in [1, 7] {
         let (first, second) = (run(seed), run(seed));
         let differs = first.lines().zip(second.lines()).find(|(a, b)| a != b);

@@ -55,13 +55,13 @@ impl Cluster {
         self.nodes.insert(id, served);
     }
 
-    /// Waits until one of the nodes may decide.
+    /// Waits for a leader that is ready to propose.
     async fn leader(&self) -> u64 {
         let waits = self.nodes.iter().map(|(id, n)| Box::pin(async { (leads(&n.group).await, *id).1 }));
         within(20, "an election", futures::future::select_all(waits)).await.0
     }
 
-    /// Who leads may change at any time on a busy machine.
+    /// Writes a row, and retries if the leader changes, as it can on a busy machine.
     async fn put(&self, key: &str, value: &str) {
         loop {
             let group = &self.nodes[&self.leader().await].group;
@@ -72,7 +72,7 @@ impl Cluster {
         }
     }
 
-    /// Waits until all are applied as far as the leader, and compares what they have.
+    /// Waits until all nodes have caught up with the leader, and compares their state hashes.
     async fn assert_equal(&self) {
         let leader = &self.nodes[&self.leader().await].group;
         let upto = within(20, "a read", leader.read_index()).await.unwrap();
@@ -95,14 +95,14 @@ impl Cluster {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn they_elect_replicate_and_lose_a_leader() {
+async fn cluster_elects_replicates_and_survives_losing_its_leader() {
     let mut cluster = Cluster::start(Settings::default()).await;
     for n in 0..100 {
         cluster.put(&format!("k{n}"), "before").await;
     }
     cluster.assert_equal().await;
 
-    // The leader goes; the others go on with all of it.
+    // The leader stops, and the others continue with all its data.
     let old = cluster.leader().await;
     cluster.stop(old).await;
     let new = cluster.leader().await;
@@ -112,7 +112,7 @@ async fn they_elect_replicate_and_lose_a_leader() {
         cluster.put(&format!("k{n}"), "after").await;
     }
 
-    // It comes back as a follower, refuses what only a leader may do, and names the leader.
+    // The old leader returns as a follower. It rejects proposals and reads, and names the new leader.
     cluster.restart(old).await;
     cluster.assert_equal().await;
     let back = &cluster.nodes[&old].group;
@@ -124,7 +124,7 @@ async fn they_elect_replicate_and_lose_a_leader() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_follower_that_was_away_too_long_comes_back_by_a_snapshot() {
+async fn follower_behind_the_purged_log_catches_up_by_snapshot() {
     let settings = Settings { snapshot_every: 50, log_kept: 0, purge_batch: 1, ..Settings::default() };
     let mut cluster = Cluster::start(settings).await;
     cluster.put("first", "1").await;
@@ -146,7 +146,7 @@ async fn a_follower_that_was_away_too_long_comes_back_by_a_snapshot() {
     assert!(status.snapshot.map(|s| s.index) > had, "{status:?}");
     assert_eq!(get(&cluster.nodes[&away].group, "first").as_deref(), Some("1"));
 
-    // What came by a snapshot stands after a restart as well.
+    // The installed snapshot survives a restart.
     cluster.stop(away).await;
     cluster.restart(away).await;
     cluster.put("last", "1").await;
@@ -154,9 +154,9 @@ async fn a_follower_that_was_away_too_long_comes_back_by_a_snapshot() {
     cluster.end().await;
 }
 
-/// It comes back by the log as long as that goes back far enough, in bytes, and by a snapshot when it does not.
+/// A follower catches up from the log while the byte limit retains enough of it, and from a snapshot otherwise.
 #[tokio::test(flavor = "multi_thread")]
-async fn a_follower_comes_back_by_the_log_when_it_can_and_by_a_snapshot_when_it_must() {
+async fn follower_gets_a_snapshot_only_when_the_log_is_too_short() {
     let settings = Settings {
         snapshot_every: 1_000_000,
         snapshot_every_bytes: 256 << 10,
@@ -190,7 +190,7 @@ async fn a_follower_comes_back_by_the_log_when_it_can_and_by_a_snapshot_when_it_
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn leadership_is_handed_over_and_voters_are_changed() {
+async fn leadership_is_transferred_and_voters_are_changed() {
     let cluster = Cluster::start(Settings::default()).await;
     cluster.put("a", "1").await;
     cluster.assert_equal().await;
@@ -218,10 +218,10 @@ async fn leadership_is_handed_over_and_voters_are_changed() {
     cluster.end().await;
 }
 
-/// A leader that is lost between the two halves of a change leaves both sets of voters, and each of them must agree:
-/// whoever leads next has to see that, and to finish it.
+/// A leader change in the middle of a membership change leaves the group in joint consensus. The next leader must see
+/// that and be able to complete the change.
 #[tokio::test(flavor = "multi_thread")]
-async fn a_change_of_the_voters_that_is_half_done_shows_and_is_finished() {
+async fn interrupted_voter_change_is_visible_and_can_be_completed() {
     let cluster = Cluster::start(Settings::default()).await;
     let old = cluster.leader().await;
     let new = (1..=3).find(|id| *id != old).unwrap();
@@ -247,7 +247,7 @@ async fn a_change_of_the_voters_that_is_half_done_shows_and_is_finished() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_node_that_lost_its_disk_is_not_taken_for_what_it_was() {
+async fn node_that_lost_its_disk_is_refused_under_its_old_id() {
     let mut cluster = Cluster::start(Settings::default()).await;
     cluster.put("a", "1").await;
     cluster.assert_equal().await;
@@ -256,7 +256,7 @@ async fn a_node_that_lost_its_disk_is_not_taken_for_what_it_was() {
     cluster.stop(wiped).await;
     std::fs::remove_dir_all(cluster.path(wiped)).unwrap();
 
-    // The same number with another incarnation: nobody talks to it, so it learns nothing and votes for nobody.
+    // The same id with a new incarnation: its peers refuse it, so it gets no entries and casts no votes.
     let again = orbit_raft::Identity { incarnation: uuid::Uuid::from_u128(99), ..support::identity(wiped) };
     drop(orbit_raft::Storage::create(&cluster.path(wiped), again).unwrap());
     cluster.restart(wiped).await;
@@ -268,10 +268,9 @@ async fn a_node_that_lost_its_disk_is_not_taken_for_what_it_was() {
     cluster.end().await;
 }
 
-/// Replicas that watch for a mark hold the same state, however much is written around it; whoever does not watch does
-/// nothing about it.
+/// All replicas that watch a barrier capture the same state, despite concurrent writes.
 #[tokio::test(flavor = "multi_thread")]
-async fn all_that_watch_for_a_mark_hold_the_state_behind_one_entry() {
+async fn replicas_capture_the_same_state_at_a_barrier() {
     let cluster = Cluster::start(Settings::default()).await;
     let leader = cluster.nodes[&cluster.leader().await].group.clone();
     let written = Arc::new(AtomicU64::new(0));
@@ -295,7 +294,7 @@ async fn all_that_watch_for_a_mark_hold_the_state_behind_one_entry() {
             let moment = within(20, "the mark", watched.taken()).await.unwrap();
             let hash = moment.read(|reader| reader.hash().unwrap()).await.unwrap();
             assert_eq!(hash.applied.unwrap().log_id, moment.at());
-            // In pieces it is the same.
+            // Hashing in chunks gives the same result.
             let pieces = move |reader: &Reader<'_>| {
                 let mut hashing = Hashing::default();
                 while hashing.add(reader, 100).unwrap() {}
@@ -312,7 +311,7 @@ async fn all_that_watch_for_a_mark_hold_the_state_behind_one_entry() {
     for writer in writers {
         assert!(writer.await.unwrap_err().is_cancelled());
     }
-    // What is no longer watched for makes room.
+    // Dropping a watch frees its slot.
     let marks = (100..110).map(|number| LogBarrier::new(Uuid::from_u128(number)));
     assert!(marks.clone().all(|mark| leader.watch(&mark).is_ok()));
     let watched: Vec<_> = marks.map(|mark| leader.watch(&mark)).collect();

@@ -1,13 +1,13 @@
-//! Changes that happen together.
+//! Atomic write batches.
 
 use bytes::Bytes;
 
 /// Rows with `from <= key < to`.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct KeyRange {
-    /// The first key in it.
+    /// Start key, inclusive.
     pub from: Vec<u8>,
-    /// The first key behind it.
+    /// End key, exclusive.
     pub to: Vec<u8>,
 }
 
@@ -25,13 +25,13 @@ impl KeyRange {
         KeyRange { from: prefix.to_vec(), to }
     }
 
-    /// Whether a key lies in it.
+    /// Returns true if the range contains `key`.
     pub fn contains(&self, key: &[u8]) -> bool {
         self.from.as_slice() <= key && key < self.to.as_slice()
     }
 }
 
-/// One change.
+/// One write operation.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Op {
     /// Sets a row.
@@ -50,7 +50,7 @@ pub enum Op {
     DeleteRange(KeyRange),
 }
 
-/// Changes that happen together, in order.
+/// Write operations that are applied atomically and in order.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Batch {
     ops: Vec<Op>,
@@ -79,23 +79,23 @@ impl Batch {
         }
     }
 
-    /// Adds the changes of another batch behind these.
+    /// Appends the operations of another batch.
     pub fn append(&mut self, other: Batch) {
         self.size_bytes += other.size_bytes;
         self.ops.extend(other.ops);
     }
 
-    /// The changes.
+    /// The operations, in order.
     pub fn ops(&self) -> &[Op] {
         &self.ops
     }
 
-    /// How many bytes of keys and values it holds.
+    /// Total size of the keys and values.
     pub fn size_bytes(&self) -> usize {
         self.size_bytes
     }
 
-    /// Whether there is nothing in it.
+    /// Returns true if the batch has no operations.
     pub fn is_empty(&self) -> bool {
         self.ops.is_empty()
     }

@@ -1,8 +1,8 @@
-//! What can go wrong below.
+//! Storage errors.
 
 use std::io;
 
-/// A disk did not do what was asked. Except for [`Error::InUse`] nothing that was not synced may be trusted after it.
+/// A storage operation failed. Except after [`Error::InUse`], unsynced data may have been lost.
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
     /// The store is open in another process.
@@ -11,18 +11,18 @@ pub enum Error {
         /// The directory.
         path: String,
     },
-    /// What is on disk is not what was put there. Nothing was changed.
+    /// The stored data is corrupt. Nothing was changed.
     #[error("the store is damaged ({what}); nothing was changed: replace this node, or restore its data from a copy")]
     Damaged {
-        /// What was found.
+        /// Description of the corruption.
         what: String,
     },
     /// Writing, syncing or reading failed.
     #[error("{operation} failed: {reason}; check the disk, its free space and permissions, then start the node again")]
     Failed {
-        /// What was tried.
+        /// The operation that failed.
         operation: &'static str,
-        /// What the system said.
+        /// The underlying error.
         reason: String,
     },
     /// The store has been closed, or stopped after a failure.
@@ -36,7 +36,7 @@ impl Error {
         Error::Failed { operation, reason: reason.to_string() }
     }
 
-    /// Something that cannot be what was written.
+    /// Corrupt data, with a description.
     pub fn damaged(what: impl Into<String>) -> Self {
         Error::Damaged { what: what.into() }
     }

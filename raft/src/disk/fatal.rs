@@ -1,4 +1,4 @@
-//! What happens when a node must not go on.
+//! Terminates a node after a fatal error.
 
 use std::fmt;
 use std::io::{self, Write};
@@ -10,26 +10,26 @@ use std::time::Duration;
 /// The exit code of a process whose storage failed.
 pub const EXIT_STORAGE: i32 = 74;
 
-/// How long the last words of a process may take: whoever reads them may have stopped reading.
-const LAST_WORDS: Duration = Duration::from_secs(1);
+/// Time limit for the final log output, which blocks if its reader has stopped reading.
+const FINAL_OUTPUT_TIMEOUT: Duration = Duration::from_secs(1);
 
-/// Called once storage has failed, before anybody else learns of it.
+/// Called after a storage failure, before any other component learns of it.
 ///
-/// After a failed sync the kernel may have thrown the data away and report the next sync as good. So the only safe
-/// course is to end: in production the process, in a simulation the simulated node. Nothing is acknowledged after the
-/// call, whether it returns or not.
+/// After a failed sync, the kernel may discard the data and report success for the next sync. The only safe reaction is
+/// to terminate: the process in production, or the simulated node in a simulation. Nothing is acknowledged after the
+/// call, whether or not it returns.
 #[derive(Clone)]
 pub struct FatalHook(Arc<dyn Fn(&str) + Send + Sync>);
 
 impl FatalHook {
-    /// Ends the process with [`EXIT_STORAGE`], whatever else it is doing.
+    /// A hook that exits the process immediately with [`EXIT_STORAGE`].
     pub fn exit() -> Self {
         let told = AtomicBool::new(false);
         FatalHook(Arc::new(move |reason| {
             if told.swap(true, Ordering::SeqCst) {
-                // The first reason is the cause. What others meet meanwhile follows from it, and would hide it.
+                // Only the first failure is logged. Later ones are its consequences and would obscure it.
                 let (_never, spoken) = mpsc::channel::<()>();
-                let _ = spoken.recv_timeout(2 * LAST_WORDS);
+                let _ = spoken.recv_timeout(2 * FINAL_OUTPUT_TIMEOUT);
                 signal_hook::low_level::exit(EXIT_STORAGE);
             }
             let reason = reason.to_owned();
@@ -42,28 +42,28 @@ impl FatalHook {
         FatalHook(Arc::new(hook))
     }
 
-    /// Tells it.
+    /// Calls the hook.
     pub fn raise(&self, reason: impl fmt::Display) {
         (self.0)(&reason.to_string());
     }
 }
 
-/// Ends the process at once with this code, after its last words if they take no more than a second.
+/// Runs `last_words` for at most one second, then exits the process with `code`.
 ///
-/// This is the way out while a [`RocksDisk`](super::RocksDisk) may still be open. `std::process::exit` runs the
-/// destructors of RocksDB under the threads that still use it, and the first of these to take a lock that is destroyed
-/// already turns the exit into an abort. This runs no destructors.
+/// Use this whenever a [`RocksDisk`](super::RocksDisk) may still be open. `std::process::exit` runs RocksDB's static
+/// destructors while its threads are still running, and a thread that takes a destroyed lock aborts the process. This
+/// function runs no destructors.
 pub fn end_process(code: i32, last_words: impl FnOnce() + Send + 'static) -> ! {
     let (spoken, waiting) = mpsc::channel::<()>();
     let speak = move || {
         last_words();
-        // Nobody is left to be told that the output is gone.
+        // There is nowhere to report a failed flush.
         let _ = io::stdout().flush();
         drop(spoken);
     };
     if thread::Builder::new().name("orbit-last-words".into()).spawn(speak).is_ok() {
-        // Fails once they are spoken, or after the time.
-        let _ = waiting.recv_timeout(LAST_WORDS);
+        // Returns when the thread drops its sender, or at the timeout.
+        let _ = waiting.recv_timeout(FINAL_OUTPUT_TIMEOUT);
     }
     signal_hook::low_level::exit(code)
 }

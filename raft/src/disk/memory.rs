@@ -1,4 +1,4 @@
-//! A disk in memory with a power cut at hand.
+//! An in-memory disk that can simulate a power cut.
 
 use std::collections::BTreeMap;
 use std::ops::{Bound, ControlFlow};
@@ -13,8 +13,8 @@ use super::{Batch, Disk, Error, FrozenRows, HeldRows, ImageBody, ImageWriter, Ke
 
 type Rows = BTreeMap<Vec<u8>, Bytes>;
 
-/// Keeps what is synced apart from what is only written. The rows outlive every handle held by a simulated node:
-/// whoever holds a clone can cut the power and hand the disk to the node's next life.
+/// An in-memory disk that keeps synced and unsynced writes separate. Clones share the rows, so a simulation can cut the
+/// power and pass the disk to the restarted node.
 #[derive(Debug, Clone, Default)]
 pub struct MemoryDisk(Arc<Mutex<Inner>>);
 
@@ -23,7 +23,8 @@ struct Inner {
     synced: Rows,
     /// Batches since the last sync, in order.
     unsynced: Vec<Batch>,
-    /// What readers see: `synced` with `unsynced` on top. Whoever reads holds it as it is, and may read within that.
+    /// The rows that readers see: `synced` plus `unsynced`. A reader clones the `Arc` instead of holding the lock, so
+    /// reads can nest.
     current: Arc<Rows>,
     syncs: u64,
     installs: u64,
@@ -31,7 +32,7 @@ struct Inner {
 
 impl MemoryDisk {
     fn lock(&self) -> MutexGuard<'_, Inner> {
-        // Every change below is complete before the guard goes, so a panic elsewhere leaves nothing half done.
+        // Every update completes while the guard is held, so a poisoned lock is still consistent.
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
@@ -39,7 +40,7 @@ impl MemoryDisk {
         Arc::clone(&self.lock().current)
     }
 
-    /// Cuts the power: of the batches written since the last sync only the first `survivors` are still there.
+    /// Simulates a power cut. Only the first `survivors` of the unsynced batches remain.
     pub fn cut_power(&self, survivors: usize) {
         let mut inner = self.lock();
         let unsynced = std::mem::take(&mut inner.unsynced);
@@ -51,17 +52,17 @@ impl MemoryDisk {
         inner.synced = rows;
     }
 
-    /// How many batches are written but not synced.
+    /// Number of batches that are written but not synced.
     pub fn unsynced_batches(&self) -> usize {
         self.lock().unsynced.len()
     }
 
-    /// How often a snapshot was installed.
+    /// Number of snapshots installed.
     pub fn installs(&self) -> u64 {
         self.lock().installs
     }
 
-    /// How often it was synced.
+    /// Number of syncs.
     pub fn syncs(&self) -> u64 {
         self.lock().syncs
     }
@@ -198,20 +199,20 @@ fn take(rest: &mut Bytes) -> Result<Bytes, Error> {
     Ok(rest.split_to(length))
 }
 
-/// All rows as they were.
+/// A point-in-time view of all rows.
 #[derive(Debug)]
 pub struct MemoryHeld {
     rows: Arc<Rows>,
 }
 
 impl HeldRows for MemoryHeld {
-    // At once: a simulation repeats it exactly, and has no rows for which that would take long.
+    // Runs inline, which keeps simulations deterministic. Their data is too small for this to block.
     async fn read<R: Send + 'static>(&self, job: impl FnOnce(&dyn View) -> R + Send + 'static) -> Result<R, Error> {
         Ok(job(&*self.rows))
     }
 }
 
-/// The rows of a range as they were.
+/// A point-in-time copy of a key range.
 #[derive(Debug)]
 pub struct MemoryFrozen {
     rows: Rows,

@@ -1,14 +1,16 @@
-//! An ordered store of rows that tells *written* from *synced*.
+//! An ordered key-value store that distinguishes *written* from *synced*.
 //!
-//! Everything durable goes through [`Disk`]. The log and the state are two disks with the same few verbs:
+//! All durable data goes through [`Disk`]. The log and the state are two disks with the same operations:
 //!
 //! ```text
-//!   write(batch)   all of it or nothing, visible to readers at once; survives the end of the process, not of the power
-//!   sync()         everything written before is on stable storage; only after it may anyone be told
+//!   write(batch)   atomic and immediately visible to readers; survives a process crash, but not a power cut
+//!   sync()         puts all earlier writes on stable storage; only then may they be acknowledged
 //! ```
 //!
-//! [`RocksDisk`] keeps them in RocksDB, [`MemoryDisk`] in memory with a power cut at hand, so that a simulation can
-//! lose exactly what was written and not synced. What ends a node is told to a [`FatalHook`].
+//! [`RocksDisk`] stores rows in RocksDB. [`MemoryDisk`] keeps them in memory, where a simulated power cut loses exactly
+//! the unsynced writes. Fatal errors go to a [`FatalHook`].
+//!
+//! An *image* is the body of a Raft snapshot: all rows of a key range, serialized.
 
 mod batch;
 mod blocking;
@@ -41,28 +43,28 @@ pub use rocks_held::RocksHeld;
 pub use rocks_image::{RocksFrozen, SstFile, SstWriter};
 pub use rocks_options::set_state_cache_bytes;
 
-/// What a scan calls for each row; it stops at `Break`.
+/// The callback of a scan, called for each row until it returns `Break`.
 pub type Visit<'a> = dyn FnMut(&[u8], &[u8]) -> ControlFlow<()> + 'a;
 
-/// Rows in the order of their keys, as of one moment.
+/// A point-in-time view of rows, ordered by key.
 pub trait View {
     /// The value of a row.
     fn get(&self, key: &[u8]) -> Result<Option<Bytes>, Error>;
 
-    /// Visits the rows of a range in ascending order. The range bounds the work: nothing outside it is touched.
+    /// Visits the rows of a range in ascending order. Rows outside the range are not read.
     fn scan(&self, range: &KeyRange, visit: &mut Visit<'_>) -> Result<(), Error>;
 }
 
 /// A store of rows. A clone is another handle to the same store.
 pub trait Disk: View + Clone + Send + Sync + 'static {
-    /// Writes a batch: all of it or nothing, after all batches before.
+    /// Writes a batch atomically, after all earlier batches.
     fn write(&self, batch: Batch) -> Result<(), Error>;
 
-    /// Returns after everything written before is on stable storage. After one failure nothing may be trusted any
-    /// more: the caller must tell its [`FatalHook`] and acknowledge nothing.
+    /// Puts all earlier writes on stable storage. After a failure the store cannot be trusted: the caller must call its
+    /// [`FatalHook`] and acknowledge nothing.
     fn sync(&self) -> impl Future<Output = Result<(), Error>> + Send;
 
-    /// About how many bytes the rows of a range take. Reads them, where the disk does not know better.
+    /// Approximate size of the rows in a range. The default implementation scans them.
     fn size_bytes(&self, range: &KeyRange) -> Result<u64, Error> {
         let mut size_bytes = 0;
         self.scan(range, &mut |key, value| {
@@ -75,26 +77,26 @@ pub trait Disk: View + Clone + Send + Sync + 'static {
     /// The last row of a range.
     fn last(&self, range: &KeyRange) -> Result<Option<(Vec<u8>, Bytes)>, Error>;
 
-    /// Becomes ready once the last handle is gone and the files are closed; at once for a disk without files. It is no
-    /// handle itself. A process with open files ends by [`end_process`], or not at all.
+    /// Resolves once the last handle is dropped and the files are closed, or immediately for a disk without files. The
+    /// future does not keep the store open. While files are open, exit the process only with [`end_process`].
     fn closed(&self) -> BoxFuture<'static, ()>;
 }
 
-/// A disk that can hand out and take in all rows of a range as one image.
+/// A disk that can export and import a key range as one image.
 pub trait StateDisk: Disk {
-    /// All rows as of one moment.
+    /// A point-in-time view of all rows.
     type Held: HeldRows;
-    /// Rows as of one moment, not yet made into an image.
+    /// A point-in-time view of a range, from which an image can be built.
     type Frozen: FrozenRows<Body = Self::Body>;
-    /// An image.
+    /// A complete image.
     type Body: ImageBody;
-    /// An image on its way in.
+    /// An image that is being received.
     type Incoming: ImageWriter<Body = Self::Body>;
 
-    /// The format of the images; one node refuses another's.
+    /// The image format. A node rejects images in any other format.
     const IMAGE_FORMAT: u32;
 
-    /// Lets a reader see the rows as of one moment.
+    /// Calls `reader` with a point-in-time view.
     fn read<R>(&self, reader: impl FnOnce(&dyn View) -> R) -> R;
 
     /// Writes a batch that can be rebuilt from the Raft log. Until the next sync, a crash of the process may lose it,
@@ -106,38 +108,38 @@ pub trait StateDisk: Disk {
     /// Like [`Disk::sync`], without blocking the caller's thread.
     fn make_durable(&self) -> impl Future<Output = Result<(), Error>> + Send;
 
-    /// Holds all rows as they are now. Writers go on.
+    /// Captures a point-in-time view of all rows, without blocking writers.
     fn hold(&self) -> impl Future<Output = Result<Self::Held, Error>> + Send;
 
-    /// Holds the rows of a range as they are now and returns the row `head` of the same moment. Writers go on.
+    /// Captures a point-in-time view of a range, without blocking writers. Also returns the row `head` from that view.
     fn freeze(
         &self,
         range: KeyRange,
         head: Vec<u8>,
     ) -> impl Future<Output = Result<(Option<Bytes>, Self::Frozen), Error>> + Send;
 
-    /// Begins to take in an image.
+    /// Starts receiving an image.
     fn receive(&self) -> impl Future<Output = Result<Self::Incoming, Error>> + Send;
 
-    /// Puts an image in the place of all rows of the range: at once, and durable when it returns.
+    /// Atomically replaces all rows of the range with an image. The result is durable when this returns.
     fn install(&self, range: KeyRange, body: Self::Body) -> impl Future<Output = Result<(), Error>> + Send;
 }
 
-/// All rows held as of one moment. Dropping them lets go.
+/// A point-in-time view of all rows, released on drop.
 pub trait HeldRows: Send + Sync + 'static {
-    /// Lets a job read them, where it may take its time: one job after the other, and not on a thread of the runtime.
+    /// Runs a job on the view. Jobs run one at a time and off the runtime's threads, so they may be slow.
     fn read<R: Send + 'static>(
         &self,
         job: impl FnOnce(&dyn View) -> R + Send + 'static,
     ) -> impl Future<Output = Result<R, Error>> + Send;
 }
 
-/// Rows held as of one moment. Dropping them lets go.
+/// A point-in-time view of a range, released on drop.
 pub trait FrozenRows: Send + Sync + 'static {
-    /// The image they become.
+    /// The image type.
     type Body: ImageBody;
 
-    /// Makes the image. The row `replace.0` gets the value `replace.1` in it, whatever it is now.
+    /// Builds the image, with the row `replace.0` set to `replace.1`.
     fn build(self, replace: (Vec<u8>, Bytes)) -> impl Future<Output = Result<Self::Body, Error>> + Send;
 }
 
@@ -149,18 +151,18 @@ pub trait ImageBody: Send + Sync + 'static {
     /// XXH3-128 of its bytes.
     fn xxh3(&self) -> u128;
 
-    /// At most `max_bytes` from `offset` on; empty at the end. Does not keep a thread of the runtime.
+    /// Reads at most `max_bytes` from `offset`, without blocking a runtime thread. Empty at the end of the image.
     fn read_at(&self, offset: u64, max_bytes: usize) -> impl Future<Output = Result<Bytes, Error>> + Send;
 }
 
-/// Takes in an image piece by piece, and keeps no thread of the runtime for it. Dropping it discards the pieces.
+/// Receives an image in chunks, without blocking a runtime thread. Dropping it discards the chunks.
 pub trait ImageWriter: Sized + Send + 'static {
-    /// The image it becomes.
+    /// The image type.
     type Body: ImageBody;
 
-    /// Takes the next piece.
+    /// Appends the next chunk.
     fn append(self, piece: Bytes) -> impl Future<Output = Result<Self, Error>> + Send;
 
-    /// Ends it.
+    /// Completes the image.
     fn finish(self) -> impl Future<Output = Result<Self::Body, Error>> + Send;
 }

@@ -19,16 +19,16 @@ use super::rocks_options::{options, size_thread_pools};
 use super::rocks_read::{SnapshotView, bounded, get, read_error};
 use super::{Batch, Disk, Error, KeyRange, Op, StateDisk, View, Visit};
 
-/// What a database is used for; it is tuned accordingly.
+/// The purpose of a database, which selects its tuning.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum RocksRole {
-    /// Written once, synced at once, read rarely, removed by range.
+    /// Rows are written once, synced immediately, rarely read, and deleted by range.
     Log,
     /// Read and overwritten at random.
     State,
 }
 
-/// One database. The last handle to go closes it.
+/// A handle to one database. Dropping the last handle closes it.
 #[derive(Clone)]
 pub struct RocksDisk {
     inner: Arc<Inner>,
@@ -41,9 +41,9 @@ struct Inner {
     marker: Option<SyncMarker>,
     /// Held exclusively while a snapshot is ingested, which blocks writers without RocksDB reporting a stall.
     ingestion: RwLock<()>,
-    /// Images on their way in or out. They are scratch: what lies here after a crash is not used again.
+    /// Directory for incoming and outgoing images. Files left by a crash are never reused.
     scratch: PathBuf,
-    /// Goes after the database (fields drop in order): whoever holds a receiver learns that the files are closed.
+    /// Dropped after `db` (fields drop in order), which tells the receivers that the files are closed.
     closed: watch::Sender<()>,
 }
 
@@ -54,12 +54,12 @@ impl fmt::Debug for RocksDisk {
 }
 
 impl RocksDisk {
-    /// Creates a database in a directory that holds none, or opens the one whose creation was cut short.
+    /// Creates a database, or opens one whose creation was interrupted.
     pub fn create(path: &Path, role: RocksRole) -> Result<Self, Error> {
         Self::open_with(path, role, true)
     }
 
-    /// Opens a database that must be there. A missing one is damage, never a reason to begin anew.
+    /// Opens an existing database. A missing database is reported as damage and never recreated.
     pub fn open(path: &Path, role: RocksRole) -> Result<Self, Error> {
         Self::open_with(path, role, false)
     }
@@ -118,7 +118,7 @@ impl RocksDisk {
         marker.as_ref().map_or(Ok(()), |marker| marker.write(sequence))
     }
 
-    /// Writes on the calling thread. Before it waits for a write stall, that thread leaves the runtime.
+    /// Writes on the calling thread. During a write stall, it waits in `block_in_place`.
     fn write_with(&self, batch: &Batch, mut options: WriteOptions) -> Result<(), Error> {
         let failed = |e| Error::failed("writing to the store", e);
         options.set_no_slowdown(true);
@@ -145,7 +145,7 @@ fn write_batch(batch: &Batch) -> WriteBatch {
     rows
 }
 
-/// Images that a crash left half made are of no use to anyone.
+/// Deletes the partial images left by a crash.
 fn clear_scratch(scratch: &Path) -> std::io::Result<()> {
     std::fs::create_dir_all(scratch)?;
     for entry in std::fs::read_dir(scratch)? {
@@ -162,9 +162,9 @@ pub(super) fn open_error(path: &Path, error: &rocksdb::Error) -> Error {
     if text.contains("LOCK") || text.contains("lock hold by current process") {
         return Error::InUse { path: path.display().to_string() };
     }
-    // What the store says of a disk that it may not use, and not of what is on it.
-    let not_its_fault = ["Permission denied", "Read-only file system", "No space left", "Too many open files"];
-    match not_its_fault.iter().any(|reason| text.contains(reason)) {
+    // These errors come from the environment and do not indicate corruption.
+    let environment_errors = ["Permission denied", "Read-only file system", "No space left", "Too many open files"];
+    match environment_errors.iter().any(|reason| text.contains(reason)) {
         true => Error::failed("opening the store", text),
         false => Error::Damaged { what: text },
     }
@@ -189,7 +189,7 @@ impl Disk for RocksDisk {
         self.sync_blocking()
     }
 
-    /// What lies in tables: all but the newest.
+    /// Counts only table files, so it omits the rows still in memtables.
     fn size_bytes(&self, range: &KeyRange) -> Result<u64, Error> {
         Ok(self.inner.db.get_approximate_sizes(&[Range::new(&range.from, &range.to)]).into_iter().sum())
     }
@@ -204,7 +204,7 @@ impl Disk for RocksDisk {
 
     fn closed(&self) -> BoxFuture<'static, ()> {
         let mut closed = self.inner.closed.subscribe();
-        // Nothing is ever sent: it changes by the end of the sender.
+        // Nothing is ever sent: `changed` returns when the sender is dropped.
         async move { closed.changed().await.unwrap_or_default() }.boxed()
     }
 }

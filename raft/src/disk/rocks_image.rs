@@ -1,4 +1,4 @@
-//! Images of RocksDB rows: one sorted table that first removes its whole range and then sets its rows.
+//! RocksDB images: one SST file with a range tombstone for the whole range, plus the range's rows.
 
 use std::fs::{self, File};
 use std::io::{Read, Write};
@@ -16,11 +16,10 @@ use super::blocking::spawn_blocking;
 use super::rocks_held::RocksHeld;
 use super::{Error, FrozenRows, HeldRows, ImageBody, ImageWriter, KeyRange, RocksDisk, View};
 
-/// After how many bytes of an image that comes in the disk is waited for: what is written and not synced must not
-/// pile up, or the end of it would hold up the syncs of everybody else.
+/// Bytes of an incoming image between syncs. One large sync at the end would delay all other syncs on the disk.
 const SYNC_BYTES: u64 = 16 << 20;
 
-/// The rows of a range as they were, to be written out on the thread that holds them.
+/// A point-in-time view of a range. The image is written on the thread that owns the snapshot.
 #[derive(Debug)]
 pub struct RocksFrozen {
     disk: RocksDisk,
@@ -59,7 +58,7 @@ fn write_out(disk: &RocksDisk, view: &dyn View, range: &KeyRange, replace: (Vec<
     let mut pending = Some(replace);
     let mut outcome = Ok(());
     view.scan(range, &mut |key, value| {
-        // The replaced row goes where its key belongs: a table takes keys in ascending order only.
+        // Insert the replacement in key order, because an SST file accepts only ascending keys.
         let before = pending.take_if(|(replaced, _)| replaced.as_slice() <= key);
         let same = before.as_ref().is_some_and(|(replaced, _)| replaced.as_slice() == key);
         outcome = before.map_or(Ok(()), |(key, value)| table.put(key, value));
@@ -76,7 +75,7 @@ fn write_out(disk: &RocksDisk, view: &dyn View, range: &KeyRange, replace: (Vec<
     file.measured()
 }
 
-/// A table in the scratch directory; removed when it is dropped.
+/// An SST file in the scratch directory, deleted on drop.
 #[derive(Debug)]
 pub struct SstFile {
     path: PathBuf,
@@ -101,7 +100,7 @@ impl SstFile {
         Ok(self)
     }
 
-    /// The database links or copies the file, syncs it and its manifest, and shows all of it at once.
+    /// Ingests the file atomically. RocksDB links or copies it, and syncs it and the manifest.
     pub(super) fn ingest_into(self, db: &DB, range: &KeyRange) -> Result<(), Error> {
         debug_assert!(range.from < range.to);
         let mut options = IngestExternalFileOptions::default();
@@ -115,9 +114,9 @@ impl SstFile {
 impl Drop for SstFile {
     fn drop(&mut self) {
         let path = std::mem::take(&mut self.path);
-        // Scratch that cannot be removed costs space, nothing else.
+        // A failed deletion only wastes space.
         let remove = move || drop(fs::remove_file(path));
-        // To give back what a large file takes is work for a moment, so it is not done on a thread of the runtime.
+        // Deleting a large file is slow, so keep it off the runtime's threads.
         match Handle::try_current() {
             Ok(runtime) => drop(runtime.spawn_blocking(remove)),
             Err(_) => remove(),
@@ -148,7 +147,7 @@ impl ImageBody for SstFile {
     }
 }
 
-/// Takes in a table.
+/// Writes an incoming SST file.
 pub struct SstWriter {
     file: File,
     into: SstFile,

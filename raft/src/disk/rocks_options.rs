@@ -41,11 +41,11 @@ pub(super) fn options(role: RocksRole) -> Result<Options, Error> {
     options.set_avoid_unnecessary_blocking_io(true);
     options.set_bytes_per_sync(1 << 20);
     let mut table = BlockBasedOptions::default();
-    // Readers of old versions must be able to take in what newer ones make, so the table format is pinned.
+    // The table format is pinned, because older versions must be able to ingest the tables of newer ones.
     table.set_format_version(5);
     table.set_block_size(16 << 10);
-    // Up to four of these buffers per database lie in memory, whatever a node is used for; four times the size brought
-    // no more throughput. The state's buffers also bound what is replayed after a crash.
+    // Each database keeps up to four write buffers in memory, whatever the workload. Buffers four times as large gave
+    // no more throughput. The state's buffers also bound the replay after a crash.
     match role {
         RocksRole::Log => {
             options.set_write_buffer_size(16 << 20);

@@ -43,7 +43,7 @@ fn rows(view: &dyn View, range: &KeyRange, limit: usize) -> Vec<(Vec<u8>, Vec<u8
     rows
 }
 
-/// Whether another thread takes over the tasks of a runtime's only worker during `read`.
+/// Returns true if another thread takes over the tasks of a runtime's only worker during `read`.
 fn releases_the_worker(disk: &RocksDisk, read: fn(&RocksDisk)) -> bool {
     let threads = Arc::new(AtomicUsize::new(0));
     let (started, disk) = (Arc::clone(&threads), disk.clone());

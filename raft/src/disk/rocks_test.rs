@@ -78,7 +78,7 @@ async fn an_incomplete_unsynced_write_is_dropped() {
 }
 
 #[tokio::test]
-async fn the_same_damage_to_synced_data_is_refused() {
+async fn damage_to_synced_data_is_refused() {
     for damage in INCOMPLETE_WRITES {
         let dir = crashed_log().await;
         edit(dir.path(), ".log", |wal| damage(wal, 80 << 10));

@@ -1,20 +1,20 @@
-//! Do log and state of a group still belong together?
+//! Checks at startup that a group's log and state are consistent.
 //!
-//! A database cut short opens without complaint: a shorter log looks like one that was never longer. But each of the
-//! two databases remembers something of the other, and the marks of a group stand in a fixed order:
+//! A truncated database opens without error, because it looks like one that was never longer. But the log and the state
+//! each record positions that constrain the other:
 //!
 //! ```text
 //!   purged ≤ snapshot ≤ applied ≤ committed ≤ written        term of each ≤ term voted for
 //! ```
 //!
-//! What breaks the order was lost, and a node that has lost something it promised must not go on under its name.
+//! A violation means that durable data was lost. Such a node must not continue under its id.
 
 use super::GroupLog;
 use crate::consensus::{RaftLogId, log_id_public};
 use crate::disk::Disk;
 use crate::types::{GroupId, LogId};
 
-/// What a node promised is no longer there. Nothing was changed.
+/// The node has lost durable data. Nothing was changed.
 #[derive(Debug, thiserror::Error)]
 pub enum Inconsistent {
     /// The state has applied entries that the log does not have.
@@ -27,10 +27,10 @@ pub enum Inconsistent {
         group: GroupId,
         /// The last applied entry.
         applied: LogId,
-        /// Where the log ends.
+        /// The last entry in the log.
         last: Option<LogId>,
     },
-    /// The log was purged further than the state goes.
+    /// The log was purged beyond the last applied entry.
     #[error(
         "group {group}: the log is purged up to {purged}, but the state goes only to {}: the state was cut short; \
          nothing was changed: replace this node, or restore its data from a copy", shown(.applied)
@@ -43,7 +43,7 @@ pub enum Inconsistent {
         /// The last applied entry.
         applied: Option<LogId>,
     },
-    /// An entry is of a later term than the node ever voted in.
+    /// An entry has a later term than the node's stored vote.
     #[error(
         "group {group}: entry {seen} is of a later term than this node has voted in ({voted}): its vote was lost, and \
          it might vote twice; nothing was changed: replace this node, or restore its data from a copy"
@@ -53,7 +53,7 @@ pub enum Inconsistent {
         group: GroupId,
         /// The entry.
         seen: LogId,
-        /// The greatest term voted in; 0 if none.
+        /// The term of the stored vote; 0 if there is none.
         voted: u64,
     },
 }
@@ -62,8 +62,8 @@ fn shown(id: &Option<LogId>) -> String {
     id.map_or("nothing".to_owned(), |id| id.to_string())
 }
 
-/// Checks the marks of a group. `installed` is the entry of the snapshot that the state came from, if it came from
-/// one: right after that, and only then, the state may be ahead of the log.
+/// Checks the log positions of a group. `installed` is the last entry of the snapshot that was last installed, if any.
+/// The state may be ahead of the log only directly after that installation.
 pub(crate) fn check<D: Disk>(
     group: GroupId,
     log: &GroupLog<D>,

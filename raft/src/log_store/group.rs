@@ -1,4 +1,4 @@
-//! One group in the log.
+//! The log of one group.
 
 use std::ops::{Bound, ControlFlow, RangeBounds};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -17,14 +17,14 @@ use crate::consensus::{
 use crate::disk::{Batch, Disk, KeyRange};
 use crate::types::GroupId;
 
-/// One group in the log. A clone reads and writes the same.
+/// A handle to the log of one group. Clones share the log.
 #[derive(Debug, Clone)]
 pub(crate) struct GroupLog<D> {
     group: GroupId,
     disk: D,
     writer: WriterHandle,
     shared: Arc<Mutex<Shared>>,
-    /// The number of the last write known to be saved.
+    /// Sequence number of the last synced write.
     saved: watch::Sender<u64>,
 }
 
@@ -56,7 +56,7 @@ impl<D: Disk> GroupLog<D> {
     }
 
     fn lock(&self) -> MutexGuard<'_, Shared> {
-        // Each holder only moves marks forward or pushes entries; a panic in between leaves nothing half done.
+        // Lock holders only advance positions or push entries, so a poisoned lock is still consistent.
         self.shared.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
@@ -76,12 +76,12 @@ impl<D: Disk> GroupLog<D> {
         self.lock().committed
     }
 
-    /// About how many bytes the entries with `from <= index < to` take.
+    /// Approximate size of the entries with `from <= index < to`.
     pub(crate) fn size_bytes(&self, from: u64, to: u64) -> u64 {
         self.lock().sizes.between(from, to)
     }
 
-    /// The first of the entries before `end` that take about `bytes_max` at most together.
+    /// The lowest index from which the entries before `end` fit in about `bytes_max`.
     pub(crate) fn first_within(&self, end: u64, bytes_max: u64) -> u64 {
         self.lock().sizes.first_within(end, bytes_max)
     }
@@ -119,7 +119,7 @@ impl<D: Disk> GroupLog<D> {
         Ok(())
     }
 
-    /// Notes how far the group is committed. Nobody waits for it: it spares replaying from further back, no more.
+    /// Stores the committed index without waiting for a sync. It is only a hint for recovery after a restart.
     pub(crate) async fn save_committed(&self, committed: Option<RaftLogId>) -> Result<(), Error> {
         let mut batch = Batch::default();
         {
@@ -131,7 +131,7 @@ impl<D: Disk> GroupLog<D> {
         Ok(self.writer.submit(Request { batch, saved: None }).await?)
     }
 
-    /// Cuts off everything behind `last`; done on stable storage when this returns.
+    /// Removes all entries after `last`. The removal is durable when this returns.
     pub(crate) async fn truncate_after(&self, last: Option<RaftLogId>) -> Result<(), Error> {
         let mut batch = Batch::default();
         {
@@ -167,7 +167,7 @@ impl<D: Disk> GroupLog<D> {
 
     async fn save(&self, batch: Batch) -> Result<(), Error> {
         let (tx, rx) = oneshot::channel();
-        // Who asked may be gone; then nobody needs to know.
+        // The send fails if the caller was cancelled.
         let saved: SyncCallback = Box::new(move || tx.send(()).unwrap_or_default());
         self.writer.submit(Request { batch, saved: Some(saved) }).await?;
         rx.await.map_err(|_| Error::Disk(crate::disk::Error::Closed))
@@ -180,13 +180,13 @@ impl<D: Disk> GroupLog<D> {
         let _ = self.saved.subscribe().wait_for(|saved| *saved >= write).await;
     }
 
-    /// The entries of a range, without a gap; fewer only where the log begins or ends within it.
+    /// Reads the entries of a range, without gaps. The range is clamped to the log.
     pub(crate) fn read(&self, range: impl RangeBounds<u64>) -> Result<Vec<RaftEntry>, Error> {
         let (from, to) = half_open(&range);
         self.read_some(from, to, usize::MAX)
     }
 
-    /// The entries with `from <= index < to`, as many as take about `bytes_max`, and at least one if there is one.
+    /// Reads entries with `from <= index < to`, up to about `bytes_max`. Returns at least one if any exists.
     pub(crate) fn read_some(&self, from: u64, to: u64, bytes_max: usize) -> Result<Vec<RaftEntry>, Error> {
         // Purged entries stay on disk until the writer gets to them.
         let from = from.max(self.purged().map_or(0, |id| id.index + 1));
@@ -195,7 +195,7 @@ impl<D: Disk> GroupLog<D> {
         if from >= disk_end {
             return Ok(newest.into_iter().take_while(|entry| room.takes(entry)).collect());
         }
-        // What memory no longer has was saved before it left, so it is on disk unless it is purged by now.
+        // Entries leave memory only after they are synced, so these are on disk unless they were just purged.
         let mut entries = self.read_disk(&key::entries(self.group, from, disk_end), &mut room)?;
         entries.extend(newest.into_iter().take_while(|entry| room.takes(entry)));
         let gap = entries.windows(2).find(|pair| pair[0].log_id.index + 1 != pair[1].log_id.index);
@@ -239,8 +239,8 @@ impl<D: Disk> GroupLog<D> {
 struct ByteBudget(usize);
 
 impl ByteBudget {
-    /// Whether an entry is still returned: it is while anything is left, whatever its size. After the first that is
-    /// not, none is.
+    /// Charges an entry to the budget. Returns true if any budget was left, whatever the entry's size. Once it returns
+    /// false, it always does.
     fn takes(&mut self, entry: &RaftEntry) -> bool {
         let takes = self.0 > 0;
         self.0 = self.0.saturating_sub(entry_bytes(entry));

@@ -1,12 +1,12 @@
 //! The keys and values of the log database, byte by byte.
 //!
 //! ```text
-//!   key    group u16 │ 0x00 │ name u8          a mark: 1 vote, 2 committed, 3 purged
+//!   key    group u16 │ 0x00 │ name u8          metadata: 1 vote, 2 committed, 3 purged
 //!   key    group u16 │ 0x01 │ index u64        an entry
 //!   value  format u8 = 1 │ protobuf
 //! ```
 //!
-//! All numbers are big-endian, so that the rows of a group lie together and its entries in order.
+//! All numbers are big-endian, so that the rows of a group are contiguous and its entries sort by index.
 
 use bytes::{BufMut, Bytes, BytesMut};
 use prost::Message;
@@ -15,7 +15,7 @@ use crate::consensus::{Unreadable, unreadable};
 use crate::disk::KeyRange;
 use crate::types::GroupId;
 
-/// The format of all values of today.
+/// The current format byte of all values.
 pub(crate) const FORMAT: u8 = 1;
 
 /// The metadata that a group stores beside its entries.
@@ -57,16 +57,16 @@ pub(crate) fn index_of(key: &[u8]) -> Result<u64, Unreadable> {
     index.map(|bytes| u64::from_be_bytes(*bytes)).ok_or_else(|| unreadable("log key", format!("{key:02x?}")))
 }
 
-/// Puts the format byte before a record.
+/// Encodes a record, prefixed with the format byte.
 pub(crate) fn encode(record: &impl Message) -> Bytes {
     let mut value = BytesMut::with_capacity(1 + record.encoded_len());
     value.put_u8(FORMAT);
-    // A `BytesMut` grows as needed, which is the only thing encoding can fail on.
+    // Encoding fails only for lack of space, and a `BytesMut` grows as needed.
     let _ = record.encode(&mut value);
     value.freeze()
 }
 
-/// Reads a record behind its format byte.
+/// Decodes a record that is prefixed with the format byte.
 pub(crate) fn decode<M: Message + Default>(kind: &'static str, mut value: Bytes) -> Result<M, Unreadable> {
     match value.first() {
         Some(&FORMAT) => M::decode(value.split_off(1)).map_err(|e| unreadable(kind, e)),

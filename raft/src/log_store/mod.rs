@@ -1,14 +1,14 @@
-//! The log: what a node has promised.
+//! The Raft log store.
 //!
-//! It owns the entries, the vote and the marks of all groups of a node, in one database with one [writer]. What it
-//! promises to the consensus above:
+//! It keeps the entries, votes and log positions of all groups of a node in one database with one [writer]. It
+//! guarantees that:
 //!
-//! - an appended entry is readable at once, and *saved* only after the sync of its round;
-//! - a vote is on stable storage before anyone is told of it;
-//! - vote, committed and purged never go back;
-//! - what is on disk is a gapless run of entries at all times, because every round is one batch.
+//! - an appended entry is readable immediately, and counts as *saved* only after its batch is synced;
+//! - a vote is on stable storage before it is sent;
+//! - the vote and the committed and purged indexes never decrease;
+//! - the entries on disk never have a gap, because each round of the writer is one atomic batch.
 //!
-//! [`Log`] is the database of a node, a [`GroupLog`] one group in it. Formats are drawn in [`key`].
+//! [`Log`] is a node's database, and [`GroupLog`] is one group in it. [`key`] documents the formats.
 
 mod check;
 mod group;
@@ -38,13 +38,13 @@ use crate::telemetry::Instruments;
 use crate::types::GroupId;
 use writer::WriterHandle;
 
-/// The log does not do what was asked.
+/// A log operation failed.
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
-    /// The disk does not.
+    /// The disk failed.
     #[error(transparent)]
     Disk(#[from] crate::disk::Error),
-    /// What is there cannot be read.
+    /// A stored record cannot be decoded.
     #[error(transparent)]
     Unreadable(#[from] Unreadable),
     /// Entries are missing in the middle.
@@ -52,7 +52,7 @@ pub enum Error {
     Hole {
         /// The group.
         group: GroupId,
-        /// The first index that is not there.
+        /// The first missing index.
         index: u64,
     },
 }
@@ -74,8 +74,8 @@ pub struct Log<D> {
 }
 
 impl<D: Disk> Log<D> {
-    /// Takes over a log database. The future is the writer: it must run, best on a thread of its own, and ends when
-    /// the log and all its groups are gone, or at the first failure.
+    /// Wraps a log database. The returned future is the writer, which the caller must run, preferably on its own
+    /// thread. It ends when the log and all its groups are dropped, or at the first failure.
     pub fn open(disk: D, fatal: FatalHook) -> (Self, impl Future<Output = ()> + Send + 'static) {
         Self::open_instrumented(disk, fatal, Instruments::default())
     }
@@ -89,7 +89,7 @@ impl<D: Disk> Log<D> {
         (Log { disk, writer: handle }, writer.run())
     }
 
-    /// Becomes ready once the database is closed.
+    /// Resolves once the database is closed.
     pub(crate) fn closed(&self) -> BoxFuture<'static, ()> {
         self.disk.closed()
     }

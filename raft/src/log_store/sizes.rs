@@ -1,12 +1,12 @@
-//! How many bytes the log of a group takes, and where.
+//! Tracks the approximate size of a group's log by index range.
 //!
-//! The log is counted in pieces, so that knowing this costs a little memory for each MiB of log. A piece that is cut
-//! keeps counting as a whole: the log never looks smaller than it is, and larger by a piece at its beginning and one
-//! for each time that its end was cut off, which only a new leader does.
+//! Sizes are kept per piece of about 1 MiB, which needs little memory. A partly removed piece keeps its full size, so
+//! the log is never underestimated. It is overestimated by at most one piece at its start, and one per truncation.
+//! Truncations happen only after a leader change.
 
 use std::collections::VecDeque;
 
-/// About how much a piece holds; an entry that is larger is a piece of its own.
+/// Target size of a piece. A larger entry forms a piece of its own.
 const PIECE_BYTES: u64 = 1 << 20;
 
 /// The entries with `begin <= index < end`.
@@ -19,12 +19,12 @@ struct Piece {
 
 #[derive(Debug, Default)]
 pub(crate) struct Sizes {
-    /// In the order of the log, none of them empty.
+    /// Non-empty pieces, in log order.
     pieces: VecDeque<Piece>,
 }
 
 impl Sizes {
-    /// What lies on a disk that tells how large a range of entries is.
+    /// Builds the pieces of an existing log. `size` returns the size of an index range on disk.
     pub(crate) fn load<E>(begin: u64, end: u64, size: &dyn Fn(u64, u64) -> Result<u64, E>) -> Result<Self, E> {
         let mut sizes = Sizes::default();
         if begin < end {
@@ -33,7 +33,7 @@ impl Sizes {
         Ok(sizes)
     }
 
-    /// Halves what is larger than a piece.
+    /// Bisects a range until each half fits in a piece.
     fn split<E>(&mut self, piece: Piece, size: &dyn Fn(u64, u64) -> Result<u64, E>) -> Result<(), E> {
         let Piece { begin, end, size_bytes } = piece;
         if size_bytes <= PIECE_BYTES || end - begin == 1 {
@@ -47,7 +47,7 @@ impl Sizes {
         Ok(())
     }
 
-    /// An entry is appended.
+    /// Records an appended entry.
     pub(crate) fn push(&mut self, index: u64, size_bytes: u64) {
         match self.pieces.back_mut() {
             Some(last) if last.end == index && last.size_bytes + size_bytes <= PIECE_BYTES => {
@@ -58,7 +58,7 @@ impl Sizes {
         }
     }
 
-    /// Everything from `next` on is cut off.
+    /// Records the removal of all entries from `next` on.
     pub(crate) fn truncate_from(&mut self, next: u64) {
         while self.pieces.pop_back_if(|last| last.begin >= next).is_some() {}
         if let Some(last) = self.pieces.back_mut() {
@@ -66,7 +66,7 @@ impl Sizes {
         }
     }
 
-    /// Everything before `begin` is gone.
+    /// Records the removal of all entries before `begin`.
     pub(crate) fn purge_before(&mut self, begin: u64) {
         while self.pieces.pop_front_if(|first| first.end <= begin).is_some() {}
         if let Some(first) = self.pieces.front_mut() {
@@ -74,13 +74,13 @@ impl Sizes {
         }
     }
 
-    /// About how many bytes the entries with `from <= index < to` take.
+    /// Approximate size of the entries with `from <= index < to`.
     pub(crate) fn between(&self, from: u64, to: u64) -> u64 {
         let newest = self.pieces.iter().rev().skip_while(|piece| piece.begin >= to);
         newest.take_while(|piece| piece.end > from).map(|piece| piece.size_bytes).sum()
     }
 
-    /// The first of the entries before `end` that take about `bytes_max` at most together; `end` if there is none.
+    /// The lowest index from which the entries before `end` fit in about `bytes_max`; `end` if none fits.
     pub(crate) fn first_within(&self, end: u64, bytes_max: u64) -> u64 {
         let mut size_bytes = 0;
         let newest = self.pieces.iter().rev().skip_while(|piece| piece.begin >= end);

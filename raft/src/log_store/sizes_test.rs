@@ -1,4 +1,4 @@
-//! The sizes of a log against a plain list of them.
+//! Compares `Sizes` with a model that stores the size of every entry.
 
 use std::collections::BTreeMap;
 
@@ -6,7 +6,7 @@ use proptest::prelude::*;
 
 use super::sizes::Sizes;
 
-/// What a piece that is cut may add.
+/// Maximum overestimate from one partly removed piece.
 const PIECE_BYTES: u64 = 1 << 20;
 
 #[derive(Debug, Clone)]
@@ -33,7 +33,7 @@ fn sum(log: &BTreeMap<u64, u64>, from: u64, to: u64) -> u64 {
 
 proptest! {
     #[test]
-    fn a_log_looks_larger_by_what_is_cut_at_most_and_never_smaller(steps in steps(), bytes_max in 0..40_000_000_u64) {
+    fn size_estimate_is_an_upper_bound_within_one_piece_per_cut(steps in steps(), bytes_max in 0..40_000_000_u64) {
         let (mut sizes, mut log) = (Sizes::default(), BTreeMap::new());
         let (mut first, mut end, mut cuts) = (0, 0, 1);
         for step in steps {
@@ -67,7 +67,7 @@ proptest! {
             let slack = cuts * PIECE_BYTES;
             prop_assert!((is..=is + slack).contains(&told), "{told} are told, {is} there are");
 
-            // What stays is not more than wanted, and about one piece before it would be too much.
+            // The retained entries fit the limit, and fall short of it only by the rounding to pieces.
             let middle = first + (end - first) * 2 / 3;
             let from = sizes.first_within(middle, bytes_max);
             prop_assert!(first <= from && from <= middle, "{first} {from} {middle}");

@@ -1,4 +1,4 @@
-//! The log as the consensus library asks for it.
+//! Implements openraft's log storage traits.
 
 use std::fmt::Debug;
 use std::io;
@@ -13,7 +13,7 @@ use super::{Error, GroupLog};
 use crate::consensus::{RaftEntry, RaftLogId, RaftVote, Runtime, Types};
 use crate::disk::Disk;
 
-/// About how many bytes one read returns at most, for replication and for applying.
+/// Approximate size limit of one read, for replication and for applying.
 const READ_BYTES: usize = 8 << 20;
 
 fn next_index(id: Option<RaftLogId>) -> u64 {
@@ -32,9 +32,9 @@ impl<RT: Runtime, D: Disk> RaftLogReader<Types<RT>> for GroupLog<D> {
         Ok(self.vote())
     }
 
-    /// The entries to apply. A quorum of others may have them before this node: they wait here until they are saved,
-    /// so that the state never knows of an entry that the log can still lose. That makes a log that was cut short
-    /// plain to see: it ends before what is applied.
+    /// Streams the entries to apply. An entry can be committed before this node has synced it, so the stream waits for
+    /// the local sync. The state therefore never contains an entry that the log can still lose, and a log that ends
+    /// before the applied index is known to be truncated.
     ///
     /// A missing entry is an error: in release builds openraft would report the whole range as applied.
     async fn entries_stream<RB: RangeBounds<u64> + Clone + Debug + OptionalSend>(
@@ -59,7 +59,7 @@ impl<RT: Runtime, D: Disk> RaftLogReader<Types<RT>> for GroupLog<D> {
                 Some((stream::iter(entries), Some(last + 1)))
             }
         });
-        // Applying asks once more after the end.
+        // openraft polls the stream again after its end.
         Box::pin(pieces.flatten().fuse())
     }
 

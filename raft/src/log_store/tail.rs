@@ -1,31 +1,31 @@
-//! The end of a group's log in memory.
+//! The in-memory tail of a group's log.
 //!
-//! An entry must be readable as soon as it is appended, while it reaches the disk only with the next round of the
-//! writer. So the newest entries stay here: all that are not yet saved, and some more, because the ones to be applied
-//! or sent are nearly always among the newest.
+//! An entry must be readable as soon as it is appended, but reaches the disk only in the writer's next round. The tail
+//! therefore holds all unsynced entries. It also caches recent synced ones, because applying and replication nearly
+//! always read the newest entries.
 //!
 //! ```text
 //!   purged … on disk only … │ first ………… saved ………… last │
 //!                            └──────── in memory ─────────┘
 //! ```
 //!
-//! *Saved* is told by the number of the write, not by the index: after entries were cut off and others appended in
-//! their place, a late word about the old ones must not count for the new ones.
+//! Syncs are tracked by write number instead of by index. After a truncation, a late sync notification for the old
+//! entries must not count for the new entries at the same indexes.
 
 use std::collections::VecDeque;
 
 use crate::consensus::{RaftEntry, RaftLogId, entry_bytes};
 
-/// Saved entries beyond this count leave memory.
+/// Maximum number of entries before synced ones are evicted.
 const KEEP_ENTRIES: usize = 4096;
-/// Saved entries beyond this size leave memory. Each group has a tail, so this counts as often as there are groups.
+/// Maximum size before synced entries are evicted. The limit is per group.
 const KEEP_BYTES: usize = 1 << 20;
 
 #[derive(Debug, Default)]
 pub(crate) struct Tail {
     entries: VecDeque<(RaftEntry, u64)>,
     size_bytes: usize,
-    /// The last entry, here or on disk; what was purged counts when nothing else is there.
+    /// The last entry, in memory or on disk. In an empty log, the last purged entry.
     last: Option<RaftLogId>,
     purged: Option<RaftLogId>,
     writes: u64,
@@ -45,7 +45,7 @@ impl Tail {
         self.purged
     }
 
-    /// Numbers a write, so that [`Tail::saved`] can name it later.
+    /// Allocates a write number, to be passed to [`Tail::saved`] after the sync.
     pub(crate) fn begin_write(&mut self) -> u64 {
         self.writes += 1;
         self.writes
@@ -59,7 +59,7 @@ impl Tail {
         self.entries.push_back((entry, write));
     }
 
-    /// All writes up to this one are on stable storage.
+    /// Records that all writes up to `write` are on stable storage.
     pub(crate) fn saved(&mut self, write: u64) {
         self.saved = self.saved.max(write);
         while self.entries.len() > KEEP_ENTRIES || self.size_bytes > KEEP_BYTES {
@@ -70,14 +70,14 @@ impl Tail {
         }
     }
 
-    /// The write that must be saved for the entry to be on stable storage; `None` if it is there already.
+    /// The number of the unsynced write that contains an entry. `None` if the entry is already synced.
     pub(crate) fn unsaved_write(&self, index: u64) -> Option<u64> {
         let first = self.entries.front()?.0.log_id.index;
         let at = usize::try_from(index.checked_sub(first)?).ok()?;
         self.entries.get(at).map(|(_, write)| *write).filter(|write| *write > self.saved)
     }
 
-    /// Cuts off everything behind `last`.
+    /// Removes all entries after `last`.
     pub(crate) fn truncate_after(&mut self, last: Option<RaftLogId>) {
         let next = last.map_or(0, |id| id.index + 1);
         while let Some((entry, _)) = self.entries.back() {
@@ -101,7 +101,8 @@ impl Tail {
         self.last = later(self.last, Some(upto));
     }
 
-    /// The entries of `from..to` that are here, and the index up to which (exclusive) one must look on disk.
+    /// Returns the exclusive index up to which `from..to` must be read from disk, and the remaining entries from
+    /// memory.
     pub(crate) fn read(&self, from: u64, to: u64) -> (u64, Vec<RaftEntry>) {
         let from = from.max(self.purged.map_or(0, |id| id.index + 1));
         let to = to.min(self.last.map_or(0, |id| id.index + 1));

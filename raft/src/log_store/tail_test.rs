@@ -1,4 +1,4 @@
-//! The tail against a model: a plain list of entries, of which a part is on disk.
+//! Compares `Tail` with a model: a list of entries, some of which are on disk.
 
 use std::collections::BTreeMap;
 
@@ -39,9 +39,9 @@ fn steps() -> impl Strategy<Value = Vec<Step>> {
 
 proptest! {
     #[test]
-    fn what_memory_lacks_is_on_disk(steps in steps()) {
+    fn tail_and_disk_together_hold_the_whole_log(steps in steps()) {
         let mut tail = Tail::new(None, None);
-        // The whole log, and of each write what a disk would have once it is saved.
+        // The model: the whole log, and the entries that synced writes have put on disk.
         let (mut log, mut disk) = (BTreeMap::new(), BTreeMap::new());
         let mut pending: Vec<(u64, Vec<RaftLogId>)> = Vec::new();
         let (mut next, mut purged) = (0_u64, None);
@@ -91,7 +91,7 @@ proptest! {
 }
 
 #[test]
-fn a_late_word_about_entries_that_were_cut_off_does_not_count_for_others() {
+fn late_sync_of_truncated_entries_does_not_cover_their_replacements() {
     let mut tail = Tail::new(None, None);
     let old = tail.begin_write();
     tail.push(entry(1, 0), old);

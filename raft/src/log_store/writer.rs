@@ -1,14 +1,14 @@
-//! One writer for all groups of a node.
+//! Group commit: one log writer for all groups of a node.
 //!
 //! ```text
 //!   group 1 ──append──┐
-//!   group 2 ──vote────┤ bounded queue ──▶ round: one batch ──▶ write ──▶ sync ──▶ tell everyone in the round
-//!   group 3 ──purge───┘                          (whatever waits, up to a count and a size)
+//!   group 2 ──vote────┤ bounded queue ──▶ round: one batch ──▶ write ──▶ sync ──▶ run the round's callbacks
+//!   group 3 ──purge───┘                          (all queued requests, up to a count and a size)
 //! ```
 //!
-//! While one round syncs, the next one gathers: with many groups the disk still sees one sync at a time. A round in
-//! which nobody needs to know is written and not synced. After the first failure the [`FatalHook`] is told and the
-//! writer ends: nobody in that round, nor after it, ever hears that something was saved.
+//! Requests queue up while a round syncs, so the disk sees one sync at a time, however many groups there are. A round
+//! without callbacks is written but not synced. On the first failure, the writer calls the [`FatalHook`] and exits, so
+//! no request in that round or later is acknowledged.
 
 use std::fmt;
 
@@ -19,11 +19,11 @@ use crate::failpoint::{self, Failpoint};
 use crate::phase::{self, Phase, PhaseGuard};
 use crate::telemetry::Instruments;
 
-/// How many requests may wait.
+/// Capacity of the request queue.
 const QUEUE: usize = 4096;
-/// How many requests a round takes at most.
+/// Maximum number of requests per round.
 const ROUND_REQUESTS: usize = 4096;
-/// About how many bytes a round takes at most.
+/// Approximate size limit of a round.
 const ROUND_BYTES: usize = 16 << 20;
 
 /// Called once a request is on stable storage. Never called if the write fails.
@@ -31,7 +31,7 @@ pub(crate) type SyncCallback = Box<dyn FnOnce() + Send>;
 
 pub(crate) struct Request {
     pub(crate) batch: Batch,
-    /// Called after the sync; `None` if nobody needs to know, which then needs no sync either.
+    /// Called after the sync. A request without a callback needs no sync.
     pub(crate) saved: Option<SyncCallback>,
 }
 
@@ -41,18 +41,18 @@ impl fmt::Debug for Request {
     }
 }
 
-/// Where requests go. The writer ends when the last of these is gone.
+/// Submits requests to the writer, which exits when the last handle is dropped.
 #[derive(Debug, Clone)]
 pub(crate) struct WriterHandle(mpsc::Sender<Request>);
 
 impl WriterHandle {
-    /// Hands a request in, waiting while the queue is full. Requests are written in the order of these calls.
+    /// Queues a request, waiting while the queue is full. Requests are written in call order.
     pub(crate) async fn submit(&self, request: Request) -> Result<(), Error> {
         self.0.send(request).await.map_err(|_| Error::Closed)
     }
 }
 
-/// The writer and the way to it.
+/// Creates the writer and its handle.
 pub(crate) fn writer<D: Disk>(disk: D, fatal: FatalHook, instruments: Instruments) -> (WriterHandle, Writer<D>) {
     let (tx, rx) = mpsc::channel(QUEUE);
     (WriterHandle(tx), Writer { disk, requests: rx, fatal, instruments })

@@ -13,24 +13,24 @@ use crate::consensus::{RaftLogId, RaftVote};
 use crate::group::Raft;
 use crate::node::Environment;
 
-/// How many appends of one group are handed to it before the first is answered.
-const INBOX_UNDER_WAY: usize = 64;
+/// Maximum number of a group's appends in flight on the follower.
+const IN_FLIGHT_MAX: usize = 64;
 
-/// Hands the appends of one group to it in order, many before the first is answered.
+/// Passes a group's appends to openraft in order, pipelined, and sends the replies.
 pub(super) async fn answer_appends<E: Environment>(
     port: Raft<E>,
     mut frames: mpsc::Receiver<Frame>,
     replies: mpsc::Sender<Frame>,
 ) {
-    let mut under_way = FuturesOrdered::new();
+    let mut in_flight = FuturesOrdered::new();
     loop {
         let reply = tokio::select! {
             biased;
-            Some(reply) = under_way.next(), if !under_way.is_empty() => reply,
-            frame = frames.recv(), if under_way.len() < INBOX_UNDER_WAY => match frame {
+            Some(reply) = in_flight.next(), if !in_flight.is_empty() => reply,
+            frame = frames.recv(), if in_flight.len() < IN_FLIGHT_MAX => match frame {
                 Some(frame) => {
-                    // The first poll puts it into the queue of the group, and polls come in the order of pushes.
-                    under_way.push_back(append::<E>(port.clone(), frame).boxed());
+                    // The first poll enqueues the request in the group, and futures are first polled in push order.
+                    in_flight.push_back(append::<E>(port.clone(), frame).boxed());
                     continue;
                 }
                 None => return,

@@ -32,28 +32,28 @@ pub trait CallHandler: Send + Sync + 'static {
     fn introduce(&self, question: Bytes) -> BoxFuture<'static, Bytes>;
 }
 
-/// A call has no answer.
+/// A remote call failed.
 #[derive(Debug, Clone, thiserror::Error)]
 pub enum CallError {
-    /// Nothing was done.
+    /// The peer did not execute the call.
     #[error("node {to} was not asked: {reason}")]
     NotAsked {
         /// The node.
         to: NodeId,
-        /// Why.
+        /// The cause.
         reason: String,
     },
-    /// It was asked, and may have acted.
+    /// The call was sent, and the peer may have executed it.
     #[error("node {to} did not answer: {reason}")]
     NoAnswer {
         /// The node.
         to: NodeId,
-        /// Why.
+        /// The cause.
         reason: String,
     },
 }
 
-/// Asks other nodes. A clone is another handle to the same; it outlives its node, and then reaches nobody.
+/// A cloneable handle for calling other nodes. It may outlive its node, after which all calls fail.
 pub struct Caller<E: Environment> {
     pub(crate) peers: Weak<Peers<E::Transport>>,
     pub(crate) groups: Weak<Mutex<BTreeMap<GroupId, Group<E>>>>,
@@ -72,7 +72,7 @@ impl<E: Environment> fmt::Debug for Caller<E> {
 }
 
 impl<E: Environment> Caller<E> {
-    /// Asks a member. Dropped, nobody waits for the answer, and what was asked is done all the same.
+    /// Calls a cluster member. Dropping the future does not cancel the call on the peer.
     pub async fn call(&self, to: NodeId, question: Bytes) -> Result<Bytes, CallError> {
         self.call_over(Traffic::General, to, question).await
     }
@@ -97,14 +97,14 @@ impl<E: Environment> Caller<E> {
         }
     }
 
-    /// Where the nodes of the cluster are reached from now on, whatever the groups remember.
+    /// Sets the nodes' addresses, overriding those in the groups' memberships.
     pub fn reached_at(&self, addresses: BTreeMap<NodeId, PeerAddress>) {
         if let Some(peers) = self.peers.upgrade() {
             peers.reached_at(addresses);
         }
     }
 
-    /// Where a member is reached, as the groups of this node know it.
+    /// A member's address, according to the memberships of this node's groups.
     fn address(&self, of: NodeId) -> Option<PeerAddress> {
         let groups = self.groups.upgrade()?;
         let groups: Vec<_> = groups.lock().unwrap_or_else(PoisonError::into_inner).values().cloned().collect();
@@ -113,7 +113,7 @@ impl<E: Environment> Caller<E> {
 }
 
 impl<E: Environment> Caller<E> {
-    /// Asks whoever listens at an address, in a cluster or not.
+    /// Sends the `Introduce` RPC to an address. The node there need not belong to a cluster.
     pub async fn introduce(&self, address: &PeerAddress, question: Bytes) -> Result<Bytes, Error> {
         let gone = || Error::Refused("this node is stopping".into());
         let transport = Arc::clone(self.peers.upgrade().ok_or_else(gone)?.transport());

@@ -1,4 +1,4 @@
-//! What a group asks of its peers.
+//! The client side of a group's Raft RPCs.
 
 use std::collections::VecDeque;
 use std::future::Future;
@@ -31,22 +31,22 @@ use crate::log_retention::SnapshotTransfers;
 use crate::state_store::SnapshotData;
 use crate::types::{GroupId, NodeId, PeerAddress};
 
-/// How many appends of a group may be under way to a peer.
+/// Maximum number of a group's appends in flight to one peer.
 const PIPELINE: usize = 32;
-/// About how many bytes of entries one frame carries at most.
+/// Approximate size limit of the entries in one frame.
 const FRAME_BYTES: usize = 4 << 20;
-/// How long an append may take before its stream is given up. A dead connection is noticed sooner.
+/// Time limit of an append, after which its stream is abandoned. A dead connection is detected sooner.
 const APPEND_TIMEOUT: Duration = Duration::from_secs(5);
 /// Delay before the first retry to an unreachable peer.
 const BACKOFF: Duration = Duration::from_millis(200);
 /// Longest delay between snapshot attempts. Each attempt writes out the whole group, so the delay doubles up to this.
 const SNAPSHOT_BACKOFF_MAX: Duration = Duration::from_secs(3);
-/// How large a piece of a snapshot is.
+/// Size of a snapshot chunk.
 const CHUNK_BYTES: usize = 1 << 20;
-/// How many pieces may be under way.
+/// Maximum number of snapshot chunks queued for sending.
 const CHUNKS_AHEAD: usize = 4;
 
-/// Makes the clients of one group.
+/// Creates the clients of one group.
 pub(crate) struct Clients<T, D> {
     pub(crate) group: GroupId,
     pub(crate) peers: Arc<Peers<T>>,
@@ -86,7 +86,7 @@ impl<T: Transport, D> Clients<T, D> {
     }
 }
 
-/// What one group asks of one peer.
+/// The RPC client of one group for one peer.
 pub(crate) struct Client<T, D> {
     group: GroupId,
     me: NodeId,
@@ -134,7 +134,7 @@ impl<T: Transport, D: StateDisk> Client<T, D> {
         }
     }
 
-    /// Sends an append, in several frames if it is large, and returns what awaits the answers.
+    /// Sends an append, in several frames if it is large. The result awaits the replies.
     async fn start_append<RT: Runtime>(
         &self,
         request: AppendEntriesRequest<Types<RT>>,
@@ -156,7 +156,7 @@ impl<T: Transport, D: StateDisk> Client<T, D> {
     }
 }
 
-/// How many entries fit into one frame: at least one, if there is one.
+/// Number of entries that fit in one frame. At least one, unless `entries` is empty.
 fn fitting(entries: &[RaftEntry]) -> usize {
     let mut size_bytes = 0;
     let fit = entries.iter().take_while(|entry| {
@@ -174,8 +174,7 @@ struct PendingAppend {
 }
 
 impl PendingAppend {
-    /// The outcome of the whole: that of the first frame that did not go through, or of the last one. May be dropped
-    /// and called again.
+    /// The outcome of the first frame that failed, or else of the last frame. Cancel-safe.
     async fn outcome<RT: Runtime>(&mut self) -> Result<StreamAppendResult<Types<RT>>, Error> {
         let last = self.answers.back().and_then(|(last, _)| *last);
         let outcome = self.answered::<RT>().await;
@@ -189,7 +188,7 @@ impl PendingAppend {
             let reply = wire::append_reply_in::<RT>(body, last)?;
             self.answers.pop_front();
             if !reply.is_success() || self.answers.is_empty() {
-                // A conflict names the entry before the first one, and there is none to conflict at the beginning.
+                // A conflict refers to `prev`, so it is impossible at the start of the log.
                 if reply.is_conflict() && self.prev.is_none() {
                     return Err(Error::Protocol("a conflict before the first entry".into()));
                 }
@@ -200,11 +199,11 @@ impl PendingAppend {
     }
 }
 
-/// Appends of one group on their way to one peer, in order.
+/// The in-flight appends of one group to one peer, in order.
 struct Pipeline<'a, RT: Runtime, T, D, S> {
     client: &'a Client<T, D>,
     input: Option<S>,
-    under_way: VecDeque<(PendingAppend, RT::Instant)>,
+    in_flight: VecDeque<(PendingAppend, RT::Instant)>,
 }
 
 type AppendItem<RT> = Result<StreamAppendResult<Types<RT>>, RPCError<Types<RT>>>;
@@ -216,30 +215,30 @@ where
     D: StateDisk,
     S: Stream<Item = AppendEntriesRequest<Types<RT>>> + Unpin + Send,
 {
-    /// The next outcome, in the order of the requests; after one that is not a success there are no more.
+    /// The next outcome, in request order. The stream ends after the first outcome that is not a success.
     async fn next(&mut self) -> Option<AppendItem<RT>> {
         loop {
-            let room = self.under_way.len() < PIPELINE;
-            let Self { client, input, under_way } = self;
+            let room = self.in_flight.len() < PIPELINE;
+            let Self { client, input, in_flight } = self;
             tokio::select! {
                 biased;
-                outcome = front::<RT>(under_way), if !under_way.is_empty() => {
-                    under_way.pop_front();
+                outcome = front::<RT>(in_flight), if !in_flight.is_empty() => {
+                    in_flight.pop_front();
                     let outcome = outcome.unwrap_or_else(|timeout| {
                         Err(RPCError::Timeout(client.timeout(RPCTypes::AppendEntries, timeout)))
                     });
                     if !matches!(outcome, Ok(Ok(_))) {
                         *input = None;
-                        under_way.clear();
+                        in_flight.clear();
                     }
                     return Some(outcome);
                 }
                 request = next_of(input), if room && input.is_some() => match request {
                     Some(request) => match client.start_append::<RT>(request).await {
-                        Ok(appending) => under_way.push_back((appending, RT::Instant::now() + APPEND_TIMEOUT)),
+                        Ok(appending) => in_flight.push_back((appending, RT::Instant::now() + APPEND_TIMEOUT)),
                         Err(error) => {
                             *input = None;
-                            under_way.clear();
+                            in_flight.clear();
                             return Some(Err(rpc_error(&error)));
                         }
                     },
@@ -259,9 +258,9 @@ async fn next_of<S: Stream + Unpin>(input: &mut Option<S>) -> Option<S::Item> {
 }
 
 async fn front<RT: Runtime>(
-    under_way: &mut VecDeque<(PendingAppend, RT::Instant)>,
+    in_flight: &mut VecDeque<(PendingAppend, RT::Instant)>,
 ) -> Result<AppendItem<RT>, Duration> {
-    let Some((appending, deadline)) = under_way.front_mut() else { return std::future::pending().await };
+    let Some((appending, deadline)) = in_flight.front_mut() else { return std::future::pending().await };
     match RT::timeout_at(*deadline, appending.outcome::<RT>()).await {
         Ok(outcome) => Ok(outcome.map_err(|e| rpc_error(&e))),
         Err(_) => Err(APPEND_TIMEOUT),
@@ -295,7 +294,7 @@ impl<RT: Runtime, T: Transport, D: StateDisk> RaftNetworkV2<Types<RT>> for Clien
     where
         S: Stream<Item = AppendEntriesRequest<Types<RT>>> + OptionalSend + Unpin + 'static,
     {
-        let pipeline = Pipeline::<RT, T, D, S> { client: self, input: Some(input), under_way: VecDeque::new() };
+        let pipeline = Pipeline::<RT, T, D, S> { client: self, input: Some(input), in_flight: VecDeque::new() };
         let outcomes = futures::stream::unfold(pipeline, |mut pipeline| async move {
             pipeline.next().await.map(|outcome| (outcome, pipeline))
         });
@@ -346,7 +345,7 @@ impl<RT: Runtime, T: Transport, D: StateDisk> RaftNetworkV2<Types<RT>> for Clien
             StreamingError::Unreachable(Unreachable::from_string(error))
         };
         let (applied, body) = snapshot.snapshot.into_body(self.group).await.map_err(|e| unreachable(&e))?;
-        // A second for every MiB, on top of what installing may take.
+        // Allow one second per MiB, in addition to the installation timeout.
         let timeout = option.soft_ttl() + Duration::from_secs(body.len_bytes() >> 20);
         let sent = self.send_snapshot(&vote, applied, body);
         tokio::select! {
@@ -366,7 +365,7 @@ impl<RT: Runtime, T: Transport, D: StateDisk> RaftNetworkV2<Types<RT>> for Clien
 }
 
 impl<T: Transport, D: StateDisk> Client<T, D> {
-    /// Sends an image and returns the vote of the peer once it is installed there.
+    /// Sends an image and returns the peer's vote once the peer has installed it.
     async fn send_snapshot(&self, vote: &RaftVote, applied: store::Applied, body: D::Body) -> Result<RaftVote, Error> {
         let hello = self.peers.hello_to(self.target);
         let header = store::SnapshotHeader {
@@ -381,7 +380,7 @@ impl<T: Transport, D: StateDisk> Client<T, D> {
         let (chunks, outgoing) = mpsc::channel(CHUNKS_AHEAD);
         let produce = async {
             let opening = SnapshotChunk { opening: Some(opening), data: Bytes::new() };
-            // A receiver that is gone has its reasons, and the answer tells them.
+            // If the receiver stops early, its reply gives the reason.
             let mut taken = chunks.send(opening).await.is_ok();
             let mut offset = 0;
             while taken && offset < body.len_bytes() {

@@ -19,7 +19,7 @@ use super::{Error, KEEP_ALIVE, MESSAGE_BYTES_MAX, PIPE_MESSAGES, PeerServer, Pip
 use crate::node::Environment;
 use crate::types::PeerAddress;
 
-/// How much may be under way on a stream before the receiver has taken it, in bytes.
+/// HTTP/2 flow control window of a stream, in bytes.
 const WINDOW: u32 = 8 << 20;
 
 type Connector =
@@ -61,7 +61,7 @@ impl GrpcTransport {
     }
 }
 
-/// What went wrong, which tonic tells last: by itself it says "transport error".
+/// The root cause of an error. tonic's own message is only "transport error".
 fn innermost<'a>(error: &'a (dyn std::error::Error + 'static)) -> &'a (dyn std::error::Error + 'static) {
     std::iter::successors(Some(error), |error| error.source()).last().unwrap_or(error)
 }
@@ -70,8 +70,8 @@ fn status(status: &Status) -> Error {
     Error::Protocol(status.to_string())
 }
 
-/// Why a question was not answered. People name the wrong port of a node as a seed, and whatever listens there has its
-/// own ways to say that it understands nothing.
+/// Converts the status of a failed `Introduce`. An unexpected code usually means that the seed address has the wrong
+/// port, where another service answers.
 fn not_introduced(address: &PeerAddress, answer: &Status) -> Error {
     match answer.code() {
         Code::FailedPrecondition | Code::Unavailable | Code::DeadlineExceeded | Code::Cancelled => status(answer),
@@ -119,7 +119,7 @@ impl<E: Environment> std::fmt::Debug for GrpcPeerService<E> {
 }
 
 impl<E: Environment> GrpcPeerService<E> {
-    /// The service, to be added to a server. Give the server a stream window of some MiB.
+    /// Creates the tonic service. Give its server a stream window of several MiB.
     pub fn service(server: Arc<PeerServer<E>>) -> PeerServiceServer<Self> {
         PeerServiceServer::new(GrpcPeerService(server))
             .max_decoding_message_size(MESSAGE_BYTES_MAX)
@@ -163,7 +163,7 @@ impl std::fmt::Debug for GrpcBootstrapService {
 }
 
 impl GrpcBootstrapService {
-    /// The service, to be added to a server.
+    /// Creates the tonic service.
     pub fn service(answer: impl Fn(Bytes) -> Bytes + Send + Sync + 'static) -> PeerServiceServer<Self> {
         PeerServiceServer::new(GrpcBootstrapService(Arc::new(answer)))
     }

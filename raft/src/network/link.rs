@@ -19,13 +19,13 @@ use crate::types::{GroupId, NodeId, PeerAddress};
 
 /// Capacity of the send queue.
 const QUEUE: usize = 1024;
-/// How many frames share a message at most.
+/// Maximum number of frames per message.
 const BATCH_FRAMES: usize = 128;
-/// About how many bytes share a message at most.
+/// Approximate size limit of a message.
 const BATCH_BYTES: usize = 1 << 20;
-/// How long connecting and the greeting may take.
+/// Time limit for connecting and the handshake.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(2);
-/// How long to wait before connecting again.
+/// Delay before reconnecting.
 const RECONNECT_AFTER: Duration = Duration::from_millis(50);
 /// A connection with pending requests is closed after two such intervals without a message.
 const LIVENESS_INTERVAL: Duration = Duration::from_secs(1);
@@ -41,8 +41,7 @@ struct Request {
     reply: oneshot::Sender<Result<Bytes, Error>>,
 }
 
-/// The way to a peer. The connection is made when it is first needed, again after it broke, and goes with the last
-/// clone.
+/// A link to a peer. It connects on first use, reconnects after a failure, and closes when the last clone is dropped.
 #[derive(Debug, Clone)]
 pub(super) struct PeerLink {
     requests: mpsc::Sender<Request>,
@@ -85,7 +84,7 @@ pub(crate) struct Handshake {
 
 struct Link<T> {
     transport: Arc<T>,
-    /// Where the peer is reached; it may move.
+    /// The peer's address, which may change.
     address: watch::Receiver<PeerAddress>,
     handshake: Handshake,
     /// The last handshake failure that was logged.
@@ -109,7 +108,7 @@ impl<T: Transport> Link<T> {
                     }
                     let mut next = Some(first);
                     while let Some(request) = next {
-                        // Who no longer waits does not need to know.
+                        // The send fails if the caller was cancelled.
                         let _ = request.reply.send(Err(error.clone()));
                         next = waiting.try_recv().ok();
                     }
@@ -185,11 +184,11 @@ struct PeerClock {
     peer: NodeId,
     /// The sequence number and send time of the pending request.
     asked: Option<(u64, Reading)>,
-    /// An answer on this connection said enough.
+    /// True once this connection has produced a usable measurement.
     known: bool,
 }
 
-/// A connection in use.
+/// An established connection.
 struct Connection {
     clock: PeerClock,
     outgoing: mpsc::Sender<FrameBatch>,
@@ -220,7 +219,7 @@ impl Connection {
         let mut ask_clock = Box::pin(RT::sleep(ASK_FIRST_EVERY));
         let mut silence = Box::pin(RT::sleep(LIVENESS_INTERVAL));
         loop {
-            // Never wait for room to send without listening: the peer may be waiting for us to take its answers.
+            // Keep receiving while waiting to send: the peer may be blocked until we read its replies.
             tokio::select! {
                 biased;
                 message = self.incoming.next() => match message {
@@ -239,7 +238,7 @@ impl Connection {
                     }
                     None => return,
                 },
-                // The peer has moved. Fails once the node is gone, and then the questions end.
+                // The peer's address changed. `changed` fails once this node stops, and then `waiting` ends too.
                 Ok(()) = address.changed() => return self.end(&Error::Interrupted),
                 () = &mut ask_clock => {
                     self.ask_clock();
@@ -252,7 +251,7 @@ impl Connection {
                     }
                     self.heard = self.unanswered.is_empty();
                     if !self.heard {
-                        // Some answers take long; that of a clock does not.
+                        // Probe with a clock request, because the pending requests may just be slow.
                         self.ask_clock();
                     }
                     silence = Box::pin(RT::sleep(LIVENESS_INTERVAL));
@@ -261,7 +260,7 @@ impl Connection {
         }
     }
 
-    /// Asks for the clock of the peer. An answer that is missing is missed by nobody.
+    /// Requests the peer's clock. A lost reply is harmless.
     fn ask_clock(&mut self) {
         let seq = self.next_seq;
         self.next_seq += 1;
@@ -287,7 +286,7 @@ impl Connection {
         self.heard = true;
         for frame in message.frames {
             if let Some((_, sent)) = self.clock.asked.take_if(|(seq, _)| *seq == frame.seq) {
-                // A peer that does not know the question refuses it.
+                // An older peer rejects clock requests.
                 if let (FrameKind::Reply, Ok(reply)) = (frame.kind(), ClockReply::decode(frame.body)) {
                     self.clock.known |= self.clock.clocks.record(self.clock.peer, sent, reply.wall_us);
                 }

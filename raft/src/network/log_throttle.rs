@@ -31,7 +31,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_same_is_said_once_a_minute_and_nonsense_is_bounded() {
+    fn throttle_allows_a_message_once_a_minute_and_bounds_distinct_messages() {
         let (throttle, second) = (LogThrottle::default(), Duration::from_secs(1));
         assert!(throttle.allow("a", second));
         assert!(!throttle.allow("a", second * 2));

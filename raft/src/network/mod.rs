@@ -1,4 +1,4 @@
-//! How the nodes reach each other.
+//! The network between nodes.
 //!
 //! ```text
 //!   group 1 ─┐                                                        ┌─ group 1
@@ -14,8 +14,8 @@
 //! their cluster and node. The layers above call each other over the same streams, with
 //! [`Caller`] and [`CallHandler`].
 //!
-//! [`Transport`] is the way the bytes take: [`GrpcTransport`] in production, [`StreamTransport`] over whatever stream a
-//! simulation offers.
+//! [`Transport`] carries the bytes: [`GrpcTransport`] in production, and [`StreamTransport`] over a simulated byte
+//! stream.
 
 mod append;
 mod call;
@@ -59,15 +59,14 @@ pub use crate::deprecated::{Answers, GrpcNewcomer};
 
 /// The version of the protocol between nodes.
 pub const PROTOCOL: u32 = 1;
-/// The greatest message between nodes, in bytes.
+/// Maximum size of a message between nodes.
 pub const MESSAGE_BYTES_MAX: usize = 64 << 20;
-/// How long a connection on which an answer is awaited may be silent before it is asked for a sign of life, and how
-/// long that may take.
+/// Idle time after which a connection with pending requests is pinged, and the time limit for that ping.
 pub(crate) const KEEP_ALIVE: Duration = Duration::from_secs(2);
-/// How many messages may wait on a connection.
+/// Capacity of a connection's message queue.
 pub(crate) const PIPE_MESSAGES: usize = 64;
 
-/// Lets the tasks that are ready run first, so that what they send can travel in the same message.
+/// Lets other ready tasks run first, so that their frames can share the next message.
 async fn yield_once() {
     let mut yielded = false;
     std::future::poll_fn(|context| {
@@ -80,7 +79,7 @@ async fn yield_once() {
     .await;
 }
 
-/// A peer was not reached, or said no.
+/// A peer was unreachable or rejected a request.
 #[derive(Debug, Clone, thiserror::Error)]
 pub enum Error {
     /// There is no connection.
@@ -88,19 +87,19 @@ pub enum Error {
     Unreachable {
         /// The address.
         address: PeerAddress,
-        /// Why.
+        /// The cause.
         reason: String,
     },
-    /// The connection ended while an answer was awaited.
+    /// The connection closed before the response arrived.
     #[error("the connection ended before the answer")]
     Interrupted,
-    /// The peer understood and did nothing.
+    /// The peer rejected the request, which had no effect.
     #[error("the peer refused: {0}")]
     Refused(String),
-    /// A node has an older copy of its data, or runs a second time.
+    /// A node runs on a stale copy of its data, or is running twice.
     #[error("{0}")]
     Stale(String),
-    /// The peer sent something that is not of the protocol.
+    /// The peer violated the protocol.
     #[error("peer protocol error: {0}")]
     Protocol(String),
 }
@@ -113,14 +112,14 @@ impl Error {
     }
 }
 
-/// The messages that come in on a connection.
+/// The incoming messages of a connection.
 pub type Incoming = BoxStream<'static, Result<peer::FrameBatch, Error>>;
 
 /// A connection to a peer. It ends when either end is dropped.
 pub struct Pipe {
-    /// Where messages go out.
+    /// Outgoing messages.
     pub outgoing: mpsc::Sender<peer::FrameBatch>,
-    /// Where they come in.
+    /// Incoming messages.
     pub incoming: Incoming,
 }
 
@@ -130,12 +129,12 @@ impl std::fmt::Debug for Pipe {
     }
 }
 
-/// The way the bytes take.
+/// Carries messages between nodes.
 pub trait Transport: Send + Sync + 'static {
     /// Connects to a peer.
     fn connect(&self, address: &PeerAddress) -> impl Future<Output = Result<Pipe, Error>> + Send;
 
-    /// Sends a snapshot piece by piece and returns what the peer says after it took all of them.
+    /// Sends a snapshot in chunks and returns the peer's reply.
     fn send_snapshot(
         &self,
         address: &PeerAddress,

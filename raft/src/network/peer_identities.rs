@@ -128,13 +128,13 @@ mod tests {
     }
 
     #[test]
-    fn a_peer_is_known_by_its_data_and_by_how_often_it_was_started() {
+    fn peer_is_identified_by_incarnation_and_start_count() {
         let disk = MemoryDisk::default();
         let identities = StoredPeerIdentities::load(disk.clone()).unwrap();
         let admits = |identities: &StoredPeerIdentities<MemoryDisk>, hello: Hello| identities.admit(&hello);
         assert!(admits(&identities, hello(1, 0, 0)).is_ok(), "it does not count");
         assert!(admits(&identities, hello(1, 4, 7)).is_ok());
-        // Also after a start of this node.
+        // The same holds after this node restarts.
         for identities in [identities, StoredPeerIdentities::load(disk).unwrap()] {
             assert!(admits(&identities, hello(1, 4, 7)).is_ok(), "the same process, again");
             assert!(matches!(admits(&identities, hello(1, 4, 8)), Err(Error::Stale(_))), "a second one");
@@ -145,7 +145,7 @@ mod tests {
 
     /// Restarting a refused copy must not get it accepted.
     #[test]
-    fn an_older_copy_is_known_however_often_it_is_started() {
+    fn stale_copy_is_rejected_however_often_it_restarts() {
         let identities = StoredPeerIdentities::load(MemoryDisk::default()).unwrap();
         let before = |processes: &[u8]| processes.iter().map(|byte| Bytes::from(vec![*byte; 16])).collect();
         let hello =

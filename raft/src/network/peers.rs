@@ -28,7 +28,7 @@ pub(crate) struct Peers<T> {
     transport: Arc<T>,
     handshake: Handshake,
     links: Mutex<Links>,
-    /// Where the layers above say that peers are reached. It goes before what the groups remember.
+    /// Peer addresses set by the layers above. They override those in the groups' memberships.
     addresses: Mutex<BTreeMap<NodeId, PeerAddress>>,
 }
 
@@ -49,12 +49,12 @@ impl<T: Transport> Peers<T> {
         Hello { target_node_id: target.0, ..self.handshake.hello.clone() }
     }
 
-    /// The link to a peer, which goes where the peer is reached now.
+    /// The link to a peer, pointed at the peer's current address.
     pub(super) fn link<RT: Runtime>(&self, target: NodeId, address: &PeerAddress, traffic: Traffic) -> PeerLink {
         let address = self.address(target).unwrap_or_else(|| address.clone());
         let mut links = self.links.lock().unwrap_or_else(PoisonError::into_inner);
         if let Some((known, link)) = links.get(&(target, traffic)) {
-            turn(known, address);
+            update_address(known, address);
             return link.clone();
         }
         let (known, address) = watch::channel(address);
@@ -64,17 +64,17 @@ impl<T: Transport> Peers<T> {
         link
     }
 
-    /// Where a peer is reached, as the layers above say.
+    /// A peer's address, if the layers above have set one.
     pub(super) fn address(&self, of: NodeId) -> Option<PeerAddress> {
         self.addresses.lock().unwrap_or_else(PoisonError::into_inner).get(&of).cloned()
     }
 
-    /// The layers above say where peers are reached; links to those that have moved are made anew.
+    /// Sets the peers' addresses. Links to peers whose address changed reconnect.
     pub(super) fn reached_at(&self, addresses: BTreeMap<NodeId, PeerAddress>) {
         let links = self.links.lock().unwrap_or_else(PoisonError::into_inner);
         for ((node, _), (known, _)) in links.iter() {
             if let Some(address) = addresses.get(node) {
-                turn(known, address.clone());
+                update_address(known, address.clone());
             }
         }
         drop(links);
@@ -82,7 +82,7 @@ impl<T: Transport> Peers<T> {
     }
 }
 
-fn turn(known: &watch::Sender<PeerAddress>, to: PeerAddress) {
+fn update_address(known: &watch::Sender<PeerAddress>, to: PeerAddress) {
     known.send_if_modified(|known| {
         *known != to && {
             *known = to;

@@ -1,4 +1,4 @@
-//! What a node answers its peers.
+//! The server side of the peer protocol.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, PoisonError, RwLock};
@@ -25,39 +25,39 @@ use crate::peer_clocks::PeerClocks;
 use crate::state_store::{SnapshotData, machine_meta};
 use crate::types::{GroupId, NodeId};
 
-/// How many appends of one group may wait on one connection.
+/// Maximum number of queued appends per group and connection.
 const INBOX: usize = 128;
-/// How many answers may wait on one connection.
+/// Maximum number of queued replies per connection.
 const REPLIES: usize = 1024;
-/// How many votes and the like may be worked on at once per connection.
+/// Maximum number of concurrent votes, pre-votes and transfers per connection.
 const TASKS: usize = 256;
-/// How many calls may be worked on at once per connection. Some of them wait for long.
+/// Maximum number of concurrent calls per connection. It is high because some calls wait for a long time.
 const CALLS: usize = 16_384;
-/// How many answers share a message at most.
+/// Maximum number of replies per message.
 const BATCH_FRAMES: usize = 128;
-/// How long a peer may take with its greeting.
-const GREETING_TIMEOUT: Duration = Duration::from_secs(5);
+/// Time limit for a peer's handshake.
+const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// Answers the peers of a node, for all its groups.
+/// Serves the peer requests of all groups of a node.
 pub struct PeerServer<E: Environment> {
     hello: Hello,
     clocks: PeerClocks,
     gate: FormatGateCell,
     /// Throttles warnings about refused peers.
     log_throttle: LogThrottle,
-    /// What connections reach through this. A server may outlive its node, held by connections that have not noticed
-    /// yet, so the node takes it away when it stops.
+    /// The node's groups and storage. Open connections can keep the server alive after the node stops, so the node
+    /// clears this to release them.
     open: RwLock<Option<ServerState<E>>>,
     /// Ends all connections when it is dropped or set.
     closing: watch::Sender<bool>,
-    /// How often each peer was started when it greeted last. Connections of an earlier start end: the process may still
-    /// run, beside a copy of its data.
+    /// Each peer's start count at its latest handshake. Connections from an earlier start are closed, because that
+    /// process may still be running beside a copy of its data.
     starts: watch::Sender<BTreeMap<NodeId, u64>>,
 }
 
 struct ServerState<E: Environment> {
     groups: BTreeMap<GroupId, GroupHandle<E>>,
-    /// The layers above, once they answer.
+    /// The call handler, once the layers above have set it.
     answers: Option<Arc<dyn CallHandler>>,
     state: E::StateDisk,
     identities: Arc<dyn PeerIdentities>,
@@ -106,7 +106,7 @@ impl<E: Environment> PeerServer<E> {
         }
     }
 
-    /// From now on the layers above answer.
+    /// Starts passing calls to this handler.
     pub(crate) fn set_call_handler(&self, answers: Arc<dyn CallHandler>) {
         if let Some(open) = self.open.write().unwrap_or_else(PoisonError::into_inner).as_mut() {
             open.answers = Some(answers);
@@ -118,12 +118,12 @@ impl<E: Environment> PeerServer<E> {
         self.with_open(|open| open.answers.clone().ok_or_else(early))
     }
 
-    /// Answers a node that has not greeted.
+    /// Handles the `Introduce` RPC, which needs no handshake.
     pub(crate) async fn introduce(&self, question: Bytes) -> Result<Bytes, Error> {
         Ok(self.call_handler()?.introduce(question).await)
     }
 
-    /// Answers nothing any more and lets go of everything.
+    /// Closes all connections and releases the node's groups and storage.
     pub(crate) fn close(&self) {
         *self.open.write().unwrap_or_else(PoisonError::into_inner) = None;
         self.closing.send_replace(true);
@@ -143,7 +143,7 @@ impl<E: Environment> PeerServer<E> {
         })
     }
 
-    /// Whether a peer is one of ours and means us.
+    /// Checks a peer's handshake: protocol, cluster, target node, format and identity.
     fn admit(&self, theirs: &Hello) -> Result<(), Error> {
         let reason = if theirs.protocol != PROTOCOL {
             format!("it speaks version {} of the protocol, this node {PROTOCOL}", theirs.protocol)
@@ -170,7 +170,7 @@ impl<E: Environment> PeerServer<E> {
     pub async fn exchange(self: Arc<Self>, mut incoming: Incoming, outgoing: mpsc::Sender<FrameBatch>) {
         let (replies, waiting) = mpsc::channel(REPLIES);
         drop(E::Runtime::spawn(send_replies(waiting, outgoing)));
-        let greeting = E::Runtime::timeout(GREETING_TIMEOUT, incoming.next()).await;
+        let greeting = E::Runtime::timeout(HANDSHAKE_TIMEOUT, incoming.next()).await;
         let Ok(Some(Ok(greeting))) = greeting else { return };
         let mut frames = greeting.frames.into_iter();
         let Some(hello) = frames.next() else { return };
@@ -222,7 +222,7 @@ impl<E: Environment> PeerServer<E> {
         }
     }
 
-    /// Takes in a snapshot and installs it.
+    /// Receives a snapshot and installs it.
     pub async fn snapshot(&self, mut chunks: BoxStream<'static, Result<SnapshotChunk, Error>>) -> SnapshotReply {
         let outcome = match self.take_snapshot(&mut chunks).await {
             Ok(vote) => snapshot_reply::Outcome::Vote(vote),
@@ -252,7 +252,7 @@ impl<E: Environment> PeerServer<E> {
         let refused = |e: &dyn std::fmt::Display| Error::Refused(e.to_string());
         let state = self.with_open(|open| Ok(open.state.clone()))?;
         let mut image = state.receive().await.map_err(|e| refused(&e))?;
-        // What is still arriving when this node stops must not keep its files open.
+        // A transfer in progress must not keep the database open after this node stops.
         drop(state);
         let mut left = header.body_bytes;
         let mut data = first.data;
@@ -277,7 +277,7 @@ impl<E: Environment> PeerServer<E> {
     }
 }
 
-/// Frames that were answered together go out together.
+/// Sends replies, batching those that are ready at the same time.
 async fn send_replies(mut waiting: mpsc::Receiver<Frame>, outgoing: mpsc::Sender<FrameBatch>) {
     let mut frames = Vec::with_capacity(1);
     while waiting.recv_many(&mut frames, 1).await > 0 {
@@ -293,7 +293,7 @@ async fn send_replies(mut waiting: mpsc::Receiver<Frame>, outgoing: mpsc::Sender
     }
 }
 
-/// One connection after its greeting.
+/// A connection that has completed its handshake.
 struct Session<E: Environment> {
     server: Arc<PeerServer<E>>,
     peer: NodeId,
@@ -344,7 +344,7 @@ impl<E: Environment> Session<E> {
         let (peer, replies) = (self.peer, self.replies.clone());
         drop(E::Runtime::spawn(async move {
             let question = Frame { body: Bytes::new(), ..frame };
-            // Whoever no longer waits is not asked: what was begun is finished.
+            // The call runs to completion even if the caller stops waiting.
             let body = answers.call(peer, frame.body).await;
             let _ = replies.send(replied(&question, body)).await;
             drop(permit);

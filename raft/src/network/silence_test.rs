@@ -1,4 +1,5 @@
-//! A connection that has died in silence: the peer may have installed a snapshot long ago, and its answer never comes.
+//! A snapshot transfer must detect a connection that died silently. The peer may have installed the snapshot long ago,
+//! and its reply would never arrive.
 
 use futures::future::BoxFuture;
 use tokio::io::{AsyncRead, AsyncReadExt, DuplexStream};
@@ -10,7 +11,7 @@ use super::{Error, GrpcTransport, KEEP_ALIVE, StreamTransport, Transport};
 use crate::PlainRuntime;
 use crate::types::PeerAddress;
 
-/// Takes whatever comes and says nothing.
+/// Reads everything and never replies.
 async fn listen(mut stream: impl AsyncRead + Unpin) {
     let mut heard = [0; 1024];
     while stream.read(&mut heard).await.is_ok_and(|bytes| bytes > 0) {}
@@ -23,7 +24,7 @@ async fn send(transport: impl Transport, address: String) -> Error {
 }
 
 #[tokio::test]
-async fn over_grpc_a_peer_that_is_silent_is_given_up() {
+async fn grpc_transport_gives_up_on_a_silent_peer() {
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let address = listener.local_addr().unwrap().to_string();
     tokio::spawn(async move { listen(listener.accept().await.unwrap().0).await });
@@ -31,9 +32,9 @@ async fn over_grpc_a_peer_that_is_silent_is_given_up() {
     assert!(matches!(error, Error::Protocol(_)), "{error}");
 }
 
-/// In a simulation nothing was noticed, and the node whose answer was lost got no entries for eleven seconds.
+/// Without this, a simulated node whose reply is lost gets no entries until the snapshot times out.
 #[tokio::test(start_paused = true)]
-async fn in_a_simulation_a_peer_that_is_silent_is_given_up() {
+async fn stream_transport_gives_up_on_a_silent_peer() {
     fn connect(_: PeerAddress) -> BoxFuture<'static, std::io::Result<DuplexStream>> {
         let (here, there) = tokio::io::duplex(1024);
         tokio::spawn(listen(there));
@@ -42,6 +43,6 @@ async fn in_a_simulation_a_peer_that_is_silent_is_given_up() {
     let began = Instant::now();
     let error = send(StreamTransport::<PlainRuntime, _>::new(connect), String::new()).await;
     assert!(matches!(error, Error::Interrupted), "{error}");
-    // No time passes here but what the transport waits for.
+    // Time is paused, so this measures only the transport's timeouts.
     assert!(began.elapsed() < 3 * KEEP_ALIVE, "{:?}", began.elapsed());
 }

@@ -5,8 +5,8 @@
 //!   message   length u32, big-endian │ protobuf
 //! ```
 //!
-//! An empty message ends a snapshot. Each one after it asks whether the peer is still there, and is answered with an
-//! empty one: a connection that has died in silence is noticed here as soon as gRPC notices it in production.
+//! An empty message ends a snapshot. Each further empty message is a ping, which the peer answers with an empty
+//! message. This detects a dead connection as quickly as gRPC's keep-alive does in production.
 
 use std::future::Future;
 use std::io;
@@ -31,7 +31,7 @@ const FRAMES: u8 = 1;
 const SNAPSHOT: u8 = 2;
 const INTRODUCTION: u8 = 3;
 
-/// Carries the protocol over the streams that `connect` makes.
+/// A transport over the byte streams that `connect` opens.
 pub struct StreamTransport<RT, F> {
     connect: F,
     _runtime: PhantomData<fn() -> RT>,
@@ -138,7 +138,7 @@ pub async fn serve_stream<E: Environment>(
                 reply = server.snapshot(ReceiverStream::new(incoming).boxed()) => reply,
                 () = take_chunks(read_all(reader), chunks, &mut writer) => return,
             };
-            // A peer that is gone asks again.
+            // If the reply is lost, the peer retries.
             let _ = write_one(&mut writer, &reply).await;
         }
         Ok(INTRODUCTION) => {
@@ -152,8 +152,7 @@ pub async fn serve_stream<E: Environment>(
     }
 }
 
-/// Passes on the chunks of a snapshot, then says that this node is there whenever it is asked. Ends when the peer is
-/// gone.
+/// Forwards the chunks of a snapshot, then answers pings. Returns when the peer disconnects.
 async fn take_chunks(
     mut arriving: BoxStream<'static, Result<SnapshotChunk, Error>>,
     chunks: mpsc::Sender<Result<SnapshotChunk, Error>>,
@@ -164,7 +163,7 @@ async fn take_chunks(
         let ended = chunk.as_ref().is_ok_and(|chunk| *chunk == SnapshotChunk::default());
         match &chunks {
             Some(_) if ended => chunks = None,
-            // A snapshot that is refused early is not read to its end.
+            // The send fails if the snapshot was rejected early.
             Some(wanted) => drop(wanted.send(chunk).await),
             None => {
                 if write_one(writer, &SnapshotReply::default()).await.is_err() {

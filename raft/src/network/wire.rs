@@ -1,4 +1,4 @@
-//! Requests and answers of the consensus library as messages, converted by hand.
+//! Converts openraft's requests and responses to and from protobuf messages.
 
 use bytes::Bytes;
 use openraft::raft::{
@@ -19,12 +19,12 @@ fn missing(what: &str) -> Error {
     Error::Protocol(format!("{what} is missing"))
 }
 
-/// Reads a message.
+/// Decodes a message.
 pub(super) fn read<M: Message + Default>(body: Bytes) -> Result<M, Error> {
     M::decode(body).map_err(|e| Error::Protocol(e.to_string()))
 }
 
-/// What the wall clock of this node says.
+/// Encodes the reply to a clock request.
 pub(super) fn clock_out(now: Reading) -> Bytes {
     peer::ClockReply { wall_us: micros(now.wall) }.encode_to_vec().into()
 }
@@ -82,7 +82,7 @@ pub(super) fn append_reply_out<RT: Runtime>(
     peer::AppendReply { outcome: Some(outcome) }.encode_to_vec().into()
 }
 
-/// The answer to one append. `last` is the last entry asked to append.
+/// Decodes the reply to an append. `last` is the last entry that was sent.
 pub(super) fn append_reply_in<RT: Runtime>(
     body: Bytes,
     last: Option<RaftLogId>,

@@ -75,7 +75,7 @@ impl<D: StateDisk> Default for Barriers<D> {
 
 impl<D: StateDisk> Barriers<D> {
     fn lock(&self) -> MutexGuard<'_, BTreeMap<Bytes, oneshot::Sender<BarrierSnapshot<D>>>> {
-        // Every change below is complete before the guard goes.
+        // Every update completes while the guard is held, so a poisoned lock is still consistent.
         self.watched.lock().unwrap_or_else(PoisonError::into_inner)
     }
 

@@ -1,8 +1,8 @@
-//! How far the state of a group is durable.
+//! Tracks the log index up to which a group's state is durable.
 //!
-//! The consensus library asks for the current snapshot when it starts, after it has applied again what is committed
-//! and was not applied; what that applied is written and not synced. So what it calls a snapshot may be ahead of this,
-//! and only this says how far the log may be purged.
+//! At startup, openraft reapplies committed entries and then asks for the current snapshot. Those entries are written
+//! but not synced, so openraft's snapshot index can be ahead of the durable state. Only this index is a safe limit for
+//! purging the log.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -14,12 +14,12 @@ use crate::consensus::RaftLogId;
 pub(crate) struct DurableIndex(Arc<AtomicU64>);
 
 impl DurableIndex {
-    /// Everything up to an entry is durable from now on.
+    /// Records that the state is durable up to and including `last`.
     pub(super) fn reached(&self, last: Option<RaftLogId>) {
         self.0.fetch_max(last.map_or(0, |last| last.index + 1), Ordering::AcqRel);
     }
 
-    /// The first entry that need not be.
+    /// Index of the first entry that may not be durable.
     pub(crate) fn next(&self) -> u64 {
         self.0.load(Ordering::Acquire)
     }

@@ -1,4 +1,4 @@
-//! Comparing replicas.
+//! State hashes, for comparing replicas.
 
 use std::fmt;
 use std::ops::ControlFlow;
@@ -8,11 +8,11 @@ use xxhash_rust::xxh3::Xxh3;
 use super::read::{AppliedState, Reader};
 use super::{Error, key};
 
-/// A hash over all rows of a group. Replicas that are applied equally far have the same one, whatever their version
-/// and whether they came there entry by entry or by a snapshot.
+/// A hash of all rows of a group. Replicas at the same applied index have the same hash, regardless of their version
+/// and of whether they applied entries or installed a snapshot.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct StateHash {
-    /// How far the group was applied.
+    /// The applied position at which the hash was computed.
     pub applied: Option<AppliedState>,
     /// XXH3-128 over (length of key, key, length of value, value) of each row in order, lengths as 4 bytes big-endian.
     pub hash: u128,
@@ -27,12 +27,12 @@ impl fmt::Display for StateHash {
     }
 }
 
-/// A hash in the making: rows are added piece by piece, so that whoever hashes much can let others go first.
+/// An incremental hash. Rows are added in chunks, so that a long computation can yield to other work.
 #[derive(Default)]
 pub struct Hashing {
     hash: Xxh3,
     rows: u64,
-    /// Where to go on, a whole key; absent before the first piece.
+    /// The full key at which the next chunk starts. `None` before the first chunk and after the last.
     from: Option<Vec<u8>>,
 }
 
@@ -43,8 +43,8 @@ impl fmt::Debug for Hashing {
 }
 
 impl Hashing {
-    /// Adds rows until they have about this many bytes. Returns whether there are more. All pieces must be read as of
-    /// the same moment.
+    /// Adds about `bytes_max` bytes of rows. Returns true if more remain. All chunks must be read from the same
+    /// point-in-time view.
     pub fn add(&mut self, reader: &Reader<'_>, bytes_max: usize) -> Result<bool, Error> {
         let installed = key::installed(reader.group());
         let mut range = key::group(reader.group());
@@ -56,7 +56,7 @@ impl Hashing {
                 return ControlFlow::Break(());
             }
             bytes += key.len() + value.len();
-            // Which snapshot the rows came from is a replica's own affair.
+            // The installed-snapshot row legitimately differs between replicas.
             if key != installed {
                 self.rows += 1;
                 for part in [key, value] {
@@ -69,19 +69,19 @@ impl Hashing {
         Ok(self.from.is_some())
     }
 
-    /// How many rows were added.
+    /// Number of rows added.
     pub fn rows(&self) -> u64 {
         self.rows
     }
 
-    /// The hash over what was added.
+    /// The hash of the rows added so far.
     pub fn finish(&self, reader: &Reader<'_>) -> Result<StateHash, Error> {
         Ok(StateHash { applied: reader.applied()?, hash: self.hash.digest128() })
     }
 }
 
 impl Reader<'_> {
-    /// Hashes the rows. Reads all of them at once.
+    /// Hashes all rows in one scan.
     pub fn hash(&self) -> Result<StateHash, Error> {
         let mut hashing = Hashing::default();
         hashing.add(self, usize::MAX)?;

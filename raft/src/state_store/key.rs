@@ -1,37 +1,37 @@
 //! The keys of the state database, byte by byte.
 //!
 //! ```text
-//!   ordered by time or the like    group u16 │ table u8 │ namespace u16 = 0 │ …
-//!   spread by id                   group u16 │ table u8 │ namespace u16 = 0 │ slot u16 │ id │ 0x00 │ …
+//!   ordered, such as by time       group u16 │ table u8 │ namespace u16 = 0 │ …
+//!   hashed by id                   group u16 │ table u8 │ namespace u16 = 0 │ slot u16 │ id │ 0x00 │ …
 //! ```
 //!
-//! All numbers are big-endian. The slot is XXH3-64 of the id modulo 4096: it says which shard an id lives on, and
-//! because it comes before the id, the rows of a slot lie together and can be moved together. Ids hold no zero byte,
-//! so the zero behind one ends it and no id is the beginning of another.
+//! All numbers are big-endian. The slot is XXH3-64 of the id modulo 4096, and determines the id's shard. It precedes
+//! the id, so a slot's rows are contiguous and can be moved together. Ids contain no zero byte, so the zero terminator
+//! keeps one id from being a prefix of another.
 //!
-//! What the layer above reads and writes is everything behind the group: a *row key*.
+//! The layers above use *row keys*: the key without its group prefix.
 
 use crate::disk::KeyRange;
 use crate::types::GroupId;
 
-/// How many slots ids are spread over.
+/// Number of hash slots.
 pub const SLOTS: u16 = 4096;
 
-/// What kind of rows a key belongs to; the first byte of a row key.
+/// A table: the first byte of a row key.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Table(u8);
 
 impl Table {
-    /// What the group keeps about itself. Closed to the layer above.
+    /// The group's own metadata. The layers above cannot write it.
     pub const GROUP: Table = Table(0);
-    /// How far the history of each execution goes. Set by applying events only; may be deleted.
+    /// The history position of each execution. Only appending events sets these rows, but a part may delete them.
     pub const POSITION: Table = Table(1);
-    /// The events. Set by applying events only; may be deleted.
+    /// The events. Only appending events sets these rows, but a part may delete them.
     pub const HISTORY: Table = Table(2);
-    /// The first number that is free for the layer above.
+    /// The first table number available to the layers above.
     pub const FIRST_FREE: u8 = 3;
 
-    /// A table of the layer above. `None` for the numbers kept here.
+    /// A table of the layers above. `None` for a reserved number.
     pub const fn new(number: u8) -> Option<Table> {
         if number < Self::FIRST_FREE { None } else { Some(Table(number)) }
     }
@@ -45,11 +45,11 @@ impl Table {
 /// The slot of an id.
 pub fn slot_of(id: &[u8]) -> u16 {
     let slots = u64::from(SLOTS);
-    // A remainder of 4096 fits.
+    // A remainder below 4096 fits in a `u16`.
     (xxhash_rust::xxh3::xxh3_64(id) % slots) as u16
 }
 
-/// A row key in a table that is ordered by what follows, say by time.
+/// A row key in a table that is ordered by `rest`, such as a time.
 pub fn ordered(table: Table, rest: &[u8]) -> Vec<u8> {
     let mut key = Vec::with_capacity(3 + rest.len());
     key.extend([table.0, 0, 0]);
@@ -57,7 +57,7 @@ pub fn ordered(table: Table, rest: &[u8]) -> Vec<u8> {
     key
 }
 
-/// A row key in a table that is spread by id.
+/// A row key in a table that is hashed by id.
 pub fn hashed(table: Table, id: &[u8], rest: &[u8]) -> Vec<u8> {
     debug_assert!(!id.contains(&0), "an id holds no zero byte");
     let mut key = Vec::with_capacity(6 + id.len() + rest.len());
@@ -96,7 +96,7 @@ pub(crate) fn table_of(row_key: &[u8]) -> Option<Table> {
     (row_key.len() >= 3).then(|| Table(row_key[0]))
 }
 
-/// A row key with its group before it, as it is on disk.
+/// The stored key: the row key prefixed with its group.
 pub(crate) fn full(group: GroupId, row_key: &[u8]) -> Vec<u8> {
     let mut key = Vec::with_capacity(2 + row_key.len());
     key.extend(group.get().to_be_bytes());
@@ -109,27 +109,27 @@ pub(crate) fn group(group: GroupId) -> KeyRange {
     KeyRange::prefix(&group.get().to_be_bytes())
 }
 
-/// How far a group is applied.
+/// The key of a group's applied position.
 pub(crate) fn applied(group: GroupId) -> Vec<u8> {
     full(group, &ordered(Table::GROUP, b"applied"))
 }
 
-/// Which snapshot the rows came from. Not part of what replicas compare.
+/// The key of the last installed snapshot's log id. Replica comparisons skip it.
 pub(crate) fn installed(group: GroupId) -> Vec<u8> {
     full(group, &ordered(Table::GROUP, b"installed"))
 }
 
-/// The incarnation known of a peer.
+/// The key of a peer's last known identity.
 pub(crate) fn peer(node: u64) -> Vec<u8> {
     full(GroupId::NODE, &ordered(Table::GROUP, &[b"peer".as_slice(), &node.to_be_bytes()].concat()))
 }
 
-/// The incarnations of all peers.
+/// The keys of all peer identities.
 pub(crate) fn peers() -> KeyRange {
     KeyRange::prefix(&full(GroupId::NODE, &ordered(Table::GROUP, b"peer")))
 }
 
-/// Whose data the database holds.
+/// The key of the node identity.
 pub(crate) fn identity() -> Vec<u8> {
     full(GroupId::NODE, &ordered(Table::GROUP, b"identity"))
 }

@@ -1,4 +1,4 @@
-//! The state as the consensus library asks for it.
+//! Implements openraft's state machine trait.
 
 use std::fmt;
 use std::io;
@@ -27,9 +27,9 @@ use crate::phase::{self, Phase};
 use crate::telemetry::{Instruments, SPAN_TARGET};
 use crate::types::{GroupId, LogId, NodeId, PeerAddress};
 
-/// About how many bytes of entries one batch holds at most.
+/// Approximate size limit of the entries applied in one batch.
 const BATCH_BYTES: usize = 4 << 20;
-/// How many entries one batch holds at most.
+/// Maximum number of entries applied in one batch.
 const BATCH_ENTRIES: usize = 1024;
 
 /// The state of one group.
@@ -50,16 +50,16 @@ impl<D: StateDisk> fmt::Debug for StateMachine<D> {
     }
 }
 
-/// What a snapshot consists of besides its description.
+/// The content of a snapshot, without openraft's metadata.
 pub(crate) struct SnapshotData<D: StateDisk> {
     applied: Box<store::Applied>,
     rows: SnapshotRows<D>,
 }
 
 enum SnapshotRows<D: StateDisk> {
-    /// Rows held as they were; they become an image when a follower needs it.
+    /// A point-in-time view. The image is built only when a follower needs it.
     Frozen(D::Frozen),
-    /// An image that came in, complete and verified.
+    /// A received image, complete and verified.
     Received(D::Body),
 }
 
@@ -70,12 +70,12 @@ impl<D: StateDisk> fmt::Debug for SnapshotData<D> {
 }
 
 impl<D: StateDisk> SnapshotData<D> {
-    /// An image that came in, complete and verified, with what its header said of it.
+    /// Wraps a received, verified image and the applied state from its header.
     pub(crate) fn received(applied: store::Applied, body: D::Body) -> Self {
         SnapshotData { applied: Box::new(applied), rows: SnapshotRows::Received(body) }
     }
 
-    /// The image, made now if it is not there yet, and how far it goes.
+    /// Returns the applied state and the image, building the image if necessary.
     pub(crate) async fn into_body(self, group: GroupId) -> Result<(store::Applied, D::Body), Error> {
         let body = match self.rows {
             SnapshotRows::Frozen(rows) => {
@@ -88,7 +88,7 @@ impl<D: StateDisk> SnapshotData<D> {
     }
 }
 
-/// The description of a snapshot that goes this far.
+/// openraft's metadata for a snapshot at this applied state.
 pub(crate) fn machine_meta(applied: &store::Applied) -> Result<SnapshotMeta, Error> {
     Ok(SnapshotMeta { last_log_id: applied.log_id.map(log_id_in), last_membership: stored_membership(applied)? })
 }
@@ -104,7 +104,7 @@ async fn freeze<D: StateDisk>(group: GroupId, disk: &D) -> Result<RaftSnapshot<D
 type RaftSnapshot<D> = Snapshot<Committed, NodeId, PeerAddress, SnapshotData<D>>;
 
 impl<D: StateDisk> StateMachine<D> {
-    /// Takes over the rows of a group, which are durable.
+    /// Loads the state machine of a group. Its rows must already be durable.
     pub(crate) fn load(group: GroupId, disk: D, clock: Arc<GroupClock>, fatal: FatalHook) -> Result<Self, Error> {
         let applied = disk.read(|view| Reader::new(group, view).record())?;
         note_voters(&clock, &applied);
@@ -118,7 +118,7 @@ impl<D: StateDisk> StateMachine<D> {
         Self { instruments, ..self }
     }
 
-    /// How far it is durable, from now on.
+    /// A shared handle to the durable index.
     pub(crate) fn durable(&self) -> DurableIndex {
         self.durable.clone()
     }
@@ -128,7 +128,7 @@ impl<D: StateDisk> StateMachine<D> {
         Arc::clone(&self.barriers)
     }
 
-    /// Writes entries as one batch, or as several where somebody wants the state behind one of them.
+    /// Applies entries in one write batch, split after each watched barrier.
     async fn write_rounds(&mut self, mut entries: Vec<RaftEntry>) -> Result<Vec<Reply>, Error> {
         let mut replies = Vec::with_capacity(entries.len());
         while let Some((place, barrier)) = self.first_barrier(&entries) {
@@ -189,7 +189,7 @@ impl<D: StateDisk> StateMachine<D> {
         let (_, body) = data.into_body(self.group).await?;
         self.disk.install(key::group(self.group), body).await?;
         if failpoint::is_active(Failpoint::TableNotInSnapshot) {
-            // That by which signals are known again.
+            // Deduplication records of signals.
             let [from, to] = [13, 14].map(|table| key::full(self.group, &[table]));
             let mut batch = Batch::default();
             batch.delete_range(KeyRange { from, to });
@@ -206,14 +206,14 @@ impl<D: StateDisk> StateMachine<D> {
         Ok(())
     }
 
-    /// A state that could not be written must not be read on: the node ends.
+    /// Calls the fatal hook, because the state must not be read after a failed write.
     fn fail(&self, error: Error) -> io::Error {
         self.fatal.raise(format_args!("the state of group {} could not be written: {error}", self.group));
         error.into()
     }
 }
 
-/// The clock must know who decides.
+/// Passes the current voters to the clock, which needs their number.
 fn note_voters(clock: &GroupClock, applied: &store::Applied) {
     let sets = applied.membership.iter().flat_map(|membership| &membership.voters);
     clock.set_voters(&sets.flat_map(|set| &set.node_ids).copied().map(NodeId).collect());
@@ -267,13 +267,14 @@ impl<RT: Runtime, D: StateDisk> RaftStateMachine<Types<RT>> for StateMachine<D> 
     }
 
     async fn get_current_snapshot(&mut self) -> Result<Option<RaftSnapshot<D>>, io::Error> {
-        // The state is its own snapshot: what a follower gets is the state of this moment, held while writers go on.
+        // The state is its own snapshot: a follower gets a point-in-time view, taken without blocking writers.
         let snapshot = freeze(self.group, &self.disk).await?;
         Ok(Some(snapshot).filter(|snapshot| snapshot.meta != SnapshotMeta::default()))
     }
 }
 
-/// Builds a snapshot: makes the state durable and notes how far it goes. The image is made when a follower needs it.
+/// Builds a snapshot by making the state durable and recording its index. The image is built only when a follower needs
+/// it.
 pub(crate) struct Builder<D> {
     group: GroupId,
     disk: D,
@@ -287,7 +288,7 @@ impl<RT: Runtime, D: StateDisk> RaftSnapshotBuilder<Types<RT>> for Builder<D> {
     async fn build_snapshot(&mut self) -> Result<RaftSnapshot<D>, io::Error> {
         let _during = phase::enter(Phase::Snapshot(self.group));
         let frozen = freeze(self.group, &self.disk).await?;
-        // First durable, then reported: the log is purged on the strength of the report.
+        // Make the state durable before reporting the snapshot, because the report allows the log to be purged.
         if let Err(error) = self.disk.make_durable().await {
             self.fatal.raise(format_args!("the state could not be synced: {error}"));
             return Err(error.into());

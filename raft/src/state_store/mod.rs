@@ -1,15 +1,15 @@
-//! The state: what follows from the log.
+//! The replicated state machine.
 //!
-//! It owns the rows of all groups of a node, in one database. [`StateMachine`] applies the entries of one group:
+//! One database holds the rows of all groups of a node. [`StateMachine`] applies the entries of one group:
 //!
 //! ```text
-//!   committed entries ──▶ check each part ──▶ one batch: rows + how far this is applied ──▶ tell the proposers
+//!   committed entries ──▶ check each part ──▶ one batch: rows + applied index ──▶ reply to the proposers
 //! ```
 //!
-//! - How far a group is applied is in the same batch as what was applied, so the two never disagree.
-//! - The batch bypasses the WAL: after a crash it is applied again from the Raft log. Hence the log is purged
-//!   only behind a state that was made durable, and a snapshot is reported only after that.
-//! - Applying never runs code of workflows and never looks at a clock: replicas of all versions get the same bytes.
+//! - The applied index is written in the same batch as the rows, so the two always agree.
+//! - The batch bypasses the WAL, and is reapplied from the Raft log after a crash. A snapshot is therefore reported,
+//!   and the log purged, only after the state is durable.
+//! - Applying runs no workflow logic and reads no clock, so replicas of all versions write the same bytes.
 //!
 //! [`key`] defines the key layout, [`part`] applies parts and [`read`] reads rows. A [`LogBarrier`] selects the entry
 //! at which replicas are compared.
@@ -35,16 +35,16 @@ use crate::consensus::Unreadable;
 #[doc(hidden)]
 pub use crate::deprecated::{Mark, Moment, TooManyMarks, Watched};
 
-/// The state does not do what was asked.
+/// A state operation failed.
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
-    /// The disk does not.
+    /// The disk failed.
     #[error(transparent)]
     Disk(#[from] crate::disk::Error),
-    /// What is there cannot be read.
+    /// A stored record cannot be decoded.
     #[error(transparent)]
     Unreadable(Unreadable),
-    /// A snapshot is not the one it was announced as. The rows are as they were, or the group does not start.
+    /// An installed snapshot does not match its header. This is fatal.
     #[error("a snapshot does not match its header ({0}); it will be sent again")]
     WrongSnapshot(String),
 }

@@ -1,4 +1,4 @@
-//! Applying parts: check, then write. Nothing here knows what the rows mean.
+//! Applies parts: checks their preconditions, then performs their writes. Rows are opaque here.
 
 use std::collections::BTreeMap;
 
@@ -12,49 +12,49 @@ use crate::disk::{Batch, KeyRange, View};
 use crate::log_store::key::{decode, encode};
 use crate::types::GroupId;
 
-/// The newest format of entries that this version reads. It writes the oldest that says what is meant.
+/// The newest entry format that this version reads. Each entry is written in the oldest format that can express it.
 pub const ENTRY_FORMAT: u32 = 2;
 /// Entries without numbered rows.
 const PLAIN: u32 = 1;
-/// Entries with numbered rows: who does not know of them would write them under the wrong keys.
+/// Entries with numbered rows. An older version would write those rows under the wrong keys.
 const NUMBERED: u32 = 2;
 
-/// What became of a part.
+/// The outcome of applying a part.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum PartOutcome {
-    /// All of it was done.
+    /// The part was applied.
     Applied,
-    /// Nothing of it was done: this precondition did not hold. Its proposer reads the state again.
+    /// The part was skipped because a precondition failed. The proposer should read the state again.
     Unmet {
-        /// Which one, counted from 0; the number of preconditions if the run has ended in the meantime.
+        /// Index of the failed precondition. Equal to the number of preconditions if a later run has started.
         precondition: usize,
     },
-    /// Nothing of it was done: it asks for what no part may do. Proposing refuses such parts, so this is never seen
-    /// unless two versions disagree.
+    /// The part was skipped because it is invalid. Proposals are validated first, so this happens only if two versions
+    /// disagree.
     Malformed(Malformed),
 }
 
-/// A part asks for what no part may do.
+/// Reason why a part is invalid.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum Malformed {
-    /// It has events and says not whose.
+    /// It has events or a history precondition, but no execution id or run.
     #[error("a part with events or a position names its execution and a run from 1 on")]
     NoExecution,
-    /// An id holds a zero byte.
+    /// Its execution id contains a zero byte.
     #[error("an execution id holds no zero byte")]
     ZeroInId,
-    /// It writes where only applying writes.
+    /// It writes to a reserved table, or a row key is too short.
     #[error("a row key has at least three bytes and a table that is open to writing")]
     ClosedTable,
-    /// A range is empty or goes over more than one table.
+    /// A range is empty or spans more than one table.
     #[error("a range of keys is not empty and lies within one table")]
     BadRange,
-    /// A precondition or write says nothing.
+    /// A precondition or write has no content.
     #[error("a precondition or write is empty")]
     Empty,
 }
 
-/// Checks what can be checked without the state.
+/// Performs the checks that do not need the state.
 pub fn validate(part: &store::Part) -> Result<(), Malformed> {
     let about_execution = |p: &store::Precondition| matches!(p.check, Some(Check::Position(_) | Check::Absent(_)));
     let needs_execution = !part.events.is_empty() || part.preconditions.iter().any(about_execution);
@@ -90,11 +90,11 @@ pub(crate) struct ApplyBatch<'a> {
     group: GroupId,
     view: &'a dyn View,
     batch: Batch,
-    /// Rows set or removed by this round.
+    /// Rows set or deleted in this batch.
     rows: BTreeMap<Vec<u8>, Option<Bytes>>,
-    /// Ranges removed by this round; a row set after that is in `rows`.
+    /// Ranges deleted in this batch. A row that was set afterwards is in `rows`.
     ranges: Vec<KeyRange>,
-    /// Where the next numbered row lies in the log: the index of the entry, and its place there.
+    /// Key suffix of the next numbered row: the entry's index and the row's position in the entry.
     number: (u64, u32),
 }
 
@@ -107,7 +107,7 @@ impl<'a> ApplyBatch<'a> {
         self.batch
     }
 
-    /// Applies the entry at `index`. An error means that this version cannot know what to do, and must not go on.
+    /// Applies the entry at `index`. An error means that this version cannot apply it and must stop.
     pub(crate) fn apply(&mut self, index: u64, entry: Bytes) -> Result<Reply, super::Error> {
         let entry = store::Entry::decode(entry).map_err(|e| unreadable("entry", e))?;
         if !(PLAIN..=ENTRY_FORMAT).contains(&entry.format) {
@@ -148,7 +148,7 @@ impl<'a> ApplyBatch<'a> {
             Some(Check::Absent(_)) => at.is_none(),
             Some(Check::RowEquals(row)) => self.get(&key::full(self.group, &row.key))?.as_ref() == Some(&row.value),
             Some(Check::RowAbsent(row_key)) => self.get(&key::full(self.group, row_key))?.is_none(),
-            // `validate` has refused it.
+            // `validate` rejects this case.
             None => false,
         })
     }
@@ -186,7 +186,7 @@ impl<'a> ApplyBatch<'a> {
                 self.ranges.push(range.clone());
                 self.batch.delete_range(range);
             }
-            // `validate` has refused it.
+            // `validate` rejects this case.
             None => {}
         }
     }
@@ -213,7 +213,7 @@ impl<'a> ApplyBatch<'a> {
     }
 }
 
-/// An entry as it is proposed.
+/// Encodes an entry in the oldest format that can express its parts.
 pub(crate) fn encode_entry(time_ms: u64, parts: Vec<store::Part>) -> Bytes {
     let numbered = |write: &store::Write| matches!(&write.op, Some(write::Op::Put(put)) if put.numbered);
     let format = if parts.iter().flat_map(|part| &part.writes).any(numbered) { NUMBERED } else { PLAIN };

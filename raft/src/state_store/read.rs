@@ -1,4 +1,4 @@
-//! Reading the applied state as of one moment.
+//! Point-in-time reads of the applied state.
 
 use std::ops::ControlFlow;
 
@@ -10,7 +10,7 @@ use crate::disk::{KeyRange, View};
 use crate::log_store::key::decode;
 use crate::types::{GroupId, LogId};
 
-/// The rows of one group as of one moment. All keys are row keys: they begin with the table.
+/// A point-in-time view of one group's rows. All keys are row keys, which begin with the table.
 pub struct Reader<'a> {
     group: GroupId,
     view: &'a dyn View,
@@ -22,12 +22,12 @@ impl std::fmt::Debug for Reader<'_> {
     }
 }
 
-/// How far a group is applied.
+/// The applied position of a group.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct AppliedState {
     /// The last applied entry.
     pub log_id: LogId,
-    /// The time of the log there, in milliseconds since 1970.
+    /// The log time at that entry, in milliseconds since 1970.
     pub time_ms: u64,
 }
 
@@ -59,21 +59,21 @@ impl<'a> Reader<'a> {
         Ok(rows)
     }
 
-    /// How far the history of an execution goes; `None` if there is no such execution.
+    /// The end of an execution's history; `None` if there is no such execution.
     pub fn position(&self, id: &[u8]) -> Result<Option<store::Position>, Error> {
         Ok(self.get(&key::position(id))?.map(|value| decode("position", value)).transpose()?)
     }
 
-    /// At most `limit` events of a run from `seq` on, each with its number.
+    /// At most `limit` events of a run from `seq` on, each with its sequence number.
     pub fn events(&self, id: &[u8], run: u32, seq: u64, limit: usize) -> Result<Vec<(u64, Bytes)>, Error> {
         let range = KeyRange { from: key::event(id, run, seq), to: key::events(id, run).to };
         let rows = self.range(&range, limit)?;
-        // The key of an event ends with its number, so the next one is simply one further.
+        // An event's key ends with its sequence number.
         let number = |key: &Bytes| key.last_chunk::<8>().map_or(0, |bytes| u64::from_be_bytes(*bytes));
         Ok(rows.into_iter().map(|(key, event)| (number(&key), event)).collect())
     }
 
-    /// How far the group is applied at this moment; `None` before its first entry.
+    /// The group's applied position in this view; `None` before its first entry.
     pub fn applied(&self) -> Result<Option<AppliedState>, Error> {
         let applied = self.record()?;
         Ok(applied.log_id.map(|id| AppliedState { log_id: id.into(), time_ms: applied.time_ms }))
@@ -84,7 +84,7 @@ impl<'a> Reader<'a> {
         Ok(value.map(|v| decode("applied", v)).transpose()?.unwrap_or_default())
     }
 
-    /// The last entry in the snapshot that these rows came from; `None` if all of them came from the log.
+    /// The last entry of the most recently installed snapshot; `None` if none was installed.
     pub fn installed(&self) -> Result<Option<store::LogId>, Error> {
         let value = self.view.get(&key::installed(self.group))?;
         Ok(value.map(|v| decode("log id", v)).transpose()?)

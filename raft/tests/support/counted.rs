@@ -1,4 +1,4 @@
-//! A transport that counts what the nodes ask each other.
+//! A transport that counts the requests between nodes.
 #![allow(dead_code, clippy::unwrap_used, clippy::expect_used)]
 
 use std::future::Future;
@@ -14,14 +14,14 @@ use tokio_stream::wrappers::TcpListenerStream;
 
 use crate::support::{self, open_storage};
 
-/// How many messages went out, and how many frames in them.
+/// Numbers of messages sent and of the frames in them.
 #[derive(Debug, Clone, Copy, Default)]
 pub struct Counts {
     pub messages: u64,
     pub frames: u64,
 }
 
-/// gRPC, counted.
+/// The gRPC transport with counters.
 #[derive(Debug, Clone)]
 pub struct CountedTransport(watch::Sender<Counts>);
 
@@ -83,7 +83,7 @@ pub struct Three {
 }
 
 impl Three {
-    /// Starts them, and waits until each group has a leader.
+    /// Starts the nodes and waits until each group has a leader.
     pub async fn start(dir: &std::path::Path, groups: u16) -> Three {
         let sender = watch::Sender::new(Counts::default());
         let mut three = Three { nodes: vec![], groups: vec![], counts: sender.subscribe(), servers: vec![] };
@@ -114,7 +114,7 @@ impl Three {
             three.groups.push(open);
         }
         for index in 0..usize::from(groups) {
-            // Spread over the nodes: who initializes a group campaigns first.
+            // Spread the leaders: the node that initializes a group campaigns first.
             three.groups[index % 3][index].initialize(support::members(&addresses)).await.unwrap();
         }
         for index in 0..usize::from(groups) {
@@ -124,7 +124,7 @@ impl Three {
         three
     }
 
-    /// Stops them and waits until their files are closed.
+    /// Stops the nodes and waits until their files are closed.
     pub async fn stop(self) {
         for server in self.servers {
             server.abort();

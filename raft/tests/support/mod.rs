@@ -1,4 +1,4 @@
-//! What the tests of whole nodes share.
+//! Helpers for tests that run whole nodes.
 #![allow(dead_code, clippy::unwrap_used, clippy::expect_used)]
 
 use std::collections::BTreeMap;
@@ -25,7 +25,7 @@ pub const GROUP: GroupId = GroupId::new(0).unwrap();
 pub const CLUSTER: Uuid = Uuid::from_u128(0xC1);
 pub const ROWS: Table = Table::new(16).unwrap();
 
-/// Production, but for the disk of the log.
+/// The production environment with a different log disk.
 #[derive(Debug)]
 pub struct WithLog<L>(PhantomData<L>);
 
@@ -102,7 +102,7 @@ pub fn members(addresses: &BTreeMap<u64, String>) -> BTreeMap<NodeId, PeerAddres
     addresses.iter().map(|(id, address)| (NodeId(*id), PeerAddress(address.clone()))).collect()
 }
 
-/// A row key of the tests.
+/// The key of a row in the test table.
 pub fn row(id: &str) -> Vec<u8> {
     key::hashed(ROWS, id.as_bytes(), b"")
 }
@@ -127,7 +127,7 @@ pub fn get<E: Environment>(group: &Group<E>, id: &str) -> Option<String> {
     value.map(|v| String::from_utf8(v[1..].to_vec()).unwrap())
 }
 
-/// Waits until this node may decide.
+/// Waits until this node is the leader and ready to propose.
 pub async fn leads<E: Environment>(group: &Group<E>) -> Term {
     let mut leadership = group.leadership();
     let now = *leadership.wait_for(|l| matches!(l, Leadership::Leader { .. })).await.unwrap();
@@ -137,7 +137,7 @@ pub async fn leads<E: Environment>(group: &Group<E>) -> Term {
     }
 }
 
-/// Fails instead of hanging.
+/// Awaits a future, and panics after `seconds` instead of hanging.
 pub async fn within<T>(seconds: u64, what: &str, future: impl Future<Output = T>) -> T {
     match tokio::time::timeout(Duration::from_secs(seconds), future).await {
         Ok(value) => value,

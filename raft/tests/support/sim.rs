@@ -1,4 +1,4 @@
-//! What simulated nodes stand on: a network, clocks and disks that a seed repeats exactly.
+//! The simulated environment: a network, clocks and disks that are deterministic for a seed.
 #![allow(dead_code, clippy::unwrap_used, clippy::expect_used)]
 
 use std::future::Future;
@@ -24,7 +24,7 @@ type Connect = fn(PeerAddress) -> BoxFuture<'static, io::Result<TcpStream>>;
 pub const NODES: [&str; 3] = ["n1", "n2", "n3"];
 pub const PORT: u16 = 7000;
 
-/// What a simulated node stands on.
+/// The environment of a simulated node.
 #[derive(Debug)]
 pub struct Simulated;
 
@@ -77,7 +77,7 @@ impl Disk for SimDisk {
     }
 }
 
-/// Simulated time, with a wall clock that is ahead of it and may be set.
+/// Simulated time, with an adjustable wall clock offset.
 #[derive(Debug, Clone, Default)]
 pub struct SimClock {
     ahead_ms: Arc<AtomicU64>,
@@ -123,7 +123,7 @@ pub fn network(seed: u64) -> turmoil::Sim<'static> {
         .build()
 }
 
-/// Starts a node with its group; the first one makes all three members.
+/// Starts a node and its group. The first node initializes the group with all three members.
 pub async fn start(
     index: usize,
     disks: Disks,
@@ -149,7 +149,7 @@ pub async fn start(
     Ok((node, group))
 }
 
-/// Answers the peers of a node until it is crashed.
+/// Serves peer connections until the node crashes.
 pub async fn serve(node: &RaftNode<Simulated>) -> turmoil::Result {
     let listener = TcpListener::bind(("0.0.0.0", PORT)).await?;
     loop {

@@ -1,4 +1,4 @@
-//! Real processes: killed at any moment, and ended by the first sync that fails.
+//! Real processes that are killed at random moments, or that exit after a failed sync.
 //!
 //! The child is this test binary itself, started again with `ORBIT_CHILD` set.
 
@@ -20,16 +20,16 @@ use rand::{Rng, SeedableRng};
 use crate::support;
 use crate::support::{WithLog, get, leads, open_storage, parts, put, within};
 
-/// How many groups share the one log of a child.
+/// Number of groups that share the child's log.
 const GROUPS: u16 = 8;
-/// How many writers a group has.
+/// Number of writers per group.
 const WRITERS: usize = 3;
-/// How many times a child is killed.
+/// Number of kills.
 const KILLS: u64 = 8;
-/// How many children have a sync that fails.
+/// Number of runs with a failing sync.
 const FAILURES: u64 = 8;
 
-/// A disk that fails at one of its syncs, once the group has begun to work.
+/// A disk that fails one sync, when `syncs_left` runs out.
 #[derive(Debug, Clone)]
 struct Failing {
     rows: RocksDisk,
@@ -96,7 +96,7 @@ async fn node<L: Disk>(path: &Path, wrap: impl FnOnce(RocksDisk) -> L) -> (RaftN
     (node, groups)
 }
 
-/// Writes to all groups without end, and says what was acknowledged.
+/// Writes to all groups forever, and prints each acknowledged id.
 async fn write_on<L: Disk>(groups: Groups<L>, life: u64) {
     let writers = groups.iter().flat_map(|group| (0..WRITERS).map(move |writer| (group.clone(), writer)));
     let writers = writers.map(|(group, writer)| async move {
@@ -111,7 +111,7 @@ async fn write_on<L: Disk>(groups: Groups<L>, life: u64) {
     futures::future::join_all(writers).await;
 }
 
-/// The life of a child; does nothing when this is not one.
+/// The child's entry point. Does nothing unless `ORBIT_CHILD` is set.
 #[tokio::test(flavor = "multi_thread")]
 async fn child() {
     let Ok(order) = std::env::var("ORBIT_CHILD") else { return };
@@ -127,7 +127,7 @@ async fn child() {
             let syncs_left = Arc::new(AtomicU64::new(u64::MAX));
             let left = Arc::clone(&syncs_left);
             let (_node, groups) = node(Path::new(path), |rows| Failing { rows, syncs_left: left }).await;
-            // Opening and closing takes locks that an ordinary end of the process destroys.
+            // These threads keep taking RocksDB locks that a normal exit would destroy.
             for n in 0..4 {
                 let other = Path::new(path).with_file_name(format!("other{n}"));
                 std::thread::spawn(move || {
@@ -145,7 +145,7 @@ async fn child() {
 
 fn start_child(order: &str) -> (Child, impl Iterator<Item = String> + use<>) {
     let mut child = Command::new(std::env::current_exe().unwrap())
-        .args(["process::child", "--exact", "--nocapture"])
+        .args(["process_crash::child", "--exact", "--nocapture"])
         .env("ORBIT_CHILD", order)
         .stdout(Stdio::piped())
         .stderr(Stdio::null())
@@ -159,7 +159,7 @@ fn group_of(id: &str) -> GroupId {
     GroupId::new(id.split('.').next().unwrap().parse().unwrap()).unwrap()
 }
 
-/// Everything acknowledged is in its group, and in no other.
+/// Asserts that every acknowledged row is in its own group and in no other.
 async fn assert_there(path: &Path, acknowledged: &[String]) {
     let (node, groups) = node(path, |log| log).await;
     for id in acknowledged {
@@ -175,14 +175,14 @@ async fn assert_there(path: &Path, acknowledged: &[String]) {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn what_was_acknowledged_survives_kill_9_at_any_moment() {
+async fn acknowledged_writes_survive_kill_9_at_any_moment() {
     let dir = tempfile::tempdir().unwrap();
     let path = dir.path().join("data");
-    let mut dice = SmallRng::seed_from_u64(9);
+    let mut rng = SmallRng::seed_from_u64(9);
     let mut acknowledged = Vec::new();
     for life in 0..KILLS {
         let (mut child, lines) = start_child(&format!("write {life} {}", path.display()));
-        let after = dice.random_range(300..900);
+        let after = rng.random_range(300..900);
         let mut seen = 0;
         for line in lines {
             assert!(!line.starts_with("error"), "{line}");
@@ -190,7 +190,7 @@ async fn what_was_acknowledged_survives_kill_9_at_any_moment() {
                 acknowledged.push(id.to_owned());
                 seen += 1;
             }
-            // Killing does not stop the reading: what the child has said until then counts.
+            // Keep reading after the kill: everything that the child printed was acknowledged.
             if seen == after {
                 child.kill().unwrap();
             }
@@ -202,10 +202,10 @@ async fn what_was_acknowledged_survives_kill_9_at_any_moment() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn the_first_failed_sync_ends_the_process_and_nothing_is_acknowledged_after_it() {
+async fn failed_sync_ends_the_process_without_further_acknowledgements() {
     let dir = tempfile::tempdir().unwrap();
     let path = dir.path().join("data");
-    // Again and again: how a process ends while its other threads are in the middle of using RocksDB is a race.
+    // Repeat, because the exit races with the threads that are using RocksDB.
     for life in 0..FAILURES {
         fail_a_sync(&path, life).await;
     }
@@ -220,8 +220,8 @@ async fn fail_a_sync(path: &Path, life: u64) {
     let acks = |lines: &[String]| -> Vec<_> {
         lines.iter().filter_map(|line| line.strip_prefix("ack ")).map(str::to_owned).collect()
     };
-    // Those acknowledged by an earlier sync may still be on their way to the output; none of them may be of the round
-    // that failed, and all of them must be there.
+    // Writes acknowledged by an earlier sync may be printed after the failure. None may come from the failed round, so
+    // all of them must be stored.
     let (before, after) = (acks(&lines[..failed]), acks(&lines[failed..]));
     assert!(!before.is_empty());
     assert!(

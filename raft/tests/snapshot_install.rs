@@ -1,7 +1,7 @@
-//! A follower that is killed while it takes in a snapshot: it holds the old state or the new one, never a half, and
-//! comes back as a whole.
+//! A follower that is killed during a snapshot installation keeps either the old state or the new one, and then
+//! recovers fully.
 //!
-//! The follower is this test binary itself, started again with `ORBIT_CHILD` set; it kills itself at a named point.
+//! The follower is this test binary, started again with `ORBIT_CHILD` set. It aborts itself at a named point.
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
@@ -31,23 +31,23 @@ use crate::support::{GROUP, Served, get, leads, open_storage, parts, put, within
 
 /// The follower that is killed.
 const KILLED: u64 = 3;
-/// How many rows are written while it is away, and how long one is: more than one piece of a snapshot.
+/// Number of rows written while the follower is down. Together they fill more than one snapshot chunk.
 const ROWS: usize = 60;
 const ROW_BYTES: usize = 64 << 10;
 
-/// Where it is killed.
+/// The point at which the follower aborts.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Point {
     Never,
-    /// Some pieces have come.
+    /// After the first chunk has arrived.
     Receiving,
-    /// All have come and are on disk.
+    /// After all chunks are on disk.
     Received,
     /// Before the rows are replaced.
     Installing,
-    /// At some moment while they are, after so many microseconds.
+    /// During the installation, after this many microseconds.
     Amid(u64),
-    /// They are replaced, and nobody knows yet.
+    /// After the rows are replaced, before that is reported.
     Installed,
 }
 
@@ -66,7 +66,7 @@ impl Point {
         }
     }
 
-    /// The end of this process, if this is where it ends: nothing is closed, nothing is written out.
+    /// Aborts the process, without closing or flushing anything, if `here` is the chosen point.
     fn reached(self, here: Point) {
         if self == here {
             println!("\nhit");
@@ -75,7 +75,7 @@ impl Point {
     }
 }
 
-/// The state of a follower that is killed.
+/// A state disk that aborts the process at the chosen point.
 #[derive(Debug, Clone)]
 struct Fragile {
     rows: RocksDisk,
@@ -144,7 +144,7 @@ impl StateDisk for Fragile {
     }
 }
 
-/// A snapshot on its way in.
+/// A snapshot writer that aborts the process at the chosen point.
 #[derive(Debug)]
 struct Pieces {
     inner: SstWriter,
@@ -157,7 +157,7 @@ impl ImageWriter for Pieces {
     async fn append(mut self, piece: Bytes) -> Result<Pieces, Error> {
         let empty = piece.is_empty();
         self.inner = self.inner.append(piece).await?;
-        // The opening brings none.
+        // The first chunk carries only the header.
         if !empty {
             self.dies.reached(Point::Receiving);
         }
@@ -171,7 +171,7 @@ impl ImageWriter for Pieces {
     }
 }
 
-/// Production, but for the disk of the state.
+/// The production environment with a different state disk.
 #[derive(Debug)]
 struct ToBeKilled;
 
@@ -191,7 +191,7 @@ fn settings() -> Settings {
     Settings { snapshot_every: 40, log_kept: 0, purge_batch: 1, ..Settings::default() }
 }
 
-/// The life of the follower; does nothing when this is not one.
+/// The follower's entry point. Does nothing unless `ORBIT_CHILD` is set.
 #[tokio::test(flavor = "multi_thread")]
 async fn child() {
     let Ok(order) = std::env::var("ORBIT_CHILD") else { return };
@@ -217,7 +217,7 @@ struct Cluster {
     dir: TempDir,
     address: String,
     others: Vec<Served>,
-    dice: SmallRng,
+    rng: SmallRng,
 }
 
 impl Cluster {
@@ -228,14 +228,14 @@ impl Cluster {
             addresses.insert(id, listener.local_addr().unwrap().to_string());
             listeners.push(listener);
         }
-        // The port of the third is for its process.
+        // Free the third port for the child process.
         drop(listeners.pop());
         let mut others = Vec::new();
         for (id, listener) in (1..).zip(listeners) {
             others.push(Served::start(&dir.path().join(id.to_string()), id, listener, settings()).await);
         }
         others[0].group.initialize(support::members(&addresses)).await.unwrap();
-        Cluster { dir, address: addresses[&KILLED].clone(), others, dice: SmallRng::seed_from_u64(3) }
+        Cluster { dir, address: addresses[&KILLED].clone(), others, rng: SmallRng::seed_from_u64(3) }
     }
 
     fn path(&self) -> PathBuf {
@@ -249,7 +249,7 @@ impl Cluster {
 
     fn start_follower(&self, point: &str) -> Child {
         Command::new(std::env::current_exe().unwrap())
-            .args(["install_killed::child", "--exact", "--nocapture"])
+            .args(["snapshot_install::child", "--exact", "--nocapture"])
             .env("ORBIT_CHILD", format!("{}|{}|{point}", self.path().display(), self.address))
             .stdout(Stdio::piped())
             .stderr(Stdio::null())
@@ -258,15 +258,15 @@ impl Cluster {
             .unwrap()
     }
 
-    /// Writes until the log does not reach back to what the follower has.
+    /// Writes until the leader has purged the entries that the follower needs next.
     async fn write_past(&mut self, had: StateHash) -> StateHash {
         let group = self.leader().await.group.clone();
         for n in 0..ROWS {
-            // Nothing that is compressed much.
-            let value: String = (0..ROW_BYTES / 16).map(|_| format!("{:016x}", self.dice.random::<u64>())).collect();
+            // Random data, so that the snapshot does not compress to a single chunk.
+            let value: String = (0..ROW_BYTES / 16).map(|_| format!("{:016x}", self.rng.random::<u64>())).collect();
             within(20, "a proposal", group.propose(vec![put(&format!("k{n}"), &value)])).await.unwrap();
         }
-        // It may have some entries that it has not applied.
+        // The follower may also have some unapplied entries.
         let behind = index(had) + ROWS as u64 / 6;
         let purged = group.wait_for(|status| status.purged.is_some_and(|purged| purged.index > behind));
         within(20, "purging", purged).await.unwrap();
@@ -279,7 +279,7 @@ impl Cluster {
         group.state_hash().unwrap()
     }
 
-    /// What lies on the disk of the follower, which answers nobody.
+    /// Hashes the stopped follower's state, without serving peers.
     async fn follower_holds(&self) -> StateHash {
         let storage = Storage::open(&self.path(), Some(support::CLUSTER)).unwrap();
         let scratch = std::fs::read_dir(self.path().join("state/scratch")).unwrap().count();
@@ -292,7 +292,7 @@ impl Cluster {
         held
     }
 
-    /// Runs the follower until it has all that the leader has.
+    /// Runs the follower until it has caught up with the leader.
     async fn catch_up(&self) {
         let mut child = self.start_follower("never");
         let group = &self.leader().await.group;
@@ -303,12 +303,12 @@ impl Cluster {
     }
 }
 
-/// How far a replica has applied the log.
+/// The applied index of a replica.
 fn index(held: StateHash) -> u64 {
     held.applied.map_or(0, |applied| applied.log_id.index)
 }
 
-/// Waits for its end; whether it came where it was to come.
+/// Waits for the child to exit. Returns true if it aborted at the chosen point.
 async fn hit(mut child: Child) -> bool {
     let (mut lines, mut hit) = (BufReader::new(child.stdout.take().unwrap()).lines(), false);
     while let Some(line) = lines.next_line().await.unwrap() {
@@ -319,7 +319,7 @@ async fn hit(mut child: Child) -> bool {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_follower_killed_while_it_installs_a_snapshot_holds_the_old_state_or_the_new_one() {
+async fn follower_killed_during_a_snapshot_install_keeps_the_old_or_the_new_state() {
     let mut cluster = Cluster::start().await;
     within(20, "a proposal", cluster.leader().await.group.propose(vec![put("first", "1")])).await.unwrap();
     cluster.catch_up().await;
@@ -338,7 +338,7 @@ async fn a_follower_killed_while_it_installs_a_snapshot_holds_the_old_state_or_t
     }
     assert!(installed > 0, "the last kill comes after the rows are replaced");
 
-    // What came to an end in the middle of it goes on: the snapshot, or the log behind it.
+    // After all these kills, the follower still catches up.
     let had = cluster.follower_holds().await;
     assert!(index(had) < index(cluster.write_past(had).await));
     cluster.catch_up().await;

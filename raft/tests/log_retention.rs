@@ -1,4 +1,4 @@
-//! How much of the log stays: by entries and by bytes, and never less than a durable snapshot allows.
+//! The log is purged by entry count and by size, but never beyond a durable snapshot.
 
 use std::collections::BTreeMap;
 
@@ -18,7 +18,7 @@ use crate::support::{GROUP, leads, open_storage, parts, put, within};
 
 const ENTRY_BYTES: usize = 256 << 10;
 
-/// Where the log of a group begins and its snapshot ends, in entries.
+/// Number of entries retained between the purged index and the snapshot.
 fn kept(status: &GroupStatus) -> Option<u64> {
     Some(status.snapshot?.index - status.purged?.index)
 }
@@ -31,10 +31,10 @@ async fn lead<E: Environment>(group: &Group<E>) {
     within(10, "an election", leads(group)).await;
 }
 
-/// Entries are large, and no number of them would ever be too many: what stays is a size, also of what was there before
-/// a restart.
+/// The entries are large and the count limits are out of reach, so the byte limits decide. They also count the entries
+/// from before a restart.
 #[tokio::test(flavor = "multi_thread")]
-async fn of_large_entries_few_stay() {
+async fn log_of_large_entries_is_limited_by_bytes() {
     let settings = Settings {
         snapshot_every: 1_000_000,
         snapshot_every_bytes: 1 << 20,
@@ -42,7 +42,7 @@ async fn of_large_entries_few_stay() {
         log_kept_bytes: 4 << 20,
         ..Settings::default()
     };
-    // Two pieces less, as sizes are known by the piece.
+    // 4 MiB is 16 entries. Up to two pieces fewer may remain, because sizes are tracked per piece.
     let stay = 7..=16;
     let dir = tempfile::tempdir().unwrap();
     for entries in [40, 10] {
@@ -55,7 +55,7 @@ async fn of_large_entries_few_stay() {
         }
         let last = group.status().last_index.unwrap();
         let short = group.wait_for(|status| {
-            // A snapshot may be left out while another one is made.
+            // A snapshot request may be skipped while another snapshot is being built.
             let snapshot = status.snapshot.is_some_and(|snapshot| snapshot.index + 10 > last);
             snapshot && kept(status).is_some_and(|kept| kept <= *stay.end())
         });
@@ -66,12 +66,12 @@ async fn of_large_entries_few_stay() {
     }
 }
 
-/// A state that becomes durable only while a gate is open.
+/// A state disk whose `make_durable` blocks while a gate is closed.
 #[derive(Debug, Clone)]
 struct Gated {
     rows: RocksDisk,
     open: watch::Receiver<bool>,
-    /// How often it was to become durable.
+    /// Number of `make_durable` calls.
     asked: watch::Sender<u64>,
 }
 
@@ -129,7 +129,7 @@ impl StateDisk for Gated {
     }
 }
 
-/// Production, but for the disk of the state.
+/// The production environment with a different state disk.
 #[derive(Debug)]
 struct GatedState;
 
@@ -146,7 +146,7 @@ impl Environment for GatedState {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn nothing_is_purged_before_the_snapshot_is_durable() {
+async fn log_is_not_purged_before_the_snapshot_is_durable() {
     let by_entries = Settings { snapshot_every: 5, log_kept: 0, purge_batch: 1, ..Settings::default() };
     let by_bytes = Settings { snapshot_every_bytes: 1, log_kept_bytes: 0, ..Settings::default() };
     for settings in [by_entries, by_bytes] {
