@@ -1,10 +1,10 @@
-//! `ci/tidy.toml`: findings that are let pass, each with a reason. An exception that excuses nothing is a finding too.
+//! Allowed findings, listed with their reasons in `ci/tidy.toml`. An unused exception is itself a finding.
 
 use serde::Deserialize;
 
 use crate::Finding;
 
-/// Where the exceptions stand.
+/// Path of the exception list.
 pub const PATH: &str = "ci/tidy.toml";
 
 /// The list of exceptions.
@@ -21,7 +21,7 @@ struct Exception {
     rule: String,
     /// A file, or a folder with `/` at its end.
     path: String,
-    /// What the message must contain (a function's name, say); without it every finding of the rule in the path.
+    /// Text that the message must contain, such as a function name. If absent, all the rule's findings in `path` match.
     about: Option<String>,
     reason: String,
 }
@@ -38,12 +38,12 @@ impl Exceptions {
     /// Reads the list.
     ///
     /// # Errors
-    /// When it is no TOML of this form.
+    /// Fails if the text is not TOML of the expected structure.
     pub fn parse(text: &str) -> Result<Self, toml::de::Error> {
         toml::from_str(text)
     }
 
-    /// What remains: findings that no exception covers, exceptions that cover none or give no reason.
+    /// Removes the allowed findings. Adds a finding for each exception that is unused or has no reason.
     #[must_use]
     pub fn apply(&self, findings: Vec<Finding>) -> Vec<Finding> {
         let mut remaining: Vec<Finding> = Vec::new();
@@ -70,14 +70,14 @@ mod tests {
     }
 
     #[test]
-    fn only_what_is_excused_passes() {
+    fn exception_removes_only_matching_findings() {
         let findings = vec![Finding::at("width", "a/x.rs", 3, "wide"), Finding::at("width", "b.rs", 1, "wide")];
         let remaining = list("reason = \"written by a tool\"").apply(findings);
         assert_eq!(remaining, [Finding::at("width", "b.rs", 1, "wide")]);
     }
 
     #[test]
-    fn a_stale_exception_and_one_without_a_reason_are_found() {
+    fn unused_and_unexplained_exceptions_are_reported() {
         let remaining = list("reason = \"because\"\nabout = \"narrow\"").apply(vec![]);
         let messages: Vec<_> = remaining.iter().map(|f| f.message.as_str()).collect();
         assert!(messages[0].ends_with("excuses nothing any more") && messages[1].ends_with("has no reason"));

@@ -1,7 +1,7 @@
-//! `docs/language-index.md`: each sentence of the language reference, and the tests that show it.
+//! Checks `docs/language-index.md`, which maps each sentence of the language reference to its tests.
 //!
-//! A number in a comment or a page (`L6.14`) is a promise that the reader finds that sentence; a citation in the index
-//! is a promise that a test of that name runs. Both are checked here.
+//! Every sentence number in a comment or page, such as `L6.14`, must exist in the index. Every test that the index
+//! cites must exist too.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -16,7 +16,7 @@ use crate::{Finding, rust_source, tree::Tree};
 const PATH: &str = "docs/language-index.md";
 const REFERENCE: &str = "docs/language.md";
 const RULE: &str = "language-index";
-/// A quote that is cut ends so.
+/// The suffix of a shortened quote.
 const CUT: &str = " …";
 
 static NUMBER: LazyLock<Option<Regex>> = LazyLock::new(|| Regex::new(r"\bL([0-9]{1,2})\.([0-9]{1,3})\b").ok());
@@ -39,7 +39,7 @@ pub struct Index {
 }
 
 impl Index {
-    /// Reads the rows; a row that is none is remembered for [`Index::findings`].
+    /// Parses the rows. Malformed rows are reported by [`Index::findings`].
     #[must_use]
     pub fn read(tree: &Tree) -> Self {
         let mut index = Self::default();
@@ -54,25 +54,25 @@ impl Index {
         index
     }
 
-    /// How many sentences there are.
+    /// Number of sentences.
     #[must_use]
     pub fn len(&self) -> usize {
         self.sentences.len()
     }
 
-    /// Whether there is no sentence.
+    /// Returns true if the index has no sentences.
     #[must_use]
     pub fn is_empty(&self) -> bool {
         self.sentences.is_empty()
     }
 
-    /// How many of them at least one test shows.
+    /// Number of sentences that have at least one test.
     #[must_use]
     pub fn covered(&self) -> usize {
         self.sentences.iter().filter(|sentence| !sentence.shown_by.is_empty()).count()
     }
 
-    /// Rows out of form or order, quotes that are not in the reference, citations of nothing.
+    /// Finds malformed or misordered rows, quotes that are not in the reference, and citations of missing tests.
     #[must_use]
     pub fn findings(&self, tree: &Tree) -> Vec<Finding> {
         let mut found: Vec<Finding> =
@@ -119,7 +119,7 @@ impl Index {
         let Some(pattern) = NUMBER.as_ref() else { return Vec::new() };
         let known: BTreeSet<(u32, u32)> = self.sentences.iter().map(|s| (s.chapter, s.number)).collect();
         let mut found = Vec::new();
-        // The index is checked above, and the tests of this file speak of numbers that are not there.
+        // Skip the index, which is checked separately, and tidy itself, whose tests use nonexistent numbers.
         for (path, text) in tree.files().filter(|(path, _)| *path != PATH && !path.starts_with("tidy/src/")) {
             for (index, line) in text.lines().enumerate() {
                 let numbers = pattern.captures_iter(line);
@@ -131,7 +131,7 @@ impl Index {
     }
 }
 
-/// A number too large for its type is none of ours; no chapter is 0.
+/// Returns 0, which matches no chapter, if the number overflows.
 fn integer(digits: &str) -> u32 {
     digits.parse().unwrap_or(0)
 }
@@ -157,7 +157,7 @@ fn one_line(text: &str) -> String {
     text.split_whitespace().collect::<Vec<_>>().join(" ")
 }
 
-/// The text of each chapter, headed `## L6 …`, in one line.
+/// The text of each chapter, such as `## L6 …`, joined into one line.
 fn chapters(reference: &str) -> BTreeMap<u32, String> {
     let parts = reference.split("\n## L").skip(1);
     parts
@@ -173,7 +173,7 @@ struct Tests<'a> {
 }
 
 impl Tests<'_> {
-    /// What is wrong with a citation, if anything.
+    /// The problem with a citation, if any.
     fn fault(&self, citation: &str) -> Option<String> {
         let Some((kind, place)) = citation.split_once(": ") else {
             return Some(format!("`{citation}` is neither `crate: file::test` nor `case: file#name`"));
@@ -212,7 +212,7 @@ mod tests {
     }
 
     #[test]
-    fn good_rows_are_good_and_counted() {
+    fn valid_rows_pass_and_are_counted() {
         let rows = "| L1.1 | A rule. | `workflow: src/a.rs::t` |\n\
                     | L1.2 | Another \\| rule in … | `case: e/a.test.yaml#ends (well)` |\n\
                     | L2.1 | Last. | - |\n";
@@ -226,13 +226,13 @@ mod tests {
     }
 
     #[test]
-    fn a_gap_a_wrong_quote_and_a_broken_row_are_found() {
+    fn gaps_wrong_quotes_and_malformed_rows_are_reported() {
         let found = findings("| L1.2 | Another | - |\n| L2.1 | First. | - |\n| L2.2 | Last. |\n", &[]);
         assert_eq!(found, ["no row of three cells", "L1.2 is out of order", "L2 does not say `First.`"]);
     }
 
     #[test]
-    fn citations_of_nothing_are_found() {
+    fn dangling_citations_are_reported() {
         let rows = "| L1.1 | A rule. | `workflow: src/a.rs::helper`<br>`case: e.yaml#x`<br>`somewhere` |\n";
         let found = findings(rows, &[("workflow/src/a.rs", "fn helper() {} // L9.1")]);
         assert_eq!(found.len(), 4, "{found:?}");

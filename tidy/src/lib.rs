@@ -1,8 +1,11 @@
-//! The house rules of this repository, kept by an ordinary test instead of by memory.
+//! The house rules of this repository, enforced by an ordinary test.
 //!
-//! Reading order: [`tree`] is the repository as texts; [`rule`] holds one rule a file, each a function from the tree to
-//! its [`Finding`]s; [`exceptions`] takes out what `ci/tidy.toml` excuses with a reason and complains about excuses
-//! that excuse nothing; [`language_index`] ties the sentences of the language reference to the tests that show them.
+//! Read the modules in this order:
+//!
+//! - [`tree`]: loads the repository's text files;
+//! - [`rule`]: one rule per file, each a function from the tree to its [`Finding`]s;
+//! - [`exceptions`]: removes the findings that `ci/tidy.toml` allows, and reports unused exceptions;
+//! - [`language_index`]: checks the index that maps the language reference to its tests.
 
 pub mod exceptions;
 pub mod language_index;
@@ -12,16 +15,16 @@ pub mod tree;
 
 use std::fmt;
 
-/// One place that breaks one rule.
+/// One violation of a rule.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Finding {
     /// The rule's name, as exceptions cite it.
     pub rule: &'static str,
-    /// The file, from the repository's root.
+    /// The file's path, relative to the repository root.
     pub path: String,
-    /// From 1; 0 is the file as a whole.
+    /// The line number, from 1. 0 means the whole file.
     pub line: usize,
-    /// What is wrong there, for a reader who does not know the rule.
+    /// A description that makes sense without knowing the rule.
     pub message: String,
 }
 
@@ -48,7 +51,7 @@ impl fmt::Display for Finding {
     }
 }
 
-/// All rules over one tree, in the order of path and line.
+/// Runs all rules and returns their findings, sorted by path and line.
 #[must_use]
 pub fn findings(tree: &tree::Tree) -> Vec<Finding> {
     let mut all: Vec<Finding> = rule::ALL.iter().flat_map(|rule| rule(tree)).collect();

@@ -1,4 +1,4 @@
-//! One rule a file; each is a function from the tree to what breaks it, with a test that plants an offender.
+//! One rule per file. Each is a function from the tree to its violations, with a test that contains one.
 
 pub mod decisions;
 pub mod error_pages;
@@ -16,7 +16,7 @@ use crate::{Finding, tree::Tree};
 /// A house rule.
 pub type Rule = fn(&Tree) -> Vec<Finding>;
 
-/// Every rule there is.
+/// All rules.
 pub const ALL: &[Rule] = &[
     width::check,
     length::functions,

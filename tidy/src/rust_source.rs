@@ -1,4 +1,4 @@
-//! What the rules need to know of a Rust file: its functions, which of them are tests, and how long each is.
+//! Finds the functions of a Rust file, with their lengths and whether they are tests.
 
 use proc_macro2::{TokenStream, TokenTree};
 use syn::{
@@ -11,18 +11,18 @@ use syn::{
 pub struct Function {
     /// Its own name, without the modules around it.
     pub name: String,
-    /// Where `fn` stands, from 1.
+    /// Line number of `fn`, from 1.
     pub line: usize,
-    /// From `fn` to the closing brace, both included.
+    /// Number of lines from `fn` to the closing brace, inclusive.
     pub lines: usize,
-    /// Whether an attribute whose path ends in `test` stands before it.
+    /// True if it has an attribute whose path ends in `test`.
     pub is_test: bool,
 }
 
-/// All functions of a file in the order in which they stand.
+/// All functions of a file, in source order.
 ///
 /// # Errors
-/// When the text is no Rust file.
+/// Fails if the text does not parse as Rust.
 pub fn functions(text: &str) -> syn::Result<Vec<Function>> {
     let file = syn::parse_file(text)?;
     let mut found = Functions::default();
@@ -42,7 +42,7 @@ impl Functions {
         self.0.push(Function { name: signature.ident.to_string(), line, lines: end - line + 1, is_test });
     }
 
-    /// Tokens of a macro are no syntax tree, so the shape `#[test] … fn name … { … }` is looked for in them.
+    /// Macro bodies are not parsed, so this searches their tokens for `#[test] … fn name … { … }`.
     fn scan(&mut self, tokens: TokenStream) {
         let tokens: Vec<TokenTree> = tokens.into_iter().collect();
         let mut is_test = false;
@@ -94,7 +94,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn methods_async_tests_and_tests_in_macros_are_seen() {
+    fn methods_async_tests_and_tests_in_macros_are_found() {
         let text = "
             trait T { fn given(&self) { } fn asked(&self); }
             #[tokio::test] async fn waits() {}

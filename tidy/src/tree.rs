@@ -1,27 +1,27 @@
-//! The repository as a list of text files: what git tracks or would track, so that build output never counts.
+//! The repository's text files. Only files that git tracks or would track are included, so build output is ignored.
 
 use std::{collections::BTreeMap, path::Path, process::Command};
 
 /// Why the repository could not be read.
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
-    /// Without git there is no telling a source file from build output.
+    /// Listing the files with git failed.
     #[error("git ls-files failed: {0}")]
     Git(String),
-    /// A file is there but cannot be read.
+    /// A file exists but cannot be read.
     #[error("cannot read {path}: {source}")]
     Read {
-        /// The file, from the root.
+        /// The file's path, relative to the repository root.
         path: String,
-        /// What the system said.
+        /// The underlying error.
         source: std::io::Error,
     },
 }
 
-/// What others have written and we keep as they format it.
-const NOT_OURS: &str = "cluster-tests/turmoil/src/";
+/// Vendored code, which keeps its upstream formatting.
+const VENDORED: &str = "cluster-tests/turmoil/src/";
 
-/// Paths from the root, with `/`, and the texts behind them. Files that are not UTF-8 have no text and no lines.
+/// File contents by path. Paths are relative to the root and use `/`. Files that are not UTF-8 have no text.
 #[derive(Debug, Default)]
 pub struct Tree {
     files: BTreeMap<String, String>,
@@ -31,7 +31,7 @@ impl Tree {
     /// Reads the repository at `root`.
     ///
     /// # Errors
-    /// When git cannot be asked or a file cannot be read.
+    /// Fails if git fails or a file cannot be read.
     pub fn read(root: &Path) -> Result<Self, Error> {
         let mut tree = Self::default();
         // Generated code is in folders named `gen` or `_gen`.
@@ -41,7 +41,7 @@ impl Tree {
                     let text = String::from_utf8(bytes).unwrap_or_default();
                     tree.files.insert(path, text);
                 }
-                // Deleted but not yet committed; or a folder that is a repository of its own.
+                // An uncommitted deletion, or a nested repository.
                 Err(error) if !root.join(&path).is_file() => drop(error),
                 Err(source) => return Err(Error::Read { path, source }),
             }
@@ -49,7 +49,7 @@ impl Tree {
         Ok(tree)
     }
 
-    /// A tree made of texts, for the tests of the rules.
+    /// Builds a tree from paths and texts, for testing rules.
     #[must_use]
     pub fn of(files: &[(&str, &str)]) -> Self {
         Self { files: files.iter().map(|(path, text)| ((*path).to_owned(), (*text).to_owned())).collect() }
@@ -60,7 +60,7 @@ impl Tree {
         self.files.iter().map(|(path, text)| (path.as_str(), text.as_str()))
     }
 
-    /// The files whose name ends so.
+    /// The files whose path ends with `ending`.
     pub fn ending<'a>(&'a self, ending: &'a str) -> impl Iterator<Item = (&'a str, &'a str)> {
         self.files().filter(move |(path, _)| path.ends_with(ending))
     }
@@ -71,7 +71,7 @@ impl Tree {
         self.files.get(path).map(String::as_str)
     }
 
-    /// Whether any file lies in this folder.
+    /// Returns true if the folder contains any file.
     #[must_use]
     pub fn has_folder(&self, folder: &str) -> bool {
         let folder = format!("{}/", folder.trim_end_matches('/'));
@@ -89,5 +89,5 @@ fn listed(root: &Path) -> Result<Vec<String>, Error> {
         return Err(Error::Git(String::from_utf8_lossy(&answer.stderr).into_owned()));
     }
     let listing = String::from_utf8_lossy(&answer.stdout).into_owned();
-    Ok(listing.split('\0').filter(|path| !path.is_empty() && !path.starts_with(NOT_OURS)).map(str::to_owned).collect())
+    Ok(listing.split('\0').filter(|path| !path.is_empty() && !path.starts_with(VENDORED)).map(str::to_owned).collect())
 }

@@ -1,4 +1,4 @@
-//! The rules over this repository.
+//! Runs the house rules on this repository.
 
 use std::path::Path;
 
@@ -8,7 +8,7 @@ use tidy::{
     tree::{self, Tree},
 };
 
-/// Where it is now: a test that was compiled elsewhere and kept in a cache would look there.
+/// Reads the path at run time, because a cached test binary may have been compiled in another checkout.
 fn repository() -> Result<Tree, tree::Error> {
     let tidy = std::env::var_os("CARGO_MANIFEST_DIR").unwrap_or_default();
     Tree::read(&Path::new(&tidy).join(".."))
@@ -23,7 +23,7 @@ fn the_house_rules_hold() {
     assert!(lines.is_empty(), "{} findings:\n{}", lines.len(), lines.join("\n"));
 }
 
-/// The rules of the index itself are among the house rules; this prints how far it has come.
+/// Prints the index's coverage. Its consistency is checked with the other house rules.
 #[test]
 fn language_index_covers() {
     let index = Index::read(&repository().expect("the repository is readable"));

@@ -1,14 +1,14 @@
-//! A decision is cited by its number, so a number means one decision for ever.
+//! Design decisions are cited by number, so each needs a unique one.
 
 use std::collections::BTreeMap;
 
 use crate::{Finding, tree::Tree};
 
 const FOLDER: &str = "docs/decisions/";
-/// Pages about the decisions.
+/// Pages in the decisions folder that are not decisions.
 const ABOUT: &[&str] = &["README.md", "template.md"];
 
-/// Decisions without a number of four digits, and numbers given twice.
+/// Finds decisions without a four-digit number, and duplicate numbers.
 #[must_use]
 pub fn check(tree: &Tree) -> Vec<Finding> {
     let mut found = Vec::new();
@@ -30,7 +30,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_number_given_twice_and_a_name_without_one_are_found() {
+    fn duplicate_and_missing_numbers_are_reported() {
         let found = check(&Tree::of(&[
             ("docs/decisions/0001-a.md", ""),
             ("docs/decisions/0001-b.md", ""),

@@ -1,5 +1,5 @@
-//! A code that somebody meets has a page that says what to do; a page about a code that is never given misleads. The
-//! codes that only the program itself prints share one page.
+//! Every error code needs a page with its remedy, and every page needs a code that exists. Codes that only the CLI
+//! prints share one page.
 
 use std::{collections::BTreeSet, sync::LazyLock};
 
@@ -10,26 +10,25 @@ use crate::{Finding, tree::Tree};
 const RULE: &str = "error-pages";
 const INDEX: &str = "docs/errors/README.md";
 
-/// Where codes are listed in the code: the file, what stands before the list and what behind it.
+/// The code lists in the source: the file, and the texts before and after the list.
 const LISTS: &[(&str, &str, &str)] = &[
     ("actors/src/error.rs", "pub fn as_str(", "impl fmt::Display"),
     ("workflow/src/event/error.rs", "pub const CODES", "];"),
 ];
 
-/// Where the program's own errors are, and the page about their codes.
+/// The directory that defines the CLI's own errors.
 const PROGRAM: &str = "node/src/";
 const PROGRAM_PAGE: &str = "docs/errors/command-line.md";
 
-/// Codes of the specification that no list has yet; their pages may stand already. What a list has does not need to
-/// stand here any more.
+/// Specified codes that are not implemented yet but may already have a page. Remove a code here once a list has it.
 const ANNOUNCED: &[&str] = &["SCHEDULE_NOT_FOUND"];
 
 static CODE: LazyLock<Option<Regex>> = LazyLock::new(|| Regex::new(r#""([A-Z][A-Z0-9_]*)""#).ok());
 
-/// `#[error("FILE_NOT_FOUND: there is …")]`, the text perhaps on the next line.
+/// Matches `#[error("FILE_NOT_FOUND: …")]`, even if the string starts on the next line.
 static PRINTED: LazyLock<Option<Regex>> = LazyLock::new(|| Regex::new(r#"#\[error\(\s*"([A-Z][A-Z_]+): "#).ok());
 
-/// Codes without a page, pages without a code, pages that the index does not name, lists that are not where they were.
+/// Finds codes without a page, pages without a code, pages missing from the index, and code lists that have moved.
 #[must_use]
 pub fn check(tree: &Tree) -> Vec<Finding> {
     let (codes, mut found) = codes(tree);
@@ -56,7 +55,7 @@ pub fn check(tree: &Tree) -> Vec<Finding> {
     found
 }
 
-/// Codes that the program prints and its page does not name.
+/// Finds CLI error codes that are missing from their shared page.
 fn unexplained(tree: &Tree) -> Vec<Finding> {
     let page = tree.text(PROGRAM_PAGE).unwrap_or_default();
     let mut found = Vec::new();
@@ -75,14 +74,14 @@ fn page(code: &str) -> String {
     format!("docs/errors/{code}.md")
 }
 
-/// The code that a page is about; a page whose name is no code is about something else.
+/// The code that a page documents. `None` if the page's name is not a code.
 fn code_of(path: &str) -> Option<&str> {
     let name = path.strip_prefix("docs/errors/")?.strip_suffix(".md")?;
     let is_code = name != "README" && name.chars().all(|c| c.is_ascii_uppercase() || c.is_ascii_digit() || c == '_');
     is_code.then_some(name)
 }
 
-/// Every code with the file that lists it, and what is wrong with the lists themselves.
+/// Every code with the file that lists it, and findings about the lists themselves.
 fn codes(tree: &Tree) -> (BTreeSet<(String, &'static str)>, Vec<Finding>) {
     let (mut codes, mut found) = (BTreeSet::new(), Vec::new());
     for (path, begin, end) in LISTS {
@@ -111,7 +110,7 @@ mod tests {
     }
 
     #[test]
-    fn every_code_with_its_page_is_fine() {
+    fn codes_with_pages_pass() {
         let found = findings(&[
             ("actors/src/error.rs", ACTORS),
             ("workflow/src/event/error.rs", WORKFLOW),
@@ -129,7 +128,7 @@ mod tests {
     }
 
     #[test]
-    fn a_code_without_page_and_a_page_without_code_are_found() {
+    fn missing_and_orphaned_pages_are_reported() {
         let found = findings(&[
             ("actors/src/error.rs", ACTORS),
             ("workflow/src/event/error.rs", "moved elsewhere"),

@@ -1,11 +1,11 @@
-//! A function fits on a screen and a file has one subject.
+//! Length limits, so that a function fits on a screen and a file has one subject.
 
 use crate::{Finding, rust_source, tree::Tree};
 
 const FUNCTION_LINES_MAX: usize = 70;
 const FILE_LINES_MAX: usize = 500;
 
-/// Functions that are too long, from `fn` to the closing brace; also a file that is no Rust at all.
+/// Finds functions that are too long, measured from `fn` to the closing brace, and Rust files that do not parse.
 #[must_use]
 pub fn functions(tree: &Tree) -> Vec<Finding> {
     let mut found = Vec::new();
@@ -42,7 +42,7 @@ mod tests {
     }
 
     #[test]
-    fn the_seventy_first_line_of_a_function_is_found() {
+    fn function_over_70_lines_is_reported() {
         let (good, bad) = (function_of(70), function_of(71));
         let found = functions(&Tree::of(&[("good.rs", &good), ("bad.rs", &bad)]));
         assert_eq!(found.len(), 1, "{found:?}");
@@ -50,7 +50,7 @@ mod tests {
     }
 
     #[test]
-    fn the_five_hundred_and_first_line_of_a_file_is_found() {
+    fn file_over_500_lines_is_reported() {
         let (good, bad) = ("//\n".repeat(500), "//\n".repeat(501));
         let found = files(&Tree::of(&[("good.rs", &good), ("bad.rs", &bad), ("long.md", &bad)]));
         assert_eq!(found.iter().map(|f| f.path.as_str()).collect::<Vec<_>>(), ["bad.rs"]);

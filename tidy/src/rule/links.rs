@@ -1,4 +1,4 @@
-//! A page that no other page leads to is not read, and a link that leads nowhere is worse.
+//! Every page must be reachable by links, and every relative link must resolve.
 
 use std::{
     collections::{BTreeSet, VecDeque},
@@ -9,14 +9,14 @@ use regex::Regex;
 
 use crate::{Finding, tree::Tree};
 
-/// Where readers come in.
-const DOORS: &[&str] = &["README.md"];
+/// The pages from which all others must be reachable.
+const ENTRY_PAGES: &[&str] = &["README.md"];
 
 static LINK: LazyLock<Option<Regex>> = LazyLock::new(|| Regex::new(r"\]\(([^)\s]+)\)").ok());
 
-/// Pages under `docs/` that cannot be reached from the front page, and relative links of any page to nothing.
+/// Finds pages under `docs/` that are unreachable from the README, and broken relative links in any page.
 ///
-/// A link to a folder leads to its `README.md` and to each page in it: the decisions are listed by their names.
+/// A link to a folder reaches its `README.md` and every page in it, because readers browse the decisions by file name.
 #[must_use]
 pub fn check(tree: &Tree) -> Vec<Finding> {
     let mut found = Vec::new();
@@ -35,7 +35,7 @@ pub fn check(tree: &Tree) -> Vec<Finding> {
 
 fn reached(tree: &Tree) -> BTreeSet<String> {
     let mut seen = BTreeSet::new();
-    let mut next: VecDeque<String> = DOORS.iter().map(|door| (*door).to_owned()).collect();
+    let mut next: VecDeque<String> = ENTRY_PAGES.iter().map(|door| (*door).to_owned()).collect();
     while let Some(path) = next.pop_front() {
         if tree.has_folder(&path) {
             let prefix = format!("{path}/");
@@ -49,7 +49,7 @@ fn reached(tree: &Tree) -> BTreeSet<String> {
     seen
 }
 
-/// The relative links of a page, each with its line and its target from the root.
+/// The relative links of a page, each with its line number and its target relative to the repository root.
 fn links(page: &str, text: &str) -> Vec<(usize, String)> {
     let Some(pattern) = LINK.as_ref() else { return Vec::new() };
     let folder = page.rsplit_once('/').map_or("", |(folder, _)| folder);
@@ -82,7 +82,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_lost_page_and_a_dead_link_are_found() {
+    fn unreachable_pages_and_broken_links_are_reported() {
         let tree = Tree::of(&[
             ("README.md", "[docs](docs/README.md)"),
             ("docs/README.md", "[a](guide/a.md#part) [decisions](decisions/) [web](https://example.com/x.md)"),

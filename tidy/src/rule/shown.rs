@@ -1,7 +1,7 @@
-//! What a page shows of an example is what the example says: a reader copies from the page, a test runs the file.
+//! Code blocks in the docs must match their example files, because readers copy the block but tests run the file.
 //!
-//! A comment before a block names its file: `<!-- examples/guide/order.yaml -->` for the whole of it,
-//! `<!-- examples/guide/order.yaml, part -->` for lines that stand in it one after the other.
+//! A comment before a block names its file: `<!-- examples/guide/order.yaml -->` for the whole file, or
+//! `<!-- examples/guide/order.yaml, part -->` for consecutive lines of it.
 
 use std::{collections::BTreeSet, sync::LazyLock};
 
@@ -11,16 +11,15 @@ use crate::{Finding, tree::Tree};
 
 const RULE: &str = "shown";
 
-/// Pages whose every YAML block comes from a file.
+/// Folders in which every YAML block must come from a file.
 const PAGES: &[&str] = &["docs/guide/", "docs/recipes/"];
 
-/// Examples that are there to be read: each is on a page and has cases.
+/// Folders in which every example must appear on a page and have test cases.
 const EXAMPLES: &[&str] = &["examples/guide/", "examples/recipes/"];
 
 static MARK: LazyLock<Option<Regex>> = LazyLock::new(|| Regex::new(r"^<!-- (examples/[^ ,]+)(, part)? -->$").ok());
 
-/// Blocks that differ from the file that they name, blocks of the guide that name none, examples that no page shows
-/// or no case tries.
+/// Finds blocks that differ from their file, YAML blocks that name no file, and examples without a page or test cases.
 #[must_use]
 pub fn check(tree: &Tree) -> Vec<Finding> {
     let mut found = Vec::new();
@@ -46,18 +45,18 @@ fn is_document(path: &str) -> bool {
     EXAMPLES.iter().any(|folder| path.starts_with(folder)) && path.ends_with(".yaml") && !path.ends_with(".test.yaml")
 }
 
-/// The file that a comment names.
+/// A marker comment, which names an example file.
 struct Mark<'a> {
     file: &'a str,
     is_part: bool,
 }
 
-/// A fenced block, or a mark that none follows.
+/// A fenced block, or a marker without a block.
 struct Block<'a> {
-    /// Of the mark, or else of the fence.
+    /// Line number of the marker, or else of the fence.
     line: usize,
     mark: Option<Mark<'a>>,
-    /// What stands behind the opening fence; `None` below a mark that no block follows.
+    /// The text after the opening fence. `None` for a marker without a block.
     language: Option<&'a str>,
     lines: Vec<&'a str>,
 }
@@ -118,14 +117,14 @@ mod tests {
     }
 
     #[test]
-    fn the_whole_and_a_part_are_fine() {
+    fn whole_file_and_excerpt_pass() {
         let page = "<!-- examples/guide/a.yaml -->\n```yaml\na\nb\nc\n```\n\ntext\n\n```sh\nls\n```\n\n\
                     <!-- examples/guide/a.yaml, part -->\n```yaml\nb\nc\n```\n";
         assert_eq!(findings(page), Vec::<String>::new());
     }
 
     #[test]
-    fn what_differs_is_found() {
+    fn block_that_differs_from_its_file_is_reported() {
         let whole = |lines: &str| findings(&format!("<!-- examples/guide/a.yaml -->\n```yaml\n{lines}```\n"));
         assert_eq!(whole("a\nB\nc\n"), ["1: line 2 of examples/guide/a.yaml is another one"]);
         assert_eq!(whole("a\nb\n"), ["1: line 3 of examples/guide/a.yaml is another one"]);
@@ -135,7 +134,7 @@ mod tests {
     }
 
     #[test]
-    fn a_mark_without_block_or_file_and_a_block_without_mark_are_found() {
+    fn dangling_markers_and_unmarked_blocks_are_reported() {
         let page =
             "<!-- examples/guide/a.yaml -->\n\n```yaml\na\n```\n<!-- examples/guide/b.yaml -->\n```yaml\na\n```\n";
         let expected = [
@@ -147,7 +146,7 @@ mod tests {
     }
 
     #[test]
-    fn an_example_without_page_or_cases_is_found() {
+    fn example_without_page_or_cases_is_reported() {
         let tree = Tree::of(&[("examples/recipes/a.yaml", "a\n"), ("examples/recipes/b.test.yaml", "b\n")]);
         let found: Vec<String> = check(&tree).into_iter().map(|finding| finding.message).collect();
         assert_eq!(found, ["no page shows this example", "it has no cases beside it"]);

@@ -1,4 +1,4 @@
-//! An example that no test or page mentions rots, and a script that nothing calls is dead.
+//! Every example and script must be referenced, because unreferenced ones are dead or go out of date.
 
 use crate::{Finding, tree::Tree};
 
@@ -7,7 +7,7 @@ const FOLDERS: &[&str] = &["examples/", "scripts/", "ci/"];
 /// Lists scripts without using them.
 const LINT_EXEMPTIONS: &str = "ci/lint-exempt.txt";
 
-/// Files of `examples/`, `scripts/` and `ci/` that no other file names, neither by path nor by a folder around them.
+/// Finds files in `examples/`, `scripts/` and `ci/` that no other file mentions, by their path or an enclosing folder.
 #[must_use]
 pub fn check(tree: &Tree) -> Vec<Finding> {
     let candidates = tree.files().filter(|(path, _)| FOLDERS.iter().any(|folder| path.starts_with(folder)));
@@ -18,11 +18,11 @@ pub fn check(tree: &Tree) -> Vec<Finding> {
 }
 
 fn is_named(tree: &Tree, path: &str) -> bool {
-    // The top folder alone (`examples`) names nothing in particular; those below it do.
+    // A mention of the top folder alone, such as `examples`, is too general to count.
     let names: Vec<&str> =
         path.match_indices('/').skip(1).map(|(end, _)| &path[..end]).chain(std::iter::once(path)).collect();
     tree.files().filter(|(other, _)| *other != LINT_EXEMPTIONS).any(|(other, text)| {
-        // Files of the same folder name each other only by being neighbours, which proves no use.
+        // A file's mention of its own folder does not count as a use of its siblings.
         let own_folder = other.rsplit_once('/').map(|(folder, _)| folder);
         names.iter().any(|name| other != path && own_folder != Some(name) && text.contains(name))
     })
@@ -33,7 +33,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_nobody_mentions_is_found() {
+    fn unreferenced_files_are_reported() {
         let found = check(&Tree::of(&[
             ("Makefile", "demo:\n\tscripts/demo\n"),
             ("scripts/demo", "orbit test examples/language/*.yaml"),

@@ -1,10 +1,10 @@
-//! No line of Rust is wider than a reader's window, and no line of anything ends in blanks.
+//! Limits the width of Rust lines, and bans trailing whitespace in all files.
 
 use crate::{Finding, tree::Tree};
 
 const COLUMNS_MAX: usize = 120;
 
-/// Wide lines of Rust (rustfmt leaves long strings and comments alone), trailing blanks in every text.
+/// Finds wide Rust lines and trailing whitespace. rustfmt does not wrap long strings or comments.
 #[must_use]
 pub fn check(tree: &Tree) -> Vec<Finding> {
     let mut found = Vec::new();
@@ -27,7 +27,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_wide_line_and_a_trailing_blank_are_found() {
+    fn wide_lines_and_trailing_whitespace_are_reported() {
         let wide = format!("// {}\n", "é".repeat(118));
         let found = check(&Tree::of(&[("a.rs", &wide), ("b.md", "fine\nnot fine \n"), ("c.md", &wide)]));
         let places: Vec<_> = found.iter().map(|f| (f.rule, f.path.as_str(), f.line)).collect();

@@ -1,5 +1,5 @@
-//! Words that no finished tree holds: unfinished places, paths of one machine, and whatever speaks of how the work was
-//! organised instead of what stands. The words are written in pieces here, so that this file does not offend.
+//! Bans markers of unfinished code, machine-specific paths and hosts, and references to the development process. The
+//! patterns are split with `concat!`, so that this file does not match them.
 
 use std::sync::LazyLock;
 
@@ -7,7 +7,7 @@ use regex::Regex;
 
 use crate::{Finding, tree::Tree};
 
-/// A pattern and what to do instead.
+/// Each banned pattern with its advice.
 const BANNED: &[(&str, &str)] = &[
     (concat!(r"\btodo", r"!\s*[(\[{]"), "an unfinished place: finish it, or return an error that says what is missing"),
     (concat!(r"\bunimplemented", r"!\s*[(\[{]"), "an unfinished place: finish it, or return an error that says so"),
@@ -23,7 +23,7 @@ const BANNED: &[(&str, &str)] = &[
     ),
 ];
 
-/// The lock files are written by tools and name what the tools need.
+/// Generated lock files, which must name their registry.
 const EXEMPT: &[&str] = &["Cargo.lock"];
 
 static PATTERNS: LazyLock<Vec<(Regex, &str)>> = LazyLock::new(|| {
@@ -31,7 +31,7 @@ static PATTERNS: LazyLock<Vec<(Regex, &str)>> = LazyLock::new(|| {
     BANNED.iter().filter_map(|(pattern, why)| Some((Regex::new(pattern).ok()?, *why))).collect()
 });
 
-/// Every banned word in every text.
+/// Finds banned patterns in all files.
 #[must_use]
 pub fn check(tree: &Tree) -> Vec<Finding> {
     let mut found = Vec::new();
@@ -51,7 +51,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn every_banned_word_is_found() {
+    fn every_banned_word_is_reported() {
         assert_eq!(PATTERNS.len(), BANNED.len(), "a pattern does not compile");
         let offenders = [
             concat!("    todo", "!()"),
@@ -71,7 +71,7 @@ mod tests {
     }
 
     #[test]
-    fn words_of_the_product_are_free() {
+    fn similar_product_terms_pass() {
         let fine = "a worker session resumes; docs/work/a.md; an issue of trust; \"$dir/work/\"; xxxXXXX";
         assert_eq!(check(&Tree::of(&[("a.md", fine)])), []);
     }
