@@ -1,7 +1,7 @@
-//! Money has moved, or is where it was: sums are conserved (I29).
+//! Checks that transfers conserve the total balance (I29).
 //!
-//! Accounts are kept by workers, outside of what is tested. A booking is a task with the input `{account, amount}`, and
-//! counts once for each idempotency key, as with services that know repetitions by it.
+//! Workers keep the accounts, outside the system under test. A booking is a task with the input `{account, amount}`. It
+//! counts once per idempotency key, as it would in a service that deduplicates requests.
 
 use std::collections::BTreeMap;
 
@@ -9,7 +9,8 @@ use crate::history::TaskToken;
 use crate::ledger::{Outcome, Received};
 use crate::{Fault, Faults, History};
 
-/// Bookings of everything that is over, also of its children: their ids begin with that of the parent, and a dot.
+/// Checks that the bookings of each finished execution sum to zero. This includes its children, whose ids begin with
+/// the parent's id and a dot.
 #[must_use]
 pub fn check(tasks: &BTreeMap<String, Received>, histories: &BTreeMap<String, History>) -> Vec<Fault> {
     let mut booked: BTreeMap<String, BTreeMap<&str, i64>> = BTreeMap::new();
@@ -59,14 +60,14 @@ mod tests {
     }
 
     #[test]
-    fn what_was_moved_or_put_back_is_good() {
+    fn completed_or_compensated_transfer_passes() {
         assert_eq!(found(&[(1, "take", -5), (2, "give", 5)], "WorkflowCompleted"), [""; 0]);
         assert_eq!(found(&[(1, "take", -5), (2, "take", -5), (3, "back", 5)], "WorkflowFailed"), [""; 0]);
         assert_eq!(found(&[(1, "take", -5)], "StepSucceeded"), [""; 0], "it goes on");
     }
 
     #[test]
-    fn money_that_is_lost_or_made_is_found() {
+    fn lost_or_created_money_is_detected() {
         assert_eq!(found(&[(1, "take", -5)], "WorkflowCompleted"), ["I29"]);
         assert_eq!(found(&[(1, "take", -5), (2, "give", 5), (3, "again", 5)], "WorkflowCompleted"), ["I29"]);
     }

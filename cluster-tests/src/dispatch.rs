@@ -10,7 +10,7 @@ use crate::{Event, Fault, Faults, History};
 struct Unit<'a> {
     /// The attempt that waits for a dispatch.
     scheduled: Option<u64>,
-    /// Place of the dispatch that is live.
+    /// Sequence number of the live dispatch.
     live: Option<u64>,
     succeeded: bool,
     attempt: u64,
@@ -111,7 +111,7 @@ mod tests {
     }
 
     #[test]
-    fn redelivery_and_retry_are_good() {
+    fn redelivery_and_retry_pass() {
         let events = [
             scheduled("a", 1, "k"),
             dispatched("a", 1, 2),
@@ -128,7 +128,7 @@ mod tests {
     }
 
     #[test]
-    fn two_live_tokens_are_found() {
+    fn two_live_tokens_are_detected() {
         let events = [scheduled("a", 1, "k"), dispatched("a", 1, 2), dispatched("a", 1, 3)];
         assert_eq!(found(&events), ["I26", "I26"]);
         let events = [scheduled("a", 1, "k"), dispatched("a", 1, 2), scheduled("a", 1, "k"), dispatched("a", 1, 4)];
@@ -136,7 +136,7 @@ mod tests {
     }
 
     #[test]
-    fn a_hand_over_after_the_success_is_found() {
+    fn dispatch_after_success_is_detected() {
         let done = [scheduled("a", 1, "k"), dispatched("a", 1, 2), ended("StepSucceeded", "a")];
         let again = [&done[..], &[scheduled("a", 1, "k"), dispatched("a", 1, 5)]].concat();
         assert_eq!(found(&again), ["I15", "I15"]);
@@ -144,20 +144,20 @@ mod tests {
     }
 
     #[test]
-    fn a_key_that_changes_or_is_shared_is_found() {
+    fn changed_or_shared_idempotency_key_is_detected() {
         let changed = [scheduled("a", 1, "k"), ended("StepAttemptFailed", "a"), scheduled("a", 2, "l")];
         assert_eq!(found(&changed), ["I15"]);
         assert_eq!(found(&[scheduled("a", 1, "k"), scheduled("b", 1, "k")]), ["I15"]);
     }
 
     #[test]
-    fn an_attempt_that_falls_is_found() {
+    fn decreasing_attempt_is_detected() {
         let fallen = [scheduled("a", 2, "k"), ended("StepAttemptUncertain", "a"), scheduled("a", 1, "k")];
         assert_eq!(found(&fallen), ["I15"]);
     }
 
     #[test]
-    fn a_hand_over_that_was_not_due_and_a_foreign_token_are_found() {
+    fn unscheduled_dispatch_and_mismatched_token_are_detected() {
         assert_eq!(found(&[dispatched("a", 1, 1)]), ["I26"]);
         assert_eq!(found(&[scheduled("a", 1, "k"), dispatched("a", 2, 2)]), ["I26"]);
         assert_eq!(found(&[scheduled("a", 1, "k"), dispatched("a", 1, 7)]), ["I26"]);

@@ -1,4 +1,4 @@
-//! Parent and child agree: one child per call, none without its parent, none left behind (I23).
+//! Checks that parents and children agree: each call has one child, and no child is orphaned (I23).
 
 use std::collections::BTreeMap;
 
@@ -6,7 +6,7 @@ use serde_json::json;
 
 use crate::{Event, Fault, Faults, History, runs};
 
-/// All parents and children among these histories by [`runs::key`].
+/// Checks all parents and children in `histories`, which is indexed by [`runs::key`].
 #[must_use]
 pub fn check(histories: &BTreeMap<String, History>) -> Vec<Fault> {
     let mut found = Vec::new();
@@ -45,16 +45,16 @@ fn agree(parent: &History, call: &Event, histories: &BTreeMap<String, History>, 
     let id = call.0["child"]["id"].as_str().unwrap_or_default();
     let of_call = |event: &&Event| event.step() == call.step() && event.attempt() == call.attempt();
     let mut outcome = parent.events.iter().filter(|event| event.seq() > call.seq()).filter(of_call);
-    // A step whose deadline is over waits for its child and does not take what it brings.
+    // A step past its deadline waits for its child but ignores the child's result.
     let closes = parent.of_kind("StepClosing").any(|event| event.step() == call.step());
     let outcome = outcome.find(|event| match event.kind() {
         "StepSucceeded" | "StepAttemptFailed" => true,
         "StepAttemptUncertain" => closes,
         _ => false,
     });
-    // A child may go on as new; its parent sees the last run.
+    // A child may continue as new. Its parent sees the last run.
     let end = runs::end(histories, id);
-    // No orphan: who waits for nobody any more has nobody at work.
+    // A finished parent must not leave a running child.
     if parent.end().is_some() && end.is_none() && histories.contains_key(id) {
         faults.add("I23", format!("{} is over, and its child {id} is not", parent.execution_id));
     }
@@ -100,18 +100,18 @@ mod tests {
     }
 
     #[test]
-    fn a_good_one_passes() {
+    fn matching_parent_and_child_pass() {
         assert_eq!(check(&family()), []);
         assert_eq!(children(&family()["p"]).collect::<Vec<_>>(), ["p.sub"]);
     }
 
     #[test]
-    fn an_orphan_is_found() {
+    fn orphan_is_detected() {
         let mut left_behind = family();
         left_behind.get_mut("p.sub").unwrap().events.pop();
         left_behind.get_mut("p").unwrap().events.remove(2);
         assert_eq!(broken(&check(&left_behind)), ["I23", "I23"]);
-        // It may end by itself a moment later.
+        // The parent did not wait, although the child may have finished shortly afterwards.
         let mut not_waited_for = family();
         not_waited_for.get_mut("p").unwrap().events[2].0["type"] = json!("StepCancelled");
         assert_eq!(broken(&check(&not_waited_for)), ["I23"]);
@@ -124,7 +124,7 @@ mod tests {
     }
 
     #[test]
-    fn a_child_that_ends_well_after_the_deadline_of_its_step_was_waited_for() {
+    fn child_that_completes_after_the_step_deadline_passes() {
         let mut late = family();
         let events = &mut late.get_mut("p").unwrap().events;
         events[2].0 = json!({"type": "StepAttemptUncertain", "step": "sub", "attempt": 1, "seq": 4});
@@ -137,7 +137,7 @@ mod tests {
     }
 
     #[test]
-    fn each_run_has_children_of_its_own() {
+    fn each_run_has_its_own_children() {
         let mut family = family();
         let second = history(&[
             ("WorkflowCreated", "", Value::Null),
@@ -157,7 +157,7 @@ mod tests {
     }
 
     #[test]
-    fn another_answer_than_the_childs_is_found() {
+    fn step_result_that_differs_from_the_child_is_detected() {
         let mut other = family();
         other.get_mut("p").unwrap().events[2].0["output"] = json!(8);
         assert_eq!(broken(&check(&other)), ["I23"]);

@@ -1,4 +1,4 @@
-//! A history as callers see it.
+//! Execution histories as the API returns them.
 
 use serde_json::Value;
 
@@ -6,14 +6,14 @@ use serde_json::Value;
 #[doc(hidden)]
 pub use crate::deprecated::HandOver;
 
-/// All events of one run, in the order in which they were given.
+/// All events of one run, in the order that the API returned them.
 #[derive(Debug, Clone, PartialEq)]
 pub struct History {
-    /// Whose.
+    /// The execution id.
     pub execution_id: String,
-    /// Which run.
+    /// The run number.
     pub run: u64,
-    /// What happened.
+    /// The events.
     pub events: Vec<Event>,
 }
 
@@ -22,56 +22,56 @@ pub struct History {
 pub struct Event(pub Value);
 
 impl Event {
-    /// A field that holds a number; 0 if it does not.
+    /// A numeric field, or 0 if it is missing or not a number.
     #[must_use]
     pub fn number(&self, field: &str) -> u64 {
         self.0[field].as_u64().unwrap_or_default()
     }
 
-    /// A field that holds a text; empty if it does not.
+    /// A string field, or `""` if it is missing or not a string.
     #[must_use]
     pub fn text(&self, field: &str) -> &str {
         self.0[field].as_str().unwrap_or_default()
     }
 
-    /// Its place in the run.
+    /// The sequence number within the run.
     #[must_use]
     pub fn seq(&self) -> u64 {
         self.number("seq")
     }
 
-    /// When it happened.
+    /// The timestamp.
     #[must_use]
     pub fn at_ms(&self) -> u64 {
         self.number("timestamp_ms")
     }
 
-    /// Its type.
+    /// The event type.
     #[must_use]
     pub fn kind(&self) -> &str {
         self.text("type")
     }
 
-    /// The unit it is about; empty for the workflow.
+    /// The unit that the event belongs to. Empty for workflow events.
     #[must_use]
     pub fn step(&self) -> &str {
         self.text("step")
     }
 
-    /// Which attempt of the unit.
+    /// The attempt number.
     #[must_use]
     pub fn attempt(&self) -> u64 {
         self.number("attempt")
     }
 
-    /// Whether a run ends with it.
+    /// True if the event ends the run.
     #[must_use]
     pub fn is_terminal(&self) -> bool {
         let ends = ["Completed", "Failed", "Cancelled", "TimedOut", "ContinuedAsNew"];
         self.kind().strip_prefix("Workflow").is_some_and(|end| ends.contains(&end))
     }
 
-    /// Whether its unit is done with it: well, badly, or given up.
+    /// True if the event ends its unit: succeeded, failed, cancelled or skipped.
     #[must_use]
     pub fn resolves(&self) -> bool {
         ["StepSucceeded", "StepFailed", "StepCancelled", "StepSkipped"].contains(&self.kind())
@@ -84,13 +84,13 @@ impl History {
         self.events.iter().filter(move |event| event.kind() == kind)
     }
 
-    /// How it ended, if the last event says so.
+    /// The terminal event, if the run has ended.
     #[must_use]
     pub fn end(&self) -> Option<&Event> {
         self.events.last().filter(|event| event.is_terminal())
     }
 
-    /// Whether it was ended without undoing anything, and without waiting for anybody.
+    /// True if the run was force-cancelled, which skips compensation and does not wait for tasks or children.
     #[must_use]
     pub fn is_forced(&self) -> bool {
         self.of_kind("CancelRequested").any(|event| event.0["force"] == true)
@@ -102,14 +102,14 @@ impl History {
 pub struct TaskToken {
     /// The execution.
     pub execution_id: String,
-    /// Its run.
+    /// The run number.
     pub run: u64,
-    /// Place of the `StepDispatched`.
+    /// Sequence number of the `StepDispatched` event.
     pub seq: u64,
 }
 
 impl TaskToken {
-    /// Reads a token, with its random part or without. `None`: it is none.
+    /// Decodes a token, ignoring its random bytes. `None` if it is malformed.
     #[must_use]
     pub fn of(token: &str) -> Option<Self> {
         use base64::Engine;
@@ -130,7 +130,7 @@ pub(crate) mod written {
 
     use super::*;
 
-    /// A history from `(type, step, further fields)`; `seq` counts up and a millisecond passes between two events.
+    /// Builds a history from `(type, step, other fields)`. `seq` counts up, and events are one millisecond apart.
     pub(crate) fn history(events: &[(&str, &str, Value)]) -> History {
         let event = |(index, (kind, step, more)): (usize, &(&str, &str, Value))| {
             let mut event = json!({"seq": index + 1, "timestamp_ms": 1_000 + index, "type": kind, "step": step});
@@ -149,7 +149,7 @@ pub(crate) mod written {
         base64::engine::general_purpose::URL_SAFE_NO_PAD.encode(bytes)
     }
 
-    /// The invariants that were broken.
+    /// The violated invariants.
     pub(crate) fn broken(faults: &[crate::Fault]) -> Vec<&'static str> {
         faults.iter().map(|fault| fault.invariant).collect()
     }
@@ -160,7 +160,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_token_says_which_hand_over_it_is() {
+    fn token_identifies_its_dispatch() {
         let read = TaskToken::of("AQAAAAEAAAAAAAAABQkJCQkJCQkJeA");
         assert_eq!(read, Some(TaskToken { execution_id: "x".into(), run: 1, seq: 5 }));
         assert_eq!(TaskToken::of("AQAA"), None);

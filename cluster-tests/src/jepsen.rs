@@ -152,7 +152,7 @@ mod tests {
     use crate::report::{Probe, Span};
 
     #[test]
-    fn a_history_is_what_jepsen_reads() {
+    fn history_is_written_in_jepsen_format() {
         let operation = |process: u64, times: &str, outcome: &str| {
             let input = r#"{"n":1,"m":[null,"a\"b"]}"#;
             let begin = format!(r#"{{"process":{process},"name":"start","key":"x","input":{input},{times}"#);
@@ -177,7 +177,7 @@ mod tests {
     }
 
     #[test]
-    fn an_operation_that_took_no_time_is_invoked_before_it_completes() {
+    fn instantaneous_operation_is_invoked_before_it_completes() {
         let operations = [(5, 9), (5, 5), (1, 5)].map(|times| written::operation("read", times, json!(1), json!(2)));
         let history = history(&operations);
         let invocations: Vec<_> = history.lines().map(|line| line.contains(":invoke")).collect();
@@ -185,7 +185,7 @@ mod tests {
     }
 
     #[test]
-    fn a_run_has_nemesis_operations_and_statuses() {
+    fn run_history_has_nemesis_operations_and_statuses() {
         let mut run = Run::new(1, "", "");
         run.operations = [(17, 42), (18, 0)].map(|times| written::operation("read", times, json!(1), json!(2))).into();
         run.operations[1].process = 1;

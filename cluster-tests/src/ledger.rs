@@ -1,4 +1,5 @@
-//! What callers and workers were told, kept outside of what is tested, against the histories (I11, I15, I17, I21).
+//! Records the responses that clients and workers received, outside the system under test, and checks them against the
+//! histories (I11, I15, I17, I21).
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -7,39 +8,39 @@ use serde_json::Value;
 use crate::history::TaskToken;
 use crate::{Event, Fault, Faults, History, bank, family, messages, runs, signal};
 
-/// A start that was acknowledged.
+/// An acknowledged start.
 #[derive(Debug, Clone)]
 pub struct Start {
     /// The workflow.
     pub workflow: String,
-    /// What it was given; the document fills in no defaults.
+    /// The input. The workflow must not fill in defaults.
     pub input: Value,
-    /// How often an answer said `created: true`.
+    /// Number of responses with `created: true`.
     pub created: u32,
 }
 
 /// A task as a worker received it.
 #[derive(Debug, Clone)]
 pub struct Received {
-    /// Who.
+    /// The worker that received it.
     pub worker_id: String,
     /// The unit.
     pub unit: String,
-    /// Which attempt.
+    /// The attempt number.
     pub attempt: u64,
-    /// Whether it was told that this attempt may have been dispatched before.
+    /// True if the task was marked as a possible redelivery of this attempt.
     pub redelivery: bool,
-    /// The key that services know repetitions by.
+    /// The key by which services deduplicate requests.
     pub idempotency_key: String,
-    /// What it got.
+    /// The task input.
     pub input: Value,
-    /// What it reported, once it did.
+    /// The result, once the worker has reported one.
     pub result: Option<Outcome>,
-    /// Whether the report was accepted, once that was answered.
+    /// True if the result was accepted. `None` until the node responds.
     pub answered: Option<bool>,
 }
 
-/// What a worker reported.
+/// A task result that a worker reported.
 #[derive(Debug, Clone, PartialEq)]
 pub enum Outcome {
     /// A success with this output.
@@ -48,27 +49,27 @@ pub enum Outcome {
     Failure(String),
 }
 
-/// All of it.
+/// Everything that clients and workers observed.
 #[derive(Debug, Clone, Default)]
 pub struct Ledger {
     /// Acknowledged starts by execution id.
     pub starts: BTreeMap<String, Start>,
     /// Received tasks by token.
     pub tasks: BTreeMap<String, Received>,
-    /// Answered cancels by execution id: acknowledged, or refused because it is over.
+    /// Cancel responses by execution id: true if acknowledged, false if refused because the execution had ended.
     pub cancels: BTreeMap<String, bool>,
-    /// Signals that were sent, by execution id: all names, and the accepted ones in their order.
+    /// Signals by execution id: the dedup ids of all that were sent, and of the accepted ones in order.
     pub signals: BTreeMap<String, (BTreeSet<String>, Vec<String>)>,
-    /// Ends that a caller has read, as the type of the last event.
+    /// The type of the terminal event that a client observed, by execution id.
     pub ends: BTreeMap<String, String>,
-    /// Histories that a caller has read on the way.
+    /// Histories that clients read during the test.
     pub read: Vec<History>,
-    /// Results that were answered again, and otherwise than before.
+    /// Repeated results whose response differed from the first one.
     pub contradictions: Vec<Fault>,
 }
 
 impl Ledger {
-    /// A result was answered. The same answer again is good: a repetition.
+    /// Records the response to a task result. A repeated result must get the same response.
     pub fn answered(&mut self, token: &str, accepted: bool) {
         let Some(task) = self.tasks.get_mut(token) else { return };
         if task.answered.is_some_and(|before| before != accepted) {
@@ -79,7 +80,7 @@ impl Ledger {
         task.answered.get_or_insert(accepted);
     }
 
-    /// Everything that was told, against all histories by execution id.
+    /// Checks the ledger against all histories, which are indexed by [`runs::key`].
     #[must_use]
     pub fn check(&self, histories: &BTreeMap<String, History>) -> Vec<Fault> {
         let mut found = self.contradictions.clone();
@@ -125,11 +126,11 @@ impl Ledger {
 }
 
 impl Ledger {
-    /// Whoever is handed an attempt that was dispatched before is told so.
+    /// Checks that every dispatch of an attempt after the first is marked as a redelivery.
     fn told_again(&self) -> Vec<Fault> {
         let mut attempts: BTreeMap<_, Vec<_>> = BTreeMap::new();
         for (token, task) in &self.tasks {
-            // A token that is none is found elsewhere.
+            // `check` reports malformed tokens.
             let Some(named) = TaskToken::of(token) else { continue };
             let attempt = (named.execution_id, named.run, task.unit.as_str(), task.attempt);
             attempts.entry(attempt).or_default().push((named.seq, task.redelivery));
@@ -147,7 +148,7 @@ impl Ledger {
         found
     }
 
-    /// An end that was read stays, and a cancel that was acknowledged is how it ended.
+    /// Checks that an observed end is final, and that exactly the executions with an acknowledged cancel are cancelled.
     fn ends_stand(&self, histories: &BTreeMap<String, History>) -> Vec<Fault> {
         let mut found = Vec::new();
         let end = |id: &String| runs::end(histories, id).map_or("", Event::kind);
@@ -223,7 +224,7 @@ impl Received {
         [faults.found(), lost].concat()
     }
 
-    /// An accepted result is in the history, once, and is this one.
+    /// Checks that the history records this result exactly once.
     fn counts(&self, named: &TaskToken, of_unit: &[&Event], faults: &mut Faults<'_>) {
         let after = of_unit.iter().filter(|event| event.seq() > named.seq);
         let unit = &self.unit;
@@ -237,9 +238,9 @@ impl Received {
                 }
             }
             Some(Outcome::Failure(code)) => {
-                // A failure counts only for the dispatch in flight: it is the next thing that happens to the unit. The
-                // late result of an earlier dispatch is ignored, so it is nothing that happens to it; and a unit whose
-                // deadline is over closes, and waits for what comes.
+                // A failure counts only for the dispatch in flight, so it must be the unit's next event. Two events may
+                // come between: the ignored late result of an earlier dispatch, and the closing of a unit that is past
+                // its deadline and still waits for the result.
                 let between = ["StaleResultIgnored", "StepClosing"];
                 let next = after.into_iter().find(|event| !between.contains(&event.kind()));
                 let credited = next.is_some_and(|event| {
@@ -309,12 +310,12 @@ mod tests {
     }
 
     #[test]
-    fn what_was_told_and_is_there_is_good() {
+    fn ledger_that_matches_the_history_passes() {
         assert_eq!(found(&ledger(), Some(run())), [""; 0]);
     }
 
     #[test]
-    fn a_lost_or_changed_start_is_found() {
+    fn lost_or_changed_start_is_detected() {
         assert_eq!(found(&ledger(), None), ["I11", "I6", "I6"]);
         let other = with(|ledger| ledger.starts.get_mut("x").unwrap().input = json!({"n": 2}));
         assert_eq!(found(&other, Some(run())), ["I11"]);
@@ -323,20 +324,20 @@ mod tests {
     }
 
     #[test]
-    fn a_second_hand_over_without_a_word_is_found() {
+    fn unmarked_redelivery_is_detected() {
         let again = |redelivery| {
             with(|ledger| {
                 let again = Received { redelivery, answered: None, ..ledger.tasks[&token(6)].clone() };
                 ledger.tasks.insert(token(7), again);
             })
         };
-        // A place where something else stands is found anyway.
+        // I6 is reported in both cases, because event 7 is not a dispatch.
         assert_eq!(found(&again(true), Some(run())), ["I6"]);
         assert_eq!(found(&again(false), Some(run())), ["I15", "I6"]);
     }
 
     #[test]
-    fn a_lost_success_is_found() {
+    fn lost_success_is_detected() {
         let mut lost = run();
         lost.events.pop();
         assert_eq!(found(&ledger(), Some(lost)), ["I17"]);
@@ -346,7 +347,7 @@ mod tests {
     }
 
     #[test]
-    fn a_success_accepted_twice_is_found() {
+    fn success_accepted_twice_is_detected() {
         let twice = with(|ledger| {
             let mut again = received(1, Outcome::Success(json!("out")));
             again.attempt = 1;
@@ -356,7 +357,7 @@ mod tests {
     }
 
     #[test]
-    fn a_refused_result_that_counts_is_found() {
+    fn refused_result_in_the_history_is_detected() {
         let refused = |from| with(|ledger| ledger.tasks.get_mut(&token(from)).unwrap().answered = Some(false));
         assert_eq!(found(&refused(3), Some(run())), ["I17"]);
         assert_eq!(found(&refused(6), Some(run())), ["I17"]);
@@ -366,7 +367,7 @@ mod tests {
     }
 
     #[test]
-    fn a_failure_counts_though_the_deadline_was_over() {
+    fn failure_after_the_deadline_passes() {
         let mut late = run().events;
         late.insert(3, late[3].clone());
         late[3].0["type"] = json!("StepClosing");
@@ -378,16 +379,16 @@ mod tests {
     }
 
     #[test]
-    fn a_lost_failure_is_found() {
+    fn lost_failure_is_detected() {
         let mut lost = run();
         lost.events[3].0["type"] = json!("StepAttemptUncertain");
         assert_eq!(found(&ledger(), Some(lost)), ["I17"]);
     }
 
-    /// A worker that had been silent repeated the result of a dispatch that was lost. What it said of the next one was
-    /// accepted, and the check took the first for what came of that.
+    /// A worker that was silent repeats the result of a lost dispatch, then reports a failure of the next one. The
+    /// check must not mistake the stale result for the outcome of that failure.
     #[test]
-    fn a_late_result_of_an_earlier_hand_over_hides_no_failure() {
+    fn stale_result_does_not_hide_an_accepted_failure() {
         let mut late = run();
         late.events[4].0["type"] = json!("StepAttemptFailed");
         late.events[4].0["error"] = late.events[3].0["error"].clone();
@@ -397,7 +398,7 @@ mod tests {
     }
 
     #[test]
-    fn a_result_without_an_answer_may_be_there_or_not() {
+    fn unanswered_result_may_be_recorded_or_lost() {
         let unanswered = with(|ledger| ledger.tasks.values_mut().for_each(|task| task.answered = None));
         let mut lost = run();
         lost.events.pop();
@@ -406,14 +407,14 @@ mod tests {
     }
 
     #[test]
-    fn a_hand_over_that_the_history_does_not_know_is_found() {
+    fn dispatch_missing_from_the_history_is_detected() {
         let mut lost = run();
         lost.events[5].0["worker_id"] = json!("another");
         assert_eq!(found(&ledger(), Some(lost)), ["I6"]);
     }
 
     #[test]
-    fn another_key_or_input_is_found() {
+    fn wrong_idempotency_key_or_input_is_detected() {
         let key = with(|ledger| ledger.tasks.get_mut(&token(3)).unwrap().idempotency_key = "l".into());
         assert_eq!(found(&key, Some(run())), ["I15"]);
         let input = with(|ledger| ledger.tasks.get_mut(&token(6)).unwrap().input = json!(8));
@@ -427,7 +428,7 @@ mod tests {
     }
 
     #[test]
-    fn a_cancel_and_an_end_that_do_not_stand_are_found() {
+    fn cancel_or_end_that_contradicts_the_history_is_detected() {
         let mut over = run();
         over.events.push(Event(json!({"seq": 8, "timestamp_ms": 2_000, "type": "WorkflowCompleted", "step": ""})));
         let id = || "x".to_owned();
@@ -443,7 +444,7 @@ mod tests {
     }
 
     #[test]
-    fn a_history_that_was_read_and_changed_is_found() {
+    fn history_that_changed_after_a_read_is_detected() {
         let mut part = run();
         part.events.truncate(4);
         let read = with(|ledger| ledger.read.push(part.clone()));
@@ -454,7 +455,7 @@ mod tests {
     }
 
     #[test]
-    fn answers_that_contradict_each_other_are_found() {
+    fn contradictory_responses_are_detected() {
         let same = with(|ledger| ledger.answered(&token(6), true));
         assert_eq!(found(&same, Some(run())), [""; 0]);
         let other = with(|ledger| ledger.answered(&token(6), false));

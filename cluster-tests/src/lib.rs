@@ -1,28 +1,28 @@
-//! What a run with real node processes left behind, and whether it is as it must be.
+//! Invariant checkers for the histories and client records of a cluster test.
 //!
 //! Read the modules in this order:
 //!
-//! - [`history`]: a history as `GET /v1/executions/{id}/history` gives it, all pages;
-//! - [`order`]: gapless, in the order of time, ended once (I13, I14);
+//! - [`history`]: all pages of a history, as `GET /v1/executions/{id}/history` returns them;
+//! - [`order`]: a history has no gaps, is ordered by time and ends once (I13, I14);
 //! - [`dispatch`]: tokens, idempotency keys and attempts (I15, I26);
-//! - [`timer`]: never early, at most once (I18), and [`pace`]: nor by the clocks of others;
+//! - [`timer`]: timers fire at most once and never early, and [`pace`]: not by the client's clock either (I18);
 //! - [`timeouts`]: no attempt or run times out early (I18);
-//! - [`undo`]: what was undone, and in which order (I22);
+//! - [`undo`]: compensations and their order (I22);
 //! - [`family`]: parents and children, over all histories (I23);
 //! - [`messages`]: signals between executions, over all histories (I24);
-//! - [`signal`]: signals of one sender (I19), and [`runs`]: what goes on as new (I14, I19);
-//! - [`bank`]: sums over many tasks are conserved (I29);
-//! - [`ledger`]: what callers and workers were told, against the histories (I11, I15–I17, I21);
-//! - [`operation`]: what clients wrote down, and [`linear`]: whether one order explains it;
-//! - [`jepsen`]: the same for checkers of others;
-//! - [`log`]: the signals of an execution as a log in that sense, and [`register`]: its queries as one (I19, I20);
-//! - [`replica`]: what the replicas of a group say while they run (I1, I3–I5);
-//! - [`race`]: what came first, to see how much a run has tried;
+//! - [`signal`]: signals of one sender (I19), and [`runs`]: continue-as-new (I14, I19);
+//! - [`bank`]: transfers conserve the total balance (I29);
+//! - [`ledger`]: responses to clients and workers match the histories (I11, I15–I17, I21);
+//! - [`operation`]: recorded client operations, and [`linear`]: the linearizability checker;
+//! - [`jepsen`]: exports operations for external checkers;
+//! - [`log`] and [`register`]: linearizability models for signals and queries (I19, I20);
+//! - [`replica`]: Raft invariants of running replicas (I1, I3–I5);
+//! - [`race`]: counts the outcomes of races, as a measure of coverage;
 //! - [`report`]: the record of a fault-injection run, and its HTML report.
 //!
-//! A checker is a function from what is there to its [`Fault`]s. It knows nothing of how the run was disturbed, so
-//! every suite uses the same ones: [`all`] for one history, [`ledger::Ledger::check`] for all of them together. The
-//! suites in `tests/` that start processes need the feature `processes`.
+//! A checker is a function from recorded data to a list of [`Fault`]s. It does not know which faults were injected, so
+//! every suite uses the same checkers: [`all`] for one history, and [`ledger::Ledger::check`] for all histories
+//! together. The suites in `tests/` that start processes need the feature `processes`.
 
 #![warn(missing_docs)]
 
@@ -57,14 +57,14 @@ pub use history::{Event, History};
 #[doc(hidden)]
 pub use crate::deprecated::{hand_over, patience, post, whatever_it_does};
 
-/// Something that must never be.
+/// A violation of an invariant.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Fault {
-    /// Which invariant, `I13`.
+    /// The invariant, such as `I13`.
     pub invariant: &'static str,
-    /// Where.
+    /// The affected execution or replica.
     pub execution_id: String,
-    /// What, for a reader who has the history beside it.
+    /// A description, to be read beside the history.
     pub what: String,
 }
 
@@ -95,7 +95,7 @@ impl<'a> Faults<'a> {
     }
 }
 
-/// Everything that one history alone shows. `compensated` are the steps of its document that say how they are undone.
+/// Runs all checks of a single history. `compensated` lists the steps of its document that have a compensation.
 #[must_use]
 pub fn all(history: &History, compensated: &[&str]) -> Vec<Fault> {
     [check_generic(history), undo::check(history, compensated)].concat()

@@ -1,53 +1,54 @@
-//! Whether operations that overlap can be put into one order that explains all answers (I20).
+//! A linearizability checker (I20).
 //!
-//! The search is that of Wing and Gong with the memory of Lowe: the operations are tried in each order that their times
-//! allow, and no set of them is tried twice in the same state. An operation whose outcome nobody knows is open to the
-//! end: it may take its place anywhere after its call, also behind everything that anybody saw.
+//! This is Wing and Gong's search with Lowe's memoization. It tries every order that the call and return times allow,
+//! and never visits the same set of operations in the same state twice. An operation with an unknown outcome never
+//! returns: it may take effect at any time after its call, even after all other operations.
 //!
-//! The search may take for ever. So it is bounded by a number of steps, the same on every machine, and beyond that
-//! nothing is known.
+//! The search is exponential, so it is limited to a number of steps, which is the same on every machine. At that limit
+//! the result is unknown.
 
 use std::collections::HashSet;
 use std::hash::Hash;
 
-/// What is operated on.
+/// The sequential specification of an object.
 pub trait Model {
-    /// What it holds.
+    /// The state of the object.
     type State: Clone + Eq + Hash;
-    /// An operation with its answer, if there is one.
+    /// An operation with its response, if it has one.
     type Step;
 
-    /// What it holds in the beginning.
+    /// The initial state.
     fn begin(&self) -> Self::State;
 
-    /// What it holds after a step; `None`: the answer does not fit here. A step without an answer always fits.
+    /// The state after a step, or `None` if its response is impossible in `state`. A step without a response is always
+    /// possible.
     fn after(&self, state: &Self::State, step: &Self::Step) -> Option<Self::State>;
 }
 
-/// A step with its times.
+/// A step with its call and return times.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Call<S> {
-    /// When it was called.
+    /// The call time.
     pub begin: u64,
-    /// When it was answered; `None`: nobody knows.
+    /// The return time, or `None` if the outcome is unknown.
     pub end: Option<u64>,
-    /// What it was.
+    /// The operation.
     pub step: S,
 }
 
-/// What is known of all of them.
+/// The result of the search.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Order {
-    /// There is one.
+    /// The calls are linearizable.
     Exists,
-    /// There is none. These could still be explained without the last of them: it is what contradicts the others. In
-    /// the order of their calls, from the last moment at which nothing was under way.
+    /// The calls are not linearizable. Holds the indexes of the failing window in call order. The window starts at the
+    /// last moment with no call in flight, and ends with the first response that no order explains.
     None(Vec<usize>),
-    /// It was not found in time.
+    /// The search reached its step limit.
     Unknown,
 }
 
-/// Looks for an order, for so many steps at most.
+/// Searches for a linearization, for at most `steps_max` steps.
 #[must_use]
 pub fn check<M: Model>(model: &M, calls: &[Call<M::Step>], steps_max: u64) -> Order {
     let all = |upto: u64| calls.iter().enumerate().filter(move |(_, call)| call.begin <= upto);
@@ -57,7 +58,7 @@ pub fn check<M: Model>(model: &M, calls: &[Call<M::Step>], steps_max: u64) -> Or
         None => return Order::Unknown,
         Some(false) => {}
     }
-    // What cannot be explained up to a moment cannot be explained later either.
+    // If a prefix is not linearizable, no longer prefix is, so a binary search finds the shortest one.
     let mut ends: Vec<_> = calls.iter().filter_map(|call| call.end).collect();
     ends.sort_unstable();
     let first = ends.partition_point(|end| explained(*end) != Some(false));
@@ -65,7 +66,7 @@ pub fn check<M: Model>(model: &M, calls: &[Call<M::Step>], steps_max: u64) -> Or
     Order::None(window(all(upto).collect()))
 }
 
-/// The steps since nothing was under way.
+/// The calls since the last moment with no call in flight.
 fn window<S>(mut calls: Vec<(usize, &Call<S>)>) -> Vec<usize> {
     calls.sort_by_key(|(_, call)| call.begin);
     let (mut from, mut busy_until) = (0, 0);
@@ -73,7 +74,7 @@ fn window<S>(mut calls: Vec<(usize, &Call<S>)>) -> Vec<usize> {
         if call.begin > busy_until {
             from = place;
         }
-        // What is open to the end says nothing about a moment.
+        // A call that never returns does not extend the window.
         busy_until = busy_until.max(call.end.unwrap_or(call.begin));
     }
     calls[from..].iter().map(|(index, _)| *index).collect()
@@ -81,24 +82,24 @@ fn window<S>(mut calls: Vec<(usize, &Call<S>)>) -> Vec<usize> {
 
 const NONE: usize = usize::MAX;
 
-/// Calls and answers as a list from which those that have their place are taken out.
+/// A doubly linked list of call and return events. Linearized calls are removed from it.
 struct Search<'a, M: Model> {
     model: &'a M,
     calls: Vec<&'a Call<M::Step>>,
-    /// By place in time: whose, and whether it is its answer. The first one is the head of the list.
+    /// `(call index, is a return)` in time order. The first entry is the list head.
     events: Vec<(usize, bool)>,
     next: Vec<usize>,
     before: Vec<usize>,
-    /// Where the answer of each stands.
+    /// The position of each call's return event.
     answers: Vec<usize>,
 }
 
 impl<'a, M: Model> Search<'a, M> {
-    /// What is answered after `upto` counts as open.
+    /// Calls that return after `upto` are treated as pending.
     fn new(model: &'a M, calls: Vec<(usize, &'a Call<M::Step>)>, upto: u64) -> Self {
         let calls: Vec<_> = calls.into_iter().map(|(_, call)| call).collect();
         let end = |call: &Call<M::Step>| call.end.filter(|end| *end <= upto);
-        // Of two at the same moment the call comes first: they may have overlapped.
+        // At equal times, calls sort before returns, because the operations may have overlapped.
         let mut times: Vec<_> = calls.iter().enumerate().map(|(who, call)| ((0, call.begin), false, who)).collect();
         let answered = |call: &Call<M::Step>| end(call).map_or((1, 0), |end| (0, end));
         times.extend(calls.iter().enumerate().map(|(who, call)| (answered(call), true, who)));
@@ -157,7 +158,7 @@ impl<'a, M: Model> Search<'a, M> {
                 at = self.next[at];
                 continue;
             }
-            // It was answered before it had a place: the last one that got one must have another.
+            // This call returned before it was linearized, so backtrack.
             let Some((last, earlier)) = order.pop() else { return Some(false) };
             state = earlier;
             let who = self.events[last].0;
@@ -178,7 +179,7 @@ mod tests {
 
     use super::*;
 
-    /// One value that is written, read, and exchanged if it is what was expected.
+    /// A register with read, write and compare-and-swap.
     struct Register;
 
     #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -219,14 +220,14 @@ mod tests {
     use Step::{Read, Swap, Write};
 
     #[test]
-    fn what_overlaps_may_have_happened_in_either_order() {
+    fn overlapping_calls_linearize_in_either_order() {
         let both = |seen| [call(1, 10, Write(1)), call(2, 9, Write(2)), call(11, 12, Read(Some(seen)))];
         assert_eq!([order(&both(1)), order(&both(2))], [Order::Exists, Order::Exists]);
         assert_eq!(order(&both(0)), Order::None(vec![2]));
     }
 
     #[test]
-    fn a_read_that_is_older_than_what_was_acknowledged_is_found_with_what_it_contradicts() {
+    fn stale_read_is_reported_with_its_failing_window() {
         let calls = [
             call(1, 2, Write(1)),
             call(3, 4, Read(Some(1))),
@@ -240,7 +241,7 @@ mod tests {
     }
 
     #[test]
-    fn what_nobody_knows_may_happen_late_or_never() {
+    fn unknown_outcome_may_take_effect_late_or_never() {
         let late = [call(1, 0, Write(5)), call(2, 3, Read(Some(0))), call(4, 5, Read(Some(5)))];
         assert_eq!(order(&late), Order::Exists);
         let undone = [call(1, 0, Write(5)), call(2, 3, Read(Some(5))), call(4, 5, Read(Some(0)))];
@@ -250,20 +251,20 @@ mod tests {
     }
 
     #[test]
-    fn a_search_that_takes_too_long_says_nothing() {
+    fn search_returns_unknown_at_the_step_limit() {
         let writes = (0..40).map(|value| call(1, 1_000, Write(value)));
         let calls: Vec<_> = writes.chain([call(1_001, 1_002, Read(Some(200)))]).collect();
         assert_eq!(check(&Register, &calls, 10_000), Order::Unknown);
     }
 
-    /// All orders, one after the other.
+    /// A brute-force search over all orders.
     fn some_order(calls: &[Call<Step>], left: &mut Vec<usize>, state: u8) -> bool {
         if left.iter().all(|who| calls[*who].end.is_none()) {
             return true;
         }
         for place in 0..left.len() {
             let who = left[place];
-            // Nothing that had ended before it began may still be left.
+            // Every call that returned before this one began must already be linearized.
             if left.iter().any(|other| calls[*other].end.is_some_and(|end| end < calls[who].begin)) {
                 continue;
             }
@@ -278,7 +279,8 @@ mod tests {
         false
     }
 
-    /// What a register answered to some who asked at the same time; of half of them one answer is another one.
+    /// A random concurrent history of a register, and true if it is unaltered. In about half of them, one read is
+    /// altered.
     fn answered(rng: &mut SmallRng) -> (Vec<Call<Step>>, bool) {
         let mut calls: Vec<(u64, Call<Step>)> = Vec::new();
         for _ in 0..rng.random_range(8..30) {
@@ -307,9 +309,9 @@ mod tests {
         (calls, wrong.is_none())
     }
 
-    /// For a second opinion (`ci/parts/linear`) all of them are written into the file that `ORBIT_HISTORIES` names.
+    /// Writes all histories to the file named by `ORBIT_HISTORIES`, so that `ci/parts/linear` can cross-check them.
     #[test]
-    fn what_a_register_answered_has_an_order() {
+    fn correct_register_histories_are_linearizable() {
         let (mut rng, mut lines) = (SmallRng::seed_from_u64(8), String::new());
         for _ in 0..2_000 {
             let (calls, true_answers) = answered(&mut rng);
@@ -332,7 +334,7 @@ mod tests {
     }
 
     #[test]
-    fn it_agrees_with_trying_all_orders() {
+    fn search_agrees_with_brute_force() {
         let (mut rng, mut found) = (SmallRng::seed_from_u64(7), [0, 0]);
         for _ in 0..4_000 {
             let some = |rng: &mut SmallRng| {

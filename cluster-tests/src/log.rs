@@ -1,7 +1,7 @@
-//! The signals of one execution as a log: who appends is acknowledged, and who reads sees all that was (I19, I20).
+//! Checks that the signals of an execution form a linearizable append-only log (I19, I20).
 //!
-//! Made of what clients wrote down: `signal` appends the payload, `history` reads all payloads in their order. Reads
-//! that needed several pages are left out, for the pages are of different moments.
+//! In the recorded operations, `signal` appends its payload and `history` reads all payloads in order. Reads of several
+//! pages are skipped, because the pages come from different moments.
 
 use serde_json::Value;
 use xxhash_rust::xxh3::xxh3_64;
@@ -10,7 +10,7 @@ use crate::Fault;
 use crate::linear::Model;
 use crate::operation::{Operation, Outcome, unexplained};
 
-/// What is in the log: how much, and a hash of it in its order.
+/// The length of the log, and an order-dependent hash of its payloads.
 type Content = (u64, u64);
 
 fn with((length, hash): Content, payload: u64) -> Content {
@@ -44,12 +44,12 @@ impl Model for Log {
     }
 }
 
-/// What of an operation is one of the log.
+/// The log step for an operation, if it is one.
 fn step(operation: &Operation) -> Option<Step> {
     let answered = operation.outcome == Outcome::Answered;
     match operation.name.as_str() {
         "signal" if operation.may_have_happened() => Some(Step::Append(of(&operation.input))),
-        // Of the newest run. What goes on as new does not have all signals in one of them.
+        // This reads the newest run. After continue-as-new, no single run has all signals.
         "history" if answered && operation.status == Some(200) && operation.output.get("next").is_none() => {
             if operation.output["run"].as_u64().is_some_and(|run| run > 1) {
                 return None;
@@ -65,8 +65,8 @@ fn step(operation: &Operation) -> Option<Step> {
     }
 }
 
-/// Checks each execution that got signals. A signal that was sent twice counts once, so this is for payloads that are
-/// all different.
+/// Checks each execution that received signals. Payloads must be unique, because equal payloads count as retries of one
+/// signal.
 #[must_use]
 pub fn faults(operations: &[Operation], steps_max: u64) -> Vec<Fault> {
     unexplained(&Log, operations, step, steps_max)
@@ -94,16 +94,16 @@ mod tests {
     }
 
     #[test]
-    fn reads_that_see_all_that_was_acknowledged_are_good() {
+    fn reads_with_all_acknowledged_signals_pass() {
         let good = [signal((1, 2), 1), signal((3, 0), 2), history((4, 5), &[1]), history((6, 7), &[1, 2])];
         assert_eq!(found(&good), [""; 0]);
-        // The first try had no answer, the second one had.
+        // The first attempt got no response, and the retry did.
         let again = [signal((1, 0), 1), history((2, 3), &[1]), signal((4, 5), 1), history((6, 7), &[1])];
         assert_eq!(found(&again), [""; 0]);
     }
 
     #[test]
-    fn a_read_without_what_was_acknowledged_is_found() {
+    fn read_that_misses_an_acknowledged_signal_is_detected() {
         assert_eq!(found(&[signal((1, 2), 1), history((3, 4), &[])]), ["I20"]);
         assert_eq!(found(&[signal((1, 2), 1), signal((3, 4), 2), history((5, 6), &[2, 1])]), ["I20"]);
         assert_eq!(found(&[signal((1, 0), 1), history((2, 3), &[1]), history((4, 5), &[])]), ["I20"]);

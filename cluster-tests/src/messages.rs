@@ -15,14 +15,14 @@ struct SentSignal<'a> {
     to: &'a str,
     /// Its name and payload.
     what: String,
-    /// Whether it arrived, as far as the sender was told.
+    /// True if the sender's history says that it arrived, false if it failed, and `None` if the outcome is unknown.
     arrived: Option<bool>,
 }
 
 /// The signals sent to one receiver, by sender, in send order.
 type Senders<'a> = BTreeMap<&'a str, Vec<SentSignal<'a>>>;
 
-/// All senders and receivers among these histories by [`runs::key`].
+/// Checks all senders and receivers in `histories`, which is indexed by [`runs::key`].
 #[must_use]
 pub fn check(histories: &BTreeMap<String, History>) -> Vec<Fault> {
     let mut receivers: BTreeMap<&str, Senders<'_>> = BTreeMap::new();
@@ -32,7 +32,7 @@ pub fn check(histories: &BTreeMap<String, History>) -> Vec<Fault> {
         }
     }
     let found = receivers.iter().filter_map(|(to, senders)| {
-        // Whose history nobody has read is not there.
+        // Skips receivers whose history was not collected.
         let whole = runs::signals(&runs::of(histories, to))?;
         let mut faults = Faults::of(to);
         agree(senders, &came(&whole), &mut faults);
@@ -46,7 +46,7 @@ fn sent(run: &History) -> Vec<SentSignal<'_>> {
     let (mut signals, mut payloads) = (Vec::new(), BTreeMap::new());
     for call in run.of_kind("StepScheduled") {
         let Some(to) = call.0["signal"]["execution"].as_str() else { continue };
-        // Further attempts do not repeat it.
+        // Only the first attempt records the payload.
         let payload = payloads.entry(call.step()).or_insert(&call.0["input"]);
         let what = what(call.0["signal"]["name"].as_str().unwrap_or_default(), payload);
         signals.push(SentSignal { to, what, arrived: arrived(run, call) });
@@ -75,7 +75,7 @@ fn what(name: &str, payload: &Value) -> String {
 }
 
 fn agree(senders: &Senders<'_>, came: &[String], faults: &mut Faults<'_>) {
-    // How often each came at least, and at most.
+    // The minimum and maximum number of deliveries of each signal.
     let mut due: BTreeMap<&str, (usize, usize)> = BTreeMap::new();
     for signal in senders.values().flatten() {
         let (least, most) = due.entry(&signal.what).or_default();
@@ -103,7 +103,7 @@ mod tests {
     use super::*;
     use crate::history::written::{broken, history};
 
-    /// A sender of three signals, of which it was told this, and a receiver to whom these came.
+    /// Checks three signals. `told` has the outcome of each sending step, and `came` the signals that were received.
     fn found(told: [&str; 3], came: &[u64]) -> Vec<&'static str> {
         let signal = json!({"execution": "to", "name": "go"});
         let steps = ["a", "b", "c"];
@@ -121,7 +121,7 @@ mod tests {
     const GOOD: &str = "StepSucceeded";
 
     #[test]
-    fn good_ones_pass() {
+    fn signals_delivered_once_in_order_pass() {
         assert_eq!(found([GOOD; 3], &[0, 1, 2]), [""; 0]);
         assert_eq!(found([GOOD, "StepAttemptFailed", GOOD], &[0, 2]), [""; 0]);
         assert_eq!(found([GOOD, "StepCancelled", GOOD], &[0, 2]), [""; 0], "one of which nobody knows");
@@ -129,7 +129,7 @@ mod tests {
     }
 
     #[test]
-    fn lost_doubled_refused_and_swapped_ones_are_found() {
+    fn lost_duplicated_refused_and_reordered_signals_are_detected() {
         assert_eq!(found([GOOD; 3], &[0, 2]), ["I24"]);
         assert_eq!(found([GOOD; 3], &[0, 1, 1, 2]), ["I24"]);
         assert_eq!(found([GOOD, "StepAttemptFailed", GOOD], &[0, 1, 2]), ["I24"]);
@@ -137,7 +137,7 @@ mod tests {
     }
 
     #[test]
-    fn a_further_attempt_sends_the_same() {
+    fn retry_sends_the_original_payload() {
         let call = |attempt, input| {
             let signal = json!({"execution": "x", "name": "go"});
             ("StepScheduled", "a", json!({"attempt": attempt, "signal": signal, "input": input}))

@@ -1,4 +1,4 @@
-//! Operations as clients wrote them down (`orbit_harness::recorder`): one line of JSON each.
+//! Client operations as `orbit_harness::recorder` records them, one line of JSON each.
 
 use std::collections::BTreeMap;
 
@@ -8,44 +8,44 @@ use serde_json::Value;
 use crate::linear::{Call, Model, Order, check};
 use crate::{Fault, Faults};
 
-/// What its caller knows of an operation that is over for it.
+/// The outcome of an operation, as its client knows it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Outcome {
-    /// A node said what came of it.
+    /// A node gave a definite response.
     Answered,
-    /// It did not happen.
+    /// The operation did not take effect.
     Refused,
-    /// It happened, or will, or not.
+    /// The operation may have taken effect, or may do so later.
     Unknown,
 }
 
 /// One operation of one process.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub struct Operation {
-    /// Who; a process does one at a time.
+    /// The client process. It runs one operation at a time.
     pub process: u64,
-    /// What kind it is: `start`, `signal`, `history`.
+    /// The kind of operation, such as `start`, `signal` or `history`.
     pub name: String,
-    /// What it is about, most often an execution.
+    /// The subject, usually an execution id.
     pub key: String,
-    /// What was given.
+    /// The request.
     pub input: Value,
-    /// When it began, ns.
+    /// The call time.
     pub call_ns: u64,
-    /// When it was over; absent while nobody knows.
+    /// The return time. Absent if the outcome is unknown.
     pub return_ns: Option<u64>,
-    /// What came of it.
+    /// The outcome.
     pub outcome: Outcome,
-    /// The status of HTTP, where it was answered.
+    /// The HTTP status, if there was a response.
     pub status: Option<u16>,
-    /// The answer.
+    /// The response body.
     #[serde(default)]
     pub output: Value,
 }
 
 impl Operation {
-    /// Whether it was carried out, or nobody knows.
+    /// True if the operation succeeded or its outcome is unknown.
     #[must_use]
     pub fn may_have_happened(&self) -> bool {
         self.outcome != Outcome::Refused && self.status.is_none_or(|status| status == 200)
@@ -55,8 +55,8 @@ impl Operation {
 /// Operations, each as a step of a model.
 type Steps<'a, S> = Vec<(&'a Operation, Call<S>)>;
 
-/// Looks for an order of the operations on each execution, of those that are a step of the model. Signals with equal
-/// payloads are tries of one: a single step, from the first call to the first answer.
+/// Checks linearizability per execution, over the operations that `step` maps to the model. Signals with equal payloads
+/// are retries: they form one step, from the first call to the first response.
 pub(crate) fn unexplained<M: Model>(
     model: &M,
     operations: &[Operation],
@@ -96,10 +96,10 @@ pub(crate) fn unexplained<M: Model>(
     found
 }
 
-/// Reads a record. The last line may be cut off, where the process that wrote it was killed.
+/// Parses recorded operations. The last line may be truncated if the writing process was killed.
 ///
 /// # Errors
-/// Another line is none.
+/// Any other line is not a valid operation.
 pub fn read(text: &str) -> Result<Vec<Operation>, serde_json::Error> {
     let mut lines: Vec<_> = text.split_inclusive('\n').collect();
     lines.pop_if(|last| !last.ends_with('\n'));
@@ -111,7 +111,7 @@ pub fn read(text: &str) -> Result<Vec<Operation>, serde_json::Error> {
 pub(crate) mod written {
     use super::*;
 
-    /// One on `x`; returned at 0: nobody knows what became of it.
+    /// An operation on `x`. A return time of 0 means that its outcome is unknown.
     pub(crate) fn operation(name: &str, (call_ns, return_ns): (u64, u64), input: Value, output: Value) -> Operation {
         let answered = return_ns > 0;
         Operation {
@@ -133,7 +133,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_record_is_read_up_to_where_it_was_cut_off() {
+    fn truncated_last_line_is_ignored() {
         let line = r#"{"process":0,"name":"start","key":"x","node":"h:1","input":{},"call_ns":17,"return_ns":42,"#;
         let line = format!("{line}{}", r#""outcome":"answered","status":201,"output":{"created":true}}"#);
         let cut = r#"{"process":1,"name":"sta"#;

@@ -1,8 +1,8 @@
-//! A history is 1..n without a gap, in the order of time, and ends once (I13, I14).
+//! Checks that a history is numbered 1..n without gaps, is ordered by time and ends once (I13, I14).
 
 use crate::{Fault, Faults, History};
 
-/// Seqs, times and the end.
+/// Checks the sequence numbers, timestamps, first event and terminal event of one history.
 #[must_use]
 pub fn check(history: &History) -> Vec<Fault> {
     let mut faults = Faults::of(&history.execution_id);
@@ -47,12 +47,12 @@ mod tests {
     }
 
     #[test]
-    fn a_good_one_passes() {
+    fn well_formed_history_passes() {
         assert_eq!(check(&good()), []);
     }
 
     #[test]
-    fn a_gap_a_repetition_and_a_swap_are_found() {
+    fn gap_duplicate_and_swap_are_detected() {
         let mut gap = good();
         gap.events.remove(1);
         assert_eq!(broken(&check(&gap)), ["I13"]);
@@ -65,14 +65,14 @@ mod tests {
     }
 
     #[test]
-    fn time_that_goes_back_is_found() {
+    fn decreasing_timestamp_is_detected() {
         let mut back = good();
         back.events[2].0["timestamp_ms"] = json!(3);
         assert_eq!(broken(&check(&back)), ["I13"]);
     }
 
     #[test]
-    fn an_event_after_the_end_is_found_unless_it_is_a_redrive() {
+    fn event_after_the_end_is_detected_unless_it_is_a_redrive() {
         let none = Value::Null;
         let two = history(&[
             ("WorkflowCreated", "", none.clone()),
@@ -90,7 +90,7 @@ mod tests {
     }
 
     #[test]
-    fn a_second_creation_is_found() {
+    fn second_creation_is_detected() {
         let none = Value::Null;
         let twice = history(&[("WorkflowCreated", "", none.clone()), ("WorkflowCreated", "", none)]);
         assert_eq!(broken(&check(&twice)), ["I12"]);

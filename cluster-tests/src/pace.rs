@@ -1,21 +1,21 @@
-//! Time in a history goes no faster than for those who wait for its end, or a timer would be early (I18).
+//! Checks that time in a history runs no faster than the client's clock. Otherwise timers would fire early (I18).
 //!
-//! [`timer`](crate::timer) judges by the times in the history. If those are wrong it finds nothing.
+//! [`timer`](crate::timer) trusts the timestamps in the history, so it cannot detect that they are wrong.
 
 use std::collections::BTreeMap;
 
 use crate::operation::Operation;
 use crate::{Fault, Faults, History};
 
-/// How much more time may have passed in a history, ms: the time of a shard follows a wall clock that is 500 ms ahead
-/// without asking anybody, and may do so once more when another node leads. Two nodes that have just started cannot
-/// tell whose clock is right if one is two seconds off, as simulations have it.
+/// The most that a history may exceed the duration that its client measured. Shard time follows a wall clock that is up
+/// to 500 ms ahead without consulting peers, and may do so again after a leader change. Simulations also skew a clock
+/// by two seconds, and two newly started nodes cannot tell which of them is right.
 const EARLY_MAX_MS: u64 = 3_000;
 
-/// How an execution that is over may stand.
+/// The terminal statuses of an execution.
 const OVER: [&str; 4] = ["COMPLETED", "FAILED", "CANCELLED", "TIMED_OUT"];
 
-/// What callers wrote down, against the times in the histories of what they started.
+/// Compares the duration of each history with the duration that clients measured.
 #[must_use]
 pub fn check(operations: &[Operation], histories: &BTreeMap<String, History>) -> Vec<Fault> {
     let mut asked: BTreeMap<&str, u64> = BTreeMap::new();
@@ -55,7 +55,7 @@ mod tests {
     use crate::history::written::{broken, history};
     use crate::operation;
 
-    /// An execution whose history says that it took five seconds, and was over after so long.
+    /// Checks an execution whose history spans five seconds, and which its client saw end after `lasted_ms`.
     fn found(lasted_ms: u64) -> Vec<&'static str> {
         let operation = |name: &str, call_ms: u64, return_ms: u64, output: serde_json::Value| {
             let (call_ns, return_ns) = (call_ms * 1_000_000, return_ms * 1_000_000);
@@ -76,13 +76,13 @@ mod tests {
     }
 
     #[test]
-    fn time_that_has_passed_is_good() {
+    fn history_within_the_measured_duration_passes() {
         assert_eq!(found(5_010), [""; 0]);
         assert_eq!(found(2_100), [""; 0], "a clock may be a little off");
     }
 
     #[test]
-    fn time_that_has_not_passed_is_found() {
+    fn history_longer_than_the_measured_duration_is_detected() {
         assert_eq!(found(1_900), ["I18"]);
     }
 }

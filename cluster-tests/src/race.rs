@@ -1,18 +1,19 @@
-//! Two that cannot both be first: which one was, and how often. A run in which one order never came says little of it.
+//! Counts the outcomes of races. A test run says little about a race unless both outcomes occurred.
 
 use std::collections::BTreeMap;
 
 use crate::History;
 use crate::ledger::Ledger;
 
-/// Both orders of each race: `[one first, the other first]`.
+/// The two outcomes of each race.
 pub const PAIRS: [[&str; 2]; 3] = [
     ["cancelled before the end", "ended before the cancel"],
     ["signal before the time-out", "time-out before the signal"],
     ["result before the silence was noticed", "silence noticed before the result"],
 ];
 
-/// Counts them. Of signals against time-outs tell executions of `duel`, which say in their result what came first.
+/// Counts each outcome. For signals against timeouts, executions of the `duel` workflow report the winner in their
+/// output.
 #[must_use]
 pub fn orders(ledger: &Ledger, histories: &BTreeMap<String, History>) -> BTreeMap<String, u64> {
     let mut orders: BTreeMap<String, u64> = BTreeMap::new();
@@ -47,7 +48,7 @@ mod tests {
     use crate::history::written::history;
 
     #[test]
-    fn each_order_is_counted() {
+    fn each_race_outcome_is_counted() {
         let ledger = Ledger {
             cancels: [("a".to_owned(), true), ("b".to_owned(), false), ("c".to_owned(), false)].into(),
             ..Ledger::default()

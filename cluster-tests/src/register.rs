@@ -1,7 +1,7 @@
-//! An execution as a register that is compared and set: who asks for its value sees the newest one (I20).
+//! Checks that an execution behaves as a linearizable compare-and-set register (I20).
 //!
-//! Made of what clients wrote down: `signal` with `{from, to}` sets it to `to` if it is `from`, `query` reads it.
-//! Nobody is told whether a swap has come to anything; only reads show it.
+//! In the recorded operations, `signal` with `{from, to}` sets the value to `to` if it is `from`, and `query` reads it.
+//! The response to a signal does not say if the swap succeeded. Only reads show that.
 
 use serde_json::Value;
 
@@ -45,7 +45,7 @@ fn step(operation: &Operation) -> Option<Step> {
     }
 }
 
-/// Checks each register. The values that it is set to must all be different.
+/// Checks each register. The written values must be unique.
 #[must_use]
 pub fn faults(operations: &[Operation], steps_max: u64) -> Vec<Fault> {
     unexplained(&Register, operations, step, steps_max)
@@ -71,15 +71,15 @@ mod tests {
     }
 
     #[test]
-    fn what_one_swap_explains_is_good() {
+    fn linearizable_swaps_pass() {
         assert_eq!(found(&[swap((1, 2), (), 1), query((3, 4), 1), swap((5, 6), (), 2), query((7, 8), 1)]), [""; 0]);
-        // Two at the same time: either may have been first, and one without an answer may come late.
+        // Concurrent swaps may apply in either order, and one without a response may apply late.
         assert_eq!(found(&[swap((1, 4), (), 1), swap((2, 3), (), 2), query((5, 6), 2)]), [""; 0]);
         assert_eq!(found(&[swap((1, 0), (), 1), query((2, 3), ()), query((4, 5), 1)]), [""; 0]);
     }
 
     #[test]
-    fn an_old_value_or_one_that_cannot_be_is_found() {
+    fn stale_or_impossible_value_is_detected() {
         assert_eq!(found(&[swap((1, 2), (), 1), query((3, 4), ())]), ["I20"]);
         assert_eq!(found(&[swap((1, 2), (), 1), swap((3, 4), 7, 2), query((5, 6), 2)]), ["I20"]);
         assert_eq!(found(&[swap((1, 0), (), 1), query((2, 3), 1), query((4, 5), ())]), ["I20"]);

@@ -1,5 +1,6 @@
-//! What the replicas of a group say of themselves while they run: one leader a term (I1), what is committed stays and
-//! is the same everywhere (I3), nothing goes back (I4), and the marks in a log are in their order (I5).
+//! Checks Raft invariants on samples of running replicas: a term has one leader (I1), committed entries are the same
+//! everywhere and never change (I3), terms and log positions never decrease (I4), and a replica's log positions are in
+//! order (I5).
 
 use std::collections::BTreeMap;
 
@@ -12,47 +13,47 @@ pub use crate::deprecated::Place;
 /// The term and index of an entry.
 pub type LogPosition = (u64, u64);
 
-/// Where a replica stands at a moment.
+/// A sample of a replica's state.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Replica {
-    /// The number of its node. A node that lost its disk has a new one.
+    /// The node id. A node that lost its disk gets a new one.
     pub node: u64,
-    /// Which start of the node: its marks are in memory, and may begin again lower.
+    /// The node's start counter. Log positions are held in memory, so they may be lower after a restart.
     pub start: u64,
-    /// The number of its group.
+    /// The Raft group id.
     pub group: u16,
     /// The term.
     pub term: u64,
-    /// Whether it says that it leads.
+    /// True if the replica reports that it is the leader.
     pub leads: bool,
     /// The index of its last entry.
     pub last: Option<u64>,
-    /// The last entry that is committed, as far as it was told: perhaps before it has the entry itself, and anew by
-    /// each leader.
+    /// The last committed entry that the replica knows of. It may not have that entry yet, and each new leader reports
+    /// the position afresh.
     pub committed: Option<LogPosition>,
-    /// The last one that it has applied.
+    /// The last applied entry.
     pub applied: Option<LogPosition>,
-    /// The last one in its snapshot.
+    /// The last entry in its snapshot.
     pub snapshot: Option<LogPosition>,
-    /// The last one that it has removed from its log.
+    /// The last entry purged from its log.
     pub purged: Option<LogPosition>,
 }
 
-/// All that was seen of the replicas of a cluster. It grows with the committed entries that it meets.
+/// The accumulated samples of a cluster's replicas. Its size grows with the number of committed entries sampled.
 #[derive(Debug, Default)]
 pub struct Watch {
-    /// Who led, by group and term.
+    /// The leader, by group and term.
     leaders: BTreeMap<(u16, u64), u64>,
-    /// In which term an entry was appended, by group and index.
+    /// The term of each committed entry, by group and index.
     committed: BTreeMap<(u16, u64), u64>,
-    /// What each replica said last, by group and node.
+    /// The latest sample, by group and node.
     before: BTreeMap<(u16, u64), Replica>,
-    /// What must not be.
+    /// The violations found so far.
     pub faults: Vec<Fault>,
 }
 
 impl Watch {
-    /// Holds what a replica says against all that was said before.
+    /// Checks a sample against all earlier ones.
     pub fn look(&mut self, now: Replica) {
         let whose = format!("group {} on node {}", now.group, now.node);
         let mut faults = Faults::of(&whose);
@@ -121,7 +122,7 @@ mod tests {
     }
 
     #[test]
-    fn a_cluster_that_goes_on_is_good() {
+    fn normal_progress_passes() {
         let leads = Replica { leads: true, ..replica(1, 4) };
         let next = Replica { leads: true, term: 3, ..replica(2, 5) };
         let started = Replica { start: 2, ..replica(1, 3) };
@@ -129,7 +130,7 @@ mod tests {
     }
 
     #[test]
-    fn each_broken_rule_is_found() {
+    fn each_violated_invariant_is_detected() {
         let leads = |node| Replica { leads: true, ..replica(node, 4) };
         assert_eq!(seen([leads(1), leads(2)]), ["I1"]);
         let other = Replica { committed: Some((1, 4)), applied: None, ..replica(2, 4) };

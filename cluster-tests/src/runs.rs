@@ -1,33 +1,32 @@
-//! An execution that goes on in a new run takes along the signals that it has not used, in their order, and nothing
-//! else (I14, I19).
+//! Checks continue-as-new: a new run inherits the unconsumed signals in order, and no others (I14, I19).
 
 use std::collections::BTreeMap;
 
 use crate::{Event, Fault, Faults, History};
 
-/// Where a run stands among all histories: the first under the id of its execution, later ones as `id#2`.
+/// The key of a run in a map of histories: the execution id for the first run, and `id#2` and so on for later ones.
 #[must_use]
 pub fn key(execution_id: &str, run: u64) -> String {
     if run == 1 { execution_id.to_owned() } else { format!("{execution_id}#{run}") }
 }
 
-/// All runs of an execution, the first one first.
+/// All runs of an execution, oldest first.
 pub fn of<'a>(histories: &'a BTreeMap<String, History>, id: &str) -> Vec<&'a History> {
     (1..).map_while(|run| histories.get(&key(id, run))).collect()
 }
 
-/// How an execution ended, in its newest run.
+/// The terminal event of an execution's newest run.
 pub(crate) fn end<'a>(histories: &'a BTreeMap<String, History>, id: &str) -> Option<&'a Event> {
     of(histories, id).last().and_then(|newest| newest.end())
 }
 
-/// The signals that a run began with: those before it started.
+/// The signals that a run inherited, which are those before `WorkflowStarted`.
 fn taken_along(history: &History) -> Vec<&str> {
     let before = history.events.iter().take_while(|event| event.kind() != "WorkflowStarted");
     before.filter(|event| event.kind() == "SignalReceived").map(|event| event.text("dedup_id")).collect()
 }
 
-/// All signals of an execution as one history, each where it came first.
+/// All signals of an execution as one history, without the inherited copies.
 #[must_use]
 pub(crate) fn signals(runs: &[&History]) -> Option<History> {
     let (first, later) = runs.split_first()?;
@@ -39,7 +38,7 @@ pub(crate) fn signals(runs: &[&History]) -> Option<History> {
     Some(whole)
 }
 
-/// Each run follows the one before.
+/// Checks that each run correctly continues the previous one.
 #[must_use]
 pub fn check(runs: &[&History]) -> Vec<Fault> {
     let Some(first) = runs.first() else { return Vec::new() };
@@ -76,7 +75,7 @@ mod tests {
     }
 
     #[test]
-    fn runs_that_follow_each_other_are_good() {
+    fn consecutive_runs_pass() {
         let (first, second) =
             (run(1, &[], &["a", "b", "c"], "WorkflowContinuedAsNew"), run(2, &["c"], &["d"], "WorkflowCompleted"));
         assert_eq!(check(&[&first, &second]), []);
@@ -88,7 +87,7 @@ mod tests {
     }
 
     #[test]
-    fn a_run_after_the_end_and_other_signals_are_found() {
+    fn run_after_the_end_and_wrong_inherited_signals_are_detected() {
         let over = run(1, &[], &["a", "b"], "WorkflowCompleted");
         let first = run(1, &[], &["a", "b"], "WorkflowContinuedAsNew");
         assert_eq!(broken(&check(&[&over, &run(2, &[], &[], "WorkflowCompleted")])), ["I14"]);

@@ -1,11 +1,11 @@
-//! Each accepted signal once, in order per sender, none invented (I19).
+//! Checks that each accepted signal is recorded once and in its sender's order, and that none is invented (I19).
 
 use std::collections::BTreeSet;
 
 use crate::{Fault, Faults, History};
 
-/// The signals that one sender was told are accepted, in its order, by the names that it gave them; and all that it
-/// ever sent. Nobody else sends to this execution.
+/// Checks the signals of an execution that has a single sender. `accepted` has the dedup ids of the acknowledged
+/// signals in order, and `sent` those of all signals that were sent.
 #[must_use]
 pub fn check(history: &History, accepted: &[String], sent: &BTreeSet<String>) -> Vec<Fault> {
     let mut faults = Faults::of(&history.execution_id);
@@ -53,14 +53,14 @@ mod tests {
     }
 
     #[test]
-    fn good_ones_pass() {
+    fn signals_recorded_once_in_order_pass() {
         assert!(found(&["a", "b", "c"], &["a", "b", "c"]).is_empty());
         assert!(found(&["a", "b", "c"], &["a", "c"]).is_empty(), "one whose answer was lost");
         assert!(found(&["a"], &["a"]).is_empty());
     }
 
     #[test]
-    fn lost_doubled_invented_and_swapped_ones_are_found() {
+    fn lost_duplicated_invented_and_reordered_signals_are_detected() {
         assert_eq!(found(&["a", "c"], &["a", "b", "c"]), ["I19"]);
         assert_eq!(found(&["a", "b", "b"], &["a", "b"]), ["I19"]);
         assert_eq!(found(&["a", "x"], &["a"]), ["I19"]);

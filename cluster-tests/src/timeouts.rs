@@ -20,11 +20,11 @@ fn limit(code: &str) -> Option<&'static str> {
 #[must_use]
 pub fn check(history: &History) -> Vec<Fault> {
     let mut faults = Faults::of(&history.execution_id);
-    // How a task was scheduled, and since when it waits for a worker, or is with one.
+    // Each task's `StepScheduled` event, and the time when it was last queued or dispatched.
     let mut tasks: BTreeMap<&str, (&Event, u64)> = BTreeMap::new();
     for event in &history.events {
         match event.kind() {
-            // A step that calls a workflow fails with the code of its child, whatever that ran out of.
+            // Only tasks are checked. A step that calls a workflow fails with its child's code, which may be a timeout.
             "StepScheduled" if event.0["queue"].is_object() => {
                 tasks.insert(event.step(), (event, event.at_ms()));
             }
@@ -65,7 +65,7 @@ mod tests {
     use super::*;
     use crate::history::written::{broken, history};
 
-    /// A task that waits for a worker for 40 ms and is given up 100 ms after it got one, with this code.
+    /// Checks a task that is queued for 40 ms and fails with `code` 100 ms after its dispatch.
     fn found(scheduled: &Value, code: &str) -> Vec<&'static str> {
         broken(&check(&history(&[
             ("StepScheduled", "a", scheduled.clone()),
@@ -75,7 +75,7 @@ mod tests {
     }
 
     #[test]
-    fn what_had_its_time_is_given_up_rightly() {
+    fn timeout_after_its_limit_passes() {
         let task = json!({"queue": {"task": "t"}, "timeout_ms": 100, "heartbeat_timeout_ms": 90});
         assert_eq!(found(&task, "TIMEOUT"), [""; 0]);
         assert_eq!(found(&task, "HEARTBEAT_TIMEOUT"), [""; 0]);
@@ -85,7 +85,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_given_up_early_or_without_a_time_out_is_found() {
+    fn early_or_unconfigured_timeout_is_detected() {
         let task = json!({"queue": {"task": "t"}, "timeout_ms": 101, "heartbeat_timeout_ms": 120});
         assert_eq!(found(&task, "TIMEOUT"), ["I18"], "the time in the queue does not count");
         assert_eq!(found(&task, "HEARTBEAT_TIMEOUT"), ["I18"]);
@@ -93,7 +93,7 @@ mod tests {
     }
 
     #[test]
-    fn a_task_that_nobody_took_waits_from_where_it_was_queued_last() {
+    fn queue_timeout_counts_from_the_last_scheduling() {
         let found = |limit_ms: u64| {
             let queued =
                 |at_ms: u64| json!({"timestamp_ms": at_ms, "queue": {"task": "t"}, "queue_timeout_ms": limit_ms});
@@ -110,7 +110,7 @@ mod tests {
     }
 
     #[test]
-    fn a_run_that_is_timed_out_early_is_found() {
+    fn early_run_timeout_is_detected() {
         let found = |timeout_at_ms: u64| {
             let created = ("WorkflowCreated", "", json!({"timeout_at_ms": timeout_at_ms}));
             broken(&check(&history(&[created, ("WorkflowTimeoutReached", "", json!({"timestamp_ms": 5_000}))])))

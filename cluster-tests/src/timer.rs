@@ -1,21 +1,21 @@
-//! A timer never fires before its time, and at most once (I18).
+//! Checks that a timer fires at most once and never early (I18).
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use crate::{Fault, Faults, History};
 
-/// What a unit whose timer this is is called; a `deadline:` or a `grace:` belongs to the step behind it.
+/// The unit that owns a timer: its name without a `deadline:` or `grace:` prefix.
 fn owner(timer: &str) -> &str {
     timer.strip_prefix("deadline:").or_else(|| timer.strip_prefix("grace:")).unwrap_or(timer)
 }
 
-/// Timers of one history: those of sleeps and time-outs, and those of retries.
+/// Checks the sleep, timeout and retry timers of one history.
 #[must_use]
 pub fn check(history: &History) -> Vec<Fault> {
     let mut faults = Faults::of(&history.execution_id);
-    // When each is due.
+    // The due time of each armed timer.
     let mut armed: BTreeMap<&str, u64> = BTreeMap::new();
-    // Units whose last attempt failed and whose delay is not over.
+    // Units that are waiting for their retry delay.
     let mut delayed: BTreeSet<&str> = BTreeSet::new();
     for event in &history.events {
         let step = event.step();
@@ -36,7 +36,7 @@ pub fn check(history: &History) -> Vec<Fault> {
             "StepScheduled" if delayed.remove(step) => {
                 faults.add("I18", format!("{step} is tried again at {} before its delay is over", event.seq()));
             }
-            // An operator does not wait for delays.
+            // A redrive skips pending delays.
             "WorkflowRedriven" => {
                 armed.clear();
                 delayed.clear();
@@ -48,7 +48,7 @@ pub fn check(history: &History) -> Vec<Fault> {
             _ => {}
         }
     }
-    // What succeeded by time alone needs its timer to have fired.
+    // A sleep may succeed only after its timer has fired.
     for event in history.of_kind("TimerStarted").filter(|event| owner(event.step()) == event.step()) {
         let step = event.step();
         let fired = history.of_kind("TimerFired").any(|fired| fired.step() == step);
@@ -77,7 +77,7 @@ mod tests {
     }
 
     #[test]
-    fn a_sleep_and_a_retry_in_time_are_good() {
+    fn punctual_sleep_and_retry_pass() {
         let none = Value::Null;
         let events = [
             ("TimerStarted", "nap", due(1_001)),
@@ -94,13 +94,13 @@ mod tests {
     }
 
     #[test]
-    fn an_early_timer_is_found() {
+    fn early_timer_is_detected() {
         assert_eq!(found(&[("TimerStarted", "nap", due(1_002)), ("TimerFired", "nap", Value::Null)]), ["I18"]);
         assert_eq!(found(&[("RetryScheduled", "a", due(1_002)), ("TimerFired", "a", Value::Null)]), ["I18"]);
     }
 
     #[test]
-    fn a_timer_that_fires_twice_or_unarmed_is_found() {
+    fn timer_that_fires_twice_or_unarmed_is_detected() {
         let none = Value::Null;
         let twice = [
             ("TimerStarted", "nap", due(1_000)),
@@ -117,7 +117,7 @@ mod tests {
     }
 
     #[test]
-    fn a_retry_without_its_delay_and_a_sleep_without_its_timer_are_found() {
+    fn retry_without_delay_and_sleep_without_timer_are_detected() {
         let failed = ("StepAttemptFailed", "a", Value::Null);
         let again = ("StepScheduled", "a", Value::Null);
         assert_eq!(found(&[failed.clone(), ("RetryScheduled", "a", due(1_000)), again.clone()]), ["I18"]);

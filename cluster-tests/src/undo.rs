@@ -1,7 +1,9 @@
-//! What a bad end undoes: exactly what happened or may have, in the right order, each once (I22).
+//! Checks compensation: exactly the units that succeeded or may have succeeded are compensated, once each and in the
+//! right order (I22).
 //!
-//! The rule is that of a bad end of the root (language L6), for documents without nested blocks: unknown units first,
-//! the one first scheduled last, then those that succeeded, the last one first.
+//! This is the rule for a root block that ends unsuccessfully (language L6), for documents without nested blocks. Units
+//! with an unknown outcome come first, in reverse order of their first scheduling. Succeeded units follow, in reverse
+//! order of their success.
 
 use std::collections::BTreeSet;
 
@@ -9,12 +11,12 @@ use crate::{Event, Fault, Faults, History};
 
 const UNDO: &str = "compensate:";
 
-/// The step of a unit: `ship` of `ship[3]`.
+/// The step of a unit, such as `ship` for `ship[3]`.
 fn base(unit: &str) -> &str {
     unit.split_once(['[', '#']).map_or(unit, |(step, _)| step)
 }
 
-/// Compensations of one history; `compensated` are the steps whose document says how they are undone.
+/// Checks the compensations of one history. `compensated` lists the steps of its document that have a compensation.
 #[must_use]
 pub fn check(history: &History, compensated: &[&str]) -> Vec<Fault> {
     let mut faults = Faults::of(&history.execution_id);
@@ -25,7 +27,7 @@ pub fn check(history: &History, compensated: &[&str]) -> Vec<Fault> {
     if let Some(closing) = closing.filter(|closing| !["done", "continued"].contains(&closing.text("reason"))) {
         let until = started.first().map_or_else(|| closing.seq(), |first| first.seq());
         let due = due(history, compensated, until);
-        // A history that has not come so far shows nothing yet.
+        // The list can be checked only once compensation has started or the run has ended.
         if (!started.is_empty() || history.end().is_some()) && !history.is_forced() && listed != due {
             faults.add("I22", format!("it compensates {listed:?}, expected {due:?}"));
         }
@@ -34,7 +36,7 @@ pub fn check(history: &History, compensated: &[&str]) -> Vec<Fault> {
     faults.found()
 }
 
-/// What is to be undone, in its order, as of an event.
+/// The units to compensate, in order, given the events before `until`.
 fn due<'a>(history: &'a History, compensated: &[&str], until: u64) -> Vec<&'a str> {
     let before = || history.events.iter().take_while(|event| event.seq() < until);
     let ours = |unit: &str| compensated.contains(&base(unit));
@@ -58,7 +60,7 @@ fn due<'a>(history: &'a History, compensated: &[&str], until: u64) -> Vec<&'a st
     due
 }
 
-/// Each listed one is undone once, one after the other; nothing else is.
+/// Checks that the listed units are compensated once each and in order, and that no others are.
 fn each_once_in_order(history: &History, listed: &[&str], faults: &mut Faults<'_>) {
     let begun = |unit: &str| history.of_kind("StepScheduled").find(|e| e.step().strip_prefix(UNDO) == Some(unit));
     let is_end = |e: &&Event, unit: &str| match e.kind() {
@@ -100,7 +102,8 @@ mod tests {
 
     const ALL: [&str; 3] = ["a", "b", "c"];
 
-    /// `a` and `b` succeeded, `c` is unknown, then the root fails and undoes `listed`, in the order of `undone`.
+    /// `a` and `b` succeed and `c` has an unknown outcome. Then the root fails, announces the compensations `listed`
+    /// and runs those in `undone`.
     fn failed(listed: &[&str], undone: &[&'static str]) -> History {
         let none = Value::Null;
         let mut events = vec![
@@ -124,12 +127,12 @@ mod tests {
     const RIGHT: [&str; 3] = ["compensate:c", "compensate:b", "compensate:a"];
 
     #[test]
-    fn the_right_order_is_good() {
+    fn correct_compensation_order_passes() {
         assert_eq!(check(&failed(&["c", "b", "a"], &RIGHT), &ALL), []);
     }
 
     #[test]
-    fn a_wrong_list_is_found() {
+    fn wrong_compensation_list_is_detected() {
         for listed in [&["b", "a", "c"][..], &["c", "a", "b"], &["c", "b"], &[]] {
             assert!(!check(&failed(listed, &[]), &ALL).is_empty(), "{listed:?}");
         }
@@ -143,20 +146,20 @@ mod tests {
     }
 
     #[test]
-    fn an_undo_left_out_or_done_twice_is_found() {
+    fn missing_or_repeated_compensation_is_detected() {
         assert_eq!(broken(&check(&failed(&["c", "b", "a"], &RIGHT[..2]), &ALL)), ["I22"]);
         let twice = [&RIGHT[..], &["compensate:a"]].concat();
         assert_eq!(broken(&check(&failed(&["c", "b", "a"], &twice), &ALL)), ["I22"]);
     }
 
     #[test]
-    fn undos_in_another_order_than_listed_are_found() {
+    fn compensations_out_of_order_are_detected() {
         let swapped = ["compensate:b", "compensate:c", "compensate:a"];
         assert_eq!(broken(&check(&failed(&["c", "b", "a"], &swapped), &ALL)), ["I22"]);
     }
 
     #[test]
-    fn an_undo_that_was_not_due_is_found() {
+    fn unexpected_compensation_is_detected() {
         let events = [("StepScheduled", "compensate:a", Value::Null), ("WorkflowCompleted", "", Value::Null)];
         assert_eq!(broken(&check(&history(&events), &ALL)), ["I22"]);
     }

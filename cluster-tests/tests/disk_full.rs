@@ -1,7 +1,7 @@
-//! The disk is full under load, then freed. The node ends by its own rule rather than acknowledge what is lost; it does
-//! not start on a full disk without a clear word; once there is room again everything is there and goes on.
+//! Fills the disk under load, then frees it. The node exits instead of acknowledging writes that it cannot store, and
+//! gives a clear error if it is started on the full disk. Once there is space, it resumes without loss.
 //!
-//! It needs the right to mount a small file system; ci/parts/kill leaves it out, and says so, where there is none.
+//! The test needs permission to mount a file system. Without it, `ci/parts/kill` reports the test as skipped.
 
 use std::path::Path;
 use std::time::Duration;
@@ -12,7 +12,7 @@ use tokio::time::timeout;
 use crate::support::node::Node;
 use crate::support::{PATIENCE, World};
 
-/// What a node ends with when its storage fails.
+/// The exit code for a storage failure.
 const EXIT_STORAGE: i32 = 74;
 
 fn log(dir: &Path) -> String {
@@ -20,7 +20,7 @@ fn log(dir: &Path) -> String {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_full_disk_ends_the_node_and_nothing_else() {
+async fn full_disk_stops_the_node_without_data_loss() {
     let mut world = World::new("disk-full");
     let small = MountedDisk::new(world.dir.join("small"), Disk::Tmpfs { mib: 160 }).unwrap();
     world.data = small.data();
@@ -37,7 +37,7 @@ async fn a_full_disk_ends_the_node_and_nothing_else() {
         let last = last.unwrap_or_else(|| panic!("it does not say why it ends, see {}", world.dir.display()));
         assert!(last.to_lowercase().contains("no space left"), "{last}");
 
-        // Full as it is, it either starts and ends by the same rule, or does not start and says why.
+        // On the full disk, the node either starts and exits with the same code, or refuses to start and says why.
         match Node::start(&world.dir, &world.data).await {
             Err(why) => assert!(why.to_lowercase().contains("no space left"), "{why}"),
             Ok(mut again) => {

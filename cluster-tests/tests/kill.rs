@@ -1,8 +1,8 @@
-//! A node is killed again and again under load. Whatever it had acknowledged is there, and everything ends.
+//! Kills a node repeatedly under load. Acknowledged writes survive, and every execution ends.
 //!
-//! `KILL_ROUNDS` (20) kills with dice from `KILL_SEED` (1). A kill counts for what it hit, not for what it was aimed
-//! at: the node's phase file says whether an append was unsynced or a snapshot ran, the workers know which results they
-//! had sent and not heard of. The figures go into the file that `ORBIT_FIGURES` names.
+//! There are `KILL_ROUNDS` (20) kills, seeded by `KILL_SEED` (1). Coverage counts what a kill actually interrupted, not
+//! what it aimed at. The node's phase file shows an unsynced append or a running snapshot, and the workers know which
+//! results were unanswered. The figures are written to the file named by `ORBIT_FIGURES`.
 
 use std::sync::atomic::Ordering;
 use std::time::Duration;
@@ -15,9 +15,9 @@ use tokio::time::sleep;
 use crate::support::World;
 use crate::support::node::{Phases, spawn};
 
-/// Of 200 kills, how many must hit an unsynced append, an unanswered result, a snapshot.
+/// Minimum hits per 200 kills on an unsynced append, an unanswered result and a snapshot.
 const LEAST_OF_200: [(&str, u64); 3] = [("unsynced", 30), ("unanswered", 30), ("snapshot", 5)];
-/// How long a kill waits for what it is aimed at.
+/// Time limit for a kill to wait for its target phase.
 const AIM: Duration = Duration::from_secs(2);
 
 fn number(variable: &str, otherwise: u64) -> u64 {
@@ -32,7 +32,7 @@ struct Hits {
     starting: u64,
 }
 
-/// One kill under load, and the start after it; every tenth start or so is killed as well.
+/// Starts the node and kills it under load. About one round in ten also kills it during the next startup.
 async fn round(world: &World, rng: &mut SmallRng, hits: &mut Hits) {
     let node = world.start().await;
     world.shared.progress(rng.random_range(1..=60)).await;
@@ -53,7 +53,7 @@ async fn round(world: &World, rng: &mut SmallRng, hits: &mut Hits) {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn everything_acknowledged_outlives_kills() {
+async fn acknowledged_writes_survive_kills() {
     let (rounds, seed) = (number("KILL_ROUNDS", 20), number("KILL_SEED", 1));
     println!("KILL_SEED={seed} KILL_ROUNDS={rounds}");
     let mut world = World::new("kill");
@@ -72,7 +72,7 @@ async fn everything_acknowledged_outlives_kills() {
     world.finish().await;
     let histories = world.histories().await;
     world.judge(&histories);
-    // What is at rest stays as it is over a clean stop.
+    // Finished histories must not change across a clean restart.
     world.shared.at.send_replace(Vec::new());
     assert!(node.terminate().await.0.success());
     let mut node = world.start().await;

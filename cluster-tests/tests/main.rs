@@ -4,10 +4,10 @@
 mod support;
 
 mod cluster;
-mod condition;
 mod disk_full;
 mod kill;
+mod node_health;
 mod power_cut;
+mod sigterm;
 mod slow_reads;
-mod term;
 mod upgrade;

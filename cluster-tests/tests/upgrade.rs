@@ -10,7 +10,7 @@ use serde_json::json;
 use crate::cluster::scene::{self, Scene, launch, options, until, world};
 use crate::support::load::Load;
 
-/// How often it goes there and back.
+/// Number of upgrade and rollback cycles.
 const ROUNDS: usize = 3;
 /// Acknowledgements between two steps.
 const PROGRESS: u64 = 150;
@@ -23,7 +23,7 @@ fn before() -> Launch {
     Launch::dev(binary_before())
 }
 
-/// Ends the node and starts it as another version, under load.
+/// Restarts the node as another version, under load.
 async fn becomes(scene: &Scene<'_>, node: &Node, version: &Launch) {
     assert_eq!(node.terminate().await.unwrap().code(), Some(0), "{} does not end well", node.name());
     node.start(version).unwrap();
@@ -37,7 +37,7 @@ async fn format_of(scene: &Scene<'_>, node: &Node) -> u64 {
 }
 
 #[test]
-fn a_node_rolls_forward_and_back_until_its_format_is_raised_and_then_others_join_it() {
+fn one_node_rolls_forward_and_back_then_upgrades_its_format_and_grows() {
     let world = world("roll");
     world.run(async |world| {
         let nodes = ["n1", "n2", "n3"].map(|name| world.add_node(name, &options()).unwrap());

@@ -53,13 +53,13 @@ fn assert_shows(run: &Run, expected: &[&str]) {
 }
 
 #[test]
-fn a_record_survives_json() {
+fn record_round_trips_through_json() {
     let run = run_with(vec![Violation::new("I11", "a", "lost").during(seconds(1, 2))]);
     assert_eq!(serde_json::from_str::<Run>(&serde_json::to_string(&run).unwrap()).unwrap(), run);
 }
 
 #[test]
-fn a_valid_run_shows_its_figures() {
+fn valid_run_shows_its_figures() {
     let run = run_with(Vec::new());
     let expected = [
         "valid No checker found a violation.",
@@ -91,7 +91,7 @@ fn faults_and_leaders_are_drawn_at_their_times() {
 }
 
 #[test]
-fn the_shortest_reported_span_is_the_failing_window() {
+fn failing_window_is_the_shortest_reported_span() {
     let run = run_with(vec![
         Violation::new("I11", "a", "long").during(seconds(1, 34)),
         Violation::new("I20", "b", "stale read").during(seconds(19, 23)),
@@ -108,7 +108,7 @@ fn the_shortest_reported_span_is_the_failing_window() {
 }
 
 #[test]
-fn a_violation_without_a_span_is_placed_by_its_operations() {
+fn violation_without_a_span_is_placed_by_its_operations() {
     let run = run_with(vec![Violation::new("I11", "a", "lost"), Violation::new("I11", "b", "lost")]);
     assert_shows(&run, &["10.000 s to 22.000 s", "Active faults: kill on n1.", "The checker gave no time."]);
     assert_shows(&run_with(vec![Violation::new("I1", "shard 0", "two leaders")]), &["No violation has a time span"]);
@@ -156,7 +156,7 @@ fn long_lists_and_texts_are_truncated() {
 }
 
 #[test]
-fn a_long_run_has_a_page_of_bounded_size() {
+fn page_size_is_bounded_for_a_long_run() {
     let mut run = run_with(Vec::new());
     for index in 0..200_000_u64 {
         let random = xxhash_rust::xxh3::xxh3_64(&index.to_le_bytes());

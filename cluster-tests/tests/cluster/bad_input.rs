@@ -1,4 +1,4 @@
-//! What is no peer, and what must be refused.
+//! Invalid traffic on the peer port, and membership requests that must be refused.
 
 use std::collections::BTreeSet;
 
@@ -13,10 +13,10 @@ use tokio::time::{Duration, timeout};
 
 use super::scene::{Scene, launch, options, until, world};
 
-/// Connections to each peer port that say something wrong, or nothing.
+/// Connections per peer port that send invalid data or nothing.
 const STRANGERS: u64 = 60;
 
-/// A stranger on a peer port. It is content with any answer and with none.
+/// Sends invalid data to a peer port, and ignores the response.
 async fn stranger(peer: String, number: u64) {
     let mut rng = SmallRng::seed_from_u64(number);
     let mut garbage = vec![0; 1 << (number % 18)];
@@ -34,12 +34,12 @@ async fn stranger(peer: String, number: u64) {
         stream.write_all(&said).await?;
         stream.read_to_end(&mut heard).await
     };
-    // One that says nothing keeps its connection for a while.
+    // A connection that sends nothing stays open until the timeout.
     let _ = timeout(Duration::from_secs(5), talk).await;
 }
 
 #[test]
-fn strangers_on_the_peer_port_break_nothing() {
+fn invalid_traffic_on_the_peer_port_does_no_harm() {
     let world = world("strangers");
     world.run(async |world| {
         let mut scene = Scene::busy(world, 9).await;
@@ -57,7 +57,7 @@ fn strangers_on_the_peer_port_break_nothing() {
     });
 }
 
-/// Refused for good, with a code.
+/// Asks a node to remove `node_id`, asserts a definite refusal and returns its reason.
 async fn refused(scene: &Scene<'_>, at: usize, node_id: u64) -> String {
     let mut client = Client::new(&scene.load.shared.recorder).unwrap();
     let leave = Request::post("leave", "", "/v1/cluster/leave", json!({"node_id": node_id}));
@@ -76,7 +76,7 @@ async fn number_of(scene: &Scene<'_>, at: usize, name: &str) -> u64 {
 }
 
 #[test]
-fn who_is_needed_may_not_leave() {
+fn leave_is_refused_if_the_quorum_needs_the_node() {
     let world = world("leave");
     world.run(async |world| {
         let mut scene = Scene::busy(world, 10).await;
@@ -96,7 +96,7 @@ fn who_is_needed_may_not_leave() {
             let body = json!({"node_id": number});
             scene.ask(&scene.nodes[0], &Request::post("leave", name, "/v1/cluster/leave", body), 200).await;
             let node = world.node(name).unwrap();
-            // It serves nobody any more, so those who go round the nodes need not come.
+            // The removed node serves no requests, so the clients stop using it.
             node.kill().await.unwrap();
             let left = world.nodes().into_iter().filter(|left| left.name() < name);
             scene.load.shared.at.send_replace(left.map(|left| left.addresses()).collect());
@@ -109,7 +109,7 @@ fn who_is_needed_may_not_leave() {
 }
 
 #[test]
-fn of_two_clusters_made_at_once_at_most_one_stands() {
+fn concurrent_inits_create_one_cluster() {
     let world = world("init-twice");
     world.run(async |world| {
         let nodes = world.add_cluster(&["n1", "n2", "n3"], &options()).unwrap();
@@ -149,9 +149,9 @@ fn of_two_clusters_made_at_once_at_most_one_stands() {
     });
 }
 
-/// Somebody mistyped the seeds, and had two clusters without a word.
+/// Without this report, mistyped seeds would silently result in two clusters.
 #[test]
-fn who_makes_a_cluster_hears_which_seeds_are_silent() {
+fn init_reports_unreachable_seeds() {
     let world = world("init-alone");
     world.run(async |world| {
         let seeds = vec!["127.0.0.1:9".to_owned()];
@@ -167,7 +167,7 @@ fn who_makes_a_cluster_hears_which_seeds_are_silent() {
 }
 
 #[test]
-fn a_second_node_of_a_name_is_not_taken_in() {
+fn join_with_a_duplicate_name_is_refused() {
     let world = world("same-name");
     world.run(async |world| {
         let mut scene = Scene::busy(world, 11).await;
@@ -177,7 +177,7 @@ fn a_second_node_of_a_name_is_not_taken_in() {
         second.start(&launch()).unwrap();
         until("the second n1 says that it is not taken in", async || second.log().contains("join request was refused"))
             .await;
-        // It was said that it is not reached, with the name of an HTTP/2 frame.
+        // A seed that is an HTTP port must produce a hint, not an HTTP/2 frame error.
         let ports: Vec<String> = scene.nodes.iter().map(|node| node.addresses().http).collect();
         let lost = world.add_node("n5", &options().config(Config::new().with("cluster.seeds", ports))).unwrap();
         lost.start(&launch()).unwrap();
@@ -193,7 +193,7 @@ fn a_second_node_of_a_name_is_not_taken_in() {
 }
 
 #[test]
-fn another_number_of_shards_is_refused_and_nothing_is_harmed() {
+fn changed_shard_count_is_refused_without_harm() {
     let world = world("shards");
     world.run(async |world| {
         let mut scene = Scene::busy(world, 12).await;
@@ -204,7 +204,7 @@ fn another_number_of_shards_is_refused_and_nothing_is_harmed() {
         for node in [third, &newcomer] {
             node.configure(|config| config.set("cluster.shards", 8));
             node.start(&launch()).unwrap();
-            // By an exit code, not by an abort over data that is still open.
+            // It must exit with a code, not abort because its store is still open.
             assert_eq!(node.ended().await.unwrap().code(), Some(1), "{}", node.name());
             let why = "cluster.shards is 8, and this cluster was created with 4";
             assert!(node.log().contains(why), "{} does not say why", node.name());

@@ -1,10 +1,12 @@
-//! A node is killed under load, and what it led goes on elsewhere; then it comes back, and the next one is killed.
+//! Kills nodes under load, one at a time. Their shards must fail over, and each node is restarted before the next kill.
 //!
-//! `FAILOVER_ROUNDS` (5) kills with dice from `FAILOVER_SEED` (1), each while `FAILOVER_OPEN` (200) executions are
-//! open, most of them asleep, and `FAILOVER_CROWD` (0) more, too many to look at each, which `orbit bench` starts. Each
-//! cycle of three kills hits each node, in a new order. From a kill to the first step of each shard that it led is
-//! measured by the times in the histories: all come from one machine. They are printed and kept; nothing is asserted
-//! about them, for the machine has other work.
+//! There are `FAILOVER_ROUNDS` (5) kills, seeded by `FAILOVER_SEED` (1). Each cycle of three hits every node, in random
+//! order. At each kill, `FAILOVER_OPEN` (200) executions are open, most of them sleeping. `orbit bench` starts
+//! `FAILOVER_CROWD` (0) more, which are too many to check individually.
+//!
+//! The failover time runs from a kill to the first completed step on each shard that the node led. It uses history
+//! timestamps, which all come from one machine. It is printed and recorded but not asserted, because the machine may be
+//! busy.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::AtomicU64;
@@ -23,13 +25,13 @@ use tokio::time::{Duration, sleep};
 use super::number;
 use super::scene::{Scene, launch, shard_of, until, world};
 
-/// Callers of `orbit bench` that start the crowd.
+/// Number of `orbit bench` callers that start the `FAILOVER_CROWD` executions.
 const CROWD_CALLERS: &str = "64";
 
-/// Those that it starts to begin with.
+/// Executions that `orbit bench` starts during its warm-up.
 const BENCH_WARM_UP: u64 = 100;
 
-/// A kill: whom, how many executions were open, what it led, between which times.
+/// One kill: the node, the number of open executions, the shards that it led, and the times before and after.
 struct Kill {
     node: String,
     open: u64,
@@ -44,7 +46,7 @@ fn now_ms() -> u64 {
 }
 
 #[test]
-fn what_a_killed_node_led_goes_on_elsewhere() {
+fn shards_of_a_killed_node_fail_over() {
     let (rounds, seed) = (number("FAILOVER_ROUNDS", 5), number("FAILOVER_SEED", 1));
     let (open, crowd) = (number("FAILOVER_OPEN", 200), number("FAILOVER_CROWD", 0));
     println!("FAILOVER_SEED={seed} FAILOVER_ROUNDS={rounds} FAILOVER_OPEN={open} FAILOVER_CROWD={crowd}");
@@ -71,7 +73,7 @@ fn what_a_killed_node_led_goes_on_elsewhere() {
         assert_eq!(active(&scene).await, if crowd > 0 { crowd + BENCH_WARM_UP } else { 0 }, "still sleep");
         figures(seed, open + crowd, &kills, &histories);
 
-        // What is at rest stays as it is, whoever leads it.
+        // Finished histories must not change across a restart, whichever node leads afterwards.
         for node in &scene.nodes {
             assert_eq!(node.terminate().await.unwrap().code(), Some(0), "{} does not end well", node.name());
         }
@@ -81,7 +83,7 @@ fn what_a_killed_node_led_goes_on_elsewhere() {
     });
 }
 
-/// A node that waits for the others before it can open its data hears `SIGTERM` all the same.
+/// Asserts that a node handles `SIGTERM` while it waits for its peers during startup.
 async fn told_to_stop_while_it_opens(node: &Node) {
     let addresses = node.disk(|disk| Ok(disk.data().join("addresses.json"))).unwrap();
     std::fs::remove_file(&addresses).unwrap();
@@ -90,7 +92,7 @@ async fn told_to_stop_while_it_opens(node: &Node) {
     assert_eq!(node.terminate().await.unwrap().code(), Some(0), "{} does not end well alone", node.name());
 }
 
-/// Executions that sleep for an hour, started by `orbit bench`, which starts some more beforehand.
+/// Uses `orbit bench` to start executions that sleep for an hour, in addition to its warm-up executions.
 async fn started_by_bench(scene: &Scene<'_>, count: u64) {
     let at = scene.nodes[0].addresses();
     let (count, http) = (count.to_string(), format!("http://{}", at.http));
@@ -102,7 +104,7 @@ async fn started_by_bench(scene: &Scene<'_>, count: u64) {
     assert_eq!(report["failures"], 0);
 }
 
-/// Executions that are not over: each node counts those of the shards that it leads.
+/// The number of running executions. Each node counts those on the shards that it leads.
 async fn active(scene: &Scene<'_>) -> u64 {
     let mut active = 0;
     for node in &scene.nodes {
@@ -112,7 +114,7 @@ async fn active(scene: &Scene<'_>) -> u64 {
     active
 }
 
-/// Kills a node while at least so many executions are open, and starts it again once all goes on.
+/// Kills a node once `open_min` executions are open, and restarts it when every shard makes progress again.
 async fn round(scene: &Scene<'_>, which: usize, open_min: u64, rng: &mut SmallRng) -> Kill {
     scene.balanced().await;
     let open = AtomicU64::new(0);
@@ -129,15 +131,15 @@ async fn round(scene: &Scene<'_>, which: usize, open_min: u64, rng: &mut SmallRn
     assert_eq!(node.kill().await.unwrap().code(), None, "{} had ended before", node.name());
     let (dead_ms, mark) = (now_ms(), scene.mark());
     scene.steps_on(&led, mark).await;
-    // All others go on as well.
+    // The other shards must make progress too.
     scene.steps_on(&(0..super::scene::SHARDS).collect(), mark).await;
     node.restart().await.unwrap_or_else(|error| panic!("{error}"));
     scene.ready().await;
     Kill { node: node.name().to_owned(), open: open.into_inner(), led, sent_ms, dead_ms }
 }
 
-/// From each kill to the first success on each shard that the node led. A result that the node had proposed bears a
-/// time before its death, so what comes later was decided by the next leader.
+/// Reports the time from each kill to the first success on each shard that the node led. Results that the node proposed
+/// have a timestamp before its death, so later ones come from the next leader.
 fn figures(seed: u64, open: u64, kills: &[Kill], histories: &BTreeMap<String, History>) {
     let mut table = Vec::new();
     let mut longest_ms = 0;

@@ -1,15 +1,15 @@
-//! Three nodes under load, and what may happen to them. Whatever was acknowledged is there, reads are current, all that
-//! was started ends.
+//! Faults in a three-node cluster under load. Acknowledged writes survive, reads are never stale, and every execution
+//! ends.
 //!
-//! - `scene`: the three nodes, and what is asked of them;
-//! - `probe`: writes at one node that another must show or refuse to answer for;
-//! - `failover`: a node is killed, again and again;
-//! - `partition`: nodes are cut off, in one direction or both, or stand still;
-//! - `power`: all nodes are gone at once;
-//! - `rolling`: nodes are stopped and started one after the other;
+//! - `scene`: the cluster fixture;
+//! - `probe`: detects stale reads;
+//! - `failover`: nodes are killed repeatedly;
+//! - `partition`: nodes are partitioned, in one direction or both, or paused;
+//! - `power`: all nodes are killed at once;
+//! - `rolling`: rolling restarts;
 //! - `replace`: a node loses its disk;
 //! - `transfer`: the target of a leadership transfer fails;
-//! - `bad_input`: what is no peer, and what is refused.
+//! - `bad_input`: invalid peer traffic and refused membership requests.
 
 mod bad_input;
 mod failover;
@@ -21,7 +21,7 @@ mod rolling;
 pub mod scene;
 mod transfer;
 
-/// A number of the environment.
+/// Reads a number from an environment variable.
 pub fn number(variable: &str, otherwise: u64) -> u64 {
     std::env::var(variable).map_or(otherwise, |text| text.parse().unwrap())
 }

@@ -1,5 +1,5 @@
-//! Nodes are cut off from each other, or stand still, under load. Clients reach all of them: what a node acknowledges
-//! then is not lost, what it shows is current, and where a majority is things go on.
+//! Partitions and pauses under load, while clients can reach every node. Acknowledged writes survive, reads are never
+//! stale, and the majority makes progress.
 
 use std::process::Command;
 use std::time::Duration;
@@ -10,13 +10,13 @@ use tokio::task::JoinSet;
 use super::probe::{DOCUMENT, Probe, Reads};
 use super::scene::{SHARDS, Scene, until, world};
 
-/// How long a cut lasts at least: several times what an election takes.
+/// Minimum duration of a partition: several times as long as an election.
 const CUT_TIME: Duration = Duration::from_secs(4);
 const PAUSE: Duration = Duration::from_secs(3);
-/// Writes that must be acknowledged elsewhere meanwhile, per shard that the node led.
+/// Writes that the other nodes must acknowledge during the fault, per shard that the affected node led.
 const WRITES: u64 = 15;
 
-/// Disturbs with `cut`, looks at what `old` says meanwhile of the shards that it led, heals with `heal`.
+/// Injects a fault with `cut`, probes `old` for stale reads of the shards that it led, then calls `heal`.
 async fn disturb(scene: &Scene<'_>, name: &str, old: &Node, time: Duration, cut: impl FnOnce(), heal: impl FnOnce()) {
     scene.balanced().await;
     let name = format!("{name}-{}", old.name());
@@ -47,7 +47,7 @@ async fn disturb(scene: &Scene<'_>, name: &str, old: &Node, time: Duration, cut:
     scene.whole(&name).await;
 }
 
-/// A scene for disturbances, and what is left of it.
+/// Runs `test` on a cluster under load, then checks the histories.
 fn under_load(name: &str, seed: u64, test: impl AsyncFnOnce(&Scene<'_>) + Send) {
     let world = world(name);
     world.run(async |world| {
@@ -59,7 +59,7 @@ fn under_load(name: &str, seed: u64, test: impl AsyncFnOnce(&Scene<'_>) + Send) 
 }
 
 #[test]
-fn a_node_alone_shows_and_takes_nothing() {
+fn isolated_leader_serves_no_stale_reads() {
     under_load("alone", 4, async |scene| {
         let links = scene.world.links();
         for (node, how) in scene.nodes.iter().zip([Cut::Silent, Cut::Rejected, Cut::Silent]) {
@@ -70,7 +70,7 @@ fn a_node_alone_shows_and_takes_nothing() {
 }
 
 #[test]
-fn a_node_that_is_not_heard_or_hears_nothing_is_replaced() {
+fn leader_behind_a_one_way_partition_is_replaced() {
     under_load("one-way", 5, async |scene| {
         let links = scene.world.links();
         for (node, mute) in scene.nodes.iter().zip([true, false, true]) {
@@ -88,7 +88,7 @@ fn a_node_that_is_not_heard_or_hears_nothing_is_replaced() {
 }
 
 #[test]
-fn two_nodes_that_see_only_the_third_go_on() {
+fn bridge_partition_does_not_stop_progress() {
     under_load("bridge", 6, async |scene| {
         let links = scene.world.links();
         for (place, node) in scene.nodes.iter().enumerate() {
@@ -100,7 +100,7 @@ fn two_nodes_that_see_only_the_third_go_on() {
 }
 
 #[test]
-fn a_leader_that_stood_still_shows_nothing_old() {
+fn paused_leader_serves_no_stale_reads() {
     under_load("stopped", 7, async |scene| {
         for node in &scene.nodes {
             let (shared, address) = (&scene.load.shared, node.addresses().http);
@@ -117,16 +117,16 @@ fn a_leader_that_stood_still_shows_nothing_old() {
     });
 }
 
-/// Changes the rules of a node's network.
+/// Runs `nft` in a node's network namespace.
 fn rules(node: &Node, rules: &'static str) {
     let done = node.namespace().run(move || Command::new("nft").arg(rules).status()).unwrap();
     assert!(done.success(), "nft {rules}");
 }
 
-/// Behind a rule that lets calls out and none in a leader kept its followers, and whoever was called elsewhere waited
-/// for it in vain: no list came any more from any node, for as long as it lasted.
+/// A leader that can open connections but accepts none keeps its followers, while requests forwarded to it hang. Unless
+/// it steps down, no node can list executions.
 #[test]
-fn a_node_that_others_cannot_call_leads_nothing() {
+fn node_without_inbound_connections_gives_up_leadership() {
     under_load("uncalled", 10, async |scene| {
         let node = &scene.nodes[2];
         assert!(!scene.led(node).await.is_empty());

@@ -1,5 +1,5 @@
-//! The power fails: all nodes are gone at once. Workers live on with what they hold, come back to whichever node is
-//! there first, and nothing that they hold is handed out once more.
+//! All nodes are killed at once, as in a power failure. Workers keep their tasks and reconnect to the first node that
+//! returns. None of those tasks is dispatched again.
 
 use std::sync::Arc;
 
@@ -13,7 +13,7 @@ use tokio::task::JoinSet;
 use super::scene::{Scene, launch, until, world};
 use crate::support::caller;
 
-/// Held when the power fails, by two workers.
+/// Tasks that the two workers hold when the nodes are killed.
 const TASKS: usize = 40;
 
 const DOCUMENT: &str = "
@@ -24,7 +24,7 @@ steps: [{id: hold, task: do.hold}]
 ";
 
 #[test]
-fn what_workers_hold_when_the_power_fails_is_not_run_twice() {
+fn tasks_in_flight_are_not_redelivered_after_all_nodes_crash() {
     let world = world("power");
     world.run(async |world| {
         let mut scene = Scene::quiet(world).await;

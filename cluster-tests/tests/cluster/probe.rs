@@ -1,6 +1,6 @@
-//! Writes that are acknowledged at some nodes, and then asked for at another: it shows them, or does not answer.
+//! Detects stale reads. It writes through some nodes and reads at another, which must return the write or refuse.
 //!
-//! A read that shows less than was acknowledged before it was sent is the answer of a leader that is none (I20).
+//! A read that misses a write acknowledged before it was sent was served by a deposed leader (I20).
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -16,7 +16,7 @@ use tokio::time::{Instant, sleep};
 use super::scene::id_on;
 use crate::support::{PATIENCE, Shared, caller};
 
-/// An execution that takes signals until it is cancelled.
+/// A workflow that accepts signals until it is cancelled.
 pub const DOCUMENT: &str = r#"
 name: tally
 version: 1.0.0
@@ -24,17 +24,17 @@ signals: {add: {type: object}}
 steps:
   - {id: all, await: {signal: add, until: "count == 1000000"}}
 "#;
-/// Reads whose answers are not there yet, per shard.
+/// Maximum number of pending reads per shard.
 const READS_MAX: usize = 64;
-/// Between two writes.
+/// Pause between two writes.
 const PAUSE: Duration = Duration::from_millis(50);
 
-/// What became of the reads at the node in question.
+/// Outcomes of the reads at the probed node.
 #[derive(Debug, Default, Clone, Copy)]
 pub struct Reads {
     pub current: usize,
     pub refused: usize,
-    /// The longest that anybody waited for an answer.
+    /// The longest latency.
     pub longest: Duration,
 }
 
@@ -48,21 +48,21 @@ impl Reads {
     }
 }
 
-/// Somebody who writes to one execution and reads what was written elsewhere.
+/// A client that writes to one execution and reads it back from another node.
 pub struct Probe {
     shared: Arc<Shared>,
     id: String,
     shard: u64,
     writer: RetryingClient,
     count: u64,
-    /// Which node is asked first.
+    /// Index of the node to try first.
     next: usize,
-    /// Executions beside the one that is written to.
+    /// Additional executions that the probe started.
     started: Vec<String>,
 }
 
 impl Probe {
-    /// One on a shard.
+    /// Creates a probe for a shard.
     pub async fn on(shared: &Arc<Shared>, shard: u64, name: &str) -> Self {
         let id = id_on(shard, &format!("tally-{name}-{shard}"));
         let mut writer = RetryingClient::of(shared, 0);
@@ -71,8 +71,9 @@ impl Probe {
         Self { shared: Arc::clone(shared), id, shard, writer, count: 0, next: 0, started: Vec::new() }
     }
 
-    /// Writes elsewhere, and reads at `old` what was acknowledged, until so much time has passed and so many writes
-    /// were acknowledged. The answers are for [`PendingReads::heard`]: a node that stands still gives them later.
+    /// Writes through `elsewhere` and reads each write at `old`, until `time` has passed and `writes` were
+    /// acknowledged. The reads stay pending until [`PendingReads::heard`], because a paused node responds only after it
+    /// resumes.
     pub async fn run(
         mut self,
         elsewhere: Vec<Addresses>,
@@ -89,7 +90,7 @@ impl Probe {
                 let read = Request::get("read", &self.id, &path);
                 reads.spawn(ask(Arc::clone(&self.shared), old.clone(), read, seq));
             }
-            // A new execution, too, of which the old leader may never have heard.
+            // Also reads a new execution, which the old leader may not know.
             if self.count % 5 == 1 && reads.len() < READS_MAX {
                 let id = id_on(self.shard, &format!("{}-{}", self.id, self.count));
                 let first = self.next % elsewhere.len();
@@ -103,7 +104,7 @@ impl Probe {
         (self, PendingReads(reads))
     }
 
-    /// An acknowledged signal; its place in the history.
+    /// Sends a signal until it is acknowledged, and returns its sequence number.
     async fn write(&mut self, nodes: &[Addresses]) -> u64 {
         let name = format!("{}-{}", self.id, self.count);
         self.count += 1;
@@ -119,7 +120,7 @@ impl Probe {
         seq
     }
 
-    /// Asks first who answered the last time: one that is cut off from the leader takes seconds to say so.
+    /// Starts with the node that responded last, because a node cut off from the leader takes seconds to refuse.
     async fn settle(&mut self, nodes: &[Addresses], request: &Request) -> (u16, Value) {
         let mut client = Client::new(&self.shared.recorder).unwrap();
         let deadline = Instant::now() + PATIENCE;
@@ -134,7 +135,7 @@ impl Probe {
         }
     }
 
-    /// Lets all executions end.
+    /// Brings all of the probe's executions to an end.
     pub async fn end(mut self) {
         for id in &self.started {
             caller::follow(&self.shared, &mut self.writer, id).await;
@@ -155,7 +156,7 @@ pub async fn start(shared: &Arc<Shared>, nodes: &[Addresses], id: &str) {
     shared.ledger().starts.insert(id.to_owned(), Start { workflow: "nap".into(), input, created });
 }
 
-/// Reads whose answers may still be to come.
+/// Reads that may not have completed yet.
 pub struct PendingReads(JoinSet<Reads>);
 
 impl PendingReads {
@@ -164,7 +165,7 @@ impl PendingReads {
     }
 }
 
-/// One read at one node of what has been acknowledged up to `seq`.
+/// Reads once at `node`. A response must include the acknowledged event `seq`.
 async fn ask(shared: Arc<Shared>, node: Addresses, read: Request, seq: u64) -> Reads {
     let asked = Instant::now();
     let mut client = Client::patient(&shared.recorder, Duration::from_secs(30)).unwrap();

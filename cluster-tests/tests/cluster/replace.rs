@@ -1,5 +1,4 @@
-//! A node loses its disk. Started again under its name it is a new member; the old number is given up, and the cluster
-//! is whole again.
+//! A node loses its disk and rejoins under the same name as a new member. Removing its old id restores the cluster.
 
 use std::collections::BTreeSet;
 use std::path::Path;
@@ -10,7 +9,7 @@ use serde_json::{Value, json};
 
 use super::scene::{Scene, launch, until, world};
 
-/// The members by number, with their names.
+/// The ids and names of the members.
 async fn members(scene: &Scene<'_>, at: usize) -> Vec<(u64, String)> {
     let list = scene.ask(&scene.nodes[at], &Request::get("cluster", "", "/v1/cluster"), 200).await;
     let member = |node: &Value| Some((node["id"].as_u64()?, node["name"].as_str()?.to_owned()));
@@ -18,7 +17,7 @@ async fn members(scene: &Scene<'_>, at: usize) -> Vec<(u64, String)> {
 }
 
 #[test]
-fn a_node_without_its_disk_is_replaced_by_a_new_one() {
+fn wiped_node_rejoins_as_a_new_member() {
     let world = world("replace");
     world.run(async |world| {
         let mut scene = Scene::busy(world, 8).await;
@@ -57,9 +56,9 @@ fn copy(from: &Path, to: &Path) {
     assert!(Command::new("cp").arg("-r").args([from, to]).status().unwrap().success());
 }
 
-/// It was started, was sent the same entries again and again and took none, and the cluster was held up by it.
+/// A node restored from an old copy would reject the same entries over and over, and stall the cluster.
 #[test]
-fn an_older_copy_of_the_data_of_a_node_is_not_taken() {
+fn stale_copy_of_a_data_directory_is_refused() {
     let world = world("copy");
     world.run(async |world| {
         let mut scene = Scene::busy(world, 11).await;
@@ -77,8 +76,8 @@ fn an_older_copy_of_the_data_of_a_node_is_not_taken() {
         node.start(&launch()).unwrap();
         assert_eq!(node.ended().await.unwrap().code(), Some(1));
         assert!(node.log().contains("STALE_DATA: node"), "{}", node.log());
-        // Started again, as whatever looks after it does, it had counted enough and was taken: what had been
-        // acknowledged meanwhile was lost.
+        // A supervisor restarts the node. If failed starts raised its start counter, it would be accepted in the end,
+        // and writes acknowledged since the copy would be lost.
         node.start(&launch()).unwrap();
         assert_eq!(node.ended().await.unwrap().code(), Some(1));
 

@@ -1,5 +1,4 @@
-//! Nodes are stopped and started one after the other under load. No call fails that is repeated as documented, and no
-//! task comes twice without a word.
+//! Rolling restarts under load. No call fails if it is retried as documented, and every redelivery is marked.
 
 use orbit_harness::{Client, Outcome, Request};
 use serde_json::json;
@@ -8,7 +7,7 @@ use super::scene::{Scene, world};
 use crate::support::PATIENCE;
 
 #[test]
-fn a_rolling_restart_fails_no_call() {
+fn rolling_restart_fails_no_call() {
     let world = world("rolling");
     world.run(async |world| {
         let mut scene = Scene::busy(world, 2).await;
@@ -24,7 +23,7 @@ fn a_rolling_restart_fails_no_call() {
 }
 
 #[test]
-fn a_drained_node_ends_by_itself() {
+fn drained_node_exits_by_itself() {
     let world = world("drain");
     world.run(async |world| {
         let mut scene = Scene::busy(world, 3).await;
@@ -41,10 +40,10 @@ fn a_drained_node_ends_by_itself() {
     });
 }
 
-/// A node that was asked to stop answered everybody who waited there at once, and went on to do so while its
-/// leaderships moved: each of them asked again as fast as it could.
+/// A stopping node ends all long polls. If it also ended new ones at once while it transfers its leaderships, clients
+/// would retry in a busy loop.
 #[test]
-fn who_waits_at_a_node_that_goes_is_answered_once() {
+fn long_poll_at_a_stopping_node_is_answered_once() {
     let world = world("waiting");
     world.run(async |world| {
         let scene = Scene::quiet(world).await;
@@ -62,7 +61,7 @@ fn who_waits_at_a_node_that_goes_is_answered_once() {
         };
         let (ended, answers) = tokio::join!(node.terminate(), waits);
         assert_eq!(ended.unwrap().code(), Some(0));
-        // One more may come in before the connection is closed.
+        // One more request may arrive before the connection closes.
         assert!(answers <= 2, "{answers} answers");
     });
 }

@@ -1,4 +1,4 @@
-//! Three nodes that are one cluster, with callers and workers at each.
+//! The test fixture: a three-node cluster with clients and workers on every node.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::future::Future;
@@ -18,18 +18,18 @@ use crate::support::load::Load;
 use crate::support::{PATIENCE, caller, workload};
 
 pub const SHARDS: u64 = 4;
-/// Slots of the ids; each shard owns as many.
+/// Hash slots of execution ids, divided evenly among the shards.
 const SLOTS: u64 = 4096;
 const WORKERS: usize = 4;
-/// Between two questions about a state that nothing announces.
+/// Polling interval.
 const ASK_EVERY: Duration = Duration::from_millis(100);
 
-/// The shard that an execution lives on.
+/// The shard of an execution.
 pub fn shard_of(execution_id: &str) -> u64 {
     xxh3_64(execution_id.as_bytes()) % SLOTS * SHARDS / SLOTS
 }
 
-/// An id on a shard that begins like this.
+/// An execution id with this prefix that hashes to `shard`.
 pub fn id_on(shard: u64, prefix: &str) -> String {
     let mut ids = (0..).map(|number: u64| format!("{prefix}-{number}"));
     ids.find(|id| shard_of(id) == shard).expect("there is no last number")
@@ -47,7 +47,7 @@ pub fn options() -> NodeOptions {
     NodeOptions::new().config(Config::new().with("cluster.shards", i64::try_from(SHARDS).unwrap()))
 }
 
-/// Waits for a state that nothing announces.
+/// Polls until `holds` is true.
 pub async fn until<F: Future<Output = bool>>(what: &str, mut holds: impl FnMut() -> F) {
     let asked = async {
         let mut ask = interval(ASK_EVERY);
@@ -61,7 +61,7 @@ pub async fn until<F: Future<Output = bool>>(what: &str, mut holds: impl FnMut()
     timeout(PATIENCE, asked).await.unwrap_or_else(|_| panic!("not in {PATIENCE:?}: {what}"));
 }
 
-/// The cluster, and who is at it.
+/// A cluster with its clients and workers.
 pub struct Scene<'a> {
     pub world: &'a World,
     pub nodes: Vec<Node>,
@@ -69,7 +69,7 @@ pub struct Scene<'a> {
 }
 
 impl<'a> Scene<'a> {
-    /// Three nodes, one cluster, no load.
+    /// Starts a three-node cluster without load.
     pub async fn quiet(world: &'a World) -> Self {
         let nodes = world.add_cluster(&["n1", "n2", "n3"], &options()).unwrap();
         let scene = Self::bootstrap(world, nodes, &launch()).await;
@@ -89,7 +89,7 @@ impl<'a> Scene<'a> {
         scene
     }
 
-    /// Three nodes under load.
+    /// Starts a three-node cluster under load.
     pub async fn busy(world: &'a World, seed: u64) -> Self {
         let mut scene = Self::quiet(world).await;
         scene.load.deploy(workload::DOCUMENTS).await;
@@ -104,7 +104,7 @@ impl<'a> Scene<'a> {
         }
     }
 
-    /// Asks one node until it answers.
+    /// Retries a request at one node until it responds, and asserts the status.
     pub async fn ask(&self, node: &Node, request: &Request, expected: u16) -> Value {
         let mut client = Client::new(&self.load.shared.recorder).unwrap();
         let settled = client.settle(&[node.addresses()], request, PATIENCE).await;
@@ -133,7 +133,7 @@ impl<'a> Scene<'a> {
         }
     }
 
-    /// What a node says of itself, if it says anything at once.
+    /// A node's health, or `Null` if it does not respond promptly.
     pub async fn health(&self, node: &Node) -> Value {
         let mut client = Client::patient(&self.load.shared.recorder, Duration::from_secs(5)).unwrap();
         match client.call(&node.addresses(), &Request::get("health", node.name(), "/v1/health")).await {
@@ -142,14 +142,14 @@ impl<'a> Scene<'a> {
         }
     }
 
-    /// The shards that a node leads, as it says.
+    /// The shards that a node claims to lead.
     pub async fn led(&self, node: &Node) -> BTreeSet<u64> {
         let health = self.health(node).await;
         let shards = health["shards"].as_array().into_iter().flatten();
         shards.filter(|shard| shard["role"] == "leader").filter_map(|shard| shard["id"].as_u64()).collect()
     }
 
-    /// Waits until each shard has one leader, and no node leads two more than another.
+    /// Waits until each shard has one leader, and the nodes' leader counts differ by at most one.
     pub async fn balanced(&self) {
         until("the leaders are spread evenly", async || {
             let mut all = Vec::new();
@@ -164,12 +164,12 @@ impl<'a> Scene<'a> {
         .await;
     }
 
-    /// How many results have been accepted so far.
+    /// The number of results accepted so far.
     pub fn mark(&self) -> usize {
         self.load.shared.accepted().len()
     }
 
-    /// When a result of each shard was accepted since then, for the first time, as workers heard.
+    /// For each shard, the first time after `mark` that a worker's result was accepted.
     fn steps_since(&self, mark: usize) -> BTreeMap<u64, Instant> {
         let mut first = BTreeMap::new();
         for (at, token) in &self.load.shared.accepted()[mark..] {
@@ -197,7 +197,7 @@ impl<'a> Scene<'a> {
         assert!(done.is_ok(), "of {shards:?}, steps complete only on {:?}", self.steps_since(mark).keys());
     }
 
-    /// Waits until each node takes a write for each shard.
+    /// Waits until each node accepts a write for each shard.
     pub async fn whole(&self, name: &str) {
         let asked = Instant::now();
         let mut writes = JoinSet::new();
@@ -219,7 +219,7 @@ impl<'a> Scene<'a> {
         }
     }
 
-    /// Lets everything end and judges it.
+    /// Waits for all executions to end, then runs the checkers.
     pub async fn end(&mut self) -> BTreeMap<String, orbit_cluster_tests::History> {
         self.load.finish().await;
         let histories = self.load.histories().await;

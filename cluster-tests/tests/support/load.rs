@@ -1,4 +1,4 @@
-//! Those who give work to a node or a cluster and those who do it, and the verdict over what they were told.
+//! The clients and workers that load a node or a cluster, and the final check of what they observed.
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;
@@ -18,16 +18,16 @@ use super::{PATIENCE, Shared, caller, workload};
 
 const WORKERS: usize = 3;
 pub const CALLERS: usize = 16;
-/// Callers that keep a crowd asleep.
+/// Callers that keep many executions sleeping.
 const CROWD_CALLERS: usize = 16;
 
 /// Callers and workers.
 #[derive(Debug)]
 pub struct Load {
     pub shared: Arc<Shared>,
-    /// Where what they leave is kept when the test fails.
+    /// Directory for the artifacts of a failed test.
     pub dir: PathBuf,
-    /// What the nodes said.
+    /// The nodes' log files.
     pub logs: Vec<PathBuf>,
     workers: JoinSet<()>,
     callers: JoinSet<()>,
@@ -45,7 +45,7 @@ impl Load {
         RetryingClient::of(&self.shared, 0).deploy(documents).await;
     }
 
-    /// Registers the workflows and sets callers and workers to work.
+    /// Registers the workflows, and starts the callers and workers.
     pub async fn load(&mut self, seed: u64) {
         self.deploy(workload::DOCUMENTS).await;
         for number in 0..WORKERS {
@@ -55,14 +55,14 @@ impl Load {
         self.call(seed);
     }
 
-    /// Sets workers to work who begin each at another node: all but the first on the stream, the first polls.
+    /// Starts workers that each connect to a different node first. The first worker polls, and the others stream.
     pub fn spread(&mut self, workers: usize) {
         for number in 0..workers {
             let worker = Worker::new(&format!("worker-{number}"), &workload::TASKS).plan(workload::plan);
             let mut nodes = self.shared.at.borrow().clone();
             let first = number % nodes.len();
             nodes.rotate_left(first);
-            // They stay where they are, so nobody needs the sender.
+            // The addresses never change, so the sender is dropped.
             let (_, nodes) = watch::channel(nodes);
             let notebook = Arc::clone(&self.shared.notebook);
             if number == 0 {
@@ -73,7 +73,7 @@ impl Load {
         }
     }
 
-    /// Sets callers to work.
+    /// Starts the callers.
     pub fn call(&mut self, seed: u64) {
         for number in 0..CALLERS {
             let rng = SmallRng::seed_from_u64(seed ^ ((number as u64 + 1) << 32));
@@ -81,7 +81,7 @@ impl Load {
         }
     }
 
-    /// Keeps at least this many executions asleep until all is brought to its end.
+    /// Keeps at least `asleep` executions sleeping until [`Load::finish`].
     pub fn crowd(&mut self, asleep: u64) {
         let each = asleep.div_ceil(CROWD_CALLERS as u64);
         for number in 0..CROWD_CALLERS {
@@ -89,7 +89,7 @@ impl Load {
         }
     }
 
-    /// Lets everything that was started come to its end, then takes the workers away.
+    /// Waits for all started executions to end, then stops the workers.
     pub async fn finish(&mut self) {
         self.shared.closing.store(true, Ordering::SeqCst);
         let all = async {
@@ -106,12 +106,12 @@ impl Load {
         self.workers.shutdown().await;
     }
 
-    /// All histories of all that was acknowledged, and of their children.
+    /// The histories of all acknowledged executions and their children.
     pub async fn histories(&self) -> BTreeMap<String, History> {
         self.shared.histories().await
     }
 
-    /// Fails with everything that must not be, and says where to look.
+    /// Runs the checkers. On violations, saves the affected histories and panics.
     pub fn judge(&self, histories: &BTreeMap<String, History>) {
         let mut wrong = self.shared.faults(histories);
         let ledger = self.shared.ledger();

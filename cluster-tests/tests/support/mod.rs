@@ -1,4 +1,4 @@
-//! One node process, those who give it work and those who do it, and what they remember of it.
+//! The single-node fixture: one node process with its clients and workers.
 #![allow(dead_code, clippy::unwrap_used, clippy::expect_used, clippy::print_stdout)]
 
 pub mod load;
@@ -35,7 +35,7 @@ impl DerefMut for World {
 }
 
 impl World {
-    /// Makes place for a node on a real disk: in memory a sync takes no time.
+    /// Creates the node's directory on a real disk, because a sync in memory takes no time.
     pub fn new(name: &str) -> Self {
         let dir = PathBuf::from(env!("CARGO_TARGET_TMPDIR")).join(format!("{name}-{}", std::process::id()));
         std::fs::create_dir_all(&dir).unwrap();
@@ -43,14 +43,14 @@ impl World {
         Self { load: Load::new(dir, vec![log]), data }
     }
 
-    /// Starts the node and lets everybody know where it is.
+    /// Starts the node, and publishes its addresses to the clients and workers.
     pub async fn start(&self) -> Node {
         let node = Node::start(&self.dir, &self.data).await.unwrap_or_else(|error| panic!("{error}"));
         self.shared.at.send_replace(vec![node.at.clone()]);
         node
     }
 
-    /// The node is gone: nobody looks for it any more, and all streams are seen to be broken.
+    /// Withdraws the node's addresses, and waits until all worker streams have closed.
     pub async fn gone(&self) {
         self.shared.at.send_replace(Vec::new());
         let mut streams = self.shared.streams.subscribe();
@@ -58,7 +58,7 @@ impl World {
         closed.expect("a stream does not notice that its node is gone").unwrap();
     }
 
-    /// Nothing failed, so nobody will look at it.
+    /// Deletes the directory of a test that passed.
     pub fn clean_up(self) {
         std::fs::remove_dir_all(&self.load.dir).unwrap();
     }

@@ -1,4 +1,4 @@
-//! A node as a process.
+//! A node process.
 
 use std::fs::{File, OpenOptions};
 use std::os::unix::fs::FileExt;
@@ -11,11 +11,11 @@ use tokio::io::{AsyncBufReadExt, BufReader};
 use tokio::process::{Child, Command};
 use tokio::time::{Instant, timeout};
 
-/// Groups of a node here: the one above the shards, and the shards.
+/// Number of shards. The node also has the metadata group.
 const SHARDS: usize = 2;
 const START_TIME_MAX: Duration = Duration::from_secs(60);
 
-/// A node that has said where it listens.
+/// A node that has reported its addresses.
 #[derive(Debug)]
 pub struct Node {
     pub child: Child,
@@ -23,16 +23,16 @@ pub struct Node {
     phase: PathBuf,
 }
 
-/// What a process was in the middle of when it ended.
+/// The operations that were in progress when a process ended.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct Phases {
-    /// The log was written and not synced.
+    /// The log had an unsynced write.
     pub unsynced: bool,
-    /// A snapshot was made.
+    /// A snapshot was in progress.
     pub snapshot: bool,
 }
 
-/// Starts a process that may or may not come up. What it says goes into `log` in `dir`.
+/// Spawns a node without waiting for it to start. Its stderr goes to `log` in `dir`.
 pub fn spawn(dir: &Path, data: &Path) -> Child {
     command(dir, data).spawn().unwrap()
 }
@@ -46,7 +46,7 @@ fn command(dir: &Path, data: &Path) -> Command {
     for surface in ["http", "grpc", "peer", "health"] {
         command.args([format!("--{surface}-listen"), "127.0.0.1:0".to_owned()]);
     }
-    // A disk that fills up slowly makes it careful in time (`condition`); here it is to run into the end.
+    // Disables the disk thresholds, which `node_health` tests, so that the node runs out of space.
     for level in ["warn", "full", "read-only"] {
         command.args([format!("--limits-disk-{level}-percent"), "100".to_owned()]);
     }
@@ -56,7 +56,7 @@ fn command(dir: &Path, data: &Path) -> Command {
 }
 
 impl Node {
-    /// Starts one and waits until it says that it runs.
+    /// Starts a node and waits until it reports that it is running.
     pub async fn start(dir: &Path, data: &Path) -> Result<Self, String> {
         Self::start_with(dir, data, &[]).await
     }
@@ -84,12 +84,13 @@ impl Node {
         Ok(Self { child, at, phase: dir.join("phase") })
     }
 
-    /// Kills it with signal 9 once it is in a phase, or when the patience for that is over. Says what was hit.
+    /// Sends `SIGKILL` once the node is in a wanted phase, or after `time_limit`. Returns the phases that were
+    /// interrupted.
     pub async fn kill_in(mut self, wanted: fn(Phases) -> bool, time_limit: Duration) -> Phases {
         let file = File::open(&self.phase).unwrap();
         let deadline = Instant::now() + time_limit;
         let kill = move || {
-            // Anything that yields would be too late: a sync is over in less than a millisecond.
+            // Spins instead of yielding, because a sync takes less than a millisecond.
             while !wanted(phases(&file)) && Instant::now() < deadline {
                 std::hint::spin_loop();
             }
@@ -102,7 +103,7 @@ impl Node {
         phases(&file)
     }
 
-    /// Asks it to stop and waits until it has.
+    /// Sends `SIGTERM` and waits for the exit.
     pub async fn terminate(&mut self) -> (ExitStatus, Duration) {
         let asked = Instant::now();
         let id = self.child.id().unwrap().to_string();

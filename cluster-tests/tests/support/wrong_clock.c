@@ -1,7 +1,6 @@
-/* A wall clock that is wrong, for a process that is started with this library preloaded: ahead by so many nanoseconds as
- * the file says that ORBIT_TEST_CLOCK names (8 bytes, in the order of the machine), and the file may change at any time.
- * The other clocks stay as they are. It calls nothing that allocates: the allocator of the node asks for the time
- * before it can, which is where libfaketime hangs. */
+/* Preloaded into a node to skew its wall clock. ORBIT_TEST_CLOCK names a file with the offset in nanoseconds (8 bytes,
+ * native byte order), which may change at any time. Other clocks are unaffected. Nothing here allocates, because the
+ * node's allocator reads the clock while it initializes. That is where libfaketime hangs. */
 #define _GNU_SOURCE
 #include <fcntl.h>
 #include <stdint.h>

@@ -1,4 +1,4 @@
-//! Clusters of processes whose disks fill up, and whose clocks are wrong.
+//! Node health in a real cluster: full disks and wrong clocks.
 
 use std::fs::File;
 use std::os::unix::fs::FileExt;
@@ -29,7 +29,7 @@ input: {type: object}
 steps: [{id: rest, sleep: "${input.for}"}]
 "#;
 
-/// A cluster of three, and a client of it.
+/// A three-node cluster and a client.
 struct Cluster {
     nodes: Vec<Node>,
     http: reqwest::Client,
@@ -71,7 +71,7 @@ impl Cluster {
         (!values.is_empty()).then(|| values.iter().sum())
     }
 
-    /// Waits until a metric is as wanted.
+    /// Waits until a metric satisfies `wanted`.
     async fn until(&self, node: usize, name: &str, wanted: impl Fn(f64) -> bool) {
         let mut last = None;
         let reached = async {
@@ -88,7 +88,7 @@ impl Cluster {
         assert!(reached.is_ok(), "{name} of node {} stays at {last:?}", node + 1);
     }
 
-    /// Waits until the nodes lead so many shards; of a negative number it does not matter.
+    /// Waits until each node leads the given number of shards. A negative number matches any count.
     async fn led(&self, wanted: [i32; 3]) {
         for (node, wanted) in wanted.into_iter().enumerate().filter(|(_, wanted)| *wanted >= 0) {
             self.until(node, "orbit_shard_leader", |led| led == f64::from(wanted)).await;
@@ -100,7 +100,7 @@ impl Cluster {
         self.client.call(&at, request).await
     }
 
-    /// Waits until a node has heard how the disk of another one is: they ask each other once a second.
+    /// Waits until `node` reports this disk level for node `of`. Nodes poll each other once a second.
     async fn hears_of_disk(&mut self, node: usize, of: usize, level: &str) {
         let until = Instant::now() + PATIENCE;
         loop {
@@ -113,8 +113,8 @@ impl Cluster {
         }
     }
 
-    /// Starts an execution at a node, by a call that is not refused: repeated only if nobody knows what became of it,
-    /// as clients do.
+    /// Starts an execution at a node, and asserts that it is not refused. Like a real client, it retries only if the
+    /// outcome is unknown.
     async fn begin(&mut self, node: usize, workflow: &str, id: &str, input: &Value) {
         let mut outcome = self.call(node, &Request::start(workflow, id, input)).await;
         while let Outcome::Unknown(_) = outcome {
@@ -135,7 +135,7 @@ impl Cluster {
         }
     }
 
-    /// Deletes what began first, at every node.
+    /// Deletes the `first-*` executions, using every node.
     async fn delete_first(&self) {
         for number in 0..SHARDS {
             let url = format!("http://{}/v1/executions/first-{number}", self.at(number % 3).http);
@@ -144,7 +144,7 @@ impl Cluster {
         }
     }
 
-    /// Sleeps of two seconds, at each of these nodes: none ends early, all end.
+    /// Runs two-second sleeps at these nodes, and asserts that all complete and none does so early.
     async fn naps(&mut self, name: &str, nodes: &[usize]) {
         for number in 0..SHARDS {
             let (begun, id) = (Instant::now(), format!("{name}-{number}"));
@@ -169,10 +169,10 @@ fn fill(node: &Node, percent: u64) {
 }
 
 #[test]
-fn disks_fill_up_and_are_freed_and_nothing_is_lost() {
+fn full_disks_restrict_writes_until_freed_and_lose_nothing() {
     let world = World::new(env!("CARGO_TARGET_TMPDIR"), "disk-levels").unwrap();
     let config = Config::new().with("cluster.shards", SHARDS as i64);
-    // The store gave back 25 MiB or more by itself, which left a level again on 512 MiB and does not on 1 GiB.
+    // The store may free 25 MiB or more by itself. That would change the disk level on 512 MiB, but not on 1 GiB.
     let options = NodeOptions::new().disk(Disk::Tmpfs { mib: 1_024 }).config(config);
     let nodes = world.add_cluster(&["n1", "n2", "n3"], &options).unwrap();
     world.run(async |world| {
@@ -196,7 +196,7 @@ fn disks_fill_up_and_are_freed_and_nothing_is_lost() {
         for node in 0..3 {
             cluster.until(node, "orbit_disk_level", |level| level == 2.0).await;
         }
-        // A moment later nobody hopes any more that others lead.
+        // Lets each node learn that no peer can take over its shards.
         tokio::time::sleep(Duration::from_secs(3)).await;
         for node in 0..3 {
             is_disk(&cluster.call(node, &Request::start("work", "refused", &json!({}))).await);
@@ -239,7 +239,7 @@ fn disks_fill_up_and_are_freed_and_nothing_is_lost() {
 }
 
 #[test]
-fn a_wrong_clock_fires_nothing_early_and_holds_nothing_up() {
+fn wrong_clock_neither_fires_timers_early_nor_stalls_them() {
     let world = World::new(env!("CARGO_TARGET_TMPDIR"), "clocks").unwrap();
     let options = NodeOptions::new().config(Config::new().with("cluster.shards", SHARDS as i64));
     let nodes = world.add_cluster(&["n1", "n2", "n3"], &options).unwrap();
@@ -272,7 +272,7 @@ fn a_wrong_clock_fires_nothing_early_and_holds_nothing_up() {
         for node in &nodes {
             node.kill().await.unwrap();
         }
-        // The time of the log is behind by then. A sleep that began by it once ended early, when the log caught up.
+        // Lets log time fall behind. A sleep that started from that time would end early when the log catches up.
         tokio::time::sleep(Duration::from_secs(3)).await;
         for (node, launch) in nodes.iter().zip(&launches) {
             node.start(launch).unwrap();

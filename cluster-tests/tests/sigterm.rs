@@ -1,4 +1,4 @@
-//! A node is asked to stop under load: it says so to its workers, ends well and in time, and nothing is lost.
+//! Graceful shutdown under load: the node notifies its workers, exits cleanly and in time, and loses nothing.
 
 use std::sync::atomic::Ordering;
 use std::time::Duration;
@@ -8,7 +8,7 @@ use crate::support::World;
 const STOP_TIME_MAX: Duration = Duration::from_secs(30);
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_stop_under_load_loses_nothing() {
+async fn sigterm_under_load_loses_nothing() {
     let mut world = World::new("term");
     let mut node = world.start().await;
     world.load(2).await;
