@@ -1,4 +1,4 @@
-//! Makes the library that gives a simulated process its chance.
+//! Builds the preloaded library that seeds all randomness of a simulation.
 
 use std::path::PathBuf;
 use std::process::Command;

@@ -1,7 +1,6 @@
-/* Chance and time that a seed repeats, for a process that is started with this library preloaded: whatever asks the system
- * for random bytes gets those that follow from ORBIT_SIM_SEED. So the order of hash maps, too, is the same in each run. And
- * the clock of the system counts how often it was looked at: some libraries forget what is older than a second by it,
- * whatever the simulation says. A simulation has one thread that asks. */
+/* Preloaded into a simulation to make randomness and the system clock deterministic. Random bytes depend only on
+ * ORBIT_SIM_SEED, so hash maps also have the same order in every run. The system clock advances only when it is read,
+ * because some libraries expire entries by it, regardless of simulated time. Only one thread may call these. */
 #include <stdint.h>
 #include <stdlib.h>
 #include <sys/types.h>
@@ -37,7 +36,7 @@ int getentropy(void *to, size_t length) {
     return 0;
 }
 
-/* It begins near 0: a wait until such a time is over at once. */
+/* The monotonic clock starts near 0, so a real wait for such a deadline returns at once. */
 int clock_gettime(clockid_t clock, struct timespec *now) {
     static uint64_t looks;
     looks++;

@@ -16,7 +16,7 @@ use orbit_raft::network::StreamTransport;
 use orbit_raft::{Environment, PeerAddress};
 use turmoil::net::TcpStream;
 
-/// When simulations begin, in milliseconds since 1970.
+/// The wall-clock start of every simulation, in Unix milliseconds.
 const BEGAN_MS: u64 = 1_700_000_000_000;
 
 type Connect = fn(PeerAddress) -> BoxFuture<'static, io::Result<TcpStream>>;
@@ -64,9 +64,9 @@ async fn connect(address: String) -> io::Result<TcpStream> {
 /// A log whose syncs take time and may fail.
 #[derive(Debug, Clone, Default)]
 pub struct LogDisk {
-    /// What is written, and what of it is synced.
+    /// The stored rows, synced and unsynced.
     pub rows: MemoryDisk,
-    /// How long a sync takes, µs.
+    /// The duration of a sync.
     pub sync_us: Arc<AtomicU64>,
     /// The next sync fails.
     pub fails: Arc<AtomicBool>,
@@ -104,7 +104,7 @@ impl Disk for LogDisk {
     }
 }
 
-/// The clocks of a machine. Its wall clock may be wrong; the other one counts what the simulation counts.
+/// The clocks of a machine. The wall clock may be wrong. The monotonic clock is the simulated time.
 #[derive(Debug, Clone, Default)]
 pub struct SimClock {
     ahead_ms: Arc<AtomicI64>,
@@ -114,7 +114,7 @@ pub struct SimClock {
 /// The drift of a wall clock.
 #[derive(Debug, Clone, Copy, Default)]
 struct Drift {
-    /// Since when, from the beginning of the simulation.
+    /// The simulated time at which the drift began.
     since: Duration,
     /// Parts per million. Negative for a slow clock.
     ppm: i64,
@@ -150,14 +150,14 @@ impl Clock for SimClock {
 mod tests {
     use super::*;
 
-    /// How far a wall clock is ahead so long after the beginning, ms.
+    /// The offset of the wall clock at simulated time `ms`.
     fn ahead_ms(clock: &SimClock, ms: u64) -> i128 {
         let Reading { monotonic, wall } = clock.at(Duration::from_millis(ms));
         wall.as_millis().cast_signed() - monotonic.as_millis().cast_signed() - i128::from(BEGAN_MS)
     }
 
     #[test]
-    fn a_wall_clock_that_gains_or_loses_is_right_again_afterwards() {
+    fn drift_accumulates_until_it_is_reset() {
         let clock = SimClock::default();
         clock.set_gain(Duration::from_secs(2), 100_000);
         assert_eq!([2_000, 2_010, 7_000].map(|ms| ahead_ms(&clock, ms)), [0, 1, 500]);

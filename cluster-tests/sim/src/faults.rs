@@ -1,5 +1,5 @@
-//! What goes wrong, and how it ends. To add a fault: a variant of [`Fault`], a place for it in [`Fault::any`], and what
-//! it does in [`World::begin`] and [`World::end`].
+//! Fault injection and healing. To add a fault, add a variant to [`Fault`], generate it in [`Fault::any`], and
+//! implement it in [`World::begin`] and [`World::end`].
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -19,7 +19,7 @@ use crate::verdict::Coverage;
 #[doc(hidden)]
 pub use crate::deprecated::Trouble;
 
-/// The host on which all workers are.
+/// Host of all workers.
 pub(crate) const WORKERS: &str = "workers";
 /// Host of the clients and checkers.
 pub(crate) const JUDGE: &str = "judge";
@@ -29,96 +29,96 @@ pub(crate) const OPERATOR: &str = "operator";
 /// A fault with its start and duration. Time counts from when the cluster is ready.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ScheduledFault {
-    /// When it begins.
+    /// The start time.
     pub at_ms: u64,
-    /// How long it lasts; what is over at once has no length.
+    /// The duration. Zero for an instantaneous fault.
     pub for_ms: u64,
-    /// What it is.
+    /// The fault.
     pub what: Fault,
 }
 
-/// Something that goes wrong. Nodes are counted from 0.
+/// An injected fault. Nodes are indexed from 0.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Fault {
-    /// These and the others do not hear each other.
+    /// A partition between `side` and all other nodes.
     Apart {
         /// One side.
         side: BTreeSet<usize>,
     },
-    /// These two do not hear each other, and all others hear both.
+    /// A partition between two nodes. All other nodes reach both.
     Bridge {
-        /// The two.
+        /// The two nodes.
         between: (usize, usize),
     },
-    /// Nothing that one says arrives at the other; what that says does.
+    /// A one-way partition.
     Deaf {
-        /// Who speaks.
+        /// The node whose messages are dropped.
         from: usize,
-        /// Who does not hear it.
+        /// The node that does not receive them.
         to: usize,
     },
-    /// Everything between a node and the others takes up to so long.
+    /// High latency between a node and its peers.
     Slow {
         /// The node.
         node: usize,
-        /// How long, ms.
+        /// The maximum latency.
         latency_ms: u64,
     },
-    /// Some messages between a node and the others are lost, and connections stall with them.
+    /// Packet loss between a node and its peers, which stalls connections.
     Loss {
         /// The node.
         node: usize,
-        /// How many of a thousand.
+        /// The loss rate.
         per_mille: u32,
     },
-    /// No worker reaches these, and the streams between them break in the middle of tasks.
+    /// A partition between all workers and these nodes. It breaks their streams while tasks are running.
     WorkersApart {
         /// The nodes.
         from: BTreeSet<usize>,
     },
-    /// The process ends at once; what it had written is there.
+    /// The process is killed. Its writes to the log survive.
     Kill {
         /// The node.
         node: usize,
     },
-    /// The power goes: of what was written and not synced a beginning stays.
+    /// A power cut. Only a prefix of the unsynced writes survives.
     Power {
         /// The nodes.
         nodes: BTreeSet<usize>,
     },
-    /// The disk is lost, and an empty one is there.
+    /// The disk is replaced by an empty one.
     Wipe {
         /// The node.
         node: usize,
     },
-    /// A sync fails: the process must end and say nothing more.
+    /// A sync fails. The process must exit without acknowledging anything else.
     SyncFails {
         /// The node.
         node: usize,
     },
-    /// Syncs take so long.
+    /// Syncs are slow.
     SlowDisk {
         /// The node.
         node: usize,
-        /// How long, µs.
+        /// The duration of a sync.
         sync_us: u64,
     },
-    /// The wall clock is wrong by so much.
+    /// The wall clock is skewed.
     Clock {
         /// The node.
         node: usize,
-        /// How far it is ahead, ms.
+        /// The offset. Negative if the clock is behind.
         ahead_ms: i64,
     },
-    /// The wall clock goes faster than time does, or slower. Afterwards it is right at once.
+    /// The wall clock runs fast or slow. It jumps back to the right time when the fault ends.
     Drift {
         /// The node.
         node: usize,
-        /// How much it gains in a million; below 0 it loses.
+        /// The drift in parts per million. Negative for a slow clock.
         gains_ppm: i64,
     },
-    /// It is asked to stop, does so in order, and is started again.
+    /// A graceful restart.
     Restart {
         /// The node.
         node: usize,
@@ -128,24 +128,24 @@ pub enum Fault {
         /// The node.
         node: usize,
     },
-    /// An operator gives it the leadership of a shard.
+    /// An operator transfers the leadership of a shard to the node.
     Transfer {
         /// The node.
         node: usize,
         /// The shard, from 0.
         shard: u16,
     },
-    /// An operator has it leave. Once it has, it joins as a new one, with an empty disk.
+    /// An operator removes the node. It then rejoins as a new node with an empty disk.
     Leave {
         /// The node.
         node: usize,
     },
-    /// It is asked to stop, and started as the version to come, which knows one format more.
+    /// A graceful restart as a future version, which supports one more cluster format.
     Upgrade {
         /// The node.
         node: usize,
     },
-    /// An operator raises the format of the cluster to what this node knows.
+    /// An operator upgrades the cluster format to the newest that this node supports.
     Raise {
         /// The node.
         node: usize,
@@ -153,7 +153,7 @@ pub enum Fault {
 }
 
 impl Fault {
-    /// Any of them.
+    /// A random fault.
     pub(crate) fn any(nodes: usize, may_wipe: bool, rng: &mut SmallRng) -> Self {
         let node = rng.random_range(0..nodes);
         let other = (node + rng.random_range(1..nodes)) % nodes;
@@ -184,27 +184,27 @@ impl Fault {
     }
 }
 
-/// The machines and what is between them.
+/// The machines and the network.
 pub struct World {
     /// The simulation.
     pub sim: turmoil::Sim<'static>,
     /// All machines.
     pub machines: Vec<Arc<Machine>>,
-    /// Does what is asked for over the interface, until nothing is to go wrong any more.
+    /// Sends faults to the operator, which carries them out through the API. `None` after healing.
     operator: Option<mpsc::UnboundedSender<Fault>>,
-    /// Those without a process.
+    /// Nodes whose process is not running.
     down: BTreeSet<usize>,
-    /// Nothing is to go wrong any more: what ends is started again, as whoever looks after processes does.
+    /// True after healing. From then on, a node that exits is restarted, as by a supervisor.
     healed: bool,
-    /// Who led each shard when that was last looked at.
+    /// The leader of each shard at the last sample.
     leaders: BTreeMap<u16, usize>,
-    /// The longest way of a message, when nothing is wrong.
+    /// The maximum message latency without faults.
     latency_max: Duration,
     sync_us: u64,
     rng: SmallRng,
-    /// What the faults have hit.
+    /// Counts what the faults hit.
     pub coverage: Coverage,
-    /// What the replicas have said.
+    /// Checks the samples of the replicas.
     pub watch: Watch,
 }
 
@@ -215,7 +215,7 @@ impl std::fmt::Debug for World {
 }
 
 impl World {
-    /// A world in which nothing is wrong yet.
+    /// Creates a world without faults.
     pub(crate) fn new(
         sim: turmoil::Sim<'static>,
         machines: Vec<Arc<Machine>>,
@@ -235,7 +235,7 @@ impl World {
         &self.machines[node].name
     }
 
-    /// Each pair of a node and one of the others.
+    /// Links of a node to its peers.
     fn around(&self, node: usize) -> impl Iterator<Item = (&str, &str)> {
         let others = (0..self.machines.len()).filter(move |other| *other != node);
         others.map(move |other| (self.name(node), self.name(other)))
@@ -250,7 +250,7 @@ impl World {
         self.all_links(node).for_each(|(a, b)| self.sim.release(a, b));
     }
 
-    /// A fault begins.
+    /// Injects a fault.
     pub(crate) fn begin(&mut self, fault: &Fault) {
         match fault {
             Fault::Apart { side } => {
@@ -292,14 +292,14 @@ impl World {
                 self.coverage.leaders_paused += u64::from(self.leads(*node));
                 self.all_links(*node).for_each(|(a, b)| self.sim.hold(a, b));
             }
-            // Whoever does it lives as long as the simulation.
+            // The operator runs until the simulation ends.
             Fault::Transfer { .. } | Fault::Leave { .. } | Fault::Raise { .. } => {
                 self.operator.iter().for_each(|operator| _ = operator.send(fault.clone()));
             }
         }
     }
 
-    /// It ends.
+    /// Heals a fault.
     pub(crate) fn end(&mut self, fault: &Fault) {
         match fault {
             Fault::Apart { side } => self.across_partition(side, |sim, a, b| sim.repair(a, b)),
@@ -326,7 +326,7 @@ impl World {
         }
     }
 
-    /// Ends everything that is wrong, also what overlapping faults have left behind.
+    /// Heals all faults, including the leftovers of overlapping ones.
     pub(crate) fn heal(&mut self) {
         self.healed = true;
         self.operator = None;
@@ -346,7 +346,7 @@ impl World {
         }
     }
 
-    /// Which node leads each shard, as far as any does.
+    /// The leading node of each shard that has one.
     fn leaders(&self) -> BTreeMap<u16, usize> {
         let leads = |(node, machine): (usize, &Arc<Machine>)| {
             let shards = machine.engine().map(|engine| engine.shards()).unwrap_or_default();
@@ -359,17 +359,17 @@ impl World {
         self.leaders().values().any(|leader| *leader == node)
     }
 
-    /// What is done ten times a second.
+    /// Samples the leaders and replicas. Runs ten times per simulated second.
     pub(crate) fn look_around(&mut self) {
         self.count_leaders();
         self.machines.iter().flat_map(|machine| machine.replicas()).for_each(|replica| self.watch.look(replica));
         if self.healed {
-            // One that was asked to stop before ends when it comes to it.
+            // A graceful stop that began before healing may finish only now.
             (0..self.machines.len()).for_each(|node| self.start(node));
         }
     }
 
-    /// Counts the shards that are led by another node than when this was last asked.
+    /// Counts the leader changes since the last call.
     fn count_leaders(&mut self) {
         for (shard, leader) in self.leaders() {
             let before = self.leaders.insert(shard, leader);
@@ -377,7 +377,7 @@ impl World {
         }
     }
 
-    /// Ends processes whose storage has failed, and those whose nodes have left, and starts them again.
+    /// Restarts nodes whose storage has failed or that have left the cluster.
     pub(crate) fn look_after(&mut self) {
         for node in 0..self.machines.len() {
             if self.machines[node].failed.load(Ordering::Relaxed) {
@@ -393,7 +393,7 @@ impl World {
         }
     }
 
-    /// Whoever sets a node up anew takes the version to come: the cluster may need it by then.
+    /// Wipes a node. It gets the future version, because the cluster format may have been upgraded by now.
     fn empty(&self, node: usize) {
         self.machines[node].newer.store(true, Ordering::Relaxed);
         *self.machines[node].disks() = Disks::default();
@@ -415,7 +415,7 @@ impl World {
         }
     }
 
-    /// The process ends, and with the power also what was not synced.
+    /// Kills a process. With `power`, unsynced log writes may be lost too.
     fn crash(&mut self, node: usize, power: bool) {
         if !self.down.insert(node) {
             return;
@@ -438,7 +438,7 @@ impl World {
 
     fn start(&mut self, node: usize) {
         let name = self.name(node).to_owned();
-        // One that was asked to stop may have ended, or not yet.
+        // A gracefully stopping node may still be running.
         if self.down.remove(&node) || !self.sim.is_host_running(name.as_str()) {
             self.machines[node].ended();
             self.sim.bounce(name.as_str());

@@ -1,27 +1,28 @@
-//! Whole clusters in one process: nodes as they are in production, on a network, clocks and disks that a seed repeats.
+//! Deterministic simulation of whole clusters in one process: production node code on a simulated network, clocks and
+//! disks.
 //!
 //! ```text
-//!   seed ─▶ Plan: how many nodes, how slow a network, which faults when
+//!   seed ─▶ Plan: cluster size, network latency, fault schedule
 //!             │
-//!             ▼                      n1 ── n2 ── n3          gateway, engine, raft: what `orbit server` runs
-//!           run: callers, workers ──▶ │     │     │          disks that tell written from synced
-//!             │                       ╳ faults, several at a time; then everything is healed
+//!             ▼                      n1 ── n2 ── n3          gateway, engine and Raft, as in `orbit server`
+//!           run: callers, workers ──▶ │     │     │          disks that distinguish written from synced data
+//!             │                       ╳ overlapping faults, then healing
 //!             ▼
-//!           Verdict: what callers and workers were told against the histories, replicas that are equal, an end for all
+//!           Verdict: responses match the histories, replicas are equal, every execution ends
 //! ```
 //!
 //! Read the modules in this order:
 //!
-//! - [`plan`]: what a seed means;
+//! - [`plan`]: the cluster, load and faults that a seed generates;
 //! - [`environment`]: the simulated network, disks and clocks;
-//! - [`machine`]: a node and what of it outlives its process;
-//! - [`faults`]: what is done to machines and links, and how it ends;
-//! - [`scenarios`]: plans that tell how other systems have failed;
-//! - [`run`](mod@run): one plan from beginning to end;
-//! - [`verdict`]: what came of it.
+//! - [`machine`]: a node and the state that outlives its process;
+//! - [`faults`]: fault injection and healing;
+//! - [`scenarios`]: plans that reproduce known failures;
+//! - [`run`](mod@run): runs one plan;
+//! - [`verdict`]: the result and coverage of a run.
 //!
-//! The same seed gives the same run bit for bit, as long as the process gets its chance from `chance.c` and its memory
-//! at the same places; [`process`] starts it so.
+//! A seed repeats a run bit for bit, provided that the process takes its randomness from `chance.c` and runs without
+//! address space randomization. [`process`] starts it that way.
 
 #![warn(missing_docs)]
 

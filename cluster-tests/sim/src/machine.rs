@@ -1,4 +1,4 @@
-//! A node, and what of it outlives its process: its disks, its clock, who it is.
+//! A simulated node and the state that outlives its process: disks, clock and identity.
 
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -34,32 +34,32 @@ use crate::environment::{LogDisk, SimClock, Simulated, transport};
 const HTTP: u16 = 7400;
 const GRPC: u16 = 7401;
 const PEER: u16 = 7402;
-/// How often a node without data asks the others to take it in.
+/// Interval between the join requests of a node without data.
 const ASK_EVERY: Duration = Duration::from_millis(500);
-/// What payloads and requests may have here, bytes.
+/// Payload and request size limits.
 const LIMITS: Limits = Limits { payload_bytes_max: 2 << 20, request_bytes_max: 4 << 20 };
-/// How long leaderships may take to move before a node that is stopped goes away.
+/// Time limit for transferring leaderships during a graceful stop.
 const GIVE_AWAY_TIME_MAX: Duration = Duration::from_secs(5);
-/// How long connections may take to finish then.
+/// Time limit for draining connections after that.
 const DRAIN_TIME_MAX: Duration = Duration::from_secs(5);
 
-/// What lies on the disks of a machine.
+/// The persistent state of a machine.
 #[derive(Debug, Clone, Default)]
 pub struct Disks {
     /// The log of all groups.
     pub log: LogDisk,
-    /// Their state.
+    /// The state of all groups.
     pub state: MemoryDisk,
-    /// Who the node is; none before it has joined.
+    /// The node's identity. `None` until it has joined.
     identity: Option<Identity>,
-    /// Who it is when it asks to join.
+    /// The incarnation that it sends in join requests.
     incarnation: Option<Uuid>,
     /// Its last start.
     start: Start,
 }
 
 impl Disks {
-    /// Counts a start of the node, and gives what it starts with.
+    /// Records a start of the node, and returns the log, the state and the start record.
     fn begin(&mut self) -> (LogDisk, MemoryDisk, Start) {
         let Start { number, process, mut before } = std::mem::take(&mut self.start);
         before.insert(0, process);
@@ -69,25 +69,25 @@ impl Disks {
     }
 }
 
-/// One of the machines.
+/// A simulated machine.
 #[derive(Debug)]
 pub struct Machine {
-    /// Its name, in the network too.
+    /// The node name and host name.
     pub name: String,
     /// Its clocks.
     pub clock: SimClock,
-    /// The cluster is made on it, once.
+    /// True if this machine has yet to bootstrap the cluster.
     founds: AtomicBool,
     others: Vec<String>,
     disks: Mutex<Disks>,
     engine: Mutex<Option<Engine<Simulated>>>,
-    /// Its storage has failed: the process has to end.
+    /// True if its storage has failed, so the process must exit.
     pub failed: AtomicBool,
     /// Its node has left the cluster.
     pub left: AtomicBool,
-    /// It is asked to stop.
+    /// Requests a graceful stop.
     pub stop: Notify,
-    /// At its next start it runs the version to come, which knows one format more.
+    /// If true, the next start runs a future version, which supports one more cluster format.
     pub newer: AtomicBool,
     plan: Plan,
 }
@@ -97,7 +97,7 @@ fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
 }
 
 impl Machine {
-    /// All machines of a plan, the first of which makes the cluster.
+    /// Creates the machines of a plan. The first one bootstraps the cluster.
     #[must_use]
     pub fn all(plan: &Plan) -> Vec<Arc<Self>> {
         let names: Vec<_> = (1..=plan.nodes).map(|number| format!("n{number}")).collect();
@@ -119,19 +119,19 @@ impl Machine {
         names.iter().enumerate().map(machine).collect()
     }
 
-    /// Where clients and workers reach it.
+    /// Its listen addresses.
     #[must_use]
     pub fn addresses(&self) -> Addresses {
         let at = |port: u16| format!("{}:{port}", self.name);
         Addresses { http: at(HTTP), grpc: at(GRPC), peer: at(PEER), health: at(HTTP) }
     }
 
-    /// Its number in the cluster, once it has one.
+    /// Its node id, once it has joined.
     pub fn number(&self) -> Option<u64> {
         self.disks().identity.map(|identity| identity.node.0)
     }
 
-    /// What its version knows.
+    /// The formats that its version supports.
     fn supported_formats(&self) -> SupportedFormats {
         let knows = format::knows();
         match self.newer.load(Ordering::Relaxed) {
@@ -140,17 +140,17 @@ impl Machine {
         }
     }
 
-    /// What is on its disks.
+    /// Locks its disks.
     pub fn disks(&self) -> MutexGuard<'_, Disks> {
         lock(&self.disks)
     }
 
-    /// The node that runs on it, if one does and its groups are open.
+    /// Its engine, if the process is running and has opened its groups.
     pub fn engine(&self) -> Option<Engine<Simulated>> {
         lock(&self.engine).clone()
     }
 
-    /// Where the replicas on it stand, while its node runs.
+    /// Samples its replicas. Empty if the node is not running.
     pub fn replicas(&self) -> Vec<Replica> {
         let Some(engine) = self.engine() else { return Vec::new() };
         let (node, start) = (engine.identity().node, self.disks().start.number);
@@ -170,23 +170,23 @@ impl Machine {
         engine.replicas().into_iter().map(replica).collect()
     }
 
-    /// The process has ended; nothing holds on to it any more.
+    /// Releases the engine after the process has ended.
     pub fn ended(&self) {
         drop(lock(&self.engine).take());
         self.failed.store(false, Ordering::Relaxed);
     }
 
-    /// The process: joins or makes the cluster if there is no data, and serves until it is asked to stop.
+    /// Runs the node process until it is asked to stop. Without data, it first joins or bootstraps the cluster.
     ///
     /// # Errors
-    /// It does not start.
+    /// The node fails to start.
     pub async fn run(self: Arc<Self>) -> turmoil::Result {
         let ended = Arc::clone(&self).live().await;
         if ended.is_err() {
-            // A disk that fails is heard of by whoever uses it, and by this one a moment later.
+            // A disk error reaches its caller first, and sets `failed` a moment later.
             sleep(Duration::from_millis(1)).await;
             if self.failed.load(Ordering::Relaxed) {
-                // Whoever looks after processes ends this one.
+                // `World::look_after` kills this process.
                 return std::future::pending().await;
             }
         }
@@ -245,7 +245,7 @@ impl Machine {
             error = engine.must_stop() => {
                 tracing::error!(%error, "this node ends");
                 self.failed.store(true, Ordering::Relaxed);
-                // Whoever looks after processes ends this one.
+                // `World::look_after` kills this process.
                 std::future::pending::<()>().await;
             }
         }
@@ -254,14 +254,14 @@ impl Machine {
         engine.drain();
         standing.send_replace(Lifecycle::Closing);
         closing.cancel();
-        // Streams hear it and finish, or are cut.
+        // Streams that do not finish in time are cut.
         let _ = timeout(DRAIN_TIME_MAX, futures::future::join_all(served)).await;
-        // What it still holds goes with the process.
+        // Whatever is left is dropped with the process.
         let _ = engine.shutdown().await;
         Ok(())
     }
 
-    /// Who the node is: as its disk says, or as the cluster says that takes it in. And whether it makes the cluster.
+    /// The node's identity, from its disk or from joining, and true if this node bootstraps the cluster.
     async fn identity(&self) -> (Identity, bool) {
         if let Some(known) = self.disks().identity {
             return (known, false);
@@ -294,7 +294,7 @@ impl Machine {
     }
 }
 
-/// Serves until it is to close, then lets what is under way finish.
+/// Serves until `closing` is cancelled, then lets open requests finish.
 async fn serve(port: u16, router: Router, closing: CancellationToken) -> std::io::Result<()> {
     let listener = TcpListener::bind(("0.0.0.0", port)).await?;
     let graceful = GracefulShutdown::new();
@@ -306,7 +306,7 @@ async fn serve(port: u16, router: Router, closing: CancellationToken) -> std::io
             builder.http1().timer(TokioTimer::new());
             let keep_alive = Duration::from_secs(10);
             builder.http2().timer(TokioTimer::new()).keep_alive_interval(keep_alive).keep_alive_timeout(keep_alive);
-            // A connection that breaks is what happens here.
+            // Broken connections are expected under faults.
             let _ = watcher.watch(builder.serve_connection(TokioIo::new(stream), service).into_owned()).await;
         });
     }

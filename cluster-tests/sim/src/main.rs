@@ -1,4 +1,4 @@
-//! `orbit-sim`: runs simulations, many or one, and makes a failing one smaller.
+//! `orbit-sim`: runs simulations and shrinks failing ones.
 #![allow(clippy::print_stdout, reason = "what it prints is what it is for")]
 
 use std::path::{Path, PathBuf};
@@ -16,7 +16,7 @@ use orbit_sim::{Plan, Verdict, process, run};
 use serde_json::json;
 use tracing_subscriber::EnvFilter;
 
-/// That of the system takes a seventh of a simulation.
+/// The system allocator would take a seventh of the run time.
 #[global_allocator]
 static ALLOCATOR: tikv_jemallocator::Jemalloc = tikv_jemallocator::Jemalloc;
 
@@ -41,7 +41,7 @@ enum Command {
         /// The file.
         file: PathBuf,
     },
-    /// Prints operations that clients wrote down (`operations.jsonl`) as a history of Jepsen.
+    /// Converts recorded client operations (`operations.jsonl`) to a Jepsen history.
     Jepsen {
         /// The file.
         file: PathBuf,
@@ -56,32 +56,32 @@ enum Command {
         /// The first seed.
         #[arg(long, default_value_t = 1)]
         from: u64,
-        /// How many.
+        /// The number of seeds.
         #[arg(long, default_value_t = 100)]
         seeds: u64,
-        /// Begins no more after so many minutes.
+        /// Starts no more seeds after this many minutes.
         #[arg(long, default_value_t = 5)]
         minutes: u64,
-        /// How many at a time.
+        /// The number of parallel runs.
         #[arg(long, default_value_t = 2)]
         jobs: usize,
-        /// Writes what came of it into this file, as JSON.
+        /// Writes the results to this file, as JSON.
         #[arg(long)]
         figures: Option<PathBuf>,
     },
-    /// Runs plans that tell how other systems have failed: all, or one.
+    /// Runs the scenarios that reproduce known failures: all of them, or one.
     Scenarios {
-        /// Its name.
+        /// The name of the scenario.
         name: Option<String>,
     },
-    /// Runs seeds with each bug on purpose until one finds it, and the same seeds without. For a build with the feature
-    /// `planted`.
+    /// Checks that the scenarios or seeds detect each failpoint, and pass without failpoints. Needs a build with the
+    /// feature `planted`.
     Planted {
-        /// How many seeds may be needed.
+        /// The maximum number of seeds per failpoint.
         #[arg(long, default_value_t = 20)]
         seeds: u64,
     },
-    /// Leaves out faults and load of a failing seed as long as it fails, and prints the plan that is left.
+    /// Shrinks the faults and load of a failing seed, and prints the smallest plan that still fails.
     Shrink {
         /// The seed.
         seed: u64,
@@ -122,7 +122,7 @@ fn jepsen(file: &Path) -> Result<(), Failure> {
     Ok(())
 }
 
-/// In a process that was made for it: runs a plan and prints the verdict.
+/// Runs a plan and prints the verdict. If this process is not deterministic, it runs the plan in one that is.
 fn planned(file: &Path) -> Result<bool, Failure> {
     let plan: Plan = serde_json::from_slice(&std::fs::read(file)?)?;
     if std::env::var_os(process::SEED).is_none() {
@@ -142,7 +142,7 @@ fn one(plan: &Plan) -> Result<bool, Failure> {
     Ok(verdict.outcome != Outcome::Invalid)
 }
 
-/// Runs a plan in a process of its own. One that does not come to a verdict has failed.
+/// Runs a plan in a child process. A process that prints no verdict counts as invalid.
 fn judged(plan: &Plan, log: Stdio, plant: Option<&str>) -> Result<Verdict, Failure> {
     let dir = tempfile::tempdir()?;
     let file = dir.path().join("plan.json");
@@ -158,26 +158,26 @@ fn judged(plan: &Plan, log: Stdio, plant: Option<&str>) -> Result<Verdict, Failu
     }))
 }
 
-/// So many seeds must show everything that there is to see.
+/// From this many seeds on, a batch must have full coverage.
 const ENOUGH: usize = 50;
 
-/// Plans that are run some at a time.
+/// Plans that run in parallel.
 struct Batch<'a> {
     plans: Vec<Plan>,
-    /// No more are begun after so long.
+    /// No plan starts after this time.
     time: Duration,
     jobs: usize,
-    /// A bug on purpose. The first plan that finds it is the last.
+    /// A failpoint to enable. The batch stops at the first plan that detects it.
     plant: Option<&'a str>,
 }
 
 impl Batch<'_> {
-    /// Those of so many seeds.
+    /// The plans of consecutive seeds.
     fn of(from: u64, seeds: u64) -> Self {
         Self { plans: (from..from + seeds).map(Plan::of).collect(), time: Duration::MAX, jobs: 2, plant: None }
     }
 
-    /// Their verdicts, by seed.
+    /// Runs the plans and returns their verdicts, sorted by seed.
     #[allow(clippy::disallowed_methods, reason = "how long the machine works, not what is simulated")]
     fn run(&self) -> Result<Vec<Verdict>, Failure> {
         let Self { ref plans, time, jobs, plant } = *self;
@@ -226,7 +226,7 @@ fn many(batch: &Batch<'_>, figures: Option<&Path>) -> Result<bool, Failure> {
     if !missing.is_empty() {
         println!("these runs say little, for none of them had {}", missing.join(", or "));
     }
-    // What a seed says is worth something only if it says it again.
+    // Checks determinism: a seed is useful only if it repeats its run.
     let repeated = match verdicts.first() {
         Some(first) => judged(&Plan::of(first.seed), Stdio::piped(), None)? == *first,
         None => false,
@@ -261,14 +261,14 @@ fn scenarios(name: Option<&str>) -> Result<bool, Failure> {
     Ok(verdicts.iter().all(|verdict| verdict.outcome == Outcome::Valid))
 }
 
-/// Bugs on purpose that a simulation can come upon: nobody redrives in one.
+/// The failpoints that a simulation can reach. Simulations never redrive.
 fn bugs() -> impl Iterator<Item = &'static str> {
     let rules =
         workflow::failpoint::NAMES.map(|(name, _)| name).into_iter().filter(|name| *name != "redrive-succeeded");
     NAMES.map(|(name, _)| name).into_iter().chain(rules)
 }
 
-/// The stories first, then seeds, each until one finds the bug.
+/// Runs the scenarios and then seeds, until one detects the failpoint.
 fn find(bug: &str, seeds: u64) -> Result<Option<(String, Verdict)>, Failure> {
     let stories = Batch { plans: ALL.map(|(_, plan)| plan()).into(), plant: Some(bug), ..Batch::of(0, 0) };
     let found = |verdicts: Vec<Verdict>| verdicts.into_iter().find(|verdict| verdict.outcome == Outcome::Invalid);
@@ -305,10 +305,10 @@ fn planted(seeds: u64) -> Result<bool, Failure> {
     Ok(all && clean)
 }
 
-/// What a fault says, for a cell of a table.
+/// Shortens a violation for a table cell.
 fn brief(fault: &str) -> String {
     let row = fault.split_once(": {\"rule\":\"").and_then(|(_, rest)| rest.split('"').next());
-    // Behind the place in the source comes what is wrong there.
+    // The panic message follows the source location.
     let panic = fault.split_once("panicked at ").and_then(|(_, rest)| rest.split(" │ ").nth(1));
     let what = match (row, panic) {
         (Some(rule), _) => format!("`admin check` finds rows that are not what the histories say: {rule}"),
@@ -318,14 +318,14 @@ fn brief(fault: &str) -> String {
     what.chars().take(110).map(|letter| if letter == '|' { '/' } else { letter }).collect()
 }
 
-/// Less load, and less time for it, so that there are fewer operations to look at.
+/// Shrinking steps that reduce the load and its duration, so that there are fewer operations to read.
 const LESS: [fn(&mut Plan) -> bool; 5] = [
     |plan| plan.callers > 1 && lower(&mut plan.callers),
     |plan| plan.contestants > 0 && lower(&mut plan.contestants),
     |plan| plan.documents > 0 && lower(&mut plan.documents),
     |plan| plan.workers > 1 && lower(&mut plan.workers),
     |plan| {
-        // What goes wrong needs its time.
+        // The run must outlast its faults.
         let ends_ms = plan.faults.iter().map(|trouble| trouble.at_ms + trouble.for_ms).max().unwrap_or(0);
         let shorter_ms = (plan.trouble_ms * 3 / 4).max(ends_ms + 500);
         std::mem::replace(&mut plan.trouble_ms, shorter_ms) > shorter_ms

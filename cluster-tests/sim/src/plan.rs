@@ -1,4 +1,4 @@
-//! What a seed means: the cluster, the network, the load, and what goes wrong when.
+//! The plan that a seed generates: the cluster, the network, the load and the fault schedule.
 
 use std::time::Duration;
 
@@ -8,36 +8,36 @@ use serde::{Deserialize, Serialize};
 
 use crate::faults::{Fault, ScheduledFault};
 
-/// How long things go wrong, in simulated time.
+/// Duration of the fault phase, in simulated time.
 const TROUBLE_MS: u64 = 20_000;
 
-/// One run. It may be written down, changed by hand or by shrinking, and run again.
+/// The description of one run. It can be saved, edited or shrunk, and run again.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Plan {
-    /// Where it came from; every further choice follows from it.
+    /// The seed of all random choices.
     pub seed: u64,
-    /// How many nodes.
+    /// Number of nodes.
     pub nodes: usize,
-    /// How many shards.
+    /// Number of shards.
     pub shards: u16,
-    /// How many callers, each with one execution after the other.
+    /// Number of callers. Each runs one execution at a time.
     pub callers: usize,
-    /// How many of them go for what others want, too.
+    /// Number of additional callers that contend for shared executions.
     pub contestants: usize,
-    /// How many random documents there are, whose executions are started one after the other.
+    /// Number of random workflow documents to run.
     pub documents: usize,
-    /// How many workers, each at another node first.
+    /// Number of workers. Each connects to a different node first.
     pub workers: usize,
-    /// The longest way of a message, when nothing is wrong, ms.
+    /// Maximum message latency without faults.
     pub latency_max_ms: u64,
-    /// How long a sync of a log takes, µs.
+    /// Duration of a log sync.
     pub sync_us: u64,
-    /// After how many entries a group makes its state durable; it keeps a quarter of that behind it.
+    /// Number of log entries between snapshots. A quarter as many are kept after a snapshot.
     pub snapshot_every: u64,
-    /// For how long things go wrong, from when the cluster stands, ms.
+    /// Duration of the fault phase, from when the cluster is ready.
     pub trouble_ms: u64,
-    /// What goes wrong.
+    /// The fault schedule.
     pub faults: Vec<ScheduledFault>,
 }
 
@@ -52,7 +52,7 @@ impl Plan {
             seed,
             nodes,
             shards: rng.random_range(1..=3),
-            // Who does little in a run leaves room for more runs, and for faults to meet something else.
+            // A light load leaves time for more runs, and lets faults meet more varied states.
             callers: rng.random_range(1..=3),
             contestants: rng.random_range(0..=2),
             documents: 0,
@@ -63,10 +63,10 @@ impl Plan {
             trouble_ms: TROUBLE_MS,
             faults: Vec::new(),
         };
-        // One disk may be lost for good: what was acknowledged is on more than one, not on more than two. A node that
-        // leaves takes its own along.
+        // At most one disk is lost, because an acknowledged write may be on only two. A node that leaves counts as a
+        // lost disk.
         let mut may_wipe = true;
-        // Where most clocks are wrong, theirs is the time. So one of them is, and always the same.
+        // Only one node ever has a wrong clock, because a majority of wrong clocks would define the cluster's time.
         let wrong_clock = rng.random_range(0..nodes);
         for _ in 0..count {
             let at_ms = rng.random_range(0..TROUBLE_MS * 3 / 4);
@@ -86,7 +86,7 @@ impl Plan {
         plan
     }
 
-    /// How the replication is tuned: snapshots come often enough to matter in a short run.
+    /// Raft settings with snapshots frequent enough to occur in a short run.
     pub(crate) fn replication(&self) -> orbit_raft::Settings {
         orbit_raft::Settings {
             snapshot_every: self.snapshot_every,
@@ -98,8 +98,8 @@ impl Plan {
     }
 }
 
-/// One node after the other gets the version to come, perhaps all but one. An operator raises the format too early, and
-/// again when it is time.
+/// A rolling upgrade to the future version, which sometimes omits one node. An operator requests the format upgrade too
+/// early, and again at the end.
 fn upgrade(nodes: usize, rng: &mut SmallRng) -> Vec<ScheduledFault> {
     let step_ms = TROUBLE_MS * 3 / 4 / nodes as u64;
     let upgraded = nodes - usize::from(rng.random_ratio(1, 3));

@@ -1,17 +1,17 @@
-//! Processes whose chance and memory are the same for the same seed, so that a run is.
+//! Starts deterministic processes, whose randomness and memory addresses depend only on the seed.
 
 use std::io;
 use std::path::Path;
 use std::process::Command;
 
-/// The variable that says where the chance of a process comes from.
+/// The environment variable that seeds the randomness of a process.
 pub const SEED: &str = "ORBIT_SIM_SEED";
 
-/// Starts this program for one plan, perhaps with a bug on purpose. `setarch` keeps its memory at the same places: some
-/// hash maps go by them.
+/// The command that runs one plan in this program, optionally with a failpoint. `setarch` disables address space
+/// randomization, because some hash maps depend on addresses.
 ///
 /// # Errors
-/// There is no such program.
+/// The path of this program is unavailable.
 pub fn command(seed: u64, plan: &Path, plant: Option<&str>) -> io::Result<Command> {
     let mut command = Command::new("setarch");
     command.arg("-R").arg(std::env::current_exe()?).arg("plan").arg(plan);

@@ -1,7 +1,7 @@
-//! One plan from beginning to end.
+//! Runs one plan.
 //!
 //! ```text
-//!   the cluster stands ─▶ faults, under load ─▶ all is healed ─▶ everything started ends ─▶ all is compared
+//!   cluster is ready ─▶ faults under load ─▶ healing ─▶ all executions end ─▶ final checks
 //! ```
 
 use std::collections::BTreeMap;
@@ -29,35 +29,35 @@ use crate::faults::{Fault, JUDGE, OPERATOR, WORKERS, World};
 use crate::machine::Machine;
 use crate::verdict::{Coverage, Verdict};
 
-/// A step of the simulation. One of half the length takes a fifth longer.
+/// The simulation step. Halving it makes a run a fifth slower.
 const TICK: Duration = Duration::from_millis(2);
-/// How long a cluster may take to stand.
+/// Time limit for the cluster to become ready.
 const STANDS_WITHIN: Duration = Duration::from_secs(60);
-/// … everything that was started to end, once nothing is wrong any more.
+/// Time limit for all executions to end after healing.
 const ENDS_WITHIN: Duration = Duration::from_secs(120);
-/// … and what is compared then.
+/// Time limit for the final checks.
 const COMPARED_WITHIN: Duration = Duration::from_secs(180);
-/// Once nothing is wrong and nothing is to be done each node answers within this time, so many times.
+/// Time limit for each request of the final liveness check, which runs `LAST` executions on every idle node.
 const SERVES_WITHIN: Duration = Duration::from_secs(10);
 const LAST: u64 = 5;
-/// How many start executions of random documents.
+/// Maximum number of callers that run random documents.
 const WRITERS_MAX: usize = 3;
-/// Between two looks at a state that nothing announces.
+/// Polling interval.
 const LOOK: Duration = Duration::from_millis(200);
 
-/// How far a run is.
+/// The phase of a run.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum Phase {
     Begins,
-    /// The cluster stands, and is under load.
+    /// The cluster is ready and under load.
     Stands,
-    /// Nothing is wrong any more.
+    /// All faults are healed.
     Healed,
-    /// Everything has ended, or will not.
+    /// All executions have ended, or the time limit has passed.
     Over,
 }
 
-/// What was found at the end.
+/// The results of the final checks.
 #[derive(Debug, Default)]
 struct Findings {
     faults: Vec<String>,
@@ -71,12 +71,12 @@ struct RunState {
     shared: Arc<Shared>,
     machines: Vec<Arc<Machine>>,
     phase: watch::Sender<Phase>,
-    /// The operator has done all that was asked for.
+    /// True once the operator has handled all its requests.
     operated: watch::Sender<bool>,
     findings: Mutex<Findings>,
 }
 
-/// Runs a plan; what clients do is written into `dir`.
+/// Runs a plan, and records the client operations in `dir`.
 ///
 /// # Errors
 /// The files cannot be written.
@@ -126,7 +126,7 @@ fn network(plan: &Plan) -> turmoil::Sim<'static> {
         .build()
 }
 
-/// Lets time pass, and things go wrong in it, until the judge has spoken.
+/// Steps the simulation and injects the planned faults until the final checks are done.
 fn unfold(world: &mut World, plan: &Plan, state: &RunState) -> Result<(), String> {
     let mut began = None;
     let (mut next, mut lasting) = (plan.faults.iter().peekable(), BTreeMap::new());
@@ -163,7 +163,7 @@ fn unfold(world: &mut World, plan: &Plan, state: &RunState) -> Result<(), String
     }
 }
 
-/// Workers, each of whom begins at another node, as long as there is work.
+/// Runs the workers until the run is over. Each connects to a different node first.
 async fn work(state: Arc<RunState>, count: usize) -> turmoil::Result {
     let mut workers = JoinSet::new();
     let nodes = state.shared.at.borrow().clone();
@@ -173,23 +173,24 @@ async fn work(state: Arc<RunState>, count: usize) -> turmoil::Result {
         let first = number % nodes.len();
         nodes.rotate_left(first);
         let worker = Worker::new(&format!("worker-{number}"), &tasks).plan(workload::plan).through(dial());
-        // They stay where they are, so nobody needs the sender.
+        // The addresses never change, so the sender is dropped.
         workers.spawn(worker.stream(Arc::clone(&state.shared.notebook), watch::Sender::new(nodes).subscribe()));
     }
-    // Its sender lives as long as the court.
+    // `RunState` owns the sender, so this cannot fail.
     let _ = state.phase.subscribe().wait_for(|phase| *phase == Phase::Over).await;
     Ok(())
 }
 
-/// Whom an operator asks first: another node than the one that goes, and the very one that may know more.
+/// The node that the operator asks first. A format upgrade goes to the given node, which may support a newer format.
+/// Other requests go to the next node, because the given one may be leaving.
 fn asks(order: &Fault, node: usize) -> usize {
     if matches!(order, Fault::Raise { .. }) { node } else { node + 1 }
 }
 
-/// Does what an operator is asked for, as far as it is not refused.
+/// Carries out the operator's faults through the API. The cluster may refuse them.
 async fn operate(state: Arc<RunState>, mut orders: mpsc::UnboundedReceiver<Fault>) -> turmoil::Result {
     let mut phase = state.phase.subscribe();
-    // Its sender lives as long as the court.
+    // `RunState` owns the sender, so this cannot fail.
     let over = async { drop(phase.wait_for(|phase| *phase == Phase::Over).await) };
     let work = async {
         while let Some(order) = orders.recv().await {
@@ -204,11 +205,11 @@ async fn operate(state: Arc<RunState>, mut orders: mpsc::UnboundedReceiver<Fault
                 Fault::Raise { .. } => ("/v1/cluster/raise", json!({})),
                 _ => ("/v1/cluster/leave", json!({ "node_id": number })),
             };
-            // Once it may not go, or was asked itself, it is tried again: the others may be back.
+            // A leave is refused while other nodes are down, or by the leaving node itself, so it is retried.
             for _ in 0..10 {
                 let request = Request::post("operate", "", path, body.clone());
                 let answer = RetryingClient::of(&state.shared, asks(&order, node)).call(&request).await;
-                // Not found: it had left, and the answer was lost.
+                // 404 means that an earlier attempt succeeded and its response was lost.
                 let left = path.ends_with("leave") && [200, 404].contains(&answer.status);
                 if left {
                     state.machines[node].left.store(true, Ordering::Relaxed);
@@ -224,7 +225,7 @@ async fn operate(state: Arc<RunState>, mut orders: mpsc::UnboundedReceiver<Fault
     Ok(())
 }
 
-/// Sets the cluster up, gives it work, and compares everything in the end.
+/// Sets up the cluster, runs the callers and performs the final checks.
 async fn judge(state: Arc<RunState>, plan: Plan) -> turmoil::Result {
     state.stand(plan.nodes).await;
     let random = random::documents(plan.seed, plan.documents);
@@ -245,7 +246,7 @@ async fn judge(state: Arc<RunState>, plan: Plan) -> turmoil::Result {
             callers.spawn(random::run(shared, number, rng, plan.documents));
         }
     }
-    // Its sender lives as long as the court.
+    // `RunState` owns the sender, so this cannot fail.
     let _ = state.phase.subscribe().wait_for(|phase| *phase == Phase::Healed).await;
     let late = match timeout(ENDS_WITHIN, state.end(plan.nodes, &mut callers)).await {
         Ok(()) => state.serves().await,
@@ -253,7 +254,7 @@ async fn judge(state: Arc<RunState>, plan: Plan) -> turmoil::Result {
     };
     state.phase.send_replace(Phase::Over);
     let histories = state.shared.histories().await;
-    // Where something still goes on, what was told a moment ago is not in histories that were read before.
+    // If work is still running, the ledger may be newer than the histories, so they are not compared.
     let mut faults = if late.is_empty() { state.shared.faults(&histories) } else { late };
     faults.extend(state.differences().await);
     let mut hash = Xxh3::new();
@@ -279,28 +280,28 @@ async fn judge(state: Arc<RunState>, plan: Plan) -> turmoil::Result {
 }
 
 impl RunState {
-    /// Whether the cluster has come to a format that it did not begin with.
+    /// True if the cluster format has been upgraded.
     fn is_raised(&self) -> bool {
         let mut engines = self.machines.iter().filter_map(|machine| machine.engine());
         engines.any(|engine| engine.format().is_ok_and(|format| format > orbit_actors::format::NEWEST))
     }
 
-    /// Has the lost nodes replaced, and waits until everything that was started is over.
+    /// Replaces lost nodes and waits for all executions to end.
     async fn end(&self, nodes: usize, callers: &mut JoinSet<()>) {
-        // A node that still leaves is replaced, too. The sender lives as long as the court.
+        // Waits for pending leaves, so that those nodes are replaced too. `RunState` owns the sender.
         let _ = self.operated.subscribe().wait_for(|operated| *operated).await;
         self.replace_lost_nodes(nodes).await;
         self.shared.closing.store(true, Ordering::SeqCst);
         while let Some(ended) = callers.join_next().await {
             ended.unwrap_or_else(|error| self.shared.surprise(format!("a caller gave up: {error}")));
         }
-        // Nobody follows children, and a forced cancel does not wait for them.
+        // No caller waits for children, and neither does a forced cancel.
         while !self.running().await.is_empty() {
             sleep(LOOK).await;
         }
     }
 
-    /// Whether each node does what it is asked for at once, now that nothing is wrong.
+    /// Checks that every node serves requests promptly after healing.
     async fn serves(&self) -> Vec<String> {
         let nodes = self.machines.iter().map(|machine| async move {
             let (node, mut wrong) = ([machine.addresses()], Vec::new());
@@ -320,7 +321,7 @@ impl RunState {
         join_all(nodes).await.concat()
     }
 
-    /// The ids of some executions that are not over.
+    /// The ids of up to five running executions.
     async fn running(&self) -> Vec<String> {
         let list = Request::get("list", "", "/v1/executions?status=running&limit=5");
         let answer = RetryingClient::of(&self.shared, 0).call(&list).await;
@@ -331,7 +332,7 @@ impl RunState {
         listed.iter().filter_map(|summary| summary["execution_id"].as_str().map(ToOwned::to_owned)).collect()
     }
 
-    /// What should be over and is not.
+    /// Describes the work that did not finish in time.
     async fn late(&self) -> Vec<String> {
         self.shared.closing.store(true, Ordering::SeqCst);
         let mut late = vec![format!("work is unfinished {ENDS_WITHIN:?} after healing")];
@@ -352,7 +353,7 @@ impl RunState {
         RetryingClient::of(&self.shared, 0).call(&Request::get("cluster", "", "/v1/cluster")).await.body
     }
 
-    /// Waits until all nodes belong to the cluster and vote as they should.
+    /// Waits until all nodes have joined and rebalancing is complete.
     async fn stand(&self, nodes: usize) {
         loop {
             let known = self.cluster().await["nodes"].as_array().map_or(0, Vec::len);
@@ -363,12 +364,12 @@ impl RunState {
         }
     }
 
-    /// What the groups have yet to do.
+    /// The rebalancing plan.
     async fn plan(&self) -> Value {
         RetryingClient::of(&self.shared, 0).call(&Request::get("plan", "", "/v1/cluster/plan")).await.body
     }
 
-    /// How much that is.
+    /// The number of pending moves.
     async fn moves(&self) -> Option<usize> {
         self.plan().await["moves"].as_array().map(Vec::len)
     }
@@ -393,7 +394,7 @@ impl RunState {
         }
     }
 
-    /// Whether all nodes hold the same, and what each holds fits together.
+    /// Checks that all replicas converge, and that each node passes the consistency check.
     async fn differences(&self) -> Vec<String> {
         for _ in 0..150 {
             let hashes: Vec<_> = self.machines.iter().map(|machine| machine.engine()?.state_hashes().ok()).collect();

@@ -1,5 +1,5 @@
-//! How other systems have failed, and how this one has, told again: each a plan of its own, after a public report. To
-//! add one: a function that tells the story, and a line in [`ALL`].
+//! Plans that reproduce publicly reported failures of other systems, and past bugs in Orbit. To add one, write a
+//! function that returns its plan and list it in [`ALL`].
 
 use crate::Plan;
 use crate::faults::{Fault, ScheduledFault};
@@ -7,7 +7,7 @@ use crate::faults::{Fault, ScheduledFault};
 /// Builds the plan of a scenario.
 type Scenario = fn() -> Plan;
 
-/// All of them by name.
+/// All scenarios by name.
 pub const ALL: [(&str, Scenario); 17] = [
     ("ack-before-disk", ack_before_disk),
     ("sync-good-after-bad", sync_good_after_bad),
@@ -52,38 +52,38 @@ fn everybody() -> Fault {
     Fault::Power { nodes: (0..3).collect() }
 }
 
-/// A member answered before what it had written was on its disk. When all lost power, so was what had been acknowledged
-/// (etcd #14370). Here the power goes again and again, and disks are slow.
+/// A member acknowledged writes before syncing them, so they were lost when all members lost power (etcd #14370). This
+/// plan has repeated power cuts and slow disks.
 fn ack_before_disk() -> Plan {
     let slow = (0..3).map(|node| (0, 15_000, Fault::SlowDisk { node, sync_us: 20_000 }));
     plan(1, slow.chain((1..5).map(|round| (round * 3_000, 500, everybody()))))
 }
 
-/// A sync failed, the next one said that all was well, and what the first one should have saved was gone (cockroach
-/// #37214). Here syncs fail on a majority, one after the other, and then the power goes.
+/// A sync failed and the next one succeeded, but the data of the first was lost (cockroach #37214). In this plan, syncs
+/// fail on a majority of nodes in turn, followed by a power cut.
 fn sync_good_after_bad() -> Plan {
     let fails = |at_ms, node| (at_ms, 100, Fault::SyncFails { node });
     plan(2, [fails(2_000, 0), fails(2_500, 1), (3_000, 500, everybody()), fails(7_000, 2), (7_200, 300, everybody())])
 }
 
-/// A member lost its disk, came back under its old number and voted as if it knew what it had promised (vault #31732).
+/// A member lost its disk, returned under its old id and voted without knowing its earlier votes (vault #31732).
 fn lost_disk_votes() -> Plan {
     let apart = Fault::Apart { side: [1].into() };
     plan(3, [(2_000, 4_000, apart), (3_000, 200, Fault::Wipe { node: 0 }), (8_000, 500, Fault::Kill { node: 2 })])
 }
 
-/// A node that did not lead any more answered that there was no such thing, from what it had (restate #4513).
+/// A deposed leader answered "not found" from its stale state (restate #4513).
 fn deposed_says_not_found() -> Plan {
     plan(4, (0..5).map(|round| (round * 2_500, 1_800, Fault::Apart { side: [round as usize % 3].into() })))
 }
 
-/// Two survivors asked for votes at the same moments, again and again, and nobody led (openraft #1838).
+/// Two surviving nodes kept splitting the vote, so no leader was elected (openraft #1838).
 fn votes_split_for_ever() -> Plan {
     let kills = (0..3).map(|node| (1_000 + 4_500 * node as u64, 4_000, Fault::Kill { node }));
     Plan { latency_max_ms: 25, ..plan(5, kills) }
 }
 
-/// A partition had healed, and some partitions of the data never found a leader again (restate #2565, #2655).
+/// After a network partition healed, some shards never elected a leader (restate #2565, #2655).
 fn stuck_after_healing() -> Plan {
     let bridges = (0..6).map(|round: usize| {
         let between = (round % 3, (round + 1) % 3);
@@ -92,8 +92,7 @@ fn stuck_after_healing() -> Plan {
     plan(6, bridges)
 }
 
-/// The log was cut while no snapshot was there to take its place, and who had been away never caught up (restate
-/// #2808).
+/// The log was trimmed without a covering snapshot, so a lagging node never caught up (restate #2808).
 fn log_trimmed_too_far() -> Plan {
     let faults = [
         (1_000, 8_000, Fault::Kill { node: 2 }),
@@ -103,34 +102,29 @@ fn log_trimmed_too_far() -> Plan {
     Plan { snapshot_every: 40, ..plan(7, faults) }
 }
 
-/// A node was started again in the middle of a change of the members, and came back with the wrong ones (openraft
-/// #1242,
-/// #1808).
+/// A node restarted during a membership change and recovered the wrong membership (openraft #1242, #1808).
 fn restart_amid_membership_change() -> Plan {
     let leave = (2_000, 0, Fault::Leave { node: 2 });
     let kills = (0..4).map(|round| (2_300 + round * 1_500, 300, Fault::Kill { node: round as usize % 2 }));
     Plan { nodes: 4, snapshot_every: 40, ..plan(8, kills.chain([leave])) }
 }
 
-/// A message from one partition of the data to another was lost while all nodes were started again one by one, and it
-/// took days until somebody saw it (camunda #63712).
+/// A message between shards was lost in a rolling restart, and the loss went unnoticed for days (camunda #63712).
 fn message_lost_in_rolling_restart() -> Plan {
     Plan { shards: 3, ..plan(9, (0..6).map(|round| (round * 2_200, 700, Fault::Restart { node: round as usize % 3 }))) }
 }
 
-/// The engine was started again, and a step that had been done was done once more, as if for the first time (hatchet
-/// #552).
+/// After an engine restart, a completed step ran again as if for the first time (hatchet #552).
 fn step_runs_twice_after_restart() -> Plan {
     plan(10, (0..8).map(|round| (round * 1_700, 150, Fault::Kill { node: round as usize % 3 })))
 }
 
-/// After a short break of the network the gateway had forgotten its streams, and workers waited for ever (camunda
-/// #14771).
+/// After a brief network outage, the gateway forgot its streams and workers waited forever (camunda #14771).
 fn streams_forgotten_after_a_blip() -> Plan {
     plan(11, (0..12).map(|round| (round * 1_200, 300, Fault::Loss { node: round as usize % 3, per_mille: 400 })))
 }
 
-/// The clock of a leader jumps, and timers fire early, all at once, or never.
+/// A leader's clock jumps, which could make timers fire early, all at once or never.
 fn timers_by_a_wrong_clock() -> Plan {
     let leads = (0..2).map(|shard| (200, 0, Fault::Transfer { node: 0, shard }));
     let clock = |at_ms, node, ahead_ms| (at_ms, 3_000, Fault::Clock { node, ahead_ms });
@@ -139,8 +133,7 @@ fn timers_by_a_wrong_clock() -> Plan {
     plan(12, leads.chain(clocks).chain(kills))
 }
 
-/// A leader heard everybody and was heard by nobody. It took whatever came and never came to an end with it (restate
-/// #5033).
+/// A leader could receive but not send. It kept accepting requests that it could never complete (restate #5033).
 fn leader_nobody_hears() -> Plan {
     let deaf = (0..3).flat_map(|node: usize| {
         let at_ms = 1_000 + 4_500 * node as u64;
@@ -149,8 +142,8 @@ fn leader_nobody_hears() -> Plan {
     plan(13, deaf)
 }
 
-/// Our own: a node was to leave, and its successor came back only when nobody listened to the leaving one any more. It
-/// never got away.
+/// A past Orbit bug: the successor of a leaving node came back only after the others had stopped listening to that
+/// node, so it could never finish leaving.
 fn successor_ready_late() -> Plan {
     let faults = [
         (4_039, 8_356, Fault::Kill { node: 2 }),
@@ -171,16 +164,16 @@ fn successor_ready_late() -> Plan {
     }
 }
 
-/// Our own: the power was gone, and of six nodes three came back, enough for the shard. They took its time from the
-/// log, twenty seconds behind, because three clocks of six were no majority, and later it leapt.
+/// A past Orbit bug: after a power cut, three of six nodes came back, which was a quorum of the shard but not a
+/// majority of clocks. The shard took its time from the log, twenty seconds behind, and later jumped forward.
 fn half_of_the_nodes_back() -> Plan {
     let gone = |nodes: [usize; 3], for_ms| (2_000, for_ms, Fault::Power { nodes: nodes.into() });
     let faults = [gone([1, 3, 5], 20_000), gone([0, 2, 4], 40_000)];
     Plan { nodes: 6, shards: 1, callers: 3, contestants: 0, trouble_ms: 50_000, ..plan(100, faults) }
 }
 
-/// An operator raised the format in the middle of an upgrade, and again when one node was still to come. Had it been
-/// raised, the old ones could not have read their own data any more. Random documents run meanwhile.
+/// An operator requests a format upgrade during a rolling upgrade, and again while one node is still old. If it
+/// succeeded, old nodes could no longer read their own data. Random documents run meanwhile.
 fn format_raised_too_early() -> Plan {
     let raises = [2_500, 8_000, 14_000].map(|at_ms| (at_ms, 0, Fault::Raise { node: 0 }));
     let upgrades = [0, 1].map(|node: usize| (1_000 + 5_000 * node as u64, 700, Fault::Upgrade { node }));

@@ -1,52 +1,52 @@
-//! What came of a run.
+//! The result and coverage of a run.
 
 use std::collections::BTreeMap;
 
 use orbit_cluster_tests::race;
 use serde::{Deserialize, Serialize};
 
-/// What callers do, as [`Coverage::operations`] names it.
+/// The kinds of client operation in [`Coverage::operations`].
 const OPERATIONS: [&str; 7] = ["start", "signal", "query", "cancel", "wait", "history", "list"];
 
-/// How much a run has tried: too little makes a good end say nothing.
+/// Counts what a run exercised. A pass with little coverage proves little.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Coverage {
-    /// Processes that ended while they led a shard.
+    /// Crashes of a node that led a shard.
     pub leaders_hit: u64,
-    /// Those that led none.
+    /// Crashes of a node that led no shard.
     pub others_hit: u64,
-    /// Leaders of shards that were cut off with less than half of the nodes.
+    /// Shard leaders that a partition left without a majority.
     pub leaders_in_minority: u64,
-    /// Those that were cut off from less than half.
+    /// Shard leaders on the majority side of a partition.
     pub leaders_in_majority: u64,
-    /// Leaders of shards that stood still.
+    /// Shard leaders that were paused.
     pub leaders_paused: u64,
-    /// How often a shard was led by another node than before.
+    /// Changes of shard leader.
     pub leader_changes: u64,
-    /// Snapshots that nodes got of others, as far as their disks are there.
+    /// Snapshots installed from peers. Those on disks that were later wiped are not counted.
     pub snapshots_installed: u64,
     /// Disks that were lost.
     pub disks_lost: u64,
-    /// Nodes that left while the cluster worked.
+    /// Nodes that left the running cluster.
     pub left: u64,
-    /// Runs in which the format of the cluster was raised.
+    /// Runs in which the cluster format was upgraded.
     pub raised: u64,
-    /// Batches that were written and lost with the power.
+    /// Unsynced batches that were lost in crashes.
     pub writes_lost: u64,
     /// Executions that were started and have ended.
     pub executions: u64,
-    /// Tasks that workers were handed.
+    /// Tasks that workers received.
     pub hand_overs: u64,
     /// Results that were accepted.
     pub results: u64,
-    /// What callers asked for and got, by its kind.
+    /// Successful client operations, by kind.
     pub operations: BTreeMap<String, u64>,
-    /// Which of two that cannot both be first was, and how often.
+    /// Counts of race outcomes.
     pub orders: BTreeMap<String, u64>,
 }
 
 impl Coverage {
-    /// What never came in many runs, though it should have: without it they say little.
+    /// The situations that never occurred, although a large batch of runs should cover each.
     #[must_use]
     pub fn missing(&self) -> Vec<&'static str> {
         let counts = [
@@ -105,37 +105,37 @@ impl std::ops::Add<&Self> for Coverage {
     }
 }
 
-/// Whether everything was as it must be.
+/// The outcome of a run.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Outcome {
-    /// It was.
+    /// No violation was found.
     Valid,
-    /// It was not.
+    /// A violation was found.
     Invalid,
-    /// Too little was tried to tell.
+    /// The run did too little work to count.
     Unknown,
 }
 
-/// What came of a run.
+/// The result of a run.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Verdict {
     /// The seed of its plan.
     pub seed: u64,
-    /// Whether all was well.
+    /// The outcome.
     pub outcome: Outcome,
-    /// What was not.
+    /// The violations.
     pub faults: Vec<String>,
-    /// What was tried.
+    /// The coverage.
     pub coverage: Coverage,
-    /// How long it was, in simulated time.
+    /// The duration, in simulated time.
     pub simulated_ms: u64,
-    /// A hash of all that happened: the same for the same plan.
+    /// A hash of all histories. The same plan gives the same hash.
     pub digest: String,
 }
 
 impl Verdict {
-    /// Judges what was found.
+    /// Derives the outcome from the violations and the coverage.
     pub(crate) fn of(seed: u64, faults: Vec<String>, coverage: Coverage, simulated_ms: u64, digest: String) -> Self {
         let outcome = match () {
             () if !faults.is_empty() => Outcome::Invalid,
@@ -151,7 +151,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_never_came_is_named() {
+    fn missing_coverage_is_listed() {
         let once = |names: &[&str]| names.iter().map(|name| ((*name).to_owned(), 1)).collect();
         let one = Coverage {
             leaders_hit: 1,
