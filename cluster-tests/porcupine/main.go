@@ -1,7 +1,7 @@
-// Reads histories of a register and says of each whether porcupine agrees with the verdict that comes with it.
+// Checks register histories with porcupine, and compares each result with the verdict of Orbit's checker.
 //
-// A line is {"exists": bool, "calls": [[begin, end, kind, from, to, answer], …]}. An end of 0 and an answer of -1: nobody
-// knows. They are written by the tests of cluster-tests/src/linear.rs.
+// A line is {"exists": bool, "calls": [[begin, end, kind, from, to, answer], …]}. An end of 0 or an answer of -1
+// means unknown. The tests of cluster-tests/src/linear.rs write these lines.
 package main
 
 import (

@@ -1,4 +1,4 @@
-//! Where a node listens.
+//! The listen addresses of a node.
 
 use std::path::Path;
 
@@ -6,25 +6,25 @@ use serde::{Deserialize, Serialize};
 
 use crate::Error;
 
-/// `host:port` of each surface, as `addresses.json` in the data folder has them.
+/// The `host:port` of each listener, as in `addresses.json` in the data directory.
 #[derive(Debug, Clone, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct Addresses {
     /// The HTTP API.
     pub http: String,
     /// The gRPC API.
     pub grpc: String,
-    /// Other nodes.
+    /// The port for other nodes.
     pub peer: String,
     /// Health and metrics.
     pub health: String,
 }
 
 impl Addresses {
-    /// Reads what a node has written into its data folder.
+    /// Reads the addresses that a node wrote to its data directory.
     ///
     /// # Errors
     ///
-    /// When it is not there, or not so.
+    /// The file is missing or malformed.
     pub fn read(data_dir: &Path) -> Result<Self, Error> {
         let path = data_dir.join("addresses.json");
         let text = std::fs::read(&path).map_err(Error::file("reading", &path))?;

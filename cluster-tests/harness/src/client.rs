@@ -17,11 +17,11 @@ use crate::pages::Pages;
 use crate::recorder::{Outcome, Recorder};
 use crate::{Addresses, Dial, Error};
 
-/// How long one answer may take unless it is said otherwise: longer than any wait that is asked for here.
+/// The default request timeout. It exceeds every long poll in the tests.
 const ANSWER_TIME_MAX: Duration = Duration::from_secs(15);
-/// After how long without a connection there is none.
+/// The connect timeout.
 const CONNECT_TIME_MAX: Duration = Duration::from_secs(3);
-/// Between two attempts of [`Client::settle`].
+/// Pause between the attempts of [`Client::settle`].
 const PAUSE: Duration = Duration::from_millis(20);
 
 /// A request to one node.
@@ -37,7 +37,8 @@ pub struct Request {
 }
 
 impl Request {
-    /// Reads. `name` is what the operation is to checkers (`read`), `key` what it is about: most often an execution id.
+    /// A GET request. For the checkers, `name` is the kind of operation, such as `read`, and `key` is its subject,
+    /// usually an execution id.
     #[must_use]
     pub fn get(name: &str, key: &str, path: &str) -> Self {
         let (path, media_type) = (path.to_owned(), "application/json");
@@ -45,7 +46,7 @@ impl Request {
         Self { name, key, method: Method::GET, path, media_type, body: None, input: Value::Null }
     }
 
-    /// Writes, with a body of JSON, which is recorded as its input.
+    /// A POST request. Its JSON body is recorded as the input.
     #[must_use]
     pub fn post(name: &str, key: &str, path: &str, body: Value) -> Self {
         let text = Some(body.to_string());
@@ -66,7 +67,7 @@ impl Request {
         Self::post("start", execution_id, "/v1/executions", body)
     }
 
-    /// Waits for the end of an execution, for this long, and reads its state.
+    /// Waits up to `time` for an execution to end, and reads its state.
     #[must_use]
     pub fn wait(execution_id: &str, time: Duration) -> Self {
         let path = format!("/v1/executions/{execution_id}/wait?timeout_ms={}", time.as_millis());
@@ -77,57 +78,58 @@ impl Request {
 /// The connection to the nodes: real or simulated.
 #[derive(Debug)]
 enum Transport {
-    /// The network of the machine.
+    /// The real network.
     Machine(reqwest::Client),
-    /// Another one, and how long an answer may take.
+    /// A custom network, with the request timeout.
     Through(Dial, Duration),
 }
 
 /// The result of a call.
 enum CallResult {
     Answer(u16, Bytes),
-    /// Nobody heard it.
+    /// The request was never sent.
     NoConnection(String),
     Unknown(String),
 }
 
-/// A client: one process at a time, so a call takes it for itself.
+/// A client. It runs one operation at a time, so calls take `&mut self`.
 #[derive(Debug)]
 pub struct Client {
     recorder: Arc<Recorder>,
     transport: Transport,
-    /// `None` while an operation is under way, and after one whose outcome is unknown: it may still be going on.
+    /// The process number. `None` during an operation, and after one with an unknown outcome, which may still be
+    /// running.
     process: Option<u64>,
 }
 
 impl Client {
-    /// A client with process numbers of its own. Use it only within [`World::run`](crate::World::run).
+    /// Creates a client with its own process numbers. Use it only within [`World::run`](crate::World::run).
     ///
     /// # Errors
     ///
-    /// Those of the HTTP library.
+    /// The HTTP client cannot be built.
     pub fn new(recorder: &Arc<Recorder>) -> Result<Self, Error> {
         Self::patient(recorder, ANSWER_TIME_MAX)
     }
 
-    /// One that waits this long for an answer.
+    /// Creates a client with a custom request timeout.
     ///
     /// # Errors
     ///
-    /// Those of the HTTP library.
+    /// The HTTP client cannot be built.
     pub fn patient(recorder: &Arc<Recorder>, answer_time_max: Duration) -> Result<Self, Error> {
         let http = reqwest::Client::builder().timeout(answer_time_max).connect_timeout(CONNECT_TIME_MAX).no_proxy();
         let http = http.build().map_err(|error| Error::system("an HTTP client")(std::io::Error::other(error)))?;
         Ok(Self { recorder: Arc::clone(recorder), transport: Transport::Machine(http), process: None })
     }
 
-    /// One that reaches the nodes through another network, and waits this long for an answer.
+    /// Creates a client that connects through `dial`, with a custom request timeout.
     #[must_use]
     pub fn through(dial: Dial, recorder: &Arc<Recorder>, answer_time_max: Duration) -> Self {
         Self { recorder: Arc::clone(recorder), transport: Transport::Through(dial, answer_time_max), process: None }
     }
 
-    /// One attempt at one node.
+    /// Makes one attempt at one node.
     pub async fn call(&mut self, node: &Addresses, request: &Request) -> Outcome {
         let Request { name, key, input, .. } = request;
         let process = self.process.take().unwrap_or_else(|| self.recorder.process());
@@ -148,11 +150,11 @@ impl Client {
         outcome
     }
 
-    /// Goes round the nodes until one answers: status and body. Only for what may be repeated.
+    /// Tries the nodes in turn until one responds, and returns the status and body. The request must be idempotent.
     ///
     /// # Errors
     ///
-    /// When nobody answers within `time_limit`.
+    /// No node responds within `time_limit`.
     pub async fn settle(
         &mut self,
         nodes: &[Addresses],
@@ -174,11 +176,11 @@ impl Client {
         Err(Error::name("", "are no nodes"))
     }
 
-    /// The whole history of run 1 of an execution. `None`: there is no such execution.
+    /// Reads the whole history of an execution's newest run. `None` if the execution does not exist.
     ///
     /// # Errors
     ///
-    /// As for [`settle`](Self::settle), and when the answers are none.
+    /// As for [`settle`](Self::settle), or a response is not a history page.
     pub async fn history(
         &mut self,
         nodes: &[Addresses],
@@ -216,7 +218,7 @@ async fn over_the_machine(http: &reqwest::Client, node: &str, request: &Request)
     }
 }
 
-/// A call on a connection of its own.
+/// Makes a call on a new connection.
 async fn through(dial: &Dial, node: &str, request: &Request, answer_time_max: Duration) -> CallResult {
     let Request { method, path, media_type, body, .. } = request;
     let wire = match timeout(CONNECT_TIME_MAX, dial.open(node)).await {
@@ -228,7 +230,7 @@ async fn through(dial: &Dial, node: &str, request: &Request, answer_time_max: Du
         Ok(begun) => begun,
         Err(error) => return CallResult::NoConnection(error.to_string()),
     };
-    // Ends with this call.
+    // Dropping the set closes the connection when the call ends.
     let mut carried = JoinSet::new();
     carried.spawn(connection);
     let call = hyper::Request::builder().method(method).uri(path).header("host", node);
@@ -252,7 +254,7 @@ async fn through(dial: &Dial, node: &str, request: &Request, answer_time_max: Du
     }
 }
 
-/// What an answer says of the operation.
+/// Classifies a response.
 fn outcome(status: u16, bytes: &[u8]) -> Outcome {
     let output: Value = match serde_json::from_slice(bytes) {
         _ if bytes.is_empty() => Value::Null,
@@ -271,7 +273,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_surely_did_not_happen_is_told_from_what_nobody_knows() {
+    fn definite_refusals_are_distinguished_from_unknown_outcomes() {
         let of = |status, code: &str| outcome(status, json!({"error": {"code": code}}).to_string().as_bytes());
         assert_eq!(of(503, "NO_LEADER"), Outcome::Refused("NO_LEADER".into()));
         assert_eq!(of(429, "OVERLOADED"), Outcome::Refused("OVERLOADED".into()));

@@ -1,4 +1,4 @@
-//! How clients and workers reach a node where the network is not that of the machine.
+//! Connections over a custom network, such as a simulated one.
 
 use std::fmt;
 use std::io;
@@ -7,14 +7,14 @@ use std::sync::Arc;
 use futures::future::BoxFuture;
 use tokio::io::{AsyncRead, AsyncWrite};
 
-/// A connection, whatever carries it.
+/// A connection over any transport.
 pub trait Wire: AsyncRead + AsyncWrite + Unpin + Send {}
 
 impl<T: AsyncRead + AsyncWrite + Unpin + Send> Wire for T {}
 
 type Opening = BoxFuture<'static, io::Result<Box<dyn Wire>>>;
 
-/// Opens connections to `host:port`, say in a simulated network. A clone is another handle to the same.
+/// Opens connections to `host:port`. Clones share the same connect function.
 #[derive(Clone)]
 pub struct Dial(Arc<dyn Fn(String) -> Opening + Send + Sync>);
 
@@ -25,12 +25,12 @@ impl fmt::Debug for Dial {
 }
 
 impl Dial {
-    /// One that opens them like this.
+    /// Creates a dialer from a connect function.
     pub fn new(open: impl Fn(String) -> Opening + Send + Sync + 'static) -> Self {
         Self(Arc::new(open))
     }
 
-    /// Opens one.
+    /// Opens a connection.
     pub(crate) fn open(&self, address: &str) -> Opening {
         (self.0)(address.to_owned())
     }

@@ -11,13 +11,13 @@ use nix::mount::{MntFlags, MsFlags, mount, umount2};
 use crate::Error;
 use crate::power::Image;
 
-/// What kind of disk.
+/// The kind of disk.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub enum Disk {
-    /// A folder where the world is.
+    /// A folder in the world's folder.
     #[default]
     Folder,
-    /// A file system in memory of so many MiB. What is on it is gone with the world, also when the test fails.
+    /// An in-memory file system. Its contents are lost with the world, even if the test fails.
     Tmpfs {
         /// Its size in MiB.
         mib: u32,
@@ -29,7 +29,7 @@ pub enum Disk {
     },
 }
 
-/// A disk in use. Dropped, it is no longer mounted; what is in a folder stays.
+/// A mounted disk. Dropping it unmounts it. A plain folder keeps its contents.
 #[derive(Debug)]
 pub struct MountedDisk {
     path: PathBuf,
@@ -38,11 +38,11 @@ pub struct MountedDisk {
 }
 
 impl MountedDisk {
-    /// Makes one at `path`.
+    /// Creates a disk at `path`.
     ///
     /// # Errors
     ///
-    /// Without the right to mount.
+    /// The process may not mount file systems.
     pub fn new(path: PathBuf, kind: Disk) -> Result<Self, Error> {
         std::fs::create_dir_all(&path).map_err(Error::file("making", &path))?;
         if let Disk::Tmpfs { mib } = kind {
@@ -62,7 +62,7 @@ impl MountedDisk {
         self.image.as_ref().ok_or_else(|| Error::File { path: self.path.clone(), why: why.to_owned() })
     }
 
-    /// The folder for data; what fills the disk lies beside it.
+    /// The data directory. The ballast file that fills the disk is next to it.
     #[must_use]
     pub fn data(&self) -> PathBuf {
         self.path.join("data")
@@ -72,11 +72,11 @@ impl MountedDisk {
         self.path.join("ballast")
     }
 
-    /// Takes all the room that is left.
+    /// Fills all remaining space.
     ///
     /// # Errors
     ///
-    /// On a folder, which would fill the machine's disk; and when something else than the want of room ends it.
+    /// The disk is a plain folder, so this would fill the host's disk. Or a write fails other than for lack of space.
     pub fn fill(&self) -> Result<(), Error> {
         // Allocating is much faster than writing, but cannot take the last blocks.
         self.fill_to(96)?;
@@ -95,7 +95,7 @@ impl MountedDisk {
         Ok(())
     }
 
-    /// Takes or gives back as much as it needs for this share of the disk to be in use, in percent.
+    /// Resizes the ballast so that `percent` of the disk is in use.
     ///
     /// # Errors
     ///
@@ -122,7 +122,7 @@ impl MountedDisk {
         let found = rustix::fs::statvfs(&self.path).map_err(Error::file("measuring", &self.path))?;
         let others = ((found.f_blocks - found.f_bfree) * found.f_frsize).saturating_sub(has);
         let wants = (found.f_blocks * found.f_frsize / 100 * percent).saturating_sub(others);
-        // Whoever looks meanwhile may see something between: wait for what follows from it.
+        // A node may see an intermediate size, so tests must wait for the level that they expect.
         if wants > has {
             let taken = rustix::fs::fallocate(&file, rustix::fs::FallocateFlags::empty(), 0, wants);
             return taken.map_err(Error::file("filling", &ballast));
@@ -131,21 +131,21 @@ impl MountedDisk {
         Ok(())
     }
 
-    /// Gives back what [`fill`](Self::fill) took.
+    /// Frees the space that [`fill`](Self::fill) took.
     ///
     /// # Errors
     ///
-    /// When it is not filled.
+    /// The disk is not filled.
     pub fn free(&self) -> Result<(), Error> {
         let ballast = self.ballast();
         std::fs::remove_file(&ballast).map_err(Error::file("removing", &ballast))
     }
 
-    /// Loses all data.
+    /// Deletes the data directory.
     ///
     /// # Errors
     ///
-    /// Those of the machine.
+    /// The directory cannot be removed.
     pub fn wipe(&self) -> Result<(), Error> {
         let data = self.data();
         match std::fs::remove_dir_all(&data) {
@@ -163,7 +163,7 @@ impl Drop for MountedDisk {
     }
 }
 
-/// Takes a file system away, also from those who still have files open. What fails here is found by the next world.
+/// Unmounts lazily, so open files do not prevent it. If it fails, the next world's sweep cleans up.
 pub(crate) fn unmount(path: &Path) {
     let _ = umount2(path, MntFlags::MNT_DETACH);
 }

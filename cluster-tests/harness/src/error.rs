@@ -1,75 +1,75 @@
-//! What goes wrong with a world. None of it says anything about the product: a harness fault is no verdict.
+//! Errors of the harness itself. They say nothing about the system under test.
 
 use std::path::{Path, PathBuf};
 
-/// Why the harness could not do what was asked.
+/// A harness failure.
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
-    /// The machine refused something.
+    /// A system call failed.
     #[error("{what}: {source}")]
     System {
-        /// What was tried.
+        /// The attempted operation.
         what: String,
-        /// What the machine said.
+        /// The underlying error.
         source: std::io::Error,
     },
     /// A program that the harness calls failed.
     #[error("`{command}` ended with {status}: {said}")]
     Program {
-        /// What was called.
+        /// The command line.
         command: String,
-        /// How it ended.
+        /// Its exit status.
         status: std::process::ExitStatus,
-        /// What it said on standard error.
+        /// Its standard error.
         said: String,
     },
-    /// A name that is not in this world, or is taken, or cannot be a name.
+    /// A name is unknown, taken or invalid.
     #[error("{name:?} {why}")]
     Name {
         /// The name.
         name: String,
-        /// What is wrong with it.
+        /// The reason.
         why: &'static str,
     },
-    /// A node is in a state in which this cannot be done to it.
+    /// The node's state does not allow the operation.
     #[error("{node} {why}")]
     State {
-        /// Which node.
+        /// The node's name.
         node: String,
-        /// In which state.
+        /// Its state.
         why: &'static str,
     },
     /// A node did not become ready.
     #[error("{node} is not ready: {why}; the end of its log:\n{log}")]
     NotReady {
-        /// Which node.
+        /// The node's name.
         node: String,
-        /// How that showed.
+        /// The reason.
         why: String,
-        /// Its last lines.
+        /// The end of its log.
         log: String,
     },
     /// `ORBIT_BIN` names no binary.
     #[error("ORBIT_BIN is {0:?}, which is no file; `scripts/checked orbit` builds a node and prints where it is")]
     Binary(Option<PathBuf>),
-    /// A file is not what it should be.
+    /// A file is invalid.
     #[error("{}: {why}", path.display())]
     File {
-        /// Which.
+        /// Its path.
         path: PathBuf,
-        /// What is wrong.
+        /// The reason.
         why: String,
     },
 }
 
 impl Error {
-    /// For `map_err`: the machine refused `what`.
+    /// A `map_err` adapter for a failed system call.
     pub(crate) fn system<E: Into<std::io::Error>>(what: impl Into<String>) -> impl FnOnce(E) -> Self {
         let what = what.into();
         move |source| Self::System { what, source: source.into() }
     }
 
-    /// For `map_err`: the machine refused to do something with a file.
+    /// A `map_err` adapter for a failed file operation.
     pub(crate) fn file<E: Into<std::io::Error>>(what: &str, path: &Path) -> impl FnOnce(E) -> Self {
         Self::system(format!("{what} {}", path.display()))
     }

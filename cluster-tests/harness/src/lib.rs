@@ -1,4 +1,5 @@
-//! Worlds of node processes: networks that are cut, disks that are full, clients that write down what they are told.
+//! A test harness for real node processes, with network partitions, disk faults and recording clients. A [`World`] is
+//! one isolated test environment.
 //!
 //! ```no_run
 //! use std::sync::Arc;
@@ -21,30 +22,30 @@
 //! # }
 //! ```
 //!
-//! **A test runs at the clients' place.** [`World::run`] runs it on threads that are in a network namespace of the
-//! world, the one with the bridge. So every library reaches the nodes by plain addresses, without a connector of ours
-//! in between that could hide a reset or a silence; no cable leads into the network of the machine, so worlds beside
-//! each other share out no addresses. The price is that a test is a plain `#[test]` that calls `run`, no
-//! `#[tokio::test]`.
+//! **A test runs in the clients' network namespace.** [`World::run`] runs it on threads in the namespace that holds the
+//! bridge. Any library can therefore reach the nodes by plain addresses, with no proxy that could hide a reset or a
+//! timeout. No link leads to the host's network, so concurrent worlds need not coordinate their addresses. In return, a
+//! test must be a plain `#[test]` that calls `run`, not a `#[tokio::test]`.
 //!
-//! **Nothing stays.** When a [`World`] is dropped, its processes, mounts and folder go; the folder of a test that
-//! panicked is kept as `failed-…`. A test that is killed takes its processes and networks along; its mounts and folders
-//! are removed by the next world in the same root ([`mod@sweep`]). It needs root, and the programs `ip`, `nft` and
-//! `setpriv`.
+//! **Nothing is left behind.** Dropping a [`World`] removes its processes, mounts and folder. The folder of a test that
+//! panicked is kept as `failed-…`. If a test is killed, its processes and networks end with it, and the next world in
+//! the same root removes its mounts and folders ([`mod@sweep`]).
+//!
+//! The harness needs root, and the programs `ip`, `nft` and `setpriv`.
 //!
 //! Read the modules in this order:
 //!
-//! - [`world`]: all of it together;
-//! - [`node`]: what can be done to a node, with [`launch`], [`config`], [`addresses`];
-//! - [`links`]: cut and healed, with [`network`]: how nodes are wired;
-//! - [`disk`]: filled and wiped;
+//! - [`world`]: the test environment;
+//! - [`node`]: controls a node, with [`launch`], [`config`] and [`addresses`];
+//! - [`links`]: partitions and healing, on the topology in [`network`];
+//! - [`disk`]: fills and wipes disks;
 //! - [`power`]: power cuts that lose or damage unsynced data;
-//! - [`worker`]: workers that go from node to node and keep a ledger, in the [`notebook`] that all share;
-//! - [`client`]: operations one by one, each recorded ([`recorder`]); histories in [`pages`];
-//! - [`load`]: workflows, callers who start them, and the verdict over what all were told;
-//! - [`dial`]: the same clients and workers in a simulated network;
-//! - [`namespace`], [`process`]: what the kernel is asked for;
-//! - [`owner`], [`mod@sweep`]: whose a world is, and what becomes of those of the dead;
+//! - [`worker`]: workers that fail over between nodes and record their tasks in the shared [`notebook`];
+//! - [`client`]: an HTTP client whose operations go to the [`recorder`]; [`pages`]: reads histories;
+//! - [`load`]: workloads, their callers and the final checks;
+//! - [`dial`]: connects the same clients and workers to a simulated network;
+//! - [`namespace`], [`process`]: wrappers for kernel features;
+//! - [`owner`], [`mod@sweep`]: cleanup after killed tests;
 //! - [`error`].
 
 #![warn(missing_docs)]
@@ -92,7 +93,7 @@ pub use sweep::sweep;
 pub use worker::{Job, Plan, Worker};
 pub use world::World;
 
-/// A test that panicked while it held the lock has failed; the others go on with what is there.
+/// Ignores poisoning. The test that panicked has already failed, and others can use the data as it is.
 fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
     mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }

@@ -1,8 +1,7 @@
-//! Links between places, cut and healed.
+//! Cuts and heals the links between hosts.
 //!
-//! A cut acts where packets arrive: the sender sends, and what it sends is gone. So `a` cannot tell a cut link to `b`
-//! from a `b` that is silent. A TCP connection needs both directions: cut one, and data still arrive the other way, but
-//! no acknowledgement comes back.
+//! A cut drops packets at the receiver, so sending still succeeds, and `a` cannot tell a cut link from a silent `b`.
+//! TCP needs both directions: if one is cut, data still arrives the other way but is never acknowledged.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write;
@@ -11,19 +10,19 @@ use std::sync::{Arc, Mutex};
 
 use crate::{Error, Namespace, lock};
 
-/// The name of the place where the clients are.
+/// The host name of the clients.
 pub const CLIENTS: &str = "clients";
 
-/// What becomes of packets on a link that is cut.
+/// The effect of a cut on packets.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Cut {
-    /// They are gone, and nobody is told.
+    /// They are dropped silently.
     Silent,
-    /// The sender is told: a reset for TCP, `port unreachable` for the rest.
+    /// They are rejected, with a reset for TCP and `port unreachable` for other protocols.
     Rejected,
 }
 
-/// A link in one direction, by the names of its ends: from whom, to whom.
+/// A directed link: the names of its source and destination.
 pub type Link = (String, String);
 
 #[derive(Debug)]
@@ -33,7 +32,7 @@ struct Host {
     namespace: Arc<Namespace>,
 }
 
-/// All links of a world. Each call changes the rules of one place after the other, each place's at once.
+/// All links of a world. A change is atomic on each host, but hosts are updated one after another.
 #[derive(Debug, Default)]
 pub struct Links {
     places: Mutex<Vec<Host>>,
@@ -50,17 +49,17 @@ impl Links {
         Ok(())
     }
 
-    /// What is cut now.
+    /// The current cuts.
     #[must_use]
     pub fn cuts(&self) -> BTreeMap<Link, Cut> {
         lock(&self.cuts).clone()
     }
 
-    /// Cuts what goes from one place to another; what goes back still does.
+    /// Cuts the link from one host to another. The opposite direction still works.
     ///
     /// # Errors
     ///
-    /// Unknown names.
+    /// A name is unknown.
     pub fn cut_one_way(&self, from: &str, to: &str, how: Cut) -> Result<(), Error> {
         self.change(|cuts| _ = cuts.insert(link(from, to), how))
     }
@@ -69,16 +68,16 @@ impl Links {
     ///
     /// # Errors
     ///
-    /// Unknown names.
+    /// A name is unknown.
     pub fn cut_each(&self, links: &[(&str, &str)], how: Cut) -> Result<(), Error> {
         self.change(|cuts| cuts.extend(links.iter().map(|(from, to)| (link(from, to), how))))
     }
 
-    /// Cuts both directions between two places.
+    /// Cuts both directions between two hosts.
     ///
     /// # Errors
     ///
-    /// Unknown names.
+    /// A name is unknown.
     pub fn cut(&self, one: &str, other: &str, how: Cut) -> Result<(), Error> {
         self.change(|cuts| {
             cuts.insert(link(one, other), how);
@@ -90,7 +89,7 @@ impl Links {
     ///
     /// # Errors
     ///
-    /// Unknown names.
+    /// A name is unknown.
     pub fn isolate(&self, node: &str, how: Cut) -> Result<(), Error> {
         let others: Vec<String> = self.nodes().into_iter().filter(|other| other != node).collect();
         self.change(|cuts| {
@@ -101,13 +100,13 @@ impl Links {
         })
     }
 
-    /// Lets those see each other that have a group in common, and nobody else. A node in two groups is a bridge
-    /// between them, one in no group is alone. The clients take part if a group names them ([`CLIENTS`]); else nothing
-    /// changes for them. Replaces earlier cuts between those who take part.
+    /// Partitions the nodes so that two can communicate only if they share a group. A node in two groups is a bridge,
+    /// and a node in none is isolated. The clients are affected only if a group names [`CLIENTS`]. Replaces earlier
+    /// cuts between the affected hosts.
     ///
     /// # Errors
     ///
-    /// Unknown names.
+    /// A name is unknown.
     pub fn partition(&self, groups: &[&[&str]], how: Cut) -> Result<(), Error> {
         let mut parties = self.nodes();
         parties.extend(groups.iter().any(|group| group.contains(&CLIENTS)).then(|| CLIENTS.to_owned()));
@@ -128,20 +127,20 @@ impl Links {
         })
     }
 
-    /// Heals both directions between two places.
+    /// Heals both directions between two hosts.
     ///
     /// # Errors
     ///
-    /// Those of the machine.
+    /// `nft` fails.
     pub fn heal_between(&self, one: &str, other: &str) -> Result<(), Error> {
         self.change(|cuts| cuts.retain(|cut, _| *cut != link(one, other) && *cut != link(other, one)))
     }
 
-    /// Heals everything.
+    /// Heals all links.
     ///
     /// # Errors
     ///
-    /// Those of the machine.
+    /// `nft` fails.
     pub fn heal(&self) -> Result<(), Error> {
         self.change(BTreeMap::clear)
     }
@@ -150,7 +149,7 @@ impl Links {
         lock(&self.places).iter().map(|place| place.name.clone()).filter(|name| name != CLIENTS).collect()
     }
 
-    /// Makes the rules of each place those of the cuts that lead to it, where these have changed.
+    /// Applies `change` to the cuts, and updates the rules of each host whose incoming links changed.
     fn change(&self, change: impl FnOnce(&mut BTreeMap<Link, Cut>)) -> Result<(), Error> {
         let places = lock(&self.places);
         let mut cuts = lock(&self.cuts);
@@ -176,7 +175,7 @@ fn link(from: &str, to: &str) -> Link {
     (from.to_owned(), to.to_owned())
 }
 
-/// What replaces the two sets of a place.
+/// The `nft` script that replaces the two address sets of a host.
 fn rules(places: &[Host], cuts: &BTreeMap<Link, Cut>, to: &Host) -> String {
     let mut script = String::new();
     for (set, how) in [("silent", Cut::Silent), ("rejected", Cut::Rejected)] {

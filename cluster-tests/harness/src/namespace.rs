@@ -1,9 +1,8 @@
-//! A network namespace with a thread that lives in it.
+//! A network namespace, owned by a thread.
 //!
-//! A namespace belongs to a thread, and a thread or process that is made there is born into it. So nothing has a name
-//! that could be left behind: when the threads and processes in it have ended, the namespace is gone, and with it its
-//! links and rules. What the thread starts can also be told to die with it (`process.rs`), because the kernel counts
-//! the *thread* that starts a process as its parent.
+//! New threads and processes inherit the namespace of the thread that creates them, so the namespace needs no name that
+//! could leak. It disappears, with its links and rules, when its last thread or process ends. The kernel treats the
+//! spawning *thread* as a process's parent, so processes can be set to die with this thread (`process.rs`).
 
 use std::any::Any;
 use std::fs::File;
@@ -20,7 +19,7 @@ use crate::Error;
 
 type Job = Box<dyn FnOnce() + Send>;
 
-/// A namespace; it ends when this is dropped and nothing runs in it any more.
+/// A network namespace. It ends once this is dropped and nothing else runs in it.
 #[derive(Debug)]
 pub struct Namespace {
     jobs: Option<mpsc::Sender<Job>>,
@@ -30,18 +29,18 @@ pub struct Namespace {
 }
 
 impl Namespace {
-    /// An empty one, with its loopback up. `name` is what the thread is called.
+    /// Creates an empty namespace with its loopback interface up. `name` names the thread.
     ///
     /// # Errors
     ///
-    /// Without the right to make one, or without the program `ip`.
+    /// The process may not create namespaces, or `ip` is missing.
     pub fn new(name: &str) -> Result<Self, Error> {
         let (jobs, waiting) = mpsc::channel::<Job>();
         let (tell, told) = mpsc::channel();
         let live = move || {
             let made = unshare(CloneFlags::CLONE_NEWNET).map(|()| rustix::thread::gettid().as_raw_nonzero());
             let stay = made.is_ok();
-            // Nobody waits for it only when the thread that asked has ended.
+            // This fails only if the calling thread has ended.
             let _ = tell.send(made);
             while let (true, Ok(job)) = (stay, waiting.recv()) {
                 job();
@@ -58,17 +57,17 @@ impl Namespace {
         Ok(namespace)
     }
 
-    /// Where the kernel shows it, for `nsenter --net=…` and `ip`.
+    /// Its path in `/proc`, for `nsenter --net=…` and `ip`.
     #[must_use]
     pub fn path(&self) -> &Path {
         &self.path
     }
 
-    /// Does something in it: sockets that `work` opens belong there. A panic in it is the caller's.
+    /// Runs `work` in the namespace, so the sockets that it opens belong there.
     ///
     /// # Panics
     ///
-    /// When `work` does.
+    /// If `work` panics.
     pub fn run<T: Send + 'static>(&self, work: impl FnOnce() -> T + Send + 'static) -> T {
         let (tell, told) = mpsc::channel::<Result<T, Box<dyn Any + Send>>>();
         let job: Job = Box::new(move || _ = tell.send(catch_unwind(AssertUnwindSafe(work))));
@@ -76,16 +75,16 @@ impl Namespace {
         match told.recv() {
             Ok(Ok(result)) => result,
             Ok(Err(panic)) => resume_unwind(panic),
-            // The thread ends only in `drop`, and a panic of a job does not end it.
+            // The thread ends only in `drop`, and survives a job's panic.
             Err(_) => unreachable!("the thread of a namespace has ended (job taken: {sent})"),
         }
     }
 
-    /// Moves the calling thread into it, for good.
+    /// Moves the calling thread into the namespace permanently.
     ///
     /// # Errors
     ///
-    /// Without the right to.
+    /// The process may not enter namespaces.
     pub fn enter(&self) -> Result<(), Error> {
         setns(&self.link, CloneFlags::CLONE_NEWNET).map_err(Error::system("entering a network namespace"))
     }
@@ -142,7 +141,7 @@ impl Drop for Namespace {
     fn drop(&mut self) {
         drop(self.jobs.take());
         if let Some(thread) = self.thread.take() {
-            // Jobs hand their panics to their callers.
+            // Panics of jobs have already reached their callers.
             let _ = thread.join();
         }
     }

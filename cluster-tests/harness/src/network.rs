@@ -1,4 +1,4 @@
-//! The network of a world: a bridge in a namespace of its own, and each node behind a cable of its own.
+//! The network of a world: a bridge in the clients' namespace, with a veth pair to each node's namespace.
 //!
 //! ```text
 //!   clients' namespace                        a node's namespace
@@ -8,22 +8,22 @@
 //! └─────────────────────────────┘
 //! ```
 //!
-//! No cable leads out, so all worlds have the same addresses, and none can take away an address of the machine.
+//! No link leads outside, so all worlds use the same addresses without conflicting with the host's.
 
 use std::net::Ipv4Addr;
 use std::sync::Arc;
 
 use crate::{Error, Namespace};
 
-/// Where the clients of each world are: the test itself, its workers, the servers that it plays.
+/// The address of the clients: the test itself, its workers and its mock servers.
 pub const CLIENTS: Ipv4Addr = Ipv4Addr::new(10, 77, 0, 1);
 /// The name of the bridge device in the clients' namespace.
 pub const BRIDGE: &str = "bridge";
-/// How many nodes a world can have.
+/// Maximum number of nodes in a world.
 pub const NODES_MAX: u8 = 100;
 
-/// What the rules of a namespace are made of: whose packets are dropped, and whose are answered with a refusal. A
-/// refusal itself always passes, or two sides that refuse each other would never hear of it.
+/// The firewall of a namespace, with one set of senders to drop and one to reject. Rejections themselves always pass,
+/// or two hosts that reject each other would never receive them.
 const RULES: &str = "
 table inet orbit {
   set silent { type ipv4_addr; }
@@ -39,11 +39,11 @@ table inet orbit {
 }
 ";
 
-/// The clients' end: their namespace with the bridge. `name` is what its thread is called.
+/// Creates the clients' namespace with the bridge. `name` names its thread.
 ///
 /// # Errors
 ///
-/// Without the right to make one, or without `ip` and `nft`.
+/// The process may not create namespaces, or `ip` or `nft` is missing.
 pub fn bridge(name: &str) -> Result<Namespace, Error> {
     let namespace = Namespace::new(name)?;
     // By default a bridge takes the MAC address of a port. Changing its ports would then invalidate the ARP caches.
@@ -61,11 +61,11 @@ pub fn port(address: Ipv4Addr) -> String {
     format!("n{}", address.octets()[3].saturating_sub(10))
 }
 
-/// The end of the node with this number, from 1, on the bridge.
+/// Creates the namespace of node `number`, counted from 1, and connects it to the bridge.
 ///
 /// # Errors
 ///
-/// As for [`bridge`], and when there are too many.
+/// As for [`bridge`], or `number` exceeds [`NODES_MAX`].
 pub fn attach(bridge: &Namespace, name: &str, number: u8) -> Result<(Arc<Namespace>, Ipv4Addr), Error> {
     if number > NODES_MAX {
         return Err(Error::name(name, "is one node more than a world can have"));

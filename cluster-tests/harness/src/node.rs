@@ -1,4 +1,4 @@
-//! A node: its process, its disk, its configuration, its place on the network.
+//! A node: its process, disk, configuration and network namespace.
 
 use std::collections::HashMap;
 use std::net::Ipv4Addr;
@@ -13,11 +13,11 @@ use tokio::time::{Instant, interval, timeout};
 
 use crate::{Addresses, Config, Disk, Error, Launch, MountedDisk, Namespace, Process, lock};
 
-/// How long a start may take before it counts as failed.
+/// Time limit for a node to become ready.
 const START_TIME_MAX: Duration = Duration::from_secs(60);
-/// Between two questions whether it is ready: nothing tells it by itself.
+/// Polling interval for readiness.
 const ASK_EVERY: Duration = Duration::from_millis(20);
-/// How much of a log an error shows.
+/// Length of the log excerpt in an error.
 const LOG_SHOWN_BYTES: usize = 3_000;
 
 /// When the last process at an address exited. Worlds share addresses, so the key includes a world's runtime.
@@ -27,13 +27,13 @@ fn in_this_world(address: &str) -> (runtime::Id, String) {
     (runtime::Handle::current().id(), address.to_owned())
 }
 
-/// Whether the process that listened at this address of HTTP has ended since. That a connection is over is said once,
-/// and on a busy machine that may be lost: whoever had asked something waits in vain.
+/// True if the process at this HTTP address has exited after `since`. Its connections are reset only once, and a busy
+/// machine may drop that packet, so a pending request can hang.
 pub(crate) fn has_ended_since(address: &str, since: Instant) -> bool {
     lock(&ENDS).get(&in_this_world(address)).is_some_and(|ended| *ended > since)
 }
 
-/// What a node is made of.
+/// The disk and configuration of a node.
 #[derive(Debug, Clone, Default)]
 pub struct NodeOptions {
     disk: Disk,
@@ -41,20 +41,20 @@ pub struct NodeOptions {
 }
 
 impl NodeOptions {
-    /// A node with a folder for a disk, and nothing configured but who and where it is.
+    /// The defaults: a plain folder as the disk, and only the name, data directory and addresses configured.
     #[must_use]
     pub fn new() -> Self {
         Self::default()
     }
 
-    /// Its disk.
+    /// Sets the disk.
     #[must_use]
     pub fn disk(mut self, disk: Disk) -> Self {
         self.disk = disk;
         self
     }
 
-    /// What its configuration says beside `node.name`, `data_dir` and where it listens: 7400 to 7403 on its address.
+    /// Sets the configuration on top of `node.name`, `data_dir` and the listen addresses (ports 7400 to 7403).
     #[must_use]
     pub fn config(mut self, config: Config) -> Self {
         self.config = config;
@@ -62,7 +62,7 @@ impl NodeOptions {
     }
 }
 
-/// A node of a world. A clone is the same node.
+/// A node in a world. Clones refer to the same node.
 #[derive(Debug, Clone)]
 pub struct Node(Arc<Inner>);
 
@@ -74,7 +74,7 @@ struct Inner {
     dir: PathBuf,
     /// The folder of the world.
     world: PathBuf,
-    /// `None`: the world is gone.
+    /// `None` after the world has been dropped.
     disk: Mutex<Option<MountedDisk>>,
     config: Mutex<Config>,
     running: Mutex<Running>,
@@ -83,7 +83,7 @@ struct Inner {
 #[derive(Debug, Default)]
 struct Running {
     process: Option<Arc<Process>>,
-    /// How it was started the last time.
+    /// The last launch, for restarts.
     launch: Option<Launch>,
 }
 
@@ -125,7 +125,7 @@ impl Node {
         self.0.address
     }
 
-    /// Where it listens, by its configuration.
+    /// Its configured listen addresses.
     #[must_use]
     pub fn addresses(&self) -> Addresses {
         let config = lock(&self.0.config);
@@ -139,31 +139,31 @@ impl Node {
         &self.0.dir
     }
 
-    /// Its network, for `nsenter` and for sockets that a test opens in its place.
+    /// Its network namespace, for `nsenter` and for sockets that a test opens as this node.
     #[must_use]
     pub fn namespace(&self) -> &Namespace {
         &self.0.namespace
     }
 
-    /// Changes its configuration, from the next start on.
+    /// Changes its configuration. This takes effect at the next start.
     pub fn configure(&self, change: impl FnOnce(&mut Config)) {
         change(&mut lock(&self.0.config));
     }
 
-    /// Does something with its disk: fill, free, wipe (see [`wipe`](Self::wipe)).
+    /// Runs `work` on its disk, for example to fill or free it. See also [`wipe`](Self::wipe).
     ///
     /// # Errors
     ///
-    /// What `work` gives; and when the world is gone.
+    /// `work` fails, or the world has been dropped.
     pub fn disk<T>(&self, work: impl FnOnce(&MountedDisk) -> Result<T, Error>) -> Result<T, Error> {
         work(lock(&self.0.disk).as_ref().ok_or_else(|| self.state("is of a world that is gone"))?)
     }
 
-    /// Starts its process and does not wait for anything.
+    /// Starts its process without waiting for readiness.
     ///
     /// # Errors
     ///
-    /// When it runs already, or cannot be started.
+    /// It is already running, or cannot be started.
     pub fn start(&self, launch: &Launch) -> Result<(), Error> {
         let mut running = lock(&self.0.running);
         if running.process.as_ref().is_some_and(|process| process.status().is_none()) {
@@ -183,12 +183,12 @@ impl Node {
         Ok(())
     }
 
-    /// Waits until `/readyz` answers 200. Only within [`World::run`](crate::World::run): it asks from the clients'
-    /// place.
+    /// Waits until `/readyz` returns 200. Use it only within [`World::run`](crate::World::run), because it connects
+    /// from the clients' namespace.
     ///
     /// # Errors
     ///
-    /// When the process ends, or takes longer than a minute.
+    /// The process exits, or is not ready within a minute.
     pub async fn ready(&self) -> Result<(), Error> {
         let process = self.process()?;
         let url = format!("http://{}/readyz", self.addresses().health);
@@ -212,62 +212,62 @@ impl Node {
         }
     }
 
-    /// Starts it as the last time and waits until it is ready.
+    /// Repeats its last launch and waits until it is ready.
     ///
     /// # Errors
     ///
-    /// When it runs, was never started, or does not become ready.
+    /// It is running, was never started, or does not become ready.
     pub async fn restart(&self) -> Result<(), Error> {
         let launch = lock(&self.0.running).launch.clone();
         self.start(&launch.ok_or_else(|| self.state("was never started"))?)?;
         self.ready().await
     }
 
-    /// Kills it with signal 9. The status tells whether that is what ended it.
+    /// Sends SIGKILL and waits for the exit. The status shows if it had already exited.
     ///
     /// # Errors
     ///
-    /// When it was never started.
+    /// It was never started.
     pub async fn kill(&self) -> Result<ExitStatus, Error> {
         let process = self.process()?;
         process.signal(Signal::KILL)?;
         self.ended().await
     }
 
-    /// Stops it (SIGSTOP) and returns when it stands still: it keeps its connections and answers nothing.
+    /// Pauses it with SIGSTOP and waits until it has stopped. Its connections stay open but unresponsive.
     ///
     /// # Errors
     ///
-    /// When it was never started.
+    /// It was never started.
     pub fn stop(&self) -> Result<(), Error> {
         self.process()?.stop()
     }
 
-    /// Lets it go on (SIGCONT).
+    /// Resumes it with SIGCONT.
     ///
     /// # Errors
     ///
-    /// When it was never started.
+    /// It was never started.
     pub fn go_on(&self) -> Result<(), Error> {
         self.process()?.signal(Signal::CONT)
     }
 
-    /// Asks it to end (SIGTERM) and waits, without a limit, until it has.
+    /// Sends SIGTERM and waits for the exit, without a time limit.
     ///
     /// # Errors
     ///
-    /// When it was never started.
+    /// It was never started.
     pub async fn terminate(&self) -> Result<ExitStatus, Error> {
         let process = self.process()?;
         process.signal(Signal::TERM)?;
         self.ended().await
     }
 
-    /// Waits until it ends by itself.
+    /// Waits until it exits.
     ///
     /// # Errors
     ///
-    /// When it was never started.
+    /// It was never started.
     pub async fn ended(&self) -> Result<ExitStatus, Error> {
         let status = self.process()?.ended().await?;
         lock(&ENDS).insert(in_this_world(&self.addresses().http), Instant::now());
@@ -278,16 +278,16 @@ impl Node {
     ///
     /// # Errors
     ///
-    /// When there is none.
+    /// It was never started.
     pub fn process(&self) -> Result<Arc<Process>, Error> {
         lock(&self.0.running).process.clone().ok_or_else(|| self.state("was never started"))
     }
 
-    /// Loses all its data.
+    /// Deletes its data directory.
     ///
     /// # Errors
     ///
-    /// When it runs.
+    /// It is running.
     pub fn wipe(&self) -> Result<(), Error> {
         let running = lock(&self.0.running);
         if running.process.as_ref().is_some_and(|process| process.status().is_none()) {
@@ -296,17 +296,17 @@ impl Node {
         self.disk(MountedDisk::wipe)
     }
 
-    /// Everything that it has said, over all its starts; empty before the first.
+    /// Its log output from all starts. Empty before the first.
     #[must_use]
     pub fn log(&self) -> String {
         std::fs::read(self.0.dir.join("log")).map_or_else(|_| String::new(), |log| String::from_utf8_lossy(&log).into())
     }
 
-    /// Ends its process and gives its disk back; nothing can be done with it any more.
+    /// Kills its process and unmounts its disk. The node is unusable afterwards.
     pub(crate) fn close(&self) {
         let process = lock(&self.0.running).process.take();
         if let Some(process) = &process {
-            // One that cannot be killed is left to the next world.
+            // If this fails, the next world's sweep kills the process.
             let _ = process.signal(Signal::KILL);
         }
         drop(process);

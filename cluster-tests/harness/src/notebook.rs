@@ -1,4 +1,4 @@
-//! What the participants of a run were told, kept outside of what is tested.
+//! The responses that clients and workers received, recorded outside the system under test.
 
 use std::collections::BTreeMap;
 use std::sync::atomic::AtomicUsize;
@@ -10,23 +10,23 @@ use tokio::time::Instant;
 
 use crate::lock;
 
-/// One for all workers and callers of a run.
+/// The record shared by all workers and callers of a test.
 #[derive(Debug)]
 pub struct Notebook {
     ledger: Mutex<Ledger>,
     accepted: Mutex<Vec<(Instant, String)>>,
     surprises: Mutex<Vec<String>>,
-    /// Refusals by code, and other things that may happen: how often.
+    /// Counts of refusals and other tolerated events, by code.
     refused: Mutex<BTreeMap<String, u64>>,
-    /// Where a node stands still that should answer, or since when it goes on.
+    /// Paused nodes by address: `None` while paused, otherwise the time of resumption.
     still: Mutex<BTreeMap<String, Option<Instant>>>,
-    /// Open streams of workers.
+    /// Number of open worker streams.
     pub streams: watch::Sender<usize>,
-    /// Acknowledgements of any kind.
+    /// Number of acknowledgements of any kind.
     pub acks: watch::Sender<u64>,
-    /// Results that were sent and had no answer when the node was lost.
+    /// Number of results that were unanswered when their connection was lost.
     pub unanswered: AtomicUsize,
-    /// Drain notices heard.
+    /// Number of drain notices received.
     pub drained: AtomicUsize,
 }
 
@@ -47,48 +47,48 @@ impl Default for Notebook {
 }
 
 impl Notebook {
-    /// Starts, dispatches, results: what the checkers compare with the histories.
+    /// The starts, dispatches and results that the checkers compare with the histories.
     pub fn ledger(&self) -> MutexGuard<'_, Ledger> {
         lock(&self.ledger)
     }
 
-    /// Tokens whose results were accepted, in the order in which workers were told so, and when.
+    /// The times and tokens of accepted results, in the order of their acknowledgement.
     pub fn accepted(&self) -> MutexGuard<'_, Vec<(Instant, String)>> {
         lock(&self.accepted)
     }
 
-    /// Notes what nobody should ever be told; a run fails for it.
+    /// Records an unexpected response, which fails the test.
     pub fn surprise(&self, what: impl Into<String>) {
         lock(&self.surprises).push(what.into());
     }
 
-    /// All surprises so far.
+    /// All unexpected responses so far.
     #[must_use]
     pub fn surprises(&self) -> Vec<String> {
         lock(&self.surprises).clone()
     }
 
-    /// Notes that something was acknowledged.
+    /// Counts an acknowledgement.
     pub fn acknowledged(&self) {
         self.acks.send_modify(|acks| *acks += 1);
     }
 
-    /// Notes a refusal.
+    /// Counts a refusal.
     pub fn refused(&self, code: &str) {
         *lock(&self.refused).entry(code.to_owned()).or_default() += 1;
     }
 
-    /// The node at this address is stopped, until [`goes_on`](Self::goes_on): nobody wonders that it does not answer.
+    /// Marks the node at this address as paused until [`goes_on`](Self::goes_on), so that its timeouts are expected.
     pub fn stands_still(&self, address: &str) {
         lock(&self.still).insert(address.to_owned(), None);
     }
 
-    /// It goes on.
+    /// Marks the node at this address as resumed.
     pub fn goes_on(&self, address: &str) {
         lock(&self.still).insert(address.to_owned(), Some(Instant::now()));
     }
 
-    /// Whether the node at this address has stood still since then.
+    /// True if the node at this address was paused at any time after `since`.
     pub(crate) fn stood_still(&self, address: &str, since: Instant) -> bool {
         lock(&self.still).get(address).is_some_and(|until| until.is_none_or(|until| until > since))
     }
@@ -99,7 +99,7 @@ impl Notebook {
         lock(&self.refused).clone()
     }
 
-    /// Waits until so many more acknowledgements have come.
+    /// Waits for `more` further acknowledgements.
     pub async fn progress(&self, more: u64) {
         let mut acks = self.acks.subscribe();
         let goal = acks.borrow().saturating_add(more);

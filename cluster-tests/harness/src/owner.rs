@@ -1,12 +1,12 @@
-//! Whose a world is. Process ids are given out again, so an owner is a process id *and* the time at which it began.
+//! The process that owns a world. Process ids are reused, so an owner is a process id *and* a start time.
 
 use std::fmt;
 
-/// A process that made worlds, dead or alive.
+/// A process that created worlds. It may have exited.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Owner {
     pid: u32,
-    /// In clock ticks since the machine began, as `/proc/PID/stat` has it.
+    /// The start time in clock ticks since boot, as in `/proc/PID/stat`.
     began: u64,
 }
 
@@ -15,7 +15,7 @@ impl Owner {
     ///
     /// # Panics
     ///
-    /// Without `/proc`.
+    /// If `/proc` is unavailable.
     #[must_use]
     pub fn current() -> Self {
         let pid = std::process::id();
@@ -23,19 +23,19 @@ impl Owner {
         Self { pid, began }
     }
 
-    /// A process that runs; `None`: there is none.
+    /// The running process with this id, if there is one.
     #[must_use]
     pub fn running(pid: u32) -> Option<Self> {
         began(pid).map(|began| Self { pid, began })
     }
 
-    /// Reads what `Display` wrote.
+    /// Parses the two parts that `Display` writes.
     #[must_use]
     pub fn parse(pid: &str, began: &str) -> Option<Self> {
         Some(Self { pid: pid.parse().ok()?, began: began.parse().ok()? })
     }
 
-    /// Whether it runs. Another process that was given its id since is not it.
+    /// True if the process is running. A later process with the same id does not count.
     #[must_use]
     pub fn is_alive(self) -> bool {
         began(self.pid) == Some(self.began)
@@ -48,10 +48,10 @@ impl fmt::Display for Owner {
     }
 }
 
-/// Field 22 of `/proc/PID/stat`; `None` also for one that has ended and was not waited for.
+/// The start time: field 22 of `/proc/PID/stat`. `None` if the process is gone or is a zombie.
 fn began(pid: u32) -> Option<u64> {
     let stat = std::fs::read_to_string(format!("/proc/{pid}/stat")).ok()?;
-    // The second field is the name of the program, in brackets; it may hold blanks and brackets itself.
+    // The second field is the program name in parentheses. It may itself contain spaces and parentheses.
     let mut fields = stat.rsplit_once(')')?.1.split_ascii_whitespace();
     let state = fields.next()?;
     if ["Z", "X"].contains(&state) {
@@ -67,7 +67,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_process_is_alive_until_it_ends_and_another_with_its_id_is_not_it() {
+    fn owner_is_alive_until_it_exits_and_a_reused_id_does_not_count() {
         let mut child = Command::new("sleep").arg("1000").spawn().unwrap();
         let owner = Owner::running(child.id()).unwrap();
         assert!(owner.is_alive() && Owner::current().is_alive());
@@ -78,7 +78,7 @@ mod tests {
     }
 
     #[test]
-    fn an_owner_is_read_as_it_was_written() {
+    fn owner_round_trips_through_text() {
         let owner = Owner::current();
         let text = owner.to_string();
         let (pid, began) = text.split_once('-').unwrap();

@@ -1,4 +1,4 @@
-//! A history, page by page: `GET /v1/executions/{id}/history?from=…` until no next one is named.
+//! Reads a history page by page from `GET /v1/executions/{id}/history?from=…`.
 
 use std::ops::ControlFlow;
 
@@ -7,44 +7,44 @@ use serde_json::Value;
 
 use crate::Error;
 
-/// So few that also short histories have several pages.
+/// Small enough that short histories also have several pages.
 const PAGE_EVENTS: usize = 40;
 
-/// What has been read so far of one run of an execution.
+/// The pages of one run that have been read so far.
 #[derive(Debug)]
 pub struct Pages {
     history: History,
-    /// `None`: the newest one, whichever that is.
+    /// `None` selects the newest run.
     run: Option<u64>,
     from: u64,
 }
 
 impl Pages {
-    /// Nothing yet, of the newest run.
+    /// Starts reading the newest run.
     #[must_use]
     pub fn of(execution_id: &str) -> Self {
         let history = History { execution_id: execution_id.to_owned(), run: 1, events: Vec::new() };
         Self { history, run: None, from: 1 }
     }
 
-    /// Nothing yet, of this run.
+    /// Starts reading a given run.
     #[must_use]
     pub fn run(execution_id: &str, run: u64) -> Self {
         Self { run: Some(run), ..Self::of(execution_id) }
     }
 
-    /// Where the next page is.
+    /// The request path of the next page.
     #[must_use]
     pub fn path(&self) -> String {
         let run = self.run.map_or_else(String::new, |run| format!("&run={run}"));
         format!("/v1/executions/{}/history?from={}&limit={PAGE_EVENTS}{run}", self.history.execution_id, self.from)
     }
 
-    /// Adds an answer. `Break`: that is all of it; `None`: there is no such execution.
+    /// Adds a response. Returns `Break` with the complete history, or with `None` if the execution does not exist.
     ///
     /// # Errors
     ///
-    /// When it is no page of a history.
+    /// The response is not a history page.
     pub fn add(mut self, status: u16, page: &Value) -> Result<ControlFlow<Option<History>, Self>, Error> {
         match (status, page["events"].as_array()) {
             (404, _) => return Ok(ControlFlow::Break(None)),

@@ -1,10 +1,11 @@
-//! A process in a namespace that does not outlive the test.
+//! A child process in a namespace that cannot outlive the test.
 //!
-//! It is told by the kernel to die when the thread dies that started it, which is that of its namespace: also when the
-//! test is killed with signal 9. `setpriv` says so to the kernel and then *becomes* the process, so its id stays. As a
-//! second line, each carries its world's folder in its environment, where the next world finds it (`sweep.rs`).
+//! The kernel kills it when the thread that started it ends. That is the namespace's thread, so this works even if the
+//! test gets SIGKILL. `setpriv` sets the parent-death signal and then execs the program, which keeps the process id. As
+//! a fallback, each process has its world's folder in its environment, where the next world's sweep finds it
+//! (`sweep.rs`).
 //!
-//! Signals go through a pidfd, which names this very process and never another that was given its id.
+//! Signals go through a pidfd, so they never reach another process that reuses the id.
 
 use std::fs::OpenOptions;
 use std::os::fd::{AsFd, OwnedFd};
@@ -20,7 +21,7 @@ use crate::{Error, Launch, Namespace};
 /// The variable that holds the folder of the world.
 pub(crate) const MARK: &str = "HARNESS_WORLD";
 
-/// A process that was started; dropped, it is killed.
+/// A started process. Dropping it kills the process.
 #[derive(Debug)]
 pub struct Process {
     id: u32,
@@ -30,7 +31,7 @@ pub struct Process {
 }
 
 impl Process {
-    /// Starts one. What it says, on both outputs, is added to `log`; `world` is the folder of its world.
+    /// Starts a process, and appends its stdout and stderr to `log`. `world` is the folder of its world.
     pub(crate) fn spawn(namespace: &Namespace, launch: &Launch, log: &Path, world: &Path) -> Result<Self, Error> {
         let file = OpenOptions::new().create(true).append(true).open(log).map_err(Error::file("opening", log))?;
         let other = file.try_clone().map_err(Error::file("opening", log))?;
@@ -41,11 +42,11 @@ impl Process {
         let mut child = namespace.run(move || command.spawn()).map_err(Error::system("calling setpriv"))?;
         let id = child.id();
         let (tell, ended) = watch::channel(None);
-        // The kernel gives out no id that does not fit.
+        // Process ids always fit in an `i32`.
         let pid = i32::try_from(id).ok().and_then(Pid::from_raw);
         let pidfd = pid.ok_or(rustix::io::Errno::SRCH).and_then(|pid| pidfd_open(pid, PidfdFlags::empty()));
         let wait = move || {
-            // Only one that is not our child, or was waited for, gives an error; both cannot be.
+            // `wait` fails only for a process that is not our child or was already reaped. Neither can happen.
             if let Ok(status) = child.wait() {
                 tell.send_replace(Some(status));
             }
@@ -62,17 +63,17 @@ impl Process {
         self.id
     }
 
-    /// How it ended, if it has.
+    /// Its exit status, if it has exited.
     #[must_use]
     pub fn status(&self) -> Option<ExitStatus> {
         *self.ended.borrow()
     }
 
-    /// Waits until it ends.
+    /// Waits until it exits.
     ///
     /// # Errors
     ///
-    /// When that cannot be known.
+    /// The exit status is unavailable.
     pub async fn ended(&self) -> Result<ExitStatus, Error> {
         let mut ended = self.ended.clone();
         let status = ended.wait_for(Option::is_some).await.ok().and_then(|status| *status);
@@ -81,11 +82,11 @@ impl Process {
         })
     }
 
-    /// Sends a signal. One that has ended gets none, and that is no error.
+    /// Sends a signal. Does nothing if the process has exited.
     ///
     /// # Errors
     ///
-    /// Those of the machine.
+    /// The system call fails.
     pub fn signal(&self, signal: Signal) -> Result<(), Error> {
         match pidfd_send_signal(&self.pidfd, signal) {
             Ok(()) | Err(rustix::io::Errno::SRCH) => Ok(()),
@@ -93,11 +94,11 @@ impl Process {
         }
     }
 
-    /// Stops it (SIGSTOP), and returns when it has stopped or ended.
+    /// Pauses it with SIGSTOP, and waits until it has stopped or exited.
     ///
     /// # Errors
     ///
-    /// Those of the machine.
+    /// A system call fails.
     pub fn stop(&self) -> Result<(), Error> {
         self.signal(Signal::STOP)?;
         let changes = WaitIdOptions::STOPPED | WaitIdOptions::EXITED | WaitIdOptions::NOWAIT;
@@ -110,7 +111,7 @@ impl Process {
 
 impl Drop for Process {
     fn drop(&mut self) {
-        // It ends whatever it is doing, also when it is stopped; then nothing of it is left for its disk to wait for.
+        // SIGKILL also ends a paused process. Waiting for the exit ensures that it no longer uses its disk.
         let killed = self.signal(Signal::KILL);
         if let (Ok(()), Some(waiter)) = (killed, self.waiter.take()) {
             let _ = waiter.join();

@@ -1,20 +1,20 @@
-//! What clients did, operation by operation, as JSON lines for checkers (`orbit_cluster_tests::operation`).
+//! Records client operations as JSON lines for the checkers (`orbit_cluster_tests::operation`).
 //!
 //! ```json
 //! {"process":0,"name":"start","key":"x","node":"10.77.0.11:7400","input":{},"call_ns":17,"return_ns":42,
 //!  "outcome":"answered","status":201,"output":{"created":true}}
 //! ```
 //!
-//! A line is one operation of one process, and a process does one at a time. Times are nanoseconds of one clock that
-//! never goes back, from the start of the recorder. The outcomes are those of Jepsen under other names:
+//! Each line is one operation of one process, and a process runs one operation at a time. Times are nanoseconds since
+//! the start of the recorder, on one monotonic clock. The outcomes correspond to Jepsen's:
 //!
 //! | outcome | Jepsen | means |
 //! |---|---|---|
-//! | `answered` | `ok` | a node said what came of it, be it a refusal for good (`409`): see `status` and `output` |
-//! | `refused` | `fail` | it surely did not happen, and may be tried again: no connection, `NO_LEADER`, `OVERLOADED` |
-//! | `unknown` | `info` | it happened, or will, or not; `return_ns` is absent, for nobody knows when it is over |
+//! | `answered` | `ok` | a definite response, which may be a final error such as `409`; see `status` and `output` |
+//! | `refused` | `fail` | it did not take effect and may be retried: no connection, `NO_LEADER`, `OVERLOADED` |
+//! | `unknown` | `info` | it may have taken effect, or may do so later; `return_ns` is absent |
 //!
-//! After an unknown outcome the client goes on under a new process number, because its operation may still be going on.
+//! After an unknown outcome, the client takes a new process number, because its operation may still be running.
 
 use std::collections::BTreeMap;
 use std::fs::File;
@@ -31,23 +31,23 @@ use tokio::time::Instant;
 
 use crate::{Error, lock};
 
-/// What is known of an operation that is over for its caller.
+/// The outcome of an operation, as its client knows it.
 #[derive(Debug, Clone, PartialEq)]
 pub enum Outcome {
-    /// A node said what came of it.
+    /// A node gave a definite response.
     Answered {
-        /// The status of HTTP.
+        /// The HTTP status.
         status: u16,
         /// The body; null if there was none.
         output: Value,
     },
-    /// It did not happen: why.
+    /// The operation did not take effect. Holds the reason.
     Refused(String),
-    /// Nobody knows: why.
+    /// The operation may have taken effect. Holds the reason.
     Unknown(String),
 }
 
-/// One operation as it is written.
+/// The serialized form of an operation.
 #[derive(Debug, Serialize)]
 struct Line<'a> {
     process: u64,
@@ -67,7 +67,7 @@ struct Line<'a> {
     error: Option<&'a str>,
 }
 
-/// Tells how long a run lasts by now.
+/// Returns the time since the start of the test.
 type Clock = Box<dyn Fn() -> Duration + Send + Sync>;
 
 /// Writes operations into a file; shared by all clients of a run.
@@ -86,50 +86,50 @@ impl std::fmt::Debug for Recorder {
 }
 
 impl Recorder {
-    /// Writes into a new file at `path`.
+    /// Creates a recorder that writes to a new file at `path`.
     ///
     /// # Errors
     ///
-    /// Those of the machine.
+    /// The file cannot be created.
     pub fn create(path: &Path) -> Result<Arc<Self>, Error> {
         let began = Instant::now();
         Self::timed(path, move || began.elapsed())
     }
 
-    /// Writes into a new file at `path`, with times of this clock, which must be the same for all clients.
+    /// Like [`create`](Self::create), with a custom clock. The clock must be the same for all clients.
     ///
     /// # Errors
     ///
-    /// Those of the machine.
+    /// The file cannot be created.
     pub fn timed(path: &Path, clock: impl Fn() -> Duration + Send + Sync + 'static) -> Result<Arc<Self>, Error> {
         let file = File::create(path).map_err(Error::file("making", path))?;
         let (path, file) = (path.to_owned(), Mutex::new(file));
         Ok(Arc::new(Self { path, file, clock: Box::new(clock), processes: AtomicU64::new(0), good: Mutex::default() }))
     }
 
-    /// All operations that are over by now, for their callers.
+    /// All operations that have finished so far.
     ///
     /// # Errors
     ///
-    /// The file cannot be read, or is none of a recorder.
+    /// The file is unreadable or malformed.
     pub fn operations(&self) -> Result<Vec<Operation>, Error> {
-        // Lines are written under this lock, so the last one is whole.
+        // Lines are written under this lock, so the last one is complete.
         let _file = lock(&self.file);
         let text = std::fs::read_to_string(&self.path).map_err(Error::file("reading", &self.path))?;
         operation::read(&text).map_err(|error| Error::File { path: self.path.clone(), why: error.to_string() })
     }
 
-    /// How many operations of each kind a node has carried out.
+    /// The number of successful operations of each kind.
     pub fn good(&self) -> BTreeMap<String, u64> {
         lock(&self.good).clone()
     }
 
-    /// A number that no process has had.
+    /// Allocates a new process number.
     pub(crate) fn process(&self) -> u64 {
         self.processes.fetch_add(1, Ordering::Relaxed)
     }
 
-    /// An operation begins.
+    /// Begins an operation.
     pub(crate) fn call(
         self: &Arc<Self>,
         process: u64,
@@ -162,7 +162,7 @@ pub(crate) struct PendingOperation {
 }
 
 impl PendingOperation {
-    /// It is over.
+    /// Records the outcome.
     pub(crate) fn end(mut self, outcome: Outcome) {
         self.outcome = Some(outcome);
     }
@@ -183,7 +183,8 @@ impl Drop for PendingOperation {
         let (name, key, node, input) = (self.name.as_str(), self.key.as_str(), self.node.as_str(), &self.input);
         let (process, call_ns) = (self.process, self.call_ns);
         let line = Line { process, name, key, node, input, call_ns, return_ns, outcome: word, status, output, error };
-        // One write per line, so that a killed test leaves whole lines; a record that cannot be kept is no record.
+        // One write per line, so that a killed test leaves complete lines. A failed write panics, because an incomplete
+        // record cannot be checked.
         let written = serde_json::to_string(&line).map_err(std::io::Error::from).and_then(|mut text| {
             text.push('\n');
             lock(&self.recorder.file).write_all(text.as_bytes())

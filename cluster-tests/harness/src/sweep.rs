@@ -1,9 +1,9 @@
-//! What worlds leave behind whose owner was killed, and how it goes.
+//! Cleans up the worlds of killed tests.
 //!
-//! Namespaces have no names and processes die with their owner; folders and mounts stay. A world's folder is called
-//! `world-PID-BEGAN-NUMBER-NAME` after its owner, so the next world in the same place knows whose it was, and touches
-//! it only when that owner is dead. The folder of a test that failed is called `failed-…` and stays to be looked at: of
-//! each name the newest few.
+//! Namespaces are anonymous and processes die with their owner, but folders and mounts remain. A world's folder is
+//! named `world-PID-BEGAN-NUMBER-NAME` after its owner, so the next world in the same root can remove it once that
+//! owner has exited. The folder of a failed test is renamed to `failed-…`, and the newest few of each name are kept for
+//! debugging.
 
 use std::os::fd::AsFd;
 use std::path::{Path, PathBuf};
@@ -16,9 +16,9 @@ use crate::owner::Owner;
 use crate::process::MARK;
 use crate::{Error, disk};
 
-/// Folders of failed tests that are kept of each name of a world.
+/// Number of failed tests' folders to keep per world name.
 const FAILED_KEPT: usize = 3;
-/// How long a killed process may take to be gone.
+/// Time limit for a killed process to exit.
 const END_TIME_MAX: Timespec = Timespec { tv_sec: 5, tv_nsec: 0 };
 
 /// The folder of a world.
@@ -26,7 +26,7 @@ pub(crate) fn folder(owner: Owner, number: u64, name: &str) -> String {
     format!("world-{owner}-{number}-{name}")
 }
 
-/// Whose a folder is, if it is a world's.
+/// The owner in a folder's name, if it is a world's folder.
 fn owner_of(folder: &str) -> Option<Owner> {
     let mut parts = folder.strip_prefix("world-")?.splitn(4, '-');
     let owner = Owner::parse(parts.next()?, parts.next()?)?;
@@ -38,7 +38,7 @@ fn owner_of(folder: &str) -> Option<Owner> {
 ///
 /// # Errors
 ///
-/// Those of the machine.
+/// A system call fails.
 pub fn sweep(root: &Path) -> Result<Vec<PathBuf>, Error> {
     let mut gone = Vec::new();
     for entry in std::fs::read_dir(root).map_err(Error::file("reading", root))?.flatten() {
@@ -57,13 +57,13 @@ pub(crate) fn remove(world: &Path) -> Result<(), Error> {
         disk::unmount(&mount);
     }
     match std::fs::remove_dir_all(world) {
-        // Somebody else may have swept at the same time.
+        // Another test may be sweeping concurrently.
         Err(error) if error.kind() != std::io::ErrorKind::NotFound => Err(Error::file("removing", world)(error)),
         _ => Ok(()),
     }
 }
 
-/// Keeps the folder of a test that failed, under the name that is returned, and lets older ones of that name go.
+/// Renames the folder of a failed test and returns its new path. Deletes the oldest such folders of that name.
 pub(crate) fn keep(world: &Path, name: &str) -> Result<PathBuf, Error> {
     let root = world.parent().unwrap_or(world);
     let folder = world.file_name().unwrap_or_default().to_string_lossy();
@@ -88,21 +88,21 @@ pub(crate) fn keep(world: &Path, name: &str) -> Result<PathBuf, Error> {
 fn mounts_below(folder: &Path) -> Result<Vec<PathBuf>, Error> {
     let table = Path::new("/proc/self/mountinfo");
     let text = std::fs::read_to_string(table).map_err(Error::file("reading", table))?;
-    // The kernel writes a blank as \040; the folders of worlds and nodes have none, those above them may.
+    // The kernel escapes a space as \040. Only the folders above a world can contain one.
     let points = text.lines().filter_map(|line| line.split(' ').nth(4)).map(|point| point.replace("\\040", " "));
     let mut below: Vec<_> = points.map(PathBuf::from).filter(|point| point.starts_with(folder)).collect();
     below.reverse();
     Ok(below)
 }
 
-/// Kills what carries the world's mark, and waits until it is gone.
+/// Kills the processes whose environment names this world, and waits for them to exit.
 fn kill_marked(world: &Path) -> Result<(), Error> {
     let mark = format!("{MARK}={}", world.display());
     let proc = Path::new("/proc");
     for entry in std::fs::read_dir(proc).map_err(Error::file("reading", proc))?.flatten() {
         let number = entry.file_name().to_str().and_then(|name| name.parse().ok());
         let Some(pid) = number.and_then(Pid::from_raw) else { continue };
-        // First the handle, then the look: so it is the process that was looked at which is killed.
+        // Opens the pidfd before reading the environment, so that a reused id cannot get the wrong process killed.
         let Ok(pidfd) = pidfd_open(pid, PidfdFlags::empty()) else { continue };
         let Ok(environment) = std::fs::read(entry.path().join("environ")) else { continue };
         if environment.split(|byte| *byte == 0).any(|variable| variable == mark.as_bytes()) {
@@ -131,14 +131,14 @@ mod tests {
     }
 
     #[test]
-    fn what_a_dead_owner_left_goes_with_its_processes_and_nothing_else() {
+    fn sweep_removes_only_the_folders_and_processes_of_dead_owners() {
         let root = tempfile::tempdir().unwrap();
         let of = |owner: Owner, name: &str| {
             let path = root.path().join(folder(owner, 0, name));
             std::fs::create_dir(&path).unwrap();
             let orphan = Command::new("sleep").arg("1000").env(MARK, &path).spawn().unwrap();
-            // A program that is just being loaded shows no environment yet, and was taken for somebody else's. Outside
-            // of this test nothing is lost by that: what a world starts ends with its owner.
+            // A process that is still loading has an empty environment, so the sweep would skip it. That matters only
+            // in this test, because a real world's processes die with their owner.
             while std::fs::read(format!("/proc/{}/environ", orphan.id())).unwrap().is_empty() {
                 std::thread::yield_now();
             }
@@ -156,7 +156,7 @@ mod tests {
     }
 
     #[test]
-    fn of_failed_ones_the_newest_are_kept() {
+    fn only_the_newest_failed_folders_are_kept() {
         let root = tempfile::tempdir().unwrap();
         let fail = |number, name: &str| {
             let path = root.path().join(folder(Owner::current(), number, name));

@@ -1,4 +1,4 @@
-//! A world: a network, nodes on it, clients beside them. All of it goes when it is dropped.
+//! A world: an isolated network with nodes and clients. Dropping it removes all of them.
 
 use std::fmt;
 use std::path::{Path, PathBuf};
@@ -12,17 +12,17 @@ use tokio::sync::watch;
 use crate::owner::Owner;
 use crate::{Addresses, Error, Launch, Links, Namespace, Node, NodeOptions, Process, links, lock, network, sweep};
 
-/// How long tasks of a test may take to end when its world does.
+/// Time limit for a test's async tasks to stop when its world is dropped.
 const END_TIME_MAX: Duration = Duration::from_secs(5);
 
-/// A world. Its name, and that of its process, are those of its folder.
+/// An isolated test environment. Its folder is named after the world and its owning process.
 pub struct World {
     name: String,
     dir: PathBuf,
     clients: Arc<Namespace>,
     runtime: Option<Runtime>,
     nodes: Mutex<Vec<Node>>,
-    /// Where all nodes listen, for those who go from one to the next.
+    /// The addresses of all nodes, for clients and workers that fail over.
     addresses: watch::Sender<Vec<Addresses>>,
     links: Links,
     failed: AtomicBool,
@@ -35,12 +35,12 @@ impl fmt::Debug for World {
 }
 
 impl World {
-    /// An empty one with its folder in `root`, which is made if need be: `env!("CARGO_TARGET_TMPDIR")` for a test. What
-    /// others left there who were killed is removed before.
+    /// Creates an empty world with its folder in `root`, which is created if needed. Tests pass
+    /// `env!("CARGO_TARGET_TMPDIR")`. Leftovers of killed tests in `root` are removed first.
     ///
     /// # Errors
     ///
-    /// Without the rights, or without one of the programs `ip`, `nft`, `setpriv`.
+    /// The process lacks privileges, or `ip`, `nft` or `setpriv` is missing.
     pub fn new(root: impl AsRef<Path>, name: &str) -> Result<Self, Error> {
         static NUMBER: AtomicU64 = AtomicU64::new(0);
         is_name(name)?;
@@ -66,19 +66,19 @@ impl World {
         Ok(world)
     }
 
-    /// Runs a test at the clients' place, on several threads. Whatever it opens, or the tasks that it spawns, belongs
-    /// to the network of this world, and reaches the nodes by their addresses.
+    /// Runs a test on a multi-threaded runtime in the clients' namespace. Its sockets, and those of the tasks that it
+    /// spawns, belong to this world's network and can reach the nodes.
     ///
     /// # Panics
     ///
-    /// When the test does; then the folder is kept.
+    /// If the test panics. The world's folder is then kept.
     pub fn run<T: Send>(&self, test: impl AsyncFnOnce(&Self) -> T + Send) -> T {
         let run = || {
             let Some(runtime) = &self.runtime else { unreachable!("only a world that is being dropped has none") };
             self.clients.enter().map(|()| runtime.block_on(test(self)))
         };
         let ended = std::thread::scope(|scope| {
-            // A thread cannot be brought back to where it was without the right to that place, so it is a new one.
+            // Uses a new thread, because returning to the original namespace may not be permitted.
             let thread = std::thread::Builder::new().name(self.name.clone()).spawn_scoped(scope, run);
             thread.map(std::thread::ScopedJoinHandle::join)
         });
@@ -95,11 +95,11 @@ impl World {
         std::panic::resume_unwind(fault)
     }
 
-    /// Adds a node, which does not run yet.
+    /// Adds a node without starting it.
     ///
     /// # Errors
     ///
-    /// When the name is taken or is none, and those of the machine.
+    /// The name is taken or invalid, or a system call fails.
     pub fn add_node(&self, name: &str, options: &NodeOptions) -> Result<Node, Error> {
         is_name(name)?;
         let mut nodes = lock(&self.nodes);
@@ -115,8 +115,8 @@ impl World {
         Ok(node)
     }
 
-    /// Adds nodes that are to be one cluster: each has the peer addresses of all as its `cluster.seeds`. What lets them
-    /// trust each other, and clients reach them, is for `options` to say.
+    /// Adds nodes that list all their peer addresses in `cluster.seeds`. Any credentials for peers and clients must
+    /// come from `options`.
     ///
     /// # Errors
     ///
@@ -130,7 +130,7 @@ impl World {
         Ok(nodes)
     }
 
-    /// Starts all nodes, and waits until all are ready: one alone may not become so, for want of the others.
+    /// Starts all nodes before waiting for their readiness, because a node may need its peers to become ready.
     ///
     /// # Errors
     ///
@@ -148,20 +148,20 @@ impl World {
     ///
     /// # Errors
     ///
-    /// When there is none.
+    /// There is no such node.
     pub fn node(&self, name: &str) -> Result<Node, Error> {
         let nodes = lock(&self.nodes);
         let node = nodes.iter().find(|node| node.name() == name).cloned();
         node.ok_or_else(|| Error::name(name, "is not in this world"))
     }
 
-    /// All nodes, in the order in which they came.
+    /// All nodes, in the order in which they were added.
     #[must_use]
     pub fn nodes(&self) -> Vec<Node> {
         lock(&self.nodes).clone()
     }
 
-    /// Where all nodes listen, whether they run or not: what a worker or a client of a cluster is given.
+    /// The addresses of all nodes, running or not, for workers and clients.
     #[must_use]
     pub fn addresses(&self) -> watch::Receiver<Vec<Addresses>> {
         self.addresses.subscribe()
@@ -173,24 +173,24 @@ impl World {
         &self.links
     }
 
-    /// The clients' network.
+    /// The clients' network namespace.
     #[must_use]
     pub fn clients(&self) -> &Namespace {
         &self.clients
     }
 
-    /// Its folder: one folder per node, logs of other programs.
+    /// Its folder, with a folder per node and the logs of other programs.
     #[must_use]
     pub fn dir(&self) -> &Path {
         &self.dir
     }
 
-    /// Starts a program at the clients' place: a command of `orbit`, a worker in another language. What it says goes
-    /// into `NAME.log` in the folder of the world. It is killed when what is returned is dropped.
+    /// Starts a program in the clients' namespace, such as an `orbit` command or a worker in another language. Its
+    /// output goes to `NAME.log` in the world's folder. Dropping the result kills it.
     ///
     /// # Errors
     ///
-    /// When it cannot be started.
+    /// The program cannot be started.
     pub fn start_program(&self, name: &str, launch: &Launch) -> Result<Process, Error> {
         is_name(name)?;
         Process::spawn(&self.clients, launch, &self.dir.join(format!("{name}.log")), &self.dir)
@@ -203,7 +203,7 @@ impl Drop for World {
             node.close();
         }
         if let Some(runtime) = self.runtime.take() {
-            // On a thread of its own, because a runtime must not be waited for on one of another.
+            // Uses a new thread, because a runtime cannot be shut down from inside another runtime.
             let _ = std::thread::spawn(move || runtime.shutdown_timeout(END_TIME_MAX)).join();
         }
         let gone = if self.failed.load(Ordering::SeqCst) || std::thread::panicking() {
@@ -222,7 +222,7 @@ fn report(what: &str) {
     println!("{what}");
 }
 
-/// A runtime all of whose threads are at the clients' place: those that it starts with and those that come later.
+/// A runtime whose threads all run in the clients' namespace, including those that start later.
 fn runtime(clients: &Arc<Namespace>) -> Result<Runtime, Error> {
     let place = Arc::clone(clients);
     let enter = move || {
@@ -234,7 +234,7 @@ fn runtime(clients: &Arc<Namespace>) -> Result<Runtime, Error> {
     runtime.map_err(Error::system("a runtime"))
 }
 
-/// Names are parts of file names and names of threads.
+/// Validates a name, which becomes part of file and thread names.
 fn is_name(name: &str) -> Result<(), Error> {
     let fits = |c: char| c.is_ascii_lowercase() || c.is_ascii_digit() || c == '-';
     if (1..=32).contains(&name.len()) && name.chars().all(fits) {

@@ -1,4 +1,4 @@
-//! One node in a namespace, workers of both kinds, a kill in the middle: all that was acknowledged is there.
+//! The harness end to end: one node, streaming and polling workers, and a kill that must lose no acknowledged write.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -32,7 +32,7 @@ fn plan(job: &Job) -> Plan {
     Plan { work: Duration::from_millis(30), failure, heartbeats: job.step_id == "c", until: None }
 }
 
-/// Lines of the record, each as it must be.
+/// Parses the recorded operations, and asserts that no process ran two at once.
 fn recorded(text: &str) -> Vec<Value> {
     let lines: Vec<Value> = text.lines().map(|line| serde_json::from_str(line).unwrap()).collect();
     let mut last: BTreeMap<u64, (u64, bool)> = BTreeMap::new();
@@ -46,7 +46,7 @@ fn recorded(text: &str) -> Vec<Value> {
     lines
 }
 
-/// Starts all executions at once, each by a client of its own.
+/// Starts all executions concurrently, each with its own client.
 async fn start_all(recorder: &Arc<Recorder>, notebook: &Arc<Notebook>, nodes: &[Addresses; 1]) {
     let mut starts = JoinSet::new();
     for number in 0..EXECUTIONS {
@@ -62,7 +62,7 @@ async fn start_all(recorder: &Arc<Recorder>, notebook: &Arc<Notebook>, nodes: &[
     starts.join_all().await;
 }
 
-/// Waits for all executions to end well, and reads what happened.
+/// Waits for all executions to complete, and returns their histories.
 async fn histories(client: &mut Client, nodes: &[Addresses]) -> BTreeMap<String, History> {
     let mut histories = BTreeMap::new();
     for id in (0..EXECUTIONS).map(|number| format!("x{number}")) {
@@ -85,7 +85,7 @@ async fn histories(client: &mut Client, nodes: &[Addresses]) -> BTreeMap<String,
 }
 
 #[test]
-fn a_workflow_outlives_its_node_and_the_books_agree() {
+fn executions_survive_a_kill_and_match_the_ledger() {
     let world = World::new(env!("CARGO_TARGET_TMPDIR"), "end-to-end").unwrap();
     let config = Config::new().with("cluster.shards", 1);
     let node = world.add_node("n1", &NodeOptions::new().config(config)).unwrap();
@@ -107,7 +107,7 @@ fn a_workflow_outlives_its_node_and_the_books_agree() {
         start_all(&recorder, &notebook, &nodes).await;
         timeout(PATIENCE, notebook.progress(5)).await.expect("nothing is acknowledged");
         assert_eq!(node.kill().await.unwrap().code(), None);
-        // A client with a connection might have sent it before it sees that this is broken.
+        // Uses a new client, because one with an open connection might send the request before it sees the reset.
         let read =
             Client::new(&recorder).unwrap().call(&nodes[0], &Request::get("read", "x0", "/v1/executions/x0")).await;
         assert!(matches!(read, Outcome::Refused(_)), "{read:?}");
@@ -117,10 +117,10 @@ fn a_workflow_outlives_its_node_and_the_books_agree() {
         let ledger = notebook.ledger().clone();
         assert_eq!(ledger.check(&histories), []);
         assert_eq!(notebook.surprises(), [""; 0]);
-        // Three steps each, and a failure; the kill may have added some.
+        // Each execution has three steps and one retry. The kill may add redeliveries.
         assert!(ledger.tasks.len() >= 4 * EXECUTIONS, "{} hand-overs", ledger.tasks.len());
 
-        // A call that is answered by silence is of unknown outcome.
+        // A call that times out has an unknown outcome.
         world.links().cut(CLIENTS, "n1", Cut::Silent).unwrap();
         let mut hasty = Client::patient(&recorder, Duration::from_millis(200)).unwrap();
         let silent = hasty.call(&nodes[0], &Request::start("chain", "y", &json!({"n": 0}))).await;
@@ -131,7 +131,7 @@ fn a_workflow_outlives_its_node_and_the_books_agree() {
     });
 }
 
-/// Waits until both workers are known to a node.
+/// Waits until both workers are online at a node.
 async fn at_work(client: &mut Client, node: &Addresses) {
     let both = async {
         let mut ask = interval(Duration::from_millis(50));
@@ -149,9 +149,9 @@ async fn at_work(client: &mut Client, node: &Addresses) {
     timeout(PATIENCE, both).await.expect("the workers do not come");
 }
 
-/// Two nodes that know nothing of each other are enough to see where the workers go.
+/// Two independent nodes are enough to show which one the workers connect to.
 #[test]
-fn workers_leave_a_node_that_is_silent_or_stands_still() {
+fn workers_leave_a_partitioned_or_paused_node() {
     let world = World::new(env!("CARGO_TARGET_TMPDIR"), "silence").unwrap();
     let options = NodeOptions::new().config(Config::new().with("cluster.shards", 1));
     let nodes = ["n1", "n2"].map(|name| world.add_node(name, &options).unwrap());

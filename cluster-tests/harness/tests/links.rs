@@ -1,4 +1,4 @@
-//! Links do what they are told, and only that.
+//! Cuts affect exactly the requested links.
 
 use std::io::{ErrorKind, Read, Write};
 use std::net::{Ipv4Addr, SocketAddr, TcpListener, TcpStream, UdpSocket};
@@ -7,7 +7,7 @@ use std::time::Duration;
 use orbit_harness::{CLIENTS, Cut, Error, Namespace, Node, NodeOptions, World};
 
 const PORT: u16 = 7000;
-/// How long anything may take that is no hang.
+/// The time after which an operation counts as hung.
 const PATIENCE: Duration = Duration::from_secs(30);
 
 fn world(name: &str, nodes: &[&str]) -> (World, Vec<Node>) {
@@ -42,7 +42,7 @@ fn connect(from: &Namespace, to: Ipv4Addr) -> std::io::Result<TcpStream> {
     from.run(move || TcpStream::connect_timeout(&SocketAddr::from((to, PORT)), PATIENCE))
 }
 
-/// A link that is cut with a refusal says so at once, so this needs no waiting.
+/// True if a connection succeeds. A rejecting cut fails it at once, so there is no timeout to wait for.
 fn reaches(from: &Namespace, to: &Node) -> bool {
     match connect(from, to.address()) {
         Ok(_) => true,
@@ -52,7 +52,7 @@ fn reaches(from: &Namespace, to: &Node) -> bool {
 }
 
 #[test]
-fn a_link_cut_in_one_direction_drops_only_that_one() {
+fn one_way_cut_drops_only_that_direction() {
     let (world, nodes) = world("one-way", &["a", "b"]);
     let (a, b) = (socket(&nodes[0]), socket(&nodes[1]));
     send(&a, &b, "before");
@@ -63,14 +63,14 @@ fn a_link_cut_in_one_direction_drops_only_that_one() {
     send(&b, &a, "back");
     assert_eq!(receive(&a), "back");
 
-    // A link keeps the order: had the lost one arrived, it would be the first.
+    // The link preserves order, so the dropped packet would be received first if it had arrived.
     world.links().heal().unwrap();
     send(&a, &b, "after");
     assert_eq!(receive(&b), "after");
 }
 
 #[test]
-fn both_directions_are_cut_and_one_pair_healed() {
+fn two_way_cut_drops_both_directions_until_healed() {
     let (world, nodes) = world("both-ways", &["a", "b"]);
     let (a, b) = (socket(&nodes[0]), socket(&nodes[1]));
     world.links().cut("a", "b", Cut::Silent).unwrap();
@@ -84,7 +84,7 @@ fn both_directions_are_cut_and_one_pair_healed() {
 }
 
 #[test]
-fn a_connection_outlives_a_silent_cut_and_not_a_refusal() {
+fn connection_survives_a_silent_cut_but_not_a_rejecting_one() {
     let (world, nodes) = world("connections", &["a", "b"]);
     let listener = listen(&nodes[1]);
     let mut near = connect(nodes[0].namespace(), nodes[1].address()).unwrap();
@@ -109,7 +109,7 @@ fn a_connection_outlives_a_silent_cut_and_not_a_refusal() {
 }
 
 #[test]
-fn a_refusal_is_told_in_datagrams_too() {
+fn rejecting_cut_also_refuses_datagrams() {
     let (world, nodes) = world("datagrams", &["a", "b"]);
     let (a, b) = (socket(&nodes[0]), socket(&nodes[1]));
     world.links().cut("a", "b", Cut::Rejected).unwrap();
@@ -119,7 +119,7 @@ fn a_refusal_is_told_in_datagrams_too() {
 }
 
 #[test]
-fn partitions_bridges_and_isolation_are_as_drawn() {
+fn partitions_bridges_and_isolation_cut_the_expected_links() {
     let (world, nodes) = world("partitions", &["a", "b", "c", "d"]);
     let listeners: Vec<_> = nodes.iter().map(listen).collect();
     let sees = || -> Vec<String> {
@@ -134,7 +134,7 @@ fn partitions_bridges_and_isolation_are_as_drawn() {
     links.partition(&[&["a", "b"], &["c", "d"]], Cut::Rejected).unwrap();
     assert_eq!(sees(), ["ab", "cd"]);
     assert!(clients_see());
-    // A bridge: b sees both sides; d, of which nothing is said, is alone.
+    // b bridges a and c. d is in no group, so it is isolated.
     links.partition(&[&["a", "b"], &["b", "c"]], Cut::Rejected).unwrap();
     assert_eq!(sees(), ["ab", "bc"]);
     links.partition(&[&["a", "b", "c", "d"]], Cut::Rejected).unwrap();
@@ -155,7 +155,7 @@ fn partitions_bridges_and_isolation_are_as_drawn() {
 }
 
 #[test]
-fn a_wrong_name_is_refused_and_changes_nothing() {
+fn invalid_name_is_refused_and_changes_nothing() {
     let (world, nodes) = world("names", &["a", "b"]);
     let links = world.links();
     links.cut("a", "b", Cut::Silent).unwrap();

@@ -1,4 +1,4 @@
-//! What is done to a node is done to it.
+//! Control of a node's process, disk and configuration.
 
 use std::io::ErrorKind;
 use std::time::Duration;
@@ -25,7 +25,7 @@ fn state(node: &Node) -> char {
 }
 
 #[test]
-fn a_stopped_node_answers_when_it_goes_on() {
+fn paused_node_responds_only_after_it_resumes() {
     let (world, node) = world("stop", &small());
     world.run(async |_| {
         node.start(&Launch::dev(binary().unwrap())).unwrap();
@@ -33,7 +33,7 @@ fn a_stopped_node_answers_when_it_goes_on() {
         node.stop().unwrap();
         assert_eq!(state(&node), 'T');
         let asked = tokio::spawn(reqwest::get(format!("http://{}/livez", node.addresses().health)));
-        // Whether it is asked early or late in this time: a stopped process does not answer.
+        // The assertion holds whenever the request arrives, so this sleep is not a race.
         tokio::time::sleep(Duration::from_millis(300)).await;
         assert!(!asked.is_finished(), "a stopped process answered");
         node.go_on().unwrap();
@@ -46,7 +46,7 @@ fn a_stopped_node_answers_when_it_goes_on() {
 }
 
 #[test]
-fn a_node_is_killed_terminated_restarted_and_wiped() {
+fn node_is_killed_terminated_restarted_and_wiped() {
     let (world, node) = world("lives", &small());
     world.run(async |_| {
         assert!(matches!(node.restart().await, Err(Error::State { .. })), "it was never started");
@@ -72,7 +72,7 @@ fn a_node_is_killed_terminated_restarted_and_wiped() {
 }
 
 #[test]
-fn a_node_that_does_not_start_says_why() {
+fn failed_start_reports_the_log() {
     let (world, node) = world("refused", &small().config(Config::new().with("no.such.key", 1)));
     world.run(async |_| {
         node.start(&Launch::dev(binary().unwrap())).unwrap();
@@ -84,7 +84,7 @@ fn a_node_that_does_not_start_says_why() {
 }
 
 #[test]
-fn a_program_says_how_it_ends_and_gets_no_foreign_environment() {
+fn program_reports_its_exit_status_and_inherits_no_environment() {
     let (world, node) = world("programs", &NodeOptions::new());
     world.run(async |world| {
         let script = "echo \"$GIVEN-$CARGO_MANIFEST_DIR\"; exit 7";
@@ -99,7 +99,7 @@ fn a_program_says_how_it_ends_and_gets_no_foreign_environment() {
 }
 
 #[test]
-fn a_small_disk_runs_full_and_is_freed() {
+fn tmpfs_is_filled_and_freed() {
     let (world, node) = world("full", &NodeOptions::new().disk(Disk::Tmpfs { mib: 64 }));
     let data = node.dir().join("disk/data");
     std::fs::create_dir(&data).unwrap();
@@ -121,7 +121,7 @@ fn a_small_disk_runs_full_and_is_freed() {
 }
 
 #[test]
-fn nodes_of_a_cluster_are_told_of_each_other() {
+fn cluster_nodes_are_configured_with_all_seeds() {
     let world = World::new(env!("CARGO_TARGET_TMPDIR"), "seeds").unwrap();
     let options = NodeOptions::new().config(Config::new().with("cluster.name", "tried"));
     let nodes = world.add_cluster(&["n1", "n2", "n3"], &options).unwrap();

@@ -31,7 +31,7 @@ async fn tail_after_cut(node: &Node, damage: Damage) -> Option<Vec<u8>> {
 }
 
 #[test]
-fn a_cut_damages_only_the_unsynced_tail() {
+fn power_cut_damages_only_the_unsynced_tail() {
     let world = World::new(env!("CARGO_TARGET_TMPDIR"), "damage").unwrap();
     let node = world.add_node("n1", &NodeOptions::new().disk(Disk::Image { mib: 128 })).unwrap();
     world.run(async |_| {
@@ -61,7 +61,7 @@ fn a_cut_damages_only_the_unsynced_tail() {
 
 /// The sync of another file commits the length of the first unsynced write, but not its data.
 #[test]
-fn a_length_committed_before_its_data_leaves_no_gap_within_a_sector() {
+fn length_committed_before_its_data_leaves_no_gap_within_a_sector() {
     let world = World::new(env!("CARGO_TARGET_TMPDIR"), "length").unwrap();
     let node = world.add_node("n1", &NodeOptions::new().disk(Disk::Image { mib: 128 })).unwrap();
     world.run(async |_| {
@@ -88,7 +88,7 @@ fn loop_devices(root: &Path) -> usize {
 }
 
 #[tokio::test]
-async fn a_failed_test_leaks_no_mounts_or_loop_devices() {
+async fn failed_test_leaks_no_mounts_or_loop_devices() {
     let folder = tempfile::tempdir_in(env!("CARGO_TARGET_TMPDIR")).unwrap();
     let root = folder.path().canonicalize().unwrap();
     let world = World::new(&root, "leak").unwrap();

@@ -1,4 +1,4 @@
-//! Worlds do not see each other, and nothing of them stays.
+//! Worlds are isolated from each other, and leave nothing behind.
 
 use std::io::{BufRead, BufReader};
 use std::panic::{AssertUnwindSafe, catch_unwind};
@@ -12,9 +12,9 @@ use rustix::process::{Pid, PidfdFlags, pidfd_open};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::{TcpListener, TcpStream};
 
-/// How long anything may take that is no hang.
+/// The time after which an operation counts as hung.
 const PATIENCE: Timespec = Timespec { tv_sec: 30, tv_nsec: 0 };
-/// Set in the test that is run once more to be killed.
+/// Set in the child process that a test starts in order to kill it.
 const TO_BE_KILLED: &str = "HARNESS_TEST_TO_BE_KILLED";
 
 fn root(name: &str) -> PathBuf {
@@ -38,7 +38,7 @@ fn sleeper(world: &World) -> Node {
 }
 
 #[test]
-fn two_worlds_side_by_side_have_the_same_addresses_and_do_not_meet() {
+fn concurrent_worlds_share_addresses_but_are_isolated() {
     let [one, two] = ["one", "two"].map(|name| World::new(root("side-by-side"), name).unwrap());
     let nodes = [&one, &two].map(|world| world.add_node("n1", &NodeOptions::new()).unwrap());
     let at = (nodes[0].address(), 7000);
@@ -53,7 +53,7 @@ fn two_worlds_side_by_side_have_the_same_addresses_and_do_not_meet() {
     }
     let ask = async |world: &World| {
         let mut heard = String::new();
-        // Also from a task, which any thread may run.
+        // Connects from a spawned task, which may run on any of the runtime's threads.
         let stream = tokio::spawn(TcpStream::connect(at)).await.unwrap();
         stream.unwrap().read_to_string(&mut heard).await.unwrap();
         assert!(world.dir().is_dir());
@@ -65,12 +65,12 @@ fn two_worlds_side_by_side_have_the_same_addresses_and_do_not_meet() {
     });
     assert_eq!(heard, ["1", "2"]);
     drop(one);
-    // What is gone on one side is still there on the other.
+    // Dropping one world does not affect the other.
     assert_eq!(two.run(ask), "2");
 }
 
 #[test]
-fn a_test_listens_where_its_nodes_reach_it() {
+fn node_can_connect_to_a_listener_of_the_test() {
     let world = World::new(root("listens"), "listens").unwrap();
     let node = world.add_node("n1", &NodeOptions::new()).unwrap();
     world.run(async |_| {
@@ -86,7 +86,7 @@ fn a_test_listens_where_its_nodes_reach_it() {
 }
 
 #[test]
-fn nothing_stays_of_a_world_and_the_folder_of_one_that_panicked() {
+fn dropped_world_leaves_nothing_but_the_folder_of_a_failed_test() {
     let root = root("nothing-stays");
     let _ = std::fs::remove_dir_all(&root);
     let world = World::new(&root, "well").unwrap();
@@ -109,7 +109,7 @@ fn nothing_stays_of_a_world_and_the_folder_of_one_that_panicked() {
 }
 
 #[test]
-fn what_a_killed_test_left_goes_with_the_next_world() {
+fn next_world_cleans_up_after_a_killed_test() {
     let root = root("killed");
     if std::env::var_os(TO_BE_KILLED).is_some() {
         let world = World::new(&root, "killed").unwrap();
@@ -122,7 +122,7 @@ fn what_a_killed_test_left_goes_with_the_next_world() {
     }
     let _ = std::fs::remove_dir_all(&root);
     let this = std::env::current_exe().unwrap();
-    let name = "worlds::what_a_killed_test_left_goes_with_the_next_world";
+    let name = "worlds::next_world_cleans_up_after_a_killed_test";
     let mut command = Command::new(this);
     command.args(["--exact", name, "--nocapture"]).env(TO_BE_KILLED, "1").stdout(Stdio::piped());
     let mut other = command.spawn().unwrap();
@@ -130,7 +130,7 @@ fn what_a_killed_test_left_goes_with_the_next_world() {
     let pids = lines.into_iter().find_map(|line| line.strip_prefix("pids ").map(ToOwned::to_owned)).unwrap();
     let processes: Vec<_> = pids.split(' ').map(|pid| Owner::running(pid.parse().unwrap()).unwrap()).collect();
 
-    // As long as its owner lives, nobody touches it.
+    // A world is not swept while its owner is alive.
     drop(World::new(&root, "meanwhile").unwrap());
     assert!(processes.iter().all(|process| process.is_alive()));
     assert_eq!((mounts(&root), folders(&root).len()), (1, 1));
@@ -139,7 +139,7 @@ fn what_a_killed_test_left_goes_with_the_next_world() {
     let ends: Vec<_> = pids.split(' ').map(pidfd).collect();
     other.kill().unwrap();
     other.wait().unwrap();
-    // Nobody has to come for its processes: they die with it.
+    // Its processes die with it, without a sweep.
     for end in &ends {
         let mut ended = [PollFd::new(end, PollFlags::IN)];
         assert_eq!(poll(&mut ended, Some(&PATIENCE)).unwrap(), 1, "a process outlives the test that started it");

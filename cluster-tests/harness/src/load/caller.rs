@@ -1,4 +1,4 @@
-//! Somebody who starts executions one after the other and follows each to its end.
+//! A caller: a client that starts one execution at a time and waits for its end.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -13,10 +13,10 @@ use super::{Response, RetryingClient, Shared, workload};
 use crate::Request;
 
 const HOUR_MS: u64 = 3_600_000;
-/// Between two looks whether the run closes.
+/// Polling interval for the end of the test.
 const LOOK: Duration = Duration::from_millis(200);
 
-/// Starts, and now and then cancels or reads, until the run closes.
+/// Starts executions, and sometimes cancels or reads them, until the test ends.
 pub async fn run(shared: Arc<Shared>, number: usize, mut rng: SmallRng) {
     let mut client = RetryingClient::of(&shared, number);
     let mut count = 0;
@@ -42,7 +42,7 @@ pub async fn run(shared: Arc<Shared>, number: usize, mut rng: SmallRng) {
     }
 }
 
-/// Starts this many executions that sleep until the run closes, and cancels them then.
+/// Starts `asleep` sleeping executions, and cancels them when the test ends.
 pub async fn crowd(shared: Arc<Shared>, number: usize, asleep: u64) {
     let mut client = RetryingClient::of(&shared, number);
     let ids: Vec<_> = (0..asleep).map(|count| format!("s{number}-{count}")).collect();
@@ -58,11 +58,11 @@ pub async fn crowd(shared: Arc<Shared>, number: usize, asleep: u64) {
     }
 }
 
-/// Starts one, until that is acknowledged.
+/// Starts an execution, and retries until the start is acknowledged.
 pub async fn start(shared: &Shared, client: &mut RetryingClient, id: &str, workflow: &str, input: &Value) {
     let answer = client.call(&Request::start(workflow, id, input)).await;
     let created = answer.body["created"] == true;
-    // One that was there already may be further by now.
+    // After a retry, an existing execution may already be in a later run.
     let begun = answer.body["run"] == 1 || !created && answer.body["run"].is_u64();
     if ![200, 201].contains(&answer.status) || answer.body["execution_id"] != id || !begun {
         return shared.surprise(format!("start of {id}: {answer:?}"));
@@ -73,7 +73,7 @@ pub async fn start(shared: &Shared, client: &mut RetryingClient, id: &str, workf
     shared.acknowledged();
 }
 
-/// Sends so many signals, each until it is answered, and some of them again.
+/// Sends `count` signals, retrying each until it is answered. Every third is sent twice to test deduplication.
 pub(super) async fn signals(shared: &Shared, client: &mut RetryingClient, id: &str, count: usize) {
     for n in 0..count {
         let name = format!("{id}-{n}");
@@ -90,7 +90,7 @@ pub(super) async fn signals(shared: &Shared, client: &mut RetryingClient, id: &s
     }
 }
 
-/// Cancels one, until that is answered.
+/// Cancels an execution, and retries until there is a response.
 pub async fn cancel(shared: &Shared, client: &mut RetryingClient, id: &str) {
     let path = format!("/v1/executions/{id}/cancel");
     let answer = client.call(&Request::post("cancel", id, &path, json!({"reason": "a test"}))).await;
@@ -101,12 +101,12 @@ pub async fn cancel(shared: &Shared, client: &mut RetryingClient, id: &str) {
     }
 }
 
-/// Waits for the end of one.
+/// Waits for an execution to end.
 pub async fn follow(shared: &Shared, client: &mut RetryingClient, id: &str) {
     while !is_over(shared, id, &client.call(&Request::wait(id, Duration::from_secs(10))).await) {}
 }
 
-/// Notes how an execution ended, if this answer to a wait says so.
+/// Returns false if the response to a wait shows a running execution. Otherwise records its end.
 pub(super) fn is_over(shared: &Shared, id: &str, answer: &Response) -> bool {
     let end = match (answer.status, answer.body["status"].as_str().unwrap_or_default()) {
         (200, "RUNNING") => return false,

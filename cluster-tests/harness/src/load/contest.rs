@@ -1,5 +1,5 @@
-//! Those who want what others want, too: one id for several starts, a signal or the time, a result or the patience of a
-//! node, money that must not be lost on its way, a register; and an execution that goes on as new while signals come.
+//! Workloads with races: concurrent starts of one id, a signal against a timeout, a result against a heartbeat timeout,
+//! bank transfers, a compare-and-set register, and signals during continue-as-new.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -16,7 +16,8 @@ use super::workload::SIGNALS;
 use super::{RetryingClient, Shared};
 use crate::{Job, Plan, Request};
 
-/// To be deployed beside those of [`workload`](super::workload), for nodes that know signals and `continue_as_new`.
+/// Workflows to deploy together with those of [`workload`](super::workload). They need nodes that support signals and
+/// `continue_as_new`.
 pub const DOCUMENTS: &str = r#"
 name: duel
 version: 1.0.0
@@ -73,16 +74,16 @@ steps:
     result: "${steps.next.output.from == previous ? steps.next.output.to : previous}"
 "#;
 
-/// How often each rival swaps the value of a register.
+/// Number of swaps per client on a register.
 const SWAPS: usize = 6;
 
-/// Their tasks with their versions.
+/// The names and versions of these workflows' tasks.
 pub const TASKS: [(&str, &str); 3] = [("do.late", "1.0.0"), ("bank.book", "1.0.0"), ("bank.ask", "1.0.0")];
 
-/// How one of their tasks goes, from a number that belongs to the unit. `None`: it is none of them.
+/// The plan for a task, chosen by its unit's hash. `None` if this module has no special plan for it.
 pub(super) fn plan(job: &Job, hash: u64) -> Option<Plan> {
     match job.task_name.as_str() {
-        // Silent for about as long as the node bears it; late attempts are quick, so that it ends.
+        // Takes about as long as the heartbeat timeout. Later attempts are fast, so that the execution ends.
         "do.late" if job.attempt < 4 => {
             let work = Duration::from_millis(300 + (hash + 97 * u64::from(job.attempt)) % 400);
             Some(Plan { work, ..Plan::default() })
@@ -94,7 +95,7 @@ pub(super) fn plan(job: &Job, hash: u64) -> Option<Plan> {
     }
 }
 
-/// Whether one of these workflows may end like this. `None`: it is none of them.
+/// True if `workflow` may end with `end`. `None` if this module has no special rule for it.
 pub(super) fn may_end(workflow: &str, end: &str) -> Option<bool> {
     match workflow {
         "transfer" => Some(["WorkflowCompleted", "WorkflowFailed"].contains(&end)),
@@ -103,7 +104,7 @@ pub(super) fn may_end(workflow: &str, end: &str) -> Option<bool> {
     }
 }
 
-/// One contest after the other, until the run closes.
+/// Runs one race after another until the test ends.
 pub async fn run(shared: Arc<Shared>, number: usize, mut rng: SmallRng) {
     let mut client = RetryingClient::of(&shared, number);
     let mut count = 0;
@@ -121,7 +122,7 @@ pub async fn run(shared: Arc<Shared>, number: usize, mut rng: SmallRng) {
             5 => swaps(&shared, &mut client, &id, rng.random_range(2..=4)).await,
             _ => {
                 start(&shared, &mut client, &id, "entity", &json!({"round": 1})).await;
-                // With each fourth signal a run closes, and a cancel may come meanwhile.
+                // Every fourth signal closes a run, and the cancel may race with that.
                 let count = [4, 8, SIGNALS, SIGNALS][rng.random_range(0..4)];
                 signals(&shared, &mut client, &id, count).await;
                 if count < SIGNALS {
@@ -133,7 +134,7 @@ pub async fn run(shared: Arc<Shared>, number: usize, mut rng: SmallRng) {
     }
 }
 
-/// Several start under one id at the same time, each at another node and half of them with another input. One wins.
+/// Starts one id concurrently through different nodes, with two different inputs. Exactly one input must win.
 async fn storm(shared: &Arc<Shared>, id: &str, rivals: usize) {
     let starts = (0..rivals).map(|rival| async move {
         let input = json!({"n": rival % 2});
@@ -158,7 +159,7 @@ async fn storm(shared: &Arc<Shared>, id: &str, rivals: usize) {
     shared.acknowledged();
 }
 
-/// Each of several reads a register and swaps what it saw for a value of its own, again and again, at its own node.
+/// Runs `rivals` clients on different nodes. Each repeatedly reads a register and swaps that value for a unique one.
 async fn swaps(shared: &Arc<Shared>, client: &mut RetryingClient, id: &str, rivals: usize) {
     start(shared, client, id, "register", &json!({"swaps": rivals * SWAPS})).await;
     let rounds = (0..rivals).map(|rival| async move {
@@ -177,7 +178,7 @@ async fn swaps(shared: &Arc<Shared>, client: &mut RetryingClient, id: &str, riva
     join_all(rounds).await;
 }
 
-/// A signal comes at about the time when nobody waits for it any longer.
+/// Sends a signal at about the time when the wait for it times out.
 async fn duel(shared: &Shared, client: &mut RetryingClient, id: &str, after: Duration) {
     start(shared, client, id, "duel", &json!({})).await;
     sleep(after).await;

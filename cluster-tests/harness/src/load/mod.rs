@@ -1,12 +1,12 @@
-//! Those who give work to nodes, and the verdict over what everybody was told.
+//! Workloads, and the final checks of what clients and workers observed.
 //!
-//! - [`workload`]: what is started, what its tasks do, and how it may end;
+//! - [`workload`]: the standard workflows, their tasks and their allowed outcomes;
 //! - [`RetryingClient`]: retries a call until its outcome is known;
-//! - [`caller`]: somebody who starts executions and follows each to its end;
-//! - [`contest`]: several who want the same, or of whom only one can be first;
-//! - [`random`]: workflows that nobody has written.
+//! - [`caller`]: starts executions and waits for their ends;
+//! - [`contest`]: workloads with races;
+//! - [`random`]: generated workflows.
 //!
-//! What does not answer at all ends the test that stands on this: callers panic.
+//! A caller panics, and so fails the test, if no node ever responds.
 
 use std::collections::BTreeMap;
 use std::ops::Deref;
@@ -34,24 +34,24 @@ pub use retrying_client::{Response, RetryingClient};
 #[doc(hidden)]
 pub use crate::deprecated::{Answer, Patient};
 
-/// How long anything may take here that is no hang.
+/// The time after which an operation counts as hung.
 pub const PATIENCE: Duration = Duration::from_secs(120);
 
 /// The most search steps for a linearization of the operations on one execution.
 pub const ORDER_STEPS_MAX: u64 = 1_000_000;
 
-/// What the participants share.
+/// State shared by all callers and workers.
 #[derive(Debug)]
 pub struct Shared {
-    /// Where the nodes are. One that is alone is here while it runs; those of a cluster stay.
+    /// The node addresses. A single node is listed only while it runs, and cluster nodes always are.
     pub at: watch::Sender<Vec<Addresses>>,
-    /// What everybody was told.
+    /// The responses that clients and workers received.
     pub notebook: Arc<Notebook>,
     /// Every operation of every client.
     pub recorder: Arc<Recorder>,
-    /// How the nodes are reached, where that is not the network of the machine.
+    /// The dialer, if the network is not the real one.
     pub dial: Option<Dial>,
-    /// Nothing new is started any more.
+    /// Set when the test ends, so that no new executions start.
     pub closing: AtomicBool,
 }
 
@@ -64,26 +64,26 @@ impl Deref for Shared {
 }
 
 impl Shared {
-    /// Nobody knows of a node yet.
+    /// Creates the state, with no node addresses yet.
     #[must_use]
     pub fn new(recorder: Arc<Recorder>, dial: Option<Dial>) -> Self {
         let at = watch::Sender::new(Vec::new());
         Self { at, notebook: Arc::default(), recorder, dial, closing: AtomicBool::new(false) }
     }
 
-    /// Whether nothing new is to be started.
+    /// True if no new executions should start.
     #[must_use]
     pub fn closing(&self) -> bool {
         self.closing.load(Ordering::SeqCst)
     }
 
-    /// Waits until so many more acknowledgements have come.
+    /// Waits for `more` further acknowledgements.
     pub async fn progress(&self, more: u64) {
         let progressed = timeout(PATIENCE, self.notebook.progress(more)).await;
         assert!(progressed.is_ok(), "nothing is acknowledged any more");
     }
 
-    /// All histories of all that was acknowledged, and of their children.
+    /// The histories of all acknowledged executions and their children.
     pub async fn histories(self: &Arc<Self>) -> BTreeMap<String, History> {
         let mut client = RetryingClient::of(self, 0);
         let mut ids: Vec<String> = self.ledger().starts.keys().cloned().collect();
@@ -102,7 +102,7 @@ impl Shared {
         histories
     }
 
-    /// Everything that must not be, each with the id of its execution.
+    /// Runs all checkers. Each violation names its execution.
     #[must_use]
     pub fn faults(&self, histories: &BTreeMap<String, History>) -> Vec<String> {
         let ledger = self.ledger();

@@ -1,5 +1,5 @@
-//! Workflows that nobody has written: every kind of step and attribute, nested, with handlers, undo and signals. How
-//! they may end nobody knows; what holds for any history holds for theirs.
+//! Generated workflows with every kind of step and attribute, nesting, handlers, compensation and signals. Their
+//! outcomes are unpredictable, so only the generic invariants are checked.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -14,11 +14,11 @@ use super::caller::{is_over, start};
 use super::{RetryingClient, Shared};
 use crate::{Job, Plan, Request};
 
-/// How their names begin.
+/// The prefix of their workflow names.
 const NAME: &str = "case-";
-/// How the ids of their executions begin.
+/// The prefix of their execution ids.
 pub(super) const ID: &str = "x";
-/// What they call. Some of those that undos and handlers have called end only when they are stopped.
+/// The child workflow that they call. Some children of compensations and handlers run until they are cancelled.
 const CHILD: &str = r#"
 name: small
 version: 1.0.0
@@ -29,14 +29,14 @@ steps:
   - {id: stay, after: [one], when: "execution.id.contains(':') && execution.id.size() % 2 == 0", sleep: 1h}
 result: {n: 1}
 "#;
-/// Their tasks with their versions.
+/// The names and versions of their tasks.
 pub const TASKS: [(&str, &str); 3] = [("work", "1.0.0"), ("undo", "1.0.0"), ("strict", "1.0.0")];
-/// A tape that is longer than any document needs.
+/// Length of the generator's random input, which is more than any document needs.
 const TAPE: usize = 1_500;
-/// After a cancel, before it is forced.
+/// Time between a cancel and a forced cancel.
 const GRACE: Duration = Duration::from_secs(2);
 
-/// So many documents, and what they call.
+/// Generates `count` documents, preceded by their child workflow.
 #[must_use]
 pub fn documents(seed: u64, count: usize) -> String {
     let document = |number: usize| {
@@ -49,12 +49,12 @@ pub fn documents(seed: u64, count: usize) -> String {
     [CHILD.to_owned()].into_iter().chain((0..count).map(document)).collect::<Vec<_>>().join("\n---\n")
 }
 
-/// Whether this workflow is one of them, or their child.
+/// True for a generated workflow or their child.
 pub(super) fn is_one(workflow: &str) -> bool {
     workflow.starts_with(NAME) || workflow == "small"
 }
 
-/// How one of their tasks goes, from a number that belongs to the unit. `None`: it is none of them.
+/// The plan for a task, chosen by its unit's hash. `None` if it is not one of [`TASKS`].
 pub(super) fn plan(job: &Job, hash: u64) -> Option<Plan> {
     if !TASKS.iter().any(|(name, _)| *name == job.task_name) {
         return None;
@@ -64,7 +64,7 @@ pub(super) fn plan(job: &Job, hash: u64) -> Option<Plan> {
     Some(Plan { work: Duration::from_millis(hash % 200), failure, heartbeats: true, ..Plan::default() })
 }
 
-/// One after the other, each of the next of `count` documents, until the run closes.
+/// Runs one execution at a time, cycling through `count` documents, until the test ends.
 pub async fn run(shared: Arc<Shared>, number: usize, mut rng: SmallRng, count: usize) {
     let mut client = RetryingClient::of(&shared, number);
     for started in number.. {
@@ -78,7 +78,7 @@ pub async fn run(shared: Arc<Shared>, number: usize, mut rng: SmallRng, count: u
     }
 }
 
-/// Sends signals for a while, then cancels, then forces; stops at the end, whenever that comes.
+/// Sends signals for a while, then cancels, then force-cancels. Returns as soon as the execution ends.
 async fn live(shared: &Shared, client: &mut RetryingClient, id: &str, rng: &mut SmallRng) {
     let time_limit = Duration::from_millis(rng.random_range(1_000..12_000));
     let (began, mut closed) = (Instant::now(), None);

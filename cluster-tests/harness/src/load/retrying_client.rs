@@ -11,22 +11,22 @@ use tokio::time::{Instant, sleep};
 use super::{PATIENCE, Shared};
 use crate::{Client, Outcome, Pages, Request};
 
-/// Between two attempts.
+/// Pause between attempts.
 const PAUSE: Duration = Duration::from_millis(20);
-/// How long one answer may take: longer than any wait that is asked for.
+/// The request timeout. It exceeds every long poll in the workloads.
 const ANSWER_TIME_MAX: Duration = Duration::from_secs(30);
 
 /// An HTTP response.
 #[derive(Debug)]
 pub struct Response {
-    /// The status of HTTP.
+    /// The HTTP status.
     pub status: u16,
     /// The body.
     pub body: Value,
 }
 
 impl Response {
-    /// The code of the error; empty if it is none.
+    /// The error code, or `""` on success.
     #[must_use]
     pub fn code(&self) -> &str {
         self.body["error"]["code"].as_str().unwrap_or_default()
@@ -42,7 +42,7 @@ pub struct RetryingClient {
 }
 
 impl RetryingClient {
-    /// `home` says which node it asks first, when there are several.
+    /// Creates a client. `home` selects the node that it tries first.
     pub fn of(shared: &Arc<Shared>, home: usize) -> Self {
         let http = match shared.dial.clone() {
             Some(dial) => Client::through(dial, &shared.recorder, ANSWER_TIME_MAX),
@@ -54,7 +54,7 @@ impl RetryingClient {
     /// Makes one attempt. Returns `None` if the outcome is unknown or the error is retryable.
     async fn once(&mut self, attempt: usize, request: &Request) -> Option<Response> {
         let mut at = self.shared.at.subscribe();
-        // Its sender lives as long as what is shared.
+        // `Shared` owns the sender, so this cannot fail.
         let nodes = at.wait_for(|nodes| !nodes.is_empty()).await.ok()?.clone();
         let node = &nodes[(self.home + attempt) % nodes.len()];
         let asked = Instant::now();
@@ -62,7 +62,7 @@ impl RetryingClient {
             Outcome::Answered { status, output } => return Some(Response { status, body: output }),
             Outcome::Refused(why) if why.starts_with("no connection") => {}
             Outcome::Refused(code) => self.shared.refused(&code),
-            // What a node may say of itself; anything else of the kind is looked at.
+            // These errors are expected under faults. Internal and unrecognized server errors fail the test.
             Outcome::Unknown(code) if ["OUTCOME_UNKNOWN", "STORAGE_ERROR"].contains(&code.as_str()) => {
                 self.shared.refused(&code);
             }
@@ -98,12 +98,12 @@ impl RetryingClient {
         assert!([200, 201].contains(&answer.status), "{answer:?}");
     }
 
-    /// The history of the newest run, page by page; `None`: there is no such execution.
+    /// Reads all pages of the newest run's history. `None` if the execution does not exist.
     pub async fn history(&mut self, id: &str) -> Option<History> {
         self.read("history", id, Pages::of(id)).await
     }
 
-    /// That of a certain run.
+    /// Reads the history of a given run.
     pub async fn run(&mut self, id: &str, run: u64) -> Option<History> {
         self.read("run", id, Pages::run(id, run)).await
     }

@@ -1,4 +1,4 @@
-//! What is started, what its tasks do, and how it may end.
+//! The standard workload: its workflows, the behaviour of their tasks and their allowed outcomes.
 
 use std::time::Duration;
 
@@ -9,8 +9,8 @@ use serde_json::{Value, json};
 use super::{contest, random};
 use crate::{Job, Plan};
 
-/// Chains with failures that pass, sagas that fail and undo, fan-outs, sleeps, long tasks with signs of life,
-/// children on other shards, signals that come before somebody waits for them and after.
+/// Chains with transient failures, sagas that compensate, fan-outs, sleeps, long tasks with heartbeats, children on
+/// other shards, and signals that arrive before and after their wait begins.
 pub const DOCUMENTS: &str = r#"
 name: chain
 version: 1.0.0
@@ -102,17 +102,17 @@ pub fn pick(rng: &mut SmallRng) -> (&'static str, Value) {
         0..4 => ("chain", json!({"n": rng.random_range(0..1_000_000)})),
         4..6 => ("saga", json!({"n": rng.random_range(0..1_000_000)})),
         6 => ("fan", json!({"n": rng.random_range(0..1_000_000)})),
-        // Long ones show whether the time itself is right.
+        // Long sleeps reveal whether cluster time runs at the right speed.
         7..9 => ("nap", json!({"ms": if rng.random_ratio(1, 3) { 3_000 } else { rng.random_range(50..=500) }})),
         9 => ("long", json!({"n": rng.random_range(0..1_000_000)})),
         10..12 => ("tree", json!({"n": rng.random_range(0..1_000_000)})),
-        // A letter that comes twice takes the place of another one, for which the box is closed.
+        // A duplicated letter would end `box` early, and sending the last letter would fail.
         12 => ("letters", json!({"n": rng.random_range(0..1_000_000)})),
         _ => ("log", json!({"n": rng.random_range(0..1_000_000)})),
     }
 }
 
-/// Steps of a workflow that say how they are undone.
+/// The steps of a workflow that have a compensation.
 pub fn compensated(workflow: &str) -> &'static [&'static str] {
     match workflow {
         "saga" => &["flight", "hotel", "car"],
@@ -122,7 +122,7 @@ pub fn compensated(workflow: &str) -> &'static [&'static str] {
     }
 }
 
-/// Whether it may end like this. A child of a cancelled parent may have been done before.
+/// True if `workflow` may end with `end`. A child may complete before its parent's cancel reaches it.
 pub fn may_end(workflow: &str, end: &str, cancelled: bool) -> bool {
     if let Some(may) = contest::may_end(workflow, end) {
         return may;
@@ -137,12 +137,12 @@ pub fn may_end(workflow: &str, end: &str, cancelled: bool) -> bool {
     if cancelled { end == "WorkflowCancelled" } else { end == due }
 }
 
-/// Whether executions send signals to this one, so that no client knows all of them.
+/// True if other executions signal this one, so that clients do not know all of its signals.
 pub(super) fn hears_others(execution_id: &str) -> bool {
     execution_id.ends_with(".box") || execution_id.starts_with(random::ID)
 }
 
-/// How a task goes: the same for every dispatch of an attempt.
+/// The plan for a task. It is the same for every dispatch of an attempt.
 pub fn plan(job: &Job) -> Plan {
     let hash = job.idempotency_key.get(..8).and_then(|digits| u64::from_str_radix(digits, 16).ok()).unwrap_or_default();
     if let Some(plan) = contest::plan(job, hash).or_else(|| random::plan(job, hash)) {
@@ -163,5 +163,5 @@ pub fn plan(job: &Job) -> Plan {
     }
 }
 
-/// How many signals `log` waits for.
+/// Number of signals that `log` waits for.
 pub const SIGNALS: usize = 12;

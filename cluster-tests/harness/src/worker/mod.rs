@@ -1,9 +1,8 @@
-//! Workers that outlive the node that they talk to, and write down what they were handed and what they answered.
+//! Workers that survive the loss of their node, and record their tasks and results.
 //!
-//! A worker has a list of nodes. When it loses one, or is told that it goes away, it goes to the next and resumes the
-//! *same* session there, lists every token that it holds, and repeats every result that has no answer
-//! (`docs/workers.md`). What it does with a task is planned by the test, from the task alone, so that each dispatch
-//! goes the same way.
+//! A worker has a list of nodes. When its node is lost or draining, it resumes the *same* session on the next one,
+//! lists every token that it holds, and resends every unanswered result (`docs/workers.md`). The test derives a task's
+//! behaviour from the task alone, so every dispatch of it behaves the same.
 //!
 //! - `tasks`: the active tasks of a worker, for both transports;
 //! - `stream`: over the gRPC stream;
@@ -26,33 +25,33 @@ mod poll;
 mod stream;
 mod tasks;
 
-/// Before the next node is tried.
+/// Pause before trying the next node.
 const PAUSE: Duration = Duration::from_millis(20);
-/// How often a worker says all that it holds.
+/// Interval between heartbeats, which list all held tokens.
 const SIGN_OF_LIFE: Duration = Duration::from_millis(200);
-/// After how long without an answer to a sign of life a node counts as lost.
+/// A node that does not answer a heartbeat within this time counts as lost.
 const SILENCE_MAX: Duration = Duration::from_secs(3);
-/// How long a node may take to welcome a worker before that tries another.
+/// Time limit for registration, after which the worker tries another node.
 const WELCOME_TIME_MAX: Duration = Duration::from_secs(10);
 
 /// A task as a worker receives it.
 #[derive(Debug, Clone, PartialEq, Deserialize)]
 pub struct Job {
-    /// Names the dispatch.
+    /// Identifies the dispatch.
     pub token: String,
     /// The execution.
     pub execution_id: String,
     /// The unit.
     pub step_id: String,
-    /// The task.
+    /// The task name.
     pub task_name: String,
-    /// What it gets.
+    /// The task input.
     pub input: Value,
     /// The same for each dispatch of the unit.
     pub idempotency_key: String,
-    /// From 1.
+    /// The attempt number, from 1.
     pub attempt: u32,
-    /// Whether this attempt may have been dispatched before.
+    /// True if this attempt may have been dispatched before.
     #[serde(default)]
     pub redelivery: bool,
 }
@@ -74,20 +73,20 @@ impl TryFrom<Task> for Job {
     }
 }
 
-/// How a task goes.
+/// The behaviour of a task.
 #[derive(Debug, Clone, Default)]
 pub struct Plan {
-    /// How long it takes.
+    /// Its duration.
     pub work: Duration,
-    /// It also takes until this is true, if it is there.
+    /// If set, the task also waits until this is true.
     pub until: Option<watch::Receiver<bool>>,
-    /// How it fails, if it does: the code, and whether another try may help.
+    /// If set, the task fails with this `(code, retryable)`.
     pub failure: Option<(String, bool)>,
-    /// Whether there are signs of life meanwhile.
+    /// If true, the task sends heartbeats while it runs.
     pub heartbeats: bool,
 }
 
-/// A worker that is to be.
+/// The configuration of a worker.
 #[derive(Clone)]
 pub struct Worker {
     id: String,
@@ -104,8 +103,8 @@ impl fmt::Debug for Worker {
 }
 
 impl Worker {
-    /// One for tasks of these names and versions, eight at a time, each done at once. The output of a success names the
-    /// worker and counts up, so that no two are equal: `{"by": "worker-1-17"}`.
+    /// Configures a worker for these task names and versions. By default it has eight slots and completes tasks at
+    /// once. Each output is unique, with the worker's id and a counter: `{"by": "worker-1-17"}`.
     #[must_use]
     pub fn new(id: &str, tasks: &[(&str, &str)]) -> Self {
         let tasks = tasks.iter().map(|(name, version)| ((*name).to_owned(), (*version).to_owned())).collect();
@@ -118,21 +117,21 @@ impl Worker {
         &self.id
     }
 
-    /// How many tasks at a time.
+    /// Sets the number of concurrent tasks.
     #[must_use]
     pub fn slots(mut self, slots: usize) -> Self {
         self.slots = slots;
         self
     }
 
-    /// How each task goes.
+    /// Sets the behaviour of each task.
     #[must_use]
     pub fn plan(mut self, plan: impl Fn(&Job) -> Plan + Send + Sync + 'static) -> Self {
         self.plan = Arc::new(plan);
         self
     }
 
-    /// Reaches the nodes through another network. Only [`stream`](Self::stream) does.
+    /// Connects through `dial`. Only [`stream`](Self::stream) supports this.
     #[must_use]
     pub fn through(mut self, dial: Dial) -> Self {
         self.dial = Some(dial);
@@ -148,18 +147,18 @@ impl Worker {
         endpoint.connect_with_connector(tower::service_fn(connect)).await.ok()
     }
 
-    /// Works over the gRPC stream, until it is dropped. `nodes` may change; without any it waits.
+    /// Runs the worker over the gRPC stream until the future is dropped. It waits while `nodes` is empty.
     pub async fn stream(self, notebook: Arc<Notebook>, nodes: watch::Receiver<Vec<Addresses>>) {
         stream::run(self, notebook, Nodes { all: nodes, next: 0 }).await;
     }
 
-    /// Works by polling over HTTP, until it is dropped. `nodes` may change; without any it waits.
+    /// Runs the worker by HTTP polling until the future is dropped. It waits while `nodes` is empty.
     pub async fn poll(self, notebook: Arc<Notebook>, nodes: watch::Receiver<Vec<Addresses>>) {
         poll::run(self, notebook, Nodes { all: nodes, next: 0 }).await;
     }
 }
 
-/// The nodes that a worker goes round.
+/// The nodes that a worker tries in turn.
 #[derive(Debug)]
 struct Nodes {
     all: watch::Receiver<Vec<Addresses>>,
@@ -167,7 +166,7 @@ struct Nodes {
 }
 
 impl Nodes {
-    /// The next node. `None`: there will never be one.
+    /// The next node. `None` if the list is empty and its sender has been dropped.
     async fn next(&mut self) -> Option<Addresses> {
         let all = self.all.wait_for(|all| !all.is_empty()).await.ok()?;
         let node = all.get(self.next % all.len()).cloned();

@@ -1,4 +1,4 @@
-//! A worker that polls over HTTP: one poll under way while it has a free slot, heartbeats and results beside it.
+//! A worker that polls over HTTP. While it has a free slot, one poll is in flight beside its heartbeats and results.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -13,7 +13,7 @@ use super::tasks::{ActiveTasks, Completion, Report, ReportReply, is_transient};
 use super::{Nodes, PAUSE, SIGN_OF_LIFE, SILENCE_MAX, WELCOME_TIME_MAX, Worker};
 use crate::{Addresses, Notebook};
 
-/// How long a poll waits for work.
+/// The long-poll timeout.
 const WAIT: Duration = Duration::from_secs(2);
 
 /// The result of a call, by kind.
@@ -33,7 +33,7 @@ struct Disconnect;
 struct Poll {
     tasks: ActiveTasks,
     http: Client,
-    /// Calls under way.
+    /// Calls in flight.
     calls: JoinSet<CallResult>,
     polling: bool,
     beating: bool,
@@ -59,7 +59,7 @@ pub(super) async fn run(worker: Worker, notebook: Arc<Notebook>, mut nodes: Node
 }
 
 impl Poll {
-    /// Resumes the session, or makes one, and lists everything held.
+    /// Resumes or creates the session, and lists all held tokens.
     async fn register(&mut self, node: &Addresses) -> Result<(), Disconnect> {
         let tasks = &self.tasks;
         let contract = |(name, version): &(String, String)| json!({"task_name": name, "contract_version": version});
@@ -107,7 +107,7 @@ impl Poll {
         self.calls.spawn(async move { heard(call(http, url, body, time_limit).await) });
     }
 
-    /// Sends a poll if there is a free slot and none is under way.
+    /// Sends a poll if there is a free slot and no poll is in flight.
     fn ask(&mut self, node: &Addresses) {
         let free = self.tasks.free();
         if free > 0 && !self.polling {
@@ -118,7 +118,7 @@ impl Poll {
         }
     }
 
-    /// All that is held, progress of what is long, and all results that are not on their way.
+    /// Sends the session heartbeat, the task heartbeats and all unsent results.
     fn beat(&mut self, node: &Addresses) {
         if !self.beating {
             self.beating = true;
@@ -179,7 +179,7 @@ impl Poll {
         Ok(())
     }
 
-    /// The body of a good answer. Anything else is a reason to go to another node.
+    /// Returns the body of a successful response. Any other response makes the worker switch nodes.
     fn sort(&mut self, what: &str, said: HttpReply) -> Result<Value, Disconnect> {
         let (status, body) = said.ok_or(Disconnect)?;
         if status < 300 {
@@ -206,7 +206,7 @@ async fn call(http: Client, url: String, body: Value, time_limit: Duration) -> H
     let response = request.send().await.ok()?;
     let status = response.status().as_u16();
     let bytes = response.bytes().await.ok()?;
-    // No content: there was nothing to do.
+    // An empty body means that there were no tasks.
     let body = if bytes.is_empty() { Value::Null } else { serde_json::from_slice(&bytes).ok()? };
     Some((status, body))
 }

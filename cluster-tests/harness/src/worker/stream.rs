@@ -22,7 +22,7 @@ type Sender = mpsc::Sender<WorkerMessage>;
 
 struct Stream {
     tasks: ActiveTasks,
-    /// The node goes away: nothing new is taken from it, and the stream ends with what is held.
+    /// The node is draining. The worker takes no new tasks, and closes the stream once it holds none.
     draining: bool,
 }
 
@@ -39,7 +39,7 @@ pub(super) async fn run(worker: Worker, notebook: Arc<Notebook>, mut nodes: Node
     }
 }
 
-/// Counts an open stream, also when the worker is stopped in the middle.
+/// Counts an open stream until it is dropped, even if the worker is aborted.
 struct StreamGuard(Arc<Notebook>);
 
 impl StreamGuard {
@@ -56,10 +56,10 @@ impl Drop for StreamGuard {
 }
 
 impl Stream {
-    /// Opens a stream: resumes the session, lists everything held, repeats all results without an answer.
+    /// Opens a stream, resumes the session, lists all held tokens and resends all unanswered results.
     async fn connect(&mut self, node: &Addresses) -> Option<(Sender, Streaming<NodeMessage>)> {
         let endpoint = Endpoint::from_shared(format!("http://{}", node.grpc)).ok()?.connect_timeout(SILENCE_MAX);
-        // A node that is stopped, or behind a link that is cut, says nothing by itself.
+        // Only keep-alives detect a paused or partitioned node.
         let endpoint = endpoint.http2_keep_alive_interval(SILENCE_MAX / 3).keep_alive_timeout(SILENCE_MAX);
         let channel = self.tasks.worker.connect(endpoint.keep_alive_while_idle(true)).await?;
         let tasks = &mut self.tasks;
@@ -91,7 +91,7 @@ impl Stream {
         None
     }
 
-    /// A stream ends because its node does; anything else is worth a look.
+    /// Records a stream error. Lost nodes are expected, but internal and invalid-argument errors from Orbit are not.
     fn note(&mut self, status: &Status) {
         let code = status.metadata().get("orbit-error-code").and_then(|code| code.to_str().ok()).unwrap_or("none");
         self.tasks.notebook.refused(&format!("stream {code}"));
@@ -157,7 +157,7 @@ impl Stream {
         answer
     }
 
-    /// The work is done: its report goes out with the slot that it frees.
+    /// Builds the message that reports a finished task and offers its slot again.
     fn report(&mut self, token: &str, report: Report) -> WorkerMessage {
         if !self.tasks.finish(token, report) {
             return WorkerMessage::default();
@@ -166,7 +166,7 @@ impl Stream {
         WorkerMessage { slots: 1, results, ..WorkerMessage::default() }
     }
 
-    /// Everything that is held, progress of what is long, and results that were put off.
+    /// Builds a message with the session heartbeat, the task heartbeats and all unsent results.
     fn signs_of_life(&mut self) -> WorkerMessage {
         let details = self.tasks.details().to_string();
         let sign =

@@ -23,7 +23,7 @@ pub(super) enum Report {
 struct ActiveTask {
     report: Option<Report>,
     heartbeats: bool,
-    /// The report is on its way.
+    /// True while the report is in flight.
     sent: bool,
 }
 
@@ -47,7 +47,7 @@ pub(super) struct ActiveTasks {
     pub(super) session: Option<String>,
     held: BTreeMap<String, ActiveTask>,
     done: mpsc::UnboundedSender<Completion>,
-    /// Work begun so far: each output names it.
+    /// Number of tasks started, which makes each output unique.
     count: u64,
 }
 
@@ -83,7 +83,7 @@ impl ActiveTasks {
         json!({"at": self.count})
     }
 
-    /// A task has arrived: notes it and sets to work.
+    /// Records a received task and starts it.
     pub(super) fn begin(&mut self, job: Job) {
         let Plan { work, until, failure, heartbeats } = (self.worker.plan)(&job);
         self.count += 1;
@@ -110,7 +110,7 @@ impl ActiveTasks {
         tokio::spawn(async move {
             sleep(work).await;
             if let Some(mut until) = until {
-                // Whoever would say so is gone with the test.
+                // The sender is dropped only when the test ends.
                 let _ = until.wait_for(|may| *may).await;
             }
             // The worker may have been stopped meanwhile.
@@ -118,7 +118,7 @@ impl ActiveTasks {
         });
     }
 
-    /// Work is done. `false`: it is not held any more, because the worker was told to stop.
+    /// Stores the result of a task. Returns false if the task was cancelled in the meantime.
     pub(super) fn finish(&mut self, token: &str, report: Report) -> bool {
         let Some(held) = self.held.get_mut(token) else { return false };
         if let Some(task) = self.notebook.ledger().tasks.get_mut(token) {
@@ -131,7 +131,7 @@ impl ActiveTasks {
         true
     }
 
-    /// Takes all reports that are to be sent now: those that are not on their way.
+    /// Returns the unsent reports and marks them as in flight.
     pub(super) fn outgoing(&mut self) -> Vec<Completion> {
         let waiting = self.held.iter_mut().filter(|(_, held)| held.report.is_some() && !held.sent);
         let take = |(token, held): (&String, &mut ActiveTask)| {
@@ -141,7 +141,7 @@ impl ActiveTasks {
         waiting.filter_map(take).collect()
     }
 
-    /// A task is no longer wanted. `true`: that frees a slot. One that is reported is held until the answer comes.
+    /// Cancels a task, and returns true if that frees a slot. A finished task is held until its report is answered.
     pub(super) fn cancel(&mut self, token: &str) -> bool {
         let stops = self.held.get(token).is_some_and(|held| held.report.is_none());
         if stops {
@@ -150,7 +150,7 @@ impl ActiveTasks {
         stops
     }
 
-    /// A report was answered.
+    /// Handles the reply to a report.
     pub(super) fn answered(&mut self, token: &str, answer: ReportReply) {
         let Some(held) = self.held.get_mut(token) else { return };
         match answer {
