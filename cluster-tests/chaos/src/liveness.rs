@@ -140,7 +140,7 @@ mod tests {
     }
 
     #[test]
-    fn nothing_is_promised_without_a_known_majority() {
+    fn no_progress_is_required_without_a_known_majority() {
         assert_eq!(majority(&[(Outage::Total, "abcde")]), None);
         assert_eq!(majority(&[(Outage::Targets, "a"), (Outage::Targets, "be")]), None);
         assert_eq!(majority(&[(Outage::TargetsAndVoters, "a"), (Outage::Targets, "a")]), None);

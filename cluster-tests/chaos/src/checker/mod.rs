@@ -95,7 +95,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_response_keeps_the_invariant_that_it_names() {
+    fn unexpected_response_keeps_the_invariant_that_it_names() {
         assert_eq!(unexpected_response("I20 c0-1: not found: 404"), Violation::new("I20", "c0-1", "not found: 404"));
         assert_eq!(unexpected_response("In c0-1: 500"), Violation::new("API", "clients", "In c0-1: 500"));
     }

@@ -92,7 +92,7 @@ mod tests {
     }
 
     #[test]
-    fn no_answer_is_not_a_pass() {
+    fn missing_porcupine_result_is_not_a_pass() {
         assert_eq!(verdict(Linearizable::Unknown, &[]).0, Verdict::Unknown);
         assert_eq!(check(Path::new("/nonexistent"), &[], &[]).verdict, Verdict::Unknown);
     }
