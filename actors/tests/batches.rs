@@ -1,4 +1,4 @@
-//! One action on many executions: what it does, how it is stopped, and that a restart in its middle loses nothing.
+//! Batch operations: their actions, stopping them, and resuming them after a restart.
 
 use std::collections::BTreeMap;
 
@@ -57,7 +57,7 @@ fn go() -> BatchAction {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn each_action_reaches_all_that_fit_and_no_other() {
+async fn batch_action_reaches_exactly_the_matching_executions() {
     let dir = tempfile::tempdir().unwrap();
     let node = open(dir.path(), settings(4)).await;
     deploy(&node, WAITER).await;
@@ -91,7 +91,7 @@ async fn each_action_reaches_all_that_fit_and_no_other() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn what_cannot_be_done_is_told_and_the_rest_is_done() {
+async fn batch_reports_errors_and_processes_the_other_executions() {
     let dir = tempfile::tempdir().unwrap();
     let node = open(dir.path(), settings(4)).await;
     deploy(&node, WAITER).await;
@@ -100,7 +100,7 @@ async fn what_cannot_be_done_is_told_and_the_rest_is_done() {
     let everyone = |action| begin(&node, of_group("a"), action);
     let id = everyone(BatchAction::Redrive { steps: None, action: None, output: None }).await;
     let state = until(&node, &id, is_done).await;
-    // The failed one fails again: it was done. The others have nothing to go on from.
+    // The redrive of the failed execution counts as done, although it fails again. The others are not redrivable.
     assert_eq!((state.done, state.failed), (1, 5), "{state:?}");
     assert!(state.errors.iter().all(|error| error.code == "NOT_REDRIVABLE" && error.execution_id != "f"));
     let id = everyone(BatchAction::Delete).await;
@@ -110,9 +110,9 @@ async fn what_cannot_be_done_is_told_and_the_rest_is_done() {
     close(node).await;
 }
 
-/// One execution that can answer nobody held up all that came after it.
+/// One unresponsive execution must not block those after it.
 #[tokio::test(flavor = "multi_thread")]
-async fn a_batch_passes_by_what_cannot_answer() {
+async fn batch_skips_an_unresponsive_execution() {
     let dir = tempfile::tempdir().unwrap();
     let node = open(dir.path(), settings(2)).await;
     deploy(&node, WAITER).await;
@@ -130,7 +130,7 @@ async fn a_batch_passes_by_what_cannot_answer() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn what_makes_no_sense_is_refused() {
+async fn invalid_batch_requests_are_refused() {
     let dir = tempfile::tempdir().unwrap();
     let node = open(dir.path(), settings(1)).await;
     let refused = async |filter: ListExecutions, action| {
@@ -146,12 +146,12 @@ async fn what_makes_no_sense_is_refused() {
     close(node).await;
 }
 
-/// The node goes away again and again while a batch is at work, mostly between the signals and the word of them: it
-/// goes on, everyone gets the signal exactly once, and who came later gets none.
+/// The node restarts repeatedly during a batch, mostly between sending signals and checkpointing them. Every execution
+/// gets the signal exactly once, and those started later get none.
 #[tokio::test(flavor = "multi_thread")]
-async fn a_batch_goes_on_after_a_restart() {
+async fn batch_resumes_after_a_restart() {
     let dir = tempfile::tempdir().unwrap();
-    // Without a pause between two lots: it is nearly always in the middle of one.
+    // Without a pause between chunks, a restart almost always interrupts one.
     let settings = Settings { batch_rate: 1_000_000, ..settings(4) };
     let mut node = open(dir.path(), settings.clone()).await;
     deploy(&node, WAITER).await;
@@ -186,7 +186,7 @@ async fn a_batch_goes_on_after_a_restart() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_stopped_batch_begins_nothing_more() {
+async fn stopped_batch_starts_no_further_actions() {
     let dir = tempfile::tempdir().unwrap();
     let node = open(dir.path(), Settings { batch_rate: 100, ..settings(2) }).await;
     deploy(&node, WAITER).await;
@@ -196,7 +196,7 @@ async fn a_stopped_batch_begins_nothing_more() {
     let stopped = node.stop_batch(&id).await.unwrap();
     assert!(stopped.stopped && stopped.status == "DONE");
     let cancelled = || count(&node, ListExecutions { status: Some("CANCELLED"), ..of_group("a") });
-    // What was being worked on comes to its end and is counted.
+    // Actions in flight finish and are counted.
     let settled = async || {
         let (state, cancelled) = (node.batch(&id).await.unwrap(), cancelled().await);
         (state.done == cancelled).then_some(cancelled)

@@ -66,7 +66,7 @@ async fn due_timers_start_only_as_the_budget_allows_while_the_node_serves_reques
         begin(nodes[0], start("watched", &format!("task-{number}"), "{}")).await;
         poll(nodes[0], &session).await;
     }
-    // An execution is in memory from when its timer starts. Each look is also a request to both nodes.
+    // An execution is loaded when its timer starts. Each poll also sends a request to both nodes.
     let in_memory = async || {
         futures::future::join_all(nodes.map(|node| node.runs("0"))).await;
         nodes[0].awake_executions().max(nodes[1].awake_executions())

@@ -1,4 +1,4 @@
-//! The check of a cluster: it finds whatever was changed by hand, and nothing where nothing was.
+//! The consistency check finds every deliberately corrupted row, and nothing in a healthy cluster.
 
 use std::ops::ControlFlow;
 use std::sync::Arc;
@@ -66,7 +66,7 @@ async fn assert_clean(node: &Node) -> CheckReport {
     report
 }
 
-/// Rows of a table of a shard, as they lie on disk.
+/// The stored rows of one table of a shard.
 pub fn rows(state: &RocksDisk, shard: u16, table: u8) -> Vec<(Vec<u8>, Bytes)> {
     let mut rows = Vec::new();
     let prefix = [&(shard + 1).to_be_bytes()[..], &[table]].concat();
@@ -87,7 +87,7 @@ fn put(state: &RocksDisk, key: &[u8], value: Option<&[u8]>) {
     state.write(batch).unwrap();
 }
 
-/// Works at a node until it is told to stop: one task of nine fails, and every `fails` does.
+/// Runs a worker until `stop` is set. One task in nine fails, as does every `fails` task.
 async fn work(node: Node, name: String, stop: Arc<AtomicBool>, done: Arc<AtomicU64>) {
     let session = register(&node, &name, &["work", "fails"]).await;
     while !stop.load(Ordering::Relaxed) {
@@ -114,7 +114,7 @@ async fn work(node: Node, name: String, stop: Arc<AtomicBool>, done: Arc<AtomicU
     }
 }
 
-/// Starts all kinds of executions, a family when the last one is over, until it is told to stop.
+/// Starts executions of every workflow until `stop` is set. Each round waits for its `family` execution to end.
 async fn keep_beginning(node: Node, name: &'static str, stop: Arc<AtomicBool>, begun: Arc<AtomicU64>) {
     for n in 0.. {
         if stop.load(Ordering::Relaxed) {
@@ -135,9 +135,9 @@ async fn keep_beginning(node: Node, name: &'static str, stop: Arc<AtomicBool>, b
     }
 }
 
-/// Children on other shards, signals between executions, timers, undoing, batches: whatever moves, nothing is found.
+/// The load has children on other shards, signals between executions, timers, compensations and batches.
 #[tokio::test(flavor = "multi_thread")]
-async fn nothing_is_found_while_everything_moves() {
+async fn check_finds_nothing_under_load() {
     let cluster = Cluster::start(3, settings(6)).await;
     deploy(cluster.node(1), DOCUMENTS).await;
     let (stop, done, begun) = (Arc::new(AtomicBool::new(false)), Arc::new(AtomicU64::new(0)), Arc::default());
@@ -166,7 +166,7 @@ async fn nothing_is_found_while_everything_moves() {
         seen = report.shards.iter().map(|shard| shard.runs).sum();
     }
     let moved = (done.load(Ordering::Relaxed), begun.load(Ordering::Relaxed));
-    // Those who wait for the end of a family need somebody who works.
+    // The workers stop last, because the starters wait for their executions to end.
     enough.store(true, Ordering::Relaxed);
     for task in begin_tasks {
         within(20, "the end of the starts", task).await.unwrap();
@@ -181,7 +181,7 @@ async fn nothing_is_found_while_everything_moves() {
     cluster.end().await;
 }
 
-/// A node with something of everything, which stands still.
+/// An idle node with rows of every kind.
 async fn still(path: &std::path::Path) -> (Node, RocksDisk) {
     let (node, state) = open_with_state(path, settings(2)).await;
     deploy(&node, DOCUMENTS).await;
@@ -192,20 +192,20 @@ async fn still(path: &std::path::Path) -> (Node, RocksDisk) {
     let session = register(&node, "w", &["work"]).await;
     let first = poll(&node, &session).await;
     complete(&node, &first, "1").await;
-    // It is kept.
+    // This task stays dispatched.
     poll(&node, &session).await;
     let rest = async || {
         let count = ListExecutions { workflow: Some("leaf".to_owned()), ..ListExecutions::default() };
         let all = node.count(count).await.unwrap().0 == 12 && node.messages_under_way().unwrap() == 0;
         let naps = (0..2).map(|shard| rows(&state, shard, 8).len()).sum::<usize>();
-        // The time-out of what is with a worker, and of each wait.
+        // One timer for the dispatched task's timeout, and one for each wait's deadline.
         (all && naps == 5).then_some(())
     };
     eventually("rest", rest).await;
     (node, state)
 }
 
-/// The first row of a table, wherever it has one that fits.
+/// The first row of a table, on any shard, whose key matches.
 fn some_row(state: &RocksDisk, table: u8, fits: impl Fn(&[u8]) -> bool) -> (Vec<u8>, Bytes) {
     let all = (0..2).flat_map(|shard| rows(state, shard, table));
     all.into_iter().find(|(key, _)| fits(key)).expect("there is such a row")
@@ -226,9 +226,9 @@ const OUTBOX: u8 = 11;
 const INBOX: u8 = 12;
 const FACET: u8 = 14;
 
-/// Each rule finds the row that breaks it, and says whose it is.
+/// Each rule finds the row that violates it, and names its execution.
 #[tokio::test(flavor = "multi_thread")]
-async fn whatever_is_changed_by_hand_is_found() {
+async fn check_finds_missing_corrupt_and_extra_rows() {
     let dir = tempfile::tempdir().unwrap();
     let (node, state) = still(dir.path()).await;
     let report = assert_clean(&node).await;
@@ -237,7 +237,7 @@ async fn whatever_is_changed_by_hand_is_found() {
     let damaged = |value: &Bytes| [&value[..value.len() - 1], &[value[value.len() - 1] ^ 1]].concat();
     let farther = |key: &[u8]| [key, b"x"].concat();
     let waiting = |key: &[u8]| contains(key, "friend1");
-    // What is changed, in which table, to what; and the rule that must find it.
+    // The expected rule, the table, a filter for the row to delete, and the expected execution.
     type Change<'a> = (&'a str, u8, Box<dyn Fn(&[u8]) -> bool>, Option<&'a str>);
     let any = || Box::new(|_: &[u8]| true) as Box<dyn Fn(&[u8]) -> bool>;
     let gone: Vec<Change<'_>> = vec![
@@ -259,7 +259,7 @@ async fn whatever_is_changed_by_hand_is_found() {
         put(&state, &key, Some(&value));
         assert_clean(&node).await;
     }
-    // A byte that is another one.
+    // Corrupt values.
     for (rule, table) in [("fold", RUN_STATE), ("list", LIST), ("history", HISTORY)] {
         let (key, value) = some_row(&state, table, waiting);
         let changed = if rule == "history" { b"\x01\xff".to_vec() } else { damaged(&value) };
@@ -268,7 +268,7 @@ async fn whatever_is_changed_by_hand_is_found() {
         assert!(rules(&report).contains(&(rule, Some("friend1"))), "another byte in table {table}: {report:#?}");
         put(&state, &key, Some(&value));
     }
-    // Rows that nobody has asked for.
+    // Extra rows.
     for (rule, table) in [("timers", TIMER), ("ready", READY), ("held", HELD), ("list", LIST), ("list", FACET)] {
         let (key, value) = some_row(&state, table, |key| contains(key, "f"));
         put(&state, &farther(&key), Some(&value));
@@ -282,9 +282,9 @@ async fn whatever_is_changed_by_hand_is_found() {
     close(node).await;
 }
 
-/// A run whose history was cut off, position and all: the rules would decide what is missing.
+/// Deletes the last event of a run, so that the engine would still have a decision to make.
 #[tokio::test(flavor = "multi_thread")]
-async fn a_run_that_waits_for_nothing_is_found() {
+async fn check_finds_a_truncated_history() {
     let dir = tempfile::tempdir().unwrap();
     let (node, state) = still(dir.path()).await;
     let of_friend = |key: &[u8]| contains(key, "friend1");
@@ -303,27 +303,28 @@ async fn a_run_that_waits_for_nothing_is_found() {
     close(node).await;
 }
 
-/// A child that is gone, marks that are too high, messages that would be taken for others.
+/// A missing child, an inbox high-water mark that is too high, and messages that would be mistaken for duplicates.
 #[tokio::test(flavor = "multi_thread")]
-async fn what_only_two_shards_together_can_say_is_found() {
+async fn check_finds_inconsistencies_between_shards() {
     let dir = tempfile::tempdir().unwrap();
     let (node, state) = still(dir.path()).await;
 
-    // No parent would ever hear of it: its child is not there.
+    // The child is missing, so its parent would wait forever.
     let (key, value) = some_row(&state, POSITION, |key| contains(key, "f1."));
     put(&state, &key, None);
     let report = check(&node).await;
     assert!(rules(&report).contains(&("awaited", Some("f1"))), "{}: {report:#?}", key.escape_ascii());
     put(&state, &key, Some(&value));
 
-    // A mark that nothing sent is below of.
+    // A high-water mark above every message that was sent.
     let (key, value) = some_row(&state, INBOX, |_| true);
     put(&state, &key, Some(&[&[1][..], &[0x7f; 12]].concat()));
     let report = check(&node).await;
     assert_eq!(rules(&report), [("inbox", None)], "{report:#?}");
     put(&state, &key, Some(&value));
 
-    // Messages below the mark, for two executions: no parcel. None of them goes, for nobody looks for them.
+    // Messages for two executions below the high-water mark, so not one outbox batch. They stay in the outbox, because
+    // nothing wakes the sender.
     let slot = u16::from_be_bytes([key[5], key[6]]);
     let source = u16::from_be_bytes([key[7], key[8]]);
     let ids: Vec<_> = (0..).map(|n| format!("z{n}")).filter(|id| slot_of(id.as_bytes()) == slot).take(2).collect();
@@ -371,9 +372,9 @@ async fn orphans_are_found_on_any_shard() {
     close(node).await;
 }
 
-/// One replica is another: its hash says so, at every node that asks; and what is away is no finding.
+/// Every node's check detects a diverged replica by its hash. An unreachable replica is not a finding.
 #[tokio::test(flavor = "multi_thread")]
-async fn a_replica_that_was_changed_is_found_by_its_hash() {
+async fn check_finds_a_diverged_replica_by_its_hash() {
     let mut cluster = Cluster::start(3, settings(2)).await;
     deploy(cluster.node(1), DOCUMENTS).await;
     for n in 0..4 {
@@ -410,7 +411,7 @@ async fn a_replica_that_was_changed_is_found_by_its_hash() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_node_makes_one_check_at_a_time() {
+async fn node_runs_one_check_at_a_time() {
     let dir = tempfile::tempdir().unwrap();
     let (node, state) = still(dir.path()).await;
     node.signal(SendSignal {
@@ -431,7 +432,7 @@ async fn a_node_makes_one_check_at_a_time() {
 
 /// A power cut could leave this in 0.3.1: all remaining rows are consistent, and only the log shows the loss.
 #[tokio::test(flavor = "multi_thread")]
-async fn an_execution_that_is_missing_entirely_is_found_in_the_log() {
+async fn check_finds_a_vanished_execution_in_the_log() {
     let dir = tempfile::tempdir().unwrap();
     let (node, state) = open_with_state(dir.path(), settings(1)).await;
     deploy(&node, "{name: nap, version: 1.0.0, steps: [{id: nap, sleep: 1ms}]}").await;

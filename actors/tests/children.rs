@@ -1,4 +1,4 @@
-//! What executions tell each other: children, signals, ends; between shards, on a real disk, over restarts.
+//! Messages between executions (child starts, signals and results), across shards and restarts, on a real disk.
 
 use orbit_actors::api::{ListExecutions, SendSignal};
 use orbit_actors::error::Code;
@@ -43,14 +43,14 @@ async fn all(node: &Node) -> Vec<(String, &'static str)> {
     }
 }
 
-/// The outbox is empty as soon as everything has arrived.
+/// Waits until the outbox is empty, then checks consistency.
 async fn nothing_under_way(node: &Node) {
     eventually("an empty outbox", async || (node.messages_under_way().unwrap() == 0).then_some(())).await;
     assert_eq!(node.check().unwrap(), Vec::<String>::new());
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn each_child_runs_once_and_its_end_comes_back() {
+async fn each_child_runs_once_and_returns_its_result() {
     let dir = tempfile::tempdir().unwrap();
     let node = open(dir.path(), settings(16)).await;
     deploy(&node, FAMILY).await;
@@ -68,7 +68,7 @@ async fn each_child_runs_once_and_its_end_comes_back() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_child_that_fails_fails_its_unit_with_its_code() {
+async fn failed_child_fails_its_unit_with_its_code() {
     let dir = tempfile::tempdir().unwrap();
     let node = open(dir.path(), settings(4)).await;
     deploy(&node, FAMILY).await;
@@ -81,10 +81,10 @@ async fn a_child_that_fails_fails_its_unit_with_its_code() {
     close(node).await;
 }
 
-/// Every message lies on disk before anybody acts on it: a node that goes away at any moment sends what is not known to
-/// have arrived again, and nothing happens twice.
+/// Every message is stored before it is sent. After a restart, the node resends those without an acknowledgement, and
+/// none takes effect twice.
 #[tokio::test(flavor = "multi_thread")]
-async fn nothing_is_lost_and_nothing_is_done_twice_when_the_node_goes_away_again_and_again() {
+async fn children_run_exactly_once_across_restarts() {
     let dir = tempfile::tempdir().unwrap();
     let mut node = open(dir.path(), settings(16)).await;
     deploy(&node, FAMILY).await;
@@ -113,7 +113,7 @@ async fn nothing_is_lost_and_nothing_is_done_twice_when_the_node_goes_away_again
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_parent_that_is_cancelled_leaves_no_orphan() {
+async fn force_cancelled_parent_leaves_no_orphan() {
     let dir = tempfile::tempdir().unwrap();
     let node = open(dir.path(), settings(16)).await;
     deploy(&node, FAMILY).await;
@@ -138,7 +138,7 @@ async fn a_parent_that_is_cancelled_leaves_no_orphan() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_cancelled_parent_waits_for_its_children() {
+async fn cancelled_parent_waits_for_its_children() {
     let dir = tempfile::tempdir().unwrap();
     let node = open(dir.path(), settings(16)).await;
     deploy(&node, FAMILY).await;
@@ -146,7 +146,7 @@ async fn a_cancelled_parent_waits_for_its_children() {
     node.start(start("parent", "p", r#"{"n": 2, "task": true}"#)).await.unwrap();
     let tasks = [poll(&node, &session).await, poll(&node, &session).await];
     node.cancel("p", "enough", false).await.unwrap();
-    // Both are waited for; what they did is undone before they say that they have ended.
+    // The parent waits for both children. Each compensates its step before it reports its end.
     for task in &tasks {
         // The cancel travels through the outbox. A child that completes before it arrives has nothing to undo.
         eventually("the cancel of the child", async || {
@@ -186,10 +186,9 @@ signals: {never: {type: object}}
 steps: [{id: wait, await: {signal: never}}]
 "#;
 
-/// Only the children of steps were told. Those of undos and handlers ran on, and nobody could stop them by their
-/// parent.
+/// These children need the cancel just as those of steps do, or they would keep running as orphans.
 #[tokio::test(flavor = "multi_thread")]
-async fn a_force_is_passed_on_to_the_children_of_undos_and_handlers() {
+async fn forced_cancel_reaches_children_of_compensations_and_handlers() {
     let dir = tempfile::tempdir().unwrap();
     let node = open(dir.path(), settings(16)).await;
     deploy(&node, CALLED_FROM_EVERYWHERE).await;
@@ -223,10 +222,10 @@ version: 1.0.0
 steps: [{id: again, continue_as_new: {input: {}}}]
 "#;
 
-/// The child took no message, as it was always about to begin its next run: its parent waited for it for ever, and
-/// after a force it was an orphan that nobody could stop by its parent.
+/// The child is always about to begin its next run. If it never took a message, its parent would wait forever, or leave
+/// an orphan after a forced cancel.
 #[tokio::test(flavor = "multi_thread")]
-async fn a_child_that_begins_run_after_run_hears_its_parent() {
+async fn cancel_reaches_a_child_that_keeps_continuing_as_new() {
     let dir = tempfile::tempdir().unwrap();
     let node = open(dir.path(), settings(4)).await;
     deploy(&node, AGAIN_AND_AGAIN).await;
@@ -266,7 +265,7 @@ result: "${steps.take.output.seen}"
 "#;
 
 #[tokio::test(flavor = "multi_thread")]
-async fn signals_come_once_and_in_order() {
+async fn signals_arrive_once_and_in_order() {
     let dir = tempfile::tempdir().unwrap();
     let node = open(dir.path(), settings(16)).await;
     deploy(&node, SIGNALS).await;
@@ -280,7 +279,7 @@ async fn signals_come_once_and_in_order() {
     node.start(start("sender", "lost", r#"{"to": "nobody", "n": 1}"#)).await.unwrap();
     assert_eq!(end(&node, "lost").await, "FAILED");
     assert_eq!(node.show("lost", None).await.unwrap().error.unwrap().code, "EXECUTION_NOT_FOUND");
-    // What is no id can be nobody's: the sender is told, and nobody else waits.
+    // An invalid id fails the sender's step and blocks no other message.
     for (id, to) in [("empty", ""), ("nul", "a\\u0000b"), ("slash", "a/b"), ("long", &"x".repeat(1_001))] {
         node.start(start("sender", id, &format!(r#"{{"to": "{to}", "n": 1}}"#))).await.unwrap();
         assert_eq!(end(&node, id).await, "FAILED", "{id}");
@@ -293,10 +292,10 @@ async fn signals_come_once_and_in_order() {
     close(node).await;
 }
 
-/// A node that goes away after a signal has arrived, and before that is known, sends it again: the receiver's shard
-/// knows its number.
+/// A node that stops between a signal's delivery and its acknowledgement resends it. The receiving shard deduplicates
+/// it by its sequence number.
 #[tokio::test(flavor = "multi_thread")]
-async fn signals_come_once_though_the_node_goes_away_in_between() {
+async fn signals_arrive_once_across_restarts() {
     let dir = tempfile::tempdir().unwrap();
     let mut node = open(dir.path(), settings(16)).await;
     deploy(&node, SIGNALS).await;
@@ -323,7 +322,7 @@ async fn signals_come_once_though_the_node_goes_away_in_between() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn an_id_that_is_taken_fails_the_unit_and_what_is_not_registered_the_deployment() {
+async fn unregistered_child_fails_the_deployment_and_taken_id_fails_the_unit() {
     let dir = tempfile::tempdir().unwrap();
     let node = open(dir.path(), settings(4)).await;
     let parent = FAMILY.split("---").next().unwrap();

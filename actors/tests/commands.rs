@@ -1,4 +1,4 @@
-//! What is said to an execution that is there: signals, queries, pause, redrive; on a real disk, over restarts.
+//! Commands to existing executions (signals, queries, pause and redrive), across restarts, on a real disk.
 
 use std::time::Duration;
 
@@ -58,7 +58,7 @@ async fn pay(node: &Node, session: &Registered) {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_named_signal_counts_once_whatever_happens_between() {
+async fn signal_with_a_dedup_id_counts_once_across_restart_and_completion() {
     let dir = tempfile::tempdir().unwrap();
     let node = open(dir.path(), settings(4)).await;
     deploy(&node, APPROVAL).await;
@@ -67,7 +67,7 @@ async fn a_named_signal_counts_once_whatever_happens_between() {
     assert_eq!(refused(&node, "a", r#"{"yes": 1}"#, Some("d")).await, Code::InvalidSignal);
     let first = signal(&node, "a", r#"{"yes": true}"#, Some("d")).await.unwrap();
     assert_eq!((first.run, first.accepted, first.created), (1, true, None));
-    // Members in another order are the same payload; the same name is another signal's own.
+    // Formatting does not make a payload different. Another payload with the same dedup id is a conflict.
     assert_eq!(signal(&node, "a", r#"{ "yes":true }"#, Some("d")).await.unwrap(), first);
     assert_eq!(refused(&node, "a", r#"{"yes": false}"#, Some("d")).await, Code::DedupConflict);
     close(node).await;
@@ -87,12 +87,12 @@ async fn a_named_signal_counts_once_whatever_happens_between() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn the_same_signal_many_times_at_once_is_one() {
+async fn concurrent_duplicate_signals_count_once() {
     let dir = tempfile::tempdir().unwrap();
     let node = open(dir.path(), settings(1)).await;
     deploy(&node, APPROVAL).await;
     node.start(start("approval", "a", "{}")).await.unwrap();
-    // While the pause is committed the signals gather: none of their rows is applied when the next one is looked at.
+    // The signals queue up while the pause commits, so each is decided before the rows of the previous one are applied.
     let all = futures::future::try_join_all((0..50).map(|_| signal(&node, "a", r#"{"yes": true}"#, Some("d"))));
     let (paused, answers) = futures::future::join(node.pause("a"), all).await;
     paused.unwrap();
@@ -104,7 +104,7 @@ async fn the_same_signal_many_times_at_once_is_one() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_signal_starts_what_is_not_there_in_the_same_commit() {
+async fn signal_with_start_creates_the_execution_in_the_same_commit() {
     let dir = tempfile::tempdir().unwrap();
     let node = open(dir.path(), settings(1)).await;
     deploy(&node, APPROVAL).await;
@@ -131,7 +131,7 @@ async fn a_signal_starts_what_is_not_there_in_the_same_commit() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_query_is_answered_as_of_the_newest_commit_and_can_wait() {
+async fn query_sees_the_newest_commit_and_can_wait() {
     let dir = tempfile::tempdir().unwrap();
     let node = open(dir.path(), settings(1)).await;
     deploy(&node, APPROVAL).await;
@@ -154,10 +154,10 @@ async fn a_query_is_answered_as_of_the_newest_commit_and_can_wait() {
     close(node).await;
 }
 
-/// Between two runs that do not wait there was a commit in which none was there. Who looked then was told that the
-/// execution had ended with `CONTINUED`, and a cancel of all that run passed it over.
+/// No commit between two runs may leave the execution without a running one. Otherwise a reader would see it end as
+/// `CONTINUED`, and a batch cancel of running executions would miss it.
 #[tokio::test(flavor = "multi_thread")]
-async fn an_execution_runs_also_between_two_runs() {
+async fn execution_stays_running_between_two_runs() {
     let dir = tempfile::tempdir().unwrap();
     let node = open(dir.path(), settings(1)).await;
     deploy(&node, "name: loop\nversion: 1.0.0\nsteps: [{id: again, continue_as_new: {input: {n: 1}}}]").await;
@@ -176,10 +176,10 @@ async fn an_execution_runs_also_between_two_runs() {
     close(node).await;
 }
 
-/// The input that a start is known by was that of the run which was there when the first turn was over. So who asked
-/// again, because the answer was lost, was told that somebody else had taken the id.
+/// A repeated start must be compared with the input of the first run, even if the first commit already began a later
+/// one. Otherwise a client that retries would be told that the id is taken.
 #[tokio::test(flavor = "multi_thread")]
-async fn a_start_is_known_again_though_its_first_run_is_over_at_once() {
+async fn repeated_start_is_recognized_after_an_immediate_continue_as_new() {
     let dir = tempfile::tempdir().unwrap();
     let node = open(dir.path(), settings(1)).await;
     let document = r#"
@@ -204,9 +204,9 @@ steps:
   - {id: again, after: [lock], continue_as_new: {input: {}}}
 "#;
 
-/// A cancel was acknowledged while a run closed to go on as new, and nothing came of it.
+/// A cancel that is acknowledged while a run closes for continue-as-new must take effect.
 #[tokio::test(flavor = "multi_thread")]
-async fn a_cancel_is_not_lost_between_two_runs() {
+async fn cancel_is_not_lost_between_two_runs() {
     let dir = tempfile::tempdir().unwrap();
     let node = open(dir.path(), settings(1)).await;
     deploy(&node, HOLDS_A_LOCK).await;
@@ -233,9 +233,9 @@ steps:
   - {id: again, after: [wait], continue_as_new: {input: {}}}
 "#;
 
-/// A query was now and then evaluated over the run before, or over parts of two commits.
+/// A query must not see the previous run, or parts of two commits.
 #[tokio::test(flavor = "multi_thread", worker_threads = 4)]
-async fn a_query_sees_one_commit_and_no_two() {
+async fn query_sees_exactly_one_commit() {
     let dir = tempfile::tempdir().unwrap();
     let node = open(dir.path(), settings(1)).await;
     deploy(&node, ROUNDS).await;
@@ -247,7 +247,7 @@ async fn a_query_sees_one_commit_and_no_two() {
             while node.show("r", None).await.unwrap().summary.status == "RUNNING" {
                 let answer = node.query("r", "wait", Duration::ZERO).await.unwrap();
                 if answer.value.as_ref().map(ToString::to_string).as_deref() != Some("\"running\"") {
-                    // Over by now, and then in whatever state it was cancelled.
+                    // Any other value is allowed only after the cancel.
                     assert_eq!(node.show("r", None).await.unwrap().summary.status, "CANCELLED", "{answer:?}");
                 }
                 answers += 1;
@@ -268,7 +268,7 @@ async fn a_query_sees_one_commit_and_no_two() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn what_is_paused_hands_nothing_over_until_it_is_resumed() {
+async fn paused_execution_dispatches_nothing_until_resumed() {
     let dir = tempfile::tempdir().unwrap();
     let node = open(dir.path(), settings(1)).await;
     deploy(&node, APPROVAL).await;
@@ -303,9 +303,9 @@ steps:
   - {id: each, for: {each: '[1, 2]'}, await: {signal: yes}}
 "#;
 
-/// When does it escalate? That an approval waits, and until when, stood in the history alone.
+/// A user can see that an approval is waiting, and until when, without reading the history.
 #[tokio::test(flavor = "multi_thread")]
-async fn a_wait_is_shown_as_one_with_its_deadline() {
+async fn waiting_step_is_shown_with_its_deadline() {
     let dir = tempfile::tempdir().unwrap();
     let node = open(dir.path(), settings(1)).await;
     deploy(&node, ASKS).await;
@@ -320,7 +320,7 @@ async fn a_wait_is_shown_as_one_with_its_deadline() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_failed_execution_goes_on_when_it_is_redriven() {
+async fn redrive_resumes_a_failed_execution() {
     let dir = tempfile::tempdir().unwrap();
     let node = open(dir.path(), settings(1)).await;
     deploy(&node, APPROVAL).await;

@@ -1,4 +1,4 @@
-//! A node that can do nothing for anybody says so, and says why.
+//! Nodes that are cut off from the quorum or removed, and commits that outlast their deadline.
 
 use std::collections::BTreeSet;
 
@@ -8,10 +8,9 @@ use orbit_actors::error::Code;
 use crate::support::nodes::Cluster;
 use crate::support::{begin, deploy, eventually, settings, start, within, worker};
 
-/// Two of three nodes were dead, and the third one was still called ready; whoever looked at the cluster there was told
-/// only that nobody leads.
+/// With two of three nodes down, the third must not count as ready, and must name the nodes that are missing.
 #[tokio::test(flavor = "multi_thread")]
-async fn without_a_majority_a_node_is_cut_off_and_names_the_others() {
+async fn node_without_a_quorum_is_cut_off_and_names_the_missing_nodes() {
     let mut cluster = Cluster::start(3, settings(3)).await;
     assert_eq!(cluster.node(1).cut_off(), None);
     let addresses = [2, 3].map(|number| cluster.address(number));
@@ -35,7 +34,7 @@ async fn without_a_majority_a_node_is_cut_off_and_names_the_others() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_node_that_was_removed_hears_of_it() {
+async fn removed_node_learns_of_its_removal() {
     let mut cluster = Cluster::start(3, settings(3)).await;
     cluster.node(1).leave(3, false).await.unwrap();
     let reason = eventually("a node that knows", async || cluster.node(3).cut_off()).await;
@@ -56,11 +55,11 @@ tasks: {work: {version: 1.0.0}}
 steps: [{id: only, task: work}]
 "#;
 
-/// A leader proposed that a task goes to a worker, and the entry reached no majority for longer than anybody waits for
-/// a commit. It came through in the end. By then the leader had given it up: the task was with nobody, or was handed
-/// over once more as if for the first time. A simulation found it (`late-commit-forgotten` in `docs/simulation.md`).
+/// A dispatch reaches a quorum only after its commit deadline. The leader must still deliver it. Otherwise no worker
+/// has the task, or it is dispatched again without being marked as a redelivery. See the failpoint
+/// `late-commit-forgotten` in `docs/simulation.md`.
 #[tokio::test(flavor = "multi_thread")]
-async fn what_is_committed_when_nobody_waits_any_more_is_carried_out() {
+async fn dispatch_that_commits_after_its_deadline_is_delivered() {
     // Each of the two leads a shard, so both vote on both.
     let cluster = Cluster::start(2, settings(2)).await;
     let node = cluster.node(1);
@@ -72,7 +71,7 @@ async fn what_is_committed_when_nobody_waits_any_more_is_carried_out() {
     cluster.wires.lose_entries();
     stream.offer_slots(40);
     within(20, "hand-overs", cluster.wires.have_lost(2)).await;
-    // Nobody waits any longer for entries that were proposed before.
+    // Once these starts time out, the deadlines of the earlier dispatches have passed too.
     let late = ids(8).into_iter().map(|id| node.start(start("one", &format!("late-{id}"), "{}")));
     for refused in within(60, "answers", futures::future::join_all(late)).await {
         assert_eq!(refused.unwrap_err().code, Code::OutcomeUnknown);

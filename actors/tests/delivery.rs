@@ -73,7 +73,7 @@ async fn many_large_dispatches_and_results_fit_into_log_entries() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_frozen_stream_on_the_leader_loses_its_task_to_a_worker_on_another_node() {
+async fn frozen_stream_on_the_leader_loses_its_task_to_a_worker_on_another_node() {
     let cluster = Cluster::start(3, settings(1)).await;
     let leader = eventually("a leader", async || (1..=3).find(|number| leads(cluster.node(*number)) == 1)).await;
     let (leader, other) = (cluster.node(leader), cluster.node(leader % 3 + 1));
@@ -131,7 +131,7 @@ async fn details_are_omitted_if_they_do_not_fit_beside_the_input() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn after_a_restart_a_heartbeat_restores_a_session_with_all_its_contracts() {
+async fn heartbeat_restores_a_session_with_all_its_contracts_after_a_restart() {
     let dir = tempfile::tempdir().unwrap();
     let node = open(dir.path(), settings(1)).await;
     start_wide(&node, "x", 1, 1).await;

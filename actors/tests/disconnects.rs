@@ -62,7 +62,7 @@ async fn at_each_point(name: &str, cluster: &Cluster, case: impl AsyncFn(&Node, 
     }
 }
 
-/// No timeout can repair what a dropped request leaves behind.
+/// Starts a cluster whose timeouts are too long to repair what a dropped request leaves behind.
 async fn cluster() -> Cluster {
     let hour = Duration::from_secs(3_600);
     let cluster = Cluster::start(3, Settings { session_timeout: hour, receipt_timeout: hour, ..settings(1) }).await;

@@ -1,4 +1,4 @@
-//! What goes wrong on the way of a task, and that everything ends all the same.
+//! Failed tasks, lost workers, cancels and restarts during dispatch. Every execution still ends.
 
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
@@ -41,7 +41,7 @@ steps:
     retry: {max_attempts: 2, initial_delay: 20ms}
 "#;
 
-/// Whether the dice of a node fail, as a bug somewhere in a decision would.
+/// If set, the node's random source panics, which simulates a bug in a decision.
 static DICE_FAIL: AtomicBool = AtomicBool::new(false);
 
 fn failing_dice() -> [u8; 16] {
@@ -77,7 +77,7 @@ async fn fail(node: &Node, token: &str, code: &str, retryable: bool) {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn what_was_done_is_undone_in_reverse_order() {
+async fn completed_steps_are_compensated_in_reverse_order() {
     let dir = tempfile::tempdir().unwrap();
     let node = open(dir.path(), settings(4)).await;
     deploy(&node, SAGA).await;
@@ -107,7 +107,7 @@ async fn what_was_done_is_undone_in_reverse_order() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_silent_worker_loses_its_task_and_another_try_follows() {
+async fn heartbeat_timeout_starts_another_attempt() {
     let dir = tempfile::tempdir().unwrap();
     let node = open(dir.path(), settings(4)).await;
     deploy(&node, SAGA).await;
@@ -137,7 +137,7 @@ async fn a_silent_worker_loses_its_task_and_another_try_follows() {
     assert_eq!(second.last_heartbeat_details.as_ref().map(|details| details.as_str()), last_details);
     let alive = node.task_heartbeat(&first.token, None).await.unwrap();
     assert!(!alive.accepted && alive.cancel);
-    // The work of the first try happened all the same: a success counts whichever try it is of.
+    // A success counts even if it comes from an earlier attempt.
     complete(&node, &first, "{}").await;
     assert_eq!(end(&node, "a").await, "COMPLETED");
     let late = Complete { token: second.token.clone(), output: json("{}"), ..Complete::default() };
@@ -146,7 +146,7 @@ async fn a_silent_worker_loses_its_task_and_another_try_follows() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn tasks_of_a_lost_session_are_handed_over_again() {
+async fn tasks_of_a_lost_session_are_redelivered() {
     let dir = tempfile::tempdir().unwrap();
     let short = Settings { session_timeout: Duration::from_millis(600), ..settings(4) };
     let node = open(dir.path(), short).await;
@@ -168,7 +168,7 @@ async fn tasks_of_a_lost_session_are_handed_over_again() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_stream_gets_one_task_per_slot_and_what_it_did_not_confirm_goes_to_others() {
+async fn stream_gets_one_task_per_slot_and_unconfirmed_tasks_are_redelivered() {
     let dir = tempfile::tempdir().unwrap();
     let node = open(dir.path(), settings(4)).await;
     deploy(&node, SAGA).await;
@@ -218,7 +218,7 @@ async fn cancelling_tells_the_worker_to_stop() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn after_a_restart_a_task_goes_to_others_unless_its_worker_still_has_it() {
+async fn task_is_redelivered_after_a_restart_unless_its_worker_still_holds_it() {
     let dir = tempfile::tempdir().unwrap();
     let node = open(dir.path(), settings(4)).await;
     deploy(&node, SAGA).await;
@@ -240,11 +240,11 @@ async fn after_a_restart_a_task_goes_to_others_unless_its_worker_still_has_it() 
     };
     let keeps = resume("keeps", &keeps.worker_session_id, vec![kept.token.clone()]);
     let keeps = node.register(keeps).await.unwrap();
-    // It lives and does not say that it holds its task: handed over at once.
+    // This worker is alive and does not list its task, so the task is redelivered at once.
     node.register(resume("forgets", &forgets.worker_session_id, Vec::new())).await.unwrap();
     let again = poll(&node, &keeps).await;
     assert_eq!((&again.execution_id, again.redelivery), (&forgotten.execution_id, true));
-    // Nothing is heard of the third: handed over when its session has had its time.
+    // The third worker never returns, so its task is redelivered after the session timeout.
     let again = poll(&node, &keeps).await;
     assert_eq!((&again.execution_id, again.redelivery), (&lost.execution_id, true));
     let happened = events(&node, &lost.execution_id).await;
@@ -277,17 +277,17 @@ async fn a_wide_fan_out_survives_a_restart_in_the_middle() {
     close(node).await;
 }
 
-/// A start that makes more events than one commit takes is cut (L12). Whoever stops between the parts leaves the rest
-/// to the next start, which must know of it.
+/// A start with more events than fit in one commit is split (L12). If the node stops between the parts, it must finish
+/// the decision after the restart.
 #[tokio::test(flavor = "multi_thread")]
-async fn the_rest_of_a_cut_batch_follows_after_a_restart() {
+async fn split_decision_is_finished_after_a_restart() {
     const ITEMS: usize = 9_000;
     let dir = tempfile::tempdir().unwrap();
     let node = open(dir.path(), settings(1)).await;
     let wide = SAGA.replace("for: {each: input.items}", "for: {each: input.items, concurrency: 10000}");
     deploy(&node, &wide).await;
     let items: Vec<usize> = (0..ITEMS).collect();
-    // Answered with the first part; the others are on their way.
+    // The start returns once the first part commits. The others are still pending.
     node.start(start("saga", "a", &format!("{{\"items\": {items:?}}}"))).await.unwrap();
     node.shutdown().await.unwrap();
     drop(node);
@@ -318,10 +318,10 @@ async fn work(node: &Node, session: &str, mut upto: usize) {
     }
 }
 
-/// A bug in a decision stops the execution that meets it, visibly, and nothing else: the task's slot goes to others,
-/// the shard goes on, and after a restart the execution is tried again.
+/// A panic in a decision stops only that execution, and is visible in its state. The task's slot is freed, the shard
+/// keeps working, and the execution is retried after a restart.
 #[tokio::test(flavor = "multi_thread")]
-async fn an_execution_that_fails_inside_is_stopped_alone_and_says_so() {
+async fn internal_error_stops_only_its_execution_and_is_reported() {
     let dir = tempfile::tempdir().unwrap();
     let node = open(dir.path(), Settings { dice: RandomSource(failing_dice), ..settings(1) }).await;
     deploy(&node, SAGA).await;
@@ -361,10 +361,9 @@ async fn an_execution_that_fails_inside_is_stopped_alone_and_says_so() {
     close(node).await;
 }
 
-/// Somebody looked at a fan-out of 1 100 elements that hung on one: it was not among the first thousand units, and
-/// nothing was said to be waited for.
+/// A fan-out of 1,100 elements waits for one that is not among the first thousand units. The state must still show it.
 #[tokio::test(flavor = "multi_thread")]
-async fn what_an_execution_waits_for_is_told_however_many_units_it_has() {
+async fn waiting_unit_is_shown_even_if_other_units_are_omitted() {
     let dir = tempfile::tempdir().unwrap();
     let node = open(dir.path(), settings(1)).await;
     deploy(&node, WIDE).await;
@@ -383,10 +382,10 @@ async fn what_an_execution_waits_for_is_told_however_many_units_it_has() {
     close(node).await;
 }
 
-/// A worker under a closing block was told to stop by the leader of that time alone; after a restart it worked on, and
-/// the cancel waited for the whole grace.
+/// The new leader must also cancel the tasks of a closing block. Otherwise the worker keeps running, and the cancel
+/// waits for the whole grace period.
 #[tokio::test(flavor = "multi_thread")]
-async fn a_worker_that_should_stop_is_told_so_after_a_restart_too() {
+async fn task_cancellation_reaches_the_worker_after_a_restart() {
     let dir = tempfile::tempdir().unwrap();
     let node = open(dir.path(), settings(1)).await;
     deploy(&node, SAGA).await;

@@ -1,4 +1,4 @@
-//! Versions that know different formats in one cluster: who may be in it, when it is raised, how one goes back.
+//! Mixed cluster formats (admission, upgrade and rollback), and changes of a node's address or name.
 
 use orbit_actors::engine::membership;
 use orbit_actors::engine::{FormatUpgrade, UpgradeMode};
@@ -18,7 +18,7 @@ version: 1.0.0
 steps: [{id: nap, sleep: "1h"}]
 "#;
 
-/// The version after this one.
+/// The supported formats of a future version.
 fn next() -> SupportedFormats {
     SupportedFormats { version: "9.1.0".to_owned(), format: NEWEST + 1, ..knows() }
 }
@@ -29,7 +29,7 @@ async fn refused(cluster: &Cluster, at: u64) -> String {
     error.message
 }
 
-/// Waits until the rows say that each node knows so much.
+/// Waits until the node list shows these supported formats.
 async fn all_know(cluster: &Cluster, formats: [u32; 3]) {
     eventually("what the nodes say of themselves", async || {
         let nodes = cluster.node(1).nodes().await.ok()?;
@@ -47,7 +47,7 @@ async fn restart(cluster: &mut Cluster, number: u64, knows: SupportedFormats) {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn the_format_is_raised_once_every_node_knows_it_and_until_then_one_goes_back() {
+async fn format_upgrade_needs_every_node_and_rollback_works_until_then() {
     let mut cluster = Cluster::start(3, settings(3)).await;
     deploy(cluster.node(1), DOCUMENT).await;
     let same = FormatUpgrade { from: NEWEST, to: NEWEST, raised: false };
@@ -57,7 +57,7 @@ async fn the_format_is_raised_once_every_node_knows_it_and_until_then_one_goes_b
         "a new cluster begins with the newest"
     );
 
-    // One node after the other gets the next version; it tells so, and writes nothing of its own yet.
+    // The nodes are upgraded one at a time. Each announces the new format but does not write it yet.
     restart(&mut cluster, 1, next()).await;
     all_know(&cluster, [NEWEST + 1, NEWEST, NEWEST]).await;
     assert!(begin(cluster.node(1), start("waits", "mixed", "{}")).await);
@@ -70,7 +70,7 @@ async fn the_format_is_raised_once_every_node_knows_it_and_until_then_one_goes_b
     }
     all_know(&cluster, [NEWEST + 1; 3]).await;
 
-    // One that does not answer may have gone back.
+    // An unreachable node may have been rolled back.
     let address = cluster.address(3);
     cluster.stop(3).await;
     let why = refused(&cluster, 1).await;
@@ -128,7 +128,7 @@ async fn expression_extensions_are_deployed_only_after_the_upgrade_from_format_2
     cluster.end().await;
 }
 
-/// It does not open its data, and does not join with none.
+/// Asserts that the older version can neither open its data nor join as a new node.
 async fn the_version_before_is_refused(cluster: &mut Cluster) {
     let address = cluster.address(3);
     eventually("the raise at node 3", async || (cluster.node(3).format().ok()? == NEWEST + 1).then_some(())).await;
@@ -146,13 +146,13 @@ async fn the_version_before_is_refused(cluster: &mut Cluster) {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_node_that_has_moved_is_found_again() {
+async fn node_rejoins_at_a_new_address() {
     let mut cluster = Cluster::start(3, settings(3)).await;
     deploy(cluster.node(1), DOCUMENT).await;
     for number in [3, 1] {
         let before = cluster.address(number);
         cluster.stop(number).await;
-        // The address before stays taken, by nobody that speaks.
+        // Keeps the old address bound, with a listener that never responds.
         let _taken = tokio::net::TcpListener::bind(&before).await.unwrap();
         cluster.restart(number, "127.0.0.1:0").await;
         let now = cluster.address(number);
@@ -172,10 +172,10 @@ async fn a_node_that_has_moved_is_found_again() {
     cluster.end().await;
 }
 
-/// Somebody mistyped `peer.advertise` and corrected it, and the node never came back: nobody reached it, so it heard of
-/// nothing, and it asked the leader by itself and waited for entries that did not come.
+/// A node with a wrong `peer.advertise` receives no entries. Once the address is corrected, it must announce it without
+/// waiting for entries first.
 #[tokio::test(flavor = "multi_thread")]
-async fn a_node_that_told_a_wrong_address_is_found_again_once_it_tells_the_right_one() {
+async fn node_rejoins_after_its_advertised_address_is_corrected() {
     const NOWHERE: &str = "127.0.0.1:1";
     let mut cluster = Cluster::start(3, settings(3)).await;
     let address = cluster.address(2);
@@ -193,7 +193,7 @@ async fn a_node_that_told_a_wrong_address_is_found_again_once_it_tells_the_right
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn the_data_of_another_node_is_not_opened() {
+async fn data_of_another_node_is_not_opened() {
     let mut cluster = Cluster::start(1, settings(1)).await;
     let address = cluster.address(1);
     cluster.stop(1).await;

@@ -1,4 +1,4 @@
-//! A node joins while the cluster is cut in two.
+//! Joins during a partition, and an interrupted bootstrap.
 
 use std::time::Duration;
 
@@ -13,7 +13,7 @@ use uuid::Uuid;
 use crate::support::nodes::Cluster;
 use crate::support::{eventually, settings, within};
 
-/// A node that wants to join. Nobody listens at its address: it is about the number that it gets.
+/// A joining node. Nothing listens at its address, because only its assigned id matters.
 #[derive(Clone)]
 struct Newcomer {
     name: &'static str,
@@ -32,7 +32,7 @@ impl Newcomer {
         membership::join(&GrpcTransport, &at, self.name, &address, self.incarnation, knows).await
     }
 
-    /// Asks until it is answered, as a node does that starts.
+    /// Retries the join until it succeeds, as a starting node does.
     fn insists(&self, at: String) -> JoinHandle<JoinResponse> {
         let newcomer = self.clone();
         tokio::spawn(async move {
@@ -49,16 +49,16 @@ impl Newcomer {
     }
 }
 
-/// The numbers under which a node knows a name.
+/// The ids that node `at` lists for this name.
 async fn numbers(cluster: &Cluster, at: u64, name: &str) -> Vec<u64> {
     let nodes = cluster.node(at).nodes().await.unwrap();
     nodes.into_iter().filter(|node| node.name == name).map(|node| node.id).collect()
 }
 
-/// Whoever leads the group above the shards is cut off in one of these, and in the others somebody who follows: it
-/// believes for a while that it leads, and may have begun to take the newcomer in.
+/// Each node is isolated in turn, so one round hits the metadata leader. That leader may begin to admit the new node
+/// before it notices the partition.
 #[tokio::test(flavor = "multi_thread")]
-async fn whoever_is_cut_off_takes_nobody_in_and_a_newcomer_gets_one_number() {
+async fn minority_admits_no_node_and_a_joining_node_gets_one_id() {
     let mut cluster = Cluster::start(3, settings(3)).await;
     let names = ["four", "five", "six"];
     for (alone, name) in (1..=3).zip(names) {
@@ -66,7 +66,7 @@ async fn whoever_is_cut_off_takes_nobody_in_and_a_newcomer_gets_one_number() {
         cluster.wires.cut(alone, one);
         cluster.wires.cut(alone, other);
         let newcomer = Newcomer::new(name, &cluster.settings);
-        // Both at once: the one that is cut off must not decide anything by itself.
+        // Asks both sides at once. The isolated node must not decide alone.
         let lonely = cluster.address(alone);
         let (at_the_lonely, at_the_others) =
             tokio::join!(newcomer.asks(&lonely), newcomer.insists(cluster.address(one)));
@@ -75,7 +75,7 @@ async fn whoever_is_cut_off_takes_nobody_in_and_a_newcomer_gets_one_number() {
         let invitation = at_the_others.unwrap();
         assert_eq!(invitation.node, NodeId(3 + alone), "numbers are given one after the other");
         assert_eq!(newcomer.asks(&cluster.address(other)).await, Ok(invitation), "it has its number");
-        // It asks the lonely one on and on, which answers as soon as it reaches the others: with the same number.
+        // After healing, the isolated node must answer with the same id.
         let asking = newcomer.insists(lonely);
         cluster.wires.heal();
         assert_eq!(within(20, "an answer after the partition", asking).await.unwrap(), invitation);
@@ -84,17 +84,17 @@ async fn whoever_is_cut_off_takes_nobody_in_and_a_newcomer_gets_one_number() {
             eventually("one node of that name", known).await;
         }
     }
-    // The next one that is really there gets the next number, and everything is as it was.
+    // A real node that joins afterwards gets the next id.
     cluster.add(7).await;
     let known = async || (numbers(&cluster, 7, "n7").await == [7]).then_some(());
     eventually("the newcomer knows itself", known).await;
     cluster.end().await;
 }
 
-/// A node was killed when it had written down whose data it has, and had not made the cluster yet. From then on it
-/// waited for one in vain, and `orbit init` said that there is one.
+/// A node is killed after it stores its identity and before it bootstraps the cluster. It must finish the bootstrap,
+/// because `orbit init` would say that a cluster already exists.
 #[tokio::test(flavor = "multi_thread")]
-async fn a_cluster_whose_making_was_cut_off_is_made_at_the_next_start() {
+async fn interrupted_bootstrap_is_completed_at_the_next_start() {
     let mut cluster = Cluster::start(1, settings(2)).await;
     cluster.stop(1).await;
     std::fs::remove_dir_all(cluster.path(1)).unwrap();

@@ -1,4 +1,4 @@
-//! Finding executions, and removing them: filters, counts and cursors over the index; deletion and retention.
+//! Search (filters, counts and cursors), deletion and retention.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -67,7 +67,7 @@ async fn sorted(node: &Node, filter: ListExecutions) -> Vec<String> {
     ids
 }
 
-/// Waits until an execution is no longer found, by an id or in a list.
+/// Waits until an execution is no longer found by its id.
 async fn gone(node: &Node, id: &str) {
     let error = eventually("the removal", async || node.show(id, None).await.err()).await;
     assert_eq!(error.code, Code::NotFound);
@@ -78,7 +78,7 @@ async fn ended(node: &Node, id: &str) {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn executions_are_found_by_what_they_are() {
+async fn executions_are_found_by_attribute_workflow_version_and_status() {
     let dir = tempfile::tempdir().unwrap();
     let node = open(dir.path(), settings(4)).await;
     deploy(&node, &ORDER.replace("VERSION", "1.0.0")).await;
@@ -128,10 +128,10 @@ async fn executions_are_found_by_what_they_are() {
     close(node).await;
 }
 
-/// While pages are read, executions that were already told end, others begin: none is told twice, and none that fits
-/// all the time is left out.
+/// Listed executions end and new ones start between pages. None is listed twice, and none that matches throughout is
+/// skipped.
 #[tokio::test(flavor = "multi_thread")]
-async fn pages_neither_skip_nor_repeat_while_things_change() {
+async fn pages_neither_skip_nor_repeat_while_executions_change() {
     let dir = tempfile::tempdir().unwrap();
     let node = open(dir.path(), settings(4)).await;
     deploy(&node, &ORDER.replace("VERSION", "1.0.0")).await;
@@ -167,7 +167,7 @@ async fn pages_neither_skip_nor_repeat_while_things_change() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn what_is_deleted_is_gone_and_its_id_is_free() {
+async fn deleted_execution_is_gone_and_its_id_is_free() {
     let dir = tempfile::tempdir().unwrap();
     let node = open(dir.path(), settings(2)).await;
     deploy(&node, &ORDER.replace("VERSION", "1.0.0")).await;
@@ -178,7 +178,7 @@ async fn what_is_deleted_is_gone_and_its_id_is_free() {
     assert_eq!(node.delete("y").await.unwrap_err().code, Code::NotFound);
     complete(&node, &first, "1").await;
     ended(&node, "x").await;
-    // The first answer to a result is remembered after the end, and no longer than the execution is.
+    // A repeated result gets its first response until the execution is deleted.
     let again = || Complete { token: first.token.clone(), output: json("1"), ..Complete::default() };
     assert!(node.complete(again()).await.unwrap().accepted);
     node.delete("x").await.unwrap();
@@ -187,7 +187,7 @@ async fn what_is_deleted_is_gone_and_its_id_is_free() {
     assert_eq!(node.history("x", None, 1, 10).await.unwrap_err().code, Code::NotFound);
     assert_eq!(node.delete("x").await.unwrap_err().code, Code::NotFound);
     assert_eq!(ids(&node, all()).await, [""; 0]);
-    // Another input, which would be a conflict if anything was remembered; and other keys.
+    // A different input would conflict with any leftover. The idempotency keys are new too.
     assert!(node.start(start("order", "x", r#"{"customer":"c2"}"#)).await.unwrap().created);
     let second = poll(&node, &session).await;
     assert_ne!(first.idempotency_key, second.idempotency_key);
@@ -196,7 +196,7 @@ async fn what_is_deleted_is_gone_and_its_id_is_free() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn what_is_over_goes_after_its_retention_and_what_is_alive_stays() {
+async fn retention_removes_finished_executions_and_keeps_running_ones() {
     let dir = tempfile::tempdir().unwrap();
     let settings = Settings { retention: Duration::from_millis(1_000), ..settings(2) };
     let node = open(dir.path(), settings.clone()).await;
@@ -208,10 +208,10 @@ async fn what_is_over_goes_after_its_retention_and_what_is_alive_stays() {
     node.cancel("old", "the test wants it", false).await.unwrap();
     ended(&node, "old").await;
     gone(&node, "old").await;
-    // It is counted after it is gone.
+    // The counter is updated after the removal.
     eventually("a removed run", async || (node.removed_runs() >= 1).then_some(())).await;
     assert_eq!(sorted(&node, all()).await, ["alive", "kept"]);
-    // It goes too when its end comes while the node is away.
+    // Retention also applies across a restart.
     node.cancel("alive", "the test wants it", false).await.unwrap();
     ended(&node, "alive").await;
     close(node).await;
@@ -222,10 +222,10 @@ async fn what_is_over_goes_after_its_retention_and_what_is_alive_stays() {
     close(node).await;
 }
 
-/// A redrive that ended in the commit in which it began left no word of when the new end is to be forgotten: the
-/// execution and its id stayed for ever.
+/// A redrive that ends within its own commit must still record a new expiry. Otherwise the execution and its id would
+/// stay forever.
 #[tokio::test(flavor = "multi_thread")]
-async fn what_a_redrive_ends_at_once_goes_after_its_retention_too() {
+async fn retention_removes_an_execution_whose_redrive_ends_at_once() {
     let dir = tempfile::tempdir().unwrap();
     let node = open(dir.path(), Settings { retention: Duration::from_millis(2_000), ..settings(2) }).await;
     deploy(&node, "name: div\nversion: 1.0.0\nsteps: [{id: div, compute: '1 / 0'}]").await;
@@ -244,9 +244,9 @@ tasks: {pay: {version: 1.0.0}}
 steps: [{id: pay, task: pay, retry: {max_attempts: 1}}]
 "#;
 
-/// What was said of an end does not count once there is another end, or another execution of that name.
+/// An expiry row is void once the execution has ended again, or its id has been reused.
 #[tokio::test(flavor = "multi_thread")]
-async fn what_goes_on_is_not_removed_for_an_end_that_it_had() {
+async fn stale_expiry_does_not_remove_a_redriven_or_recreated_execution() {
     let dir = tempfile::tempdir().unwrap();
     let node = open(dir.path(), Settings { retention: Duration::from_millis(2_500), ..settings(1) }).await;
     deploy(&node, STUBBORN).await;
@@ -266,7 +266,7 @@ async fn what_goes_on_is_not_removed_for_an_end_that_it_had() {
     node.cancel("again", "to be another one", false).await.unwrap();
     ended(&node, "again").await;
     node.delete("again").await.unwrap();
-    // It ends after both, so it goes when what was said of both has been looked at.
+    // This execution ends after both, so its removal shows that their expiry rows have been processed.
     node.start(start("stubborn", "witness", "{}")).await.unwrap();
     fail(&node, &poll(&node, &session).await).await;
     ended(&node, "witness").await;
@@ -274,7 +274,7 @@ async fn what_goes_on_is_not_removed_for_an_end_that_it_had() {
     node.redrive(Redrive { execution_id: "s".to_owned(), ..Redrive::default() }).await.unwrap();
     let task = poll(&node, &session).await;
     node.start(start("waits", "again", "{}")).await.unwrap();
-    // Time itself is what is tested: the second end and the second signal are to be of another moment than the first.
+    // The sleep is part of the test: the second end and the second signal must expire later than the first ones.
     tokio::time::sleep(Duration::from_millis(1_800)).await;
     let signalled_at_ms = node.list(all()).await.unwrap().as_of_ms;
     let second = node.signal(go()).await.unwrap();
@@ -284,7 +284,7 @@ async fn what_goes_on_is_not_removed_for_an_end_that_it_had() {
     gone(&node, "witness").await;
     let is_there = node.show("s", None).await.is_ok();
     let is_known = node.signal(go()).await.unwrap() == second;
-    // Each is kept for its time and no longer, so a slow machine may find neither.
+    // Both expire after their retention, so on a slow machine they may be gone already.
     let now_ms = node.list(all()).await.unwrap().as_of_ms;
     assert!(is_there || now_ms >= ended_at_ms + 2_500, "removed {} ms after its end", now_ms - ended_at_ms);
     assert!(is_known || now_ms >= signalled_at_ms + 2_500, "forgotten {} ms after it came", now_ms - signalled_at_ms);
@@ -319,10 +319,10 @@ version: 1.0.0
 steps: [{id: again, continue_as_new: {input: {}}}]
 "#;
 
-/// Whoever asked something of an execution that never waits got no answer, and a deletion was carried out when it was
-/// over at last, long after its caller had gone.
+/// Commands to an execution that never waits must get a response. Otherwise a queued delete would run when the
+/// execution finally ends, long after its caller has given up.
 #[tokio::test(flavor = "multi_thread")]
-async fn who_cannot_be_answered_is_turned_away() {
+async fn commands_to_an_execution_that_never_waits_are_refused_promptly() {
     let dir = tempfile::tempdir().unwrap();
     let node = open(dir.path(), settings(1)).await;
     deploy(&node, LOOP).await;
@@ -335,9 +335,9 @@ async fn who_cannot_be_answered_is_turned_away() {
     close(node).await;
 }
 
-/// An execution that runs for ever: its runs go one by one, the names of its signals too, and it stays.
+/// Old runs and dedup ids of a long-lived execution expire, and the execution stays.
 #[tokio::test(flavor = "multi_thread")]
-async fn runs_of_a_living_execution_go_one_by_one() {
+async fn old_runs_of_a_running_execution_expire() {
     let dir = tempfile::tempdir().unwrap();
     let node = open(dir.path(), settings(2)).await;
     deploy(&node, ENTITY).await;
@@ -353,7 +353,7 @@ async fn runs_of_a_living_execution_go_one_by_one() {
     assert_eq!(node.signal(go("one")).await.unwrap(), first);
     let of_round = |n: &str| ListExecutions { attributes: attributes(&[("round", n)]), ..all() };
     assert_eq!(ids(&node, of_round("1")).await, ["e"]);
-    // The list is in the order of creation, and says so: the first run's, whatever run an execution is in.
+    // The list is ordered by creation time, so it shows that of the first run.
     let (listed, runs) = (node.list(of_round("1")).await.unwrap(), node.runs("e").await.unwrap());
     assert_eq!(listed.executions[0].created_at_ms, runs[0].created_at_ms);
     assert_eq!(ids(&node, of_round("0")).await, [""; 0]);
@@ -361,7 +361,7 @@ async fn runs_of_a_living_execution_go_one_by_one() {
     eventually("the removal of a run", async || (runs().await == [2]).then_some(())).await;
     assert_eq!(node.history("e", Some(1), 1, 10).await.unwrap_err().code, Code::NotFound);
     assert_eq!(node.show("e", None).await.unwrap().summary.status, "RUNNING");
-    // The name is forgotten as well: it is another signal now.
+    // The dedup id expires too, so the same signal counts as new.
     let anew = async || Some(node.signal(go("one")).await.unwrap()).filter(|again| *again != first);
     assert_eq!(eventually("a forgotten name", anew).await.run, 2);
     close(node).await;

@@ -1,4 +1,4 @@
-//! Several nodes: any of them answers anything, workers at one of them work for all.
+//! Multi-node clusters: any node serves any request, and a worker on one node serves all shards.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -38,13 +38,13 @@ fn ids(count: usize) -> Vec<String> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn any_node_answers_anything() {
+async fn any_node_serves_any_request() {
     let cluster = Cluster::start(3, settings(6)).await;
     assert!((1..=3).all(|number| leads(cluster.node(number)) == 2));
     deploy(cluster.node(1), WAITS).await;
     for (n, id) in ids(24).iter().enumerate() {
         let at = |offset: usize| cluster.node(1 + ((n + offset) % 3) as u64);
-        // A start at one node is seen at the next one, at once; so is a deploy that was a moment ago.
+        // A start or a deployment at one node is immediately visible at the others.
         assert!(begin(at(0), start("waits", id, "{}")).await);
         assert_eq!(at(1).show(id, None).await.unwrap().summary.status, "RUNNING");
         assert!(!at(2).start(start("waits", id, "{}")).await.unwrap().created);
@@ -91,7 +91,7 @@ async fn any_node_answers_anything() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_worker_at_one_node_works_for_all() {
+async fn worker_on_one_node_serves_all_shards() {
     let cluster = Cluster::start(3, settings(6)).await;
     deploy(cluster.node(3), CHAIN).await;
     let session = register(cluster.node(1), "w", &["work"]).await;
@@ -112,9 +112,9 @@ async fn a_worker_at_one_node_works_for_all() {
     cluster.end().await;
 }
 
-/// The next task comes with the answer to a result, wherever the shard is led.
+/// This holds whichever node leads the shard.
 #[tokio::test(flavor = "multi_thread")]
-async fn what_follows_from_a_result_comes_with_its_answer() {
+async fn next_task_comes_with_the_response_to_a_result() {
     let cluster = Cluster::start(3, settings(6)).await;
     deploy(cluster.node(1), CHAIN).await;
     let node = cluster.node(1);
@@ -138,14 +138,14 @@ async fn what_follows_from_a_result_comes_with_its_answer() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn everything_goes_on_when_a_node_is_gone() {
+async fn executions_continue_when_a_node_stops() {
     let mut cluster = Cluster::start(3, settings(6)).await;
     deploy(cluster.node(1), CHAIN).await;
     let session = register(cluster.node(1), "w", &["work"]).await;
     for id in ids(18) {
         assert!(begin(cluster.node(2), start("chain", &id, "{}")).await);
     }
-    // Some of its tasks are held by the worker.
+    // The worker holds some tasks when the node stops.
     let node = cluster.node(1).clone();
     let mut held = Vec::new();
     for _ in 0..6 {
@@ -176,7 +176,7 @@ async fn everything_goes_on_when_a_node_is_gone() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_node_that_is_lost_is_replaced() {
+async fn lost_node_is_replaced() {
     let mut cluster = Cluster::start(3, settings(4)).await;
     deploy(cluster.node(1), WAITS).await;
     for id in ids(8) {
@@ -197,7 +197,7 @@ async fn a_node_that_is_lost_is_replaced() {
     }
     let names: Vec<_> = cluster.node(3).nodes().await.unwrap().into_iter().map(|node| node.id).collect();
     assert_eq!(names, [1, 3, 4]);
-    // A node that answers leaves, too; the rest counts on it no more when that is said.
+    // A live node can leave too. Once the call returns, no quorum depends on it.
     cluster.node(1).leave(3, false).await.unwrap();
     cluster.stop(3).await;
     let last = cluster.node(1).start(start("waits", "after", "{}")).await.unwrap();
@@ -211,10 +211,10 @@ async fn a_node_that_is_lost_is_replaced() {
     cluster.end().await;
 }
 
-/// A leader that had lost its majority and did not know it answered refusals from memory: of an execution that had
-/// begun under its successor it said that there was none.
+/// A leader that has lost its quorum unawares must not refuse requests from stale state. It could report that an
+/// execution started under its successor does not exist.
 #[tokio::test(flavor = "multi_thread")]
-async fn who_has_lost_the_majority_refuses_nothing_from_memory() {
+async fn leader_without_a_quorum_does_not_refuse_from_stale_state() {
     // Each of the three leads a shard, so all of them vote on all.
     let mut cluster = Cluster::start(3, settings(3)).await;
     deploy(cluster.node(1), WAITS).await;

@@ -1,4 +1,4 @@
-//! What is registered, and whom the tasks and runs of it belong to.
+//! Workflow registration and versions, and the ownership of tasks, runs and children.
 
 use std::time::Duration;
 
@@ -15,7 +15,7 @@ fn step(version: &str, value: u32) -> String {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn the_same_document_again_is_no_news_and_another_under_its_name_and_version_is_refused() {
+async fn redeployment_is_idempotent_and_a_conflicting_document_is_refused() {
     let dir = tempfile::tempdir().unwrap();
     let node = open(dir.path(), settings(1)).await;
     let first = node.deploy(&step("1.0.0", 1), Format::Yaml).await.unwrap();
@@ -29,7 +29,7 @@ async fn the_same_document_again_is_no_news_and_another_under_its_name_and_versi
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn the_latest_is_the_highest_release_and_a_pre_release_only_without_one() {
+async fn latest_version_is_the_highest_release_or_else_a_pre_release() {
     let dir = tempfile::tempdir().unwrap();
     let node = open(dir.path(), settings(1)).await;
     for (deployed, latest) in [
@@ -55,7 +55,7 @@ fn worker_of(id: &str, runtime: &str, version: &str) -> Register {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_task_goes_only_to_workers_of_its_very_version_and_language() {
+async fn task_goes_only_to_workers_of_its_exact_version_and_language() {
     let dir = tempfile::tempdir().unwrap();
     let node = open(dir.path(), settings(1)).await;
     let document = "name: w\nversion: 1.0.0\ntasks: {work: {version: 1.2.0}}\n\
@@ -86,7 +86,7 @@ async fn a_task_goes_only_to_workers_of_its_very_version_and_language() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_next_run_keeps_its_id_and_the_definition_that_it_began_with() {
+async fn continue_as_new_keeps_the_id_and_the_definition() {
     let dir = tempfile::tempdir().unwrap();
     let node = open(dir.path(), settings(1)).await;
     let laps = |version: &str, last: &str| {
@@ -111,7 +111,7 @@ async fn a_next_run_keeps_its_id_and_the_definition_that_it_began_with() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_token_is_shown_without_its_random_part_and_is_none_then() {
+async fn history_shows_a_token_without_its_nonce_and_that_token_is_refused() {
     let dir = tempfile::tempdir().unwrap();
     let node = open(dir.path(), settings(1)).await;
     let document = "name: w\nversion: 1.0.0\ntasks: {work: {version: 1.0.0}}\nsteps: [{id: s, task: work}]\n";
@@ -136,9 +136,9 @@ async fn a_token_is_shown_without_its_random_part_and_is_none_then() {
     close(node).await;
 }
 
-/// Two parents whose children would have the same id: it belongs to the one that came first (L8).
+/// If the children of two parents would have the same id, the first parent gets it (L8).
 #[tokio::test(flavor = "multi_thread")]
-async fn a_child_knows_its_parent_and_is_nobody_elses() {
+async fn child_belongs_to_exactly_one_parent() {
     let dir = tempfile::tempdir().unwrap();
     let node = open(dir.path(), settings(4)).await;
     let family = "name: long\nversion: 1.0.0\nworkflows: {kid: {version: 1.0.0}}\n\

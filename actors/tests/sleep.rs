@@ -1,4 +1,4 @@
-//! Executions that wait: on disk only, woken by the time of the log or by a signal of nobody but themselves.
+//! Sleeping executions, their eviction from memory, timers and continue-as-new.
 
 use orbit_actors::api::ListExecutions;
 use orbit_actors::engine::Settings;
@@ -43,7 +43,7 @@ async fn all_asleep(node: &Node) {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn what_sleeps_is_not_in_memory_and_wakes_in_time() {
+async fn sleeping_execution_is_evicted_and_wakes_on_time() {
     let dir = tempfile::tempdir().unwrap();
     let node = open(dir.path(), settings(4)).await;
     deploy(&node, NAP).await;
@@ -64,7 +64,7 @@ async fn what_sleeps_is_not_in_memory_and_wakes_in_time() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn what_came_due_while_the_node_was_down_fires_at_its_start() {
+async fn timer_that_came_due_during_downtime_fires_after_the_restart() {
     let dir = tempfile::tempdir().unwrap();
     let node = open(dir.path(), settings(4)).await;
     deploy(&node, NAP).await;
@@ -80,9 +80,9 @@ async fn what_came_due_while_the_node_was_down_fires_at_its_start() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn an_execution_goes_on_in_new_runs_and_callers_follow_it() {
+async fn callers_follow_an_execution_through_continue_as_new() {
     let dir = tempfile::tempdir().unwrap();
-    // Nothing is kept awake, so every ask wakes the execution from its rows.
+    // No execution stays in memory, so every request loads it from its rows.
     let node = open(dir.path(), Settings { alive_max: 0, ..settings(4) }).await;
     deploy(&node, LAPS).await;
     let session = register(&node, "w", &["run"]).await;
@@ -97,7 +97,7 @@ async fn an_execution_goes_on_in_new_runs_and_callers_follow_it() {
     assert_eq!(end(&node, "a").await, "COMPLETED");
     let runs: Vec<_> = node.runs("a").await.unwrap().into_iter().map(|run| (run.run, run.status)).collect();
     assert_eq!(runs, [(1, "CONTINUED"), (2, "CONTINUED"), (3, "COMPLETED")]);
-    // A result for a run that is over is answered as the first time.
+    // A repeated result for a finished run gets its original response.
     complete(&node, &first.unwrap(), "{}").await;
     let again = node.start(start("laps", "a", r#"{"left": 3}"#)).await.unwrap();
     assert_eq!((again.created, again.run), (false, 3));
@@ -106,9 +106,9 @@ async fn an_execution_goes_on_in_new_runs_and_callers_follow_it() {
     close(node).await;
 }
 
-/// A document that never waits once overflowed the stack: each run began inside the end of the one before.
+/// The stack would overflow if each run began inside the call that ends the previous one.
 #[tokio::test(flavor = "multi_thread")]
-async fn a_thousand_runs_without_a_wait_are_a_thousand_commits_and_no_stack() {
+async fn thousand_runs_without_a_wait_do_not_overflow_the_stack() {
     let dir = tempfile::tempdir().unwrap();
     let node = open(dir.path(), settings(1)).await;
     let hurry = r#"
@@ -167,7 +167,7 @@ async fn a_heartbeat_timeout_restarts_after_the_machine_has_slept() {
     node.start(start("laps", "a", r#"{"left": 1}"#)).await.unwrap();
     let task = poll(node, &register(node, "w", &["run"]).await).await;
     cluster.suspend(1, 3_600_000);
-    // Once a later timer has fired, the shard has looked at its timeouts.
+    // Once a later timer has fired, the shard has checked its timeouts.
     for id in ["b", "c"] {
         node.start(start("nap", id, r#"{"ms": 1}"#)).await.unwrap();
         end(node, id).await;

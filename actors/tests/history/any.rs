@@ -1,4 +1,4 @@
-//! Events made up from a tape of numbers: every field of every event, with whatever may be absent present or not.
+//! Generates events from a tape of numbers. It covers every field of every event, with and without optional ones.
 
 use std::collections::BTreeMap;
 
@@ -7,7 +7,7 @@ use workflow::event::*;
 use workflow::key::Key;
 use workflow::value::{Payload, Value};
 
-/// Where choices come from; zeros behind its end.
+/// The source of choices. It yields zeros after its end.
 pub struct Tape(std::vec::IntoIter<u64>);
 
 impl Tape {
@@ -146,7 +146,7 @@ events! {
     WorkflowContinuedAsNew { run, input, unconsumed_signals }
 }
 
-/// How many types of events can be made.
+/// The number of event types that can be generated.
 pub fn types() -> usize {
     MAKERS.len()
 }

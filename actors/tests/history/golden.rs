@@ -1,5 +1,5 @@
-//! The bytes of every event in every shape that it has. A released line is never edited: histories that were written
-//! with it must be read for ever. `UPDATE_GOLDEN=1` adds lines that are missing and changes none.
+//! The encoding of every shape of every event. Never edit a released line, because stored histories must stay readable.
+//! `UPDATE_GOLDEN=1` adds missing lines and changes none.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
@@ -8,14 +8,14 @@ use orbit_actors::history::{decode, encode};
 use workflow::event::*;
 use workflow::key::Key;
 
-/// The number of the events in the golden file of their JSON, from where most shapes are.
+/// The sequence number of the events in the JSON golden file, which supplies most shapes.
 const SEQ: Seq = 3;
 
 fn in_repository(path: &str) -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("..").join(path)
 }
 
-/// The shapes, each by a name of its own.
+/// All shapes, by name.
 fn shapes() -> BTreeMap<String, Recorded> {
     let text = std::fs::read_to_string(in_repository("workflow/tests/golden/events.jsonl")).unwrap();
     let lines = text.lines().map(|line| line.split_once('\t').unwrap());
@@ -28,7 +28,7 @@ fn shapes() -> BTreeMap<String, Recorded> {
     shapes
 }
 
-/// An event for each word.
+/// One event for each enum value.
 fn words() -> Vec<(String, Event)> {
     let mut events: Vec<(String, Event)> = Vec::new();
     let step = || Key::from("a");
@@ -64,7 +64,7 @@ fn unhex(text: &str) -> Vec<u8> {
 }
 
 #[test]
-fn every_event_is_as_it_was_released() {
+fn every_event_encodes_as_released() {
     let path = in_repository("actors/tests/golden/history.txt");
     let text = std::fs::read_to_string(&path).unwrap_or_default();
     let mut golden: BTreeMap<String, String> = BTreeMap::new();
@@ -94,7 +94,7 @@ fn every_event_is_as_it_was_released() {
 }
 
 #[test]
-fn every_event_with_a_golden_text_comes_back() {
+fn every_golden_event_round_trips() {
     for (name, recorded) in shapes() {
         let read = decode(recorded.seq, &encode(&recorded)).unwrap();
         assert_eq!(read.to_json(), recorded.to_json(), "{name}");

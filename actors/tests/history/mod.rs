@@ -1,4 +1,4 @@
-//! The durable form of histories: what was written is read for ever, and whatever is read does not panic.
+//! The stored encoding of histories: written data stays readable, and no input causes a panic.
 
 mod any;
 mod golden;
@@ -13,7 +13,7 @@ use workflow::key::Key;
 use workflow::value::Payload;
 
 #[test]
-fn events_of_every_type_are_made_up() {
+fn generator_covers_every_event_type() {
     assert_eq!(any::types(), Event::TYPES.len());
 }
 
@@ -21,16 +21,16 @@ proptest! {
     #![proptest_config(ProptestConfig::with_cases(2_000))]
 
     #[test]
-    fn every_event_comes_back(recorded in any::event()) {
+    fn every_event_round_trips(recorded in any::event()) {
         let bytes = encode(&recorded);
         let read = decode(recorded.seq, &bytes).unwrap();
         prop_assert_eq!(&read, &recorded);
         prop_assert_eq!(read.to_json(), recorded.to_json(), "payloads come back byte for byte");
     }
 
-    /// The generated code finds the same fields, among them the optional ones that are there with nothing in them.
+    /// The generated protobuf code decodes the same fields, including optional ones that are present but empty.
     #[test]
-    fn the_bytes_are_those_of_the_proto_file(recorded in any::event()) {
+    fn encoding_matches_the_proto_file(recorded in any::event()) {
         let bytes = encode(&recorded);
         let theirs = history::Event::decode(&bytes[1..]).unwrap();
         prop_assert_eq!(theirs.timestamp_ms, recorded.timestamp_ms);
@@ -38,7 +38,7 @@ proptest! {
     }
 
     #[test]
-    fn cut_bytes_are_noticed(recorded in any::event(), at in any::<prop::sample::Index>()) {
+    fn truncated_bytes_are_detected(recorded in any::event(), at in any::<prop::sample::Index>()) {
         let bytes = encode(&recorded);
         let cut = &bytes[..at.index(bytes.len())];
         let is_noticed = matches!(decode(recorded.seq, cut), Err(HistoryError::Damaged { .. }));
@@ -63,7 +63,7 @@ proptest! {
     #[test]
     fn random_bytes_do_not_panic(mut bytes in prop::collection::vec(any::<u8>(), 0..200), kind in 2_u8..40) {
         let _ = decode(1, &bytes);
-        // The same as the fields of an event, so that they are looked into.
+        // Wraps the same bytes as the body of an event, so that its fields are parsed.
         bytes.truncate(100);
         let head = [1, (kind << 3) | 2, bytes.len() as u8];
         let head = if kind < 16 { head.to_vec() } else { vec![1, (kind << 3) | 0x82, kind >> 4, bytes.len() as u8] };
@@ -74,7 +74,7 @@ proptest! {
     }
 }
 
-/// An event in the generated form, as bytes with the format byte.
+/// Encodes an event with the generated protobuf code, after the format byte.
 fn bytes_of(kind: history::event::Kind) -> Vec<u8> {
     let event = history::Event { timestamp_ms: 5, kind: Some(kind) };
     [vec![1], event.encode_to_vec()].concat()
@@ -85,7 +85,7 @@ fn fault_of(kind: history::event::Kind) -> String {
 }
 
 #[test]
-fn what_a_newer_version_wrote_is_named() {
+fn unknown_format_type_and_enum_value_are_reported() {
     assert_eq!(decode(1, &[2, 0]), Err(HistoryError::UnknownFormat(2)));
     // Field 99, a message.
     assert_eq!(decode(1, &[1, 0x08, 5, 0x9a, 0x06, 0]), Err(HistoryError::UnknownType(99)));
@@ -95,16 +95,16 @@ fn what_a_newer_version_wrote_is_named() {
 }
 
 #[test]
-fn fields_of_a_newer_version_are_overlooked() {
+fn unknown_fields_are_ignored() {
     let opened = StepOpened { step: Key::from("a"), attempt: 2 };
-    // The event's fields, then 99 in it; behind it 98 beside it, a number.
+    // The event has an unknown field 99, and is followed by an unknown varint field 98.
     let bytes = [1, 0x08, 5, 0x22, 8, 0x0a, 1, b'a', 0x10, 2, 0x9a, 0x06, 0, 0x90, 0x06, 1];
     let expected = Recorded { seq: 3, timestamp_ms: 5, event: opened.into() };
     assert_eq!(decode(3, &bytes), Ok(expected));
 }
 
 #[test]
-fn damage_is_named_with_its_place() {
+fn damage_is_reported_with_its_field() {
     use history::event::Kind;
     let cut = |place| HistoryError::Damaged { place, fault: Fault::Cut };
     assert_eq!(decode(1, &[]), Err(cut("Event")));
@@ -131,7 +131,7 @@ fn damage_is_named_with_its_place() {
 }
 
 #[test]
-fn nothing_and_null_differ() {
+fn absent_and_null_outputs_differ() {
     let succeeded = |output| {
         let event = StepSucceeded { step: Key::from("a"), attempt: 1, output }.into();
         encode(&Recorded { seq: 1, timestamp_ms: 5, event })

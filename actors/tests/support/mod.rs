@@ -1,4 +1,4 @@
-//! One node in this process, on a disk of its own.
+//! An in-process node with its own data directory.
 #![allow(dead_code, clippy::unwrap_used, clippy::expect_used)]
 
 use std::path::Path;
@@ -23,7 +23,7 @@ use wires::Wire;
 
 pub type Node = Engine<World>;
 
-/// What stands in production, with a wall clock that may be wrong and connections that may be cut.
+/// The production environment, with an adjustable clock and connections that can be cut.
 #[derive(Debug)]
 pub struct World;
 
@@ -58,17 +58,17 @@ impl Clock for WrongClock {
     }
 }
 
-/// Settings with short times, so that what must time out does so soon.
+/// The default settings with this number of shards.
 pub fn settings(shards: u16) -> Settings {
     Settings { shards, ..Settings::default() }
 }
 
-/// Opens a node and waits until it may decide.
+/// Opens a node and waits until it is ready.
 pub async fn open(path: &Path, settings: Settings) -> Node {
     open_with_state(path, settings).await.0
 }
 
-/// … and a handle to its state, by which rows are changed that nobody may change. It must go before the node.
+/// Like [`open`], and also returns the state database, so that tests can corrupt rows. Drop it before closing the node.
 pub async fn open_with_state(path: &Path, settings: Settings) -> (Node, RocksDisk) {
     let identity = || Identity { cluster: Uuid::from_u128(1), node: NodeId(1), incarnation: Uuid::from_u128(2) };
     let storage = Storage::open_or_create(path, identity).unwrap();
@@ -93,7 +93,7 @@ pub async fn open_with_state(path: &Path, settings: Settings) -> (Node, RocksDis
     (engine, state)
 }
 
-/// On a machine that has other things to do everything takes longer, and a test is not about that.
+/// Multiplies every time limit, so that tests do not fail on a busy machine.
 const BUSY: u64 = 6;
 
 /// Fails instead of hanging.
@@ -104,7 +104,7 @@ pub async fn within<T>(seconds: u64, what: &str, future: impl Future<Output = T>
     }
 }
 
-/// Waits until an execution has ended, and says how. How long that takes says nothing on a busy machine.
+/// Waits until an execution has ended, and returns its status. The time limit is generous, for busy machines.
 pub async fn end(node: &Node, id: &str) -> &'static str {
     let ended = async {
         loop {
@@ -117,10 +117,10 @@ pub async fn end(node: &Node, id: &str) -> &'static str {
     within(60, "the end", ended).await
 }
 
-/// Between two looks at what nobody is told of.
+/// Polling interval.
 const LOOK_AGAIN: Duration = Duration::from_millis(10);
 
-/// What comes about at last, though nobody is told of it: what a leader does by itself, in quiet moments.
+/// Polls until `look` returns a value. Use it for changes without a notification, such as a leader's background work.
 pub async fn eventually<T>(what: &str, mut look: impl AsyncFnMut() -> Option<T>) -> T {
     let looking = async {
         loop {
@@ -133,8 +133,7 @@ pub async fn eventually<T>(what: &str, mut look: impl AsyncFnMut() -> Option<T>)
     within(20, what, looking).await
 }
 
-/// Waits until so many executions are active. They are counted after the commit, which whoever waits for an end may see
-/// first.
+/// Waits for this number of active executions. The count is updated after the commit, so a waiter may see an end first.
 pub async fn active(node: &Node, executions: u64) {
     let counted = async || (node.active_executions() == executions).then_some(());
     eventually(&format!("a count of {executions} active executions"), counted).await;
@@ -157,8 +156,7 @@ pub fn start(workflow: &str, id: &str, input: &str) -> StartExecution {
     }
 }
 
-/// Starts an execution as clients do who repeat what may have been done: under the same id it happens once. Whether it
-/// was not there before.
+/// Starts an execution, and retries an unknown outcome as a client would. Returns true if the execution is new.
 pub async fn begin(node: &Node, request: StartExecution) -> bool {
     let started = async {
         let mut unknown = false;
@@ -187,7 +185,7 @@ pub async fn register(node: &Node, id: &str, tasks: &[&str]) -> Registered {
     node.register(worker(id, tasks)).await.unwrap()
 }
 
-/// The next task of a session. It asks again and again: an open poll is no sign of life, a new one is.
+/// The next task of a session. It polls repeatedly, because only a new poll counts as a heartbeat.
 pub async fn poll(node: &Node, session: &Registered) -> Task {
     let next = async {
         loop {
@@ -206,7 +204,7 @@ pub async fn complete(node: &Node, task: &Task, output: &str) {
     assert!(answer.accepted, "{answer:?}");
 }
 
-/// All events of an execution, a line each.
+/// All events of an execution, one line each.
 pub async fn events(node: &Node, id: &str) -> Vec<String> {
     let (mut lines, mut from) = (Vec::new(), Some(1));
     while let Some(seq) = from {
@@ -217,7 +215,7 @@ pub async fn events(node: &Node, id: &str) -> Vec<String> {
     lines
 }
 
-/// Stops a node, after a look at whether its index tables say what its executions say.
+/// Checks that a node's index tables match its executions, then stops it.
 pub async fn close(node: Node) {
     assert_eq!(node.check().unwrap(), Vec::<String>::new());
     node.shutdown().await.unwrap();

@@ -1,4 +1,4 @@
-//! Several nodes in this process, over gRPC on loopback, each on a disk of its own.
+//! An in-process cluster over gRPC on loopback. Each node has its own data directory.
 #![allow(dead_code, clippy::unwrap_used, clippy::expect_used)]
 
 use std::collections::BTreeMap;
@@ -27,17 +27,17 @@ pub struct Cluster {
     pub dir: TempDir,
     pub nodes: BTreeMap<u64, Member>,
     machines: BTreeMap<u64, Machine>,
-    /// What connects the nodes.
+    /// The connections between the nodes.
     pub wires: Wires,
-    /// Of nodes that are started from now on.
+    /// Settings for nodes that start from now on.
     pub settings: Settings,
 }
 
-/// What a node finds on its machine; it stays when the node stops.
+/// A node's clock and disk usage, which persist across restarts.
 #[derive(Clone, Default)]
 struct Machine {
     clock: WrongClock,
-    /// How much of its disk is in use, in percent.
+    /// Disk usage.
     disk_percent: Arc<AtomicU64>,
 }
 
@@ -52,7 +52,7 @@ impl Machine {
     }
 }
 
-/// One of its nodes.
+/// A running node.
 pub struct Member {
     pub engine: Node,
     address: String,
@@ -110,10 +110,10 @@ impl Member {
 }
 
 impl Cluster {
-    /// A cluster of so many nodes, every group with all of them as voters, leaders where they belong.
+    /// Starts a cluster of `count` nodes, and waits until its leaders are balanced.
     pub async fn start(count: u64, settings: Settings) -> Self {
         let filter = tracing_subscriber::EnvFilter::from_default_env();
-        // Several tests of one process ask for it.
+        // This fails harmlessly if another test in the process has set the subscriber.
         let _ = tracing_subscriber::fmt().with_env_filter(filter).with_test_writer().try_init();
         let (dir, nodes) = (tempfile::tempdir().unwrap(), BTreeMap::new());
         let mut cluster = Self { dir, nodes, machines: BTreeMap::new(), wires: Wires::default(), settings };
@@ -124,7 +124,7 @@ impl Cluster {
         cluster
     }
 
-    /// One more node; the first one makes the cluster.
+    /// Adds a node. The first one bootstraps the cluster.
     pub async fn add(&mut self, number: u64) {
         let listener = super::private_listener().await;
         let address = PeerAddress(listener.local_addr().unwrap().to_string());
@@ -149,12 +149,12 @@ impl Cluster {
         self.nodes.insert(number, member);
     }
 
-    /// From now on so much of the disk of a node is in use.
+    /// Sets the disk usage of a node.
     pub fn disk(&self, number: u64, percent: u64) {
         self.machines[&number].disk_percent.store(percent, Ordering::Relaxed);
     }
 
-    /// From now on the wall clock of a node is so far ahead.
+    /// Sets the wall-clock offset of a node.
     pub fn clock(&self, number: u64, ahead_ms: i64) {
         self.machines[&number].clock.ahead_ms.store(ahead_ms, Ordering::Relaxed);
     }
@@ -168,7 +168,7 @@ impl Cluster {
         self.dir.path().join(number.to_string())
     }
 
-    /// Waits until every node sees every shard led, and the leaders are spread.
+    /// Waits until every node knows a leader for every shard, and the leaders are balanced.
     pub async fn settled(&self, count: usize) {
         for member in self.nodes.values() {
             within(20, "all shards led", member.engine.ready().wait_for(|ready| *ready)).await.unwrap();
@@ -186,7 +186,7 @@ impl Cluster {
         &self.nodes[&number].engine
     }
 
-    /// Stops a node; its disk stays.
+    /// Stops a node and keeps its data.
     pub async fn stop(&mut self, number: u64) {
         self.nodes.remove(&number).unwrap().stop().await;
     }
@@ -199,7 +199,7 @@ impl Cluster {
         self.restart_telling(number, address, None).await
     }
 
-    /// It tells the others that it is reached somewhere else than it is.
+    /// Restarts a node. If `told` is set, the node advertises that address instead of its real one.
     pub async fn restart_telling(&mut self, number: u64, address: &str, told: Option<&str>) -> Result<()> {
         let listener = TcpListener::bind(address).await.unwrap();
         let machine = self.machines.entry(number).or_default().clone();
@@ -217,7 +217,7 @@ impl Cluster {
         self.nodes[&number].address.clone()
     }
 
-    /// Compares what all nodes hold, waiting until all have applied the same.
+    /// Waits until the state hashes of all nodes are equal.
     pub async fn assert_equal(&self) {
         let equal = async || {
             let hashes: Vec<_> = self.nodes.values().map(|member| member.engine.state_hashes().unwrap()).collect();
@@ -237,7 +237,7 @@ impl Cluster {
     }
 }
 
-/// How many shards a node leads.
+/// The number of shards that a node leads.
 pub fn leads(node: &Node) -> usize {
     node.shards().iter().filter(|shard| shard.role == "leader").count()
 }

@@ -1,4 +1,4 @@
-//! Connections between the nodes of this process that may be cut.
+//! Connections between in-process nodes, with fault injection.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex};
@@ -12,16 +12,16 @@ use orbit_raft::network::{Error, GrpcTransport, Pipe, Transport};
 use prost::Message;
 use tokio::sync::{mpsc, watch};
 
-/// Which nodes do not reach each other. A clone is another handle to the same.
+/// The network faults of a cluster. Clones share the same state.
 #[derive(Clone, Debug, Default)]
 pub struct Wires(Arc<State>);
 
 #[derive(Debug, Default)]
 struct State {
-    /// Who listens where.
+    /// Node ids by listen address.
     nodes: Mutex<BTreeMap<String, u64>>,
     cut: watch::Sender<BTreeSet<(u64, u64)>>,
-    /// Groups whose entries are lost on their way, once some were. `None`: entries arrive.
+    /// The groups that have lost entries so far. `None` unless entries are being dropped.
     lost: watch::Sender<Option<BTreeSet<u32>>>,
     /// The kinds of request that each connection has carried.
     traffic: Mutex<Vec<BTreeSet<&'static str>>>,
@@ -55,31 +55,30 @@ impl State {
 }
 
 impl Wires {
-    /// A node listens at this address.
+    /// Registers the listen address of a node.
     pub fn listens(&self, node: u64, address: &str) {
         self.0.nodes.lock().unwrap().insert(address.to_owned(), node);
     }
 
-    /// The way of one node to the others.
+    /// The transport of a node.
     pub fn of(&self, node: u64) -> Wire {
         Wire { node, wires: self.clone() }
     }
 
-    /// From now on these two do not reach each other; what is between them breaks.
+    /// Partitions two nodes and breaks their open connections.
     pub fn cut(&self, a: u64, b: u64) {
         self.0.cut.send_modify(|cut| {
             cut.insert((a.min(b), a.max(b)));
         });
     }
 
-    /// Everybody reaches everybody.
+    /// Heals all faults.
     pub fn heal(&self) {
         self.0.lost.send_replace(None);
         self.0.cut.send_modify(BTreeSet::clear);
     }
 
-    /// From now on entries are lost on their way, until [`heal`](Self::heal). All else arrives, so whoever leads goes
-    /// on to.
+    /// Drops log entries until [`heal`](Self::heal). All other messages arrive, so leaders keep their leadership.
     pub fn lose_entries(&self) {
         self.0.lost.send_replace(Some(BTreeSet::new()));
     }
@@ -89,14 +88,14 @@ impl Wires {
         self.0.traffic.lock().unwrap().clone()
     }
 
-    /// Entries of so many groups were lost.
+    /// Waits until entries of this many groups have been dropped.
     pub async fn have_lost(&self, groups: usize) {
         let lost = |lost: &Option<BTreeSet<u32>>| lost.as_ref().is_some_and(|lost| lost.len() >= groups);
         self.0.lost.subscribe().wait_for(lost).await.unwrap();
     }
 }
 
-/// gRPC from one node, as far as its wires are whole.
+/// A node's gRPC transport, subject to the injected faults.
 #[derive(Clone, Debug, Default)]
 pub struct Wire {
     node: u64,
@@ -104,7 +103,7 @@ pub struct Wire {
 }
 
 impl Wire {
-    /// Ends once the way to an address is cut.
+    /// Completes once the link to an address is cut.
     fn cut(&self, to: &PeerAddress) -> impl Future<Output = ()> + Send + 'static {
         let (node, mut cut) = (self.node, self.wires.0.cut.subscribe());
         let other = self.wires.0.nodes.lock().unwrap().get(&to.0).copied();

@@ -1,4 +1,4 @@
-//! Nodes that come and go under load, the plan that shows it, and leaderships that are given away by hand.
+//! Membership changes under load, the rebalancing plan, and manual leadership transfers.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -19,7 +19,7 @@ steps: [{id: one, compute: "1"}]
 
 const HOUR: Duration = Duration::from_secs(3600);
 
-/// Starts executions at a node, one after the other, until it is told to stop.
+/// Starts executions at a node, one at a time, until it is stopped.
 struct Load {
     stop: Arc<AtomicBool>,
     acknowledged: JoinHandle<Vec<String>>,
@@ -49,7 +49,7 @@ impl Load {
         Self { stop, acknowledged: tokio::spawn(starts) }
     }
 
-    /// Whatever was acknowledged is there.
+    /// Stops the load and asserts that every acknowledged execution exists.
     async fn end(self, at: &Node) {
         self.stop.store(true, Ordering::Relaxed);
         let acknowledged = within(60, "the last start", self.acknowledged).await.unwrap();
@@ -64,7 +64,7 @@ async fn plan(node: &Node) -> ClusterPlan {
     within(20, "a plan", node.plan(None, false)).await.unwrap()
 }
 
-/// Waits until a node has nothing to do any more, by the plan.
+/// Waits until a node's rebalancing plan is empty.
 async fn nothing_to_do(node: &Node) {
     eventually("an empty plan", async || plan(node).await.moves.is_empty().then_some(())).await;
 }
@@ -74,13 +74,13 @@ fn kinds(plan: &ClusterPlan, kind: &str, node: u64) -> usize {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_node_is_added_under_load_and_the_plan_empties_itself() {
+async fn node_is_added_under_load_and_rebalancing_completes() {
     let mut cluster = Cluster::start(3, settings(6)).await;
     deploy(cluster.node(1), QUICK).await;
     nothing_to_do(cluster.node(2)).await;
     let load = Load::begin(cluster.node(1));
     cluster.add(4).await;
-    // It votes above the shards, and on those that it takes from others.
+    // It becomes a voter of the metadata group and of the shards that it takes over.
     let first = plan(cluster.node(4)).await;
     let votes = kinds(&first, "vote", 4);
     assert!(votes >= 1, "{first:#?}");
@@ -92,7 +92,7 @@ async fn a_node_is_added_under_load_and_the_plan_empties_itself() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_node_that_is_lost_is_replaced_under_load() {
+async fn lost_node_is_replaced_under_load() {
     let mut cluster = Cluster::start(3, settings(6)).await;
     deploy(cluster.node(1), QUICK).await;
     let load = Load::begin(cluster.node(1));
@@ -118,7 +118,7 @@ async fn a_node_that_is_lost_is_replaced_under_load() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_plan_without_a_node_changes_nothing() {
+async fn plan_for_a_removal_changes_nothing() {
     let cluster = Cluster::start(3, settings(3)).await;
     nothing_to_do(cluster.node(1)).await;
     let shown = cluster.node(1).plan(Some(3), false).await.unwrap();
@@ -136,9 +136,9 @@ async fn a_plan_without_a_node_changes_nothing() {
     cluster.end().await;
 }
 
-/// Two calls could each see that nobody else was leaving.
+/// The two calls must not both conclude that no other node is leaving.
 #[tokio::test(flavor = "multi_thread")]
-async fn of_two_nodes_that_would_leave_at_once_one_is_refused() {
+async fn one_of_two_concurrent_leaves_is_refused() {
     let cluster = Cluster::start(3, settings(3)).await;
     let both = tokio::join!(cluster.node(1).leave(2, false), cluster.node(1).leave(3, false));
     let (left, refused) = match both {
@@ -157,7 +157,7 @@ async fn of_two_nodes_that_would_leave_at_once_one_is_refused() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn who_leaves_goes_though_the_node_that_was_asked_is_lost_meanwhile() {
+async fn leave_completes_after_the_loss_of_the_node_that_received_it() {
     let mut cluster = Cluster::start(4, settings(6)).await;
     deploy(cluster.node(2), QUICK).await;
     nothing_to_do(cluster.node(2)).await;
@@ -171,7 +171,7 @@ async fn who_leaves_goes_though_the_node_that_was_asked_is_lost_meanwhile() {
     };
     eventually("a node that leaves", leaves).await;
     asked.abort();
-    // A node that joins meanwhile waits for nobody.
+    // A join does not wait for the leave or for the stopped node.
     cluster.stop(1).await;
     cluster.add(5).await;
     within(60, "leaving", async {
@@ -199,7 +199,7 @@ async fn transfer_when_caught_up(node: &Node, shard: Option<u32>, to: u64) -> Tr
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_leadership_that_is_given_stays_until_its_node_stops() {
+async fn transferred_leadership_is_held_until_its_node_stops() {
     let mut cluster = Cluster::start(3, settings(3)).await;
     deploy(cluster.node(1), QUICK).await;
     let led = cluster.node(1).shards()[0].leader.unwrap();
@@ -212,13 +212,13 @@ async fn a_leadership_that_is_given_stays_until_its_node_stops() {
         assert_eq!((shown.moves, shown.held.len()), (vec![], 1), "node {number} moves nothing back");
         assert_eq!((shown.held[0].shard, shown.held[0].node), (Some(0), other));
     }
-    // Given to whoever leads it stays longer, or not at all.
+    // A transfer to the current leader replaces the hold time. Zero releases the hold.
     assert_eq!(cluster.node(led).transfer(Some(0), other, Duration::ZERO).await.unwrap().from, other);
     eventually("the leadership where it belongs", async || {
         (cluster.node(other).shards()[0].leader == Some(led)).then_some(())
     })
     .await;
-    // The group above the shards, and a node that stops: what it kept goes with it.
+    // The metadata group can be transferred too. A node's holds end when it stops.
     transfer_when_caught_up(cluster.node(1), None, other).await;
     transfer_when_caught_up(cluster.node(1), Some(0), other).await;
     let address = cluster.address(other);
@@ -233,7 +233,7 @@ async fn a_leadership_that_is_given_stays_until_its_node_stops() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_leadership_is_given_to_nobody_who_could_not_lead() {
+async fn transfer_to_a_node_that_cannot_lead_is_refused() {
     let mut cluster = Cluster::start(4, settings(6)).await;
     // A shard has four voters while one of them is being replaced.
     nothing_to_do(cluster.node(1)).await;

@@ -1,4 +1,4 @@
-//! The way of a task on one node: from a document to a result, with 1, 4 and 16 shards.
+//! The path of a task on one node, from a document to a result, with 1, 4 and 16 shards.
 
 use std::time::Duration;
 
@@ -27,7 +27,7 @@ result: "${steps.two.output}"
 "#;
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_document_becomes_work_done_by_a_worker() {
+async fn deployed_workflow_runs_to_completion_on_a_worker() {
     for shards in [1, 4, 16] {
         let dir = tempfile::tempdir().unwrap();
         let node = open(dir.path(), settings(shards)).await;
@@ -55,7 +55,7 @@ async fn a_document_becomes_work_done_by_a_worker() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_start_may_be_repeated_and_another_one_with_its_id_is_refused() {
+async fn start_is_idempotent_and_conflicting_or_invalid_starts_are_refused() {
     let dir = tempfile::tempdir().unwrap();
     let node = open(dir.path(), settings(4)).await;
     deploy(&node, CHAIN).await;
@@ -72,7 +72,7 @@ async fn a_start_may_be_repeated_and_another_one_with_its_id_is_refused() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn everything_goes_on_after_a_restart() {
+async fn executions_continue_after_a_restart() {
     let dir = tempfile::tempdir().unwrap();
     let node = open(dir.path(), settings(4)).await;
     deploy(&node, CHAIN).await;
@@ -84,7 +84,7 @@ async fn everything_goes_on_after_a_restart() {
 
     let node = open(dir.path(), settings(4)).await;
     active(&node, 2).await;
-    // The worker resumes its session and still holds what it held; the other task is handed over now.
+    // The worker resumes its session and keeps its task. The other task is dispatched now.
     let resumed = orbit_actors::api::Register {
         tokens: vec![held.token.clone()],
         worker_session_id: Some(session.worker_session_id.clone()),
@@ -104,10 +104,10 @@ async fn everything_goes_on_after_a_restart() {
     close(node).await;
 }
 
-/// The aim of the whole line: one commit per step. The next task rides on the commit of the result before it, if a slot
-/// is free; otherwise each step would cost a second commit.
+/// If a slot is free, the next dispatch shares the commit of the previous result. Otherwise each step would cost two
+/// commits.
 #[tokio::test(flavor = "multi_thread")]
-async fn a_chain_costs_one_commit_per_step_and_one_for_its_start() {
+async fn chain_costs_one_commit_per_step_and_one_for_its_start() {
     let dir = tempfile::tempdir().unwrap();
     let node = open(dir.path(), settings(1)).await;
     deploy(&node, CHAIN).await;
@@ -129,7 +129,7 @@ async fn a_chain_costs_one_commit_per_step_and_one_for_its_start() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_shard_that_is_full_refuses_starts_and_takes_results() {
+async fn overloaded_shard_refuses_starts_and_accepts_results() {
     let dir = tempfile::tempdir().unwrap();
     let node = open(dir.path(), Settings { in_flight_max: 1, ..settings(1) }).await;
     deploy(&node, CHAIN).await;
@@ -152,7 +152,7 @@ async fn a_shard_that_is_full_refuses_starts_and_takes_results() {
     }
     assert!(refused > 0 && !taken.is_empty(), "{refused} refused of 200");
     active(&node, taken.len() as u64).await;
-    // Results are never refused for load: they wait for their turn.
+    // Results are queued under load, never refused.
     let session = register(&node, "w", &["first", "second"]).await;
     let works = (0..taken.len().min(20)).map(|_| async {
         let task = poll(&node, &session).await;
@@ -162,10 +162,10 @@ async fn a_shard_that_is_full_refuses_starts_and_takes_results() {
     close(node).await;
 }
 
-/// A document that goes on as new without ever waiting commits run after run; each batch came before anything that
-/// waited, so that nobody could cancel it, and a restart went on with it.
+/// A workflow that continues as new without waiting commits run after run. Those commits must not starve a cancel, or
+/// nothing could stop it, not even a restart.
 #[tokio::test(flavor = "multi_thread")]
-async fn what_goes_on_for_ever_without_waiting_can_be_cancelled() {
+async fn execution_that_never_waits_can_be_cancelled() {
     let dir = tempfile::tempdir().unwrap();
     let node = open(dir.path(), settings(1)).await;
     let forever = "name: forever\nversion: 1.0.0\nsteps: [{id: again, continue_as_new: {input: {}}}]\n";

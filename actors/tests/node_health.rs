@@ -58,13 +58,12 @@ async fn led(cluster: &Cluster, wanted: [usize; 3]) {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_node_whose_disk_is_full_leads_nothing_and_the_others_take_starts() {
+async fn node_with_a_full_disk_gives_up_leadership_and_starts_still_succeed() {
     let mut cluster = Cluster::start(3, settings(6)).await;
     deploy(cluster.node(1), WORK).await;
     cluster.disk(1, 91);
-    // Nobody is turned away, also not while the leaderships move. Nor is anybody told that nothing is known: starts
-    // that waited in an execution when its shard began to be led elsewhere once were, though nothing of them
-    // had been done.
+    // No start is refused while the leaderships move. None gets an unknown outcome either, not even one that was still
+    // queued in its execution when the leader changed.
     for id in ids(60) {
         assert!(cluster.node(1).start(start("work", &id, "{}")).await.unwrap().created);
     }
@@ -77,7 +76,7 @@ async fn a_node_whose_disk_is_full_leads_nothing_and_the_others_take_starts() {
     };
     eventually("that the others know it", told).await;
 
-    // A node that leads nothing takes nothing when another one is gone.
+    // The full node does not take over shards when another node stops.
     let address = cluster.address(3);
     cluster.stop(3).await;
     eventually("the other one leads all", async || (leads(cluster.node(2)) == 6).then_some(())).await;
@@ -93,7 +92,7 @@ async fn a_node_whose_disk_is_full_leads_nothing_and_the_others_take_starts() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn where_all_disks_are_full_starts_are_refused_and_all_else_goes_on() {
+async fn only_starts_are_refused_when_all_disks_are_full() {
     let cluster = Cluster::start(1, settings(2)).await;
     deploy(cluster.node(1), WORK).await;
     let session = register(cluster.node(1), "w", &["work"]).await;
@@ -106,7 +105,7 @@ async fn where_all_disks_are_full_starts_are_refused_and_all_else_goes_on() {
     assert!(is_disk(&refused), "{refused}");
     assert!(is_disk(&node.signal(signal("other", true)).await.unwrap_err()));
     assert_eq!(node.show("other", None).await.unwrap_err().code, Code::NotFound);
-    // What is there is there, also for those who ask once more to begin it.
+    // Repeating the start of an existing execution still succeeds.
     assert!(!node.start(start("work", "before", "{}")).await.unwrap().created);
     assert_eq!(node.signal(signal("before", true)).await.unwrap().created, Some(false));
     let task = poll(node, &session).await;
@@ -118,7 +117,7 @@ async fn where_all_disks_are_full_starts_are_refused_and_all_else_goes_on() {
     cluster.end().await;
 }
 
-/// Deletions come through, by one and by many.
+/// Asserts that single and batch deletes succeed.
 async fn deletes(node: &Node) {
     node.delete("x0").await.unwrap();
     assert_eq!(node.show("x0", None).await.unwrap_err().code, Code::NotFound);
@@ -130,7 +129,7 @@ async fn deletes(node: &Node) {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn shards_whose_disks_are_nearly_used_up_take_deletions_only_and_lose_nothing() {
+async fn shards_on_nearly_exhausted_disks_accept_only_deletes_and_lose_nothing() {
     let cluster = Cluster::start(3, settings(3)).await;
     for source in [WORK, NAP, QUICK] {
         deploy(cluster.node(1), source).await;
@@ -144,7 +143,7 @@ async fn shards_whose_disks_are_nearly_used_up_take_deletions_only_and_lose_noth
         assert!(begin(cluster.node(1), start("quick", &id, "{}")).await);
         cluster.node(1).wait(&id, Duration::from_secs(30)).await.unwrap();
     }
-    // Its time comes while nothing is written. It begins before: a moment later it may be refused already.
+    // This timer comes due while the shards are read-only. It starts before the disks fill, or it could be refused.
     assert!(begin(cluster.node(3), start("nap", "sleeper", r#"{"for": "4s"}"#)).await);
     cluster.disk(1, 96);
     cluster.disk(2, 96);
@@ -170,15 +169,15 @@ async fn shards_whose_disks_are_nearly_used_up_take_deletions_only_and_lose_noth
         let node = at(3);
         tokio::spawn(async move { node.complete(complete).await })
     });
-    // Though results wait.
+    // Deletes succeed although results are waiting.
     deletes(node).await;
-    // Whoever works is told that it still should.
+    // The worker's tasks are not cancelled.
     let tokens = held.clone().map(|task| task.token);
     assert_eq!(at(1).heartbeat(&session.worker_session_id, Some(&tokens)).await.unwrap().cancel, [""; 0]);
-    // The third task goes to nobody: the poll is answered, and in time.
+    // The third task is not dispatched, and the poll still returns in time.
     let none = within(10, "an answer", at(1).poll(&session.worker_session_id, 1, Duration::from_millis(100))).await;
     assert_eq!(none.unwrap(), []);
-    // Nothing tells that nothing happens.
+    // There is no event to await for a timer that must not fire.
     tokio::time::sleep(Duration::from_secs(5)).await;
     assert_eq!(node.show("sleeper", None).await.unwrap().summary.status, "RUNNING", "it was due a second ago");
     assert!(results.iter().all(|result| !result.is_finished()));
@@ -201,7 +200,7 @@ async fn shards_whose_disks_are_nearly_used_up_take_deletions_only_and_lose_noth
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_node_whose_clock_is_off_leads_nothing_until_it_is_right() {
+async fn node_with_a_wrong_clock_gives_up_leadership_until_it_is_corrected() {
     let cluster = Cluster::start(3, settings(6)).await;
     deploy(cluster.node(1), NAP).await;
     for hour in [3_600_000, -3_600_000] {
@@ -211,7 +210,7 @@ async fn a_node_whose_clock_is_off_leads_nothing_until_it_is_right() {
         assert!(off.clock_off && off.clock_ahead_us.unwrap().abs_diff(hour * 1000) < 500_000, "{off:?}");
         let others = [1, 3].map(|number| cluster.node(number).health());
         assert!(others.iter().all(|other| !other.clock_off && other.is_healthy()), "{others:?}");
-        // Time goes on as ever.
+        // Timers are unaffected.
         for id in ids(6).iter().map(|id| format!("{id}{hour}")) {
             let begun = tokio::time::Instant::now();
             assert!(begin(cluster.node(2), start("nap", &id, r#"{"for": "1s"}"#)).await);
