@@ -143,7 +143,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_level_begins_over_its_limit_and_ends_well_below() {
+    fn disk_level_begins_above_its_limit_and_ends_with_hysteresis() {
         use DiskLevel::{Critical, Full, Ok, Warning};
         let mut gauge = Gauge::new(DiskLimits::default());
         for (percent, level) in [
@@ -169,7 +169,7 @@ mod tests {
     }
 
     #[test]
-    fn a_large_disk_is_not_full_while_there_is_plenty() {
+    fn large_disk_with_plenty_of_free_bytes_is_not_full() {
         let mut gauge = Gauge::new(DiskLimits::default());
         let space = |available_bytes| DiskSpace { used_bytes: 1 << 40, available_bytes };
         assert_eq!(gauge.measured(space(PLENTY_BYTES)), DiskLevel::Warning);
@@ -178,7 +178,7 @@ mod tests {
     }
 
     #[test]
-    fn the_share_is_of_what_the_process_may_have() {
+    fn used_ratio_counts_only_space_available_to_the_process() {
         let ratio = |used_bytes, available_bytes| DiskSpace { used_bytes, available_bytes }.used_ratio();
         assert_eq!(ratio(75, 25), 0.75);
         assert_eq!(ratio(0, 0), 0.0, "a file system that has no size, say of a container");
@@ -186,7 +186,7 @@ mod tests {
     }
 
     #[test]
-    fn levels_have_numbers() {
+    fn disk_levels_round_trip_through_their_numbers() {
         for (number, level) in (0..).zip(DiskLevel::ALL) {
             assert_eq!((DiskLevel::of_number(number), level as u32), (level, number));
         }

@@ -164,7 +164,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn every_code_is_read_as_it_is_written() {
+    fn every_code_round_trips_through_its_wire_name() {
         for code in Code::ALL {
             assert_eq!(Code::of_wire(code.as_str()), Some(code));
         }

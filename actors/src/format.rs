@@ -265,7 +265,7 @@ mod tests {
     }
 
     #[test]
-    fn the_records_of_every_format_are_these_bytes() {
+    fn cluster_record_of_every_format_has_fixed_bytes() {
         let first = ClusterRecord { shards: 16, ..ClusterRecord::default() };
         // As 0.1.0 and 0.2.0 wrote it.
         assert_eq!(*encode(&first), [0x01, 0x08, 0x10]);
@@ -278,7 +278,7 @@ mod tests {
     }
 
     #[test]
-    fn a_format_that_is_not_known_is_refused_with_the_version_that_knows_it() {
+    fn unknown_format_is_refused_with_the_required_version() {
         let error = decode(&encode(&of_format(NEWEST + 1)), &knows()).unwrap_err();
         assert_eq!(error.code, Code::ClusterFormat);
         assert!(error.message.contains("start this node with version 9.1.0"), "{error}");
@@ -287,7 +287,7 @@ mod tests {
     }
 
     #[test]
-    fn nothing_is_written_that_the_format_does_not_bring() {
+    fn write_to_a_table_of_a_newer_format_is_refused() {
         let formats = Formats::new();
         let sets = |table: u8| {
             let writes = vec![table::put(vec![table, 0, 0], Bytes::from_static(b"\x01"))];
@@ -304,7 +304,7 @@ mod tests {
     }
 
     #[test]
-    fn a_node_is_taken_only_if_it_knows_format_and_rules() {
+    fn node_is_admitted_only_if_it_supports_the_format_and_rules() {
         let old = SupportedFormats { version: "0.2.0".to_owned(), format: 1, rules: RULES_KNOWN.to_vec() };
         let message = incompatibility("node 3", &old, &newest(4, &knows())).unwrap().message;
         assert!(message.contains("node 3 (version 0.2.0)") && message.contains("version 0.6.0"), "{message}");

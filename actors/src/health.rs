@@ -262,7 +262,7 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn whoever_is_not_well_does_not_lead_and_whoever_is_silent_is_not_offered_to() {
+    async fn unhealthy_node_does_not_lead_and_silent_node_is_no_transfer_target() {
         let health = ClusterHealth::new(NodeId(1), DiskLimits::default());
         let (voters, now) = (set(&[1, 2, 3]), Instant::now());
         assert_eq!((health.unhealthy(&voters, now), health.healthy_peers(&voters, now)), (set(&[]), set(&[])));
@@ -278,7 +278,7 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn a_node_that_most_others_do_not_reach_for_a_while_does_not_lead() {
+    async fn node_that_stays_unreachable_for_most_peers_does_not_lead() {
         let health = ClusterHealth::new(NodeId(1), DiskLimits::default());
         let look = |answered, by| {
             health.record_reachability(answered, by);
@@ -298,7 +298,7 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn a_full_node_hopes_for_another_leader_and_then_says_that_there_is_none() {
+    async fn full_node_redirects_starts_and_rejects_them_if_no_peer_takes_over() {
         let health = ClusterHealth::new(NodeId(1), DiskLimits::default());
         let (voters, now) = (set(&[1, 2, 3]), Instant::now());
         let later = now + STEP_DOWN_TIME;

@@ -47,7 +47,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn ids_are_what_the_api_says() {
+    fn execution_ids_are_validated_as_documented() {
         for good in ["a", "order:7", "A-Z_0.9", "...a", &"x".repeat(200)] {
             assert!(valid_new_id(good.to_owned()).is_ok(), "{good}");
         }
@@ -57,7 +57,7 @@ mod tests {
     }
 
     #[test]
-    fn every_shard_gets_its_part() {
+    fn ids_are_spread_evenly_over_the_shards() {
         for shards in [1_u16, 4, 16, 64] {
             let mut counts = vec![0_u32; usize::from(shards)];
             for n in 0..20_000 {

@@ -240,7 +240,7 @@ mod tests {
     /// Of five nodes two were lost, and with them the majority of a few shards: all workers were sent away from every
     /// node, so that nothing was done for the others either.
     #[test]
-    fn workers_stay_as_long_as_one_shard_goes_on() {
+    fn workers_stay_while_any_shard_has_a_quorum() {
         let set = |nodes: [u64; 3]| vec![nodes.into_iter().map(NodeId).collect::<BTreeSet<_>>()];
         let lives = |node: &NodeId| node.0 <= 3;
         assert!(any_has_quorum([set([3, 4, 5]), set([1, 2, 4])].into_iter(), lives));

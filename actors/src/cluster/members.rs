@@ -217,7 +217,7 @@ mod tests {
     }
 
     #[test]
-    fn a_node_that_goes_moves_only_the_groups_that_it_was_in() {
+    fn removing_a_node_moves_only_its_own_groups() {
         for group in 1..=64 {
             let (before, after) = (voters(group, &of(1..=6)), voters(group, &of([1, 2, 3, 5, 6])));
             assert_eq!(before.len(), 3);

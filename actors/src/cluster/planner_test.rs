@@ -55,14 +55,14 @@ fn a_cluster_grows_one_voter_at_a_time() {
 }
 
 #[test]
-fn one_that_lives_and_leaves_goes_once_the_new_one_votes() {
+fn live_leaving_node_is_removed_once_its_successor_votes() {
     let group = wants(4, &[1, 3, 4]);
     let plan = plan(view(group, &[1, 2, 3], &[4]), &node_sets(&[1, 3, 4], &[1, 2, 3, 4]));
     assert_eq!(told(&plan), "vote 4, stop 2, remove 2");
 }
 
 #[test]
-fn one_that_is_lost_goes_first_for_it_only_makes_a_majority_harder_to_come_by() {
+fn lost_node_is_demoted_before_its_successor_votes() {
     let group = wants(4, &[1, 3, 4]);
     let mut view = view(group, &[1, 2, 3], &[4]);
     let lost = node_sets(&[1, 3, 4], &[1, 3, 4]);
@@ -81,7 +81,7 @@ fn one_that_is_lost_goes_first_for_it_only_makes_a_majority_harder_to_come_by() 
 /// answered. By what was heard it had to stop voting first, by what was answered the other one had to vote first. As
 /// both had to agree, nothing was done, and the node never got away.
 #[test]
-fn one_that_is_heard_no_more_and_still_answers_holds_up_no_move() {
+fn silent_node_that_still_answers_probes_blocks_no_move() {
     let group = wants(4, &[1, 3, 4]);
     let view = view(group, &[1, 2, 3], &[4]);
     let heard = node_sets(&[1, 3, 4], &[1, 3, 4]);
@@ -94,7 +94,7 @@ fn one_that_is_heard_no_more_and_still_answers_holds_up_no_move() {
 /// Whoever replaces nodes one after the other goes on as soon as the one before has left. Were the next one lost while
 /// the successor of the first does not vote yet, the shard would have no majority any more.
 #[test]
-fn a_group_is_whole_again_only_once_the_successor_votes() {
+fn group_lacks_a_voter_until_the_successor_votes() {
     let group = wants(4, &[1, 3, 4]);
     let node_sets = node_sets(&[1, 3, 4], &[1, 3, 4]);
     assert_eq!(missing_voter(&view(group, &[1, 3], &[4]), &node_sets), Some(NodeId(4)));
@@ -104,7 +104,7 @@ fn a_group_is_whole_again_only_once_the_successor_votes() {
 }
 
 #[test]
-fn who_leads_and_leaves_hands_over_first() {
+fn leaving_leader_transfers_its_leadership_first() {
     let group = wants(4, &[2, 3, 4]);
     let plan = plan(view(group, &[1, 2, 3], &[4]), &node_sets(&[2, 3, 4], &[1, 3, 4]));
     let story = told(&plan);
@@ -114,7 +114,7 @@ fn who_leads_and_leaves_hands_over_first() {
 }
 
 #[test]
-fn what_would_cost_the_majority_waits_and_says_why() {
+fn move_that_would_lose_the_quorum_waits_with_a_reason() {
     let steps = plan(view(1, &[1, 2, 3], &[]), &node_sets(&[1, 3], &[1, 2]));
     assert_eq!(told(&steps), "stop 2 ! of the 2 that would vote then, 1 answer: too few, remove 2");
     // Of a change that is half done both sides count, and nothing else is begun.
@@ -129,7 +129,7 @@ fn what_would_cost_the_majority_waits_and_says_why() {
 }
 
 #[test]
-fn a_change_that_is_half_done_goes_back_where_it_could_not_go_on_afterwards() {
+fn joint_membership_is_reverted_if_finishing_it_would_block_the_plan() {
     let mut half = view(1, &[3, 1, 4], &[]);
     half.majorities.push(set([1, 4]));
     let lost = node_sets(&[1, 4, 5], &[3, 4, 5]);
@@ -146,7 +146,7 @@ fn a_change_that_is_half_done_goes_back_where_it_could_not_go_on_afterwards() {
 }
 
 #[test]
-fn leaderships_of_a_node_that_is_not_well_are_shared_by_the_others() {
+fn leaderships_of_an_unhealthy_node_are_spread_over_the_others() {
     let (voters, mut led) = (set([1, 2, 3]), [0; 4]);
     for group in 1..=12 {
         let usual = target_leader(group, &voters, &set([])).unwrap();
@@ -161,7 +161,7 @@ fn leaderships_of_a_node_that_is_not_well_are_shared_by_the_others() {
 }
 
 #[test]
-fn a_leadership_goes_where_it_belongs_unless_it_is_held() {
+fn leadership_moves_to_the_preferred_node_unless_it_is_held() {
     let (all, mut held) = (node_sets(&[1, 2, 3], &[1, 2, 3]), view(1, &[1, 2, 3], &[]));
     assert_eq!(plan(held.clone(), &all), []);
     held.held = false;
@@ -211,7 +211,7 @@ fn worlds() -> impl Strategy<Value = (GroupView, NodeSets)> {
 
 proptest! {
     #[test]
-    fn every_plan_ends_at_what_is_wanted_and_changes_one_thing_at_a_time((start, node_sets) in worlds()) {
+    fn every_plan_reaches_its_target_one_voter_at_a_time((start, node_sets) in worlds()) {
         let steps = plan(start.clone(), &node_sets);
         prop_assert!(steps.len() < MOVES_MAX, "{}", told(&steps));
         let mut view = start.clone();
@@ -241,7 +241,7 @@ proptest! {
     }
 
     #[test]
-    fn while_all_answer_no_more_may_be_lost_in_between_than_at_the_worse_end((start, mut node_sets) in worlds()) {
+    fn quorum_margin_during_a_plan_is_no_worse_than_at_its_start_or_end((start, mut node_sets) in worlds()) {
         node_sets.live = set(1..=7);
         let wanted = members::voters(start.group, &node_sets.present);
         let worse = start.majorities.iter().map(|voters| quorum_margin(&node_sets, voters)).min().unwrap_or(0);

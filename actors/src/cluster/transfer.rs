@@ -199,7 +199,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_is_held_ends_with_the_leadership_or_its_time_or_if_it_never_comes() {
+    fn hold_ends_on_expiry_lost_leadership_or_failed_transfer() {
         let (holds, now) = (Holds::default(), Instant::now());
         let later = |seconds| now + Duration::from_secs(seconds);
         holds.note(3, Duration::from_secs(60), now);

@@ -113,7 +113,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_needed_is_a_name_and_a_contract() {
+    fn registration_needs_a_worker_id_and_a_contract() {
         assert!(register(|_| {}).is_ok());
         for blank in ["", "  ", "\t"] {
             assert_eq!(register(|r| r.worker_id = blank.into()).unwrap_err(), Code::InvalidRequest);
@@ -123,7 +123,7 @@ mod tests {
     }
 
     #[test]
-    fn built_in_tasks_are_not_for_workers() {
+    fn built_in_task_names_and_worker_id_are_reserved() {
         let code = register(|r| r.contracts[0].task_name = "orbit.http.request".into()).unwrap_err();
         assert_eq!(code, Code::ReservedTask);
         assert!(register(|r| r.contracts[0].task_name = "orbital.decay".into()).is_ok());
@@ -132,7 +132,7 @@ mod tests {
     }
 
     #[test]
-    fn nothing_is_boundless() {
+    fn registration_fields_are_bounded() {
         let long = "x".repeat(NAME_BYTES_MAX + 1);
         assert_eq!(register(|r| r.worker_id = long.clone()).unwrap_err(), Code::InvalidRequest);
         assert_eq!(register(|r| r.sdk = Some(long.clone())).unwrap_err(), Code::InvalidRequest);

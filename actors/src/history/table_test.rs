@@ -55,7 +55,7 @@ fn kinds_have_the_numbers_of_the_proto_file() {
 }
 
 #[test]
-fn words_have_the_numbers_of_the_proto_file() {
+fn enum_values_have_the_numbers_of_the_proto_file() {
     let upper = |name: &str| snake(name).to_uppercase();
     let word = |name: &str, word: &str| format!("{}_{}", upper(name), upper(word));
     let ours: BTreeMap<&str, Members> = WORDS

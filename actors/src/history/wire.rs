@@ -182,7 +182,7 @@ mod tests {
     }
 
     #[test]
-    fn varints_come_back() {
+    fn varints_round_trip() {
         for shift in 0..64 {
             for value in [1 << shift, (1 << shift) - 1, u64::MAX >> shift] {
                 let bytes = varint(value);
@@ -203,7 +203,7 @@ mod tests {
     }
 
     #[test]
-    fn fields_of_every_type_are_passed_over() {
+    fn fields_of_every_wire_type_can_be_skipped() {
         let mut bytes = vec![1 << 3 | 1, 0, 0, 0, 0, 0, 0, 0, 0, 2 << 3 | 5, 0, 0, 0, 0];
         bytes.number(3, 7);
         bytes.bytes(FIELD_MAX as u32, b"x");
@@ -214,7 +214,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_no_field_ends_the_message() {
+    fn malformed_field_ends_the_message() {
         let cases: [(&[u8], Fault); 6] = [
             (&[0x00, 0x00], Fault::Range),                             // field 0
             (&[0x0b, 0x0c], Fault::Shape),                             // a group

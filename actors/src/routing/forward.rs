@@ -234,7 +234,7 @@ mod tests {
 
     /// Each says that it does not lead, for ever, and another one is said to: the caller hears it within its time.
     #[tokio::test(start_paused = true)]
-    async fn a_leader_that_moves_for_ever_ends_with_the_time() {
+    async fn request_times_out_if_the_leader_keeps_moving() {
         for fate in [Refused, Away] {
             let cluster = FakeCluster::new(2, [(2, &[fate]), (3, &[fate])]);
             let cluster = cluster.moves((0..1_000).map(|n| 2 + (n + 1) % 2));
@@ -255,7 +255,7 @@ mod tests {
 
     /// No leader is known: nobody is asked, and nobody is asked more often than every 25 ms if nothing changes.
     #[tokio::test(start_paused = true)]
-    async fn nobody_is_asked_while_no_leader_is_known_and_nobody_in_a_rush() {
+    async fn retries_are_paced_and_need_a_known_leader() {
         let cluster = FakeCluster::new(2, [(2, &[Refused])]);
         assert_eq!(cluster.send(often()).await, Err(Code::NoLeader));
         assert_eq!(cluster.asked().len(), 201);
@@ -271,7 +271,7 @@ mod tests {
     /// The request went out and its answer did not come back: what would happen twice is not asked again, and the
     /// caller is told so; what may be repeated is repeated.
     #[tokio::test(start_paused = true)]
-    async fn a_lost_answer_is_an_unknown_outcome_unless_it_may_be_asked_again() {
+    async fn lost_response_is_an_unknown_outcome_unless_the_request_is_idempotent() {
         let cluster = FakeCluster::new(2, [(2, &[Lost, Done])]);
         assert_eq!(cluster.send(once()).await, Err(Code::OutcomeUnknown));
         assert_eq!((cluster.asked(), cluster.done()), (vec![2], 1));
@@ -283,7 +283,7 @@ mod tests {
     /// Only what was asked may have been done: a node that was not reached, or refused, makes nothing unknown, whatever
     /// came before or comes after.
     #[tokio::test(start_paused = true)]
-    async fn what_was_not_asked_has_a_known_outcome() {
+    async fn undelivered_or_refused_request_has_a_known_outcome() {
         let cluster = FakeCluster::new(2, [(2, &[Away, Refused, Away, Done])]);
         assert_eq!(cluster.send(once()).await, Ok(()));
         assert_eq!((cluster.asked(), cluster.done()), (vec![2, 2, 2, 2], 1));
@@ -295,7 +295,7 @@ mod tests {
     /// The answer to a cancel was lost and nobody led afterwards: the caller heard `NO_LEADER`, which says that nothing
     /// was done, and the execution was cancelled all the same.
     #[tokio::test(start_paused = true)]
-    async fn what_may_have_been_done_once_is_not_said_to_be_undone() {
+    async fn unknown_outcome_is_not_masked_by_a_later_refusal() {
         let cluster = FakeCluster::new(2, [(2, &[Lost])]);
         assert_eq!(cluster.send(often()).await, Err(Code::OutcomeUnknown));
         let cluster = FakeCluster::new(2, [(2, &[Lost, Refused])]);
@@ -309,7 +309,7 @@ mod tests {
     /// Node 1 believes that 2 leads, 2 that 1 does. Node 2 answers for itself and does not pass the request on, so it
     /// does not come back; nobody does it.
     #[tokio::test(start_paused = true)]
-    async fn two_nodes_that_believe_in_each_other_do_not_pass_a_request_around() {
+    async fn request_does_not_loop_between_nodes_that_name_each_other_as_leader() {
         let cluster = FakeCluster::new(2, [(1, &[Done]), (2, &[Refused])]);
         assert_eq!(cluster.send(once()).await, Err(Code::NoLeader));
         assert!(cluster.asked().iter().all(|node| *node == 2), "{:?}", cluster.asked());
@@ -323,7 +323,7 @@ mod tests {
     /// Node 2 was deposed and does not know it: it decides, its commit is refused, nothing is done. The same request
     /// goes to node 3 and is done once. So it is if the deposed one is this node.
     #[tokio::test(start_paused = true)]
-    async fn a_request_under_an_old_map_is_refused_and_done_once_elsewhere() {
+    async fn request_refused_by_a_deposed_leader_runs_once_on_the_new_one() {
         let cluster = FakeCluster::new(2, [(2, &[Refused]), (3, &[Done])]).moves([2, 3]);
         assert_eq!(cluster.send(once()).await, Ok(()));
         assert_eq!((cluster.asked(), cluster.done()), (vec![2, 2, 3], 1));
@@ -334,7 +334,7 @@ mod tests {
 
     /// A commit whose outcome this node itself does not know is not tried again unless it may be.
     #[tokio::test(start_paused = true)]
-    async fn a_commit_of_this_node_with_an_unknown_outcome_is_as_unknown() {
+    async fn local_commit_with_an_unknown_outcome_is_retried_only_if_idempotent() {
         let cluster = FakeCluster { leads_here: true, ..FakeCluster::new(2, [(1, &[Lost, Done])]) };
         assert_eq!(cluster.send(once()).await, Err(Code::OutcomeUnknown));
         assert_eq!(cluster.done(), 1);
@@ -343,7 +343,7 @@ mod tests {
 
     /// A leader that says nothing is waited for as long as it leads, by what may be repeated; then the next is asked.
     #[tokio::test(start_paused = true)]
-    async fn nobody_waits_for_a_leader_that_is_deposed() {
+    async fn idempotent_request_stops_waiting_for_a_deposed_leader() {
         let cluster = FakeCluster::new(2, [(2, &[Silent]), (3, &[Done])]).moves([2]);
         let deposed = async {
             tokio::time::sleep(Duration::from_secs(1)).await;

@@ -93,7 +93,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_key_says_what_it_was_made_of() {
+    fn expiry_key_round_trips() {
         let subjects = [
             Subject::Run { id: "order:7".to_owned(), run: 3 },
             Subject::Signal { id: "a".to_owned(), name: "add".to_owned(), dedup_id: "x y".to_owned() },

@@ -420,7 +420,7 @@ mod tests {
     }
 
     #[test]
-    fn a_ready_key_says_what_it_was_made_of() {
+    fn ready_key_round_trips() {
         let order = Order { priority: 3, turn: 0, ready_at_ms: 1_700_000_000_000, seq: 9 };
         for version in [None, Some("1.0.0".to_owned())] {
             for language in [None, Some("python".to_owned())] {
@@ -433,7 +433,7 @@ mod tests {
     }
 
     #[test]
-    fn queues_that_begin_alike_are_not_mixed() {
+    fn queues_with_a_common_prefix_are_not_mixed() {
         let queue = |task: &str| Queue { task: task.to_owned(), version: None, language: None };
         let order = Order { priority: 1, turn: 0, ready_at_ms: 1, seq: 1 };
         assert!(!ready_in(&queue("pay")).contains(&ready(&queue("pay.more"), &order, &unit())));
@@ -456,7 +456,7 @@ mod tests {
     }
 
     #[test]
-    fn other_keys_say_what_they_were_made_of() {
+    fn other_keys_round_trip() {
         assert_eq!(run_of(&run("a", 7)), Some(7));
         assert!(runs("a").contains(&run("a", 7)) && !runs("a").contains(&run("ab", 7)));
         assert_eq!(unfinished_id(&unfinished("order:7", 1)), Some("order:7"));

@@ -363,7 +363,7 @@ impl World {
 /// The model took what a deposed leader offered for a word of the one that leads: that the rows of a unit which nobody
 /// spoke of had been read again. So it found an older one passed over.
 #[test]
-fn what_a_deposed_leader_offers_says_nothing_of_the_one_that_leads() {
+fn offer_of_a_deposed_leader_is_not_attributed_to_its_successor() {
     play(vec![
         Op::Ready { shard: 0, task: 0, priority: 1 },
         Op::Ready { shard: 0, task: 0, priority: 1 },
@@ -385,7 +385,7 @@ fn what_a_deposed_leader_offers_says_nothing_of_the_one_that_leads() {
 /// A node that led the shard before, and did not know that it was replaced, had told the worker to stop what it named.
 /// The next leader asked it what the worker holds, heard nothing of the task, and handed it over again.
 #[test]
-fn a_leader_that_was_deposed_hides_nothing_from_the_next() {
+fn deposed_leader_hides_no_held_task_from_its_successor() {
     play(vec![
         Op::Connect { worker: 0, at: 2, ghost: false },
         Op::Move { shard: 1, to: 2, known: false },
@@ -403,7 +403,7 @@ fn a_leader_that_was_deposed_hides_nothing_from_the_next() {
 /// A worker named its task to another node. What it had said to the first one before it got the task came there later,
 /// and was taken for the newer word.
 #[test]
-fn an_older_word_of_another_node_takes_nothing_back() {
+fn stale_report_from_another_node_requeues_nothing() {
     play(vec![
         Op::Ready { shard: 0, task: 0, priority: 1 },
         Op::Slots { worker: 0, slots: 1 },
@@ -430,7 +430,7 @@ proptest! {
     #![proptest_config(ProptestConfig { failure_persistence: None, ..ProptestConfig::default() })]
 
     #[test]
-    fn whatever_happens_between_desks(ops in proptest::collection::vec(op(), 1..160)) {
+    fn dispatchers_keep_their_invariants_under_random_operations(ops in proptest::collection::vec(op(), 1..160)) {
         play(ops);
     }
 }

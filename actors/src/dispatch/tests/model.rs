@@ -332,7 +332,7 @@ proptest! {
     #![proptest_config(ProptestConfig { failure_persistence: None, ..ProptestConfig::default() })]
 
     #[test]
-    fn whatever_happens_in_whatever_order(ops in proptest::collection::vec(op(), 1..120)) {
+    fn dispatcher_matches_the_model_under_random_operations(ops in proptest::collection::vec(op(), 1..120)) {
         on_paused_time(async {
             let mut world = World::new();
             for op in ops {

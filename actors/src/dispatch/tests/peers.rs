@@ -68,7 +68,7 @@ fn introduce(dispatcher: &Dispatcher, session: Register) {
 /// was judged lost, as its session did not hold it. Then the answer came: the dead task went to the worker, and nobody
 /// ever told it to stop, for the dispatcher believed that its own shard spoke for it.
 #[tokio::test(start_paused = true)]
-async fn a_task_that_comes_after_its_shard_has_judged_it_lost_does_not_go_out() {
+async fn fetched_task_that_was_already_declared_lost_is_not_delivered() {
     let (dispatcher, others) = one_of_several();
     let mut worker = stream(&dispatcher, "w", &["pay"], 1);
     dispatcher.set_peer_demand(HOME, demand(1));
@@ -87,7 +87,7 @@ async fn a_task_that_comes_after_its_shard_has_judged_it_lost_does_not_go_out() 
 
 /// As long as the shard has not judged, it goes out, and the rows find it with its session.
 #[tokio::test(start_paused = true)]
-async fn a_task_that_comes_before_its_shard_has_judged_it_is_kept() {
+async fn fetched_task_that_arrives_before_the_restore_is_kept() {
     let (dispatcher, others) = one_of_several();
     let mut worker = stream(&dispatcher, "w", &["pay"], 1);
     dispatcher.set_peer_demand(HOME, demand(1));
@@ -106,7 +106,7 @@ async fn a_task_that_comes_before_its_shard_has_judged_it_is_kept() {
 /// Rows of a session in doubt wait for word of it for a whole time-out. The task itself came meanwhile and was
 /// received; the time-out went on and took it away from a worker that lived and worked.
 #[tokio::test(start_paused = true)]
-async fn a_task_that_comes_ends_the_wait_for_word_of_it() {
+async fn fetched_task_cancels_the_timeout_of_its_restored_row() {
     let (dispatcher, others) = one_of_several();
     let worker = stream(&dispatcher, "w", &["pay"], 1);
     dispatcher.set_peer_demand(HOME, demand(1));
@@ -130,7 +130,7 @@ async fn a_task_that_comes_ends_the_wait_for_word_of_it() {
 /// A worker went on to a node that this one does not reach, while the leader does. This one heard nothing more and told
 /// the leader that the worker was lost; the leader, who heard of it all the time, handed its task to another.
 #[tokio::test(start_paused = true)]
-async fn that_a_worker_is_silent_here_says_nothing_to_the_leader() {
+async fn follower_does_not_report_a_silent_worker() {
     let (dispatcher, others) = one_of_several();
     let mut gone = stream(&dispatcher, "w", &["pay"], 2);
     let (kept, lost) = (token("1/kept", 1), token("1/lost", 2));
@@ -152,7 +152,7 @@ async fn that_a_worker_is_silent_here_says_nothing_to_the_leader() {
 /// This node led, was deposed and leads again. Between the two another one handed over a task. If the first reign is
 /// not over for the dispatcher when the others say what their sessions hold, it takes the task for dead, then lost.
 #[tokio::test(start_paused = true)]
-async fn what_was_handed_over_between_two_reigns_is_known_if_the_first_has_ended() {
+async fn task_dispatched_between_two_leaderships_is_kept_after_resigning() {
     let (dispatcher, _) = one_of_several();
     let first = lead(&dispatcher, 1);
     dispatcher.restore_in_flight(1, vec![], Instant::now());
@@ -170,7 +170,7 @@ async fn what_was_handed_over_between_two_reigns_is_known_if_the_first_has_ended
 /// A worker said what it holds to a leader that was deposed and did not know it, which took its newest task for dead
 /// and forgot it. When that node led again, it took the task for lost, of which it had been told.
 #[tokio::test(start_paused = true)]
-async fn what_a_deposed_leader_took_for_dead_is_in_doubt() {
+async fn token_that_a_deposed_leader_considered_dead_is_in_doubt() {
     let (dispatcher, _) = one_of_several();
     lead(&dispatcher, 1);
     dispatcher.restore_in_flight(1, vec![], Instant::now());
@@ -189,7 +189,7 @@ async fn what_a_deposed_leader_took_for_dead_is_in_doubt() {
 /// A leader that came back did not know a session, whose node did not answer in time. When that node introduced the
 /// session a few seconds later, with its tokens, the registration came first and took back all that it did not list.
 #[tokio::test(start_paused = true)]
-async fn an_introduction_that_comes_late_takes_nothing_back() {
+async fn late_remote_registration_requeues_nothing() {
     let (dispatcher, _) = one_of_several();
     let (shard, token, other) = (lead(&dispatcher, 1), token("1/a", 1), token("1/b", 2));
     dispatcher.restore_in_flight(1, vec![held(&token, "w"), held(&other, "w")], Instant::now());
@@ -210,7 +210,7 @@ async fn an_introduction_that_comes_late_takes_nothing_back() {
 /// A worker named its tokens here by a heartbeat, after a restart, and went to another node. That one introduced it,
 /// and nothing was learned of what it can do: its slots were fetched for what waits here, and refused, for ever.
 #[tokio::test(start_paused = true)]
-async fn a_session_that_only_named_its_tokens_is_served_once_it_is_introduced() {
+async fn session_known_only_by_its_tokens_is_served_after_remote_registration() {
     let (dispatcher, _) = one_of_several();
     let shard = lead(&dispatcher, 1);
     dispatcher.restore_in_flight(1, vec![], Instant::now());
@@ -227,7 +227,7 @@ async fn a_session_that_only_named_its_tokens_is_served_once_it_is_introduced() 
 /// A node did not answer when a new leader asked what its sessions hold, and said soon after that they live. That was
 /// taken for an answer; as its worker lists no tokens, what it held was taken from it after one session time-out.
 #[tokio::test(start_paused = true)]
-async fn a_session_in_doubt_is_introduced_again() {
+async fn session_in_doubt_is_registered_again() {
     let (dispatcher, _) = one_of_several();
     introduce(&dispatcher, session("w", &[]));
     dispatcher.mark_unreachable(HOME);
@@ -245,7 +245,7 @@ async fn a_session_in_doubt_is_introduced_again() {
 
 /// A freed slot goes to the node where the oldest waits; to this one if that is here.
 #[tokio::test(start_paused = true)]
-async fn a_freed_slot_goes_to_the_node_with_the_oldest() {
+async fn freed_slot_goes_to_the_node_with_the_oldest_task() {
     let (dispatcher, others) = one_of_several();
     let shard = lead(&dispatcher, 1);
     dispatcher.restore_in_flight(1, vec![], Instant::now());

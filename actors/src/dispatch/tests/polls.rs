@@ -3,7 +3,7 @@
 use super::*;
 
 #[tokio::test(start_paused = true)]
-async fn a_poll_waits_for_what_comes_and_ends_empty_at_its_deadline() {
+async fn poll_waits_for_a_task_and_returns_empty_at_its_deadline() {
     let (dispatcher, [shard]) = dispatcher([1]);
     let session = register(&dispatcher, "w", &["pay"]);
     let deadline = Instant::now() + Duration::from_secs(20);
@@ -23,7 +23,7 @@ async fn a_poll_waits_for_what_comes_and_ends_empty_at_its_deadline() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn an_empty_answer_waits_for_a_reserved_slot() {
+async fn poll_does_not_return_empty_while_a_slot_is_reserved() {
     let (dispatcher, [shard]) = dispatcher([1]);
     let session = register(&dispatcher, "w", &["pay"]);
     let mut waiting = poll(&dispatcher, &session, 2);
@@ -43,7 +43,7 @@ async fn an_empty_answer_waits_for_a_reserved_slot() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn tasks_of_one_commit_go_out_together_but_do_not_wait_long() {
+async fn poll_waits_briefly_to_return_the_tasks_of_one_commit_together() {
     let (dispatcher, [shard]) = dispatcher([1]);
     let session = register(&dispatcher, "w", &["pay"]);
     let mut waiting = poll(&dispatcher, &session, 3);
@@ -66,7 +66,7 @@ async fn tasks_of_one_commit_go_out_together_but_do_not_wait_long() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_dropped_poll_takes_back_what_it_had_and_its_slots() {
+async fn dropped_poll_requeues_its_tasks_and_withdraws_its_slots() {
     let (dispatcher, [shard]) = dispatcher([1]);
     let session = register(&dispatcher, "w", &["pay"]);
     let waiting = poll(&dispatcher, &session, 3);
@@ -83,7 +83,7 @@ async fn a_dropped_poll_takes_back_what_it_had_and_its_slots() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_task_that_is_over_before_the_answer_does_not_go_out() {
+async fn task_settled_before_the_poll_returns_is_not_delivered() {
     let (dispatcher, [shard]) = dispatcher([1]);
     let session = register(&dispatcher, "w", &["pay"]);
     let mut waiting = poll(&dispatcher, &session, 1);
@@ -98,7 +98,7 @@ async fn a_task_that_is_over_before_the_answer_does_not_go_out() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn the_first_heartbeat_long_after_the_answer_that_does_not_list_it_takes_it_back() {
+async fn polled_task_missing_from_a_heartbeat_is_requeued_after_the_receipt_timeout() {
     let (dispatcher, [shard]) = dispatcher([1]);
     let session = register(&dispatcher, "w", &["pay"]);
     let mut waiting = poll(&dispatcher, &session, 2);
@@ -130,7 +130,7 @@ async fn a_session_has_a_bounded_number_of_slots() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_draining_node_ends_its_polls_and_takes_no_more() {
+async fn draining_node_ends_its_polls_and_refuses_new_ones() {
     let (dispatcher, [shard]) = dispatcher([1]);
     let session = register(&dispatcher, "w", &["pay"]);
     let mut waiting = poll(&dispatcher, &session, 1);

@@ -15,7 +15,7 @@ fn drain(shards: &[Arc<Shard>]) -> Vec<(String, Slot)> {
 }
 
 #[test]
-fn the_oldest_of_all_shards_goes_first() {
+fn oldest_task_of_all_shards_goes_first() {
     let (dispatcher, shards) = dispatcher([1, 2]);
     dispatcher.enqueue(1, ready("pay", "1/b", 20));
     dispatcher.enqueue(2, ready("pay", "2/a", 10));
@@ -30,7 +30,7 @@ fn the_oldest_of_all_shards_goes_first() {
 }
 
 #[test]
-fn the_oldest_of_all_queues_of_a_worker_goes_first_and_priority_before_age() {
+fn tasks_of_all_queues_go_by_priority_then_age() {
     let (dispatcher, [shard]) = dispatcher([1]);
     dispatcher.enqueue(1, ready("pay", "1/late", 30));
     dispatcher.enqueue(1, ready("ship", "1/early", 10));
@@ -46,7 +46,7 @@ fn the_oldest_of_all_queues_of_a_worker_goes_first_and_priority_before_age() {
 }
 
 #[test]
-fn a_worker_gets_only_what_it_can_do() {
+fn worker_gets_only_tasks_that_match_its_contracts() {
     let (dispatcher, [shard]) = dispatcher([1]);
     let mut foreign = ready("pay", "1/java", 1);
     foreign.queue.language = Some("java".into());
@@ -85,7 +85,7 @@ fn a_slot_is_taken_before_the_commit_only_when_nothing_older_waits() {
 }
 
 #[test]
-fn rows_that_are_not_read_yet_hold_younger_ones_back() {
+fn unread_rows_hold_back_younger_tasks() {
     let (dispatcher, [one, two]) = dispatcher([1, 2]);
     dispatcher.refilled(1, &queue("pay"), vec![ready("pay", "1/a", 10), ready("pay", "1/b", 20)], true);
     dispatcher.enqueue(2, ready("pay", "2/x", 15));
@@ -102,7 +102,7 @@ fn rows_that_are_not_read_yet_hold_younger_ones_back() {
 }
 
 #[test]
-fn a_shard_that_resigns_holds_nobody_back_and_is_not_told_more() {
+fn resigned_shard_blocks_no_tasks_and_gets_no_offers() {
     let (dispatcher, [one, two]) = dispatcher([1, 2]);
     dispatcher.refilled(1, &queue("pay"), Vec::new(), true);
     dispatcher.enqueue(1, ready("ship", "1/s", 1));
@@ -145,7 +145,7 @@ fn a_window_keeps_the_oldest_and_reads_the_rest_from_rows() {
 }
 
 #[test]
-fn rows_that_are_all_on_their_way_are_not_asked_for_again_until_one_settles() {
+fn refill_is_not_repeated_while_all_its_rows_are_offered() {
     let (dispatcher, [shard]) = dispatcher([1]);
     let rows = vec![ready("pay", "1/a", 1), ready("pay", "1/b", 2)];
     dispatcher.refilled(1, &queue("pay"), rows.clone(), true);
@@ -160,7 +160,7 @@ fn rows_that_are_all_on_their_way_are_not_asked_for_again_until_one_settles() {
 }
 
 #[test]
-fn an_offer_that_comes_to_nothing_waits_again_at_its_place() {
+fn task_of_a_failed_offer_keeps_its_queue_position() {
     let (dispatcher, [shard]) = dispatcher([1]);
     dispatcher.enqueue(1, ready("pay", "1/a", 1));
     dispatcher.enqueue(1, ready("pay", "1/b", 2));
@@ -182,7 +182,7 @@ fn an_offer_that_comes_to_nothing_waits_again_at_its_place() {
 /// second offer for ended. When the second came to nothing too, and silently, nobody read the rows again: the unit
 /// waited for ever.
 #[tokio::test(start_paused = true)]
-async fn the_slot_of_an_older_offer_says_nothing_about_a_newer_one() {
+async fn dropping_the_slot_of_an_older_offer_does_not_end_a_newer_one() {
     let (dispatcher, [shard]) = dispatcher([1]);
     dispatcher.enqueue(1, ready("pay", "1/a", 1));
     let session = register(&dispatcher, "w", &["pay"]);
@@ -201,7 +201,7 @@ async fn the_slot_of_an_older_offer_says_nothing_about_a_newer_one() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn after_an_offer_of_which_nobody_says_what_became_rows_are_read_again() {
+async fn rows_are_read_again_after_an_offer_is_dropped_silently() {
     let (dispatcher, [shard]) = dispatcher([1]);
     dispatcher.enqueue(1, ready("pay", "1/a", 1));
     let session = register(&dispatcher, "w", &["pay"]);
@@ -217,7 +217,7 @@ async fn after_an_offer_of_which_nobody_says_what_became_rows_are_read_again() {
 }
 
 #[test]
-fn sessions_are_served_by_turns() {
+fn sessions_are_served_round_robin() {
     let (dispatcher, [shard]) = dispatcher([1]);
     let sessions = ["u", "v", "w"].map(|id| register(&dispatcher, id, &["pay"]));
     let _polls = sessions.map(|session| poll(&dispatcher, &session, 3));
@@ -243,7 +243,7 @@ impl ShardHandle for Deaf {
 }
 
 #[test]
-fn offers_that_are_dropped_at_once_do_not_nest() {
+fn immediately_dropped_offers_do_not_recurse() {
     let dispatcher = Dispatcher::new(DispatcherSettings { window_max: 20_000, ..settings() });
     dispatcher.lead(1, Arc::new(Deaf));
     for age in 0..20_000 {

@@ -4,7 +4,7 @@ use super::*;
 use crate::error::Code;
 
 #[tokio::test(start_paused = true)]
-async fn a_silent_session_is_lost_with_all_that_it_holds() {
+async fn silent_session_expires_and_loses_its_tasks() {
     let (dispatcher, [shard]) = dispatcher([1]);
     let connection = stream(&dispatcher, "w", &["pay"], 1);
     let token = hand_over(&dispatcher, &shard, "1/a", 1);
@@ -26,7 +26,7 @@ async fn a_silent_session_is_lost_with_all_that_it_holds() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn every_call_is_a_sign_of_life() {
+async fn every_call_keeps_the_session_alive() {
     let (dispatcher, [shard]) = dispatcher([1]);
     let session = register(&dispatcher, "w", &["pay"]);
     let connection = stream(&dispatcher, "v", &["ship"], 0);
@@ -61,7 +61,7 @@ async fn every_call_is_a_sign_of_life() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_worker_that_leaves_gives_everything_back() {
+async fn unregistering_requeues_all_tasks_of_the_session() {
     let (dispatcher, [shard]) = dispatcher([1]);
     let session = register(&dispatcher, "w", &["pay"]);
     let mut answered = poll(&dispatcher, &session, 1);
@@ -86,7 +86,7 @@ async fn a_worker_that_leaves_gives_everything_back() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_session_is_resumed_by_its_worker_alone() {
+async fn session_is_resumed_only_by_its_own_worker() {
     let (dispatcher, _) = dispatcher([1]);
     let again = |worker_id: &str, session: &str| {
         let request = Register { worker_session_id: Some(session.into()), ..worker(worker_id, &["pay"]) };

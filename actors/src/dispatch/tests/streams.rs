@@ -3,7 +3,7 @@
 use super::*;
 
 #[tokio::test(start_paused = true)]
-async fn a_task_without_a_receipt_is_taken_back_in_time() {
+async fn task_without_a_receipt_is_requeued_after_the_timeout() {
     let (dispatcher, [shard]) = dispatcher([1]);
     let mut connection = stream(&dispatcher, "w", &["pay"], 2);
     let (kept, lost) = (hand_over(&dispatcher, &shard, "1/a", 1), hand_over(&dispatcher, &shard, "1/b", 2));
@@ -24,7 +24,7 @@ async fn a_task_without_a_receipt_is_taken_back_in_time() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_broken_stream_gives_back_what_was_not_received_and_keeps_the_rest() {
+async fn broken_stream_requeues_only_tasks_without_a_receipt() {
     let (dispatcher, [shard]) = dispatcher([1]);
     let connection = stream(&dispatcher, "w", &["pay"], 3);
     let late = dispatcher.try_take(&queue("pay"), &order(0)).unwrap();
@@ -43,7 +43,7 @@ async fn a_broken_stream_gives_back_what_was_not_received_and_keeps_the_rest() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_session_reconnects_with_what_it_holds() {
+async fn reconnecting_session_keeps_the_tasks_that_it_lists() {
     let (dispatcher, [shard]) = dispatcher([1]);
     let mut first = stream(&dispatcher, "w", &["pay"], 4);
     let [a, b, c] = [1, 2, 3].map(|n| hand_over(&dispatcher, &shard, &format!("1/{n}"), n));
@@ -90,7 +90,7 @@ async fn a_cancel_is_pushed_and_repeated_as_long_as_the_token_is_listed() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_draining_node_says_so_and_sends_no_more() {
+async fn draining_node_notifies_streams_and_sends_no_more_tasks() {
     let (dispatcher, [shard]) = dispatcher([1]);
     let mut connection = stream(&dispatcher, "w", &["pay"], 1);
     dispatcher.drain();

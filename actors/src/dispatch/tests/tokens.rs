@@ -39,7 +39,7 @@ async fn a_token_belongs_to_the_session_that_lists_it_if_the_worker_is_the_same(
 }
 
 #[tokio::test(start_paused = true)]
-async fn what_a_registration_does_not_list_is_taken_back_at_once() {
+async fn task_missing_from_a_registration_is_requeued_at_once() {
     let (dispatcher, [shard]) = dispatcher([1]);
     let session = register(&dispatcher, "w", &["pay"]);
     let mut waiting = poll(&dispatcher, &session, 2);
@@ -51,7 +51,7 @@ async fn what_a_registration_does_not_list_is_taken_back_at_once() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_registration_does_not_speak_of_an_answer_that_has_not_gone_out() {
+async fn registration_does_not_requeue_a_task_of_a_pending_poll() {
     let (dispatcher, [shard]) = dispatcher([1]);
     let session = register(&dispatcher, "w", &["pay"]);
     let mut waiting = poll(&dispatcher, &session, 1);
@@ -62,7 +62,7 @@ async fn a_registration_does_not_speak_of_an_answer_that_has_not_gone_out() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn tokens_that_are_none_or_dead_are_to_be_cancelled_and_leave_nothing() {
+async fn invalid_or_dead_tokens_are_cancelled_and_leave_no_state() {
     let (dispatcher, [shard]) = dispatcher([1]);
     let connection = stream(&dispatcher, "w", &["pay"], 1);
     let token = hand_over(&dispatcher, &shard, "1/a", 1);
@@ -77,7 +77,7 @@ async fn tokens_that_are_none_or_dead_are_to_be_cancelled_and_leave_nothing() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn after_a_leader_change_only_what_a_live_session_does_not_hold_is_taken_back() {
+async fn new_leader_requeues_only_tasks_that_no_live_session_holds() {
     let (dispatcher, [shard]) = dispatcher([1]);
     let connection = stream(&dispatcher, "w", &["pay"], 3);
     let [kept, cut, over] = [1, 2, 3].map(|n| hand_over(&dispatcher, &shard, &format!("1/{n}"), n));
@@ -98,7 +98,7 @@ async fn after_a_leader_change_only_what_a_live_session_does_not_hold_is_taken_b
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_session_not_heard_of_has_one_session_timeout() {
+async fn unknown_session_of_a_restored_task_gets_one_session_timeout() {
     let dispatcher = Dispatcher::new(settings());
     let shard = lead(&dispatcher, 1);
     let (silent, heard) = (token("1/a", 1), token("1/b", 2));
@@ -121,7 +121,7 @@ async fn a_session_not_heard_of_has_one_session_timeout() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_session_that_comes_back_by_a_heartbeat_gives_up_what_it_does_not_list() {
+async fn session_restored_by_a_heartbeat_loses_its_unlisted_tasks() {
     let dispatcher = Dispatcher::new(settings());
     let shard = lead(&dispatcher, 1);
     let (kept, gone) = (token("1/a", 1), token("1/b", 2));
@@ -136,7 +136,7 @@ async fn a_session_that_comes_back_by_a_heartbeat_gives_up_what_it_does_not_list
 /// A worker that stopped a task as it was told simply no longer listed it; the history then said that it had never
 /// received it, and only after the time of a receipt.
 #[tokio::test(start_paused = true)]
-async fn a_worker_that_was_told_to_stop_and_no_longer_lists_its_task_has_stopped() {
+async fn cancelled_task_that_is_no_longer_listed_counts_as_stopped() {
     let (dispatcher, [shard]) = dispatcher([1]);
     let connection = stream(&dispatcher, "w", &["pay"], 1);
     let stopped = hand_over(&dispatcher, &shard, "1/a", 1);
@@ -149,7 +149,7 @@ async fn a_worker_that_was_told_to_stop_and_no_longer_lists_its_task_has_stopped
 
 /// Who should stop must be told by the next leader too, before or after its session is heard.
 #[tokio::test(start_paused = true)]
-async fn who_should_stop_is_told_by_the_next_leader_too() {
+async fn next_leader_repeats_task_cancellations() {
     let (dispatcher, [shard]) = dispatcher([1]);
     let connection = stream(&dispatcher, "w", &["pay"], 1);
     let heard = hand_over(&dispatcher, &shard, "1/a", 1);
@@ -167,7 +167,7 @@ async fn who_should_stop_is_told_by_the_next_leader_too() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn sessions_may_speak_before_the_rows() {
+async fn sessions_may_list_tokens_before_the_rows_are_restored() {
     let dispatcher = Dispatcher::new(settings());
     let (own, gone, foreign, dead) = (token("1/a", 1), token("1/b", 2), token("1/c", 3), token("1/d", 4));
     register_with(&dispatcher, "w", "new", &[&own, &foreign, &dead]);
@@ -188,7 +188,7 @@ async fn sessions_may_speak_before_the_rows() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_list_that_changes_all_the_time_does_not_pile_up() {
+async fn changing_token_lists_do_not_accumulate() {
     let dispatcher = Dispatcher::new(settings());
     register(&dispatcher, "w", &["pay"]);
     for nonce in 0..=u8::MAX {

@@ -157,7 +157,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_cursor_is_good_for_its_own_list_only() {
+    fn cursor_is_valid_only_for_its_own_filter() {
         let filter = ListExecutions { workflow: Some("pay".to_owned()), limit: 10, ..ListExecutions::default() };
         let place = ListPosition { newest_first: !7, id: "a:b".to_owned() };
         let text = write_cursor(&place, &filter);
