@@ -224,7 +224,7 @@ const TIMER: u8 = 8;
 const HELD: u8 = 9;
 const OUTBOX: u8 = 11;
 const INBOX: u8 = 12;
-const FACET: u8 = 14;
+const SEARCH_INDEX: u8 = 14;
 
 /// Each rule finds the row that violates it, and names its execution.
 #[tokio::test(flavor = "multi_thread")]
@@ -244,7 +244,7 @@ async fn check_finds_missing_corrupt_and_extra_rows() {
         ("history", HISTORY, Box::new(waiting), Some("friend1")),
         ("fold", RUN_STATE, Box::new(waiting), Some("friend1")),
         ("list", LIST, Box::new(waiting), Some("friend1")),
-        ("list", FACET, Box::new(waiting), Some("friend1")),
+        ("list", SEARCH_INDEX, Box::new(waiting), Some("friend1")),
         ("timers", TIMER, Box::new(waiting), Some("friend1")),
         ("ready", READY, any(), None),
         ("held", HELD, any(), None),
@@ -269,7 +269,7 @@ async fn check_finds_missing_corrupt_and_extra_rows() {
         put(&state, &key, Some(&value));
     }
     // Extra rows.
-    for (rule, table) in [("timers", TIMER), ("ready", READY), ("held", HELD), ("list", LIST), ("list", FACET)] {
+    for (rule, table) in [("timers", TIMER), ("ready", READY), ("held", HELD), ("list", LIST), ("list", SEARCH_INDEX)] {
         let (key, value) = some_row(&state, table, |key| contains(key, "f"));
         put(&state, &farther(&key), Some(&value));
         let report = check(&node).await;

@@ -42,10 +42,10 @@ steps:
 "#;
 
 /// If set, the node's random source panics, which simulates a bug in a decision.
-static DICE_FAIL: AtomicBool = AtomicBool::new(false);
+static RANDOM_FAILS: AtomicBool = AtomicBool::new(false);
 
-fn failing_dice() -> [u8; 16] {
-    assert!(!DICE_FAIL.load(Ordering::SeqCst), "the dice fell off the table");
+fn failing_random() -> [u8; 16] {
+    assert!(!RANDOM_FAILS.load(Ordering::SeqCst), "the dice fell off the table");
     *uuid::Uuid::new_v4().as_bytes()
 }
 
@@ -323,15 +323,15 @@ async fn work(node: &Node, session: &str, mut upto: usize) {
 #[tokio::test(flavor = "multi_thread")]
 async fn internal_error_stops_only_its_execution_and_is_reported() {
     let dir = tempfile::tempdir().unwrap();
-    let node = open(dir.path(), Settings { dice: RandomSource(failing_dice), ..settings(1) }).await;
+    let node = open(dir.path(), Settings { dice: RandomSource(failing_random), ..settings(1) }).await;
     deploy(&node, SAGA).await;
     let session = register(&node, "w", &ALL).await;
     node.start(start("saga", "unlucky", r#"{"items": []}"#)).await.unwrap();
-    DICE_FAIL.store(true, Ordering::SeqCst);
+    RANDOM_FAILS.store(true, Ordering::SeqCst);
     let (asking, other) = (node.clone(), session.clone());
     let poll_meanwhile = tokio::spawn(async move { poll(&asking, &other).await });
     eventually("the failure", async || (node.broken_executions() > 0).then_some(())).await;
-    DICE_FAIL.store(false, Ordering::SeqCst);
+    RANDOM_FAILS.store(false, Ordering::SeqCst);
 
     let state = node.show("unlucky", None).await.unwrap();
     let error = state.internal_error.expect("it says so");

@@ -15,13 +15,13 @@ use crate::support::{eventually, settings, within};
 
 /// A joining node. Nothing listens at its address, because only its assigned id matters.
 #[derive(Clone)]
-struct Newcomer {
+struct JoiningNode {
     name: &'static str,
     incarnation: Uuid,
     knows: orbit_raft::SupportedFormats,
 }
 
-impl Newcomer {
+impl JoiningNode {
     fn new(name: &'static str, settings: &Settings) -> Self {
         Self { name, incarnation: Uuid::new_v4(), knows: settings.knows.clone() }
     }
@@ -38,7 +38,7 @@ impl Newcomer {
         tokio::spawn(async move {
             loop {
                 match newcomer.asks(&at).await {
-                    Ok(invitation) => return invitation,
+                    Ok(join_response) => return join_response,
                     Err(error) => {
                         assert!(matches!(error.code, Code::NoLeader | Code::OutcomeUnknown), "{error:?}");
                         tokio::time::sleep(Duration::from_millis(50)).await;
@@ -65,22 +65,22 @@ async fn minority_admits_no_node_and_a_joining_node_gets_one_id() {
         let (one, other) = (1 + alone % 3, 1 + (alone + 1) % 3);
         cluster.wires.cut(alone, one);
         cluster.wires.cut(alone, other);
-        let newcomer = Newcomer::new(name, &cluster.settings);
+        let newcomer = JoiningNode::new(name, &cluster.settings);
         // Asks both sides at once. The isolated node must not decide alone.
         let lonely = cluster.address(alone);
         let (at_the_lonely, at_the_others) =
             tokio::join!(newcomer.asks(&lonely), newcomer.insists(cluster.address(one)));
         let refused = at_the_lonely.expect_err("a minority takes nobody in");
         assert!(matches!(refused.code, Code::NoLeader | Code::OutcomeUnknown), "{refused:?}");
-        let invitation = at_the_others.unwrap();
-        assert_eq!(invitation.node, NodeId(3 + alone), "numbers are given one after the other");
-        assert_eq!(newcomer.asks(&cluster.address(other)).await, Ok(invitation), "it has its number");
+        let join_response = at_the_others.unwrap();
+        assert_eq!(join_response.node, NodeId(3 + alone), "numbers are given one after the other");
+        assert_eq!(newcomer.asks(&cluster.address(other)).await, Ok(join_response), "it has its number");
         // After healing, the isolated node must answer with the same id.
         let asking = newcomer.insists(lonely);
         cluster.wires.heal();
-        assert_eq!(within(20, "an answer after the partition", asking).await.unwrap(), invitation);
+        assert_eq!(within(20, "an answer after the partition", asking).await.unwrap(), join_response);
         for at in 1..=3 {
-            let known = async || (numbers(&cluster, at, name).await == [invitation.node.0]).then_some(());
+            let known = async || (numbers(&cluster, at, name).await == [join_response.node.0]).then_some(());
             eventually("one node of that name", known).await;
         }
     }

@@ -87,7 +87,7 @@ impl Ledger {
         for (id, start) in &self.starts {
             found.extend(start.check(id, histories.get(id)));
         }
-        found.extend(self.ends_stand(histories));
+        found.extend(self.check_ends(histories));
         found.extend(family::check(histories));
         found.extend(messages::check(histories));
         for (id, (sent, accepted)) in &self.signals {
@@ -104,7 +104,7 @@ impl Ledger {
                 found.extend(faults.found());
             }
         }
-        found.extend(self.told_again());
+        found.extend(self.check_redeliveries());
         let mut keys: BTreeMap<&str, (String, &str)> = BTreeMap::new();
         for (token, task) in &self.tasks {
             let Some(named) = TaskToken::of(token) else {
@@ -127,7 +127,7 @@ impl Ledger {
 
 impl Ledger {
     /// Checks that every dispatch of an attempt after the first is marked as a redelivery.
-    fn told_again(&self) -> Vec<Fault> {
+    fn check_redeliveries(&self) -> Vec<Fault> {
         let mut attempts: BTreeMap<_, Vec<_>> = BTreeMap::new();
         for (token, task) in &self.tasks {
             // `check` reports malformed tokens.
@@ -136,11 +136,11 @@ impl Ledger {
             attempts.entry(attempt).or_default().push((named.seq, task.redelivery));
         }
         let mut found = Vec::new();
-        for ((id, _, unit, attempt), mut hand_overs) in attempts {
-            hand_overs.sort_unstable();
+        for ((id, _, unit, attempt), mut dispatches) in attempts {
+            dispatches.sort_unstable();
             let mut faults = Faults::of(&id);
-            for (seq, _) in hand_overs.iter().skip(1).filter(|(_, redelivery)| !redelivery) {
-                let before = hand_overs[0].0;
+            for (seq, _) in dispatches.iter().skip(1).filter(|(_, redelivery)| !redelivery) {
+                let before = dispatches[0].0;
                 faults.add("I15", format!("attempt {attempt} of {unit} came at {before} and at {seq}, without a word"));
             }
             found.extend(faults.found());
@@ -149,7 +149,7 @@ impl Ledger {
     }
 
     /// Checks that an observed end is final, and that exactly the executions with an acknowledged cancel are cancelled.
-    fn ends_stand(&self, histories: &BTreeMap<String, History>) -> Vec<Fault> {
+    fn check_ends(&self, histories: &BTreeMap<String, History>) -> Vec<Fault> {
         let mut found = Vec::new();
         let end = |id: &String| runs::end(histories, id).map_or("", Event::kind);
         for (id, acknowledged) in &self.cancels {

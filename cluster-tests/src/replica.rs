@@ -70,7 +70,7 @@ impl Watch {
             }
         }
         if let Some(before) = self.before.get(&(now.group, now.node)) {
-            goes_on(before, &now, &mut faults);
+            check_monotonic(before, &now, &mut faults);
         }
         in_order(&now, &mut faults);
         self.faults.extend(faults.found());
@@ -78,7 +78,7 @@ impl Watch {
     }
 }
 
-fn goes_on(before: &Replica, now: &Replica, faults: &mut Faults<'_>) {
+fn check_monotonic(before: &Replica, now: &Replica, faults: &mut Faults<'_>) {
     if now.term < before.term {
         faults.add("I4", format!("its term was {} and is {}", before.term, now.term));
     }

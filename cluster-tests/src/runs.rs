@@ -21,7 +21,7 @@ pub(crate) fn end<'a>(histories: &'a BTreeMap<String, History>, id: &str) -> Opt
 }
 
 /// The signals that a run inherited, which are those before `WorkflowStarted`.
-fn taken_along(history: &History) -> Vec<&str> {
+fn inherited_signals(history: &History) -> Vec<&str> {
     let before = history.events.iter().take_while(|event| event.kind() != "WorkflowStarted");
     before.filter(|event| event.kind() == "SignalReceived").map(|event| event.text("dedup_id")).collect()
 }
@@ -32,7 +32,7 @@ pub(crate) fn signals(runs: &[&History]) -> Option<History> {
     let (first, later) = runs.split_first()?;
     let mut whole = (*first).clone();
     for run in later {
-        let came = run.of_kind("SignalReceived").skip(taken_along(run).len());
+        let came = run.of_kind("SignalReceived").skip(inherited_signals(run).len());
         whole.events.extend(came.cloned());
     }
     Some(whole)
@@ -49,7 +49,7 @@ pub fn check(runs: &[&History]) -> Vec<Fault> {
             faults.add("I14", format!("run {} follows one that ended with {:?}", later.run, earlier.end()));
         }
         let there: Vec<_> = earlier.of_kind("SignalReceived").map(|event| event.text("dedup_id")).collect();
-        let taken = taken_along(later);
+        let taken = inherited_signals(later);
         if !there.ends_with(&taken) {
             faults.add("I19", format!("run {} begins with the signals {taken:?}, before came {there:?}", later.run));
         }

@@ -118,7 +118,7 @@ pub async fn end(node: &Node, id: &str) -> &'static str {
 }
 
 /// Polling interval.
-const LOOK_AGAIN: Duration = Duration::from_millis(10);
+const POLL_INTERVAL: Duration = Duration::from_millis(10);
 
 /// Polls until `look` returns a value. Use it for changes without a notification, such as a leader's background work.
 pub async fn eventually<T>(what: &str, mut look: impl AsyncFnMut() -> Option<T>) -> T {
@@ -127,7 +127,7 @@ pub async fn eventually<T>(what: &str, mut look: impl AsyncFnMut() -> Option<T>)
             if let Some(seen) = look().await {
                 return seen;
             }
-            tokio::time::sleep(LOOK_AGAIN).await;
+            tokio::time::sleep(POLL_INTERVAL).await;
         }
     };
     within(20, what, looking).await

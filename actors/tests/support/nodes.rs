@@ -131,7 +131,7 @@ impl Cluster {
         let incarnation = Uuid::new_v4();
         let name = format!("n{number}");
         self.wires.listens(number, &address.0);
-        let invitation = match self.nodes.values().next() {
+        let join_response = match self.nodes.values().next() {
             None => JoinResponse { cluster: Uuid::new_v4(), node: NodeId(1) },
             Some(other) => {
                 let seed = PeerAddress(other.address.clone());
@@ -140,8 +140,8 @@ impl Cluster {
                 within(20, "joining", joined).await.unwrap()
             }
         };
-        assert_eq!(invitation.node, NodeId(number));
-        let identity = Identity { cluster: invitation.cluster, node: invitation.node, incarnation };
+        assert_eq!(join_response.node, NodeId(number));
+        let identity = Identity { cluster: join_response.cluster, node: join_response.node, incarnation };
         let machine = self.machines.entry(number).or_default().clone();
         let settings = machine.settings(number, &self.settings);
         let parts = (machine.clock, self.wires.of(number), number == 1);

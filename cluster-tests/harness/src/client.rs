@@ -135,7 +135,7 @@ impl Client {
         let process = self.process.take().unwrap_or_else(|| self.recorder.process());
         let operation = self.recorder.call(process, name, key, &node.http, input.clone());
         let said = match &self.transport {
-            Transport::Machine(http) => over_the_machine(http, &node.http, request).await,
+            Transport::Machine(http) => over_real_network(http, &node.http, request).await,
             Transport::Through(dial, answer_time_max) => through(dial, &node.http, request, *answer_time_max).await,
         };
         let outcome = match said {
@@ -199,7 +199,7 @@ impl Client {
     }
 }
 
-async fn over_the_machine(http: &reqwest::Client, node: &str, request: &Request) -> CallResult {
+async fn over_real_network(http: &reqwest::Client, node: &str, request: &Request) -> CallResult {
     let Request { method, path, media_type, body, .. } = request;
     let mut call = http.request(method.clone(), format!("http://{node}{path}"));
     if let Some(body) = body {

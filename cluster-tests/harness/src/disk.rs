@@ -42,7 +42,7 @@ impl MountedDisk {
     ///
     /// # Errors
     ///
-    /// The process may not mount file systems.
+    /// The process lacks permission to mount file systems.
     pub fn new(path: PathBuf, kind: Disk) -> Result<Self, Error> {
         std::fs::create_dir_all(&path).map_err(Error::file("making", &path))?;
         if let Disk::Tmpfs { mib } = kind {

@@ -33,7 +33,7 @@ impl Namespace {
     ///
     /// # Errors
     ///
-    /// The process may not create namespaces, or `ip` is missing.
+    /// The process lacks permission to create namespaces, or `ip` is missing.
     pub fn new(name: &str) -> Result<Self, Error> {
         let (jobs, waiting) = mpsc::channel::<Job>();
         let (tell, told) = mpsc::channel();
@@ -84,7 +84,7 @@ impl Namespace {
     ///
     /// # Errors
     ///
-    /// The process may not enter namespaces.
+    /// The process lacks permission to enter namespaces.
     pub fn enter(&self) -> Result<(), Error> {
         setns(&self.link, CloneFlags::CLONE_NEWNET).map_err(Error::system("entering a network namespace"))
     }

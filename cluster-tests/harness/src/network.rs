@@ -43,7 +43,7 @@ table inet orbit {
 ///
 /// # Errors
 ///
-/// The process may not create namespaces, or `ip` or `nft` is missing.
+/// The process lacks permission to create namespaces, or `ip` or `nft` is missing.
 pub fn bridge(name: &str) -> Result<Namespace, Error> {
     let namespace = Namespace::new(name)?;
     // By default a bridge takes the MAC address of a port. Changing its ports would then invalidate the ARP caches.

@@ -16,7 +16,7 @@ use crate::{Addresses, Config, Disk, Error, Launch, MountedDisk, Namespace, Proc
 /// Time limit for a node to become ready.
 const START_TIME_MAX: Duration = Duration::from_secs(60);
 /// Polling interval for readiness.
-const ASK_EVERY: Duration = Duration::from_millis(20);
+const POLL_INTERVAL: Duration = Duration::from_millis(20);
 /// Length of the log excerpt in an error.
 const LOG_SHOWN_BYTES: usize = 3_000;
 
@@ -195,7 +195,7 @@ impl Node {
         let http = reqwest::Client::builder().timeout(Duration::from_secs(2)).no_proxy().build();
         let http = http.map_err(|error| self.not_ready(error.to_string()))?;
         let answers = async {
-            let mut ask = interval(ASK_EVERY);
+            let mut ask = interval(POLL_INTERVAL);
             loop {
                 ask.tick().await;
                 let answer = http.get(&url).send().await;

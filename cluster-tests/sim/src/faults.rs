@@ -360,7 +360,7 @@ impl World {
     }
 
     /// Samples the leaders and replicas. Runs ten times per simulated second.
-    pub(crate) fn look_around(&mut self) {
+    pub(crate) fn sample_replicas(&mut self) {
         self.count_leaders();
         self.machines.iter().flat_map(|machine| machine.replicas()).for_each(|replica| self.watch.look(replica));
         if self.healed {
@@ -378,7 +378,7 @@ impl World {
     }
 
     /// Restarts nodes whose storage has failed or that have left the cluster.
-    pub(crate) fn look_after(&mut self) {
+    pub(crate) fn supervise(&mut self) {
         for node in 0..self.machines.len() {
             if self.machines[node].failed.load(Ordering::Relaxed) {
                 self.crash(node, true);

@@ -35,11 +35,11 @@ const HTTP: u16 = 7400;
 const GRPC: u16 = 7401;
 const PEER: u16 = 7402;
 /// Interval between the join requests of a node without data.
-const ASK_EVERY: Duration = Duration::from_millis(500);
+const JOIN_INTERVAL: Duration = Duration::from_millis(500);
 /// Payload and request size limits.
 const LIMITS: Limits = Limits { payload_bytes_max: 2 << 20, request_bytes_max: 4 << 20 };
 /// Time limit for transferring leaderships during a graceful stop.
-const GIVE_AWAY_TIME_MAX: Duration = Duration::from_secs(5);
+const TRANSFER_TIME_MAX: Duration = Duration::from_secs(5);
 /// Time limit for draining connections after that.
 const DRAIN_TIME_MAX: Duration = Duration::from_secs(5);
 
@@ -77,7 +77,7 @@ pub struct Machine {
     /// Its clocks.
     pub clock: SimClock,
     /// True if this machine has yet to bootstrap the cluster.
-    founds: AtomicBool,
+    bootstraps: AtomicBool,
     others: Vec<String>,
     disks: Mutex<Disks>,
     engine: Mutex<Option<Engine<Simulated>>>,
@@ -105,7 +105,7 @@ impl Machine {
             Arc::new(Self {
                 name: name.clone(),
                 clock: SimClock::default(),
-                founds: AtomicBool::new(index == 0),
+                bootstraps: AtomicBool::new(index == 0),
                 others: names.iter().filter(|other| *other != name).cloned().collect(),
                 disks: Mutex::default(),
                 engine: Mutex::default(),
@@ -186,7 +186,7 @@ impl Machine {
             // A disk error reaches its caller first, and sets `failed` a moment later.
             sleep(Duration::from_millis(1)).await;
             if self.failed.load(Ordering::Relaxed) {
-                // `World::look_after` kills this process.
+                // `World::supervise` kills this process.
                 return std::future::pending().await;
             }
         }
@@ -194,7 +194,7 @@ impl Machine {
     }
 
     async fn live(self: Arc<Self>) -> turmoil::Result {
-        let (identity, founds) = tokio::select! {
+        let (identity, bootstraps) = tokio::select! {
             known = self.identity() => known,
             () = self.stop.notified() => return Ok(()),
         };
@@ -224,7 +224,7 @@ impl Machine {
             knows,
             ..Settings::default()
         };
-        let engine = Engine::open(raft, settings, founds.then_some(address)).await?;
+        let engine = Engine::open(raft, settings, bootstraps.then_some(address)).await?;
         *lock(&self.engine) = Some(engine.clone());
         let (standing, heard) = watch::channel(Lifecycle::Started);
         let service = Service::new(ServiceParts {
@@ -245,12 +245,12 @@ impl Machine {
             error = engine.must_stop() => {
                 tracing::error!(%error, "this node ends");
                 self.failed.store(true, Ordering::Relaxed);
-                // `World::look_after` kills this process.
+                // `World::supervise` kills this process.
                 std::future::pending::<()>().await;
             }
         }
         standing.send_replace(Lifecycle::Draining);
-        engine.give_leaderships_away(GIVE_AWAY_TIME_MAX).await;
+        engine.give_leaderships_away(TRANSFER_TIME_MAX).await;
         engine.drain();
         standing.send_replace(Lifecycle::Closing);
         closing.cancel();
@@ -267,29 +267,29 @@ impl Machine {
             return (known, false);
         }
         let incarnation = *self.disks().incarnation.get_or_insert_with(Uuid::new_v4);
-        let founds = self.founds.swap(false, Ordering::Relaxed);
-        let identity = if founds {
+        let bootstraps = self.bootstraps.swap(false, Ordering::Relaxed);
+        let identity = if bootstraps {
             Identity { cluster: Uuid::from_u128(1), node: NodeId(1), incarnation }
         } else {
-            let JoinResponse { cluster, node } = self.invitation(incarnation).await;
+            let JoinResponse { cluster, node } = self.join_response(incarnation).await;
             Identity { cluster, node, incarnation }
         };
         self.disks().identity = Some(identity);
-        (identity, founds)
+        (identity, bootstraps)
     }
 
-    async fn invitation(&self, incarnation: Uuid) -> JoinResponse {
+    async fn join_response(&self, incarnation: Uuid) -> JoinResponse {
         let (transport, address) = (transport(), PeerAddress(self.addresses().peer));
         loop {
             for other in &self.others {
                 let seed = PeerAddress(format!("{other}:{PEER}"));
                 let asked =
                     membership::join(&transport, &seed, &self.name, &address, incarnation, self.supported_formats());
-                if let Ok(Ok(invitation)) = timeout(2 * ASK_EVERY, asked).await {
-                    return invitation;
+                if let Ok(Ok(join_response)) = timeout(2 * JOIN_INTERVAL, asked).await {
+                    return join_response;
                 }
             }
-            sleep(ASK_EVERY).await;
+            sleep(JOIN_INTERVAL).await;
         }
     }
 }

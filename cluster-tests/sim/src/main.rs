@@ -137,13 +137,13 @@ fn planned(file: &Path) -> Result<bool, Failure> {
 }
 
 fn one(plan: &Plan) -> Result<bool, Failure> {
-    let verdict = judged(plan, Stdio::inherit(), None)?;
+    let verdict = run_in_child(plan, Stdio::inherit(), None)?;
     println!("{}", serde_json::to_string_pretty(&verdict)?);
     Ok(verdict.outcome != Outcome::Invalid)
 }
 
 /// Runs a plan in a child process. A process that prints no verdict counts as invalid.
-fn judged(plan: &Plan, log: Stdio, plant: Option<&str>) -> Result<Verdict, Failure> {
+fn run_in_child(plan: &Plan, log: Stdio, plant: Option<&str>) -> Result<Verdict, Failure> {
     let dir = tempfile::tempdir()?;
     let file = dir.path().join("plan.json");
     std::fs::write(&file, serde_json::to_string(plan)?)?;
@@ -186,7 +186,7 @@ impl Batch<'_> {
         let work = || {
             while began.elapsed() < time {
                 let Some(plan) = plans.get(next.fetch_add(1, Ordering::Relaxed)) else { break };
-                let verdict = judged(plan, Stdio::piped(), plant)?;
+                let verdict = run_in_child(plan, Stdio::piped(), plant)?;
                 if plant.is_some() && verdict.outcome == Outcome::Invalid {
                     next.store(plans.len(), Ordering::Relaxed);
                 }
@@ -228,7 +228,7 @@ fn many(batch: &Batch<'_>, figures: Option<&Path>) -> Result<bool, Failure> {
     }
     // Checks determinism: a seed is useful only if it repeats its run.
     let repeated = match verdicts.first() {
-        Some(first) => judged(&Plan::of(first.seed), Stdio::piped(), None)? == *first,
+        Some(first) => run_in_child(&Plan::of(first.seed), Stdio::piped(), None)? == *first,
         None => false,
     };
     if !repeated {
@@ -338,7 +338,7 @@ fn lower(count: &mut usize) -> bool {
 }
 
 fn shrink(mut plan: Plan) -> Result<(), Failure> {
-    let fails = |plan: &Plan| Ok::<_, Failure>(judged(plan, Stdio::piped(), None)?.outcome == Outcome::Invalid);
+    let fails = |plan: &Plan| Ok::<_, Failure>(run_in_child(plan, Stdio::piped(), None)?.outcome == Outcome::Invalid);
     if !fails(&plan)? {
         return Err(format!("seed {} does not fail", plan.seed).into());
     }

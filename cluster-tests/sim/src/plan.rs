@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 use crate::faults::{Fault, ScheduledFault};
 
 /// Duration of the fault phase, in simulated time.
-const TROUBLE_MS: u64 = 20_000;
+const FAULT_PHASE_MS: u64 = 20_000;
 
 /// The description of one run. It can be saved, edited or shrunk, and run again.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -60,7 +60,7 @@ impl Plan {
             latency_max_ms: [2, 8, 8, 25][rng.random_range(0..4)],
             sync_us: [200, 1_000, 5_000][rng.random_range(0..3)],
             snapshot_every: [40, 200, 10_000][rng.random_range(0..3)],
-            trouble_ms: TROUBLE_MS,
+            trouble_ms: FAULT_PHASE_MS,
             faults: Vec::new(),
         };
         // At most one disk is lost, because an acknowledged write may be on only two. A node that leaves counts as a
@@ -69,7 +69,7 @@ impl Plan {
         // Only one node ever has a wrong clock, because a majority of wrong clocks would define the cluster's time.
         let wrong_clock = rng.random_range(0..nodes);
         for _ in 0..count {
-            let at_ms = rng.random_range(0..TROUBLE_MS * 3 / 4);
+            let at_ms = rng.random_range(0..FAULT_PHASE_MS * 3 / 4);
             let for_ms = [200, 1_000, 3_000, 8_000][rng.random_range(0..4)] + rng.random_range(0..500);
             let mut what = Fault::any(nodes, may_wipe, &mut rng);
             if let Fault::Clock { node, .. } | Fault::Drift { node, .. } = &mut what {
@@ -101,7 +101,7 @@ impl Plan {
 /// A rolling upgrade to the future version, which sometimes omits one node. An operator requests the format upgrade too
 /// early, and again at the end.
 fn upgrade(nodes: usize, rng: &mut SmallRng) -> Vec<ScheduledFault> {
-    let step_ms = TROUBLE_MS * 3 / 4 / nodes as u64;
+    let step_ms = FAULT_PHASE_MS * 3 / 4 / nodes as u64;
     let upgraded = nodes - usize::from(rng.random_ratio(1, 3));
     let upgrades = (0..upgraded).map(|node| ScheduledFault {
         at_ms: step_ms * node as u64,
@@ -109,7 +109,7 @@ fn upgrade(nodes: usize, rng: &mut SmallRng) -> Vec<ScheduledFault> {
         what: Fault::Upgrade { node },
     });
     let mut faults: Vec<_> = upgrades.collect();
-    for at_ms in [rng.random_range(step_ms..TROUBLE_MS / 2), TROUBLE_MS * 7 / 8, TROUBLE_MS * 15 / 16] {
+    for at_ms in [rng.random_range(step_ms..FAULT_PHASE_MS / 2), FAULT_PHASE_MS * 7 / 8, FAULT_PHASE_MS * 15 / 16] {
         faults.push(ScheduledFault { at_ms, for_ms: 0, what: Fault::Raise { node: 0 } });
     }
     faults

@@ -32,7 +32,7 @@ use crate::verdict::{Coverage, Verdict};
 /// The simulation step. Halving it makes a run a fifth slower.
 const TICK: Duration = Duration::from_millis(2);
 /// Time limit for the cluster to become ready.
-const STANDS_WITHIN: Duration = Duration::from_secs(60);
+const READY_WITHIN: Duration = Duration::from_secs(60);
 /// Time limit for all executions to end after healing.
 const ENDS_WITHIN: Duration = Duration::from_secs(120);
 /// Time limit for the final checks.
@@ -43,7 +43,7 @@ const LAST: u64 = 5;
 /// Maximum number of callers that run random documents.
 const WRITERS_MAX: usize = 3;
 /// Polling interval.
-const LOOK: Duration = Duration::from_millis(200);
+const POLL_INTERVAL: Duration = Duration::from_millis(200);
 
 /// The phase of a run.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -103,7 +103,7 @@ pub fn run(plan: &Plan, dir: &Path) -> Result<Verdict, orbit_harness::Error> {
     let (orders, operator) = mpsc::unbounded_channel();
     sim.client(OPERATOR, operate(Arc::clone(&state), operator));
     let mut world = World::new(sim, machines, plan, orders);
-    let stopped = unfold(&mut world, plan, &state);
+    let stopped = step_until_done(&mut world, plan, &state);
     let findings = std::mem::take(&mut *state.findings.lock().unwrap_or_else(PoisonError::into_inner));
     world.coverage.snapshots_installed = world.machines.iter().map(|machine| machine.disks().state.installs()).sum();
     let coverage = findings.coverage + &world.coverage;
@@ -117,7 +117,7 @@ fn network(plan: &Plan) -> turmoil::Sim<'static> {
     turmoil::Builder::new()
         .rng_seed(plan.seed)
         .epoch(std::time::UNIX_EPOCH)
-        .simulation_duration(STANDS_WITHIN + Duration::from_millis(plan.trouble_ms) + ENDS_WITHIN + COMPARED_WITHIN)
+        .simulation_duration(READY_WITHIN + Duration::from_millis(plan.trouble_ms) + ENDS_WITHIN + COMPARED_WITHIN)
         .tick_duration(TICK)
         .min_message_latency(Duration::ZERO)
         .max_message_latency(Duration::from_millis(plan.latency_max_ms))
@@ -127,7 +127,7 @@ fn network(plan: &Plan) -> turmoil::Sim<'static> {
 }
 
 /// Steps the simulation and injects the planned faults until the final checks are done.
-fn unfold(world: &mut World, plan: &Plan, state: &RunState) -> Result<(), String> {
+fn step_until_done(world: &mut World, plan: &Plan, state: &RunState) -> Result<(), String> {
     let mut began = None;
     let (mut next, mut lasting) = (plan.faults.iter().peekable(), BTreeMap::new());
     loop {
@@ -135,9 +135,9 @@ fn unfold(world: &mut World, plan: &Plan, state: &RunState) -> Result<(), String
         if finished {
             return Ok(());
         }
-        world.look_after();
+        world.supervise();
         if world.sim.elapsed().as_millis().is_multiple_of(100) {
-            world.look_around();
+            world.sample_replicas();
         }
         if world.sim.elapsed().as_millis().is_multiple_of(1_000) {
             tracing::info!(target: "sim", elapsed = ?world.sim.elapsed(), phase = ?*state.phase.borrow(), "goes on");
@@ -297,7 +297,7 @@ impl RunState {
         }
         // No caller waits for children, and neither does a forced cancel.
         while !self.running().await.is_empty() {
-            sleep(LOOK).await;
+            sleep(POLL_INTERVAL).await;
         }
     }
 
@@ -360,7 +360,7 @@ impl RunState {
             if known == nodes && self.moves().await == Some(0) {
                 return;
             }
-            sleep(LOOK).await;
+            sleep(POLL_INTERVAL).await;
         }
     }
 
@@ -390,7 +390,7 @@ impl RunState {
                     RetryingClient::of(&self.shared, 1).call(&request).await;
                 }
             }
-            sleep(LOOK).await;
+            sleep(POLL_INTERVAL).await;
         }
     }
 
@@ -405,7 +405,7 @@ impl RunState {
                 });
                 return checks.flatten().collect();
             }
-            sleep(LOOK).await;
+            sleep(POLL_INTERVAL).await;
         }
         vec!["I7: the replicas did not converge".to_owned()]
     }

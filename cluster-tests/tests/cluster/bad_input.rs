@@ -14,10 +14,10 @@ use tokio::time::{Duration, timeout};
 use super::scene::{Scene, launch, options, until, world};
 
 /// Connections per peer port that send invalid data or nothing.
-const STRANGERS: u64 = 60;
+const INVALID_CONNECTIONS: u64 = 60;
 
 /// Sends invalid data to a peer port, and ignores the response.
-async fn stranger(peer: String, number: u64) {
+async fn send_invalid_data(peer: String, number: u64) {
     let mut rng = SmallRng::seed_from_u64(number);
     let mut garbage = vec![0; 1 << (number % 18)];
     rng.fill_bytes(&mut garbage);
@@ -46,8 +46,8 @@ fn invalid_traffic_on_the_peer_port_does_no_harm() {
         scene.load.shared.progress(60).await;
         let mut strangers = JoinSet::new();
         for node in &scene.nodes {
-            for number in 0..STRANGERS {
-                strangers.spawn(stranger(node.addresses().peer, number));
+            for number in 0..INVALID_CONNECTIONS {
+                strangers.spawn(send_invalid_data(node.addresses().peer, number));
             }
         }
         scene.load.shared.progress(150).await;

@@ -77,14 +77,14 @@ fn shards_of_a_killed_node_fail_over() {
         for node in &scene.nodes {
             assert_eq!(node.terminate().await.unwrap().code(), Some(0), "{} does not end well", node.name());
         }
-        told_to_stop_while_it_opens(&scene.nodes[0]).await;
+        assert_sigterm_during_startup(&scene.nodes[0]).await;
         world.start_all(&launch()).await.unwrap_or_else(|error| panic!("{error}"));
         assert!(scene.load.histories().await == histories, "a stop of all nodes changed a history");
     });
 }
 
 /// Asserts that a node handles `SIGTERM` while it waits for its peers during startup.
-async fn told_to_stop_while_it_opens(node: &Node) {
+async fn assert_sigterm_during_startup(node: &Node) {
     let addresses = node.disk(|disk| Ok(disk.data().join("addresses.json"))).unwrap();
     std::fs::remove_file(&addresses).unwrap();
     node.start(&launch()).unwrap();

@@ -22,7 +22,7 @@ pub const SHARDS: u64 = 4;
 const SLOTS: u64 = 4096;
 const WORKERS: usize = 4;
 /// Polling interval.
-const ASK_EVERY: Duration = Duration::from_millis(100);
+const POLL_INTERVAL: Duration = Duration::from_millis(100);
 
 /// The shard of an execution.
 pub fn shard_of(execution_id: &str) -> u64 {
@@ -50,7 +50,7 @@ pub fn options() -> NodeOptions {
 /// Polls until `holds` is true.
 pub async fn until<F: Future<Output = bool>>(what: &str, mut holds: impl FnMut() -> F) {
     let asked = async {
-        let mut ask = interval(ASK_EVERY);
+        let mut ask = interval(POLL_INTERVAL);
         loop {
             ask.tick().await;
             if holds().await {

@@ -14,7 +14,7 @@ use crate::Request;
 
 const HOUR_MS: u64 = 3_600_000;
 /// Polling interval for the end of the test.
-const LOOK: Duration = Duration::from_millis(200);
+const POLL_INTERVAL: Duration = Duration::from_millis(200);
 
 /// Starts executions, and sometimes cancels or reads them, until the test ends.
 pub async fn run(shared: Arc<Shared>, number: usize, mut rng: SmallRng) {
@@ -50,7 +50,7 @@ pub async fn crowd(shared: Arc<Shared>, number: usize, asleep: u64) {
         start(&shared, &mut client, id, "nap", &json!({"ms": HOUR_MS})).await;
     }
     while !shared.closing() {
-        sleep(LOOK).await;
+        sleep(POLL_INTERVAL).await;
     }
     for id in &ids {
         cancel(&shared, &mut client, id).await;

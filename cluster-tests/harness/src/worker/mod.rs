@@ -28,7 +28,7 @@ mod tasks;
 /// Pause before trying the next node.
 const PAUSE: Duration = Duration::from_millis(20);
 /// Interval between heartbeats, which list all held tokens.
-const SIGN_OF_LIFE: Duration = Duration::from_millis(200);
+const HEARTBEAT_INTERVAL: Duration = Duration::from_millis(200);
 /// A node that does not answer a heartbeat within this time counts as lost.
 const SILENCE_MAX: Duration = Duration::from_secs(3);
 /// Time limit for registration, after which the worker tries another node.

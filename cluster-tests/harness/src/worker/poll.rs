@@ -10,7 +10,7 @@ use tokio::task::JoinSet;
 use tokio::time::{interval, sleep};
 
 use super::tasks::{ActiveTasks, Completion, Report, ReportReply, is_transient};
-use super::{Nodes, PAUSE, SIGN_OF_LIFE, SILENCE_MAX, WELCOME_TIME_MAX, Worker};
+use super::{HEARTBEAT_INTERVAL, Nodes, PAUSE, SILENCE_MAX, WELCOME_TIME_MAX, Worker};
 use crate::{Addresses, Notebook};
 
 /// The long-poll timeout.
@@ -76,7 +76,7 @@ impl Poll {
     }
 
     async fn serve(&mut self, node: &Addresses, finished: &mut mpsc::UnboundedReceiver<Completion>) -> Disconnect {
-        let mut beat = interval(SIGN_OF_LIFE);
+        let mut beat = interval(HEARTBEAT_INTERVAL);
         loop {
             self.ask(node);
             let heard = tokio::select! {

@@ -15,7 +15,7 @@ use tonic::transport::Endpoint;
 use tonic::{Code, Status, Streaming};
 
 use super::tasks::{ActiveTasks, Completion, Report, ReportReply};
-use super::{Job, Nodes, PAUSE, SIGN_OF_LIFE, SILENCE_MAX, WELCOME_TIME_MAX, Worker};
+use super::{HEARTBEAT_INTERVAL, Job, Nodes, PAUSE, SILENCE_MAX, WELCOME_TIME_MAX, Worker};
 use crate::{Addresses, Notebook};
 
 type Sender = mpsc::Sender<WorkerMessage>;
@@ -110,7 +110,7 @@ impl Stream {
         mut stream: Streaming<NodeMessage>,
         finished: &mut mpsc::UnboundedReceiver<Completion>,
     ) {
-        let mut beat = interval(SIGN_OF_LIFE);
+        let mut beat = interval(HEARTBEAT_INTERVAL);
         loop {
             if self.draining && self.tasks.is_empty() {
                 return;
@@ -122,7 +122,7 @@ impl Stream {
                     Err(status) => return self.note(&status),
                 },
                 Some((token, report)) = finished.recv() => self.report(&token, report),
-                _ = beat.tick() => self.signs_of_life(),
+                _ = beat.tick() => self.heartbeat_message(),
             };
             if self.draining {
                 message.slots = 0;
@@ -167,7 +167,7 @@ impl Stream {
     }
 
     /// Builds a message with the session heartbeat, the task heartbeats and all unsent results.
-    fn signs_of_life(&mut self) -> WorkerMessage {
+    fn heartbeat_message(&mut self) -> WorkerMessage {
         let details = self.tasks.details().to_string();
         let sign =
             |token: &String| TaskHeartbeatRequest { token: token.clone(), details: Some(details.clone().into()) };
