@@ -1,10 +1,10 @@
-//! What one element, one step, one undo costs, and that it costs the same however many there are (L6: constant cost
-//! per element).
+//! Measures the cost per element, step and compensation, which must not depend on their number (L6).
 //!
-//! First the ratios: each story at its small and its large size, the same amount of work each, the median of several
-//! rounds. Above 1.2 for a fan-out the bench exits 1. Then Criterion's own figures; `RATIOS_ONLY=1` leaves them out.
+//! The bench first prints ratios. Each scenario runs at a small and a large size with the same total work, and the
+//! median of several rounds counts. A fan-out ratio above 1.2 makes the bench exit with 1. Criterion's measurements
+//! follow, unless `RATIOS_ONLY=1` is set.
 
-#![allow(clippy::disallowed_methods)] // a bench measures time; nothing here decides
+#![allow(clippy::disallowed_methods)] // a bench measures time and makes no workflow decisions
 #![allow(clippy::unwrap_used, clippy::expect_used, clippy::print_stdout)]
 
 use std::sync::Arc;
@@ -20,30 +20,30 @@ use workflow::key::Key;
 use workflow::state::ReadRows;
 use workflow::value::Payload;
 
-#[path = "../tests/shelf/mod.rs"]
-mod shelf;
+#[path = "../tests/memory_store/mod.rs"]
+mod memory_store;
 
-/// A large fan-out may cost this many times what a small one does, per element.
+/// Maximum ratio of the per-element cost of a large fan-out to that of a small one.
 const RATIO_MAX: f64 = 1.2;
 
 const ROUNDS: usize = 7;
 
-/// What is measured.
+/// A benchmark scenario.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Story {
-    /// A fan-out to its end, every element in flight.
+    /// A complete fan-out with every element in flight.
     AllInFlight,
-    /// A fan-out to its end, a thousand elements in flight.
+    /// A complete fan-out with the default concurrency of 1,000.
     Default,
-    /// The same at the limit of a fan-out.
+    /// Like `Default`, with the maximum number of elements.
     Widest,
-    /// Steps one after another.
+    /// Sequential steps.
     Chain,
     /// Iterations of a repeat, each with a task.
     Repeat,
-    /// Signals that are buffered, then taken one after another.
+    /// Signals that are buffered, then consumed one by one.
     Signals,
-    /// Every element is done, then all of them are undone.
+    /// Every element succeeds, then all are compensated.
     Undo,
     /// Every element is open, then the run is cancelled.
     Close,
@@ -119,7 +119,7 @@ impl Story {
     }
 }
 
-/// A run whose worker does everything at once.
+/// A run whose tasks complete immediately.
 struct Line {
     run: Run,
     ready: std::collections::VecDeque<Key>,
@@ -154,15 +154,15 @@ impl Line {
         }
     }
 
-    fn hand_over(&mut self) -> Option<Token> {
+    fn dispatch(&mut self) -> Option<Token> {
         let unit = self.ready.pop_front()?;
         Some(self.give(DispatchTask { unit: &unit, worker_id: "w", worker_session: "s", nonce: [1; 8] }))
     }
 
-    /// Hands over everything that is ready, then completes it, until nothing more comes.
+    /// Dispatches and completes ready tasks until none is left or `until` holds.
     fn work(&mut self, until: impl Fn(&Self) -> bool) {
         while !until(self) {
-            let tokens: Vec<Token> = std::iter::from_fn(|| self.hand_over()).collect();
+            let tokens: Vec<Token> = std::iter::from_fn(|| self.dispatch()).collect();
             if tokens.is_empty() {
                 return;
             }
@@ -174,7 +174,7 @@ impl Line {
     }
 }
 
-/// One run of the story; the time of what it is about, and the nodes that deciding all of it visited.
+/// Runs a scenario once. Returns the duration of its measured phase and the number of nodes visited by the whole run.
 fn tell(story: Story, definition: &Arc<Definition>, size: usize) -> (Duration, u64) {
     let cancel = || Cancel { reason: "bench".into(), force: false };
     let begin = Instant::now();
@@ -197,7 +197,7 @@ fn tell(story: Story, definition: &Arc<Definition>, size: usize) -> (Duration, u
             begin.elapsed()
         }
         Story::Undo => {
-            // The last step stays open, so that the run is there to be cancelled.
+            // The last step stays open, so that the run can still be cancelled.
             line.ready.retain(|unit| &**unit != "last");
             line.work(|_| false);
             let begin = Instant::now();
@@ -210,7 +210,7 @@ fn tell(story: Story, definition: &Arc<Definition>, size: usize) -> (Duration, u
     (took, line.run.work().visited)
 }
 
-/// Nanoseconds per unit, the same amount of work whatever the size.
+/// Nanoseconds per unit. Small sizes are repeated, so that the total work is the same.
 fn per_unit(story: Story, definition: &Arc<Definition>, size: usize) -> f64 {
     let runs = story.sizes().1 / size;
     let took: Duration = (0..runs).map(|_| tell(story, definition, size).0).sum();
@@ -222,7 +222,7 @@ fn median(mut values: Vec<f64>) -> f64 {
     values[values.len() / 2]
 }
 
-/// Whether a fan-out costs as much per element as it may.
+/// Prints the ratios. Returns true if the fan-out ratios and the wake-up cost are within their limits.
 fn ratios() -> bool {
     let mut fits = true;
     for story in STORIES {
@@ -233,7 +233,7 @@ fn ratios() -> bool {
             .collect();
         let at_small = median(rounds.iter().map(|round| round.0).collect());
         let at_large = median(rounds.iter().map(|round| round.1).collect());
-        // Both sizes of one round met the same machine.
+        // Compare within a round, where both sizes ran under the same machine load.
         let ratio = median(rounds.iter().map(|(small, large)| large / small).collect());
         let visited = |definition, size| tell(story, definition, size).1 as f64 / size as f64;
         let (few, many) = (visited(&definitions.0, small), visited(&definitions.1, large));
@@ -246,14 +246,14 @@ fn ratios() -> bool {
     fits & waking()
 }
 
-/// Whether an execution with nearly as many events as there may be wakes up from as few rows as a young one.
+/// Returns true if waking an execution near the history limit reads as many rows as waking a new one.
 fn waking() -> bool {
     let (young, old) = (woken_after(10), woken_after(198_000));
     println!("Waking: {} rows are read after {} events, {} after {}", young.1, young.0, old.1, old.0);
     young.1 == old.1
 }
 
-/// Events that lie behind, and rows read to wake up and take a signal.
+/// Returns the history length, and the rows read to wake the run and handle a signal.
 fn woken_after(elements: usize) -> (u64, u64) {
     let each = |id: &str, count: usize| {
         let steps: Vec<Json> = (0..3).map(|n| json!({"id": format!("{id}{n}"), "compute": "1"})).collect();
@@ -269,14 +269,14 @@ fn woken_after(elements: usize) -> (u64, u64) {
     });
     let definition = Arc::new(document::compile(&document.to_string(), Format::Json).unwrap().remove(0).definition);
     let mut line = Line::start(&definition);
-    let shelf = Arc::new(shelf::Shelf::default());
-    shelf.store(line.run.take_changes());
-    shelf.take_reads();
-    let rows: Arc<dyn ReadRows> = shelf.clone();
+    let store = Arc::new(memory_store::MemoryStore::default());
+    store.apply(line.run.take_changes());
+    store.take_reads();
+    let rows: Arc<dyn ReadRows> = store.clone();
     let mut run = Run::asleep(definition, "bench", &rows, false).unwrap().unwrap();
     let events = run.state().head.seq;
     run.handle(1_000, SendSignal { name: "go".into(), payload: Payload::null(), dedup_id: None }).unwrap();
-    (events, shelf.take_reads())
+    (events, store.take_reads())
 }
 
 fn figures(criterion: &mut Criterion) {

@@ -1,5 +1,4 @@
-//! Documents of every kind that the language has, each with its cases: the engine must do what they say, and after
-//! each command its history must add up to its state.
+//! Runs the test cases in `examples/`. Each must pass, and after each command the history must fold to the state.
 
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
@@ -8,7 +7,7 @@ use std::sync::Arc;
 use workflow::case::{self, Checks};
 use workflow::document::{self, Format};
 
-/// The cases of one document and their differences.
+/// Runs the cases of one document. Returns their number and the failed expectations.
 fn run(document: &Path, cases: &Path) -> (usize, Vec<String>) {
     let source = std::fs::read_to_string(document).unwrap();
     let compiled = document::compile(&source, Format::Yaml).unwrap_or_else(|faults| panic!("{document:?}:\n{faults}"));
@@ -27,13 +26,13 @@ fn run(document: &Path, cases: &Path) -> (usize, Vec<String>) {
     (cases.len(), differences)
 }
 
-/// The files of a folder of `examples/` whose names end so.
+/// The files in `folder` with the given suffix.
 fn ending(folder: &Path, ending: &str) -> BTreeSet<PathBuf> {
     let files = std::fs::read_dir(folder).unwrap().map(|entry| entry.unwrap().path());
     files.filter(|file| file.to_string_lossy().ends_with(ending)).collect()
 }
 
-/// Runs the cases beside every document of a folder of `examples/`: how many there were, and of how many documents.
+/// Runs the cases of every document in a folder of `examples/`. Returns the numbers of cases and documents.
 fn run_all(folder: &str) -> (usize, usize) {
     let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("../examples").join(folder);
     let beside = ending(&folder, ".test.yaml");
@@ -52,26 +51,26 @@ fn run_all(folder: &str) -> (usize, usize) {
 }
 
 #[test]
-fn the_first_workflow_does_what_its_page_says() {
+fn first_workflow_cases_pass() {
     assert_eq!(run_all("first-workflow"), (6, 1), "cases and documents");
 }
 
 #[test]
-fn a_workflow_without_workers_does_what_its_cases_say() {
+fn webhook_cases_pass() {
     assert_eq!(run_all("webhook"), (5, 1), "cases and documents: none is lost");
 }
 
 #[test]
-fn every_example_of_the_language_does_what_its_cases_say() {
+fn language_cases_pass() {
     assert_eq!(run_all("language"), (134, 47), "cases and documents: none is lost");
 }
 
 #[test]
-fn every_example_of_the_guide_does_what_its_cases_say() {
+fn guide_cases_pass() {
     assert_eq!(run_all("guide"), (98, 33), "cases and documents: none is lost");
 }
 
 #[test]
-fn every_recipe_does_what_its_cases_say() {
+fn recipe_cases_pass() {
     assert_eq!(run_all("recipes"), (59, 16), "cases and documents: none is lost");
 }

@@ -1,5 +1,5 @@
-//! Histories that releases have left, decided again: at each place this version decides exactly the event that stands
-//! there. An execution that began under an old version goes on under a new one (L16).
+//! Replays the histories of released versions. This version must decide the same event at every position, so that
+//! executions continue after an upgrade (L16).
 
 use std::collections::HashMap;
 use std::fs;
@@ -30,7 +30,7 @@ fn definitions(directory: &Path) -> HashMap<String, Definition> {
 }
 
 #[test]
-fn histories_of_old_versions_are_decided_the_same() {
+fn histories_of_old_versions_replay() {
     let compat = Path::new(env!("CARGO_MANIFEST_DIR")).join("../compat");
     let mut events = 0;
     for version in fs::read_dir(compat).unwrap() {

@@ -1,5 +1,5 @@
-//! What follows from one command may be cut into several batches; a process that is killed between two of them leaves
-//! a history that another goes on with as if nothing had happened (L12).
+//! The events of one command may be cut into several batches. If the process is killed between two of them, another
+//! process continues with the same history (L12).
 
 use std::io::Write;
 use std::path::Path;
@@ -21,7 +21,7 @@ steps:
   - {id: all, for: {each: "range(2500)", concurrency: 10000}, task: m.do, input: {i: "${item}"}}
 "#;
 
-/// Tells the child process where to write; without it the child's part of this test is nothing.
+/// Environment variable with the child process's output path. If it is unset, the child test does nothing.
 const FILE: &str = "ORBIT_CUT_BATCH_FILE";
 
 fn definition() -> Arc<Definition> {
@@ -49,7 +49,7 @@ fn child_writes_one_batch_and_is_killed() {
 }
 
 #[test]
-fn a_killed_process_loses_no_decision_of_a_cut_batch() {
+fn killed_process_loses_no_decision_of_a_cut_batch() {
     let dir = tempfile::tempdir().unwrap();
     let file = dir.path().join("history.jsonl");
     let child = Process::new(std::env::current_exe().unwrap())
@@ -72,7 +72,7 @@ fn a_killed_process_loses_no_decision_of_a_cut_batch() {
     assert_eq!(run.state(), uninterrupted.state());
 }
 
-/// Later batches, each within its bound; together they come to the fixpoint.
+/// Collects the remaining batches up to the fixpoint, and checks the size of each.
 fn go_on(run: &mut Run, history: &mut Vec<Recorded>) {
     loop {
         let mut batch = run.proceed(1_000);
@@ -90,13 +90,13 @@ fn read(file: &Path) -> Vec<Recorded> {
 }
 
 #[test]
-fn a_cut_history_is_decided_like_any_other() {
+fn next_event_follows_from_a_prefix_of_a_batch() {
     let definition = definition();
     let mut run = Run::new(Arc::clone(&definition), "x");
     let mut batch = start(&mut run);
     let mut events = std::mem::take(&mut batch.events);
     events.truncate(300);
-    // Not checked to its end: the end is no fixpoint. Every prefix is.
+    // A truncated history is not at a fixpoint, so a full replay does not apply. Check one prefix instead.
     let state = Execution::fold(&events[..200]);
     let next = workflow::decide::next_event(&definition, &state, "x", 1_000).unwrap();
     assert_eq!(next, events[200].event);

@@ -1,8 +1,8 @@
-//! A second implementation of the language, in Python, runs random documents against random workers, callers and
-//! disturbances and writes down commands and histories; the engine must write the same events (L4: the order of events
-//! is a function of the state alone).
+//! Differential test against the Python model. The model runs random documents with random workers, callers and faults,
+//! and records commands and histories. The engine must write the same events, because their order depends only on the
+//! state (L4).
 //!
-//! `DIFFERENTIAL_SEEDS=first..end` chooses the seeds; a failing one prints the command that runs it again.
+//! `DIFFERENTIAL_SEEDS=first..end` selects the seeds. A failing seed prints the command that repeats it.
 
 use std::collections::{BTreeMap, HashMap};
 use std::path::{Path, PathBuf};
@@ -22,19 +22,19 @@ use workflow::state::{Execution, Status};
 use workflow::value::{Payload, Value};
 
 use crate::history;
+use crate::memory_store;
 use crate::properties::constructs::Constructs;
 use crate::properties::outline::Outline;
-use crate::shelf;
 
-/// A short form: `make long PART=differential` runs many more. On two free cores it takes two minutes.
+/// The default seeds, which take two minutes on two idle cores. `make long PART=differential` runs many more.
 const SEEDS: std::ops::Range<u32> = 0..4_000;
 
-/// How often each construct that the model's documents have must have occurred in the short form.
+/// Minimum number of events per construct with the default seeds.
 const ENOUGH: u64 = 20;
 const WORKERS: u32 = 2;
 
 #[test]
-fn the_second_implementation_writes_the_same_events() {
+fn engine_and_model_write_the_same_events() {
     let seeds = std::env::var("DIFFERENTIAL_SEEDS").map_or(SEEDS, |text| {
         let (first, end) = text.split_once("..").expect("DIFFERENTIAL_SEEDS=first..end");
         first.parse().unwrap()..end.parse().unwrap()
@@ -69,7 +69,7 @@ fn the_second_implementation_writes_the_same_events() {
     }
 }
 
-/// What occurred, how often.
+/// Counts of events, runs and constructs.
 #[derive(Default)]
 struct Table {
     events: u64,
@@ -111,7 +111,7 @@ fn model() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/model")
 }
 
-/// Emits and compares in pieces, so that little lies on the disk at a time.
+/// Generates and compares the seeds in chunks, to limit disk usage.
 fn compare(seeds: std::ops::Range<u32>) -> Table {
     let mut table = Table::default();
     let dir = std::env::temp_dir().join(format!("orbit-differential-{}-{}", std::process::id(), seeds.start));
@@ -173,14 +173,15 @@ fn compare_file(seed: u32, text: &str, table: &mut Table) {
         table.runs += 1;
         let outline = &outlines[&run.run.definition().name];
         run.history.iter().for_each(|recorded| table.constructs.note(outline, &recorded.event));
-        // Walking over everything at each event is slow; a part of the runs is enough to see a forgotten edge.
+        // A full walk per event is slow. A sample of the runs is enough to find a dependency that the work queue
+        // misses.
         if seed.is_multiple_of(4) {
             run.check();
         }
     }
 }
 
-/// What the engine refuses at registration and the model only when it is evaluated.
+/// An error that the engine reports at registration, but the model only at evaluation.
 const SEEN_EARLIER: &str = "`steps` is no value by itself";
 
 fn compile(seed: u32, document: &Json) -> Option<Definition> {
@@ -194,7 +195,7 @@ fn compile(seed: u32, document: &Json) -> Option<Definition> {
     }
 }
 
-/// The model evaluates an `input` beside an undo by signal, though it has no use for it; that may fail.
+/// The model evaluates the unused `input` of a signal compensation, which may fail.
 fn evaluates_an_input_in_vain(document: &Json) -> bool {
     let undo = document.get("compensate").filter(|undo| undo.get("signal").is_some());
     if undo.is_some_and(|undo| undo["input"].to_string().contains("output.n")) {
@@ -212,16 +213,16 @@ struct Replayed {
     seed: u32,
     run: Run,
     history: Vec<Recorded>,
-    /// The model's token → ours.
+    /// Maps the model's tokens to the engine's.
     tokens: HashMap<String, String>,
-    /// Where the run sleeps between commands, for some seeds.
-    shelf: Option<Arc<shelf::Shelf>>,
+    /// For some seeds, the store from which the run is reloaded between commands.
+    store: Option<Arc<memory_store::MemoryStore>>,
 }
 
 impl Replayed {
     fn new(seed: u32, run: Run) -> Self {
-        let shelf = seed.is_multiple_of(3).then(Arc::default);
-        Self { seed, run, history: Vec::new(), tokens: HashMap::new(), shelf }
+        let store = seed.is_multiple_of(3).then(Arc::default);
+        Self { seed, run, history: Vec::new(), tokens: HashMap::new(), store }
     }
 
     fn replay(&mut self, line: &Json, table: &mut Table) {
@@ -253,7 +254,7 @@ impl Replayed {
         assert!(faults.is_empty(), "{place}: {faults:?}");
     }
 
-    /// Folding gives the state, and walking over everything gives each event of the history.
+    /// Checks that the history replays and folds to the state.
     fn check(&self) {
         let place = format!("seed {}, {}", self.seed, self.run.execution_id());
         history::check(self.run.definition(), self.run.execution_id(), &self.history, &place);
@@ -284,11 +285,11 @@ impl Replayed {
         }
     }
 
-    /// Stores what changed, forgets the run and wakes it up with nothing but its head: the same must follow.
+    /// Stores the changes, drops the run and reloads it with only its head in memory. Later events must not change.
     fn sleep(&mut self, unfinished: bool) {
-        let Some(shelf) = &self.shelf else { return };
-        shelf.store(self.run.take_changes());
-        let rows: Arc<dyn workflow::state::ReadRows> = shelf.clone();
+        let Some(store) = &self.store else { return };
+        store.apply(self.run.take_changes());
+        let rows: Arc<dyn workflow::state::ReadRows> = store.clone();
         let (definition, id) = (Arc::clone(self.run.definition()), self.run.execution_id().to_owned());
         self.run = Run::asleep(definition, id, &rows, unfinished).unwrap().expect("it was stored");
         assert_eq!(rows.failure(), None);
@@ -419,7 +420,7 @@ fn brief(line: &Json) -> String {
     line.to_string()
 }
 
-/// What may differ is taken out: what the model leaves out, tokens, and the words of messages that Orbit makes.
+/// Normalises an event: drops nulls, fields that the model omits and Orbit's own error messages, and maps tokens.
 fn normal(event: &Json, tokens: &HashMap<String, String>) -> Value {
     let mut event = event.clone();
     let members = event.as_object_mut().unwrap();
@@ -435,7 +436,7 @@ fn normal(event: &Json, tokens: &HashMap<String, String>) -> Value {
     for name in ["error", "failure"] {
         let Some(error) = members.get_mut(name).and_then(Json::as_object_mut) else { continue };
         if name == "failure" {
-            // The page names reason, code, message and details; the model passes the whole error on.
+            // The reference lists only reason, code, message and details, but the model copies the whole error.
             error.remove("retryable");
         }
         if error.get("code").is_some_and(makes_its_own) {

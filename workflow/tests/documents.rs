@@ -1,5 +1,5 @@
-//! Documents as authors write them: every example has the normal form that it had when it was released, every broken
-//! document is refused where it is broken, and the JSON Schema for editors agrees.
+//! Document compilation. Examples keep their released normal form, invalid documents are rejected at the right
+//! position, and the JSON Schema for editors agrees with the compiler.
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -11,7 +11,7 @@ use workflow::contract::Contract;
 use workflow::definition::Definition;
 use workflow::document::{Compiled, Format, JSON_SCHEMA, compile};
 
-/// Every document of the examples that show the language.
+/// The documents in `examples/language`, by name.
 fn sources() -> BTreeMap<String, String> {
     let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("../examples/language");
     let mut found = BTreeMap::new();
@@ -30,10 +30,10 @@ fn compiled(name: &str, source: &str) -> Vec<Compiled> {
     compile(source, Format::Yaml).unwrap_or_else(|faults| panic!("{name}:\n{faults}"))
 }
 
-/// A released normal form never changes: its hash is what executions are pinned to.
+/// A released normal form never changes, because executions are pinned to its hash.
 #[test]
-#[allow(clippy::disallowed_methods)] // A test may be told from outside to write files that are missing.
-fn normal_forms_are_those_that_were_released() {
+#[allow(clippy::disallowed_methods)] // Reads `UPDATE_GOLDEN`.
+fn normal_forms_match_the_golden_files() {
     let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/golden/normal_form");
     for (name, source) in sources() {
         let documents = compiled(&name, &source);
@@ -55,7 +55,7 @@ fn normal_forms_are_those_that_were_released() {
 }
 
 #[test]
-fn the_normal_form_of_a_normal_form_is_itself() {
+fn normal_form_compiles_to_itself() {
     for (name, source) in sources() {
         for document in compiled(&name, &source) {
             for format in [Format::Json, Format::Yaml] {
@@ -68,9 +68,9 @@ fn the_normal_form_of_a_normal_form_is_itself() {
     }
 }
 
-/// A node that has only the stored normal form decides as the one that compiled the source.
+/// A node that has only the stored normal form must decide like the node that compiled the source.
 #[test]
-fn a_definition_is_built_from_the_normal_form_alone() {
+fn definition_is_built_from_the_normal_form_alone() {
     for (name, source) in sources() {
         for document in compiled(&name, &source) {
             let built = Definition::from_normal_form(&document.normal_form).unwrap();
@@ -87,7 +87,7 @@ fn a_definition_is_built_from_the_normal_form_alone() {
     }
 }
 
-/// A definition without its hash map, whose order is random.
+/// Formats a definition without its hash map, whose order is random.
 struct Sorted<'a>(&'a Definition);
 
 impl std::fmt::Debug for Sorted<'_> {
@@ -99,7 +99,7 @@ impl std::fmt::Debug for Sorted<'_> {
 }
 
 #[test]
-fn a_broken_normal_form_is_an_error_and_no_panic() {
+fn invalid_normal_form_is_an_error_not_a_panic() {
     for text in ["", "[]", "{}", r#"{"steps": [{}]}"#, r#"{"steps": [{"id": "a"}]}"#] {
         assert!(Definition::from_normal_form(text).is_err(), "{text}");
     }
@@ -134,7 +134,7 @@ fn bad_documents() -> Vec<Refused> {
 }
 
 #[test]
-fn broken_documents_are_refused_where_they_are_broken() {
+fn invalid_documents_are_rejected_at_the_right_position() {
     let rows = bad_documents();
     assert!(rows.len() > 180);
     for row in rows {
@@ -163,7 +163,7 @@ impl Refused {
     }
 }
 
-/// Documents that are too long to be written down.
+/// Generates documents that are too long for `bad_documents.toml`.
 fn generated(name: &str) -> String {
     const HEAD: &str = "name: a\nversion: 1.0.0\n";
     const STEPS: &str = "steps: [{id: one, sleep: 1s}]\n";
@@ -199,7 +199,7 @@ fn schema() -> Contract {
 }
 
 #[test]
-fn the_json_schema_takes_every_document_and_its_normal_form() {
+fn json_schema_accepts_valid_documents_and_normal_forms() {
     let schema = schema();
     for (name, source) in sources() {
         for document in compiled(&name, &source) {
@@ -213,9 +213,9 @@ fn the_json_schema_takes_every_document_and_its_normal_form() {
     }
 }
 
-/// What one place alone shows, the schema refuses exactly when the compiler does; what needs more is the compiler's.
+/// The schema rejects structural errors like the compiler. Only the compiler finds semantic errors.
 #[test]
-fn the_json_schema_refuses_what_it_can_see() {
+fn json_schema_rejects_structural_errors() {
     let schema = schema();
     let (mut seen, mut unseen) = (0, 0);
     for row in plain_documents_that_are_refused() {
@@ -241,7 +241,7 @@ fn plain_documents() -> Vec<(&'static str, String)> {
     ]
 }
 
-/// (what, document, whether form alone shows it)
+/// Rows of description, document, and whether the error is structural.
 fn plain_documents_that_are_refused() -> Vec<(&'static str, String, bool)> {
     let whole = |step: Json| json!({ "name": "a", "version": "1.0.0", "steps": [step] }).to_string();
     let rows = vec![

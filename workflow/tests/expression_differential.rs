@@ -1,6 +1,6 @@
-//! Two implementations of the expressions, one answer: some thousands of random expressions, well and ill typed, are
-//! evaluated here and by the independent second implementation of the language in Python under `tests/model/`.
-//! Values must be the same, and errors must be errors on both sides; what they say does not matter.
+//! Differential test of expressions. Thousands of random expressions, some ill-typed, are evaluated by the engine and
+//! by the Python model in `tests/model/`. Values must be equal, and errors must occur on both sides. Error messages are
+//! not compared.
 
 use std::collections::BTreeMap;
 use std::fs::File;
@@ -19,7 +19,7 @@ const SCOPE: &str = r#"{
     "item": 5, "output": {"status": 200, "body": "{\"x\": 1}"}, "none": null, "words": ["b", "a", "c", "a"]
 }"#;
 
-/// Where the second implementation is known to differ, and why it may: a part of the expression, or of the error there.
+/// Known deviations of the model: a substring of the expression or of the model's error, and the reason.
 const DEVIATIONS: &[(&str, &str)] = &[
     ("bool(", "Python finds 1 where it looks up True; CEL's bool() knows booleans and strings only"),
     ("in none", "L16 names `in` among the operators that take null: nothing is in it; there null is refused"),
@@ -27,11 +27,11 @@ const DEVIATIONS: &[(&str, &str)] = &[
     ("sum() %", "an integer sum beyond i64 is a double (L2), which `%` refuses; Python's integers have no end"),
 ];
 
-/// What the second implementation says: the value, or why there is none.
+/// The model's value or error message.
 type Answer = Result<Value, String>;
 
 #[test]
-fn both_implementations_agree() {
+fn engine_and_model_evaluate_expressions_alike() {
     let mut random = Random(0x0b17);
     let mut questions = (0..EXPRESSIONS).map(|_| (false, random.any(4))).collect::<Vec<_>>();
     questions.extend((0..TEMPLATES).map(|_| (true, random.template())));
@@ -58,7 +58,7 @@ fn scope() -> BTreeMap<String, Value> {
 
 fn evaluate(is_template: bool, text: &str, scope: &BTreeMap<String, Value>) -> Option<Value> {
     if is_template {
-        // Pieces may meet as `$` and `{`: what opens and does not close is an error on both sides.
+        // Adjacent pieces may form an unclosed `${`, which is an error on both sides.
         return Template::text(text).ok()?.evaluate(scope).ok();
     }
     let expression = Expression::compile(text).unwrap_or_else(|fault| panic!("{text}: {fault}"));
@@ -71,7 +71,7 @@ fn ask_python(questions: &[(bool, String)]) -> Vec<Answer> {
         let key = if *is_template { "template" } else { "expression" };
         lines += &format!("\n{}", serde_json::json!({ key: text }));
     }
-    // A file, because a pipe that nobody reads yet does not hold it all.
+    // Use a file, because the input would overflow a pipe that is not being read yet.
     let asked = concat!(env!("CARGO_TARGET_TMPDIR"), "/expressions.jsonl");
     std::fs::write(asked, lines).unwrap();
     let output = Command::new("python3")
@@ -91,7 +91,7 @@ fn ask_python(questions: &[(bool, String)]) -> Vec<Answer> {
     answers
 }
 
-/// A small generator (splitmix64): the same expressions on every machine and in every run.
+/// A splitmix64 generator, so that the expressions are the same on every machine and in every run.
 struct Random(u64);
 
 impl Random {
@@ -110,16 +110,16 @@ impl Random {
         from[self.below(from.len())]
     }
 
-    /// A pattern in which `N`, `S`, `B`, `L`, `M`, `A` stand for an expression of that kind, mostly.
+    /// Expands `N`, `S`, `B`, `L`, `M` and `A` in a pattern to a number, string, boolean, list, map or any expression.
     fn fill(&mut self, pattern: &str, depth: usize) -> String {
         let next = pattern.chars().skip(1).chain([' ']);
         pattern
             .chars()
             .zip(next)
             .map(|(c, next)| match c {
-                // As in `lowerAscii`.
+                // The capital is part of a name, as in `lowerAscii`.
                 _ if next.is_ascii_lowercase() => c.to_string(),
-                // One in thirty is of the wrong kind.
+                // One in thirty has a random type.
                 'N' | 'S' | 'B' | 'L' | 'M' if self.below(30) == 0 => self.any(depth),
                 'N' => self.number(depth),
                 'S' => self.text(depth),

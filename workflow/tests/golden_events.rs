@@ -1,5 +1,5 @@
-//! Every event in every shape that it has, as it stands in histories. A released line is never edited: histories that
-//! were written with it must be read for ever. `UPDATE_GOLDEN=1` adds lines that are missing and changes none.
+//! Golden JSON for every shape of every event. Never edit a released line, because stored histories must stay readable.
+//! `UPDATE_GOLDEN=1` only adds missing lines.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
@@ -29,7 +29,7 @@ fn queue() -> Queue {
     Queue { task: "pay.charge".into(), version: Some("1.0.0".into()), language: Some("python".into()) }
 }
 
-/// The shapes, by a name of their own.
+/// All event shapes, each with a unique name.
 fn shapes() -> Vec<(&'static str, Event)> {
     let mut shapes = workflow_shapes();
     shapes.extend(attempt_shapes());
@@ -210,7 +210,7 @@ fn undo_shapes() -> Vec<(&'static str, Event)> {
 }
 
 #[test]
-fn every_event_is_as_it_was_released() {
+fn events_match_the_golden_file() {
     let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/golden/events.jsonl");
     let mut golden: BTreeMap<String, String> = std::fs::read_to_string(&path)
         .unwrap_or_default()
@@ -240,7 +240,7 @@ fn every_event_is_as_it_was_released() {
 }
 
 #[test]
-fn what_is_no_event_is_refused_with_a_reason() {
+fn invalid_event_is_rejected_with_a_reason() {
     let unknown = Recorded::from_json(r#"{"seq":1,"timestamp_ms":1,"type":"StepSolved","step":"a"}"#).unwrap_err();
     assert_eq!(unknown.to_string(), "unknown event type \"StepSolved\"; it may need a newer version of Orbit");
     for text in ["", "{}", "[]", r#"{"seq":1,"timestamp_ms":1,"type":"StepOpened"}"#] {

@@ -1,4 +1,4 @@
-//! Nothing grows without bound: histories and payloads (L12, L13).
+//! Size limits of histories and payloads (L12, L13).
 
 use std::sync::Arc;
 
@@ -28,7 +28,7 @@ fn take(run: &mut Run, mut batch: Batch, history: &mut Vec<Recorded>) {
     }
 }
 
-fn hand_over(run: &mut Run, unit: &str, history: &mut Vec<Recorded>) -> Token {
+fn dispatch(run: &mut Run, unit: &str, history: &mut Vec<Recorded>) -> Token {
     let offer = DispatchTask { unit, worker_id: "w", worker_session: "s", nonce: [1; 8] };
     let (token, batch) = run.handle(0, offer).unwrap();
     take(run, batch, history);
@@ -44,7 +44,7 @@ steps:
   - {id: spin, after: [paid], compute: "iteration", repeat: {until: "false", max: 10000}}
 "#;
 
-/// `repeat` is no attribute of a computation: the loop goes around a block.
+/// `compute` does not allow `repeat`, so this loop wraps it in a block.
 const SPINNING: &str = r#"
 name: spinning
 version: 1.0.0
@@ -58,11 +58,11 @@ steps:
 "#;
 
 #[test]
-fn a_history_at_its_limit_closes_the_run_and_undoes_what_happened() {
+fn history_limit_fails_the_run_and_compensates() {
     assert!(document::compile(ENDLESS, Format::Yaml).is_err());
     let limits = Limits { history_events_max: 500, ..Limits::default() };
     let (mut run, mut history) = run(SPINNING, limits);
-    let token = hand_over(&mut run, "paid", &mut history);
+    let token = dispatch(&mut run, "paid", &mut history);
     let (_, batch) = run.handle(0, Complete { token: &token, output: Payload::null() }).unwrap();
     take(&mut run, batch, &mut history);
     let closing = history.iter().find_map(|recorded| match &recorded.event {
@@ -73,8 +73,8 @@ fn a_history_at_its_limit_closes_the_run_and_undoes_what_happened() {
     assert_eq!(closing.error.as_ref().unwrap().code, "HISTORY_LIMIT");
     assert_eq!(seq, 501, "at the limit, not somewhere beyond");
 
-    // Undo is exempt: it is how the run ends.
-    let token = hand_over(&mut run, "compensate:paid", &mut history);
+    // Compensations are exempt from the limit, because the run needs them to end.
+    let token = dispatch(&mut run, "compensate:paid", &mut history);
     let (_, batch) = run.handle(0, Complete { token: &token, output: Payload::null() }).unwrap();
     take(&mut run, batch, &mut history);
     assert_eq!(run.state().head.status, RunStatus::Failed);
@@ -82,10 +82,10 @@ fn a_history_at_its_limit_closes_the_run_and_undoes_what_happened() {
 }
 
 #[test]
-fn bytes_count_too_and_a_full_history_can_be_cancelled() {
+fn history_byte_limit_applies_and_a_full_history_can_be_cancelled() {
     let limits = Limits { history_bytes_max: 1 << 16, ..Limits::default() };
     let (mut run, mut history) = run(SPINNING, limits);
-    let token = hand_over(&mut run, "paid", &mut history);
+    let token = dispatch(&mut run, "paid", &mut history);
     let (_, batch) = run.handle(0, Complete { token: &token, output: Payload::null() }).unwrap();
     take(&mut run, batch, &mut history);
     assert!(history.len() < 700, "100 bytes an event, at least: {}", history.len());
@@ -95,7 +95,7 @@ fn bytes_count_too_and_a_full_history_can_be_cancelled() {
 }
 
 #[test]
-fn a_computed_value_over_the_limit_fails_its_step() {
+fn computed_value_over_the_limit_fails_its_step() {
     let document = r#"
 name: large
 version: 1.0.0
@@ -108,7 +108,7 @@ result: {code: "${steps.x.error.code}"}
 }
 
 #[test]
-fn an_output_over_the_limit_ends_the_attempt_and_leaves_the_outcome_unknown() {
+fn output_over_the_limit_ends_the_attempt_and_leaves_the_outcome_unknown() {
     let document = r#"
 name: large
 version: 1.0.0
@@ -116,7 +116,7 @@ tasks: {t.a: {version: 1.0.0}}
 steps: [{id: x, task: t.a}]
 "#;
     let (mut run, mut history) = run(document, Limits::default());
-    let token = hand_over(&mut run, "x", &mut history);
+    let token = dispatch(&mut run, "x", &mut history);
     let output = Payload::parse(&format!("\"{}\"", "a".repeat(3 << 20))).unwrap();
     let (answer, batch) = run.handle(0, Complete { token: &token, output }).unwrap();
     take(&mut run, batch, &mut history);
@@ -125,10 +125,10 @@ steps: [{id: x, task: t.a}]
     assert_eq!(run.state().head.error.as_ref().unwrap().code, "PAYLOAD_TOO_LARGE", "not retried");
 }
 
-/// A redrive of a long execution counted every block of it anew and wrote them all: 49 MB for a million events, more
-/// than an entry of the log may have.
+/// Regression: a redrive recounted and rewrote every block. For a million events that was 49 MB, which exceeds the
+/// limit of a log entry.
 #[test]
-fn a_redrive_writes_what_it_changes_and_not_the_whole_execution() {
+fn redrive_writes_only_the_rows_that_it_changes() {
     let written = |iterations: u32| {
         let document = format!(
             "name: long\nversion: 1.0.0\nsteps:\n  - id: spin\n    repeat: {{until: 'iteration == {iterations}'}}\n    \

@@ -2,24 +2,24 @@
 #![allow(clippy::unwrap_used, clippy::expect_used, clippy::print_stdout)]
 
 mod history;
-mod shelf;
+mod memory_store;
 
-mod asleep;
 mod cases;
 mod compat;
+mod control_flow;
 mod cut_batch;
 mod differential;
 mod documents;
 mod expression_differential;
 mod golden_events;
-mod hostile;
 mod keys;
-mod language_a;
-mod language_b;
+mod language;
 mod limits;
+mod outer_done_when;
 mod properties;
-mod ready;
+mod queue_order;
 mod replay;
-mod waiting;
+mod signal_cost;
+mod stored_runs;
+mod untrusted_input;
 mod warnings;
-mod watches;

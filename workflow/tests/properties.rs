@@ -1,43 +1,43 @@
-//! Random documents × random command orders: after every command what must always hold holds, and at the end of every
-//! history the undo was exactly that of the language.
+//! Property tests with random documents and random command sequences. Invariants are checked after every command, and
+//! compensations at the end of every history.
 //!
-//! - `ORBIT_PROPERTY_RUNS=n` chooses how many cases run; few of them fill no coverage table, so it is not asked for;
-//! - `ORBIT_PROPERTY_SEED=n` runs one case; a failing case prints the command that does.
+//! - `ORBIT_PROPERTY_RUNS=n` sets the number of cases. Below the default number, coverage is not checked.
+//! - `ORBIT_PROPERTY_SEED=n` runs one case. A failing case prints the command that repeats it.
 
 #![allow(clippy::disallowed_methods, reason = "the test itself decides on how many threads its cases run")]
 
-mod after;
+mod checker;
+mod closings;
+mod commands;
+mod compensation;
 pub mod constructs;
 mod coverage;
-mod orders;
+mod cut_batches;
+mod invariants;
 pub mod outline;
-mod parts;
 mod signals;
 mod tamper;
 mod tape;
-mod template;
 mod themes;
-mod undo;
-mod watch;
 mod world;
 
+use closings::Aim;
 use coverage::Coverage;
 use tape::Tape;
-use template::Aim;
 use themes::Theme;
 use world::{ID, Order, World, payload};
 
 use crate::history;
 
-/// Cases where nothing is said; enough to fill the coverage table.
+/// Default number of cases, enough to fill the coverage table.
 const RUNS: u64 = 2_000;
 
-/// Cases that are aimed at one construct each; enough to fill the table of constructs.
+/// Default number of themed cases, enough to fill the table of constructs.
 const THEME_RUNS: u64 = 2_500;
 
 const WORKERS: u64 = 2;
 
-/// Seeds that failed once.
+/// Regression seeds.
 const FAILED_ONCE: &[u64] = &[1154, 1456];
 
 fn number(name: &str) -> Option<u64> {
@@ -45,9 +45,9 @@ fn number(name: &str) -> Option<u64> {
 }
 
 #[test]
-fn whatever_comes_in_whatever_order_the_invariants_hold() {
+fn invariants_hold_for_random_documents_and_commands() {
     let seeds = seeds(FAILED_ONCE, RUNS);
-    let coverage = run_side_by_side(&seeds, "whatever", case);
+    let coverage = run_side_by_side(&seeds, "invariants_hold", case);
     println!("{coverage}");
     if seeds.len() as u64 >= RUNS {
         let missing = coverage.missing();
@@ -56,7 +56,7 @@ fn whatever_comes_in_whatever_order_the_invariants_hold() {
 }
 
 #[test]
-fn every_construct_lives_through_crashes() {
+fn every_construct_survives_crashes() {
     let seeds = seeds(&[], THEME_RUNS);
     let coverage = run_side_by_side(&seeds, "every_construct", themed_case);
     println!("{}", coverage.constructs);
@@ -113,24 +113,25 @@ fn panic_text(panic: &dyn std::any::Any) -> String {
     format!("a panic: {}", text.unwrap_or_default())
 }
 
-/// One document and one order of commands. Three of four are aimed at the coverage table, one at nothing.
+/// One document and one command sequence. Three cases in four target the coverage table, and the fourth is fully
+/// random.
 fn case(seed: u64, mut tape: Tape) -> Result<Coverage, String> {
     let aim = (!seed.is_multiple_of(4)).then(|| Aim::of(seed / 4 * 3 + seed % 4 - 1));
     let document = match aim {
-        Some(aim) => template::document(&mut tape, aim),
+        Some(aim) => closings::document(&mut tape, aim),
         None => random_documents::random(&mut tape),
     };
     lived(seed, &document, |world| drive(world, &mut tape, aim))
 }
 
-/// One construct of the language, and what it lives by.
+/// A case that targets one language construct.
 fn themed_case(seed: u64, mut tape: Tape) -> Result<Coverage, String> {
     let theme = Theme::of(seed);
     let document = themes::document(&mut tape, theme);
     lived(seed, &document, |world| world.live_through(&mut tape, theme))
 }
 
-/// Lets a run live as `drive` says, and checks what is left.
+/// Executes a run with `drive`, then checks its final state and history.
 fn lived(
     seed: u64,
     document: &serde_json::Value,
@@ -139,8 +140,8 @@ fn lived(
     let mut world = World::new(document);
     let done = drive(&mut world);
     let checked = done.and_then(|()| world.is_read_again()).and_then(|()| {
-        world.watch.end();
-        let faults = world.watch.take_faults();
+        world.checker.end();
+        let faults = world.checker.take_faults();
         if faults.is_empty() { Ok(()) } else { Err(format!("{faults:#?}\n{}", world.tail())) }
     });
     checked.map_err(|failure| format!("{failure}\n  {document}"))?;
@@ -180,9 +181,9 @@ fn drive(world: &mut World, tape: &mut Tape, aim: Option<Aim>) -> Result<(), Str
 }
 
 #[test]
-fn the_checkers_report_what_is_wrong() {
+fn checkers_report_tampered_histories() {
     let definition = world::compile(&tamper::document());
-    // Says it by a panic, which here is what is asked for.
+    // `history::check` reports a difference by panicking, which is expected here.
     let decided = |events: &[workflow::event::Recorded]| {
         let check = || history::check(&definition, ID, events, "a tampered history");
         std::panic::catch_unwind(std::panic::AssertUnwindSafe(check)).is_ok()
@@ -191,21 +192,21 @@ fn the_checkers_report_what_is_wrong() {
 }
 
 #[test]
-fn nothing_is_lost_between_two_parts_of_a_start() {
-    parts::start();
+fn start_survives_a_crash_between_batches() {
+    cut_batches::start();
 }
 
 #[test]
-fn nothing_is_lost_between_two_parts_of_a_closing() {
-    parts::closing();
+fn closing_survives_a_crash_between_batches() {
+    cut_batches::closing();
 }
 
 #[test]
-fn nothing_is_lost_between_two_parts_of_an_undo() {
-    parts::undoing();
+fn compensation_survives_a_crash_between_batches() {
+    cut_batches::undoing();
 }
 
 #[test]
-fn nothing_is_lost_between_two_parts_of_giving_up() {
-    parts::stopping();
+fn grace_expiry_survives_a_crash_between_batches() {
+    cut_batches::stopping();
 }

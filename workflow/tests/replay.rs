@@ -1,4 +1,4 @@
-//! A long history is decided again like a short one: each of its events is held against the rules.
+//! Replay checks every event of a long history, as it does for a short one.
 
 use std::sync::Arc;
 
@@ -11,7 +11,7 @@ use workflow::value::Payload;
 
 const ELEMENTS: usize = 3_000;
 
-/// A fan-out of so many elements that not every event is decided by a walk over all of them.
+/// A fan-out so large that replay does not use a full walk for every event.
 fn history() -> (Arc<Definition>, Vec<Recorded>) {
     let document = format!(
         "name: many\nversion: 1.0.0\ntasks: {{m.do: {{version: 1.0.0}}}}\nsteps:\n\
@@ -33,10 +33,10 @@ fn history() -> (Arc<Definition>, Vec<Recorded>) {
 }
 
 #[test]
-fn a_long_history_is_decided_again_and_each_of_its_events_counts() {
+fn replay_detects_changed_and_missing_events_in_a_long_history() {
     let (definition, history) = history();
     let events = history.len() as u64;
-    // From outside come the first two, each hand-over and each result.
+    // The external events are the first two, each dispatch and each result.
     let decided = events - 2 - 2 * ELEMENTS as u64;
     assert_eq!(replay(&definition, "x", &history), Ok(Replayed { events, decided }));
 

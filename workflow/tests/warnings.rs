@@ -65,7 +65,7 @@ fn silent(steps: &[&str]) {
 }
 
 #[test]
-fn a_division_that_depends_on_the_notation_of_its_operands() {
+fn division_that_depends_on_operand_notation_warns() {
     warned("`/ 2.0` to keep the fraction, or `div(a, b)`", &["compute: input.price §/ 2", "compute: input.any.x §/ 2"]);
     warned(
         "div(a, b)",
@@ -90,13 +90,13 @@ fn a_division_that_depends_on_the_notation_of_its_operands() {
 }
 
 #[test]
-fn a_search_in_a_string_without_a_start() {
+fn string_index_of_without_a_start_warns() {
     warned("`indexOf(part, 0)`", &["compute: input.file.§indexOf('.')"]);
     silent(&["compute: input.file.indexOf('.', 0)", "compute: input.lines.indexOf(1) + input.any.indexOf(1)"]);
 }
 
 #[test]
-fn a_timestamp_that_becomes_text() {
+fn timestamp_converted_to_text_warns() {
     warned(
         "formatTime",
         &[
@@ -114,7 +114,7 @@ fn a_timestamp_that_becomes_text() {
 }
 
 #[test]
-fn text_that_is_not_encoded_in_a_url() {
+fn unencoded_text_in_a_url_warns() {
     let http = |url: &str| format!("task: orbit.http.request\ninput: {{url: \"{url}\"}}");
     for url in [
         "https://host/${§input.file}",
@@ -138,7 +138,7 @@ fn text_that_is_not_encoded_in_a_url() {
 }
 
 #[test]
-fn an_unquoted_scalar_that_is_read_as_another_number() {
+fn unquoted_scalar_read_as_another_number_warns() {
     for (written, number) in
         [("01067", "1067"), ("+49351", "49351"), ("12e5", "1200000"), ("1.10", "1.1"), ("0x1F", "31")]
     {
@@ -167,7 +167,7 @@ fn an_unquoted_scalar_that_is_read_as_another_number() {
 }
 
 #[test]
-fn a_block_scalar_that_holds_only_an_expression() {
+fn block_scalar_with_only_an_expression_warns() {
     for style in ["|", ">", "|+"] {
         warned("`|-`", &[&format!("task: pay\ninput: {style}\n  §${{input.lines}}")]);
     }
@@ -180,13 +180,13 @@ fn a_block_scalar_that_holds_only_an_expression() {
 }
 
 #[test]
-fn a_duplicate_key_in_a_map_literal() {
+fn duplicate_key_in_a_map_literal_warns() {
     warned("duplicate key `a`", &["compute: \"{'a': 'a', 'b': {'a': input['any']['a']}, §'a': 3}\""]);
     silent(&["compute: \"[{'a': 1}, {'a': {'a': 2}, input.file: 3, input.any: 4}]\""]);
 }
 
 #[test]
-fn a_format_that_is_not_checked() {
+fn unchecked_format_warns() {
     let source = |format: &str, option: &str| {
         format!(
             "name: a\nversion: 1.0.0\nsignals:\n  s: {{items: {{format: {format}}}}}\n\
@@ -210,7 +210,7 @@ fn a_format_that_is_not_checked() {
 }
 
 #[test]
-fn a_misspelt_field_wherever_a_contract_gives_the_shape() {
+fn misspelt_field_warns_wherever_a_contract_gives_the_shape() {
     warned("did you mean `city`?", &["compute: input.address.§ctiy", "compute: has(input['address'][§'ctiy'])"]);
     warned(
         "did you mean `quantity`?",
@@ -243,7 +243,7 @@ fn a_misspelt_field_wherever_a_contract_gives_the_shape() {
 }
 
 #[test]
-fn the_extensions_are_understood() {
+fn warnings_cover_expression_extensions() {
     warned(
         "did you mean",
         &[
@@ -263,7 +263,7 @@ fn the_extensions_are_understood() {
 }
 
 #[test]
-fn a_field_with_a_hyphen_is_suggested_in_brackets() {
+fn field_with_a_hyphen_is_suggested_in_brackets() {
     for (step, suggestion) in [
         ("compute: input.order-id", Some("input['order-id']")),
         ("compute: input.lines.map(l, l.unit-price)", Some("l['unit-price']")),
@@ -278,7 +278,7 @@ fn a_field_with_a_hyphen_is_suggested_in_brackets() {
 }
 
 #[test]
-fn a_comment_silences_the_warnings_of_one_line() {
+fn comment_silences_the_warnings_of_one_line() {
     silent(&[
         "compute: input.price / 2  # orbit: allow",
         "# orbit: allow (whole units only)\ncompute: input.price / 2",
@@ -293,7 +293,7 @@ fn files(folder: &Path, found: &mut Vec<PathBuf>) {
 }
 
 #[test]
-fn the_examples_and_the_documents_in_the_docs_have_no_warnings() {
+fn examples_and_docs_have_no_warnings() {
     let (root, mut paths) = (Path::new(env!("CARGO_MANIFEST_DIR")).join(".."), Vec::new());
     ["examples", "docs"].iter().for_each(|folder| files(&root.join(folder), &mut paths));
     paths.push(root.join("README.md"));

@@ -1,10 +1,10 @@
-//! What must hold of any history, whatever it is about.
+//! A check that applies to every history.
 
 use workflow::definition::Definition;
 use workflow::event::Recorded;
 use workflow::replay::{Replayed, replay};
 
-/// The rules decide it as it stands. One that was never begun is none.
+/// Asserts that the history replays. An empty history passes.
 pub fn check(definition: &Definition, execution_id: &str, history: &[Recorded], place: &str) -> Replayed {
     if history.is_empty() {
         return Replayed::default();

@@ -1,5 +1,5 @@
-//! Which constructs of the language the cases have been through, and how often the run was dropped while one was open:
-//! between two commands, then built again from its rows; inside a batch, then built again from its history.
+//! Coverage of language constructs. Also counts simulated crashes while a construct was open: between commands, with
+//! recovery from rows, and inside a batch, with recovery from the history.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
@@ -11,13 +11,13 @@ use workflow::state::{Execution, Status};
 
 use super::outline::{Outline, Role};
 
-/// How often each construct must have occurred, and have been open when the run was dropped.
+/// Minimum count for each construct and moment.
 const ENOUGH: u64 = 10;
 
-/// When a construct was met.
+/// The situation in which a construct is counted.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Moment {
-    /// Something happened to it.
+    /// It had an event.
     Happens,
     /// The run was dropped between two commands while it was open.
     Between,
@@ -27,8 +27,8 @@ pub enum Moment {
 
 const MOMENTS: [Moment; 3] = [Moment::Happens, Moment::Between, Moment::Inside];
 
-/// Every construct, and at how many of the moments it can be met: what begins and ends with one event is never open,
-/// and while a run is paused no batch has an inside.
+/// Every construct, with the number of `MOMENTS` that apply to it. A construct with a single event is never open, and
+/// the batches of a paused run cannot be cut.
 const CONSTRUCTS: &[(&str, usize)] = &[
     ("task", 3),
     ("workflow", 3),
@@ -86,7 +86,7 @@ const CONSTRUCTS: &[(&str, usize)] = &[
     ("redrive: fail", 1),
 ];
 
-/// How often each construct was met at each moment.
+/// Counts per construct and moment.
 #[derive(Clone, Debug, Default)]
 pub struct Constructs {
     met: BTreeMap<(&'static str, Moment), u64>,
@@ -102,7 +102,7 @@ impl Constructs {
         self.met.get(&(construct, moment)).copied().unwrap_or(0)
     }
 
-    /// Each construct and its events.
+    /// Number of events per construct.
     #[allow(dead_code, reason = "the differential test asks")]
     pub fn events(&self) -> impl Iterator<Item = (&'static str, u64)> + '_ {
         CONSTRUCTS.iter().map(|(construct, _)| (*construct, self.times(construct, Moment::Happens)))
@@ -114,7 +114,7 @@ impl Constructs {
         }
     }
 
-    /// `event` happens.
+    /// Counts the constructs of `event`.
     pub fn note(&mut self, outline: &Outline, event: &Event) {
         let special = match event {
             Event::StepSkipped(_) => Some("when, skipped"),
@@ -141,7 +141,7 @@ impl Constructs {
         of_step.into_iter().chain(special).for_each(|construct| self.meet(construct, Moment::Happens));
     }
 
-    /// The run is dropped while it stands at `state`.
+    /// Counts the constructs that are open in `state` when the run is dropped.
     pub fn dropped(&mut self, outline: &Outline, state: &Execution, moment: Moment) {
         let mut open = BTreeSet::new();
         for (key, unit) in state.units.iter().filter(|(_, unit)| !unit.is_resolved()) {
@@ -158,7 +158,7 @@ impl Constructs {
         open.into_iter().for_each(|construct| self.meet(construct, moment));
     }
 
-    /// What was met too rarely.
+    /// The cells below the minimum count.
     pub fn missing(&self) -> Vec<String> {
         let cells = CONSTRUCTS.iter().flat_map(|(row, moments)| MOMENTS[..*moments].iter().map(move |at| (*row, *at)));
         let rare = cells.filter(|(construct, moment)| self.times(construct, *moment) < ENOUGH);
@@ -166,7 +166,7 @@ impl Constructs {
     }
 }
 
-/// Everything of the language that the unit at `key` is an example of.
+/// The constructs that the unit at `key` uses.
 fn of_unit(outline: &Outline, key: &str) -> Vec<&'static str> {
     if let Some(undone) = key.strip_prefix(key::COMPENSATE) {
         return outline.compensate(undone).map(of_undo).unwrap_or_default();

@@ -1,6 +1,6 @@
-//! What the cases have been through: each reason of a closing × what was open below it × where that stood, by depth.
+//! Coverage of closings, by reason, kind of open unit, its context and its depth.
 //!
-//! Depth counts the blocks from what closes down to what is open: 1 is directly inside.
+//! Depth counts the blocks from the closing unit down to the open one. A direct child has depth 1.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -12,10 +12,10 @@ use workflow::state::{Execution, Status};
 use super::constructs::Constructs;
 use super::outline::{Outline, Role};
 
-/// How often each cell must have occurred.
+/// Minimum count per cell.
 pub const ENOUGH: u64 = 50;
 
-/// Deepest that is told apart.
+/// Maximum depth in the table.
 const DEEPEST: usize = 4;
 
 const REASONS: [CloseReason; 6] = [
@@ -27,7 +27,7 @@ const REASONS: [CloseReason; 6] = [
     CloseReason::Timeout,
 ];
 
-/// What is open below a closing.
+/// The kind of unit that is open below a closing.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 enum Open {
     Scheduled,
@@ -53,12 +53,12 @@ const OPEN: [Open; 9] = [
     Open::Undo,
 ];
 
-/// Where it stands, or what it has.
+/// The context or attributes of the open unit.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 enum Place {
-    /// It is an element of a `for`, or lies in one.
+    /// It is an element of a `for`, or is inside one.
     InFor,
-    /// It lies in a block that has `retry`.
+    /// It is inside a block with `retry`.
     InRetriedBlock,
     HasCompensate,
     HasAlways,
@@ -68,7 +68,7 @@ const PLACES: [Place; 4] = [Place::InFor, Place::InRetriedBlock, Place::HasCompe
 
 type Cell = (CloseReason, Open, Place, usize);
 
-/// How often each cell occurred.
+/// Counts per cell.
 #[derive(Clone, Debug, Default)]
 pub struct Coverage {
     cells: BTreeMap<Cell, u64>,
@@ -91,7 +91,7 @@ impl Coverage {
         self.constructs.add(&other.constructs);
     }
 
-    /// `top` closes while the run stands at `state`.
+    /// Counts the units that are open in `state` when `top` closes.
     pub fn closing(&mut self, outline: &Outline, state: &Execution, top: &str, reason: CloseReason) {
         for (key, unit) in state.units.iter().filter(|(_, unit)| !unit.is_resolved()) {
             if let Some(undone) = key.strip_prefix(key::COMPENSATE) {
@@ -160,7 +160,7 @@ impl Coverage {
     }
 }
 
-/// The blocks from `top` down to `key`; elements and attempts of `top` itself are directly inside.
+/// Number of blocks from `top` down to `key`. Elements and attempts of `top` itself have depth 1.
 fn depth(key: &str, top: &str) -> usize {
     (key::segments(key).count() - key::segments(top).count()).max(1)
 }
@@ -168,12 +168,12 @@ fn depth(key: &str, top: &str) -> usize {
 fn is_possible(reason: CloseReason, open: Open, place: Place, depth: usize) -> bool {
     let is_root = matches!(reason, CloseReason::Cancelled | CloseReason::Timeout);
     match (open, place) {
-        // A sleep has no compensation: the language has no place for one.
+        // A sleep cannot have a compensation.
         (Open::Sleep, Place::HasCompensate | Place::HasAlways) => false,
-        // By its name: what is dispatched without a compensation has none, and no `always` either.
+        // By definition, this kind has no compensation and so no `always`.
         (Open::DispatchedWithout, Place::HasCompensate | Place::HasAlways) => false,
-        // Only the root is cancelled or times out: it is no attempt of a block, and no element of a `for`. Directly
-        // inside it a sleep or a `for` is no element either: a sleep takes no `for`, and a `for` is around elements.
+        // Only the root is cancelled or times out, and it is neither a block attempt nor a `for` element. A sleep or
+        // `for` directly inside it is not an element either: a sleep takes no `for`, and a `for` encloses its elements.
         (_, Place::InRetriedBlock) if is_root => depth > 1,
         (Open::Sleep | Open::For, Place::InFor) if is_root => depth > 1,
         _ => true,

@@ -1,19 +1,18 @@
-//! A document as the checkers read it: the author's own JSON and the keys of the language, nothing of the engine's
-//! compiled form.
+//! The checkers' view of a document. It uses only the source JSON and unit keys, never the engine's compiled form.
 
 use std::collections::HashMap;
 
 use serde_json::Value as Json;
 use workflow::key;
 
-/// What a unit is, seen from its key.
+/// The kind of a unit, derived from its key.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Role {
     For,
     Repeat,
     Block,
     Task,
-    /// A child or a signal: in flight from its StepScheduled.
+    /// A child or a signal, which is in flight from its `StepScheduled` event.
     Delivery,
     Wait,
     Other,
@@ -64,7 +63,7 @@ impl Outline {
         }
     }
 
-    /// The signals of which the wait at `key` takes every one.
+    /// The signal names that the `await` at `key` accepts unconditionally. Empty if it has a `where`.
     pub fn unconditional(&self, key: &str) -> Vec<&str> {
         let Some(wait) = self.step(key).map(|step| &step["await"]).filter(|wait| wait.get("where").is_none()) else {
             return Vec::new();
@@ -73,12 +72,12 @@ impl Outline {
         one.into_iter().chain(wait["signal"].as_array().into_iter().flatten().filter_map(Json::as_str)).collect()
     }
 
-    /// Whether a block instance may be open at `path`.
+    /// Returns true if the step at `path` is a block.
     pub fn is_block(&self, path: &str) -> bool {
         self.has(path, "steps")
     }
 
-    /// The `compensate` that belongs to this very unit: to each element and iteration, not to what is around them.
+    /// The `compensate` of this unit. It belongs to each element and iteration, not to the enclosing loop.
     pub fn compensate(&self, key: &str) -> Option<&Json> {
         if matches!(self.role(key), Role::For | Role::Repeat) {
             return None;
@@ -99,7 +98,8 @@ fn collect(block: &Json, steps: &mut HashMap<String, Json>) {
     }
 }
 
-/// The outermost `for` at or below `top` around `key` and the element of it: what may be undone side by side.
+/// The outermost `for` at or below `top` that contains `key`, and the element that contains it. Different elements may
+/// be compensated concurrently.
 pub fn lane(key: &str, top: &str) -> Option<(String, String)> {
     let mut path = String::new();
     for segment in key.split('.') {

@@ -1,22 +1,22 @@
-//! Signals: each is taken once, none is overlooked (I19).
+//! Checks that each signal is consumed at most once and that none is overlooked (I19).
 
 use std::collections::HashSet;
 
 use workflow::key;
 
+use super::checker::{Checker, Stand};
 use super::outline::Role;
-use super::watch::{Stand, Watch};
 
-/// A signal that came in.
+/// A received signal.
 #[derive(Clone, Debug)]
 pub struct Received {
     pub name: String,
     pub taken: bool,
 }
 
-impl Watch {
-    /// A wait without `where` that is open while a signal of its name lies there untaken (I19); asked when nothing is
-    /// left to decide.
+impl Checker {
+    /// Finds an open `await` without `where` for which an unconsumed signal is buffered (I19). Call it only at a
+    /// fixpoint.
     pub fn overlooked(&self) -> Option<String> {
         let untaken: HashSet<&str> =
             self.signals.values().filter(|signal| !signal.taken).map(|signal| &*signal.name).collect();
@@ -39,7 +39,7 @@ impl Watch {
         }
     }
 
-    /// Signals that nobody took.
+    /// Number of unconsumed signals.
     pub fn unconsumed(&self) -> u64 {
         self.signals.values().filter(|signal| !signal.taken).count() as u64
     }

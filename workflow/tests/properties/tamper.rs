@@ -1,4 +1,4 @@
-//! The checkers are no decoration: a good history, spoilt in every way that they are there for, is reported each time.
+//! Tests the checkers. A valid history is corrupted in each way that they should detect, and each must be reported.
 
 use serde_json::{Value as Json, json};
 use workflow::event::{
@@ -6,12 +6,12 @@ use workflow::event::{
 };
 use workflow::key::Key;
 
-use super::orders::error;
+use super::checker::Checker;
+use super::commands::error;
 use super::tape::Tape;
-use super::watch::Watch;
 use super::world::{ID, Order, World, payload};
 
-/// Three things that succeed in turn, one that is never begun, one that fails.
+/// Three compensated tasks that succeed in turn, one that is never dispatched, and one that fails.
 pub fn document() -> Json {
     let undo = json!({"task": "undo"});
     json!({
@@ -65,17 +65,17 @@ fn good_history() -> Vec<Recorded> {
     history
 }
 
-/// A token of nobody: a heartbeat with it only lets time pass.
+/// A token that matches no dispatch. A heartbeat with it only lets time pass.
 fn last_token() -> workflow::command::Token {
     workflow::command::Token { execution_id: ID.to_owned(), run: 1, seq: 1, nonce: [0; 8] }
 }
 
-/// Everything that the checkers say of a history.
+/// All violations that the checkers find in a history.
 fn faults(history: &[Recorded]) -> Vec<String> {
-    let mut watch = Watch::new(&document(), ID);
-    history.iter().for_each(|recorded| watch.note(recorded));
-    watch.end();
-    watch.take_faults()
+    let mut checker = Checker::new(&document(), ID);
+    history.iter().for_each(|recorded| checker.note(recorded));
+    checker.end();
+    checker.take_faults()
 }
 
 type Spoil = fn(&mut Vec<Recorded>);
@@ -120,7 +120,7 @@ pub fn every_fault_is_reported(decided: impl Fn(&[Recorded]) -> bool) {
         let found = faults(&history);
         assert!(found.iter().any(|fault| fault.contains(expected)), "{way}: expected {expected:?} in {found:#?}");
     }
-    // What the rules decide cannot be left out either: each of their events is missed.
+    // Replay must notice each missing event that the rules decide.
     for name in ["StepScheduled", "RetryScheduled", "TimerStarted", "StepClosing", "StepCancelled", "StepFailed"] {
         let mut history = good.clone();
         let at = position(&history, |event| event.name() == name);
@@ -144,7 +144,7 @@ fn last(history: &[Recorded]) -> Event {
     history.last().expect("a history").event.clone()
 }
 
-/// `usize::MAX` is the end, one less is before the terminal event.
+/// `usize::MAX` appends, and `usize::MAX - 1` inserts before the terminal event.
 fn insert(history: &mut Vec<Recorded>, at: usize, event: Event) {
     let at = at.min(history.len() - usize::from(at == usize::MAX - 1));
     let timestamp_ms = history[at.max(1) - 1].timestamp_ms;

@@ -1,4 +1,4 @@
-//! Cases that are made simpler while they fail, by shrinking the tape that they come from.
+//! Shrinks a failing case by shrinking the tape of random numbers that generated it.
 
 use proptest::collection::vec;
 use proptest::prelude::any;
@@ -6,17 +6,17 @@ use proptest::strategy::{Strategy, ValueTree};
 use proptest::test_runner::{Config, RngAlgorithm, TestRng, TestRunner};
 pub use random_documents::Tape;
 
-/// Most numbers of a tape.
+/// Maximum length of a tape.
 const LONGEST: usize = 1_500;
 
-/// Most tries to make a failing case simpler; `ORBIT_PROPERTY_TRIES=n` says another number.
+/// Maximum number of shrinking steps. `ORBIT_PROPERTY_TRIES=n` overrides it.
 const TRIES: usize = 400;
 
 fn tries() -> usize {
     std::env::var("ORBIT_PROPERTY_TRIES").map_or(TRIES, |text| text.parse().expect("ORBIT_PROPERTY_TRIES is a number"))
 }
 
-/// Runs `case` on the tape of `seed`; a failing one is shrunk, and the simplest failure is given with its tape.
+/// Runs `case` on the tape of `seed`. If it fails, shrinks the tape and returns the simplest failure.
 pub fn run(seed: u64, case: impl Fn(Tape) -> Result<(), String>) -> Result<(), String> {
     let mut bytes = [0; 32];
     bytes[..8].copy_from_slice(&seed.to_be_bytes());

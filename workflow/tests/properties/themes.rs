@@ -1,16 +1,16 @@
-//! Cases that are aimed at one construct of the language each, so that none of them is left to chance: the document has
-//! it for sure, and the orders that it lives by come often.
+//! Cases that each target one language construct, so that coverage does not depend on luck. The document always
+//! contains the construct, and the commands that exercise it are frequent.
 
 use random_documents::{compensate, frame, random};
 use serde_json::{Value as Json, json};
 use workflow::event::RedriveAction;
 use workflow::state::{RunStatus, Status};
 
-use super::orders::error;
+use super::commands::error;
 use super::tape::Tape;
 use super::world::{Order, World, payload};
 
-/// What a case is about.
+/// The construct that a case targets.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Theme {
     Signals,
@@ -25,7 +25,7 @@ pub enum Theme {
     Suspended,
 }
 
-/// An order that a theme likes.
+/// A kind of command that a theme favours.
 #[derive(Clone, Copy, Debug)]
 enum Like {
     Dispatch,
@@ -58,7 +58,7 @@ impl Theme {
         Self::Suspended,
     ];
 
-    /// By turns, so that each occurs as often.
+    /// Cycles through the themes, so that all are equally frequent.
     pub fn of(seed: u64) -> Self {
         Self::ALL[(seed % Self::ALL.len() as u64) as usize]
     }
@@ -149,7 +149,7 @@ fn signals(tape: &mut Tape) -> Json {
     let (later, last) = (wait(&["t1"], "w2"), wait(&["t1", "t2"], "w3"));
     let mut each = wait(&["t1"], "w4");
     each["for"] = json!({"each": "[1, 2]"});
-    // What comes while nobody waits is kept for these.
+    // The later `await` steps consume signals that were buffered before they opened.
     let now = if tape.chance(50) { json!({"id": "w1", "sleep": "1s"}) } else { wait_now(tape) };
     json!([
         {"id": "t1", "task": "work", "on_failure": "continue"}, {"id": "t2", "task": "work", "on_failure": "continue"},
@@ -186,7 +186,7 @@ fn children(tape: &mut Tape) -> Json {
     ])
 }
 
-/// Nothing here has a compensation: what has been undone is not redriven.
+/// These steps have no compensation, because a compensated run cannot be redriven.
 fn redrive(tape: &mut Tape) -> Json {
     let mut block = json!({"id": "bl1", "after": ["t1"], "steps": [
         {"id": "t2", "task": "work"},
@@ -270,7 +270,7 @@ fn suspended(tape: &mut Tape) -> Json {
     ])
 }
 
-/// A document for `theme`; every third one stands beside a random one, except where that would spoil it.
+/// A document for `theme`. One in three also gets random steps, except for themes that those would disturb.
 pub fn document(tape: &mut Tape, theme: Theme) -> Json {
     let own = theme.steps(tape);
     let own = own.as_array().expect("steps are a list").clone();
@@ -303,7 +303,7 @@ pub fn document(tape: &mut Tape, theme: Theme) -> Json {
 }
 
 impl World {
-    /// Lives through a case of `theme` up to its end, and through what a redrive makes of it.
+    /// Drives a case of `theme` to its end, then redrives it if possible.
     pub fn live_through(&mut self, tape: &mut Tape, theme: Theme) -> Result<(), String> {
         self.restless = true;
         self.perform(tape, &Order::Start(payload("{}")))?;
@@ -328,7 +328,7 @@ impl World {
             let order = liked.and_then(|like| self.liked(tape, like));
             let order = match order {
                 Some(order) => order,
-                // Who dies is not redriven, so that theme leaves no room for a cancel.
+                // A cancelled run cannot be redriven, so this theme avoids random commands.
                 None if theme == Theme::Redrive => self.forward().unwrap_or(Order::Resume),
                 None => self.by_chance(tape),
             };
@@ -362,7 +362,7 @@ impl World {
         }
     }
 
-    /// A redrive of an end that can be taken back: of all, or of one unit that failed or was cancelled.
+    /// A redrive of a failed or timed-out run, for all units or for one that failed or was cancelled.
     fn taken_up(&self, tape: &mut Tape) -> Option<Order> {
         let state = self.run.state();
         if !matches!(state.head.status, RunStatus::Failed | RunStatus::TimedOut) {

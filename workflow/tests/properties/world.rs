@@ -1,4 +1,4 @@
-//! What stands around a run: the commands that may come, in any order, and what each of them must and must not do.
+//! The environment of a run under test: its commands, its store and its checkers.
 
 use std::sync::Arc;
 
@@ -14,15 +14,15 @@ use workflow::key::Key;
 use workflow::state::{Execution, ReadRows};
 use workflow::value::Payload;
 
+use super::checker::Checker;
 use super::constructs::Moment;
 use super::coverage::Coverage;
-use super::watch::Watch;
-use crate::shelf::Shelf;
+use crate::memory_store::MemoryStore;
 
 /// The execution's id in every case.
 pub const ID: &str = "x";
 
-/// A command that may come.
+/// Any command.
 #[derive(Clone, Debug)]
 pub enum Order {
     Start(Payload),
@@ -42,7 +42,7 @@ pub enum Order {
     Redrive(Option<Vec<Key>>, RedriveAction, Option<Payload>),
 }
 
-/// What was answered.
+/// The reply to a command.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Reply {
     Nothing,
@@ -51,31 +51,31 @@ pub enum Reply {
     Heartbeat(HeartbeatAnswer),
 }
 
-/// One run, everything that is known of it, and what watches it.
+/// One run with its history, store and checkers.
 pub struct World {
     pub definition: Arc<Definition>,
     pub run: Run,
     /// The run's rows, as they are stored with each batch.
-    pub shelf: Arc<Shelf>,
-    /// The same run, dropped and built again from its rows, as often as chance will.
+    pub store: Arc<MemoryStore>,
+    /// A copy of the run that is dropped and reloaded from its rows at random.
     pub rebuilt: Option<Run>,
     pub history: Vec<Recorded>,
-    /// What is stored: the history's fold, event by event.
+    /// The fold of the stored events.
     pub stored: Execution,
-    pub watch: Watch,
+    pub checker: Checker,
     pub now_ms: u64,
-    /// Every token ever given.
+    /// Every token issued so far.
     pub tokens: Vec<(Key, Token)>,
     pub results: Vec<Order>,
-    /// The first result of each token and what was answered.
+    /// The first result for each token, and its answer.
     pub firsts: Vec<(Token, Order, ResultAnswer)>,
     pub commands: usize,
-    /// The run is dropped more often than else.
+    /// Simulate crashes more often.
     pub restless: bool,
     pub coverage: Coverage,
 }
 
-/// Compiles a document that a generator made; it must have no fault.
+/// Compiles a generated document, which must be valid.
 pub fn compile(document: &Json) -> Arc<Definition> {
     match document::compile(&document.to_string(), Format::Json) {
         Ok(mut compiled) => Arc::new(compiled.remove(0).definition),
@@ -83,7 +83,7 @@ pub fn compile(document: &Json) -> Arc<Definition> {
     }
 }
 
-/// A JSON text that only passes through.
+/// Parses a JSON payload.
 pub fn payload(text: &str) -> Payload {
     Payload::parse(text).expect("a payload of a test is JSON")
 }
@@ -94,11 +94,11 @@ impl World {
         Self {
             run: Run::new(Arc::clone(&definition), ID),
             definition,
-            shelf: Arc::default(),
+            store: Arc::default(),
             rebuilt: None,
             history: Vec::new(),
             stored: Execution::default(),
-            watch: Watch::new(document, ID),
+            checker: Checker::new(document, ID),
             now_ms: 1_000,
             tokens: Vec::new(),
             results: Vec::new(),
@@ -109,18 +109,18 @@ impl World {
         }
     }
 
-    /// Drops the run, with all that lies in memory, and builds it again from its rows.
+    /// Simulates a crash by loading a fresh copy of the run from its rows.
     pub fn crash(&mut self, unfinished: bool) -> Result<(), String> {
-        self.coverage.constructs.dropped(&self.watch.outline, &self.stored, Moment::Between);
-        let rows: Arc<dyn ReadRows> = self.shelf.clone();
+        self.coverage.constructs.dropped(&self.checker.outline, &self.stored, Moment::Between);
+        let rows: Arc<dyn ReadRows> = self.store.clone();
         let woken = Run::asleep(Arc::clone(&self.definition), ID, &rows, unfinished);
         self.rebuilt = woken.map_err(|error| format!("it cannot be read again: {error}"))?;
         Ok(())
     }
 
-    /// What was built again is what was never dropped.
+    /// Checks that the reloaded run equals the one that never crashed.
     pub fn is_the_same(&self, rebuilt: &Run) -> Result<(), String> {
-        if let Some(error) = self.shelf.failure() {
+        if let Some(error) = self.store.failure() {
             return Err(format!("rows cannot be read again: {error}"));
         }
         if rebuilt.state() != self.run.state() || rebuilt.results() != self.run.results() {
@@ -129,7 +129,7 @@ impl World {
         Ok(())
     }
 
-    /// The last events, for a failure.
+    /// The last events, for failure messages.
     pub fn tail(&self) -> String {
         let last = self.history.iter().rev().take(40).rev();
         let lines: Vec<_> = last.map(|e| format!("    {} {} {}", e.seq, e.timestamp_ms, e.event)).collect();
@@ -137,7 +137,7 @@ impl World {
     }
 }
 
-/// Gives `order` to `run`.
+/// Applies a command to `run`.
 pub fn give(run: &mut Run, at: u64, order: &Order) -> Result<(Reply, Batch), Refusal> {
     match order.clone() {
         Order::Start(input) => nothing(run.handle(at, Start::with_input(input))),

@@ -1,0 +1,16 @@
+//! Tests of the language reference: documents, expressions, scheduling, keys, events, error codes and test cases
+//! (L1–L3, L11–L13, L15). `docs/language-index.md` maps the rules to the tests.
+
+mod durations_and_names;
+mod error_codes;
+mod events;
+mod expression_scope;
+mod expressions;
+mod keys;
+mod payloads;
+mod scheduling;
+mod step_attributes;
+mod step_kinds;
+mod support;
+mod test_cases;
+mod top_level_fields;
