@@ -1,16 +1,16 @@
-//! Somebody asks to cancel (L10).
+//! Cancels a run (L10).
 
 use super::{Command, CommandContext, Refusal};
 use crate::event::{CancelRequested, CloseReason, WorkflowResumed};
 use crate::key::ROOT;
 use crate::state::RunStatus;
 
-/// Closes the root; idempotent.
+/// Closes the root. Repeating it has no effect.
 #[derive(Debug)]
 pub struct Cancel {
-    /// Why.
+    /// The reason to record.
     pub reason: String,
-    /// End now, without undo.
+    /// Ends the run immediately, without compensation.
     pub force: bool,
 }
 
@@ -25,12 +25,12 @@ impl Command for Cancel {
             _ => return Err(Refusal::Finished),
         }
         let paused = state.head.paused;
-        // One that closes to go on as new is not at its end: the next run takes the cancel.
+        // A root that closes to continue as new does not end the execution, so the cancel applies to the next run.
         let ends = state.closing(ROOT).is_some_and(|closing| closing.reason != CloseReason::Continued);
         if self.force || !ends && state.head.cancel.is_none() {
             context.emit(CancelRequested { reason: self.reason, force: self.force });
         }
-        // A force ends now, nothing between (L16).
+        // A forced cancel is followed directly by the terminal event (L16).
         if paused && !self.force {
             context.emit(WorkflowResumed {});
         }

@@ -1,7 +1,7 @@
 //! A worker reports that a task succeeded.
 //!
-//! A success counts for **any** token ever issued while the unit is unresolved: the work really happened, whoever was
-//! asked last. Afterwards, and while the unit itself closes, it is stale: noted in the history, changing nothing (L5).
+//! While the unit is unresolved, a success counts for **any** of its tokens, because the work has been done. Once the
+//! unit is resolved or is itself closing, a success is stale: it is recorded but changes nothing (L5).
 
 use super::result::digest;
 use super::{Command, CommandContext, Refusal, ResultAnswer, Token};
@@ -10,12 +10,12 @@ use crate::key::Key;
 use crate::state::{Unit, Work};
 use crate::value::Payload;
 
-/// A success.
+/// A task's success.
 #[derive(Debug)]
 pub struct Complete<'a> {
-    /// The dispatch.
+    /// The token of the dispatch.
     pub token: &'a Token,
-    /// The worker's JSON.
+    /// The task's output.
     pub output: Payload,
 }
 
@@ -50,7 +50,8 @@ impl CommandContext<'_> {
         }
     }
 
-    /// An output that breaks the contract or the limit ends the attempt; it may have happened all the same.
+    /// Checks the size limit and the contract. A violation fails the attempt with an unknown outcome, since the work
+    /// may have been done.
     fn accept_output(&self, key: &Key, unit: &Unit, output: Payload) -> Result<Payload, TaskError> {
         let Some(Work::Task(queue)) = &unit.work else { return Ok(output) };
         let most = self.limits().output_bytes_max;

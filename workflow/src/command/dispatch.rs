@@ -9,9 +9,9 @@ use crate::state::Status;
 /// Assigns a ready unit to a worker slot.
 #[derive(Debug)]
 pub struct DispatchTask<'a> {
-    /// The unit.
+    /// The unit's key.
     pub unit: &'a str,
-    /// The worker.
+    /// The worker's id.
     pub worker_id: &'a str,
     /// The worker's session.
     pub worker_session: &'a str,

@@ -1,6 +1,6 @@
 //! A worker reports that a task failed.
 //!
-//! A failure counts only for the token in flight; a later one is stale (L5, I16).
+//! A failure counts only for the token in flight. One with an earlier token is stale (L5, I16).
 
 use super::result::digest;
 use super::{Command, CommandContext, Refusal, ResultAnswer, Token};
@@ -8,14 +8,14 @@ use crate::event::{ResultKind, TaskError, is_own_code};
 use crate::state::{Unit, Work};
 use crate::value::Payload;
 
-/// A failure.
+/// A task's failure.
 #[derive(Debug)]
 pub struct Fail<'a> {
-    /// The dispatch.
+    /// The token of the dispatch.
     pub token: &'a Token,
-    /// Why; none of Orbit's own codes, except from a built-in.
+    /// The error. Only built-in tasks may use a reserved code.
     pub error: TaskError,
-    /// It may have happened all the same.
+    /// True if the task may have taken effect despite the failure.
     pub unknown: bool,
 }
 

@@ -1,18 +1,18 @@
-//! A worker says that it is still at a task. No event: only the last details are kept, beside the history (L12).
+//! Task heartbeats. They write no event; only the latest details are stored, outside the history (L12).
 
 use super::{Command, CommandContext, Refusal, Token};
 use crate::value::Payload;
 
-/// A sign of life about one dispatch.
+/// A heartbeat for one dispatch.
 #[derive(Debug)]
 pub struct Heartbeat<'a> {
-    /// The dispatch.
+    /// The token of the dispatch.
     pub token: &'a Token,
-    /// How far it is; given to the next dispatch of the unit.
+    /// Progress details, which the unit's next dispatch receives.
     pub details: Option<Payload>,
 }
 
-/// What the worker is told.
+/// The response to a heartbeat.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct HeartbeatAnswer {
     /// The dispatch is in flight.

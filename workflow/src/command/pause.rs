@@ -1,9 +1,9 @@
-//! Nothing is decided or dispatched for a while (L10).
+//! Pauses and resumes a run (L10).
 
 use super::{Command, CommandContext, Refusal};
 use crate::event::{WorkflowPaused, WorkflowResumed};
 
-/// Results and signals are taken, nothing follows from them.
+/// Suspends decisions and dispatches. Results and signals are still recorded.
 #[derive(Debug)]
 pub struct Pause;
 
@@ -21,7 +21,7 @@ impl Command for Pause {
     }
 }
 
-/// Deciding goes on.
+/// Ends a pause.
 #[derive(Debug)]
 pub struct Resume;
 

@@ -1,5 +1,5 @@
-//! An operator lets a failed run go on, or moves suspended units (L10). What moves is written into the event, so that
-//! the fold needs no definition.
+//! Redrives a failed run or suspended units (L10). The event lists the affected units, so that the fold needs no
+//! definition.
 
 use std::collections::HashSet;
 
@@ -10,14 +10,14 @@ use crate::key::{self, COMPENSATE, Key, ROOT};
 use crate::state::{Execution, RunStatus, Status};
 use crate::value::Payload;
 
-/// Moves failed, cancelled and suspended units.
+/// Retries, resolves or fails units that failed, were cancelled or are suspended.
 #[derive(Debug)]
 pub struct Redrive {
-    /// Which; none named: all.
+    /// The keys of the units, or `None` for all.
     pub steps: Option<Vec<Key>>,
-    /// How.
+    /// The action to apply.
     pub action: RedriveAction,
-    /// What resolved ones yield.
+    /// The output of resolved units.
     pub output: Option<Payload>,
 }
 
@@ -47,11 +47,11 @@ impl Command for Redrive {
             return Err(Refusal::NotRedrivable("the execution has finished; only a suspended step can be failed"));
         }
         if self.steps.is_none() && !retries {
-            // Nobody means that everything which failed or was cancelled has one and the same output.
+            // One output for every failed or cancelled unit is unlikely to be intended.
             return Err(Refusal::NotRedrivable("the execution has finished; name the steps to resolve"));
         }
         let by_hand = if retries { Vec::new() } else { outermost(self.steps.unwrap_or_default()) };
-        // What lies within a step that an operator resolves stays as it ended: nothing there is to begin again.
+        // Units inside a resolved step keep their outcome, because they need not run again.
         let tried_again =
             all.into_iter().filter(|key| !by_hand.iter().any(|named| named != key && key::is_under(key, named)));
         context.emit(WorkflowRedriven { steps: tried_again.collect(), action: RedriveAction::Retry, output: None });
@@ -100,7 +100,7 @@ fn resolved_output(action: RedriveAction, output: Option<Payload>) -> Option<Pay
     (action == RedriveAction::Resolve).then(|| output.unwrap_or_else(Payload::null))
 }
 
-/// Without what lies within another of them.
+/// Removes the keys that are nested inside another one.
 fn outermost(mut steps: Vec<Key>) -> Vec<Key> {
     let named: HashSet<Key> = steps.iter().cloned().collect();
     steps.retain(|key| !key::chain(key).skip(1).any(|around| named.contains(around)));
@@ -113,22 +113,23 @@ fn by_first_event<'a>(units: impl Iterator<Item = (&'a Key, &'a crate::state::Un
     units.into_iter().map(|(_, key)| key).collect()
 }
 
-/// A failed block with `retry` opens a new attempt.
+/// True for a failed block with `retry`, which a redrive gives a new attempt.
 fn opens_anew(state: &Execution, key: &str) -> bool {
     state.unit(key).is_some_and(|unit| {
         unit.status != Status::Cancelled && state.closing(&format!("{key}~{}", unit.attempt)).is_some()
     })
 }
 
-/// Undone, itself or a part of it: only a block with `retry` can begin anew (L16).
+/// True if the unit or a part of it was compensated, which prevents a retry. A block with `retry` is exempt, because it
+/// starts a new attempt (L16).
 fn is_touched(state: &Execution, key: &str) -> bool {
     !key.starts_with(COMPENSATE)
         && !opens_anew(state, key)
         && state.undos.under(key).any(|(_, undo)| undo.outcome.is_some())
 }
 
-/// What failed unhandled, was cancelled or is suspended at or below `top`, not inside something that succeeded, was
-/// handled or opens a new attempt; in the order of first events.
+/// The units at or below `top` that a retry reopens, ordered by first event: unhandled failures, cancelled units, and
+/// `top` itself if it is suspended. Skips the inside of units that keep their state or open a new attempt.
 fn reopened(state: &Execution, top: &str) -> Vec<Key> {
     let (mut out, mut closed): (Vec<Key>, HashSet<Key>) = (Vec::new(), Default::default());
     for key in by_first_event(state.units.under(top)) {

@@ -1,4 +1,4 @@
-//! Results of workers: the first counts, the same again is answered as the first time (L5).
+//! Task results. The first result for a token counts, and a duplicate gets the same answer (L5).
 
 use serde::{Deserialize, Serialize};
 use sha2::{Digest, Sha256};
@@ -11,19 +11,19 @@ use crate::failpoint::{self, Failpoint};
 use crate::key::Key;
 use crate::state::Unit;
 
-/// The first result for a dispatch, remembered until retention, so also after the end.
+/// The first result for a dispatch. It is kept after the run ends, until retention deletes the run.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct FirstResult {
     digest: [u8; 32],
     answer: ResultAnswer,
 }
 
-/// What a worker is told about its result.
+/// The response to a task result.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ResultAnswer {
-    /// Whether it counts.
+    /// True if the result was applied.
     pub accepted: bool,
-    /// Why not.
+    /// The reason for a refusal.
     pub reason: Option<String>,
 }
 
@@ -37,7 +37,7 @@ impl ResultAnswer {
     }
 }
 
-/// The digest that tells one result of a dispatch from another.
+/// Hashes a result, to recognise duplicates.
 pub(super) fn digest(kind: &str, parts: &[&str]) -> [u8; 32] {
     let mut hash = Sha256::new_with_prefix(kind);
     for part in parts {
@@ -48,7 +48,7 @@ pub(super) fn digest(kind: &str, parts: &[&str]) -> [u8; 32] {
 }
 
 impl CommandContext<'_> {
-    /// The answer to a result of `token`: as the first time, or what `take` makes of it now.
+    /// Answers a result for `token`. A duplicate gets the stored answer, and `take` handles any other result.
     pub(super) fn first_result(
         &mut self,
         token: &Token,
@@ -78,7 +78,7 @@ impl CommandContext<'_> {
         self.state().unit(key)
     }
 
-    /// A result that changes nothing. If the unit closes itself and this result was waited for, the wait is over.
+    /// Records a stale result. If the unit is closing and was waiting for this dispatch, that wait ends.
     pub(super) fn stale(&mut self, key: &Key, token: &Token, outcome: ResultKind) -> ResultAnswer {
         self.emit(StaleResultIgnored { step: key.clone(), token: token.to_string(), outcome });
         let waited_for = self.unit(key).filter(|unit| unit.token == Some(token.seq)).map(|unit| unit.attempt);

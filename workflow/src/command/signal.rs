@@ -1,30 +1,30 @@
-//! A signal comes in (L7). Its dedup row outlives runs and is kept by the shard, not here.
+//! Receives a signal (L7). The shard keeps its deduplication row, because that outlives the run.
 
 use super::{Command, CommandContext, Refusal};
 use crate::event::{CloseReason, Seq, SignalReceived};
 use crate::key::ROOT;
 use crate::value::Payload;
 
-/// Most signals that wait to be taken.
+/// Maximum number of unconsumed signals.
 pub const SIGNALS_MAX: u64 = 10_000;
 
-/// A signal.
+/// Sends a signal to the run.
 #[derive(Debug)]
 pub struct SendSignal {
-    /// Its name.
+    /// The signal's name.
     pub name: String,
-    /// Its payload.
+    /// The signal's payload.
     pub payload: Payload,
-    /// The sender's name for it.
+    /// The sender's deduplication id.
     pub dedup_id: Option<String>,
 }
 
-/// Where a signal stands.
+/// The position of an accepted signal in the history.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Accepted {
-    /// The run.
+    /// The run number.
     pub run: u32,
-    /// Place of its SignalReceived.
+    /// The sequence number of its `SignalReceived` event.
     pub seq: Seq,
 }
 

@@ -1,14 +1,14 @@
-//! Time passes: timers of the history, time-outs of attempts, the time-out of the run.
+//! Timers, attempt timeouts and the run timeout.
 
 use super::{Command, CommandContext, Refusal};
 use crate::event::{TaskError, TimerFired, WorkflowTimeoutReached};
 use crate::key::{Key, ROOT};
 use crate::state::Status;
 
-/// A timer that a TimerStarted or RetryScheduled began.
+/// Fires a timer that was started by a `TimerStarted` or `RetryScheduled` event.
 #[derive(Debug)]
 pub struct TimerDue<'a> {
-    /// Its name.
+    /// The timer's name.
     pub timer: &'a str,
 }
 
@@ -27,7 +27,7 @@ impl Command for TimerDue<'_> {
     }
 }
 
-/// The time-out of the run.
+/// Fires the run's timeout.
 #[derive(Debug)]
 pub struct TimeoutDue;
 
@@ -45,24 +45,23 @@ impl Command for TimeoutDue {
     }
 }
 
-/// What a task's attempt ran out of.
+/// The kind of timeout that a task attempt exceeded.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Expiry {
-    /// Its `timeout`, from the dispatch.
+    /// `timeout`, counted from the dispatch.
     Timeout,
-    /// Its `heartbeat_timeout`, from the last sign of life.
+    /// `heartbeat_timeout`, counted from the last heartbeat.
     Heartbeat,
-    /// Its `queue_timeout`, from its StepScheduled: nobody took it.
+    /// `queue_timeout`, counted from the `StepScheduled` event until a worker takes the task.
     Queue,
 }
 
-/// An attempt ran out of time. The shard gives this command at or after the due time, which for heartbeats only the
-/// shard knows.
+/// Times out an attempt. The shard must not send this before the due time, which for heartbeats only the shard knows.
 #[derive(Debug)]
 pub struct Expire<'a> {
-    /// The unit.
+    /// The unit's key.
     pub unit: &'a str,
-    /// Which time.
+    /// The timeout that was exceeded.
     pub expiry: Expiry,
 }
 

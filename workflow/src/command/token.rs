@@ -1,11 +1,11 @@
-//! Names one dispatch of one attempt, to whoever holds it.
+//! Task tokens. A token identifies one dispatch of one attempt.
 //!
 //! ```text
 //! base64url, no padding:  format 1 | run u32 | seq u64 | 8 random bytes | execution id
 //! ```
 //!
-//! It is good while the StepDispatched at `seq` stands in that run with those bytes, so any node can route it and
-//! nothing is kept per token. The random bytes are shown to the worker alone.
+//! A token is valid if the `StepDispatched` event at `seq` of that run has the same bytes. Any node can therefore route
+//! it, and no separate record is needed. Only the worker is shown the random bytes.
 
 use std::fmt;
 use std::str::FromStr;
@@ -17,23 +17,23 @@ use crate::event::Seq;
 
 const FORMAT: u8 = 1;
 const FIXED_BYTES: usize = 1 + 4 + 8 + 8;
-/// Ids are at most 1 000 characters (derived ones); anything longer is no token of ours.
+/// Derived execution ids have at most 1,000 characters, so a longer text cannot be a token.
 const TOKEN_BYTES_MAX: usize = 4 * 1_000 * 2;
 
-/// A token, read.
+/// A parsed task token.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Token {
-    /// The execution.
+    /// The execution id.
     pub execution_id: String,
-    /// Its run.
+    /// The run number.
     pub run: u32,
-    /// Place of the StepDispatched.
+    /// The sequence number of the `StepDispatched` event.
     pub seq: Seq,
-    /// Random part.
+    /// The random part.
     pub nonce: [u8; 8],
 }
 
-/// The text is no token.
+/// The text is not a valid token.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("not a valid task token")]
 pub struct TokenError;
@@ -82,7 +82,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn a_token_has_exactly_one_text(
+        fn token_has_exactly_one_text(
             (execution_id, run, seq, nonce) in any::<(String, u32, u64, [u8; 8])>(),
             (at, replacement) in (any::<prop::sample::Index>(), "[ -~ä]{0,2}"),
         ) {
@@ -98,19 +98,19 @@ mod tests {
     }
 
     #[test]
-    fn a_token_is_the_same_after_a_round_trip() {
+    fn token_survives_a_round_trip() {
         let token = Token { execution_id: "order:7".into(), run: 3, seq: 1 << 40, nonce: [1, 2, 3, 4, 5, 6, 7, 8] };
         assert_eq!(token.to_string().parse(), Ok(token));
     }
 
     #[test]
-    fn the_format_is_golden() {
+    fn token_format_is_golden() {
         let token = Token { execution_id: "x".into(), run: 1, seq: 5, nonce: [9; 8] };
         assert_eq!(token.to_string(), "AQAAAAEAAAAAAAAABQkJCQkJCQkJeA");
     }
 
     #[test]
-    fn anything_else_is_refused() {
+    fn malformed_tokens_are_refused() {
         for text in
             ["", "x", "AQ", "AgAAAAEAAAAAAAAABQkJCQkJCQkJeA", "AQAAAAEAAAAAAAAABQkJCQkJCQkJ/w", &"A".repeat(100_000)]
         {

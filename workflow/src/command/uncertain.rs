@@ -3,12 +3,12 @@
 use super::{Command, CommandContext, Refusal, Token};
 use crate::event::{StepAttemptUncertain, UncertainReason};
 
-/// A dispatch is given up.
+/// Abandons a dispatch.
 #[derive(Debug)]
 pub struct Uncertain<'a> {
-    /// The dispatch.
+    /// The token of the dispatch.
     pub token: &'a Token,
-    /// Why.
+    /// The reason to record.
     pub reason: UncertainReason,
 }
 
