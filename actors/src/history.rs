@@ -1,19 +1,18 @@
-//! The durable form of histories: an event as it is kept for years.
+//! The storage format of history events.
 //!
 //! ```text
-//! 01 │ Event of history.proto         the place of the event is in its key, not here
+//! 01 │ Event of history.proto         the sequence number is in the key
 //! ```
 //!
-//! The `.proto` file is the reference. Events are written to it and read from it directly, since this is done for each
-//! event of each execution: the generated messages would cost a copy of every text and payload on the way. Payloads are
-//! copied once and not read as JSON.
+//! The `.proto` file defines the format. Events are encoded and decoded directly, because this is a hot path and
+//! generated messages would copy every string and payload. Payloads are copied once and not parsed as JSON.
 //!
-//! - [`events`]: the events, their fields and the numbers of both
-//! - [`parts`]: what events are made of
-//! - [`field`]: how each type stands in a field
-//! - [`wire`]: protobuf's bytes
+//! - [`events`]: the field numbers of events
+//! - [`parts`]: nested messages and enums
+//! - [`field`]: the encoding of each Rust type
+//! - [`wire`]: the protobuf wire format
 //!
-//! Fields that this version does not know are overlooked; events and words that it does not know are refused.
+//! Unknown fields are skipped. Unknown event types and enum values are errors.
 
 use bytes::Bytes;
 use workflow::event::{Recorded, Seq};
@@ -32,10 +31,10 @@ use wire::{Length, Raw, Sink, Source};
 /// The format byte of the events that this version writes.
 pub const FORMAT: u8 = 1;
 
-/// The field of an event's time; the others of `Event` are its kinds.
+/// The timestamp's field number. All other fields of `Event` are event types.
 const TIMESTAMP_MS: u32 = 1;
 
-/// An event as it is kept.
+/// Encodes an event for storage.
 #[must_use]
 pub fn encode(recorded: &Recorded) -> Bytes {
     let kind = events::number(&recorded.event);
@@ -51,16 +50,16 @@ pub fn encode(recorded: &Recorded) -> Bytes {
     Bytes::from(bytes)
 }
 
-/// All that stands before the fields of the kind.
+/// Writes the timestamp, and the tag and length of the event's message.
 fn write_head<S: Sink>(timestamp_ms: u64, kind: u32, body: Length, sink: &mut S) {
     field::Field::write(&timestamp_ms, TIMESTAMP_MS, sink);
     sink.head(kind, body);
 }
 
-/// Reads what [`encode`] wrote; `seq` is the event's place, from its key.
+/// Decodes the output of [`encode`]. `seq` is the event's sequence number, taken from its key.
 ///
 /// # Errors
-/// [`HistoryError`] when the bytes are no event, or one of a newer version.
+/// [`HistoryError`] if the bytes are damaged or come from a newer version.
 pub fn decode(seq: Seq, bytes: &[u8]) -> Result<Recorded, HistoryError> {
     let damaged = |fault| HistoryError::from(fault).at("Event");
     let (&format, fields) = bytes.split_first().ok_or_else(|| damaged(Fault::Cut))?;

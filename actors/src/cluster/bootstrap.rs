@@ -22,7 +22,7 @@ pub(crate) const FIRST_NODE: NodeId = NodeId(1);
 const PART_CLUSTER: u32 = 3;
 pub(crate) const SHARDS_MAX: u16 = 1_024;
 
-/// The groups of a node, open.
+/// The open groups of a node.
 #[derive(Debug)]
 pub(crate) struct Groups<E: Environment> {
     pub(crate) meta: Group<E>,
@@ -120,7 +120,7 @@ async fn open_group<E: Environment>(node: &RaftNode<E>, number: u16) -> Result<G
     node.open_group(id).await.map_err(of_storage)
 }
 
-/// Gives a new group its first member, on the node that makes the cluster.
+/// Gives a new group its first member, on the bootstrapping node.
 async fn initialize_group<E: Environment>(
     node: &RaftNode<E>,
     group: &Group<E>,

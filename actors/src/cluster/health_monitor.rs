@@ -237,8 +237,8 @@ impl<E: Environment> Cluster<E> {
 mod tests {
     use super::*;
 
-    /// Of five nodes two were lost, and with them the majority of a few shards: all workers were sent away from every
-    /// node, so that nothing was done for the others either.
+    /// Regression: losing two of five nodes cost a few shards their quorum. Every node then sent its workers away,
+    /// which stopped the other shards too.
     #[test]
     fn workers_stay_while_any_shard_has_a_quorum() {
         let set = |nodes: [u64; 3]| vec![nodes.into_iter().map(NodeId).collect::<BTreeSet<_>>()];

@@ -54,7 +54,7 @@ impl JoinRequest {
     }
 }
 
-/// All nodes, as this replica knows them.
+/// All nodes, according to this replica.
 pub(crate) fn nodes<E: Environment>(meta: &Group<E>) -> Result<Nodes> {
     let rows = meta.read(|reader| reader.range(&table::nodes(), usize::MAX)).map_err(of_storage)?;
     let node = |(key, value): (Bytes, Bytes)| {

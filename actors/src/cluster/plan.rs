@@ -21,7 +21,7 @@ pub(super) struct ClusterView {
     pub(super) views: Vec<GroupView>,
     /// Remaining leadership hold per group, in ms.
     held: BTreeMap<u16, u64>,
-    /// Nodes that answered, this one among them.
+    /// Nodes that responded, including this one.
     answered: BTreeSet<NodeId>,
 }
 

@@ -17,7 +17,7 @@ use super::members::{self, preferred_leader};
 
 /// A member that lags by at most this many entries has caught up.
 pub(crate) const LAG_MAX: u64 = 100;
-/// More moves than any group ever has to make.
+/// An upper bound on the moves of any group.
 const MOVES_MAX: usize = 64;
 
 /// A group as its leader sees it.
@@ -29,7 +29,7 @@ pub(crate) struct GroupView {
     /// Voter sets that each need a majority; two during joint consensus.
     pub(crate) majorities: Vec<BTreeSet<NodeId>>,
     pub(crate) learners: BTreeSet<NodeId>,
-    /// The last entry of its log.
+    /// The leader's last log index.
     pub(crate) last_index: u64,
     /// The match index of each member.
     pub(crate) matched: BTreeMap<NodeId, u64>,
@@ -151,7 +151,7 @@ pub(crate) fn group_name(group: u16) -> String {
     if group == 0 { "the group above the shards".to_owned() } else { format!("shard {}", group - 1) }
 }
 
-/// The next move of a group: the first that can be made, else the first that waits for something.
+/// The next move of a group: the first unblocked one, or else the first blocked one.
 pub(crate) fn next(view: &GroupView, node_sets: &NodeSets) -> Option<Step> {
     let mut first = None;
     for mut step in candidates(view, node_sets) {

@@ -1,4 +1,4 @@
-//! Plans, told as stories and held to what must be true of all of them.
+//! Example plans, and properties that hold for every plan.
 
 use proptest::prelude::*;
 
@@ -14,7 +14,7 @@ fn node_sets(present: &[u64], live: &[u64]) -> NodeSets {
     NodeSets { present: set(present.iter().copied()), live: set(live.iter().copied()), unhealthy: BTreeSet::new() }
 }
 
-/// A group led by the first of its voters, in which everybody has everything.
+/// A group that is led by its first voter, and whose members have all caught up.
 fn view(group: u16, voters: &[u64], learners: &[u64]) -> GroupView {
     GroupView {
         group,
@@ -27,7 +27,7 @@ fn view(group: u16, voters: &[u64], learners: &[u64]) -> GroupView {
     }
 }
 
-/// A group of whose wanted voters, with these nodes, one is this node.
+/// A group whose target voters include `node`, given the `present` nodes.
 fn wants(node: u64, present: &[u64]) -> u16 {
     (1..100).find(|group| members::voters(*group, &set(present.iter().copied())).contains(&NodeId(node))).unwrap()
 }
@@ -48,7 +48,7 @@ fn told(steps: &[Step]) -> String {
 }
 
 #[test]
-fn a_cluster_grows_one_voter_at_a_time() {
+fn cluster_grows_one_voter_at_a_time() {
     let plan = plan(view(1, &[1], &[]), &node_sets(&[1, 2, 3], &[1, 2, 3]));
     let story = "learn 2, learn 3, catch up 2 (10000), vote 2, catch up 3 (10000), vote 3";
     assert_eq!(told(&plan), story);
@@ -67,19 +67,18 @@ fn lost_node_is_demoted_before_its_successor_votes() {
     let mut view = view(group, &[1, 2, 3], &[4]);
     let lost = node_sets(&[1, 3, 4], &[1, 3, 4]);
     assert_eq!(told(&plan(view.clone(), &lost)), "stop 2, vote 4, remove 2");
-    // Also while the new one is far behind.
+    // The same holds while the successor is far behind.
     view.matched.insert(NodeId(4), 10);
     assert_eq!(told(&plan(view.clone(), &lost)), "stop 2, remove 2, catch up 4 (9990), vote 4");
-    // One that is only away keeps its vote until the new one is ready: it may come back.
+    // A node that is down but has not left may return, so it votes until its successor is ready.
     let present = [1, 2, 3, 4];
     let group = (1..100).find(|group| members::voters(*group, &set(present)) == set([1, 3, 4])).unwrap();
     view.group = group;
     assert_eq!(told(&plan(view, &node_sets(&present, &[1, 3, 4]))), "catch up 4 (9990), vote 4, stop 2");
 }
 
-/// A node left, and its successor was ready only when nobody listened to the leaving one any more, which still
-/// answered. By what was heard it had to stop voting first, by what was answered the other one had to vote first. As
-/// both had to agree, nothing was done, and the node never got away.
+/// Regression: a leaving node no longer sent health reports but still answered probes. The reports called for demoting
+/// it first, and the probes for promoting its successor first. A move required both to agree, so the node never left.
 #[test]
 fn silent_node_that_still_answers_probes_blocks_no_move() {
     let group = wants(4, &[1, 3, 4]);
@@ -91,8 +90,8 @@ fn silent_node_that_still_answers_probes_blocks_no_move() {
     assert_eq!(next_voters(&view, &heard, set([1])), None, "too few answer");
 }
 
-/// Whoever replaces nodes one after the other goes on as soon as the one before has left. Were the next one lost while
-/// the successor of the first does not vote yet, the shard would have no majority any more.
+/// An operator who replaces nodes in turn continues as soon as one has left. If the next node went down before the
+/// first one's successor votes, the shard would lose its quorum.
 #[test]
 fn group_lacks_a_voter_until_the_successor_votes() {
     let group = wants(4, &[1, 3, 4]);
@@ -117,7 +116,7 @@ fn leaving_leader_transfers_its_leadership_first() {
 fn move_that_would_lose_the_quorum_waits_with_a_reason() {
     let steps = plan(view(1, &[1, 2, 3], &[]), &node_sets(&[1, 3], &[1, 2]));
     assert_eq!(told(&steps), "stop 2 ! of the 2 that would vote then, 1 answer: too few, remove 2");
-    // Of a change that is half done both sides count, and nothing else is begun.
+    // During joint consensus both voter sets count, and no other change starts.
     let mut half = view(1, &[1, 2], &[3]);
     half.majorities.push(set([1, 2, 3]));
     let steps = plan(half.clone(), &node_sets(&[1, 2, 3, 4], &[1, 2, 3, 4]));
@@ -134,7 +133,7 @@ fn joint_membership_is_reverted_if_finishing_it_would_block_the_plan() {
     half.majorities.push(set([1, 4]));
     let lost = node_sets(&[1, 4, 5], &[3, 4, 5]);
     assert_eq!(next(&half, &lost), Some(unblocked(Move::Finish(set([1, 3, 4])))));
-    // Neither is one begun that would come to that: who leaves is waited with until the other is ready.
+    // Such a change is not started either: the leaving node votes until its successor is ready.
     let present = [1, 4, 5];
     let group = (1..100).find(|group| members::voters(*group, &set(present)) == set(present)).unwrap();
     let steps = plan(view(group, &[3, 1, 4], &[]), &node_sets(&present, &[1, 3, 4]));
@@ -172,7 +171,7 @@ fn leadership_moves_to_the_preferred_node_unless_it_is_held() {
 }
 
 #[test]
-fn a_node_may_leave_while_a_majority_of_the_others_answers() {
+fn node_may_leave_while_a_majority_of_the_others_responds() {
     let views = [view(0, &[1, 2, 3], &[]), view(1, &[1, 2, 3], &[])];
     let keeps = |live: &[u64], node| leave_blocker(&views, &node_sets(&[1, 2, 3], live), NodeId(node));
     assert_eq!(keeps(&[1, 2, 3], 2), None);
@@ -188,7 +187,7 @@ fn some(of: u64) -> impl Strategy<Value = BTreeSet<NodeId>> {
     proptest::collection::btree_set((1..=of).prop_map(NodeId), 0..=of as usize)
 }
 
-/// A group that is led, and nodes of which any may be lost, have left, be unwell or lag.
+/// A group with a leader, and nodes that may be lost, removed, unhealthy or lagging.
 fn worlds() -> impl Strategy<Value = (GroupView, NodeSets)> {
     let sets = (some(7), some(7), some(7), some(7), some(7), some(7));
     (0_u16..6, sets, proptest::collection::btree_map((1_u64..=7).prop_map(NodeId), 0..=LAST, 0..=7)).prop_filter_map(

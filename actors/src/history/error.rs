@@ -1,22 +1,22 @@
-//! Why bytes are no event of this version.
+//! Errors in decoding stored events.
 
 use workflow::value::PayloadError;
 
-/// Why bytes are no event of this version. All but [`HistoryError::Damaged`] may well be events of a newer one.
+/// A decoding error. Except for [`HistoryError::Damaged`], the event may come from a newer version.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum HistoryError {
-    /// The format byte is none that this version knows.
+    /// The format byte is unknown.
     #[error("unknown event format {0}; a newer version of Orbit may support it")]
     UnknownFormat(u8),
-    /// The kind is none that this version knows.
+    /// The event type is unknown.
     #[error("unknown event type {0}; a newer version of Orbit may support it")]
     UnknownType(u32),
-    /// A field holds a word that this version does not know.
+    /// A field has an unknown enum value.
     #[error("unknown enum value {word} in {place}; a newer version of Orbit may support it")]
     UnknownWord {
         /// The message and its field.
         place: &'static str,
-        /// The number of the word.
+        /// The enum value.
         word: u64,
     },
     /// No version writes such bytes.
@@ -24,43 +24,43 @@ pub enum HistoryError {
     Damaged {
         /// The message and, when known, its field.
         place: &'static str,
-        /// What is wrong there.
+        /// The kind of damage.
         fault: Fault,
     },
 }
 
-/// What is wrong with the bytes.
+/// The kind of damage in a stored event.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum Fault {
-    /// They end too early.
+    /// The data is truncated.
     #[error("unexpected end of data")]
     Cut,
-    /// Protobuf knows no such bytes, or the field is of another type.
+    /// The wire type is invalid, or wrong for the field.
     #[error("no field of this type")]
     Shape,
     /// A number does not fit its type.
     #[error("a number out of range")]
     Range,
-    /// A text is no UTF-8.
+    /// A string is not UTF-8.
     #[error("invalid UTF-8")]
     Text,
-    /// What is always there is not.
+    /// A required field is missing.
     #[error("it is missing")]
     Missing,
-    /// A value is no JSON.
+    /// A value is not valid JSON.
     #[error(transparent)]
     Json(#[from] PayloadError),
 }
 
 impl From<Fault> for HistoryError {
-    /// The place is still to be said.
+    /// Leaves the location empty, for the caller to fill in.
     fn from(fault: Fault) -> Self {
         Self::Damaged { place: "", fault }
     }
 }
 
 impl HistoryError {
-    /// Says where, unless a place further inside is known.
+    /// Sets the location, unless a more specific one is already set.
     pub(super) fn at(mut self, here: &'static str) -> Self {
         if let Self::Damaged { place, .. } | Self::UnknownWord { place, .. } = &mut self
             && place.is_empty()

@@ -6,22 +6,22 @@ use super::error::HistoryError;
 use super::field::{Field, Message, One, message};
 use super::wire::{Raw, Sink, Source};
 
-/// An event that is forgotten here does not compile.
+/// Omitting an event here is a compile error.
 macro_rules! events {
     ($($kind:literal $name:ident { $($number:literal $field:ident),* })*) => {
         message! { $($name { $($number $field),* })* }
 
-        /// The field of `Event` that holds such an event.
+        /// The event's field number in `Event`.
         pub(super) fn number(event: &Event) -> u32 {
             match event { $(Event::$name(_) => $kind,)* }
         }
 
-        /// The event's own fields.
+        /// Writes the event's own fields.
         pub(super) fn write<S: Sink>(event: &Event, sink: &mut S) {
             match event { $(Event::$name(event) => event.write_fields(sink),)* }
         }
 
-        /// The event in a field of `Event`, if this version knows such events.
+        /// Decodes a field of `Event`. Returns `None` for an unknown event type.
         pub(super) fn read(kind: u32, raw: Raw<'_>) -> Result<Option<Event>, HistoryError> {
             Ok(Some(match kind {
                 $($kind => Event::$name(One::get(raw).map_err(|e| e.at(stringify!($name)))?),)*

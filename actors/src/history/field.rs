@@ -1,8 +1,8 @@
-//! How each type stands in a field.
+//! The protobuf encoding of each Rust type.
 //!
-//! As in proto3: a number that is 0, a flag that is false and a text that is empty are left out and read back as such.
-//! Within an `Option` they are written, so that absent and empty differ. Payloads, words and messages have no such
-//! value: one that is missing is damage.
+//! As in proto3, zero, false and the empty string are omitted and decoded as defaults. Inside an `Option` they are
+//! written, so that absent and empty differ. Payloads, enums and messages have no default, so a missing one means
+//! damage.
 
 use std::collections::BTreeMap;
 
@@ -12,12 +12,12 @@ use workflow::value::{Payload, Value};
 use super::error::{Fault, HistoryError};
 use super::wire::{Length, Raw, Sink, Source};
 
-/// A type of which one value stands in a field.
+/// A type that is encoded as a single value.
 pub(super) trait One: Sized {
-    /// Whether it need not be written where it is always there.
+    /// True for the default value, which a non-optional field omits.
     fn is_left_out(&self) -> bool;
 
-    /// What it means there when it was not written.
+    /// The value of an omitted non-optional field.
     fn left_out() -> Result<Self, HistoryError>;
 
     fn put<S: Sink>(&self, field: u32, sink: &mut S);
@@ -25,14 +25,14 @@ pub(super) trait One: Sized {
     fn get(raw: Raw<'_>) -> Result<Self, HistoryError>;
 }
 
-/// A type of a field: one value, perhaps one, or many.
+/// The type of a field: single, optional or repeated.
 pub(super) trait Field: Sized {
     fn write<S: Sink>(&self, field: u32, sink: &mut S);
 
-    /// The field once more, after what was read of it before.
+    /// Merges another occurrence of the field into the value read so far.
     fn read(before: Option<Self>, raw: Raw<'_>) -> Result<Self, HistoryError>;
 
-    /// The field when it was not there.
+    /// The value of an absent field.
     fn absent() -> Result<Self, HistoryError>;
 }
 
@@ -86,7 +86,7 @@ impl<T: One> Field for Vec<T> {
     }
 }
 
-/// A map is many messages of a name, 1, and the JSON of its value, 2; in the order of the names.
+/// A map is a repeated message with the name in field 1 and the JSON value in field 2, sorted by name.
 impl Field for BTreeMap<String, Value> {
     fn write<S: Sink>(&self, field: u32, sink: &mut S) {
         for (name, value) in self {
@@ -212,7 +212,7 @@ impl One for Payload {
     }
 }
 
-/// A type that is a message of its own; [`message!`] makes it one.
+/// A type that is encoded as a message. [`message!`] implements it.
 pub(super) trait Message: Sized {
     fn write_fields<S: Sink>(&self, sink: &mut S);
 
@@ -240,7 +240,7 @@ impl<T: Message> One for T {
     }
 }
 
-/// Makes structs messages. A field that is forgotten here does not compile.
+/// Implements [`Message`] for structs. Omitting a field here is a compile error.
 macro_rules! message {
     ($($name:ident { $($number:literal $field:ident),* })*) => {$(
         impl Message for $name {

@@ -1,4 +1,4 @@
-//! What events are made of: messages within them, and words.
+//! The nested messages and enums of events.
 
 use workflow::event::*;
 
@@ -25,7 +25,7 @@ parts! {
     TaskError { 1 code, 2 message, 3 retryable, 4 details }
 }
 
-/// Words are numbers from 1; 0 is never written. A word that is forgotten here does not compile.
+/// Enum values are numbered from 1, and 0 is never written. Omitting a variant here is a compile error.
 macro_rules! words {
     ($($name:ident { $($number:literal $word:ident),* })*) => {
         $(impl One for $name {

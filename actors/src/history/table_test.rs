@@ -1,4 +1,4 @@
-//! The tables of this module against the `.proto` file: the same names under the same numbers, and nothing left out.
+//! Checks that this module's tables have exactly the names and numbers of the `.proto` file.
 
 use std::collections::BTreeMap;
 

@@ -1,9 +1,10 @@
-//! Protobuf's bytes, as much as histories need: numbers and bytes are written, whatever else is read is passed over.
+//! The subset of the protobuf wire format that histories need. Varints and bytes are written; fixed-width fields are
+//! skipped on reading.
 //!
 //! ```text
 //! field  = varint(number << 3 | type), value
 //! value  = varint                      type 0
-//!        | length varint, bytes        type 2: texts, payloads, messages
+//!        | length varint, bytes        type 2: strings, payloads, messages
 //!        | 8 bytes, or 4               types 1 and 5: not written by this version
 //! varint = 7 bits a byte, lowest first; all but the last have the high bit
 //! ```
@@ -15,10 +16,10 @@ const FIXED_64: u32 = 1;
 const BYTES: u32 = 2;
 const FIXED_32: u32 = 5;
 
-/// Numbers of fields have 29 bits.
+/// Field numbers have 29 bits.
 const FIELD_MAX: u64 = (1 << 29) - 1;
 
-/// Where fields are written to, or only counted.
+/// A destination that stores or counts encoded bytes.
 pub(super) trait Sink {
     fn byte(&mut self, byte: u8);
     fn slice(&mut self, bytes: &[u8]);
@@ -31,19 +32,19 @@ pub(super) trait Sink {
         self.byte(value as u8);
     }
 
-    /// A field that holds a number.
+    /// Writes a varint field.
     fn number(&mut self, field: u32, value: u64) {
         self.varint(u64::from(field << 3 | VARINT));
         self.varint(value);
     }
 
-    /// A field that holds bytes.
+    /// Writes a length-delimited field.
     fn bytes(&mut self, field: u32, bytes: &[u8]) {
         self.head(field, Length(bytes.len()));
         self.slice(bytes);
     }
 
-    /// Begins a field of so many bytes, which must follow.
+    /// Writes a field's tag and length. The caller must then write that many bytes.
     fn head(&mut self, field: u32, length: Length) {
         self.varint(u64::from(field << 3 | BYTES));
         self.varint(length.0 as u64);
@@ -60,7 +61,7 @@ impl Sink for Vec<u8> {
     }
 }
 
-/// How long something will be: a sink that keeps nothing.
+/// A sink that only counts bytes.
 #[derive(Clone, Copy, Default)]
 pub(super) struct Length(usize);
 
@@ -80,12 +81,12 @@ impl Sink for Length {
     }
 }
 
-/// What a field holds, not yet looked into.
+/// An undecoded field value.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Raw<'a> {
     Number(u64),
     Bytes(&'a [u8]),
-    /// Of a type that no field of this version has.
+    /// A fixed-width value, which no field of this version uses.
     Other,
 }
 
@@ -103,7 +104,7 @@ impl<'a> Raw<'a> {
     }
 }
 
-/// The fields of a message, in the order in which they stand. It ends behind the first fault.
+/// An iterator over the fields of a message. It ends after the first error.
 pub(super) struct Source<'a>(&'a [u8]);
 
 impl<'a> Source<'a> {
@@ -218,10 +219,10 @@ mod tests {
         let cases: [(&[u8], Fault); 6] = [
             (&[0x00, 0x00], Fault::Range),                             // field 0
             (&[0x0b, 0x0c], Fault::Shape),                             // a group
-            (&[0x0a, 0x02, 0x00], Fault::Cut),                         // shorter than it says
+            (&[0x0a, 0x02, 0x00], Fault::Cut),                         // shorter than its length
             (&[0x0d, 0x00], Fault::Cut),                               // four bytes
             (&[0x80, 0x80, 0x80, 0x80, 0x10, 0x00], Fault::Range),     // field 2^29
-            (&[0x0a, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff], Fault::Cut), // a length without an end
+            (&[0x0a, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff], Fault::Cut), // an unterminated length
         ];
         for (bytes, fault) in cases {
             let fields: Vec<_> = Source::new(bytes).collect();

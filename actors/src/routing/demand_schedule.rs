@@ -64,7 +64,7 @@ mod tests {
     }
 
     #[test]
-    fn an_unchanged_backlog_is_reported_rarely_until_something_happens() {
+    fn unchanged_backlog_is_reported_rarely_until_there_is_activity() {
         let (mut schedule, mut now) = (DemandSchedule::default(), Instant::now());
         assert_eq!(reports(&mut schedule, &mut now, 1, 1), 20);
         assert_eq!(reports(&mut schedule, &mut now, 1, 60), 30);

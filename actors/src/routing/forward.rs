@@ -99,31 +99,31 @@ mod tests {
     const ME: NodeId = NodeId(1);
     const PATIENCE: Duration = Duration::from_secs(5);
 
-    /// What becomes of a question at a node.
+    /// A node's scripted reaction to a request.
     #[derive(Clone, Copy, Debug)]
     enum Fate {
-        /// It leads: the request is done.
+        /// It is the leader and applies the request.
         Done,
-        /// It is done, and the answer is lost.
+        /// It applies the request, but the response is lost.
         Lost,
-        /// It does not lead, or its commit was refused: nothing is done.
+        /// It is not the leader or its commit was refused, so the request has no effect.
         Refused,
-        /// It leads and takes nothing more.
+        /// It is the leader and is overloaded.
         Full,
         /// It cannot be reached.
         Away,
-        /// It says nothing.
+        /// It never responds.
         Silent,
     }
 
-    /// Some nodes, and what each does with one question after the other; the last fate stays.
+    /// Nodes with a script of reactions each. The last reaction repeats.
     struct FakeCluster {
         leads_here: bool,
         leadership: watch::Sender<Leadership>,
         fates: Mutex<BTreeMap<NodeId, VecDeque<Fate>>>,
         asked: Mutex<Vec<u64>>,
         done: Mutex<u32>,
-        /// With each question another one is said to lead.
+        /// The leader to announce after each request.
         moves: Mutex<VecDeque<u64>>,
     }
 
@@ -211,12 +211,12 @@ mod tests {
         }
     }
 
-    /// Asked twice it would happen twice.
+    /// A request that is not idempotent.
     fn once() -> Request {
         Request::Remove
     }
 
-    /// It may be repeated.
+    /// An idempotent request.
     fn often() -> Request {
         Request::Pause
     }
@@ -224,7 +224,7 @@ mod tests {
     use Fate::{Away, Done, Full, Lost, Refused, Silent};
 
     #[tokio::test(start_paused = true)]
-    async fn a_leader_that_moves_once_is_followed() {
+    async fn request_follows_a_leader_change() {
         for request in [once(), often()] {
             let cluster = FakeCluster::new(2, [(2, &[Refused]), (3, &[Done])]).moves([3]);
             assert_eq!(cluster.send(request).await, Ok(()));
@@ -232,14 +232,14 @@ mod tests {
         }
     }
 
-    /// Each says that it does not lead, for ever, and another one is said to: the caller hears it within its time.
+    /// Every node refuses and leadership keeps moving. The caller still gets an error by its deadline.
     #[tokio::test(start_paused = true)]
     async fn request_times_out_if_the_leader_keeps_moving() {
         for fate in [Refused, Away] {
             let cluster = FakeCluster::new(2, [(2, &[fate]), (3, &[fate])]);
             let cluster = cluster.moves((0..1_000).map(|n| 2 + (n + 1) % 2));
             let began = Instant::now();
-            // Each move is seen only when it has lasted a little: else nobody would get anywhere.
+            // Notify the watchers periodically, so that the request sees each leader change.
             let moving = async {
                 loop {
                     tokio::time::sleep(Duration::from_millis(10)).await;
@@ -253,7 +253,7 @@ mod tests {
         }
     }
 
-    /// No leader is known: nobody is asked, and nobody is asked more often than every 25 ms if nothing changes.
+    /// Without a leader change, retries are 25 ms apart. Without a known leader, no request is sent.
     #[tokio::test(start_paused = true)]
     async fn retries_are_paced_and_need_a_known_leader() {
         let cluster = FakeCluster::new(2, [(2, &[Refused])]);
@@ -268,8 +268,7 @@ mod tests {
         assert_eq!(began.elapsed(), Duration::ZERO, "a group that has stopped here is not waited for");
     }
 
-    /// The request went out and its answer did not come back: what would happen twice is not asked again, and the
-    /// caller is told so; what may be repeated is repeated.
+    /// After a lost response, only an idempotent request is retried. For any other, the caller gets `OUTCOME_UNKNOWN`.
     #[tokio::test(start_paused = true)]
     async fn lost_response_is_an_unknown_outcome_unless_the_request_is_idempotent() {
         let cluster = FakeCluster::new(2, [(2, &[Lost, Done])]);
@@ -280,8 +279,7 @@ mod tests {
         assert_eq!((cluster.asked(), cluster.done()), (vec![2, 3], 2));
     }
 
-    /// Only what was asked may have been done: a node that was not reached, or refused, makes nothing unknown, whatever
-    /// came before or comes after.
+    /// Only a request that a leader received can have an unknown outcome, whatever attempts precede or follow it.
     #[tokio::test(start_paused = true)]
     async fn undelivered_or_refused_request_has_a_known_outcome() {
         let cluster = FakeCluster::new(2, [(2, &[Away, Refused, Away, Done])]);
@@ -292,8 +290,8 @@ mod tests {
         assert_eq!(cluster.done(), 1);
     }
 
-    /// The answer to a cancel was lost and nobody led afterwards: the caller heard `NO_LEADER`, which says that nothing
-    /// was done, and the execution was cancelled all the same.
+    /// Regression: the response to a cancel was lost, and then there was no leader. The caller got `NO_LEADER`, which
+    /// promises no effect, although the execution was cancelled.
     #[tokio::test(start_paused = true)]
     async fn unknown_outcome_is_not_masked_by_a_later_refusal() {
         let cluster = FakeCluster::new(2, [(2, &[Lost])]);
@@ -306,22 +304,22 @@ mod tests {
         assert_eq!(cluster.send(often()).await, Err(Code::Overloaded));
     }
 
-    /// Node 1 believes that 2 leads, 2 that 1 does. Node 2 answers for itself and does not pass the request on, so it
-    /// does not come back; nobody does it.
+    /// Nodes 1 and 2 each believe that the other leads. Node 2 refuses instead of forwarding, so the request neither
+    /// returns nor is applied.
     #[tokio::test(start_paused = true)]
     async fn request_does_not_loop_between_nodes_that_name_each_other_as_leader() {
         let cluster = FakeCluster::new(2, [(1, &[Done]), (2, &[Refused])]);
         assert_eq!(cluster.send(once()).await, Err(Code::NoLeader));
         assert!(cluster.asked().iter().all(|node| *node == 2), "{:?}", cluster.asked());
         assert_eq!(cluster.done(), 0);
-        // A node that is told that it leads itself, and has not begun to, asks nobody: not itself over the network.
+        // A node that is elected but not serving yet does not call itself over the network.
         let cluster = FakeCluster::new(1, [(1, &[Done])]);
         assert_eq!(cluster.send(once()).await, Err(Code::NoLeader));
         assert_eq!(cluster.asked(), Vec::<u64>::new());
     }
 
-    /// Node 2 was deposed and does not know it: it decides, its commit is refused, nothing is done. The same request
-    /// goes to node 3 and is done once. So it is if the deposed one is this node.
+    /// Node 2 does not know that it was deposed, so it decides, but its commit is refused. Node 3 then applies the
+    /// request once. The same holds if the deposed leader is this node.
     #[tokio::test(start_paused = true)]
     async fn request_refused_by_a_deposed_leader_runs_once_on_the_new_one() {
         let cluster = FakeCluster::new(2, [(2, &[Refused]), (3, &[Done])]).moves([2, 3]);
@@ -332,7 +330,6 @@ mod tests {
         assert_eq!((cluster.asked(), cluster.done()), (vec![1, 1, 1], 1));
     }
 
-    /// A commit whose outcome this node itself does not know is not tried again unless it may be.
     #[tokio::test(start_paused = true)]
     async fn local_commit_with_an_unknown_outcome_is_retried_only_if_idempotent() {
         let cluster = FakeCluster { leads_here: true, ..FakeCluster::new(2, [(1, &[Lost, Done])]) };
@@ -341,7 +338,7 @@ mod tests {
         assert_eq!(cluster.send(often()).await, Ok(()));
     }
 
-    /// A leader that says nothing is waited for as long as it leads, by what may be repeated; then the next is asked.
+    /// An idempotent request waits for an unresponsive leader only until the leader changes.
     #[tokio::test(start_paused = true)]
     async fn idempotent_request_stops_waiting_for_a_deposed_leader() {
         let cluster = FakeCluster::new(2, [(2, &[Silent]), (3, &[Done])]).moves([2]);

@@ -19,19 +19,19 @@ use crate::dispatch::{Demand, Peers};
 
 mod check;
 mod leaders;
-mod post;
+mod network;
 mod workers;
 
 const NODES: usize = 3;
 const SHARDS: [ShardId; 2] = [1, 2];
 const TASKS: [&str; 2] = ["pay", "ship"];
 const WORKERS: usize = 3;
-/// How many rows a shard reads at a time.
+/// Rows per refill.
 const READ: usize = 3;
-/// How often a node tells what waits there.
+/// Interval between demand reports.
 const DEMAND_EVERY: Duration = Duration::from_millis(50);
 
-/// Numbers choose among what there is.
+/// An operation. Indexes are taken modulo the number of existing items.
 #[derive(Clone, Debug)]
 enum Op {
     Connect { worker: usize, at: usize, ghost: bool },
@@ -117,38 +117,38 @@ fn op() -> impl Strategy<Value = Op> {
     prop_oneof![25 => op_of_workers(), 27 => op_of_shards(), 24 => op_of_nodes()]
 }
 
-/// What a dispatcher says to the others.
+/// A dispatcher's call to its peers.
 #[derive(Debug)]
-enum Said {
+enum PeerCall {
     Fetch(NodeId, String, Vec<Slot>),
-    TakeBack(Token, UncertainReason),
+    Requeue(Token, UncertainReason),
     Stop(NodeId, String, Token),
 }
 
-/// The others, as a dispatcher sees them: they only write down what they are told.
+/// A fake `Peers` that records its calls.
 #[derive(Debug, Default)]
-struct Others {
-    said: Mutex<VecDeque<Said>>,
+struct FakePeers {
+    said: Mutex<VecDeque<PeerCall>>,
     demand: Mutex<bool>,
 }
 
-impl Others {
-    fn note(&self, said: Said) {
+impl FakePeers {
+    fn note(&self, said: PeerCall) {
         self.said.lock().unwrap().push_back(said);
     }
 }
 
-impl Peers for Others {
+impl Peers for FakePeers {
     fn fetch(&self, node: NodeId, session: Arc<str>, slots: Vec<Slot>) {
-        self.note(Said::Fetch(node, session.to_string(), slots));
+        self.note(PeerCall::Fetch(node, session.to_string(), slots));
     }
 
     fn requeue(&self, token: Token, reason: UncertainReason) {
-        self.note(Said::TakeBack(token, reason));
+        self.note(PeerCall::Requeue(token, reason));
     }
 
     fn stop(&self, home: NodeId, session: Arc<str>, token: Token) {
-        self.note(Said::Stop(home, session.to_string(), token));
+        self.note(PeerCall::Stop(home, session.to_string(), token));
     }
 
     fn demand(&self) {
@@ -159,41 +159,41 @@ impl Peers for Others {
 /// One node: its dispatcher, and the shards that it believes it leads.
 struct Node {
     dispatcher: Dispatcher,
-    others: Arc<Others>,
+    others: Arc<FakePeers>,
     sinks: BTreeMap<ShardId, Arc<Shard>>,
     draining: bool,
-    /// It has told that something waits, and not yet that nothing does.
+    /// Its last demand report was not empty.
     told: bool,
-    /// How new what it was told of each worker's hands is.
+    /// Logical time of its newest token list from each worker.
     known: [u64; WORKERS],
-    /// When it last heard of each worker.
+    /// Time of its last contact with each worker.
     heard: [Option<Instant>; WORKERS],
-    /// … and what it holds.
+    /// Time of its last token list from each worker.
     listed: [Option<Instant>; WORKERS],
 }
 
 impl Node {
     fn new() -> Self {
-        let (dispatcher, others) = (Dispatcher::new(settings()), Arc::new(Others::default()));
+        let (dispatcher, others) = (Dispatcher::new(settings()), Arc::new(FakePeers::default()));
         dispatcher.set_peers(others.clone());
         let (sinks, known, heard) = (BTreeMap::new(), [0; WORKERS], [None; WORKERS]);
         Self { dispatcher, others, sinks, draining: false, told: false, known, heard, listed: heard }
     }
 }
 
-/// A reserved slot and the unit it is for. `row`: the unit waits in a row; else its commit is under way.
+/// A reserved slot and its unit. `row` is true if the unit is stored, and false if its commit is pending.
 struct Offer {
     node: usize,
-    /// The reign in which it was made.
-    reign: u64,
+    /// The leader's term when the offer was made.
+    term: u64,
     ready: Ready,
     slot: Slot,
     row: bool,
-    /// It came with the last operation.
+    /// The last operation created it.
     fresh: bool,
 }
 
-/// A hand-over by the rows.
+/// A dispatch as recorded in the shard's rows.
 struct Flight {
     token: Token,
     ready: Ready,
@@ -203,18 +203,18 @@ struct Flight {
 
 #[derive(Default)]
 struct Worker {
-    /// Where it is connected.
+    /// The node that it is connected to.
     home: usize,
     stream: Option<Connection>,
-    /// Slots offered on the stream and not used by what was read from it.
+    /// Slots offered on the stream, minus the tasks read from it.
     credit: u32,
-    /// What it has in hand, and when it said so first.
+    /// The tokens that it holds, each with the logical time at which it first confirmed it.
     hand: BTreeMap<String, Option<u64>>,
-    /// When it last said anywhere what it has.
+    /// Time of its last token list or receipt, on any node.
     said: Option<Instant>,
 }
 
-/// A poll of a worker.
+/// A worker's open poll.
 struct Polling {
     node: usize,
     worker: usize,
@@ -224,19 +224,19 @@ struct Polling {
 
 struct World {
     nodes: Vec<Node>,
-    /// Who leads each shard, and the how manieth reign that is.
+    /// The leader and term of each shard.
     leads: BTreeMap<ShardId, (Option<usize>, u64)>,
     rows: BTreeMap<String, Ready>,
     flight: BTreeMap<String, Flight>,
     offers: Vec<Offer>,
     refills: Vec<(usize, ShardId, Queue)>,
-    /// Dropped without a word: only rows know them for a while.
+    /// Units whose offer was dropped silently. The dispatcher does not know them until it rereads the rows.
     doubted: BTreeSet<String>,
     workers: Vec<Worker>,
-    /// Streams that are dead, and whose node does not know it.
+    /// Broken streams that their node has not noticed yet.
     ghosts: Vec<(usize, Connection)>,
     polls: Vec<Polling>,
-    post: post::Post,
+    network: network::Network,
     delivered: BTreeSet<String>,
     count: u64,
 }
@@ -282,7 +282,7 @@ impl World {
             workers: (0..WORKERS).map(|_| Worker::default()).collect(),
             ghosts: Vec::new(),
             polls: Vec::new(),
-            post: post::Post::default(),
+            network: network::Network::default(),
             delivered: BTreeSet::new(),
             count: 0,
         };
@@ -292,7 +292,7 @@ impl World {
         world
     }
 
-    /// Counts on; times and numbers of the model.
+    /// Advances the counter that gives the model its logical times and ids.
     fn tick(&mut self) -> u64 {
         self.count += 1;
         self.count
@@ -301,7 +301,7 @@ impl World {
     async fn play(&mut self, op: Op) {
         let before: Vec<_> = (0..NODES).map(|node| self.waiting_at(node)).collect();
         self.offers.iter_mut().for_each(|offer| offer.fresh = false);
-        // While a leader changes, its rows are not known.
+        // During a leader change the rows are unknown, so the order is not checked.
         let changes = matches!(op, Op::Move { .. } | Op::Crash { .. } | Op::Drain { .. } | Op::Settle);
         self.tick();
         self.step(op).await;
@@ -335,7 +335,7 @@ impl World {
             Op::Deliver { from, to, count } => (0..count).for_each(|_| self.deliver(from, to)),
             Op::DeliverAll => self.deliver_all(),
             Op::Cut { from, to, stays } => self.cut(from, to, stays),
-            Op::Heal => self.post.heal(),
+            Op::Heal => self.network.heal(),
             Op::Crash { node } => self.crash(node),
             Op::Drain { node } => self.drain(node),
             Op::Alive { node } => self.tell_alive(node),
@@ -346,7 +346,7 @@ impl World {
 
     async fn advance(&mut self, time: Duration) {
         if time > RECEIPT + RECEIPT {
-            // No letter is under way for so long.
+            // No message is delayed for that long.
             self.deliver_all();
         }
         tokio::time::advance(time).await;
@@ -360,8 +360,8 @@ impl World {
     }
 }
 
-/// The model took what a deposed leader offered for a word of the one that leads: that the rows of a unit which nobody
-/// spoke of had been read again. So it found an older one passed over.
+/// Regression in the model: it took a deposed leader's offer as proof that the current leader had reread a silently
+/// dropped unit. It then wrongly reported that an older unit had been skipped.
 #[test]
 fn offer_of_a_deposed_leader_is_not_attributed_to_its_successor() {
     play(vec![
@@ -382,8 +382,8 @@ fn offer_of_a_deposed_leader_is_not_attributed_to_its_successor() {
     ]);
 }
 
-/// A node that led the shard before, and did not know that it was replaced, had told the worker to stop what it named.
-/// The next leader asked it what the worker holds, heard nothing of the task, and handed it over again.
+/// Regression: a deposed leader that did not know it yet considered a listed token dead and forgot it. The next leader
+/// asked it for the worker's tokens, missed this one and dispatched the task again.
 #[test]
 fn deposed_leader_hides_no_held_task_from_its_successor() {
     play(vec![
@@ -394,14 +394,14 @@ fn deposed_leader_hides_no_held_task_from_its_successor() {
         Op::Commit { offer: 0 },
         Op::Read { worker: 0, receipts: false },
         Op::Connect { worker: 0, at: 1, ghost: true },
-        // What the worker said does not come to the next leader by itself.
+        // Drop the broadcast of the worker's token list to the next leader.
         Op::Cut { from: 1, to: 0, stays: false },
         Op::Crash { node: 2 },
     ]);
 }
 
-/// A worker named its task to another node. What it had said to the first one before it got the task came there later,
-/// and was taken for the newer word.
+/// Regression: a worker listed its task on a second node. Its older list from the first node arrived there later, and
+/// was treated as the newer one.
 #[test]
 fn stale_report_from_another_node_requeues_nothing() {
     play(vec![

@@ -27,13 +27,13 @@ use crate::storage::{Order, Ready, UnitRef};
 const RECEIPT: Duration = Duration::from_secs(2);
 const SESSION: Duration = Duration::from_secs(30);
 
-/// Runs what random operations are played on: time passes only when a test says so.
+/// Runs a model test with a paused clock.
 fn on_paused_time(test: impl Future<Output = ()>) {
     let runtime = tokio::runtime::Builder::new_current_thread().enable_time().start_paused(true).build();
     runtime.unwrap().block_on(test);
 }
 
-/// A shard that only writes down what it is told. Execution `3/x` lives on shard 3.
+/// A fake shard that records its calls. Execution `3/x` belongs to shard 3.
 #[derive(Debug)]
 struct Shard {
     id: ShardId,
@@ -65,7 +65,7 @@ impl Shard {
         self.offers.lock().unwrap().pop_front()
     }
 
-    /// The names of all units that were offered since, in order.
+    /// The execution ids of the pending offers, in order.
     fn names(&self) -> Vec<String> {
         self.offers.lock().unwrap().iter().map(|(ready, _)| ready.unit.execution_id.to_string()).collect()
     }
@@ -153,7 +153,7 @@ fn worker(id: &str, tasks: &[&str]) -> Register {
     }
 }
 
-/// A worker registers; its session is called like it.
+/// Registers a worker. Its session id equals its worker id.
 fn register(dispatcher: &Dispatcher, id: &str, tasks: &[&str]) -> String {
     dispatcher.register(worker(id, tasks), Instant::now(), || id.into()).unwrap().worker_session_id
 }
@@ -168,8 +168,8 @@ fn stream(dispatcher: &Dispatcher, id: &str, tasks: &[&str], slots: u32) -> Conn
     connection
 }
 
-/// One task goes from its shard through a stream to the worker: offered, committed, delivered.
-fn hand_over(dispatcher: &Dispatcher, shard: &Shard, execution: &str, nonce: u8) -> Token {
+/// Enqueues a task, takes its offer and reports the dispatch as committed.
+fn dispatch_task(dispatcher: &Dispatcher, shard: &Shard, execution: &str, nonce: u8) -> Token {
     dispatcher.enqueue(shard.id, ready("pay", execution, 1));
     let (_, slot) = shard.offered().unwrap();
     let token = token(execution, nonce);
@@ -189,8 +189,8 @@ fn delivery(token: &Token) -> Delivery {
     Delivery::Task(Box::new(task(token)))
 }
 
-/// Nothing is left behind by what has come and gone.
-fn assert_no_hand_over(dispatcher: &Dispatcher) {
+/// Asserts that no dispatch or reservation is left, and no timer except session timers.
+fn assert_nothing_in_flight(dispatcher: &Dispatcher) {
     let state = dispatcher.lock();
     assert!(state.in_flight.is_empty() && state.reserved.is_empty(), "{state:?}");
     assert!(state.timers.values().all(|due| matches!(due, super::state::Timer::Session(_))), "{:?}", state.timers);

@@ -14,10 +14,10 @@ mod play;
 const SHARDS: [ShardId; 2] = [1, 2];
 const TASKS: [&str; 2] = ["pay", "ship"];
 const WORKERS: usize = 3;
-/// How many rows a shard reads at a time.
+/// Rows per refill.
 const READ: usize = 3;
 
-/// Numbers choose among what there is.
+/// An operation. Indexes are taken modulo the number of existing items.
 #[derive(Clone, Debug)]
 enum Op {
     Register { worker: usize },
@@ -72,12 +72,12 @@ fn op() -> impl Strategy<Value = Op> {
     ]
 }
 
-/// A reserved slot and the unit it is for. `row`: the unit waits in a row; else its commit is under way.
+/// A reserved slot and its unit. `row` is true if the unit is stored, and false if its commit is pending.
 struct Offer {
     ready: Ready,
     slot: Slot,
     row: bool,
-    /// It came with the last operation.
+    /// The last operation created it.
     fresh: bool,
 }
 
@@ -90,9 +90,9 @@ struct Refill {
 #[derive(Default)]
 struct Worker {
     stream: Option<Connection>,
-    /// Slots offered on the stream and not used by what was read from it.
+    /// Slots offered on the stream, minus the tasks read from it.
     credit: u32,
-    /// What it has in hand; true: it has said so.
+    /// The tokens that it holds, each with true if it has confirmed it.
     hand: BTreeMap<String, bool>,
     seen: Option<Instant>,
 }
@@ -100,15 +100,15 @@ struct Worker {
 struct World {
     dispatcher: Dispatcher,
     shards: BTreeMap<ShardId, Arc<Shard>>,
-    /// Rows of units that wait, offered ones too, by execution.
+    /// Rows of waiting units, including offered ones, by execution.
     rows: BTreeMap<String, Ready>,
     offers: Vec<Offer>,
     refills: Vec<Refill>,
-    /// In flight: which unit, and whose.
+    /// Dispatches in flight, with their unit and session.
     flight: BTreeMap<String, (Token, Ready, String)>,
     workers: Vec<Worker>,
     polls: Vec<(usize, usize, Poll)>,
-    /// Dropped without a word: only rows know them for a while.
+    /// Units whose offer was dropped silently. The dispatcher does not know them until it rereads the rows.
     doubted: BTreeSet<String>,
     delivered: BTreeSet<String>,
     count: u64,
@@ -148,7 +148,7 @@ impl World {
         self.offers.iter().any(|offer| offer.row && offer.ready.unit == ready.unit)
     }
 
-    /// Units that wait for a slot, as far as the dispatcher must know.
+    /// The waiting units that the dispatcher must know about.
     fn waiting(&self) -> Vec<Ready> {
         let waits = |ready: &&Ready| !self.is_offered(ready) && !self.doubted.contains(&name(ready));
         self.rows.values().filter(waits).cloned().collect()
@@ -157,7 +157,7 @@ impl World {
     async fn play(&mut self, op: Op) {
         let before = self.waiting();
         self.offers.iter_mut().for_each(|offer| offer.fresh = false);
-        // While a leader changes, its rows are not known.
+        // During a leader change the rows are unknown, so the order is not checked.
         let bounced = matches!(op, Op::Bounce { .. });
         self.step(op).await;
         self.hear_shards();
@@ -167,7 +167,7 @@ impl World {
         self.check();
     }
 
-    /// Nothing that waited before and waits still is older than what was offered meanwhile.
+    /// Checks that no new offer skipped an older waiting unit.
     fn check_order(&self, before: &[Ready]) {
         let after = self.waiting();
         for offer in self.offers.iter().filter(|offer| offer.fresh) {
@@ -200,7 +200,7 @@ impl World {
         }
     }
 
-    /// Does what the shards are told.
+    /// Processes the dispatcher's pending calls to the shards.
     fn hear_shards(&mut self) {
         for shard in self.shards.values().cloned().collect::<Vec<_>>() {
             while let Some((ready, slot)) = shard.offered() {
@@ -297,7 +297,7 @@ impl World {
         }
     }
 
-    /// Everybody goes; one worker comes that takes whatever there is.
+    /// Unregisters all workers, drains the queues with one worker, and checks that no state is left.
     async fn finish(&mut self) {
         self.polls.clear();
         for worker in 0..WORKERS {
@@ -312,7 +312,7 @@ impl World {
                 self.play(Op::Read { worker: 0, receipts: true }).await;
             }
             self.play(Op::Advance { ms: 1_000 }).await;
-            // Rows in doubt were read again by now.
+            // The rows of silently dropped offers have been reread by now.
             if round > 1 && self.rows.is_empty() && self.refills.is_empty() {
                 break;
             }
@@ -322,7 +322,7 @@ impl World {
             self.play(Op::Settle { token: 0 }).await;
         }
         self.play(Op::Unregister { worker: 0 }).await;
-        assert_no_hand_over(&self.dispatcher);
+        assert_nothing_in_flight(&self.dispatcher);
         let state = self.dispatcher.lock();
         assert!(state.channels.is_empty() && state.queues.len() == 0, "{state:?}");
     }

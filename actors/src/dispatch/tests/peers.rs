@@ -7,14 +7,14 @@ use crate::dispatch::{Demand, Peers};
 
 const HOME: NodeId = NodeId(2);
 
-/// The others only write down what they are told.
+/// A fake `Peers` that records its calls.
 #[derive(Debug, Default)]
-struct Others {
+struct FakePeers {
     fetched: Mutex<Vec<(NodeId, String, Vec<Slot>)>>,
     lost: Mutex<Vec<(Token, UncertainReason)>>,
 }
 
-impl Peers for Others {
+impl Peers for FakePeers {
     fn fetch(&self, node: NodeId, session: Arc<str>, slots: Vec<Slot>) {
         self.fetched.lock().unwrap().push((node, session.to_string(), slots));
     }
@@ -28,21 +28,21 @@ impl Peers for Others {
     fn demand(&self) {}
 }
 
-impl Others {
+impl FakePeers {
     fn lost(&self) -> Vec<(Token, UncertainReason)> {
         std::mem::take(&mut self.lost.lock().unwrap())
     }
 
-    /// The slots that were fetched, to which node.
+    /// Takes the slots of all fetches, each with its target node.
     fn fetched(&self) -> Vec<(NodeId, Slot)> {
         let fetched = std::mem::take(&mut *self.fetched.lock().unwrap());
         fetched.into_iter().flat_map(|(node, _, slots)| slots.into_iter().map(move |slot| (node, slot))).collect()
     }
 }
 
-/// A dispatcher that is one of several, and leads nothing.
-fn one_of_several() -> (Dispatcher, Arc<Others>) {
-    let (dispatcher, others) = (Dispatcher::new(settings()), Arc::new(Others::default()));
+/// A dispatcher with peers that leads no shard.
+fn one_of_several() -> (Dispatcher, Arc<FakePeers>) {
+    let (dispatcher, others) = (Dispatcher::new(settings()), Arc::new(FakePeers::default()));
     dispatcher.set_peers(others.clone());
     (dispatcher, others)
 }
@@ -55,7 +55,7 @@ fn held(token: &Token, worker: &str) -> InFlightTask {
     InFlightTask { token: token.clone(), worker_id: worker.into(), session: worker.into(), stop: false }
 }
 
-/// A session of another node, as that node introduces it.
+/// A remote session, as its node reports it.
 fn session(worker_id: &str, tokens: &[&Token]) -> Register {
     Register { worker_session_id: Some(worker_id.into()), tokens: texts(tokens), ..worker(worker_id, &["pay"]) }
 }
@@ -64,9 +64,9 @@ fn introduce(dispatcher: &Dispatcher, session: Register) {
     dispatcher.register_remote(HOME, session, false, Instant::now()).unwrap();
 }
 
-/// Slots were fetched for a task at another node. Before its answer came, the shard came to be led here, and the task
-/// was judged lost, as its session did not hold it. Then the answer came: the dead task went to the worker, and nobody
-/// ever told it to stop, for the dispatcher believed that its own shard spoke for it.
+/// Regression: during a fetch, this node became the shard's leader and declared the task lost, because its session did
+/// not hold it. The response then delivered the dead task. The worker was never told to stop, because the dispatcher
+/// treated the task as reported by its own shard.
 #[tokio::test(start_paused = true)]
 async fn fetched_task_that_was_already_declared_lost_is_not_delivered() {
     let (dispatcher, others) = one_of_several();
@@ -85,7 +85,7 @@ async fn fetched_task_that_was_already_declared_lost_is_not_delivered() {
     assert_eq!(shard.names(), ["1/next"]);
 }
 
-/// As long as the shard has not judged, it goes out, and the rows find it with its session.
+/// Before the restore, the task is delivered, and the restored row then matches its session.
 #[tokio::test(start_paused = true)]
 async fn fetched_task_that_arrives_before_the_restore_is_kept() {
     let (dispatcher, others) = one_of_several();
@@ -103,8 +103,8 @@ async fn fetched_task_that_arrives_before_the_restore_is_kept() {
     assert_eq!(shard.lost(), [(token, UncertainReason::NotReceived)], "without a receipt its own shard hears of it");
 }
 
-/// Rows of a session in doubt wait for word of it for a whole time-out. The task itself came meanwhile and was
-/// received; the time-out went on and took it away from a worker that lived and worked.
+/// Regression: a restored row of a session in doubt waits one session timeout. The task arrived and was confirmed
+/// meanwhile, but the timer still fired and requeued it from a live worker.
 #[tokio::test(start_paused = true)]
 async fn fetched_task_cancels_the_timeout_of_its_restored_row() {
     let (dispatcher, others) = one_of_several();
@@ -127,8 +127,8 @@ async fn fetched_task_cancels_the_timeout_of_its_restored_row() {
     assert!(dispatcher.is_in_flight(&token));
 }
 
-/// A worker went on to a node that this one does not reach, while the leader does. This one heard nothing more and told
-/// the leader that the worker was lost; the leader, who heard of it all the time, handed its task to another.
+/// Regression: a worker moved to a node that the leader could reach but this node could not. This node reported the
+/// worker as lost, and the leader redispatched its task although it was still in contact.
 #[tokio::test(start_paused = true)]
 async fn follower_does_not_report_a_silent_worker() {
     let (dispatcher, others) = one_of_several();
@@ -149,8 +149,8 @@ async fn follower_does_not_report_a_silent_worker() {
     assert_eq!(others.lost(), []);
 }
 
-/// This node led, was deposed and leads again. Between the two another one handed over a task. If the first reign is
-/// not over for the dispatcher when the others say what their sessions hold, it takes the task for dead, then lost.
+/// Between two terms of this node, another leader dispatched a task. The dispatcher must resign the first term before
+/// peers report their tokens. Otherwise it considers the task dead, and later lost.
 #[tokio::test(start_paused = true)]
 async fn task_dispatched_between_two_leaderships_is_kept_after_resigning() {
     let (dispatcher, _) = one_of_several();
@@ -167,8 +167,8 @@ async fn task_dispatched_between_two_leaderships_is_kept_after_resigning() {
     assert_eq!((first.lost(), second.lost()), (vec![], vec![]));
 }
 
-/// A worker said what it holds to a leader that was deposed and did not know it, which took its newest task for dead
-/// and forgot it. When that node led again, it took the task for lost, of which it had been told.
+/// Regression: a deposed leader that did not know it yet considered a worker's newest token dead and forgot it. On
+/// leading again, it declared that task lost, although the worker had listed it.
 #[tokio::test(start_paused = true)]
 async fn token_that_a_deposed_leader_considered_dead_is_in_doubt() {
     let (dispatcher, _) = one_of_several();
@@ -181,13 +181,13 @@ async fn token_that_a_deposed_leader_considered_dead_is_in_doubt() {
     let shard = lead(&dispatcher, 1);
     dispatcher.restore_in_flight(1, vec![held(&token, "w")], Instant::now());
     assert_eq!(shard.lost(), []);
-    // The next word of it tells.
+    // The worker's next list decides.
     dispatcher.register_remote(HOME, session("w", &[]), true, Instant::now()).unwrap();
     assert_eq!(shard.lost(), [(token, UncertainReason::NotReceived)]);
 }
 
-/// A leader that came back did not know a session, whose node did not answer in time. When that node introduced the
-/// session a few seconds later, with its tokens, the registration came first and took back all that it did not list.
+/// Regression: a restarted leader did not know a session, whose node responded late. When that node sent the session,
+/// the registration was applied before its tokens and requeued all its tasks.
 #[tokio::test(start_paused = true)]
 async fn late_remote_registration_requeues_nothing() {
     let (dispatcher, _) = one_of_several();
@@ -197,7 +197,7 @@ async fn late_remote_registration_requeues_nothing() {
     assert_eq!(dispatcher.touch_remote(HOME, &["w".into()], Instant::now()), ["w"], "it is to be introduced");
     introduce(&dispatcher, session("w", &[&token]));
     assert_eq!(shard.lost(), []);
-    // What its node does not know of has the rest of its time; what it knows of is held.
+    // The listed task is kept. The unlisted one waits for the rest of its timeout.
     for _ in 0..3 {
         tokio::time::advance(SESSION / 3).await;
         assert_eq!(dispatcher.touch_remote(HOME, &["w".into()], Instant::now()), Vec::<String>::new());
@@ -207,8 +207,8 @@ async fn late_remote_registration_requeues_nothing() {
     assert!(dispatcher.is_in_flight(&token));
 }
 
-/// A worker named its tokens here by a heartbeat, after a restart, and went to another node. That one introduced it,
-/// and nothing was learned of what it can do: its slots were fetched for what waits here, and refused, for ever.
+/// Regression: after a restart, a worker listed its tokens in a heartbeat and moved to another node. That node's
+/// registration did not update its contracts here, so fetches for its slots were refused forever.
 #[tokio::test(start_paused = true)]
 async fn session_known_only_by_its_tokens_is_served_after_remote_registration() {
     let (dispatcher, _) = one_of_several();
@@ -224,8 +224,8 @@ async fn session_known_only_by_its_tokens_is_served_after_remote_registration() 
     assert_eq!((shard.names(), shard.lost()), (vec!["1/b".to_owned()], vec![]));
 }
 
-/// A node did not answer when a new leader asked what its sessions hold, and said soon after that they live. That was
-/// taken for an answer; as its worker lists no tokens, what it held was taken from it after one session time-out.
+/// Regression: a node missed a new leader's request for its sessions' tokens, and then reported the sessions as alive.
+/// That counted as the response. The worker sent no token lists, so it lost its tasks after one session timeout.
 #[tokio::test(start_paused = true)]
 async fn session_in_doubt_is_registered_again() {
     let (dispatcher, _) = one_of_several();
@@ -243,7 +243,7 @@ async fn session_in_doubt_is_registered_again() {
     assert_eq!(shard.lost(), []);
 }
 
-/// A freed slot goes to the node where the oldest waits; to this one if that is here.
+/// Local and remote tasks compete for the slot by age.
 #[tokio::test(start_paused = true)]
 async fn freed_slot_goes_to_the_node_with_the_oldest_task() {
     let (dispatcher, others) = one_of_several();
@@ -272,7 +272,7 @@ async fn freed_slot_goes_to_the_node_with_the_oldest_task() {
 /// In a bridge partition, the bridge passed a slot from one side on to a leader on the other side. The worker got the
 /// task but could not report its result, so the task waited for a whole session timeout.
 #[tokio::test(start_paused = true)]
-async fn a_slot_lent_by_a_peer_is_not_passed_on() {
+async fn slot_lent_by_a_peer_is_not_passed_on() {
     const THIRD: NodeId = NodeId(3);
     let (dispatcher, others) = one_of_several();
     introduce(&dispatcher, session("remote", &[]));

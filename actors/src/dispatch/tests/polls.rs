@@ -10,7 +10,7 @@ async fn poll_waits_for_a_task_and_returns_empty_at_its_deadline() {
     let mut waiting = poll(&dispatcher, &session, 1);
     let waiting = tokio::spawn(async move { waiting.next(deadline).await });
     tokio::task::yield_now().await;
-    let token = hand_over(&dispatcher, &shard, "1/a", 1);
+    let token = dispatch_task(&dispatcher, &shard, "1/a", 1);
     assert_eq!(waiting.await.unwrap(), [task(&token)]);
     assert_eq!(shard.lost(), []);
 
@@ -31,7 +31,7 @@ async fn poll_does_not_return_empty_while_a_slot_is_reserved() {
     let other = dispatcher.try_take(&queue("pay"), &order(2)).unwrap();
     let answer = waiting.next(Instant::now());
     tokio::pin!(answer);
-    // Its time is over, yet it must not say "nothing" while a commit is under way.
+    // The deadline has passed, but the poll must not return empty while a commit is pending.
     tokio::select! { biased; _ = &mut answer => panic!("two slots are reserved"), () = tokio::task::yield_now() => {} }
     drop(other);
     tokio::select! { biased; _ = &mut answer => panic!("one slot is reserved"), () = tokio::task::yield_now() => {} }
@@ -59,7 +59,7 @@ async fn poll_waits_briefly_to_return_the_tasks_of_one_commit_together() {
     let answer = waiting.next(begun + Duration::from_secs(20)).await;
     assert_eq!(answer.len(), 2);
     assert!(begun.elapsed() < Duration::from_millis(100), "{:?}", begun.elapsed());
-    // What comes after the answer cannot reach the worker.
+    // A task that is committed after the response cannot reach the worker.
     let token = token("1/late", 9);
     dispatcher.dispatched(1, late, task(&token));
     assert_eq!(shard.lost(), [(token, UncertainReason::Unregistered)]);
@@ -71,7 +71,7 @@ async fn dropped_poll_requeues_its_tasks_and_withdraws_its_slots() {
     let session = register(&dispatcher, "w", &["pay"]);
     let waiting = poll(&dispatcher, &session, 3);
     let late = dispatcher.try_take(&queue("pay"), &order(0)).unwrap();
-    let arrived = hand_over(&dispatcher, &shard, "1/a", 1);
+    let arrived = dispatch_task(&dispatcher, &shard, "1/a", 1);
     drop(waiting);
     assert_eq!(shard.lost(), [(arrived, UncertainReason::Unregistered)]);
     dispatcher.enqueue(1, ready("pay", "1/b", 1));
@@ -79,7 +79,7 @@ async fn dropped_poll_requeues_its_tasks_and_withdraws_its_slots() {
     let token = token("1/c", 2);
     dispatcher.dispatched(1, late, task(&token));
     assert_eq!(shard.lost(), [(token, UncertainReason::Unregistered)]);
-    assert_no_hand_over(&dispatcher);
+    assert_nothing_in_flight(&dispatcher);
 }
 
 #[tokio::test(start_paused = true)]
@@ -87,7 +87,7 @@ async fn task_settled_before_the_poll_returns_is_not_delivered() {
     let (dispatcher, [shard]) = dispatcher([1]);
     let session = register(&dispatcher, "w", &["pay"]);
     let mut waiting = poll(&dispatcher, &session, 1);
-    let token = hand_over(&dispatcher, &shard, "1/a", 1);
+    let token = dispatch_task(&dispatcher, &shard, "1/a", 1);
     dispatcher.enqueue(1, ready("pay", "1/b", 2));
     assert!(shard.offered().is_none());
     dispatcher.settled(1, &token);
@@ -102,7 +102,7 @@ async fn polled_task_missing_from_a_heartbeat_is_requeued_after_the_receipt_time
     let (dispatcher, [shard]) = dispatcher([1]);
     let session = register(&dispatcher, "w", &["pay"]);
     let mut waiting = poll(&dispatcher, &session, 2);
-    let (kept, lost) = (hand_over(&dispatcher, &shard, "1/a", 1), hand_over(&dispatcher, &shard, "1/b", 2));
+    let (kept, lost) = (dispatch_task(&dispatcher, &shard, "1/a", 1), dispatch_task(&dispatcher, &shard, "1/b", 2));
     assert_eq!(waiting.next(Instant::now()).await.len(), 2);
     let heartbeat = |tokens: Option<&[String]>| dispatcher.heartbeat(&session, tokens, Instant::now()).unwrap().cancel;
     tokio::time::advance(RECEIPT).await;
@@ -118,7 +118,7 @@ async fn polled_task_missing_from_a_heartbeat_is_requeued_after_the_receipt_time
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_session_has_a_bounded_number_of_slots() {
+async fn session_has_a_bounded_number_of_slots() {
     let (dispatcher, _) = dispatcher([1]);
     let session = register(&dispatcher, "w", &["pay"]);
     let all = poll(&dispatcher, &session, u32::MAX);
@@ -147,7 +147,7 @@ async fn draining_node_ends_its_polls_and_refuses_new_ones() {
 
 #[tokio::test(start_paused = true)]
 async fn workers_leave_a_node_that_is_cut_off_and_may_come_back() {
-    // One sat at a node behind a partition for as long as that lasted, though it knew of others.
+    // Regression: a worker stayed with a partitioned node for the whole partition, although it knew other nodes.
     let (dispatcher, [shard]) = dispatcher([1]);
     let session = register(&dispatcher, "w", &["pay"]);
     let mut waiting = poll(&dispatcher, &session, 1);
@@ -158,13 +158,13 @@ async fn workers_leave_a_node_that_is_cut_off_and_may_come_back() {
     assert_eq!(begun.elapsed(), Duration::ZERO);
     assert_eq!(dispatcher.open_poll(&session, 1, begun).unwrap_err().code, crate::error::Code::NoLeader);
     assert_eq!(delivered(&mut connection), [Delivery::Drain]);
-    // Told again, but not each time it is looked at: where all nodes are like this, nobody is to go in circles.
+    // The notice is rate-limited, or workers would keep reconnecting when all nodes are cut off.
     dispatcher.set_cut_off(true, begun + Duration::from_secs(1));
     assert_eq!(delivered(&mut connection), []);
     dispatcher.set_cut_off(true, begun + Duration::from_secs(10));
     assert_eq!(delivered(&mut connection), [Delivery::Drain]);
     dispatcher.set_cut_off(false, begun + Duration::from_secs(11));
-    let token = hand_over(&dispatcher, &shard, "1/a", 1);
+    let token = dispatch_task(&dispatcher, &shard, "1/a", 1);
     assert_eq!(delivered(&mut connection), [delivery(&token)], "whoever stayed is served");
     drop(poll(&dispatcher, &session, 1));
 }

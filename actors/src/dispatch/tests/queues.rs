@@ -61,7 +61,7 @@ fn worker_gets_only_tasks_that_match_its_contracts() {
     assert!(
         dispatcher.is_served("pay", "1") && !dispatcher.is_served("pay", "2") && !dispatcher.is_served("ship", "1")
     );
-    // It learns to ship: what waits comes to the slots that it has.
+    // After it registers for `ship`, the waiting task takes one of its existing slots.
     dispatcher
         .register(Register { worker_session_id: Some(session), ..worker("w", &["ship"]) }, Instant::now(), String::new)
         .unwrap();
@@ -70,7 +70,7 @@ fn worker_gets_only_tasks_that_match_its_contracts() {
 }
 
 #[test]
-fn a_slot_is_taken_before_the_commit_only_when_nothing_older_waits() {
+fn slot_is_taken_before_the_commit_only_when_nothing_older_waits() {
     let (dispatcher, [shard]) = dispatcher([1]);
     assert!(dispatcher.try_take(&queue("pay"), &order(5)).is_none(), "nobody serves it");
     let session = register(&dispatcher, "w", &["pay"]);
@@ -78,7 +78,7 @@ fn a_slot_is_taken_before_the_commit_only_when_nothing_older_waits() {
     let slot = dispatcher.try_take(&queue("pay"), &order(5)).unwrap();
     assert_eq!((slot.worker_id(), slot.session_id()), ("w", "w"));
     assert!(dispatcher.try_take(&queue("pay"), &order(5)).is_none(), "there was one slot");
-    // While it is reserved an older one comes; the commit fails, and the slot goes to that one.
+    // An older task arrives while the slot is reserved. The commit fails, and that task gets the slot.
     dispatcher.enqueue(1, ready("pay", "1/old", 1));
     drop(slot);
     assert_eq!(shard.names(), ["1/old"]);
@@ -122,7 +122,7 @@ fn resigned_shard_blocks_no_tasks_and_gets_no_offers() {
 }
 
 #[test]
-fn a_window_keeps_the_oldest_and_reads_the_rest_from_rows() {
+fn window_keeps_the_oldest_tasks_and_reads_the_rest_from_rows() {
     let (dispatcher, [shard]) = dispatcher([1]);
     for age in [50, 10, 40, 20, 30] {
         dispatcher.enqueue(1, ready("pay", &format!("1/{age}"), age));
@@ -133,7 +133,7 @@ fn a_window_keeps_the_oldest_and_reads_the_rest_from_rows() {
     let _poll = poll(&dispatcher, &session, 5);
     assert_eq!(shard.names(), ["1/10", "1/20", "1/30"]);
     assert_eq!(shard.refills(), 1);
-    // One comes and one goes while the rows are read; the rows are older than both, and than the offers' commits.
+    // One task is enqueued and one withdrawn during the refill. The rows predate both changes and the offers' commits.
     dispatcher.enqueue(1, ready("pay", "1/45", 45));
     dispatcher.withdraw(1, &queue("pay"), &order(50), &ready("pay", "1/50", 50).unit);
     let read = [10, 20, 30, 40, 50].map(|age| ready("pay", &format!("1/{age}"), age));
@@ -170,7 +170,7 @@ fn task_of_a_failed_offer_keeps_its_queue_position() {
     dispatcher.enqueue(1, a);
     drop(slot);
     assert_eq!(shard.names(), ["1/a"]);
-    // It waits no more: the next one gets the slot.
+    // Once it is withdrawn, the next task gets the slot.
     let (a, slot) = shard.offered().unwrap();
     dispatcher.withdraw(1, &a.queue, &a.order, &a.unit);
     drop(slot);
@@ -178,9 +178,9 @@ fn task_of_a_failed_offer_keeps_its_queue_position() {
     assert!(dispatcher.lock().timers.values().all(|due| matches!(due, super::super::state::Timer::Session(_))));
 }
 
-/// A unit went back to its place and out again, to a second slot, before the first slot was given back; that took the
-/// second offer for ended. When the second came to nothing too, and silently, nobody read the rows again: the unit
-/// waited for ever.
+/// Regression: a unit was enqueued again and offered a second slot before the first was dropped. Dropping the first
+/// ended the second offer. When the second slot was then dropped silently, the rows were not reread and the unit waited
+/// forever.
 #[tokio::test(start_paused = true)]
 async fn dropping_the_slot_of_an_older_offer_does_not_end_a_newer_one() {
     let (dispatcher, [shard]) = dispatcher([1]);
@@ -229,11 +229,11 @@ fn sessions_are_served_round_robin() {
     assert_eq!(served, ["u", "v", "w", "u", "v", "w"]);
 }
 
-/// A sink whose channel is closed: every offer is dropped where it is made.
+/// A shard handle whose channel is closed, so it drops every offer immediately.
 #[derive(Debug)]
-struct Deaf;
+struct ClosedShard;
 
-impl ShardHandle for Deaf {
+impl ShardHandle for ClosedShard {
     fn offer(&self, _: Ready, _: Slot) {}
     fn requeue(&self, _: Token, _: UncertainReason) {}
     fn refill(&self, _: Queue) {}
@@ -245,7 +245,7 @@ impl ShardHandle for Deaf {
 #[test]
 fn immediately_dropped_offers_do_not_recurse() {
     let dispatcher = Dispatcher::new(DispatcherSettings { window_max: 20_000, ..settings() });
-    dispatcher.lead(1, Arc::new(Deaf));
+    dispatcher.lead(1, Arc::new(ClosedShard));
     for age in 0..20_000 {
         dispatcher.enqueue(1, ready("pay", "1/a", age));
     }

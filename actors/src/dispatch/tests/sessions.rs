@@ -7,7 +7,7 @@ use crate::error::Code;
 async fn silent_session_expires_and_loses_its_tasks() {
     let (dispatcher, [shard]) = dispatcher([1]);
     let connection = stream(&dispatcher, "w", &["pay"], 1);
-    let token = hand_over(&dispatcher, &shard, "1/a", 1);
+    let token = dispatch_task(&dispatcher, &shard, "1/a", 1);
     connection.received(&texts(&[&token]));
     for _ in 0..3 {
         tokio::time::advance(SESSION - Duration::from_millis(1)).await;
@@ -31,7 +31,7 @@ async fn every_call_keeps_the_session_alive() {
     let session = register(&dispatcher, "w", &["pay"]);
     let connection = stream(&dispatcher, "v", &["ship"], 0);
     let mut waiting = poll(&dispatcher, &session, 1);
-    let token = hand_over(&dispatcher, &shard, "1/a", 1);
+    let token = dispatch_task(&dispatcher, &shard, "1/a", 1);
     assert_eq!(waiting.next(Instant::now()).await.len(), 1);
     let calls: [&dyn Fn(); 5] = [
         &|| drop(poll(&dispatcher, "w", 1)),
@@ -65,11 +65,11 @@ async fn unregistering_requeues_all_tasks_of_the_session() {
     let (dispatcher, [shard]) = dispatcher([1]);
     let session = register(&dispatcher, "w", &["pay"]);
     let mut answered = poll(&dispatcher, &session, 1);
-    let out = hand_over(&dispatcher, &shard, "1/a", 1);
+    let out = dispatch_task(&dispatcher, &shard, "1/a", 1);
     assert_eq!(answered.next(Instant::now()).await.len(), 1);
     let mut waiting = poll(&dispatcher, &session, 2);
     let late = dispatcher.try_take(&queue("pay"), &order(0)).unwrap();
-    let arrived = hand_over(&dispatcher, &shard, "1/b", 2);
+    let arrived = dispatch_task(&dispatcher, &shard, "1/b", 2);
     dispatcher.unregister(&session);
     let lost = shard.lost();
     assert_eq!(lost.len(), 2);
@@ -82,7 +82,7 @@ async fn unregistering_requeues_all_tasks_of_the_session() {
     assert_eq!(shard.lost(), [(token, UncertainReason::Unregistered)]);
     dispatcher.unregister(&session);
     assert_eq!(dispatcher.sessions(), 0);
-    assert_no_hand_over(&dispatcher);
+    assert_nothing_in_flight(&dispatcher);
 }
 
 #[tokio::test(start_paused = true)]
@@ -107,7 +107,7 @@ async fn workers_are_listed_with_their_sessions() {
     tokio::time::advance(Duration::from_secs(3)).await;
     dispatcher.register(worker("v", &["ship"]), Instant::now(), || "v2".into()).unwrap();
     let _poll = poll(&dispatcher, "v", 1);
-    hand_over(&dispatcher, &shard, "1/a", 1);
+    dispatch_task(&dispatcher, &shard, "1/a", 1);
     let held = InFlightTask { token: token("1/b", 2), worker_id: "gone".into(), session: "g".into(), stop: false };
     dispatcher.resign(1);
     let _shard = lead(&dispatcher, 1);
@@ -124,7 +124,7 @@ async fn workers_are_listed_with_their_sessions() {
 async fn session_and_receipt_timeouts_restart_after_a_stall() {
     let (dispatcher, [shard]) = dispatcher([1]);
     let connection = stream(&dispatcher, "w", &["pay"], 1);
-    let token = hand_over(&dispatcher, &shard, "1/a", 1);
+    let token = dispatch_task(&dispatcher, &shard, "1/a", 1);
     tokio::spawn(dispatcher.clone().run_timers());
     tokio::task::yield_now().await;
     // Unlike a sleep, this skips the ticks in between.

@@ -6,7 +6,7 @@ use super::*;
 async fn task_without_a_receipt_is_requeued_after_the_timeout() {
     let (dispatcher, [shard]) = dispatcher([1]);
     let mut connection = stream(&dispatcher, "w", &["pay"], 2);
-    let (kept, lost) = (hand_over(&dispatcher, &shard, "1/a", 1), hand_over(&dispatcher, &shard, "1/b", 2));
+    let (kept, lost) = (dispatch_task(&dispatcher, &shard, "1/a", 1), dispatch_task(&dispatcher, &shard, "1/b", 2));
     assert_eq!(delivered(&mut connection), [delivery(&kept), delivery(&lost)]);
     connection.received(&texts(&[&kept]));
     let next = dispatcher.tick(Instant::now());
@@ -20,7 +20,7 @@ async fn task_without_a_receipt_is_requeued_after_the_timeout() {
     dispatcher.enqueue(1, ready("pay", "1/c", 1));
     assert_eq!(shard.names(), Vec::<String>::new(), "a dead stream gets no more than it had slots");
     dispatcher.settled(1, &kept);
-    assert_no_hand_over(&dispatcher);
+    assert_nothing_in_flight(&dispatcher);
 }
 
 #[tokio::test(start_paused = true)]
@@ -28,7 +28,7 @@ async fn broken_stream_requeues_only_tasks_without_a_receipt() {
     let (dispatcher, [shard]) = dispatcher([1]);
     let connection = stream(&dispatcher, "w", &["pay"], 3);
     let late = dispatcher.try_take(&queue("pay"), &order(0)).unwrap();
-    let (kept, lost) = (hand_over(&dispatcher, &shard, "1/a", 1), hand_over(&dispatcher, &shard, "1/b", 2));
+    let (kept, lost) = (dispatch_task(&dispatcher, &shard, "1/a", 1), dispatch_task(&dispatcher, &shard, "1/b", 2));
     connection.received(&texts(&[&kept]));
     drop(connection);
     assert_eq!(shard.lost(), [(lost, UncertainReason::NotReceived)]);
@@ -39,17 +39,17 @@ async fn broken_stream_requeues_only_tasks_without_a_receipt() {
     tokio::time::advance(SESSION).await;
     dispatcher.tick(Instant::now());
     assert_eq!(shard.lost(), [(kept, UncertainReason::WorkerLost)]);
-    assert_no_hand_over(&dispatcher);
+    assert_nothing_in_flight(&dispatcher);
 }
 
 #[tokio::test(start_paused = true)]
 async fn reconnecting_session_keeps_the_tasks_that_it_lists() {
     let (dispatcher, [shard]) = dispatcher([1]);
     let mut first = stream(&dispatcher, "w", &["pay"], 4);
-    let [a, b, c] = [1, 2, 3].map(|n| hand_over(&dispatcher, &shard, &format!("1/{n}"), n));
+    let [a, b, c] = [1, 2, 3].map(|n| dispatch_task(&dispatcher, &shard, &format!("1/{n}"), n));
     first.received(&texts(&[&a, &b]));
-    // The worker connects again before the node sees that the old stream broke: c arrived, its receipt did not; b is
-    // not held any more.
+    // The worker reconnects before the node notices the broken stream. It holds `c`, whose receipt was lost, and no
+    // longer holds `b`.
     let dead = token("1/dead", 9);
     let hello = Register {
         tokens: texts(&[&a, &c, &dead]),
@@ -75,10 +75,10 @@ async fn reconnecting_session_keeps_the_tasks_that_it_lists() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_cancel_is_pushed_and_repeated_as_long_as_the_token_is_listed() {
+async fn cancel_is_pushed_and_repeated_as_long_as_the_token_is_listed() {
     let (dispatcher, [shard]) = dispatcher([1]);
     let mut connection = stream(&dispatcher, "w", &["pay"], 1);
-    let token = hand_over(&dispatcher, &shard, "1/a", 1);
+    let token = dispatch_task(&dispatcher, &shard, "1/a", 1);
     dispatcher.cancel(1, &token);
     assert_eq!(delivered(&mut connection), [delivery(&token), Delivery::Cancel(token.to_string())]);
     let list = texts(&[&token]);
@@ -86,7 +86,7 @@ async fn a_cancel_is_pushed_and_repeated_as_long_as_the_token_is_listed() {
     assert_eq!((heartbeat(), heartbeat()), (list.clone(), list.clone()));
     dispatcher.settled(1, &token);
     assert_eq!(heartbeat(), list, "dead is as good as cancelled");
-    assert_no_hand_over(&dispatcher);
+    assert_nothing_in_flight(&dispatcher);
 }
 
 #[tokio::test(start_paused = true)]
@@ -103,20 +103,20 @@ async fn draining_node_notifies_streams_and_sends_no_more_tasks() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_stream_that_is_not_read_holds_no_more_than_its_slots() {
+async fn unread_stream_holds_no_more_than_its_slots() {
     let (dispatcher, [shard]) = dispatcher([1]);
     let mut connection = stream(&dispatcher, "w", &["pay"], u32::MAX);
     let max = super::super::SLOTS_MAX;
     assert_eq!(dispatcher.lock().sessions.all().next().unwrap().idle, max);
     connection.offer_slots(1);
     assert_eq!(dispatcher.lock().sessions.all().next().unwrap().idle, max);
-    let first = hand_over(&dispatcher, &shard, "1/a", 1);
+    let first = dispatch_task(&dispatcher, &shard, "1/a", 1);
     for _ in 0..3 * max {
         dispatcher.cancel(1, &first);
     }
-    // Notices fill what is free and leave the room of every slot.
+    // Notices use only spare capacity, and leave room for a task in every slot.
     for nonce in 2..=u8::MAX {
-        hand_over(&dispatcher, &shard, "1/a", nonce);
+        dispatch_task(&dispatcher, &shard, "1/a", nonce);
     }
     assert_eq!(shard.lost(), []);
     let tasks = delivered(&mut connection).into_iter().filter(|d| matches!(d, Delivery::Task(_))).count();

@@ -22,12 +22,12 @@ fn lost(token: &Token) -> Vec<(Token, UncertainReason)> {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_token_belongs_to_the_session_that_lists_it_if_the_worker_is_the_same() {
+async fn token_moves_to_another_session_of_the_same_worker_that_lists_it() {
     let (dispatcher, [shard]) = dispatcher([1]);
     let connection = stream(&dispatcher, "w", &["pay"], 1);
-    let token = hand_over(&dispatcher, &shard, "1/a", 1);
+    let token = dispatch_task(&dispatcher, &shard, "1/a", 1);
     connection.received(&texts(&[&token]));
-    // The worker starts anew and remembers what it has.
+    // The worker starts a new session and lists its old token.
     register_with(&dispatcher, "w", "w again", &[&token]);
     register(&dispatcher, "other", &["pay"]);
     assert_eq!(list(&dispatcher, "w again", &[&token]), Vec::<String>::new());
@@ -43,7 +43,7 @@ async fn task_missing_from_a_registration_is_requeued_at_once() {
     let (dispatcher, [shard]) = dispatcher([1]);
     let session = register(&dispatcher, "w", &["pay"]);
     let mut waiting = poll(&dispatcher, &session, 2);
-    let (kept, gone) = (hand_over(&dispatcher, &shard, "1/a", 1), hand_over(&dispatcher, &shard, "1/b", 2));
+    let (kept, gone) = (dispatch_task(&dispatcher, &shard, "1/a", 1), dispatch_task(&dispatcher, &shard, "1/b", 2));
     assert_eq!(waiting.next(Instant::now()).await.len(), 2);
     register_with(&dispatcher, "w", &session, &[&kept]);
     assert_eq!(shard.lost(), lost(&gone));
@@ -55,7 +55,7 @@ async fn registration_does_not_requeue_a_task_of_a_pending_poll() {
     let (dispatcher, [shard]) = dispatcher([1]);
     let session = register(&dispatcher, "w", &["pay"]);
     let mut waiting = poll(&dispatcher, &session, 1);
-    let token = hand_over(&dispatcher, &shard, "1/a", 1);
+    let token = dispatch_task(&dispatcher, &shard, "1/a", 1);
     register_with(&dispatcher, "w", &session, &[]);
     assert_eq!(shard.lost(), []);
     assert_eq!(waiting.next(Instant::now()).await, [task(&token)]);
@@ -65,22 +65,22 @@ async fn registration_does_not_requeue_a_task_of_a_pending_poll() {
 async fn invalid_or_dead_tokens_are_cancelled_and_leave_no_state() {
     let (dispatcher, [shard]) = dispatcher([1]);
     let connection = stream(&dispatcher, "w", &["pay"], 1);
-    let token = hand_over(&dispatcher, &shard, "1/a", 1);
+    let token = dispatch_task(&dispatcher, &shard, "1/a", 1);
     connection.received(&texts(&[&token]));
     dispatcher.settled(1, &token);
     dispatcher.settled(1, &token);
-    assert_no_hand_over(&dispatcher);
+    assert_nothing_in_flight(&dispatcher);
     assert_eq!(list(&dispatcher, "w", &[&token]), texts(&[&token]));
     let nonsense = vec!["nonsense".to_owned()];
     assert_eq!(dispatcher.heartbeat("w", Some(&nonsense), Instant::now()).unwrap().cancel, nonsense);
-    assert_no_hand_over(&dispatcher);
+    assert_nothing_in_flight(&dispatcher);
 }
 
 #[tokio::test(start_paused = true)]
 async fn new_leader_requeues_only_tasks_that_no_live_session_holds() {
     let (dispatcher, [shard]) = dispatcher([1]);
     let connection = stream(&dispatcher, "w", &["pay"], 3);
-    let [kept, cut, over] = [1, 2, 3].map(|n| hand_over(&dispatcher, &shard, &format!("1/{n}"), n));
+    let [kept, cut, over] = [1, 2, 3].map(|n| dispatch_task(&dispatcher, &shard, &format!("1/{n}"), n));
     connection.received(&texts(&[&kept, &over]));
     dispatcher.resign(1);
     assert_eq!(list(&dispatcher, "w", &[&kept, &over]), Vec::<String>::new(), "nobody knows whether they live");
@@ -94,7 +94,7 @@ async fn new_leader_requeues_only_tasks_that_no_live_session_holds() {
     dispatcher.tick(Instant::now());
     assert_eq!(again.lost(), lost(&cut));
     dispatcher.settled(1, &kept);
-    assert_no_hand_over(&dispatcher);
+    assert_nothing_in_flight(&dispatcher);
 }
 
 #[tokio::test(start_paused = true)]
@@ -112,7 +112,7 @@ async fn unknown_session_of_a_restored_task_gets_one_session_timeout() {
     dispatcher.tick(Instant::now());
     assert_eq!(shard.lost(), [(silent.clone(), UncertainReason::WorkerLost)]);
     assert_eq!(dispatcher.sessions(), 1);
-    // It polls: what it can do is not known.
+    // It cannot poll yet, because its contracts are unknown.
     assert_eq!(dispatcher.open_poll("s2", 1, Instant::now()).unwrap_err().code, Code::UnknownSession);
     register_with(&dispatcher, "w", "s2", &[&heard]);
     let _poll = poll(&dispatcher, "s2", 1);
@@ -133,13 +133,13 @@ async fn session_restored_by_a_heartbeat_loses_its_unlisted_tasks() {
     assert_eq!(shard.lost(), lost(&gone));
 }
 
-/// A worker that stopped a task as it was told simply no longer listed it; the history then said that it had never
-/// received it, and only after the time of a receipt.
+/// Regression: a worker stopped a cancelled task and no longer listed it. The history recorded the task as not
+/// received, and only after the receipt timeout.
 #[tokio::test(start_paused = true)]
 async fn cancelled_task_that_is_no_longer_listed_counts_as_stopped() {
     let (dispatcher, [shard]) = dispatcher([1]);
     let connection = stream(&dispatcher, "w", &["pay"], 1);
-    let stopped = hand_over(&dispatcher, &shard, "1/a", 1);
+    let stopped = dispatch_task(&dispatcher, &shard, "1/a", 1);
     connection.received(&texts(&[&stopped]));
     dispatcher.cancel(1, &stopped);
     assert_eq!(list(&dispatcher, "w", &[&stopped]), texts(&[&stopped]), "it is told with each heartbeat");
@@ -147,12 +147,12 @@ async fn cancelled_task_that_is_no_longer_listed_counts_as_stopped() {
     assert_eq!(shard.lost(), [(stopped, UncertainReason::Stopped)]);
 }
 
-/// Who should stop must be told by the next leader too, before or after its session is heard.
+/// The next leader must repeat a cancellation, whether the session reports before or after the restore.
 #[tokio::test(start_paused = true)]
 async fn next_leader_repeats_task_cancellations() {
     let (dispatcher, [shard]) = dispatcher([1]);
     let connection = stream(&dispatcher, "w", &["pay"], 1);
-    let heard = hand_over(&dispatcher, &shard, "1/a", 1);
+    let heard = dispatch_task(&dispatcher, &shard, "1/a", 1);
     connection.received(&texts(&[&heard]));
     dispatcher.resign(1);
     lead(&dispatcher, 1);
@@ -173,7 +173,7 @@ async fn sessions_may_list_tokens_before_the_rows_are_restored() {
     register_with(&dispatcher, "w", "new", &[&own, &foreign, &dead]);
     let shard = lead(&dispatcher, 1);
     assert_eq!(list(&dispatcher, "new", &[&own, &foreign, &dead]), Vec::<String>::new(), "rows may name them");
-    // The rows name the session before; the worker is the same.
+    // The rows name an earlier session of the same worker.
     let rows = vec![held(&own, "w", "old"), held(&gone, "w", "new"), held(&foreign, "v", "theirs")];
     dispatcher.restore_in_flight(1, rows, Instant::now());
     assert_eq!(shard.lost(), lost(&gone), "its session is here and does not have it");
@@ -184,7 +184,7 @@ async fn sessions_may_list_tokens_before_the_rows_are_restored() {
     dispatcher.tick(Instant::now());
     assert_eq!(shard.lost(), [(foreign, UncertainReason::WorkerLost)]);
     dispatcher.settled(1, &own);
-    assert_no_hand_over(&dispatcher);
+    assert_nothing_in_flight(&dispatcher);
 }
 
 #[tokio::test(start_paused = true)]
@@ -196,5 +196,5 @@ async fn changing_token_lists_do_not_accumulate() {
     }
     assert_eq!(dispatcher.lock().in_flight.len(), 1);
     list(&dispatcher, "w", &[]);
-    assert_no_hand_over(&dispatcher);
+    assert_nothing_in_flight(&dispatcher);
 }

@@ -7,7 +7,7 @@ fn serves(session: &super::super::super::session::Session, queue: &Queue) -> boo
 }
 
 impl World {
-    /// Nothing that waited before and waits still is older than what was offered meanwhile.
+    /// Checks that no new offer skipped an older waiting unit.
     pub(super) fn check_order(&self, before: &[Vec<Ready>]) {
         for offer in
             self.offers.iter().filter(|offer| offer.fresh && self.is_led_by(shard_of_ready(&offer.ready), offer.node))
@@ -22,12 +22,12 @@ impl World {
 
     pub(super) fn check(&self) {
         for node in 0..NODES {
-            self.check_hand_overs(node);
+            self.check_dispatches(node);
             self.check_idle(node);
         }
     }
 
-    fn check_hand_overs(&self, node: usize) {
+    fn check_dispatches(&self, node: usize) {
         let state = self.nodes[node].dispatcher.lock();
         for flight in self.flight.values().filter(|flight| self.is_led_by(shard_of(&flight.token.execution_id), node)) {
             assert!(state.in_flight.contains_key(&flight.token), "a hand-over that nobody watches: {:?}", flight.token);
@@ -38,10 +38,10 @@ impl World {
             assert!(!speaks || live, "a token that is over was left behind: {token:?}");
         }
         let offers = self.offers.iter().filter(|offer| offer.node == node).count();
-        assert_eq!(state.reserved.len(), offers + self.post.slots_of(node), "reserved slots of node {node}");
+        assert_eq!(state.reserved.len(), offers + self.network.slots_of(node), "reserved slots of node {node}");
     }
 
-    /// No slot is idle while its dispatcher knows of something that fits it, here or elsewhere.
+    /// Checks that no slot is idle while its dispatcher knows a matching local or remote task.
     fn check_idle(&self, node: usize) {
         let waiting = self.waiting_at(node);
         let mut state = self.nodes[node].dispatcher.lock();
@@ -53,7 +53,7 @@ impl World {
                 task_queue.is_some_and(|task_queue| task_queue.window(*shard, |window| window.is_stalled()))
             });
             let idle = state.sessions.all().find(|session| session.idle > 0 && serves(session, &ready.queue));
-            // What a deposed leader still believes in may hold others back until it knows.
+            // A deposed leader's stale queues may block other tasks until it resigns.
             let deposed = self.nodes[node].sinks.keys().any(|shard| !self.is_led_by(*shard, node));
             assert!(reading || stalled || deposed || idle.is_none(), "{ready:?} waits, {idle:?} is idle");
         }
@@ -64,7 +64,7 @@ impl World {
         }
     }
 
-    /// Of a stream that has been read to its end, every slot that was not used is idle or reserved.
+    /// Checks that every unused slot of a fully read stream is idle, reserved or suspended.
     pub(super) fn check_slots(&self, worker: usize) {
         let home = self.workers[worker].home;
         if self.nodes[home].draining {
@@ -78,7 +78,7 @@ impl World {
         }
     }
 
-    /// What a node says of its own shards: nobody is told to stop what lives.
+    /// Checks that a node cancels no live task of a shard that it leads.
     pub(super) fn check_cancels(&self, node: usize, cancel: &[String]) {
         for text in cancel {
             let token: Token = text.parse().unwrap();
@@ -87,7 +87,8 @@ impl World {
         }
     }
 
-    /// Who says that it has a task keeps it as long as it is heard of. `evidence`: how new what `judge` was told is.
+    /// Checks that a confirmed task is not declared lost while its worker is in contact. `evidence` is the logical time
+    /// of the token list that `judge` acted on.
     pub(super) fn check_loss(
         &self,
         judge: usize,
@@ -102,12 +103,12 @@ impl World {
         let told = evidence.min(self.nodes[judge].known[worker]);
         let long_ago = |at: Option<Instant>| at.is_none_or(|at| at + SESSION <= Instant::now());
         match reason {
-            // Workers say it several times in a session time-out; one that does not is believed no longer.
+            // Workers list their tokens several times per session timeout. After that long, a confirmation expires.
             UncertainReason::NotReceived => {
                 assert!(said > told || long_ago(self.workers[worker].said), "it said that it has it: {token:?}");
             }
             UncertainReason::WorkerLost => {
-                // A leader that has told it to stop, and was wrong, waits for so long that it names the task again.
+                // A leader that wrongly cancelled the task waits one session timeout for the worker to list it again.
                 let Node { heard, listed, .. } = &self.nodes[leader];
                 assert!(long_ago(heard[worker]) || long_ago(listed[worker]), "it lives: {token:?}");
             }
@@ -115,11 +116,11 @@ impl World {
         }
     }
 
-    // ---- rest
+    // ---- quiescence
 
-    /// All letters come, all commits go through, and what is told again is told.
+    /// Delivers all messages, completes all commits and repeats the periodic reports.
     pub(super) async fn settle(&mut self) {
-        self.post.heal();
+        self.network.heal();
         for node in 0..NODES {
             if self.nodes[node].draining {
                 self.crash(node);
@@ -127,7 +128,7 @@ impl World {
             self.resign_deposed(node);
         }
         self.ghosts.clear();
-        // Streams that are gone have given back what did not arrive; workers whose node died come again.
+        // Process the tasks that the closed streams have requeued.
         self.hear();
         for round in 0..24 {
             self.clear();
@@ -144,7 +145,7 @@ impl World {
             self.advance(DEMAND_EVERY).await;
         }
         self.clear();
-        // Their rows were read again by now.
+        // Their rows have been reread by now.
         self.doubted.clear();
         self.check_rest();
     }
@@ -152,7 +153,7 @@ impl World {
     fn clear(&mut self) {
         self.hear();
         for _ in 0..200 {
-            if self.post.is_idle() && self.offers.is_empty() && self.refills.is_empty() {
+            if self.network.is_idle() && self.offers.is_empty() && self.refills.is_empty() {
                 return;
             }
             self.deliver_all();
@@ -168,9 +169,9 @@ impl World {
         panic!("it goes on for ever");
     }
 
-    /// Nothing waits while a slot is idle anywhere.
+    /// Checks that no task waits while a matching slot is idle on any node.
     fn check_rest(&self) {
-        assert!(self.post.is_idle());
+        assert!(self.network.is_idle());
         for ready in self.rows.values() {
             for (number, node) in self.nodes.iter().enumerate() {
                 let state = node.dispatcher.lock();
@@ -183,7 +184,7 @@ impl World {
         }
     }
 
-    /// Everybody goes; one worker comes that takes whatever there is, at one node, and goes too.
+    /// Unregisters all workers, drains the queues with one worker, and checks that no state is left.
     pub(super) async fn finish(&mut self) {
         self.polls.clear();
         self.settle().await;
@@ -213,7 +214,7 @@ impl World {
         self.advance(SESSION + SESSION).await;
         self.settle().await;
         for node in &self.nodes {
-            assert_no_hand_over(&node.dispatcher);
+            assert_nothing_in_flight(&node.dispatcher);
             let state = node.dispatcher.lock();
             assert!(state.channels.is_empty() && state.queues.len() == 0 && state.sessions.len() == 0, "{state:?}");
         }

@@ -1,25 +1,25 @@
 //! Shard and node operations: enqueueing, dispatch, leader changes, crashes and restarts.
 
-use super::post::What;
+use super::network::Body;
 use super::*;
 
 impl World {
-    // ---- who leads
+    // ---- leadership
 
     pub(super) fn is_led_by(&self, shard: ShardId, node: usize) -> bool {
         self.leads[&shard].0 == Some(node)
     }
 
     fn is_valid(&self, offer: &Offer) -> bool {
-        self.leads[&shard_of_ready(&offer.ready)] == (Some(offer.node), offer.reign)
+        self.leads[&shard_of_ready(&offer.ready)] == (Some(offer.node), offer.term)
     }
 
-    /// A node leads a shard from now on: it asks the others what their sessions hold, and reads the rows.
+    /// Makes a node the leader of a shard. It fetches its peers' session tokens and reads the rows.
     pub(super) fn lead(&mut self, shard: ShardId, node: usize) {
-        let reign = self.leads[&shard].1 + 1;
-        self.leads.insert(shard, (Some(node), reign));
+        let term = self.leads[&shard].1 + 1;
+        self.leads.insert(shard, (Some(node), term));
         self.doubted.retain(|unit| shard_of(unit) != shard);
-        // What became ready without its hand-over: the new leader finds the row.
+        // Pending units are stored without a dispatch, and the new leader finds their rows.
         for offer in self.offers.iter_mut().filter(|offer| shard_of_ready(&offer.ready) == shard && !offer.row) {
             offer.row = true;
             self.rows.insert(name(&offer.ready), offer.ready.clone());
@@ -49,10 +49,11 @@ impl World {
 
     fn gather(&mut self, node: usize, other: usize) {
         let (now, dispatcher) = (Instant::now(), self.nodes[node].dispatcher.clone());
-        if !self.post.reaches(node, other) {
+        if !self.network.reaches(node, other) {
             return dispatcher.mark_unreachable(id(other));
         }
-        // What was on its way comes first. Were it to come last, a task that is not in it would be handed over again.
+        // Deliver pending messages first. An older list arriving later would omit a task, which would be dispatched
+        // again.
         (0..WORKERS * 64).for_each(|_| self.deliver(other, node));
         let since = now.checked_sub(SESSION).unwrap_or(now);
         let sessions = self.nodes[other].dispatcher.local_sessions(since);
@@ -69,7 +70,7 @@ impl World {
         self.lead(shard, to);
     }
 
-    /// A node learns what it does not lead any more.
+    /// Makes a node resign the shards that it no longer leads.
     pub(super) fn resign_deposed(&mut self, node: usize) {
         for shard in SHARDS {
             if !self.is_led_by(shard, node) {
@@ -87,7 +88,7 @@ impl World {
         self.give_back_offers(node, shard);
     }
 
-    /// The commits of a reign that is over came to nothing.
+    /// Fails the pending commits of a finished term.
     fn give_back_offers(&mut self, node: usize, shard: ShardId) {
         let (over, kept): (Vec<_>, Vec<_>) = std::mem::take(&mut self.offers)
             .into_iter()
@@ -111,14 +112,14 @@ impl World {
         let count = self.tick();
         let mut ready = super::super::ready(task, &format!("{shard}/{count}"), count);
         ready.order.priority = priority;
-        let (Some(node), reign) = self.leads[&shard] else { return self.wait(ready) };
+        let (Some(node), term) = self.leads[&shard] else { return self.wait(ready) };
         match self.nodes[node].dispatcher.try_take(&ready.queue, &ready.order) {
-            Some(slot) => self.offers.push(Offer { node, reign, ready, slot, row: false, fresh: true }),
+            Some(slot) => self.offers.push(Offer { node, term, ready, slot, row: false, fresh: true }),
             None => self.wait(ready),
         }
     }
 
-    /// A unit waits: its row is there, and its leader says so to its dispatcher.
+    /// Stores a waiting unit and enqueues it on the leader's dispatcher.
     fn wait(&mut self, ready: Ready) {
         let shard = shard_of_ready(&ready);
         self.rows.insert(name(&ready), ready.clone());
@@ -186,7 +187,7 @@ impl World {
         self.nodes[node].dispatcher.refilled(shard, &queue, rows, more);
     }
 
-    /// Units that wait for a slot, as far as the dispatcher of their leader must know.
+    /// The waiting units that a node's dispatcher must know about.
     pub(super) fn waiting_at(&self, node: usize) -> Vec<Ready> {
         let waits = |ready: &&Ready| {
             let shard = shard_of_ready(ready);
@@ -196,9 +197,9 @@ impl World {
         self.rows.values().filter(waits).cloned().collect()
     }
 
-    // ---- hand-overs
+    // ---- dispatches
 
-    /// Something around a unit closes.
+    /// Cancels a task, as when an enclosing scope closes.
     pub(super) fn stop(&mut self, token: usize) {
         let Some(nth) = pick(token, self.flight.len()) else { return };
         let flight = self.flight.values_mut().nth(nth).unwrap();
@@ -208,7 +209,7 @@ impl World {
         self.nodes[node].dispatcher.cancel(shard, &flight.token);
     }
 
-    /// A result is decided on by the leader. Something may follow from it.
+    /// Applies a result on the leader. With `follow`, another unit becomes ready.
     pub(super) fn decide(&mut self, node: usize, token: &Token, follow: bool) {
         let shard = shard_of(&token.execution_id);
         if let Some(flight) = self.flight.remove(&token.to_string()) {
@@ -219,19 +220,19 @@ impl World {
         }
     }
 
-    /// A hand-over is lost, says a dispatcher to the shard that it leads.
+    /// Handles a lost dispatch that a dispatcher reports to a locally led shard.
     fn taken_back(&mut self, node: usize, token: &Token, reason: UncertainReason) {
         assert!(self.flight.contains_key(&token.to_string()), "taken back twice, or after it was settled: {token:?}");
-        let evidence = self.post.reading.map_or(u64::MAX, |known| known[self.flight[&token.to_string()].worker]);
+        let evidence = self.network.reading.map_or(u64::MAX, |known| known[self.flight[&token.to_string()].worker]);
         self.check_loss(node, node, token, reason, evidence);
         self.redeliver(node, token);
     }
 
-    /// … and to the shard of another node.
+    /// Handles a lost dispatch that a dispatcher reports to a remote leader.
     pub(super) fn take_back_for(&mut self, from: usize, to: usize, token: Token, reason: UncertainReason) {
         let Some(flight) = self.flight.get(&token.to_string()) else { return };
         if self.is_led_by(shard_of(&token.execution_id), to) {
-            let evidence = self.post.reading.map_or(u64::MAX, |known| known[flight.worker]);
+            let evidence = self.network.reading.map_or(u64::MAX, |known| known[flight.worker]);
             self.check_loss(from, to, &token, reason, evidence);
             self.redeliver(to, &token);
         }
@@ -247,7 +248,7 @@ impl World {
 
     // ---- nodes
 
-    /// Does what the desks say.
+    /// Processes the pending calls of all dispatchers.
     pub(super) fn hear(&mut self) {
         while (0..NODES).any(|node| self.hear_one(node)) {}
     }
@@ -255,15 +256,15 @@ impl World {
     fn hear_one(&mut self, node: usize) -> bool {
         let mut any = false;
         for (shard, handle) in self.nodes[node].sinks.clone() {
-            let reign = match self.is_led_by(shard, node) {
+            let term = match self.is_led_by(shard, node) {
                 true => self.leads[&shard].1,
                 false => 0,
             };
             while let Some((ready, slot)) = handle.offered() {
-                if reign > 0 {
+                if term > 0 {
                     self.doubted.remove(&name(&ready));
                 }
-                self.offers.push(Offer { node, reign, ready, slot, row: true, fresh: true });
+                self.offers.push(Offer { node, term, ready, slot, row: true, fresh: true });
                 any = true;
             }
             for queue in std::mem::take(&mut *handle.refills.lock().unwrap()) {
@@ -271,8 +272,8 @@ impl World {
             }
             for (token, reason) in handle.lost() {
                 any = true;
-                // Whoever has been deposed commits nothing.
-                if reign > 0 {
+                // A deposed leader cannot commit.
+                if term > 0 {
                     self.taken_back(node, &token, reason);
                 }
             }
@@ -285,25 +286,25 @@ impl World {
         }
     }
 
-    fn carry(&mut self, node: usize, said: Said) {
+    fn carry(&mut self, node: usize, said: PeerCall) {
         match said {
-            Said::Fetch(to, session, slots) => self.ask(node, index(to), session, slots, None),
-            Said::TakeBack(token, reason) => match self.leads[&shard_of(&token.execution_id)].0 {
-                // It has learned meanwhile that it leads.
+            PeerCall::Fetch(to, session, slots) => self.ask(node, index(to), session, slots, None),
+            PeerCall::Requeue(token, reason) => match self.leads[&shard_of(&token.execution_id)].0 {
+                // The sender has become the leader meanwhile.
                 Some(leader) if leader == node => self.take_back_for(node, node, token, reason),
-                Some(leader) => self.send(node, leader, What::TakeBack(token, reason)),
+                Some(leader) => self.send(node, leader, Body::Requeue(token, reason)),
                 None => {}
             },
-            Said::Stop(to, session, token) => self.send(node, index(to), What::Stop(session, token)),
+            PeerCall::Stop(to, session, token) => self.send(node, index(to), Body::Stop(session, token)),
         }
     }
 
-    /// A node dies and comes again, with an empty dispatcher and none of its shards.
+    /// Restarts a node with an empty dispatcher and no leaderships.
     pub(super) fn crash(&mut self, node: usize) {
         for shard in SHARDS {
             if self.is_led_by(shard, node) {
-                let reign = self.leads[&shard].1;
-                self.leads.insert(shard, (None, reign));
+                let term = self.leads[&shard].1;
+                self.leads.insert(shard, (None, term));
             }
         }
         let before = std::mem::replace(&mut self.nodes[node], Node::new());
@@ -322,7 +323,7 @@ impl World {
             worker.stream = None;
         }
         self.forget_node(node);
-        // What its slots do when they go is of no matter any more.
+        // Calls from the old dispatcher no longer matter.
         before.others.said.lock().unwrap().clear();
         drop(before);
         for shard in SHARDS {
@@ -332,7 +333,7 @@ impl World {
         }
     }
 
-    /// A node goes away in good order.
+    /// Shuts a node down gracefully.
     pub(super) fn drain(&mut self, node: usize) {
         self.nodes[node].dispatcher.drain();
         self.nodes[node].draining = true;

@@ -2,7 +2,7 @@
 
 use futures::FutureExt;
 
-use super::post::What;
+use super::network::Body;
 use super::*;
 
 fn session(worker: usize) -> String {
@@ -14,12 +14,12 @@ impl World {
         Register {
             worker_session_id: Some(session(worker)),
             tokens: self.workers[worker].hand.keys().cloned().collect(),
-            // The last one does half of what the others do.
+            // The last worker serves only one of the two tasks.
             ..super::super::worker(&format!("w{worker}"), if worker == WORKERS - 1 { &TASKS[..1] } else { &TASKS[..] })
         }
     }
 
-    /// A worker has said to a node all that it has in hand.
+    /// Records that a worker has listed all its tokens to a node.
     fn listed(&mut self, worker: usize, at: usize) {
         let now = self.tick();
         for said in self.workers[worker].hand.values_mut() {
@@ -40,7 +40,7 @@ impl World {
         state.sessions.find(&session(worker)).and_then(|no| state.sessions.get(no)).is_some_and(|it| it.is_online())
     }
 
-    /// Its stream breaks; the node may not notice.
+    /// Breaks a worker's stream. With `ghost`, the node does not notice.
     fn let_go(&mut self, worker: usize, ghost: bool) {
         let home = self.workers[worker].home;
         if let Some(stream) = self.workers[worker].stream.take().filter(|_| ghost) {
@@ -59,7 +59,7 @@ impl World {
         self.hear();
         let hello = self.hello(worker);
         let dispatcher = self.nodes[at].dispatcher.clone();
-        // It has said what it holds, whatever follows from it.
+        // Record the list before the dispatcher acts on it.
         self.listed(worker, at);
         let stream = dispatcher.open_stream(hello.clone(), Instant::now(), || unreachable!()).unwrap();
         self.check_cancels(at, &stream.dead);
@@ -69,7 +69,7 @@ impl World {
         self.workers[worker].home = at;
         self.workers[worker].stream = Some(stream);
         self.hear();
-        self.send_all(at, || What::Sessions(vec![hello.clone()], true));
+        self.send_all(at, || Body::Sessions(vec![hello.clone()], true));
     }
 
     fn register(&mut self, worker: usize, at: usize) {
@@ -77,7 +77,7 @@ impl World {
         self.listed(worker, at);
         self.nodes[at].dispatcher.register(hello.clone(), Instant::now(), || unreachable!()).unwrap();
         self.hear();
-        self.send_all(at, || What::Sessions(vec![hello.clone()], true));
+        self.send_all(at, || Body::Sessions(vec![hello.clone()], true));
     }
 
     pub(super) fn offer(&mut self, worker: usize, slots: u32) {
@@ -125,11 +125,11 @@ impl World {
         }
         self.seen(worker, home);
         let now = self.tick();
-        // A receipt says nothing of what the worker has told another node since.
+        // A receipt does not cover tokens that the worker has since confirmed to another node.
         let knew = self.nodes[home].known[worker];
         let knew_all = self.workers[worker].hand.values().flatten().all(|said| *said <= knew);
         for token in tokens {
-            // A receipt that comes too late is none.
+            // A late receipt confirms nothing.
             let held = self.nodes[home].dispatcher.is_in_flight(&token.parse().unwrap());
             self.workers[worker].hand.insert(token.clone(), held.then_some(now));
         }
@@ -167,11 +167,11 @@ impl World {
         }
         self.hear();
         if tokens {
-            self.send_all(at, || What::Heartbeat(session(worker), hand.clone()));
+            self.send_all(at, || Body::Heartbeat(session(worker), hand.clone()));
         }
     }
 
-    /// Its process starts again: it has nothing in hand and says so.
+    /// Restarts the worker's process, which registers without tokens.
     pub(super) fn forget(&mut self, worker: usize) {
         self.let_go(worker, false);
         self.polls.retain(|poll| poll.worker != worker);
@@ -187,9 +187,9 @@ impl World {
         self.nodes[at].dispatcher.unregister(&session(worker));
         self.workers[worker].stream = None;
         self.workers[worker].credit = 0;
-        // It gives up what it has, whatever it said before.
+        // Unregistering withdraws all earlier confirmations.
         self.workers[worker].hand.values_mut().for_each(|said| *said = None);
-        self.send_all(at, || What::Unregister(session(worker)));
+        self.send_all(at, || Body::Unregister(session(worker)));
     }
 
     pub(super) fn poll(&mut self, worker: usize, at: usize, slots: u32) {
@@ -221,7 +221,7 @@ impl World {
         self.polls.remove(nth);
     }
 
-    /// A result comes to some node, which carries it to the leader with an idle slot of the session.
+    /// Sends a result to a node, which forwards it to the leader with an idle slot of the session.
     pub(super) fn result(&mut self, worker: usize, token: usize, at: usize, follow: bool) {
         let Some(nth) = pick(token, self.workers[worker].hand.len()) else { return };
         let text = self.workers[worker].hand.keys().nth(nth).unwrap().clone();

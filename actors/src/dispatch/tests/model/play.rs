@@ -11,7 +11,7 @@ impl World {
         Register {
             worker_session_id: Some(format!("s{worker}")),
             tokens: self.workers[worker].hand.keys().cloned().collect(),
-            // The last one does half of what the others do.
+            // The last worker serves only one of the two tasks.
             ..super::worker(&format!("w{worker}"), if worker == WORKERS - 1 { &TASKS[..1] } else { &TASKS[..] })
         }
     }
@@ -67,7 +67,7 @@ impl World {
             let known = self.dispatcher.lock().sessions.find(&format!("s{worker}")).is_some();
             self.workers[worker].stream.as_ref().unwrap().received(&tokens);
             for token in &tokens {
-                // A receipt that comes too late is none.
+                // A late receipt confirms nothing.
                 let in_time = self.flight.contains_key(token);
                 self.workers[worker].hand.insert(token.clone(), in_time);
             }
@@ -77,7 +77,7 @@ impl World {
         }
     }
 
-    /// Of a stream that has been read to its end, every slot that was not used is idle or reserved.
+    /// Checks that every unused slot of a fully read stream is idle, reserved or suspended.
     fn check_slots(&self, worker: usize) {
         let state = self.dispatcher.lock();
         let session = state.sessions.find(&format!("s{worker}")).and_then(|no| state.sessions.get(no));
@@ -140,7 +140,7 @@ impl World {
         let Some(nth) = pick(offer, self.offers.len()) else { return };
         let Offer { ready, slot, row, .. } = self.offers.remove(nth);
         if row && self.rows.remove(&name(&ready)).is_none() {
-            // Withdrawn, or offered by rows that were read too early: refused.
+            // The unit was withdrawn or came from a stale refill, so the shard refuses the offer.
             return drop(slot);
         }
         self.count += 1;
@@ -155,7 +155,7 @@ impl World {
         let Some(nth) = pick(offer, self.offers.len()) else { return };
         let Offer { ready, slot, row, .. } = self.offers.remove(nth);
         if !row {
-            // The commit went through without the hand-over.
+            // The unit was committed without a dispatch.
             self.wait(ready);
         } else if self.rows.contains_key(&name(&ready)) && silent {
             self.doubted.insert(name(&ready));
@@ -181,7 +181,7 @@ impl World {
         self.dispatcher.refilled(shard, &queue, rows, more);
     }
 
-    /// Another leader on the same node.
+    /// Resigns a shard and leads it again on the same node.
     pub(super) fn bounce(&mut self, shard: ShardId) {
         self.dispatcher.resign(shard);
         let (gone, kept) = std::mem::take(&mut self.offers).into_iter().partition(|o| shard_of(&o.ready) == shard);

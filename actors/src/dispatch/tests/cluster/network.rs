@@ -6,34 +6,34 @@ use super::*;
 use crate::error::{Code, Error};
 
 #[derive(Debug)]
-pub(super) enum What {
-    /// Sessions that are connected to the sender; true: their worker has just said what it holds.
+pub(super) enum Body {
+    /// Sessions connected to the sender. The flag is true if the tokens are the worker's own list.
     Sessions(Vec<Register>, bool),
     Alive(Vec<String>),
     Heartbeat(String, Vec<String>),
     Unregister(String),
     Demand(Vec<Demand>),
     Fetch(u64),
-    TakeBack(Token, UncertainReason),
+    Requeue(Token, UncertainReason),
     Stop(String, Token),
-    /// A result; true: something follows from it.
+    /// A task result. The flag is true if another unit becomes ready.
     Result(u64, Token, bool),
-    /// Answers: sessions that are not known, for a fetch perhaps; and what was asked for.
+    /// A response that lists unknown sessions, with the request number if it answers a fetch.
     Unknown(Vec<String>, Option<u64>),
     Tasks(u64, Vec<Task>),
     NotLed(u64),
 }
 
 #[derive(Debug)]
-struct Letter {
+struct Envelope {
     from: usize,
     to: usize,
-    what: What,
-    /// What the sender knew of the hands of workers.
+    what: Body,
+    /// The logical times of the sender's token lists.
     known: [u64; WORKERS],
 }
 
-/// Slots that go to another node, with a result perhaps, until its answer.
+/// A pending request that lends slots to a peer, optionally with a result.
 #[derive(Debug)]
 struct Asked {
     from: usize,
@@ -44,21 +44,21 @@ struct Asked {
     result: Option<Token>,
 }
 
-/// A poll in the name of a session of another node.
+/// A poll on behalf of a remote session.
 struct Serving {
     node: usize,
     asked: u64,
     poll: Poll,
 }
 
-/// What is under way.
+/// Messages and requests in transit.
 #[derive(Default)]
-pub(super) struct Post {
-    letters: Vec<Letter>,
+pub(super) struct Network {
+    envelopes: Vec<Envelope>,
     asked: BTreeMap<u64, Asked>,
     serving: Vec<Serving>,
     broken: BTreeSet<(usize, usize)>,
-    /// What the sender of the letter that is read knew.
+    /// The `known` field of the message that is being handled.
     pub(super) reading: Option<[u64; WORKERS]>,
     last: u64,
 }
@@ -67,7 +67,7 @@ fn pair(a: usize, b: usize) -> (usize, usize) {
     (a.min(b), a.max(b))
 }
 
-impl Post {
+impl Network {
     pub(super) fn heal(&mut self) {
         self.broken.clear();
     }
@@ -77,30 +77,30 @@ impl Post {
     }
 
     pub(super) fn is_idle(&self) -> bool {
-        self.letters.is_empty() && self.asked.is_empty() && self.serving.is_empty()
+        self.envelopes.is_empty() && self.asked.is_empty() && self.serving.is_empty()
     }
 
-    /// How many slots of a node are with others.
+    /// Number of slots that a node has lent to peers.
     pub(super) fn slots_of(&self, node: usize) -> usize {
         self.asked.values().filter(|asked| asked.from == node).map(|asked| asked.slots.len()).sum()
     }
 }
 
 impl World {
-    pub(super) fn send(&mut self, from: usize, to: usize, what: What) {
-        if self.post.reaches(from, to) {
+    pub(super) fn send(&mut self, from: usize, to: usize, what: Body) {
+        if self.network.reaches(from, to) {
             let known = self.nodes[from].known;
-            self.post.letters.push(Letter { from, to, what, known });
+            self.network.envelopes.push(Envelope { from, to, what, known });
         }
     }
 
-    pub(super) fn send_all(&mut self, from: usize, what: impl Fn() -> What) {
+    pub(super) fn send_all(&mut self, from: usize, what: impl Fn() -> Body) {
         for to in (0..NODES).filter(|to| *to != from) {
             self.send(from, to, what());
         }
     }
 
-    /// Slots go to another node.
+    /// Lends slots to a peer, optionally with a result.
     pub(super) fn ask(
         &mut self,
         from: usize,
@@ -109,26 +109,26 @@ impl World {
         slots: Vec<Slot>,
         with: Option<(Token, bool)>,
     ) {
-        self.post.last += 1;
-        let number = self.post.last;
+        self.network.last += 1;
+        let number = self.network.last;
         let result = with.as_ref().map(|(token, _)| token.clone());
-        self.post.asked.insert(number, Asked { from, to, session, slots, again: false, result });
-        if !self.post.reaches(from, to) {
+        self.network.asked.insert(number, Asked { from, to, session, slots, again: false, result });
+        if !self.network.reaches(from, to) {
             return self.unanswered(number);
         }
         self.send(
             from,
             to,
             match with {
-                Some((token, follow)) => What::Result(number, token, follow),
-                None => What::Fetch(number),
+                Some((token, follow)) => Body::Result(number, token, follow),
+                None => Body::Fetch(number),
             },
         );
     }
 
-    /// The connection broke before the answer came.
+    /// Fails a request that got no usable response.
     fn unanswered(&mut self, number: u64) {
-        let Some(asked) = self.post.asked.remove(&number) else { return };
+        let Some(asked) = self.network.asked.remove(&number) else { return };
         if asked.result.is_none() {
             self.nodes[asked.from].dispatcher.clear_peer_demand(id(asked.to), &asked.session);
         }
@@ -139,75 +139,75 @@ impl World {
         if a == b {
             return;
         }
-        self.post.letters.retain(|letter| pair(letter.from, letter.to) != pair(a, b));
+        self.network.envelopes.retain(|envelope| pair(envelope.from, envelope.to) != pair(a, b));
         if stays {
-            self.post.broken.insert(pair(a, b));
+            self.network.broken.insert(pair(a, b));
         }
-        let asked = self.post.asked.iter().filter(|(_, asked)| pair(asked.from, asked.to) == pair(a, b));
+        let asked = self.network.asked.iter().filter(|(_, asked)| pair(asked.from, asked.to) == pair(a, b));
         for number in asked.map(|(number, _)| *number).collect::<Vec<_>>() {
             self.unanswered(number);
         }
     }
 
-    /// A node is gone, and with it whatever it was about to say.
+    /// Drops the messages and requests of a crashed node.
     pub(super) fn forget_node(&mut self, node: usize) {
-        self.post.serving.retain(|serving| serving.node != node);
-        self.post.asked.retain(|_, asked| asked.from != node);
+        self.network.serving.retain(|serving| serving.node != node);
+        self.network.asked.retain(|_, asked| asked.from != node);
         for other in (0..NODES).filter(|other| *other != node) {
             self.cut(node, other, false);
         }
     }
 
     pub(super) fn deliver_all(&mut self) {
-        while !self.post.letters.is_empty() {
-            let (from, to) = (self.post.letters[0].from, self.post.letters[0].to);
+        while !self.network.envelopes.is_empty() {
+            let (from, to) = (self.network.envelopes[0].from, self.network.envelopes[0].to);
             self.deliver(from, to);
         }
     }
 
-    /// The next letter of one node to another.
+    /// Delivers the next message from one node to another.
     pub(super) fn deliver(&mut self, from: usize, to: usize) {
-        let next = self.post.letters.iter().position(|letter| (letter.from, letter.to) == (from, to));
-        let Some(letter) = next.map(|next| self.post.letters.remove(next)) else { return };
-        self.post.reading = Some(letter.known);
-        self.open(letter);
+        let next = self.network.envelopes.iter().position(|envelope| (envelope.from, envelope.to) == (from, to));
+        let Some(envelope) = next.map(|next| self.network.envelopes.remove(next)) else { return };
+        self.network.reading = Some(envelope.known);
+        self.open(envelope);
         self.hear();
-        self.post.reading = None;
+        self.network.reading = None;
         self.pump();
     }
 
-    fn open(&mut self, letter: Letter) {
-        let Letter { from, to, what, known } = letter;
+    fn open(&mut self, envelope: Envelope) {
+        let Envelope { from, to, what, known } = envelope;
         let (dispatcher, now) = (self.nodes[to].dispatcher.clone(), Instant::now());
         match what {
-            What::Sessions(sessions, said) => self.introduced(from, to, sessions, said, known),
-            What::Alive(sessions) => {
+            Body::Sessions(sessions, said) => self.introduced(from, to, sessions, said, known),
+            Body::Alive(sessions) => {
                 let unknown = dispatcher.touch_remote(id(from), &sessions, now);
                 for session in sessions.iter().filter(|session| !unknown.contains(session)) {
                     self.nodes[to].heard[worker_of(session)] = Some(now);
                 }
                 if !unknown.is_empty() {
-                    self.send(to, from, What::Unknown(unknown, None));
+                    self.send(to, from, Body::Unknown(unknown, None));
                 }
             }
-            What::Heartbeat(session, tokens) => {
+            Body::Heartbeat(session, tokens) => {
                 match dispatcher.remote_heartbeat(id(from), &session, Some(&tokens), now) {
                     Ok(alive) => {
                         self.note_list(to, worker_of(&session), known);
                         self.check_cancels(to, &alive.cancel);
                     }
-                    Err(_) => self.send(to, from, What::Unknown(vec![session], None)),
+                    Err(_) => self.send(to, from, Body::Unknown(vec![session], None)),
                 }
             }
-            What::Unregister(session) => dispatcher.unregister(&session),
-            What::Demand(demands) => dispatcher.set_peer_demand(id(from), demands),
-            What::Fetch(number) => self.fetched(from, to, number),
-            What::TakeBack(token, reason) => self.take_back_for(from, to, token, reason),
-            What::Stop(session, token) => dispatcher.stop_local(&session, &token),
-            What::Result(number, token, follow) => self.result_for(from, to, number, &token, follow),
-            What::Unknown(sessions, asked) => self.unknown(to, from, &sessions, asked),
-            What::Tasks(number, tasks) => self.tasks_came(number, tasks),
-            What::NotLed(number) => self.unanswered(number),
+            Body::Unregister(session) => dispatcher.unregister(&session),
+            Body::Demand(demands) => dispatcher.set_peer_demand(id(from), demands),
+            Body::Fetch(number) => self.fetched(from, to, number),
+            Body::Requeue(token, reason) => self.take_back_for(from, to, token, reason),
+            Body::Stop(session, token) => dispatcher.stop_local(&session, &token),
+            Body::Result(number, token, follow) => self.result_for(from, to, number, &token, follow),
+            Body::Unknown(sessions, asked) => self.unknown(to, from, &sessions, asked),
+            Body::Tasks(number, tasks) => self.tasks_came(number, tasks),
+            Body::NotLed(number) => self.unanswered(number),
         }
     }
 
@@ -236,66 +236,66 @@ impl World {
     fn unknown(&mut self, at: usize, from: usize, sessions: &[String], asked: Option<u64>) {
         let known: Vec<_> = sessions.iter().filter_map(|name| self.nodes[at].dispatcher.registration(name)).collect();
         if !known.is_empty() {
-            self.send(at, from, What::Sessions(known, false));
+            self.send(at, from, Body::Sessions(known, false));
         }
         let Some(number) = asked else { return };
-        match self.post.asked.get_mut(&number) {
+        match self.network.asked.get_mut(&number) {
             Some(asked) if !asked.again => {
                 asked.again = true;
-                self.send(at, from, What::Fetch(number));
+                self.send(at, from, Body::Fetch(number));
             }
             _ => self.unanswered(number),
         }
     }
 
     fn fetched(&mut self, from: usize, to: usize, number: u64) {
-        let Some(asked) = self.post.asked.get(&number) else { return };
+        let Some(asked) = self.network.asked.get(&number) else { return };
         let slots = u32::try_from(asked.slots.len()).unwrap();
         match self.nodes[to].dispatcher.open_remote_poll(&asked.session, slots, Instant::now()) {
-            Ok(poll) => self.post.serving.push(Serving { node: to, asked: number, poll }),
+            Ok(poll) => self.network.serving.push(Serving { node: to, asked: number, poll }),
             Err(Error { code: Code::UnknownSession, .. }) => {
                 let session = asked.session.clone();
-                self.send(to, from, What::Unknown(vec![session], Some(number)));
+                self.send(to, from, Body::Unknown(vec![session], Some(number)));
             }
-            Err(_) => self.send(to, from, What::Tasks(number, Vec::new())),
+            Err(_) => self.send(to, from, Body::Tasks(number, Vec::new())),
         }
     }
 
     fn result_for(&mut self, from: usize, to: usize, number: u64, token: &Token, follow: bool) {
         if !self.is_led_by(shard_of(&token.execution_id), to) {
-            return self.send(to, from, What::NotLed(number));
+            return self.send(to, from, Body::NotLed(number));
         }
-        let poll = self.post.asked.get(&number).filter(|asked| !asked.slots.is_empty()).and_then(|asked| {
+        let poll = self.network.asked.get(&number).filter(|asked| !asked.slots.is_empty()).and_then(|asked| {
             let slots = u32::try_from(asked.slots.len()).unwrap();
             self.nodes[to].dispatcher.open_remote_poll(&asked.session, slots, Instant::now()).ok()
         });
         self.decide(to, token, follow);
         match poll {
-            Some(poll) => self.post.serving.push(Serving { node: to, asked: number, poll }),
-            None => self.send(to, from, What::Tasks(number, Vec::new())),
+            Some(poll) => self.network.serving.push(Serving { node: to, asked: number, poll }),
+            None => self.send(to, from, Body::Tasks(number, Vec::new())),
         }
     }
 
-    /// Answers polls in the name of others that are done.
+    /// Answers the remote polls that have finished.
     pub(super) fn pump(&mut self) {
         let mut nth = 0;
-        while nth < self.post.serving.len() {
-            let serving = &mut self.post.serving[nth];
+        while nth < self.network.serving.len() {
+            let serving = &mut self.network.serving[nth];
             let Some(tasks) = serving.poll.next(Instant::now()).now_or_never() else {
                 nth += 1;
                 continue;
             };
-            let Serving { node, asked, .. } = self.post.serving.remove(nth);
-            // Nobody waits for the answer if the connection broke.
-            if let Some(to) = self.post.asked.get(&asked).map(|asked| asked.from) {
-                self.send(node, to, What::Tasks(asked, tasks));
+            let Serving { node, asked, .. } = self.network.serving.remove(nth);
+            // If the connection broke, the request is gone.
+            if let Some(to) = self.network.asked.get(&asked).map(|asked| asked.from) {
+                self.send(node, to, Body::Tasks(asked, tasks));
             }
         }
         self.hear();
     }
 
     fn tasks_came(&mut self, number: u64, tasks: Vec<Task>) {
-        let Some(Asked { from, to, session, slots, result, .. }) = self.post.asked.remove(&number) else { return };
+        let Some(Asked { from, to, session, slots, result, .. }) = self.network.asked.remove(&number) else { return };
         let dispatcher = self.nodes[from].dispatcher.clone();
         match result {
             Some(token) => {
@@ -316,7 +316,7 @@ impl World {
         drop(slots);
     }
 
-    // ---- what is told again and again
+    // ---- periodic reports
 
     pub(super) fn tell_alive(&mut self, node: usize) {
         let now = Instant::now();
@@ -324,7 +324,7 @@ impl World {
         let connected = self.nodes[node].dispatcher.local_sessions(since).into_iter();
         let sessions: Vec<_> = connected.filter_map(|session| session.worker_session_id).collect();
         if !sessions.is_empty() {
-            self.send_all(node, || What::Alive(sessions.clone()));
+            self.send_all(node, || Body::Alive(sessions.clone()));
         }
     }
 
@@ -338,6 +338,6 @@ impl World {
             return;
         }
         self.nodes[node].told = !demands.is_empty();
-        self.send_all(node, || What::Demand(demands.clone()));
+        self.send_all(node, || Body::Demand(demands.clone()));
     }
 }
