@@ -4,18 +4,18 @@ use std::fmt;
 
 use toml::{Table, Value};
 
-/// Settings by the keys that the manual lists, such as `http.listen`.
+/// Configuration keys and their values. Keys are dotted, such as `http.listen`; see `docs/configuration.md`.
 #[derive(Debug, Clone, Default, PartialEq)]
 pub struct Config(Table);
 
 impl Config {
-    /// Creates an empty configuration.
+    /// An empty one.
     #[must_use]
     pub fn new() -> Self {
         Self::default()
     }
 
-    /// Sets a key. Dots separate nested tables, and any other value on that path is replaced by a table.
+    /// Sets a key. A dot in it leads into a table; what is no table there is replaced by one.
     #[must_use]
     pub fn with(mut self, key: &str, value: impl Into<Value>) -> Self {
         self.set(key, value);
@@ -37,7 +37,7 @@ impl Config {
         table.insert(last.to_owned(), value.into());
     }
 
-    /// Reads a string value.
+    /// Reads a text.
     #[must_use]
     pub fn text(&self, key: &str) -> Option<&str> {
         let (table, last) = match key.rsplit_once('.') {
@@ -50,14 +50,14 @@ impl Config {
         table.get(last)?.as_str()
     }
 
-    /// Removes a top-level key or table.
+    /// Takes a key of the first level away, with all that is below it.
     #[must_use]
     pub fn without(mut self, key: &str) -> Self {
         self.0.remove(key);
         self
     }
 
-    /// Merges `other` into this configuration. Its values take precedence.
+    /// Adds everything that `other` says; what both say, it says.
     #[must_use]
     pub fn and(mut self, other: &Self) -> Self {
         merge(&mut self.0, &other.0);
@@ -74,7 +74,7 @@ fn merge(into: &mut Table, from: &Table) {
     }
 }
 
-/// Formats as TOML.
+/// TOML.
 impl fmt::Display for Config {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         self.0.fmt(f)
@@ -86,7 +86,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn dotted_keys_become_tables_and_later_values_win() {
+    fn dotted_keys_become_tables_and_the_later_counts() {
         let seeds = vec!["10.77.0.11:7402", "10.77.0.12:7402"];
         let base = Config::new().with("node.name", "n1").with("cluster.seeds", seeds).with("cluster.shards", 4);
         let config = base.and(&Config::new().with("cluster.shards", 8).with("retention", "1d"));
