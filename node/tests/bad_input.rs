@@ -1,5 +1,5 @@
-//! What callers may send and no node takes: each row of `bad_input.toml` over every surface that can say it. After each
-//! the node answers, and holds what it held.
+//! Invalid requests. Each row of `bad_input.toml` is sent over every interface that can express it: HTTP, gRPC and the
+//! CLI. After each, the node must still respond and its state must be unchanged.
 
 use std::collections::BTreeMap;
 use std::process::Command;
@@ -17,7 +17,7 @@ use tonic::transport::Channel;
 
 use crate::support::{Ask, Node, ended};
 
-/// What the node holds before.
+/// The workflow that is deployed before the invalid requests.
 const DOCUMENT: &str = "name: order
 version: 1.0.0
 tasks: {pay.charge: {version: 1.0.0}}
@@ -96,7 +96,7 @@ fn generated(name: &str) -> String {
     }
 }
 
-/// A node that holds a workflow and an execution, whose task a worker has.
+/// A node with one workflow and one execution, whose task is dispatched.
 struct Held {
     node: Node,
     channel: Channel,
@@ -105,7 +105,7 @@ struct Held {
 
 impl Held {
     async fn new() -> Self {
-        // The worker stays silent, and nothing shall come of that.
+        // The worker goes silent, and a session timeout would change the state.
         let node = Node::start_with(&[("limits.session_timeout_ms", "3600000")]).await;
         let deployed = node.ask(Ask::new("POST", "/v1/workflows").body("application/yaml", DOCUMENT)).await;
         assert_eq!(deployed.status, 201, "{}", deployed.text());
@@ -123,7 +123,7 @@ impl Held {
         Self { node, channel, before }
     }
 
-    /// The node answers, and holds what it held.
+    /// Asserts that the node responds and its state is unchanged.
     async fn is_as_it_was(&self, what: &str) {
         assert_eq!(self.node.ask(Ask::new("GET", "/v1/health")).await.status, 200, "after {what}");
         assert_eq!(self.node.server.state_hashes().unwrap(), self.before, "after {what}");
@@ -134,13 +134,13 @@ impl Held {
     async fn over_http(&self, row: &Row, ask: Ask) {
         let answer = self.node.ask(ask).await;
         assert_eq!((answer.status, answer.code()), (row.status, row.code.clone()), "{}: {}", row.what, answer.text());
-        // As a reader of JSON sees it.
+        // Unescape quotes, as a JSON parser would.
         let said = answer.json()["error"].to_string().replace("\\\"", "\"");
         assert!(said.contains(&row.place), "{}: {said}", row.what);
         self.is_as_it_was(&row.what).await;
     }
 
-    /// The command line refuses some of it by itself: as wrong usage, with a word of its own.
+    /// The CLI rejects some input itself, as a usage error with its own message.
     async fn over_the_command_line(&self, what: &str, (code, place): (&str, &str), arguments: &[&str]) {
         let mut arguments: Vec<String> = arguments.iter().map(|&argument| argument.to_owned()).collect();
         arguments.extend(["--address".to_owned(), format!("http://{}", self.node.http())]);
@@ -160,7 +160,7 @@ impl Held {
     }
 }
 
-/// Exit code and all that was printed.
+/// Runs `orbit`, and returns its exit code and combined output.
 fn orbit(arguments: &[String]) -> (i32, String) {
     let output = Command::new(env!("CARGO_BIN_EXE_orbit")).env_clear().args(arguments).output().unwrap();
     let said = [output.stdout, output.stderr].concat();
@@ -172,7 +172,7 @@ fn percent(id: &str) -> String {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn bad_documents() {
+async fn invalid_documents_are_rejected() {
     let held = Held::new().await;
     let mut clients = OrbitServiceClient::new(held.channel.clone());
     let dir = tempfile::tempdir().unwrap();
@@ -189,7 +189,7 @@ async fn bad_documents() {
         held.over_grpc(&row, clients.register_workflows(request).await).await;
         let file = dir.path().join(format!("a.{format}"));
         std::fs::write(&file, &document).unwrap();
-        // What is too long for a request is too long for a source, which a look at the file shows.
+        // The CLI checks the file's size first, so it reports an oversized source instead of an oversized request.
         let expected = match row.status {
             413 => ("INVALID_IR", "a source has at most"),
             _ => (row.code.as_str(), row.place.as_str()),
@@ -199,7 +199,7 @@ async fn bad_documents() {
     held.node.server.stop().await.unwrap();
 }
 
-/// A row of the compiler's own table; what else stands there is looked at there.
+/// A row of the compiler's `bad_documents.toml`. The compiler's tests check the other fields.
 #[derive(Deserialize)]
 struct Document {
     what: String,
@@ -211,7 +211,7 @@ struct Document {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn every_document_that_the_compiler_refuses() {
+async fn compiler_errors_reach_the_client_with_their_position() {
     #[derive(Deserialize)]
     struct Documents {
         refused: Vec<Document>,
@@ -232,7 +232,7 @@ async fn every_document_that_the_compiler_refuses() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn bad_starts() {
+async fn invalid_starts_are_rejected() {
     let held = Held::new().await;
     let dir = tempfile::tempdir().unwrap();
     let file = dir.path().join("input.json");
@@ -281,7 +281,7 @@ async fn bad_starts() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn bad_looks_and_what_only_http_can_say() {
+async fn invalid_reads_and_http_requests_are_rejected() {
     let held = Held::new().await;
     let mut clients = OrbitServiceClient::new(held.channel.clone());
     for row in rows() {
@@ -306,7 +306,7 @@ async fn bad_looks_and_what_only_http_can_say() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn bad_workers() {
+async fn invalid_worker_requests_are_rejected() {
     let held = Held::new().await;
     for row in rows() {
         let Some(Worker { call, body }) = &row.worker else { continue };
@@ -325,7 +325,7 @@ async fn bad_workers() {
     held.node.server.stop().await.unwrap();
 }
 
-/// The same call over gRPC.
+/// Makes the gRPC call that corresponds to a worker's HTTP request.
 async fn call_of(channel: &Channel, call: &str, body: &Value) -> Result<(), Status> {
     let mut client = WorkerServiceClient::new(channel.clone());
     let text = |field: &str| body[field].as_str().unwrap_or_default().to_owned();

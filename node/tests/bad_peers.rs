@@ -1,5 +1,5 @@
-//! What comes to the port for other nodes and is no node of this cluster: each row is refused in a bounded time, the
-//! node goes on, and its log is not filled by whoever repeats it.
+//! Invalid traffic on the peer port. Each case is rejected in bounded time, the node keeps serving, and repeats do not
+//! flood its log.
 #![allow(clippy::unwrap_used, clippy::expect_used)]
 
 mod support;
@@ -20,7 +20,7 @@ use tracing::Level;
 use tracing_subscriber::layer::{Context, SubscriberExt};
 use uuid::Uuid;
 
-/// Who greets, and what the node says.
+/// An invalid handshake and the expected rejection.
 struct Greeting {
     what: &'static str,
     change: fn(&mut Hello),
@@ -57,7 +57,7 @@ const GREETINGS: [Greeting; 6] = [
     },
 ];
 
-/// What else may come first on a stream; nothing is answered, and the stream ends.
+/// First messages that are not a valid handshake. The node rejects them or closes the stream.
 fn odd_frames() -> Vec<(&'static str, FrameBatch)> {
     let frame = |kind: i32, body: &'static [u8]| FrameBatch {
         frames: vec![Frame { group: 0, seq: 0, kind, body: bytes::Bytes::from_static(body) }],
@@ -71,10 +71,10 @@ fn odd_frames() -> Vec<(&'static str, FrameBatch)> {
     ]
 }
 
-/// Bytes on a bare connection: the node hangs up.
+/// Raw TCP input on which the node must close the connection.
 fn raw() -> Vec<(&'static str, Vec<u8>)> {
     let preface: &[u8] = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n";
-    // Length u24, type, flags, stream u32.
+    // HTTP/2 frame header: length (u24), type, flags, stream (u32).
     let huge = [preface, &[0xff, 0xff, 0xff, 0, 0, 0, 0, 0, 1]].concat();
     vec![
         ("HTTP/1.1", b"GET / HTTP/1.1\r\nhost: a\r\n\r\n".to_vec()),
@@ -115,7 +115,7 @@ async fn hello(node: &Node) -> Hello {
     }
 }
 
-/// What the node answers to the first message of a stream that stays open; nothing when it ends the stream.
+/// Returns the node's response to the first message of an open stream, or `None` if the node closes the stream.
 async fn exchange(peer: SocketAddr, first: FrameBatch) -> Option<Frame> {
     let mut client = PeerServiceClient::connect(format!("http://{peer}")).await.unwrap();
     let messages = stream::iter([first]).chain(stream::pending());
@@ -137,11 +137,11 @@ async fn answers(node: &Node, after: &str) {
     assert_eq!(frame.kind(), FrameKind::Hello, "a peer is let in after {after}");
 }
 
-/// Sends bytes and waits until the node hangs up.
+/// Sends bytes and waits until the node closes the connection.
 fn hangs_up(peer: SocketAddr, bytes: &[u8], what: &str) {
     let mut stream = TcpStream::connect(peer).unwrap();
     stream.set_read_timeout(Some(PATIENCE)).unwrap();
-    // The node may have hung up in the middle.
+    // The node may close the connection during the write.
     let _ = stream.write_all(bytes);
     let _ = stream.shutdown(std::net::Shutdown::Write);
     let end = stream.read_to_end(&mut Vec::new());
@@ -150,7 +150,7 @@ fn hangs_up(peer: SocketAddr, bytes: &[u8], what: &str) {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn whoever_is_no_peer_is_refused_and_breaks_nothing() {
+async fn non_peers_are_rejected_and_the_node_keeps_serving() {
     let warnings = Warnings::default();
     tracing::subscriber::set_global_default(tracing_subscriber::registry().with(warnings.clone())).unwrap();
     let node = Node::start().await;
@@ -183,7 +183,7 @@ async fn whoever_is_no_peer_is_refused_and_breaks_nothing() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn connections_that_say_nothing_give_their_places_back() {
+async fn silent_connections_release_their_slots() {
     let node = Node::start_with(&[("limits.connections", "16")]).await;
     let peer = node.server.addresses.peer;
     let silent = |bytes: &'static [u8]| {
@@ -191,10 +191,10 @@ async fn connections_that_say_nothing_give_their_places_back() {
         stream.write_all(bytes).unwrap();
         stream
     };
-    // More than there are places: nothing, half a preface, and a whole one without a frame after it.
+    // Exceed the connection limit with clients that send nothing, half a preface, or a preface but no frame.
     let all: [&[u8]; 3] = [b"", b"PRI * HT", b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n"];
     let silent: Vec<_> = (0..48).map(|n| silent(all[n % 3])).collect();
-    // They stay connected, and a peer gets in all the same, once their time is over.
+    // The clients stay connected, but a peer is accepted once they time out.
     let let_in = async {
         loop {
             let asked = tokio::time::timeout(Duration::from_secs(1), exchange(peer, greeting(&hello(&node).await)));
@@ -208,9 +208,9 @@ async fn connections_that_say_nothing_give_their_places_back() {
     node.server.stop().await.unwrap();
 }
 
-/// Large requests whose last bytes never came held 4.6 MB each, on as many connections as anybody cared to open.
+/// Each unfinished request holds its body in memory, so their total must be bounded.
 #[tokio::test(flavor = "multi_thread")]
-async fn large_requests_that_do_not_end_leave_room_for_small_ones() {
+async fn unfinished_large_requests_do_not_block_small_ones() {
     const LENGTH: usize = 4 << 20;
     let node = Node::start().await;
     let address = node.http();
@@ -226,12 +226,12 @@ async fn large_requests_that_do_not_end_leave_room_for_small_ones() {
         stream
     };
     let is_refused = |stream: &mut TcpStream| {
-        // Whoever is cut off in the middle of sending may never see the answer, so that comes at the end.
+        // A client that is cut off while sending may miss the response, so the node responds after the body ends.
         let _ = stream.write_all(&[b' '; 200]);
         let mut answer = [0; 12];
         stream.read_exact(&mut answer).is_ok_and(|()| answer.ends_with(b" 429"))
     };
-    // 64 of them fill the 256 MiB that a node holds.
+    // 64 of these fill the node's budget of 256 MiB.
     let mut all: Vec<_> = (0..70).map(begin).collect();
     let small = node.ask(Ask::new("POST", "/v1/executions").json(r#"{"workflow": "none"}"#)).await;
     assert_eq!(small.status, 404, "{}", small.text());
@@ -240,10 +240,9 @@ async fn large_requests_that_do_not_end_leave_room_for_small_ones() {
     node.server.stop().await.unwrap();
 }
 
-/// A process went on with its open connections while another one ran with a newer start of the same data, so that both
-/// spoke for one node.
+/// Otherwise two processes that were started from the same data could both act as one node.
 #[tokio::test(flavor = "multi_thread")]
-async fn a_newer_start_of_a_peer_ends_what_the_older_one_holds_open() {
+async fn restarted_peer_closes_the_connections_of_its_older_process() {
     let node = Node::start().await;
     let peer = node.server.addresses.peer;
     let started = |hello: Hello, starts: u64| Hello {

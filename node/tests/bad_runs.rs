@@ -1,5 +1,5 @@
-//! What goes wrong while an execution runs: each row of `bad_runs.toml` on a real node, and what needs a worker or
-//! thousands of calls. Whatever happens, the execution says why with a code of its own, and nothing is lost.
+//! Run-time failures on a real node: the rows of `bad_runs.toml`, and cases that need a worker or thousands of calls.
+//! Each failure has its own error code, and no data is lost.
 
 use std::time::Duration;
 
@@ -60,7 +60,7 @@ async fn ended(node: &Node, id: &str) -> Value {
     get(node, &format!("{id}/wait?timeout_ms={}", PATIENCE.as_millis())).await
 }
 
-/// Waits until something is true of the state of an execution.
+/// Waits until the execution's state satisfies `holds`.
 async fn until(node: &Node, id: &str, what: &str, holds: impl Fn(&Value) -> bool) -> Value {
     let reached = async {
         loop {
@@ -75,7 +75,7 @@ async fn until(node: &Node, id: &str, what: &str, holds: impl Fn(&Value) -> bool
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn each_bad_run_ends_with_its_code() {
+async fn failing_runs_end_with_their_error_code() {
     let rows: Rows = toml::from_str(include_str!("bad_runs.toml")).unwrap();
     let node = Node::start().await;
     let mut wrong = Vec::new();
@@ -115,7 +115,7 @@ steps: [{id: one, compute: '1'}]
 ";
 
 #[tokio::test(flavor = "multi_thread")]
-async fn an_attribute_of_another_type_refuses_the_start() {
+async fn start_with_an_invalid_attribute_is_rejected() {
     let node = Node::start().await;
     deploy(&node, ATTRIBUTE).await;
     for (input, place) in [(r#"{"n": "seven"}"#, "n"), (r#"{"n": 1.5}"#, "n"), (r#"{"n": 1, "d": 0}"#, "broken")] {
@@ -134,9 +134,9 @@ signals: {go: {type: object}, stop: {type: object}}
 steps: [{id: wait, await: {signal: stop}}]
 ";
 
-/// The 10 001st signal that nobody takes is refused; those before are all there, and one that is taken goes through.
+/// The buffer holds 10,000 signals. When it is full, it keeps them and rejects all others, even an awaited one.
 #[tokio::test(flavor = "multi_thread")]
-async fn the_ten_thousand_and_first_signal_is_refused() {
+async fn full_signal_buffer_rejects_signals() {
     use orbit_proto::api::SignalExecutionRequest;
     use orbit_proto::api::orbit_service_client::OrbitServiceClient;
     let node = Node::start().await;
@@ -178,7 +178,7 @@ tasks: {kill: {version: 1.0.0}}
 steps: [{id: kill, task: kill, retry: {max_attempts: 1}}]
 ";
 
-/// A task that its worker does not survive is handed over ten times, and then it is told.
+/// A task whose worker is lost is dispatched ten times, and then fails with `WORKER_LOST`.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_task_that_kills_its_worker_ten_times_fails() {
     let node =
@@ -196,14 +196,14 @@ async fn a_task_that_kills_its_worker_ten_times_fails() {
         };
         assert_eq!(task.status, 200, "hand-over {hand_over}");
         assert_eq!((&task.json()["attempt"], &task.json()["redelivery"]), (&json!(1), &json!(hand_over > 1)));
-        // It is never heard of again.
+        // The worker now goes silent.
     }
     let state = ended(&node, "k").await;
     assert_eq!((&state["status"], &state["error"]["code"]), (&json!("FAILED"), &json!("WORKER_LOST")), "{state}");
     node.server.stop().await.unwrap();
 }
 
-/// A poll that waits is no sign of life: a worker that waits for as long as a session lasts says that it is there.
+/// A waiting poll does not count as a heartbeat, so a long poll needs these to keep its session alive.
 async fn heartbeats(node: &Node, session: &Value) {
     let every = Duration::from_millis(session["heartbeat_interval_ms"].as_u64().unwrap());
     let mut ticks = tokio::time::interval(every);
@@ -225,9 +225,9 @@ steps:
   - {id: boom, after: [book], fail: {code: BOOM}}
 ";
 
-/// An undo that no worker takes keeps its execution, which says so, until force ends it.
+/// The execution stays running, and reports the compensation in `waiting_for`.
 #[tokio::test(flavor = "multi_thread")]
-async fn an_undo_without_a_worker_waits_until_force_ends_it() {
+async fn compensation_without_a_worker_waits_until_a_forced_cancel() {
     let node = Node::start().await;
     deploy(&node, UNDO).await;
     start(&node, "undo", None, "u", "{}").await;

@@ -1,5 +1,5 @@
-//! Workers that report what they should not: over HTTP, by single calls of gRPC, and on the stream. What is wrong is
-//! answered; the execution comes to its end all the same.
+//! Invalid worker reports over HTTP, unary gRPC and the gRPC stream. Each gets a response, and the execution still
+//! finishes.
 
 use orbit_proto::api::orbit_service_client::OrbitServiceClient;
 use orbit_proto::api::payload_service_client::PayloadServiceClient;
@@ -33,7 +33,7 @@ tasks: {pay.charge: {version: 1.0.0}}
 steps: [{id: charge, task: pay.charge, retry: {max_attempts: 1}}]
 ";
 
-/// What became of a result: accepted, why not, and the code of an error.
+/// The node's response to a result: acceptance, presence of a reason, and error code.
 #[derive(Debug, PartialEq)]
 struct Became {
     accepted: bool,
@@ -45,7 +45,7 @@ fn accepted() -> Became {
     Became { accepted: true, reason: false, code: None }
 }
 
-/// Answered, and not counted.
+/// The request succeeded, but the result was not accepted.
 fn ignored() -> Became {
     Became { accepted: false, reason: true, code: None }
 }
@@ -54,7 +54,7 @@ fn refused(code: &str) -> Became {
     Became { accepted: false, reason: true, code: Some(code.to_owned()) }
 }
 
-/// How results are reported.
+/// The transport that reports results.
 enum Way {
     Http,
     Calls(WorkerServiceClient<Channel>),
@@ -102,7 +102,7 @@ impl Way {
         }
     }
 
-    /// A failure of which nothing is said but its code and its message.
+    /// Reports a failure with only a code and a message.
     async fn fail(&mut self, node: &Node, token: &str, error_code: &str, message: &str) -> Became {
         let fail = FailRequest {
             token: token.into(),
@@ -112,7 +112,7 @@ impl Way {
         };
         match self {
             Self::Http => {
-                // With fields that a later version might have: they are ignored, and what is known counts.
+                // Unknown fields, such as those of a later version, are ignored.
                 let body = json!({"token": token, "error_code": error_code, "error_message": message, "colour": "red"});
                 let answer = node.ask(Ask::new("POST", "/v1/tasks/fail").json(&body.to_string())).await;
                 if answer.status == 200 { accepted() } else { refused(&answer.code()) }
@@ -137,7 +137,7 @@ impl Way {
     }
 }
 
-/// Starts an execution and takes its task.
+/// Starts an execution and polls for its task.
 async fn task(node: &Node, session: &str, workflow: &str, id: &str) -> Value {
     let start = json!({"workflow": workflow, "execution_id": id}).to_string();
     assert_eq!(node.ask(Ask::new("POST", "/v1/executions").json(&start)).await.status, 201);
@@ -162,10 +162,10 @@ async fn ready() -> (Node, String) {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn what_it_never_got() {
+async fn result_with_an_unknown_token_changes_nothing() {
     let (node, session) = ready().await;
     let token = task(&node, &session, "slow", "mine").await["token"].as_str().unwrap().to_owned();
-    // Another hand-over of the same execution: the last of its random bytes is another.
+    // A token for the same execution that differs in its last random byte.
     let last = if token.ends_with('A') { "B" } else { "A" };
     let forged = format!("{}{last}", &token[..token.len() - 1]);
     let before = node.server.state_hashes().unwrap();
@@ -185,7 +185,7 @@ async fn what_it_never_got() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn twice() {
+async fn repeated_result_is_accepted_and_a_different_one_is_ignored() {
     let (node, session) = ready().await;
     for (what, mut way) in Way::all(&node).await {
         let id = format!("twice-{}", what.replace(' ', "-"));
@@ -199,7 +199,7 @@ async fn twice() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn after_the_end() {
+async fn result_after_a_timeout_or_cancel_is_ignored() {
     let (node, session) = ready().await;
     for (what, mut way) in Way::all(&node).await {
         let id = format!("late-{}", what.replace(' ', "-"));
@@ -219,7 +219,7 @@ async fn after_the_end() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn too_much() {
+async fn oversized_output_fails_the_attempt() {
     let (node, session) = ready().await;
     let much = format!("\"{}\"", "x".repeat(3 << 20));
     for (what, mut way) in Way::all(&node).await {
@@ -230,7 +230,7 @@ async fn too_much() {
             assert_eq!(way.complete(&node, &token, "{").await, refused("INVALID_REQUEST"), "no JSON over {what}");
         }
         assert_eq!(node.server.state_hashes().unwrap(), before, "nothing of it was written");
-        // The work was done, so the attempt is over, and the same again is answered as the first time (language L5).
+        // The task has run, so the attempt ends. A repeat gets the same response (language L5).
         for _ in 0..2 {
             assert_eq!(way.complete(&node, &token, &much).await, ignored(), "3 MiB over {what}");
         }
@@ -243,7 +243,7 @@ async fn too_much() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_code_that_is_none() {
+async fn failure_with_a_blank_code_is_rejected() {
     let (node, session) = ready().await;
     for (what, mut way) in Way::all(&node).await {
         let id = format!("code-{}", what.replace(' ', "-"));
@@ -264,7 +264,7 @@ async fn a_code_that_is_none() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn an_expression_that_costs_too_much_ends_its_execution_alone() {
+async fn expression_over_the_cost_limit_fails_only_its_execution() {
     let (node, session) = ready().await;
     let document = "name: costly\nversion: 1.0.0\nsteps:\n  - id: sum\n    compute: \
         \"range(2000).map(a, range(2000).map(b, a + b).size()).size()\"\n";
@@ -281,7 +281,7 @@ async fn an_expression_that_costs_too_much_ends_its_execution_alone() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_failure_with_an_unusable_code_and_a_long_message_counts() {
+async fn failure_with_an_unusable_code_and_a_long_message_is_accepted() {
     let (node, session) = ready().await;
     for (index, (what, mut way)) in Way::all(&node).await.into_iter().enumerate() {
         for code in ["ValueError", "404", "TIMEOUT"] {
@@ -319,7 +319,7 @@ async fn heartbeats_are_answered_and_details_survive_a_failure() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_task_that_no_worker_takes_is_visible() {
+async fn queued_task_and_its_payloads_can_be_inspected() {
     let (node, _) = ready().await;
     let start = r#"{"workflow": "slow", "execution_id": "x", "input": {"n":9007199254740993}}"#;
     assert_eq!(node.ask(Ask::new("POST", "/v1/executions").json(start)).await.status, 201);

@@ -1,4 +1,4 @@
-//! The binary as its users call it: what it prints, where, and how it ends.
+//! Offline commands of the binary: stdout, stderr and exit codes.
 
 use std::path::{Path, PathBuf};
 
@@ -31,7 +31,7 @@ const CASES: &str = "- name: good
   expect: {status: completed, includes: [StepSucceeded b]}
 ";
 
-/// A directory with these files, in which `orbit` is run.
+/// A temporary working directory for `orbit`.
 struct Place(TempDir);
 
 impl Place {
@@ -58,14 +58,14 @@ fn orbit() -> PathBuf {
 }
 
 #[test]
-fn version_names_itself() {
+fn version_flag_prints_the_version() {
     let (out, err, code) = Place::with(&[]).orbit(&["--version"]);
     assert!(out.starts_with(concat!("orbit ", env!("CARGO_PKG_VERSION"))), "{out}");
     assert_eq!((err.as_str(), code), ("", 0));
 }
 
 #[test]
-fn wrong_usage_ends_with_2() {
+fn usage_error_exits_with_2() {
     let place = Place::with(&[]);
     for arguments in [&[][..], &["check"], &["test"], &["tset"], &["check", "--output", "xml", "f"]] {
         let (out, err, code) = place.orbit(arguments);
@@ -75,7 +75,7 @@ fn wrong_usage_ends_with_2() {
 }
 
 #[test]
-fn check_shows_what_it_found() {
+fn check_summarizes_valid_files() {
     let place = Place::with(&[("two.yaml", DOCUMENT)]);
     let (out, err, code) = place.orbit(&["check", "two.yaml"]);
     assert_eq!((err.as_str(), code), ("", 0));
@@ -86,7 +86,7 @@ fn check_shows_what_it_found() {
 }
 
 #[test]
-fn check_shows_every_fault_with_its_place() {
+fn check_prints_every_error_with_its_position() {
     let place = Place::with(&[("bad.yaml", FAULTY), ("two.yaml", DOCUMENT)]);
     let (out, err, code) = place.orbit(&["check", "bad.yaml", "two.yaml"]);
     assert_eq!(code, 1);
@@ -99,7 +99,7 @@ fn check_shows_every_fault_with_its_place() {
 }
 
 #[test]
-fn check_puts_children_first_and_sees_what_only_both_show() {
+fn check_lists_children_first_and_warns_across_documents() {
     let parent = "{name: parent, version: 1.0.0, workflows: {child: {version: 1.0.0}}, \
                   steps: [{id: c, workflow: {name: child}}]}";
     let child = "{name: child, version: 1.0.0, tasks: {a.do: {version: 1.0.0}, a.undo: {version: 1.0.0}}, \
@@ -113,7 +113,7 @@ fn check_puts_children_first_and_sees_what_only_both_show() {
 }
 
 #[test]
-fn check_can_be_read_by_programs() {
+fn check_prints_json_and_yaml() {
     let place = Place::with(&[("two.yaml", DOCUMENT), ("bad.yaml", FAULTY)]);
     let (out, _, code) = place.orbit(&["check", "two.yaml", "bad.yaml", "--output", "json"]);
     assert_eq!(code, 1);
@@ -127,7 +127,7 @@ fn check_can_be_read_by_programs() {
 }
 
 #[test]
-fn files_that_cannot_be_used_are_named() {
+fn check_names_unusable_files() {
     let place = Place::with(&[("two.yaml", DOCUMENT), ("two.txt", DOCUMENT), ("dir/x", "")]);
     std::fs::write(place.0.path().join("latin.yaml"), b"name: two\nversion: \xe4").expect("a file");
     for (name, code, said) in [
@@ -145,7 +145,7 @@ fn files_that_cannot_be_used_are_named() {
 }
 
 #[test]
-fn test_tells_what_came_otherwise() {
+fn test_reports_unmet_expectations() {
     let place = Place::with(&[("two.yaml", DOCUMENT), ("two.test.yaml", CASES)]);
     let golden = "ok   two.test.yaml: good (9 events, 20ms)
 FAIL two.test.yaml: bad (8 events, 1m30s)
@@ -169,7 +169,7 @@ FAIL two.test.yaml: bad (8 events, 1m30s)
 }
 
 #[test]
-fn test_runs_only_what_is_asked_for_and_shows_the_timeline() {
+fn test_filters_cases_and_prints_the_timeline() {
     let place = Place::with(&[("two.yaml", DOCUMENT), ("two.test.yaml", CASES)]);
     let (out, err, code) = place.orbit(&["test", "-v", "--only", "goo", "two.yaml", "two.test.yaml"]);
     assert_eq!((err.as_str(), code), ("", 0));
@@ -182,7 +182,7 @@ fn test_runs_only_what_is_asked_for_and_shows_the_timeline() {
 }
 
 #[test]
-fn test_with_nothing_to_run_is_wrong_usage() {
+fn test_with_nothing_to_run_is_a_usage_error() {
     let place = Place::with(&[
         ("two.yaml", DOCUMENT),
         ("two.test.yaml", CASES),
@@ -204,7 +204,7 @@ fn test_with_nothing_to_run_is_wrong_usage() {
 }
 
 #[test]
-fn test_shows_faults_of_document_and_cases() {
+fn test_prints_errors_in_documents_and_case_files() {
     let place = Place::with(&[("bad.yaml", FAULTY), ("bad.test.yaml", CASES), ("two.yaml", DOCUMENT)]);
     let (out, err, code) = place.orbit(&["test", "bad.yaml"]);
     assert!(out.starts_with("bad.yaml:6:19: /steps/0/task: "), "{out}");
@@ -217,7 +217,7 @@ fn test_shows_faults_of_document_and_cases() {
 }
 
 #[test]
-fn check_and_test_look_names_up_in_the_document() {
+fn check_and_test_reject_names_missing_from_the_document() {
     let cases = "- {name: x, mocks: {a.doo: {}}, expect: {status: completed}}";
     let place = Place::with(&[("two.yaml", DOCUMENT), ("two.test.yaml", cases)]);
     let said = "two.test.yaml:1:21: /0/mocks/a.doo: the workflow uses no task a.doo (did you mean `a.do`?)\n";
@@ -228,7 +228,7 @@ fn check_and_test_look_names_up_in_the_document() {
 }
 
 #[test]
-fn test_notes_a_call_that_no_outcome_fits() {
+fn test_notes_a_call_that_matches_no_mock_outcome() {
     let cases = "- {name: x, mocks: {a.do: [{when: call == 2}]}, expect: {status: completed}}";
     let place = Place::with(&[("two.yaml", DOCUMENT), ("two.test.yaml", cases)]);
     let (out, _, code) = place.orbit(&["test", "two.yaml"]);
@@ -250,9 +250,9 @@ fn test_writes_junit_xml() {
     assert_eq!(code, 1);
 }
 
-/// A tool that reads nothing but the file must see that no case of it was run.
+/// A CI tool that reads only the report must see that the file's cases did not run.
 #[test]
-fn test_writes_cases_that_cannot_be_run_as_an_error() {
+fn junit_report_lists_unrunnable_files_as_errors() {
     let place = Place::with(&[
         ("dir/two.yaml", DOCUMENT),
         ("dir/two.test.yaml", "- {name: x, expekt: 1}"),
@@ -283,9 +283,9 @@ fn test_writes_cases_that_cannot_be_run_as_an_error() {
     }
 }
 
-/// A reader that stops early is no error, however much was still to be printed.
+/// A reader may stop early, as `head` does, however much output remains.
 #[test]
-fn a_closed_pipe_is_nobodys_fault() {
+fn closed_pipe_is_not_an_error() {
     let examples = Path::new(env!("CARGO_MANIFEST_DIR")).join("../examples/language");
     let pipe = "set -o pipefail; \"$0\" test -v \"$1\" | head -1; echo \"${PIPESTATUS[0]}\"";
     let output = Command::new("bash").args(["-c", pipe]).arg(orbit()).arg(examples).output().expect("bash runs");

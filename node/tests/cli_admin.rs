@@ -1,4 +1,4 @@
-//! `orbit admin check`, against a server that answers as the API says.
+//! `orbit admin check` against a fake server.
 
 use crate::fake::{Fake, ok, refusal};
 
@@ -33,7 +33,7 @@ const FIRST: &str = concat!(
 );
 
 #[test]
-fn each_shard_is_told_and_nothing_found_is_good() {
+fn clean_check_reports_each_shard_and_succeeds() {
     let server = server(CLEAN);
     let (out, err, code) = server.orbit(&["admin", "check"]);
     assert_eq!((out.as_str(), code), ("everything is as it must be\n", 0), "{err}");
@@ -45,7 +45,7 @@ fn each_shard_is_told_and_nothing_found_is_good() {
 }
 
 #[test]
-fn findings_are_a_table_with_what_to_do_and_an_exit_code() {
+fn findings_print_as_a_table_with_advice_and_exit_with_1() {
     let (out, err, code) = server(FOUND).orbit(&["admin", "check"]);
     let table = "SHARD  RULE      EXECUTION  RUN  PLACE       FOUND
 1      timers    e1         1    timer x     no row; expected: a row

@@ -1,4 +1,4 @@
-//! Documents and payloads as people write and save them, through the command line and a real node.
+//! File encodings, extensions and notations of documents and payloads, through the CLI and a real node.
 
 use std::process::Stdio;
 

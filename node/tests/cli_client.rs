@@ -1,4 +1,4 @@
-//! Commands that speak to a node, against a server that answers as the API says.
+//! Client commands against a fake server.
 
 use std::io::Write;
 use std::process::Stdio;
@@ -35,7 +35,7 @@ fn starts_and_ends(state: &'static str) -> impl Fn(&fake::Seen) -> Answer {
 }
 
 #[test]
-fn json_is_what_the_server_said() {
+fn show_prints_the_response_as_json_yaml_or_a_table() {
     let server = Fake::new(|_| ok(DONE));
     let (out, err, code) = server.orbit(&["show", "e1", "--output", "json"]);
     assert_eq!((out.trim_end(), err.as_str(), code), (DONE, "", 0));
@@ -50,7 +50,7 @@ fn json_is_what_the_server_said() {
 }
 
 #[test]
-fn a_start_carries_its_input_bit_for_bit() {
+fn start_sends_its_input_unchanged() {
     let server = Fake::new(starts_and_ends(DONE));
     let (out, err, code) = server.orbit(&[
         "start",
@@ -72,7 +72,7 @@ fn a_start_carries_its_input_bit_for_bit() {
 }
 
 #[test]
-fn input_comes_from_files_and_stdin_too() {
+fn start_reads_input_from_a_file_or_stdin() {
     let server = Fake::new(starts_and_ends(DONE));
     let place = tempfile::tempdir().expect("a directory");
     std::fs::write(place.path().join("in.json"), "{\"a\":1}\n").expect("a file");
@@ -92,7 +92,7 @@ fn input_comes_from_files_and_stdin_too() {
 }
 
 #[test]
-fn waiting_prints_the_result_and_judges_it() {
+fn start_wait_prints_the_result() {
     let server = Fake::new(starts_and_ends(DONE));
     let (out, err, code) = server.orbit(&["start", "w", "--wait"]);
     assert_eq!((err.as_str(), code), ("", 0));
@@ -100,7 +100,7 @@ fn waiting_prints_the_result_and_judges_it() {
 }
 
 #[test]
-fn what_did_not_complete_ends_with_1() {
+fn start_wait_exits_with_1_if_the_execution_fails() {
     let server = Fake::new(starts_and_ends(FAILED));
     let (out, err, code) = server.orbit(&["start", "w", "--id", "e1", "--wait", "--output", "json"]);
     assert_eq!((out.trim_end(), code), (FAILED, 1));
@@ -111,7 +111,7 @@ fn what_did_not_complete_ends_with_1() {
 }
 
 #[test]
-fn a_refusal_is_one_sentence_with_its_code() {
+fn error_response_prints_as_one_line_with_its_code() {
     let server = Fake::new(|_| refusal(401, "UNAUTHENTICATED", "who are you?"));
     let (out, err, code) = server.orbit(&["list", "--token", "t0"]);
     assert_eq!((out.as_str(), code), ("", 1));
@@ -122,7 +122,7 @@ fn a_refusal_is_one_sentence_with_its_code() {
 }
 
 #[test]
-fn faults_of_an_input_are_shown_with_their_path() {
+fn input_errors_are_printed_with_their_path() {
     let server = Fake::new(|_| {
         let faults = r#"[{"path":"/n","message":"is no integer"}]"#;
         Some((
@@ -135,7 +135,7 @@ fn faults_of_an_input_are_shown_with_their_path() {
 }
 
 #[test]
-fn nobody_there_ends_with_3() {
+fn unreachable_node_exits_with_3() {
     let (_reserved, address) = closed_port();
     let address = address.to_string();
     let (out, err, code) = run(&mut orbit(&["list", "--address", &address, "--retry-for", "100ms"]));
@@ -148,7 +148,7 @@ fn nobody_there_ends_with_3() {
 }
 
 #[test]
-fn of_several_nodes_one_that_is_lost_is_passed_over() {
+fn unreachable_node_is_skipped() {
     let (_reserved, nobody) = closed_port();
     let server = Fake::new(starts_and_ends(DONE));
     let addresses = format!("{nobody},http://{}", server.address);
@@ -158,10 +158,9 @@ fn of_several_nodes_one_that_is_lost_is_passed_over() {
     assert_eq!(code, 3, "{err}");
 }
 
-/// Two of three nodes were lost. The third one said why nothing went on, and what was shown was that one of the others
-/// does not answer.
+/// When a quorum is lost, the surviving node's error explains more than a connection error from another node.
 #[test]
-fn a_node_that_refuses_is_heard_rather_than_one_that_does_not_answer() {
+fn error_response_is_preferred_to_a_connection_error() {
     let (_reserved, nobody) = closed_port();
     let alone = Fake::new(|_| refusal(503, "NO_LEADER", "too few nodes answer this one"));
     let addresses = format!("http://{},{nobody}", alone.address);
@@ -171,7 +170,7 @@ fn a_node_that_refuses_is_heard_rather_than_one_that_does_not_answer() {
 }
 
 #[test]
-fn of_several_nodes_one_that_is_cut_off_is_passed_over() {
+fn node_without_a_leader_is_skipped() {
     let alone = Fake::new(|_| refusal(503, "NO_LEADER", "too few nodes answer this one"));
     let server = Fake::new(starts_and_ends(DONE));
     let addresses = format!("http://{},http://{}", alone.address, server.address);
@@ -181,9 +180,9 @@ fn of_several_nodes_one_that_is_cut_off_is_passed_over() {
     assert_eq!(alone.seen().len(), 1);
 }
 
-/// Two were told to go away, where the answer of the first one was lost.
+/// If the first node's response is lost, failing over would shut down two nodes.
 #[test]
-fn what_is_said_to_a_node_is_not_said_to_another_one() {
+fn drain_is_not_retried_on_another_node() {
     let (first, second) = (Fake::new(|_| None), Fake::new(|_| ok("{}")));
     let addresses = format!("http://{},http://{}", first.address, second.address);
     let (_, err, code) = run(&mut orbit(&["drain", "--address", &addresses, "--retry-for", "200ms"]));
@@ -192,7 +191,7 @@ fn what_is_said_to_a_node_is_not_said_to_another_one() {
 }
 
 #[test]
-fn a_call_is_repeated_while_nothing_was_done() {
+fn request_without_effect_is_retried() {
     let server = Fake::new(|seen| match seen.before {
         0 => refusal(503, "NO_LEADER", "an election"),
         1 => refusal(429, "OVERLOADED", "busy"),
@@ -204,7 +203,7 @@ fn a_call_is_repeated_while_nothing_was_done() {
 }
 
 #[test]
-fn a_start_whose_answer_is_lost_is_repeated_with_the_same_id() {
+fn start_with_a_lost_response_is_retried_with_the_same_id() {
     let server = Fake::new(|seen| if seen.before == 0 { None } else { Some((201, STARTED.to_owned())) });
     let (_, err, code) = server.orbit(&["start", "w"]);
     assert_eq!((err.as_str(), code), ("", 0));
@@ -214,7 +213,7 @@ fn a_start_whose_answer_is_lost_is_repeated_with_the_same_id() {
 }
 
 #[test]
-fn an_unknown_outcome_is_no_failure() {
+fn unknown_outcome_exits_with_3_and_advice() {
     let server = Fake::new(|_| refusal(503, "OUTCOME_UNKNOWN", "the leader was lost"));
     let (_, err, code) = server.orbit(&["start", "w", "--id", "e7", "--retry-for", "200ms"]);
     assert_eq!(code, 3);
@@ -227,7 +226,7 @@ fn an_unknown_outcome_is_no_failure() {
 }
 
 #[test]
-fn what_is_no_id_never_becomes_a_path() {
+fn invalid_id_is_rejected_before_any_request() {
     let server = Fake::new(|_| ok("{}"));
     for id in ["..", "", "a/b", "a?b"] {
         for command in ["show", "history", "watch", "cancel"] {
@@ -239,7 +238,7 @@ fn what_is_no_id_never_becomes_a_path() {
 }
 
 #[test]
-fn lists_go_from_page_to_page() {
+fn list_follows_cursors() {
     let server = Fake::new(|seen| {
         let row = |id: &str| FAILED.replace("\"e1\"", &format!("\"{id}\"")).replace("FAILED", "RUNNING");
         if seen.path.contains("cursor=c%2F1") {
@@ -269,7 +268,7 @@ fn event(seq: u64, text: &str) -> String {
 const COMPLETED: &str = r#""WorkflowCompleted","output":null,"unconsumed_signals":0"#;
 
 #[test]
-fn a_history_can_be_replayed_without_a_node() {
+fn json_history_joins_all_pages_and_includes_the_definition() {
     let server = Fake::new(|seen| match seen.path.as_str() {
         "/v1/executions/e1/history?from=1" => {
             let events = event(1, r#""WorkflowStarted""#);
@@ -294,7 +293,7 @@ fn a_history_can_be_replayed_without_a_node() {
 }
 
 #[test]
-fn watching_follows_runs_to_the_end() {
+fn watch_follows_runs_until_the_execution_finishes() {
     let server = Fake::new(|seen| {
         let page =
             |run: u32, events: &str| Some((200, format!(r#"{{"execution_id":"e1","run":{run},"events":[{events}]}}"#)));
@@ -321,9 +320,9 @@ fn watching_follows_runs_to_the_end() {
     assert_eq!(lines[4], "e1 COMPLETED: [1.10,9007199254740993]");
 }
 
-/// What a reader asks next stands beside each event; inputs and outputs on demand.
+/// Inputs and outputs are printed only with `-v`.
 #[test]
-fn a_history_says_why() {
+fn history_prints_details_beside_each_event() {
     let server = Fake::new(|_| {
         let events = [
             event(
@@ -362,7 +361,7 @@ fn a_history_says_why() {
 }
 
 #[test]
-fn what_needs_somebody_is_shown_first() {
+fn show_lists_failed_and_open_units_first() {
     let unit = |key: &str, status: &str, more: &str| {
         format!(r#""{key}":{{"status":"{status}","attempt":1,"redelivery":false{more}}}"#)
     };
@@ -428,7 +427,7 @@ fn registered(seen: &fake::Seen) -> Answer {
 }
 
 #[test]
-fn deploying_registers_children_first() {
+fn deploy_registers_children_first() {
     let place = tempfile::tempdir().expect("a directory");
     std::fs::write(place.path().join("p.yaml"), PARENT).expect("a file");
     std::fs::write(place.path().join("c.yaml"), CHILD).expect("a file");
@@ -444,7 +443,7 @@ fn deploying_registers_children_first() {
 }
 
 #[test]
-fn nothing_is_deployed_while_anything_has_a_fault() {
+fn deploy_registers_nothing_if_any_file_is_invalid() {
     let place = tempfile::tempdir().expect("a directory");
     std::fs::write(place.path().join("c.yaml"), CHILD).expect("a file");
     std::fs::write(place.path().join("bad.yaml"), CHILD.replace("sleep", "sleeep")).expect("a file");
@@ -457,7 +456,7 @@ fn nothing_is_deployed_while_anything_has_a_fault() {
 }
 
 #[test]
-fn what_only_the_node_finds_has_its_place_too() {
+fn deploy_prints_errors_from_the_node_with_their_position() {
     let place = tempfile::tempdir().expect("a directory");
     std::fs::write(place.path().join("p.yaml"), PARENT).expect("a file");
     let server = Fake::new(|_| {
@@ -474,7 +473,7 @@ fn what_only_the_node_finds_has_its_place_too() {
 }
 
 #[test]
-fn cancelling_says_why_and_workers_are_shown() {
+fn cancel_sends_its_reason_and_workers_lists_contracts() {
     let server = Fake::new(|seen| match seen.path.as_str() {
         "/v1/executions/e1/cancel" => ok(&FAILED.replace("FAILED", "RUNNING")),
         "/v1/workers" => ok(concat!(

@@ -1,4 +1,4 @@
-//! Commands that act on one execution, against a server that answers as the API says.
+//! Commands that act on one execution, against a fake server.
 
 use std::sync::atomic::{AtomicUsize, Ordering};
 
@@ -9,13 +9,13 @@ const PAUSED: &str = concat!(
     r#""created_at_ms":0,"units":{},"waiting_for":[]}"#
 );
 
-/// A signal that was taken, with what else an answer says.
+/// The response to an accepted signal. `more` holds additional JSON fields.
 fn taken(more: &str) -> String {
     format!(r#"{{"execution_id":"e1","run":1,"signal":"tell","accepted":true,"seq":12{more}}}"#)
 }
 
 #[test]
-fn a_signal_carries_its_payload_bit_for_bit() {
+fn signal_sends_its_payload_unchanged() {
     let server = Fake::new(|_| ok(&taken("")));
     let payload = r#"{ "n": 9007199254740993 }"#;
     let (out, err, code) = server.orbit(&["signal", "e1", "tell", payload, "--dedup-id", "a b"]);
@@ -33,7 +33,7 @@ fn a_signal_carries_its_payload_bit_for_bit() {
 }
 
 #[test]
-fn a_signal_whose_answer_is_lost_is_repeated_under_the_same_name() {
+fn signal_with_a_lost_response_is_retried_with_the_same_dedup_id() {
     let server = Fake::new(|seen| if seen.before == 0 { None } else { ok(&taken("")) });
     let (_, err, code) = server.orbit(&["signal", "e1", "tell"]);
     assert_eq!((err.as_str(), code), ("", 0));
@@ -47,7 +47,7 @@ fn a_signal_whose_answer_is_lost_is_repeated_under_the_same_name() {
 }
 
 #[test]
-fn a_signal_may_start_what_it_is_for() {
+fn signal_can_start_its_execution() {
     let server = Fake::new(|_| Some((201, taken(r#","created":true"#))));
     let start = ["--start-workflow", "w", "--start-version", "1.0.0", "--start-input", r#"{"a":1.10}"#];
     let arguments = [&["signal", "e1", "tell", "7", "--dedup-id", "d"][..], &start].concat();
@@ -60,7 +60,7 @@ fn a_signal_may_start_what_it_is_for() {
 }
 
 #[test]
-fn faults_of_a_signal_are_shown_with_their_path() {
+fn signal_payload_errors_are_printed_with_their_path() {
     let server = Fake::new(|_| {
         let faults = r#"[{"path":"/n","message":"is no integer"}]"#;
         let error = format!(r#"{{"code":"INVALID_SIGNAL","message":"bad","details":{{"faults":{faults}}}}}"#);
@@ -77,7 +77,7 @@ fn a_query_prints_its_value_and_waits_for_one() {
     let server = Fake::new(move |_| answer("[1.10,9007199254740993]"));
     assert_eq!(server.orbit(&["query", "e1", "q"]), ("[1.10,9007199254740993]\n".into(), String::new(), 0));
     assert_eq!(server.seen()[0].path, "/v1/executions/e1/queries/q");
-    // A node that goes away says null before the time is over.
+    // A node that shuts down returns null before the wait has elapsed.
     let server = Fake::new(move |_| answer(if tries.fetch_add(1, Ordering::Relaxed) == 0 { "null" } else { "2" }));
     assert_eq!(server.orbit(&["query", "e1", "q", "--wait", "1m"]), ("2\n".into(), String::new(), 0));
     let server = Fake::new(move |_| answer("null"));
@@ -91,14 +91,14 @@ fn a_query_prints_its_value_and_waits_for_one() {
 }
 
 #[test]
-fn a_value_that_no_answer_holds_is_an_error() {
+fn oversized_query_value_is_an_error() {
     let server = Fake::new(|_| ok(r#"{"execution_id":"e1","query":"q","omitted":["value"]}"#));
     let (out, err, code) = server.orbit(&["query", "e1", "q", "--wait", "1m"]);
     assert!(out.is_empty() && code == 1 && err.starts_with("error: TOO_LARGE: q of e1 exceeds the 3 MiB"), "{err}");
 }
 
 #[test]
-fn pausing_twice_is_pausing_once() {
+fn pause_with_a_lost_response_is_retried() {
     let server = Fake::new(|seen| if seen.before == 0 { None } else { ok(PAUSED) });
     let (out, err, code) = server.orbit(&["pause", "e1"]);
     assert_eq!((out.as_str(), err.as_str(), code), ("e1 PAUSED; `orbit resume e1` lets it go on\n", "", 0));
@@ -107,7 +107,7 @@ fn pausing_twice_is_pausing_once() {
 }
 
 #[test]
-fn a_redrive_is_not_repeated_blindly() {
+fn redrive_with_a_lost_response_is_not_retried() {
     let server = Fake::new(|_| None);
     let (_, err, code) = server.orbit(&["redrive", "e1"]);
     assert!(code == 3 && err.contains("OUTCOME_UNKNOWN") && err.contains("WorkflowRedriven"), "{err}");
@@ -121,7 +121,7 @@ fn a_redrive_is_not_repeated_blindly() {
 }
 
 #[test]
-fn what_is_no_id_or_name_never_becomes_a_path() {
+fn invalid_id_or_name_is_rejected_before_any_request() {
     let server = Fake::new(|_| ok("{}"));
     for id in ["..", "", "a/b", "a?b"] {
         for command in
@@ -137,7 +137,7 @@ fn what_is_no_id_or_name_never_becomes_a_path() {
 }
 
 #[test]
-fn a_mistyped_workflow_is_told_the_one_that_was_meant() {
+fn mistyped_workflow_name_gets_a_suggestion() {
     let server = Fake::new(|seen| match seen.method.as_str() {
         "GET" => ok(r#"{"workflows":[{"name":"expenses","version":"1.0.0","definition_hash":"sha256:1"}]}"#),
         _ => refusal(404, "WORKFLOW_NOT_FOUND", "there is no such workflow"),

@@ -74,7 +74,7 @@ fn names_and_ids_come_from_the_node() {
 }
 
 #[test]
-fn options_on_the_line_select_the_node_and_odd_names_are_dropped() {
+fn completion_uses_the_typed_options_and_drops_unsafe_names() {
     let workflow = |name| format!(r#"{{"name":"{name}","version":"1","definition_hash":"h","steps":[],"tasks":[]}}"#);
     let server = Fake::new(move |_| ok(&format!(r#"{{"workflows":[{},{}]}}"#, workflow("pay"), workflow("a b;c"))));
     let node = NodeProcess::new();

@@ -18,7 +18,7 @@ fn against(server: &Fake, line: &str) -> (String, String, i32) {
 }
 
 #[test]
-fn the_examples_in_the_help_lead_from_deploying_to_cancelling() {
+fn help_examples_run_from_deploy_to_cancel() {
     let node = NodeProcess::dev("");
     node.write("order.yaml", ORDER);
     let (help, ..) = offline("--help");
@@ -39,7 +39,7 @@ fn the_examples_in_the_help_lead_from_deploying_to_cancelling() {
 }
 
 #[test]
-fn spellings_of_kubectl_and_gh_do_the_same_as_the_commands() {
+fn kubectl_and_gh_aliases_match_their_commands() {
     let node = NodeProcess::dev("");
     node.write("order.yaml", ORDER);
     assert!(node.cli("apply -f order.yaml").unwrap().contains("registered"));
@@ -61,7 +61,7 @@ fn spellings_of_kubectl_and_gh_do_the_same_as_the_commands() {
 }
 
 #[test]
-fn other_guesses_point_to_the_command() {
+fn unsupported_spellings_suggest_the_right_command() {
     for (guess, tip) in [
         ("get", "takes executions, workflows"),
         ("create -f order.yaml", "`orbit deploy FILE`"),
@@ -84,7 +84,7 @@ fn other_guesses_point_to_the_command() {
 }
 
 #[test]
-fn searches_for_a_stuck_execution_lead_to_the_missing_worker() {
+fn tips_for_a_stuck_execution_point_to_the_missing_worker() {
     let node = NodeProcess::dev("");
     node.deploy(ORDER);
     node.deploy(&ORDER.replace("order,", "other, input: {type: object, required: [n]},").replace("pay", "ship"));

@@ -1,4 +1,4 @@
-//! What commands do for somebody who slipped, and what they print for programs.
+//! Suggestions after mistakes, and output for scripts.
 
 use std::io::{BufRead, BufReader};
 use std::process::Stdio;
@@ -11,7 +11,7 @@ const WORKFLOWS: &str = concat!(
     r#""definition_hash":"sha256:2","steps":["s"],"tasks":[]}]}"#,
 );
 
-/// A node with two workflows, of which none is called as asked.
+/// A fake node with two workflows. Only `expenses` can be started.
 fn server() -> Fake {
     Fake::new(|seen| match (seen.method.as_str(), seen.path.as_str()) {
         ("GET", "/v1/workflows") => ok(WORKFLOWS),
@@ -25,7 +25,7 @@ fn server() -> Fake {
 }
 
 #[test]
-fn what_is_deployed_is_listed() {
+fn workflows_lists_deployed_workflows() {
     let server = server();
     let (out, err, code) = server.orbit(&["workflows"]);
     let golden = "WORKFLOW  VERSION  DESCRIPTION  TASKS
@@ -38,7 +38,7 @@ sleepy    2.0.0
 }
 
 #[test]
-fn a_mistyped_workflow_is_told_the_one_that_was_meant() {
+fn mistyped_workflow_name_gets_a_suggestion() {
     let server = server();
     let (out, err, code) = server.orbit(&["start", "expences"]);
     let said = "error: WORKFLOW_NOT_FOUND: there is no such workflow (did you mean `expenses`?)\n";
@@ -48,7 +48,7 @@ fn a_mistyped_workflow_is_told_the_one_that_was_meant() {
 }
 
 #[test]
-fn a_quiet_start_prints_the_id_alone() {
+fn quiet_start_prints_only_the_id() {
     let server = server();
     for quiet in ["-q", "--quiet"] {
         assert_eq!(server.orbit(&["start", "expenses", quiet]), ("e1\n".to_owned(), String::new(), 0));
@@ -57,7 +57,7 @@ fn a_quiet_start_prints_the_id_alone() {
 }
 
 #[test]
-fn a_time_may_be_how_long_ago() {
+fn list_accepts_a_relative_time() {
     let server = server();
     server.orbit(&["list", "--since", "1h", "--until", "2026-01-31T12:00:00Z"]);
     let path = &server.seen()[0].path;
@@ -67,7 +67,7 @@ fn a_time_may_be_how_long_ago() {
 }
 
 #[test]
-fn faults_that_the_sentence_says_already_are_not_said_again() {
+fn errors_already_in_the_message_are_not_repeated() {
     let server = Fake::new(|_| {
         Some((
             400,
@@ -81,7 +81,7 @@ fn faults_that_the_sentence_says_already_are_not_said_again() {
 }
 
 #[test]
-fn deploying_passes_over_cases() {
+fn deploy_skips_test_files() {
     let place = tempfile::tempdir().expect("a directory");
     let document = "{name: w, version: 1.0.0, steps: [{id: a, sleep: 1s}]}";
     std::fs::write(place.path().join("w.yaml"), document).expect("a file");
@@ -99,7 +99,7 @@ fn deploying_passes_over_cases() {
 }
 
 #[test]
-fn a_worker_for_a_task_that_nobody_uses_says_so() {
+fn worker_reports_a_task_that_no_workflow_uses() {
     let server = server();
     let mut command = server.command(&["worker", "exec", "--task", "expence.scan", "--task", "x", "--", "true"]);
     let mut worker = Running(command.stdout(Stdio::piped()).spawn().expect("it runs"));
@@ -110,7 +110,7 @@ fn a_worker_for_a_task_that_nobody_uses_says_so() {
 }
 
 #[test]
-fn what_can_be_no_task_is_refused_at_once() {
+fn worker_rejects_an_invalid_task_name() {
     let long = "a".repeat(101);
     for name in ["A b", "", ".a", "a/b", "A b@1.0.0", &long] {
         let (_, err, code) = run(&mut orbit(&["worker", "exec", "--task", name, "--", "true"]));
@@ -119,7 +119,7 @@ fn what_can_be_no_task_is_refused_at_once() {
 }
 
 #[test]
-fn shells_complete_commands() {
+fn completion_prints_a_script_for_each_shell() {
     for command in ["completion", "completions"] {
         for shell in ["bash", "zsh", "fish", "elvish", "powershell"] {
             let (out, err, code) = run(&mut orbit(&[command, shell]));

@@ -1,4 +1,4 @@
-//! Commands on all executions that fit a filter, against a server that answers as the API says.
+//! Batch commands (`--filter`) against a fake server.
 
 use crate::fake::{Answer, Fake, ok, refusal};
 
@@ -9,7 +9,7 @@ fn state(status: &str, more: &str) -> String {
     format!(r#"{{"batch_id":"b1","action":"cancel","status":"{status}","total":3{more},"created_at_ms":1}}"#)
 }
 
-/// A node with three executions that fit; the second look at the batch finds it done.
+/// A fake node with three matching executions. The batch is done on the second poll.
 fn server(end: &'static str) -> Fake {
     Fake::new(move |seen| -> Answer {
         match (seen.method.as_str(), seen.path.split('?').next().unwrap_or_default()) {
@@ -28,7 +28,7 @@ fn server(end: &'static str) -> Fake {
 const WELL: &str = r#","done":3,"failed":0,"errors":[],"finished_at_ms":2"#;
 
 #[test]
-fn many_are_shown_begun_and_followed_to_their_end() {
+fn batch_is_previewed_started_and_awaited() {
     let server = server(WELL);
     let filter = "status=running,attr.customer=c1";
     let (out, err, code) = server.orbit(&["cancel", "--filter", filter, "--reason", "enough", "--yes"]);
@@ -44,7 +44,7 @@ fn many_are_shown_begun_and_followed_to_their_end() {
 }
 
 #[test]
-fn nothing_is_done_to_many_unless_somebody_agrees() {
+fn batch_needs_confirmation() {
     let server = server(WELL);
     let (out, err, code) = server.orbit(&["delete", "--filter", "status=failed"]);
     let said = "error: NOT_CONFIRMED: Delete 3 executions? Nothing was done: there is no terminal to prompt on; \
@@ -54,7 +54,7 @@ fn nothing_is_done_to_many_unless_somebody_agrees() {
 }
 
 #[test]
-fn what_failed_is_named_and_is_a_failure_of_the_command() {
+fn batch_failures_are_listed_and_exit_with_1() {
     let fault = |n: u32| format!(r#"{{"execution_id":"e{n}","code":"EXECUTION_FINISHED","message":"it is over"}}"#);
     let faults = (1..=7).map(fault).collect::<Vec<_>>().join(",");
     let end = format!(r#","done":0,"failed":9,"stopped":true,"at_least":true,"errors":[{faults}]"#);
@@ -68,7 +68,7 @@ fn what_failed_is_named_and_is_a_failure_of_the_command() {
 }
 
 #[test]
-fn a_batch_may_be_left_alone_looked_at_and_stopped() {
+fn batch_can_be_detached_inspected_and_stopped() {
     let server = server(WELL);
     let (out, _, code) = server.orbit(&["cancel", "--filter", "status=running", "--yes", "--no-wait"]);
     assert_eq!((out.as_str(), code), ("b1\n", 0));
@@ -80,7 +80,7 @@ fn a_batch_may_be_left_alone_looked_at_and_stopped() {
 }
 
 #[test]
-fn each_command_says_to_many_what_it_says_to_one() {
+fn batch_request_carries_the_options_of_its_command() {
     let server = server(WELL);
     let of_failed = ["--filter", "status=failed", "--yes"];
     for (arguments, body) in [
@@ -106,7 +106,7 @@ fn each_command_says_to_many_what_it_says_to_one() {
 }
 
 #[test]
-fn a_filter_that_says_nothing_or_something_else_is_refused_here() {
+fn invalid_filter_is_rejected_before_any_request() {
     let server = server(WELL);
     for arguments in [
         &["cancel"][..],
@@ -131,7 +131,7 @@ fn a_filter_that_says_nothing_or_something_else_is_refused_here() {
 }
 
 #[test]
-fn when_nothing_fits_nothing_is_asked() {
+fn filter_without_matches_starts_no_batch() {
     let server = Fake::new(|_| ok(r#"{"total":0}"#));
     assert_eq!(
         server.orbit(&["cancel", "--filter", "attention=true"]),
@@ -141,7 +141,7 @@ fn when_nothing_fits_nothing_is_asked() {
 }
 
 #[test]
-fn a_delete_is_not_repeated_blindly() {
+fn delete_with_a_lost_response_is_not_retried() {
     let server = Fake::new(|_| None);
     let (_, err, code) = server.orbit(&["delete", "e1"]);
     assert!(code == 3 && err.contains("check with `orbit show e1` whether it still exists"), "{err}");
@@ -154,7 +154,7 @@ fn a_delete_is_not_repeated_blindly() {
 }
 
 #[test]
-fn a_list_is_asked_for_by_attributes_and_shows_them() {
+fn list_filters_by_attributes_and_prints_them() {
     let row = ROW.replace('}', r#","attributes":{"customer":"c 1","n":12}}"#);
     let server = Fake::new(move |_| ok(&format!(r#"{{"executions":[{row}],"as_of_ms":1}}"#)));
     let (out, err, code) = server.orbit(&["list", "--attr", "customer=c 1", "--attr", "n=12"]);

@@ -1,4 +1,4 @@
-//! `orbit cluster plan`, `transfer` and `--watch`, and `orbit leave`, against a server that answers as the API says.
+//! `orbit cluster plan`, `transfer` and `--watch`, and `orbit leave`, against a fake server.
 
 use crate::fake::{Answer, Fake, Seen, ok, refusal};
 
@@ -12,7 +12,7 @@ const PLAN: &str = concat!(
 const DONE: &str = r#"{"moves":[],"held":[]}"#;
 const REFUSED: &str = r#"{"without":2,"refused":"too few nodes answer","moves":[],"held":[]}"#;
 
-/// A cluster of two nodes; `more`: what is said of the second.
+/// The status of a two-node cluster. `more` holds additional JSON fields of the second node.
 fn cluster(more: &str) -> String {
     let node = |id: u64, more: &str| {
         format!(
@@ -26,7 +26,7 @@ fn cluster(more: &str) -> String {
 }
 
 #[test]
-fn a_plan_is_a_table_of_moves() {
+fn plan_prints_a_table_of_moves() {
     let server = Fake::new(|seen| match seen.path.as_str() {
         "/v1/cluster/plan" => ok(PLAN),
         "/v1/cluster/plan?without=2&lost=true" => ok(REFUSED),
@@ -49,9 +49,9 @@ node 1 keeps the leadership of shard 5 for 59m
     assert_eq!(server.orbit(&["cluster", "plan", "--without", "9"]).0, "nothing to do\n");
 }
 
-/// With two of three nodes away people were advised to remove them, which nobody could do.
+/// A node cannot be removed without a quorum.
 #[test]
-fn a_silent_node_is_to_be_removed_only_where_that_is_possible() {
+fn cluster_advises_removing_an_unreachable_node_only_with_a_quorum() {
     let said = |answers: [bool; 3]| {
         let node = |(at, answers): (usize, &bool)| {
             format!(
@@ -70,7 +70,7 @@ fn a_silent_node_is_to_be_removed_only_where_that_is_possible() {
 }
 
 #[test]
-fn a_transfer_says_who_leads_and_for_how_long() {
+fn transfer_prints_the_new_leader_and_the_hold_time() {
     let server = Fake::new(|seen| match seen.body.as_str() {
         r#"{"hold_ms":3600000,"shard":3,"to":2}"# => ok(r#"{"shard":3,"from":1,"to":2,"hold_ms":3600000}"#),
         r#"{"hold_ms":0,"to":2}"# => ok(r#"{"from":2,"to":2,"hold_ms":0}"#),
@@ -89,7 +89,7 @@ fn a_transfer_says_who_leads_and_for_how_long() {
 }
 
 #[test]
-fn a_dry_run_of_a_leave_shows_the_plan_and_changes_nothing() {
+fn leave_dry_run_prints_the_plan_and_changes_nothing() {
     let server = Fake::new(|seen| match seen.path.as_str() {
         "/v1/cluster/plan?without=2" => {
             ok(r#"{"without":2,"moves":[{"shard":1,"kind":"remove","nodes":[2]}],"held":[]}"#)
@@ -116,7 +116,7 @@ fn leaving(seen: &Seen) -> Answer {
 }
 
 #[test]
-fn a_leave_says_how_far_it_is_and_is_repeated_until_it_is_done() {
+fn leave_reports_progress_and_retries_until_done() {
     let server = Fake::new(leaving);
     let (out, err, code) = server.orbit(&["leave", "--node", "2", "--retry-for", "0"]);
     let said = "node 2 is leaving: 1 shard and the group above them still count on it; shard 3 waits: node 1 does not \
@@ -129,7 +129,7 @@ fn a_leave_says_how_far_it_is_and_is_repeated_until_it_is_done() {
 }
 
 #[test]
-fn a_watcher_shows_what_changes() {
+fn cluster_watch_prints_changes() {
     let server = || {
         Fake::new(|seen| match (seen.path.as_str(), seen.before) {
             ("/v1/cluster", 0) => ok(&cluster(r#","leaving":true"#)),

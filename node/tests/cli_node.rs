@@ -1,4 +1,4 @@
-//! Commands and the worker without code against a real node, which is lost and comes back.
+//! Commands and `orbit worker exec` against a real node, including across a restart.
 
 use std::path::Path;
 use std::process::Stdio;
@@ -9,7 +9,7 @@ use serde_json::Value;
 use crate::fake::{Fake, Running, ok, orbit, run};
 use crate::process::NodeProcess;
 
-/// Longest wait for anything that is bound to happen.
+/// Timeout for events that must happen.
 const SOON: Duration = Duration::from_secs(60);
 
 const DOCUMENT: &str = "name: order
@@ -30,7 +30,7 @@ struct Node {
 }
 
 impl Node {
-    /// `http`: where it listens, if that is to be the same as before.
+    /// `http` sets the HTTP address, so that a restarted node can keep it.
     fn start(home: &Path, http: Option<&str>) -> Self {
         let any = "127.0.0.1:0";
         let mut command = orbit(&["dev", "--data-dir", "data", "--http-listen", http.unwrap_or(any)]);
@@ -51,7 +51,7 @@ impl Node {
     }
 }
 
-/// Looks again and again until there is something.
+/// Polls until `look` returns a value.
 #[allow(clippy::disallowed_methods, reason = "files of other processes tell nobody that they are there")]
 fn until<T>(what: &str, mut look: impl FnMut() -> Option<T>) -> T {
     let end = Instant::now() + SOON;
@@ -64,7 +64,7 @@ fn until<T>(what: &str, mut look: impl FnMut() -> Option<T>) -> T {
     }
 }
 
-/// The command of the worker: notes what it does, and charges as soon as it may.
+/// The worker's command. It logs each task, and `charge` blocks until the file `go` exists.
 const SCRIPT: &str = r#"
 echo "$ORBIT_UNIT $ORBIT_ATTEMPT $ORBIT_IDEMPOTENCY_KEY" >> ran
 if [ "$ORBIT_UNIT" = charge ]; then while [ ! -e go ]; do sleep 0.05; done; fi
@@ -72,13 +72,13 @@ cat
 "#;
 
 #[test]
-fn a_worker_without_code_survives_the_loss_of_its_node() {
+fn command_worker_survives_a_node_restart() {
     let home = tempfile::tempdir().expect("a directory");
     let home = home.path();
     std::fs::write(home.join("order.yaml"), DOCUMENT).expect("a file");
     let mut node = Node::start(home, None);
 
-    // Deployed twice it is there once.
+    // Deploying is idempotent.
     let (out, err, code) = node.orbit(home, &["deploy", "order.yaml"]);
     assert_eq!((err.as_str(), code), ("", 0), "{out}");
     let (out, _, _) = node.orbit(home, &["deploy", "order.yaml"]);
@@ -93,7 +93,7 @@ fn a_worker_without_code_survives_the_loss_of_its_node() {
     assert_eq!((out.as_str(), err.as_str(), code), ("o1 started\n", "", 0));
     until("a task arrives", || std::fs::read_to_string(home.join("ran")).ok().filter(|ran| ran.ends_with('\n')));
 
-    // The node is lost while the command runs, the result comes when it is gone, and another node takes it.
+    // Kill the node while the command runs, and let the command finish. The restarted node accepts the result.
     node.process.0.kill().expect("killed");
     node.process.0.wait().expect("gone");
     std::fs::write(home.join("go"), "").expect("a file");
@@ -105,7 +105,7 @@ fn a_worker_without_code_survives_the_loss_of_its_node() {
     let ran = std::fs::read_to_string(home.join("ran")).expect("notes");
     assert_eq!(ran.lines().count(), 2, "each task ran once: {ran}");
 
-    // Started again it is the same one; the history is all there.
+    // A repeated start returns the same execution, and the history has survived.
     let again = ["start", "order", "--id", "o1", "--input", r#"{"n":9007199254740993}"#, "--wait"];
     let (out, _, code) = node.orbit(home, &again);
     assert!(code == 0 && out.starts_with("o1 is there already, run 1\n"), "{out}");
@@ -120,10 +120,10 @@ fn a_worker_without_code_survives_the_loss_of_its_node() {
     assert!(code == 0 && out.contains("w1") && out.contains("pay.charge@1.0.0 ship.send@1.0.0"), "{out}");
 }
 
-/// `orbit dev --nodes` tells its nodes to stop by the end of their input. That end was there for a second look, too,
-/// which means to stop at once: whoever waited at a node was cut off.
+/// `orbit dev --nodes` stops its nodes by closing their stdin. That must count as one stop request, because a second
+/// one stops the node immediately and cuts off waiting clients.
 #[test]
-fn a_node_whose_input_ends_stops_in_order() {
+fn node_stops_gracefully_when_stdin_closes() {
     let home = tempfile::tempdir().expect("a directory");
     let mut command = orbit(&["server", "--until-stdin-ends", "--data-dir", "data"]);
     for surface in ["--http-listen", "--grpc-listen", "--peer-listen", "--health-listen"] {
@@ -177,7 +177,7 @@ fn a_bench_asks_a_running_node_for_its_grpc_port() {
 }
 
 #[test]
-fn a_bench_starts_its_own_node_and_counts_what_the_kernel_saw() {
+fn bench_starts_its_own_nodes_and_reports_kernel_counters() {
     let home = tempfile::tempdir().expect("a directory");
     let bench = |arguments: &[&str]| bench_in(home.path(), arguments);
     for hands in [&[][..], &["--poll"]] {

@@ -1,4 +1,4 @@
-//! Histories decided again by the command line: those that releases have left, spoilt ones, and one of a node.
+//! `orbit replay` on released histories, corrupted histories and a history fetched from a node.
 
 use std::collections::HashMap;
 use std::fs;
@@ -10,7 +10,7 @@ use workflow::document::{self, Format};
 
 use crate::fake::{Fake, ok, orbit, refusal, run};
 
-/// A history that a release has left: its execution, its run, its lines, and the normal form of its workflow.
+/// A history recorded by a release, with the normal form of its workflow.
 struct History {
     id: String,
     run: String,
@@ -19,14 +19,14 @@ struct History {
 }
 
 impl History {
-    /// As `orbit history --output json` writes one.
+    /// The history in the format of `orbit history --output json`.
     fn whole(&self) -> String {
         let Self { id, run, lines, definition } = self;
         let events = lines.join(",");
         format!(r#"{{"execution_id":"{id}","run":{run},"events":[{events}],"definition":{definition}}}"#)
     }
 
-    /// The first event of a type, with its place.
+    /// The first event of a type, with its sequence number.
     fn find(&mut self, kind: &str) -> (usize, &mut String) {
         let kind = format!(r#""type":"{kind}""#);
         let found = self.lines.iter_mut().enumerate().find(|(_, line)| line.contains(&kind));
@@ -77,7 +77,7 @@ fn replay(place: &TempDir, text: &str, options: &[&str]) -> (String, String, i32
 }
 
 #[test]
-fn histories_that_releases_have_left_are_decided_the_same() {
+fn released_histories_replay_without_differences() {
     let place = tempfile::tempdir().expect("a directory");
     let histories = histories();
     assert!(histories.len() >= 13, "{} are too few to be a test", histories.len());
@@ -90,7 +90,7 @@ fn histories_that_releases_have_left_are_decided_the_same() {
 }
 
 #[test]
-fn the_first_difference_is_reported_with_both_sides() {
+fn first_difference_is_reported_with_both_events() {
     let place = tempfile::tempdir().expect("a directory");
     let mut history = history("order-done");
     let (seq, line) = history.find("StepScheduled");
@@ -108,9 +108,9 @@ fn the_first_difference_is_reported_with_both_sides() {
     assert_eq!(report["expected"]["type"], "StepScheduled");
 }
 
-/// Laid out for a ticket, a history was reported as changed: payloads were compared byte for byte.
+/// Users pretty-print histories, so payloads must not be compared byte for byte.
 #[test]
-fn a_history_that_was_laid_out_anew_is_the_same() {
+fn reformatted_history_replays_without_differences() {
     let place = tempfile::tempdir().expect("a directory");
     for history in histories() {
         let whole: Value = serde_json::from_str(&history.whole()).expect("JSON");
@@ -120,7 +120,7 @@ fn a_history_that_was_laid_out_anew_is_the_same() {
 }
 
 #[test]
-fn what_is_missing_or_comes_from_nowhere_is_a_difference() {
+fn missing_or_unexpected_event_is_a_difference() {
     let place = tempfile::tempdir().expect("a directory");
     let mut cut = history("order-done");
     cut.lines.pop();
@@ -137,7 +137,7 @@ fn what_is_missing_or_comes_from_nowhere_is_a_difference() {
 }
 
 #[test]
-fn what_is_no_whole_history_is_told_apart() {
+fn incomplete_or_mismatched_history_is_rejected() {
     let place = tempfile::tempdir().expect("a directory");
     let refused = |history: &History, said: &str| {
         let (_, err, code) = replay(&place, &history.whole(), &[]);
@@ -165,7 +165,7 @@ fn what_is_no_whole_history_is_told_apart() {
 }
 
 #[test]
-fn a_node_is_asked_for_all_pages_and_the_definition_of_the_run() {
+fn replay_by_id_fetches_all_pages_and_the_definition() {
     let history = history("order-done");
     let (first, second) = (history.lines[..3].join(","), history.lines[3..].join(","));
     let definition = history.definition.clone();

@@ -1,4 +1,4 @@
-//! `orbit worker exec` against a server that answers as the API says.
+//! `orbit worker exec` against a fake server.
 
 use std::process::{Child, Command, Stdio};
 use std::sync::mpsc::{Receiver, Sender, channel};
@@ -9,20 +9,20 @@ use serde_json::Value;
 
 use crate::fake::{Answer, Fake, Running, Seen, ok, refusal};
 
-/// Longest wait for anything that is bound to happen.
+/// Timeout for events that must happen.
 const SOON: Duration = Duration::from_secs(20);
 
-/// A node with tasks to hand out, which tells what it is told.
+/// A fake node that dispatches tasks and records the worker's requests.
 struct Node {
     fake: Fake,
     told: Receiver<(String, Value)>,
 }
 
-/// How the node answers other calls than polls; none: the usual.
+/// Overrides the response to a request. `None` selects the default response.
 type Other = dyn Fn(&Seen) -> Option<Answer> + Send + Sync;
 
 impl Node {
-    /// Polls get one of these each, in this order.
+    /// Each poll receives the next of `tasks`.
     fn new(tasks: Vec<String>, other: impl Fn(&Seen) -> Option<Answer> + Send + Sync + 'static) -> Self {
         let (tell, told) = channel();
         let tasks = Mutex::new(tasks.into_iter());
@@ -36,7 +36,7 @@ impl Node {
         Self { fake, told }
     }
 
-    /// The next call to this path.
+    /// Waits for the next request to `path`, and returns its body.
     fn next(&self, path: &str) -> Value {
         loop {
             let (at, body) = self.told.recv_timeout(SOON).unwrap_or_else(|_| panic!("no call to {path}"));
@@ -75,7 +75,7 @@ fn usual(seen: &Seen, tasks: &Mutex<impl Iterator<Item = String>>) -> Answer {
     }
 }
 
-/// A node lets those wait who ask for tasks when there are none.
+/// Delays the response to a poll without tasks, like a long poll.
 #[allow(clippy::disallowed_methods, reason = "on a thread for answers that may block")]
 fn a_while_later(answer: Answer) -> Answer {
     std::thread::sleep(Duration::from_millis(20));
@@ -90,7 +90,7 @@ fn task(token: &str, input: &str) -> String {
 
 const FIXED: [&str; 2] = ["--task", "a.do@1.0.0"];
 
-/// What a worker reports of one task.
+/// Runs one task, and returns the worker's request to `path`.
 fn report(script: &str, arguments: &[&str], path: &str) -> Value {
     let node = Node::new(vec![task("t1", r#"{"n":9007199254740993}"#)], |_| None);
     let _worker = node.worker(&[&FIXED, arguments].concat(), script);
@@ -98,7 +98,7 @@ fn report(script: &str, arguments: &[&str], path: &str) -> Value {
 }
 
 #[test]
-fn a_command_gets_its_input_and_gives_its_output() {
+fn command_reads_its_input_and_prints_its_output() {
     let node = Node::new(vec![task("t1", r#"{"n":9007199254740993,"f":1.10}"#)], |_| None);
     let script = r#"printf '{"in":%s,"env":"%s %s %s %s"}' "$(cat)" \
         "$ORBIT_EXECUTION_ID" "$ORBIT_UNIT" "$ORBIT_ATTEMPT" "$ORBIT_IDEMPOTENCY_KEY""#;
@@ -115,7 +115,7 @@ fn a_command_gets_its_input_and_gives_its_output() {
 }
 
 #[test]
-fn nothing_on_stdout_is_null() {
+fn empty_stdout_is_null() {
     assert_eq!(report("cat > /dev/null; echo", &[], "/v1/tasks/complete")["output"], Value::Null);
     assert_eq!(report("exit 0", &[], "/v1/tasks/complete")["token"], "t1");
 }
@@ -134,7 +134,7 @@ fn stderr_is_relayed_in_order() {
 }
 
 #[test]
-fn an_exit_code_is_a_failure_with_the_end_of_stderr() {
+fn nonzero_exit_fails_the_task_with_the_end_of_stderr() {
     let script = "head -c 20000 /dev/zero | tr '\\0' x >&2; echo ' the end' >&2; exit 7";
     let failure = report(script, &[], "/v1/tasks/fail");
     assert_eq!((&failure["error_code"], &failure["retryable"]), (&"EXIT_7".into(), &true.into()));
@@ -147,7 +147,7 @@ fn an_exit_code_is_a_failure_with_the_end_of_stderr() {
 }
 
 #[test]
-fn what_is_no_json_or_too_long_is_no_output() {
+fn invalid_or_oversized_stdout_fails_the_task() {
     let failure = report("echo hello", &[], "/v1/tasks/fail");
     assert_eq!((&failure["error_code"], &failure["unknown"]), (&"OUTPUT_NOT_JSON".into(), &true.into()));
     let failure = report("yes", &[], "/v1/tasks/fail");
@@ -188,14 +188,14 @@ fn stdout_may_have_a_byte_order_mark_or_be_utf16() {
 }
 
 #[test]
-fn what_a_command_leaves_behind_does_not_hold_its_result() {
+fn background_process_does_not_delay_the_result() {
     let node = Node::new(vec![task("t1", "{}")], |_| None);
     let _worker = node.worker(&FIXED, "sleep 15 & echo 1");
     assert_eq!(node.next("/v1/tasks/complete")["output"], 1);
 }
 
 #[test]
-fn a_result_is_repeated_until_it_is_answered_and_listed_so_long() {
+fn result_is_resent_and_listed_in_heartbeats_until_acknowledged() {
     let (tell, listed) = channel();
     let (tell, listed) = (Mutex::new(tell), Mutex::new(listed));
     let node = Node::new(vec![task("t1", "{}")], move |seen| match (seen.path.as_str(), seen.before) {
@@ -221,7 +221,7 @@ fn a_result_is_repeated_until_it_is_answered_and_listed_so_long() {
 }
 
 #[test]
-fn an_unknown_session_is_registered_again_with_what_it_holds() {
+fn unknown_session_is_registered_again_with_its_tokens() {
     let node = Node::new(vec![task("t1", "{}")], |seen| match (seen.path.as_str(), seen.before) {
         ("/v1/workers/heartbeat", _) if seen.body.contains("t1") && seen.body.contains("s1") => {
             Some(refusal(404, "UNKNOWN_SESSION", "register again"))
@@ -239,7 +239,7 @@ fn an_unknown_session_is_registered_again_with_what_it_holds() {
     assert_eq!((&beat["tokens"], &beat["worker_session_id"]), (&serde_json::json!(["t1"]), &"s2".into()));
 }
 
-/// The file in which a script notes what happens to it.
+/// A file to which a script logs its progress.
 struct Notes(tempfile::TempDir);
 
 impl Notes {
@@ -267,20 +267,20 @@ fn a_cancelled_task_gets_sigterm_and_then_sigkill() {
         }
         (listed("t2") && ready.read().contains("two")).then(|| ok(r#"{"accepted":true,"cancel":["t2"]}"#))
     });
-    // The first stops when told to, the second, which comes when the first is gone, never does.
+    // The first command exits on SIGTERM. The second starts after it and ignores SIGTERM.
     let path = notes.path();
     let script = format!(
         "if [ ! -e {path} ]; then trap 'echo term >> {path}; exit 1' TERM; echo one >> {path};
          else trap '' TERM; echo two >> {path}; fi; while :; do sleep 0.05; done"
     );
     let _worker = node.worker(&[&FIXED[..], &["--grace", "300ms"]].concat(), &script);
-    // A token is listed no longer once its command is gone.
+    // Heartbeats stop listing a token once its command has exited.
     while !notes.read().contains("two") {
         node.next("/v1/workers/heartbeat");
     }
     assert_eq!(notes.read(), "one\nterm\ntwo\n");
     while node.next("/v1/workers/heartbeat")["tokens"] != serde_json::json!([]) {}
-    // Who closes around it may wait for its worker, and need not wait for the next sign of life.
+    // A closing block may be waiting for the task. The explicit failure saves it waiting for the next heartbeat.
     let said = node.fake.seen_at("/v1/tasks/fail");
     let said: Vec<_> = said.iter().map(|seen| serde_json::from_str::<serde_json::Value>(&seen.body).unwrap()).collect();
     let told = |said: &serde_json::Value| (said["token"].clone(), said["error_code"].clone(), said["unknown"].clone());
@@ -290,7 +290,7 @@ fn a_cancelled_task_gets_sigterm_and_then_sigkill() {
 }
 
 #[test]
-fn a_worker_told_to_stop_lets_commands_finish_and_unregisters() {
+fn stopping_worker_lets_commands_finish_and_unregisters() {
     let notes = Notes::new();
     let node = Node::new(vec![task("t1", "{}")], |_| None);
     let script = format!("echo begun >> {}; sleep 0.5; echo 1", notes.path());
@@ -305,7 +305,7 @@ fn a_worker_told_to_stop_lets_commands_finish_and_unregisters() {
 }
 
 #[test]
-fn a_worker_does_not_wait_for_ever_to_stop() {
+fn stopping_worker_kills_commands_after_the_drain_time() {
     let notes = Notes::new();
     let node = Node::new(vec![task("t1", "{}")], |_| None);
     let script = format!("echo begun >> {}; sleep 15", notes.path());
@@ -325,7 +325,7 @@ fn terminate(child: &Child) {
 }
 
 #[test]
-fn without_a_version_all_that_are_used_are_worked_for() {
+fn task_without_a_version_registers_all_versions_in_use() {
     let node = Node::new(vec![], |seen| match seen.path.as_str() {
         "/v1/workflows" => Some(ok(concat!(
             r#"{"workflows":[{"name":"w","version":"1.0.0","definition_hash":"h1","steps":[],"#,
@@ -346,7 +346,7 @@ fn without_a_version_all_that_are_used_are_worked_for() {
 }
 
 #[test]
-fn a_silent_task_is_kept_alive_while_its_command_runs() {
+fn worker_sends_task_heartbeats_while_the_command_runs() {
     let quiet = task("t1", "{}").replace(r#""redelivery""#, r#""heartbeat_timeout_ms":300,"redelivery""#);
     let node = Node::new(vec![quiet], |_| None);
     let _worker = node.worker(&FIXED, "sleep 15");
@@ -355,7 +355,7 @@ fn a_silent_task_is_kept_alive_while_its_command_runs() {
 }
 
 #[test]
-fn wrong_usage_is_noticed_before_any_task_fails() {
+fn usage_errors_are_reported_before_any_request() {
     let server = Fake::new(|_| ok("{}"));
     for (arguments, said) in [
         (&["--task", "a@1", "--", "true"][..], "INVALID_TASK"),

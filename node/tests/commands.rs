@@ -1,4 +1,4 @@
-//! What is said to an execution that is there, and what it is asked, through every surface.
+//! Signals, queries, pause and redrive of an existing execution, over HTTP and gRPC.
 
 use orbit_proto::api::orbit_service_client::OrbitServiceClient;
 use orbit_proto::api::{
@@ -20,7 +20,7 @@ steps:
 result: {told: '${steps.wait.output}', odd: '${steps.odd.output}'}
 ";
 
-/// Beyond what a double holds, and written in a way of its own.
+/// JSON with unusual spacing and an integer that a double cannot represent.
 const TEXT: &str = r#"{ "n":9007199254740993 }"#;
 
 async fn started(id: &str) -> Node {
@@ -42,7 +42,7 @@ async fn get(node: &Node, path: &str) -> Answer {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_payload_passes_bit_for_bit_and_counts_once() {
+async fn signal_payload_is_stored_unchanged_and_deduplicated() {
     let node = started("a").await;
     let first = post(&node, "a/signals/tell?dedup_id=d", TEXT).await;
     assert_eq!((first.status, &first.json()["accepted"]), (200, &json!(true)), "{}", first.text());
@@ -54,7 +54,7 @@ async fn a_payload_passes_bit_for_bit_and_counts_once() {
     assert!(told.text().contains(r#""value":{"n":9007199254740993}"#), "{}", told.text());
     let history = get(&node, "a/history").await;
     assert!(history.text().contains(&format!("\"payload\":{TEXT}")), "{}", history.text());
-    // Nothing is an empty object, and JSON of any kind is a payload.
+    // An empty body becomes an empty object, and any JSON value is a valid payload.
     for (body, kept) in [("", "{}"), ("\"text\"", "\"text\""), ("7", "7")] {
         let seq = post(&node, "a/signals/tell", body).await.json()["seq"].as_u64().unwrap();
         let event = get(&node, &format!("a/history?from={seq}&limit=1")).await;
@@ -66,7 +66,7 @@ async fn a_payload_passes_bit_for_bit_and_counts_once() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_signal_starts_what_is_not_there() {
+async fn signal_with_start_creates_a_missing_execution() {
     let node = started("other").await;
     let start = format!(r#"{{"workflow": "ask", "input": {TEXT}, "payload": "hello", "dedup_id": "d"}}"#);
     let first = post(&node, "a/signals/tell:start", &start).await;
@@ -75,7 +75,7 @@ async fn a_signal_starts_what_is_not_there() {
     assert_eq!((again.status, &again.json()["created"]), (200, &json!(false)), "{}", again.text());
     assert_eq!(get(&node, "a/input").await.text(), TEXT);
     assert_eq!(get(&node, "a/queries/told").await.json()["value"], "hello");
-    // A client that writes the colon in another way asks for the same.
+    // A percent-encoded colon selects the same route.
     assert_eq!(post(&node, "b/signals/tell%3Astart", &start).await.status, 201);
 
     let mut clients = OrbitServiceClient::new(node.grpc().await);
@@ -101,7 +101,7 @@ async fn a_signal_starts_what_is_not_there() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn suspended_units_are_moved() {
+async fn suspended_unit_is_resolved_and_its_execution_paused_and_resumed() {
     let node = started("a").await;
     let state = get(&node, "a").await.json();
     assert_eq!((&state["attention"], &state["units"]["odd"]["status"]), (&json!(1), &json!("SUSPENDED")), "{state}");
@@ -131,7 +131,7 @@ async fn suspended_units_are_moved() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn an_answer_that_would_be_too_large_names_what_it_leaves_out() {
+async fn oversized_response_names_its_omitted_fields() {
     let node = started("a").await;
     let start = json!({"workflow": "ask", "execution_id": "big", "input": {"text": "x".repeat(1_600_000)}});
     assert_eq!(node.ask(Ask::new("POST", "/v1/executions").json(&start.to_string())).await.status, 201);
@@ -149,7 +149,7 @@ async fn an_answer_that_would_be_too_large_names_what_it_leaves_out() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_long_query_is_answered_when_the_node_goes_away() {
+async fn waiting_query_gets_a_response_at_shutdown() {
     let node = started("a").await;
     let address = node.http();
     let ask = Ask::new("GET", "/v1/executions/a/queries/told?wait_ms=300000");

@@ -1,5 +1,5 @@
-//! What holds for every route and every method, whatever it does. The tables of the code are walked, so a new route is
-//! looked at by itself.
+//! Rules for all HTTP routes and gRPC methods. The tests iterate over the route table and the descriptors, so they
+//! cover new routes automatically.
 
 use std::collections::BTreeSet;
 
@@ -9,7 +9,7 @@ use prost_types::FileDescriptorSet;
 
 use crate::support::{Answer, Ask, Ended, Node, frame, raw_call};
 
-/// The route with something in place of its names.
+/// The route's path, with a dummy value for each parameter.
 fn target(route: &Route) -> String {
     let part = |part: &str| match part.strip_prefix('{').and_then(|part| part.split_once('}')) {
         Some((_, behind)) => format!("some-thing{behind}"),
@@ -29,7 +29,7 @@ async fn expect(node: &Node, what: &str, request: Ask, status: u16, code: &str) 
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn every_route_refuses_what_is_not_for_it() {
+async fn routes_reject_wrong_methods_parameters_hosts_and_origins() {
     let node = Node::start().await;
     for route in ROUTES {
         let what = |fault: &str| format!("{} {}: {fault}", route.method, route.path);
@@ -52,7 +52,7 @@ async fn every_route_refuses_what_is_not_for_it() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn every_body_is_looked_at() {
+async fn routes_reject_invalid_bodies() {
     let node = Node::start().await;
     for route in ROUTES.iter().filter(|route| route.takes != BodyKind::Nothing) {
         let what = |fault: &str| format!("{} {}: {fault}", route.method, route.path);
@@ -82,7 +82,7 @@ async fn every_body_is_looked_at() {
             let code = answer.code();
             let expected: &[(u16, &str)] = match route.takes {
                 BodyKind::Document => &[(400, "INVALID_IR"), (400, "INVALID_REQUEST")],
-                // These are payloads, for an execution that is not there.
+                // These are valid payloads, but the execution does not exist.
                 BodyKind::Payload if [&b"[]"[..], b"true", b"\"text\""].contains(&body) => &[(404, "NOT_FOUND")],
                 _ => &[(400, "INVALID_REQUEST")],
             };
@@ -116,7 +116,7 @@ async fn unknown_fields_are_refused_by_name_except_from_workers() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn every_path_and_every_answer_is_stamped() {
+async fn unknown_paths_are_rejected_and_responses_have_the_standard_headers() {
     let node = Node::start().await;
     for path in
         ["/", "/v1", "/v2/health", "/v1/executions//", "/v1/executions/a/b/c", "/v1/Health", "/../etc/passwd", "/ui"]
@@ -141,11 +141,10 @@ async fn every_path_and_every_answer_is_stamped() {
     node.server.stop().await.unwrap();
 }
 
-/// The reference of the API.
 const REFERENCE: &str = include_str!("../../docs/api.md");
 
 #[test]
-fn the_reference_has_a_section_for_every_route_and_for_no_other() {
+fn api_reference_has_exactly_one_section_per_route() {
     let sections: Vec<_> = REFERENCE.lines().filter_map(|line| line.strip_prefix("### `")?.strip_suffix('`')).collect();
     let routes: Vec<_> = ROUTES.iter().map(|route| format!("{} {}", route.method, route.path)).collect();
     for route in &routes {
@@ -156,9 +155,9 @@ fn the_reference_has_a_section_for_every_route_and_for_no_other() {
     assert!(gone.is_empty(), "docs/api.md tells of routes that are not there: {gone:?}");
 }
 
-/// Bodies and answers over HTTP have the names of gRPC, so this is about both.
+/// HTTP bodies use the gRPC field names, so this covers both APIs.
 #[test]
-fn the_reference_names_every_method_and_every_field() {
+fn api_reference_names_every_method_and_field() {
     let set = FileDescriptorSet::decode(orbit_proto::DESCRIPTORS).unwrap();
     let public = |package: &str| ["orbit.api.v1", "orbit.worker.v1"].contains(&package);
     let mut names = BTreeSet::new();
@@ -174,14 +173,14 @@ fn the_reference_names_every_method_and_every_field() {
 }
 
 #[test]
-fn no_two_routes_are_the_same() {
+fn routes_and_operations_are_unique() {
     let all: BTreeSet<_> = ROUTES.iter().map(|route| (route.method, route.path)).collect();
     assert_eq!(all.len(), ROUTES.len());
     let operations: BTreeSet<_> = ROUTES.iter().map(|route| route.operation).collect();
     assert_eq!(operations.len(), ROUTES.len());
 }
 
-/// `/package.Service/Method` of all that the node serves to others than nodes.
+/// The path `/package.Service/Method` of every public gRPC method.
 fn methods() -> Vec<String> {
     let set = FileDescriptorSet::decode(orbit_proto::DESCRIPTORS).unwrap();
     let mut methods = Vec::new();
@@ -200,7 +199,7 @@ fn refused(code: tonic::Code, orbit: &str) -> Ended {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn every_method_refuses_what_is_no_message() {
+async fn grpc_methods_reject_malformed_messages() {
     let node = Node::start().await;
     let mut channel = node.grpc().await;
     let invalid = || refused(tonic::Code::InvalidArgument, "INVALID_REQUEST");
@@ -208,7 +207,7 @@ async fn every_method_refuses_what_is_no_message() {
         let cases = [
             ("a frame cut off", frame(0, 100, b"\x0a\x01a"), invalid()),
             ("half a head", vec![0, 0, 0], invalid()),
-            // Field 1 as bytes that go on beyond the end.
+            // Field 1 is a byte string whose length exceeds the message.
             ("a message that lies about a length", frame(0, 3, b"\x0a\x7fa"), invalid()),
             ("a group that never ends", frame(0, 2, b"\x7b\x7b"), invalid()),
             (
@@ -237,7 +236,7 @@ async fn every_method_refuses_what_is_no_message() {
     node.server.stop().await.unwrap();
 }
 
-/// What a client learns of a node by one of the two forms of reflection, which differ in nothing but the name.
+/// The services and files that one version of reflection reports. The two versions differ only in name.
 macro_rules! reflected {
     ($form:ident, $node:expr) => {{
         use tonic_reflection::pb::$form::ServerReflectionRequest;
@@ -259,7 +258,7 @@ macro_rules! reflected {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn reflection_answers_in_both_of_its_forms() {
+async fn reflection_serves_v1_and_v1alpha() {
     let node = Node::start().await;
     let (newer, older) = (reflected!(v1, node), reflected!(v1alpha, node));
     for (services, file) in [&newer, &older] {

@@ -1,4 +1,4 @@
-//! `orbit dev` as a process: how it starts, what it says, when it refuses, how it stops.
+//! The `orbit dev` process: startup, output, startup errors and shutdown.
 
 use std::io::{BufRead, BufReader, Read, Write};
 use std::net::{TcpListener, TcpStream};
@@ -21,7 +21,7 @@ fn free_ports(command: &mut Command) -> &mut Command {
     command
 }
 
-/// A node that has said where it listens.
+/// A node that has printed its addresses.
 struct Running {
     child: Child,
     said: String,
@@ -44,7 +44,7 @@ impl Running {
         panic!("it did not start: {said}{error}");
     }
 
-    /// Its exit code and what it wrote to stderr, after a signal.
+    /// Sends a signal, and returns the exit code and stderr.
     fn stop(mut self, signal: &str) -> (i32, String) {
         let id = self.child.id().to_string();
         assert!(Command::new("kill").args(["-s", signal, &id]).status().unwrap().success());
@@ -54,7 +54,7 @@ impl Running {
     }
 }
 
-/// Runs one that is not to start: its exit code and what it wrote to stderr.
+/// Runs a node that must fail to start, and returns its exit code and stderr.
 fn refused(command: &mut Command) -> (i32, String) {
     let output = command.output().unwrap();
     let error = String::from_utf8(output.stderr).unwrap();
@@ -77,7 +77,7 @@ fn get(address: &Value, path: &str) -> (u16, String) {
 }
 
 #[test]
-fn it_says_where_to_look_and_stops_cleanly() {
+fn dev_prints_its_addresses_and_stops_cleanly() {
     let dir = tempfile::tempdir().unwrap();
     let data = dir.path().join(".orbit");
     for signal in ["TERM", "INT"] {
@@ -106,7 +106,7 @@ fn it_says_where_to_look_and_stops_cleanly() {
 }
 
 #[test]
-fn a_second_one_on_the_same_data_is_refused_and_leaves_the_first_alone() {
+fn second_node_on_the_same_data_is_refused() {
     let dir = tempfile::tempdir().unwrap();
     let running = Running::start(free_ports(orbit().current_dir(dir.path())));
     let before = addresses(&dir.path().join(".orbit"));
@@ -117,7 +117,7 @@ fn a_second_one_on_the_same_data_is_refused_and_leaves_the_first_alone() {
 }
 
 #[test]
-fn data_that_is_foreign_or_damaged_is_refused_in_one_sentence() {
+fn foreign_or_damaged_data_is_refused_with_a_one_line_error() {
     let dir = tempfile::tempdir().unwrap();
     let foreign = dir.path().join("photos");
     std::fs::create_dir(&foreign).unwrap();
@@ -138,7 +138,7 @@ fn data_that_is_foreign_or_damaged_is_refused_in_one_sentence() {
 }
 
 #[test]
-fn addresses_that_others_reach_need_a_word() {
+fn non_loopback_address_needs_insecure_listen() {
     let dir = tempfile::tempdir().unwrap();
     for surface in ["http", "grpc", "health"] {
         let flag = format!("--{surface}-listen");
@@ -147,7 +147,7 @@ fn addresses_that_others_reach_need_a_word() {
         let mut command = orbit();
         command.current_dir(dir.path());
         free_ports(&mut command);
-        // The last one of a flag counts nowhere: it may be said once.
+        // A flag may be given only once, so replace its value.
         let mut all: Vec<String> = command.get_args().map(|a| a.to_str().unwrap().to_owned()).collect();
         let at = all.iter().position(|argument| *argument == flag).unwrap();
         all[at + 1] = "0.0.0.0:0".to_owned();
@@ -169,9 +169,9 @@ fn addresses_that_others_reach_need_a_word() {
     assert!(code == 1 && error.contains("NOT_LOOPBACK"), "{error}");
 }
 
-/// It was taken in as `0.0.0.0:7402`, where nobody reached it, and did not hear when it was asked to stop.
+/// Otherwise the node would join as `0.0.0.0:7402`, where no peer can reach it.
 #[test]
-fn a_node_of_a_cluster_says_where_the_others_reach_it() {
+fn wildcard_peer_address_needs_an_advertised_address() {
     let dir = tempfile::tempdir().unwrap();
     let mut server = Command::new(env!("CARGO_BIN_EXE_orbit"));
     server.env_clear().current_dir(dir.path()).args(["server", "--insecure-listen", "--peer-listen", "0.0.0.0:0"]);
@@ -181,7 +181,7 @@ fn a_node_of_a_cluster_says_where_the_others_reach_it() {
 }
 
 #[test]
-fn what_is_not_configured_rightly_is_wrong_usage() {
+fn invalid_configuration_is_a_usage_error() {
     let dir = tempfile::tempdir().unwrap();
     let file = dir.path().join("orbit.toml");
     std::fs::write(&file, "[http]\nlisen = \"127.0.0.1:0\"\n").unwrap();

@@ -14,7 +14,7 @@ fn request(service: &str) -> HealthCheckRequest {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn an_unknown_service_gets_the_answers_of_the_protocol() {
+async fn unknown_service_is_reported_as_the_health_protocol_specifies() {
     let node = Node::start().await;
     let mut health = HealthClient::new(node.grpc().await);
     assert_eq!(health.check(request("other.Service")).await.unwrap_err().code(), tonic::Code::NotFound);

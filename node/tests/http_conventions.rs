@@ -68,7 +68,7 @@ async fn a_trailing_slash_is_ignored() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_deployment_takes_every_name_of_yaml_and_can_always_return_a_list() {
+async fn deploy_accepts_every_yaml_media_type_and_can_return_a_list() {
     let node = deployed().await;
     for media_type in ["text/yaml", "application/x-yaml", "Text/YAML; charset=utf-8"] {
         let single = node.ask(Ask::new("POST", "/v1/workflows").body(media_type, DOCUMENT)).await.json();

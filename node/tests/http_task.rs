@@ -22,7 +22,7 @@ result: ${steps.get.output}
 pub struct Orbit(Node);
 
 impl Orbit {
-    /// A node whose tasks may reach these sites.
+    /// Starts a node whose HTTP task may reach `sites`.
     pub async fn start(sites: &[&Site], settings: &[(&'static str, &str)]) -> Self {
         let allowed: Vec<_> = sites.iter().map(|site| site.address.to_string()).collect();
         let allowed = allowed.join(",");
@@ -39,7 +39,7 @@ impl Orbit {
         assert_eq!(answer.json()["warnings"], json!([]), "nobody is missing: the node itself works for it");
     }
 
-    /// A node that is only dropped may outlive the process that it is in, which then ends badly.
+    /// A node that is only dropped may still be running when the test process exits, which makes the exit fail.
     pub async fn stop(self) {
         self.0.server.stop().await.unwrap();
     }
@@ -61,7 +61,7 @@ impl Orbit {
         self.get(&format!("/v1/executions/{id}/wait?timeout_ms=60000")).await
     }
 
-    /// The state in which a request ends.
+    /// Runs an execution that sends one request, and returns its final state.
     pub async fn call(&self, request: Value) -> Value {
         let id = self.begin("call", json!({"request": request})).await;
         self.end(&id).await
@@ -92,7 +92,7 @@ fn code(state: &Value) -> &str {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn an_answer_becomes_an_output() {
+async fn response_becomes_the_task_output() {
     let site = Site::open(|seen, _| match seen.target.as_str() {
         "/json" => site::json(201, r#"{"id": 12345678901234567, "at": "\u00e4"}"#),
         "/text" => site::text(200, "[1]"),
@@ -135,7 +135,7 @@ async fn an_answer_becomes_an_output() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_failure_is_tried_again_with_the_same_key_and_the_servers_patience() {
+async fn failed_request_is_retried_with_the_same_key_and_honours_retry_after() {
     let site = Site::open(|seen, number| match (seen.target.as_str(), number) {
         ("/flaky", 1) => site::text(500, "oops"),
         ("/busy", 3) => Reply::Answer(429, vec![("retry-after", "1".into())], Vec::new()),
@@ -169,7 +169,7 @@ async fn a_failure_is_tried_again_with_the_same_key_and_the_servers_patience() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_redirect_is_followed_a_few_times_and_never_where_the_request_may_not_go() {
+async fn redirects_are_limited_and_never_reach_forbidden_addresses() {
     let forbidden = Site::open(|_, _| site::text(200, "inside")).await;
     let inside = forbidden.url("/");
     let site = Site::open(move |seen, _| match seen.target.as_str() {
@@ -211,9 +211,9 @@ async fn a_redirect_is_followed_a_few_times_and_never_where_the_request_may_not_
     orbit.stop().await;
 }
 
-/// Whatever stands for an address of this machine or its network is refused, however it is spelt.
+/// Covers the alternative notations of loopback and private addresses.
 #[tokio::test(flavor = "multi_thread")]
-async fn what_is_inside_is_refused_unless_it_is_named() {
+async fn internal_addresses_are_refused_unless_allowed() {
     let site = Site::open(|_, _| site::text(200, "inside")).await;
     let other = Site::open(|_, _| site::text(200, "inside")).await;
     let orbit = Orbit::start(&[&site], &[]).await;
@@ -263,7 +263,7 @@ async fn what_is_inside_is_refused_unless_it_is_named() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn no_answer_is_longer_than_a_payload() {
+async fn oversized_or_malformed_response_fails_the_attempt() {
     let site = Site::open(|seen, _| match seen.target.as_str() {
         "/announced" => site::text(200, &"x".repeat((2 << 20) + 1)),
         "/endless" => Reply::Endless,
@@ -293,7 +293,7 @@ async fn no_answer_is_longer_than_a_payload() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn no_answer_in_time_is_unknown_and_frees_the_connection() {
+async fn timeout_has_an_unknown_outcome_and_closes_the_connection() {
     let site = Site::open(|_, _| Reply::Nothing).await;
     let orbit = Orbit::start(&[&site], &[("http_task.allow", "127.0.0.0/8")]).await;
     let state = orbit.call(json!({"method": "GET", "url": site.url("/"), "timeout": "50ms"})).await;
@@ -317,11 +317,11 @@ async fn no_answer_in_time_is_unknown_and_frees_the_connection() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_cancel_closes_the_connection_and_undoes_what_may_have_happened() {
+async fn cancel_closes_the_connection_and_compensates_the_request() {
     let site =
         Site::open(|seen, _| if seen.method == "PUT" { Reply::Nothing } else { site::text(200, "undone") }).await;
     let orbit = Orbit::start(&[&site], &[]).await;
-    // Its own time-out, which closes the connection too, is far beyond the patience of this test.
+    // The request's timeout would also close the connection, so it is far longer than the test's timeout.
     let request = json!({"method": "PUT", "url": site.url("/"), "timeout": "1h"});
     let id = orbit.begin("call", json!({"request": request})).await;
     site.until(|log| log.seen.len() == 1).await;
@@ -356,7 +356,7 @@ steps:
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_secret_goes_to_its_server_and_is_recorded_nowhere() {
+async fn secret_reaches_only_its_server_and_is_never_recorded() {
     const SECRET: &str = "Bearer k3y/of\"the+kingdom=";
     let elsewhere = Site::open(|seen, _| site::json(200, &json!(seen.headers).to_string())).await;
     let to = elsewhere.url("/");
@@ -417,7 +417,7 @@ async fn a_secret_goes_to_its_server_and_is_recorded_nowhere() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_node_that_does_not_send_says_so() {
+async fn disabled_http_task_fails_without_sending() {
     let site = Site::open(|_, _| site::text(200, "")).await;
     for settings in [&[("http_task.enabled", "false")][..], &[("http_task.enabled", "")]] {
         let orbit = Orbit::start(&[&site], settings).await;
@@ -429,9 +429,9 @@ async fn a_node_that_does_not_send_says_so() {
     assert_eq!(site.seen().len(), 0);
 }
 
-/// The session of the node stands in every history: nobody else speaks for it.
+/// The built-in worker's session id is visible in histories, so knowing it must grant nothing.
 #[tokio::test(flavor = "multi_thread")]
-async fn nobody_takes_the_place_of_the_node() {
+async fn external_worker_cannot_impersonate_the_built_in_worker() {
     let site = Site::open(|_, _| Reply::Nothing).await;
     let orbit = Orbit::start(&[&site], &[]).await;
     let id = orbit.begin("call", json!({"request": get(site.url("/"))})).await;
@@ -462,9 +462,9 @@ async fn nobody_takes_the_place_of_the_node() {
     orbit.stop().await;
 }
 
-/// A worker that shows no sign of life loses its task; the node shows that it lives while it waits.
+/// The built-in worker sends task heartbeats while it waits for a response.
 #[tokio::test(flavor = "multi_thread")]
-async fn a_request_that_takes_long_is_no_silence() {
+async fn slow_request_does_not_hit_the_heartbeat_timeout() {
     let site = Site::open(|_, _| Reply::Nothing).await;
     let orbit = Orbit::start(&[&site], &[]).await;
     let patient = CALL.replace("name: call", "name: patient").replace("max_attempts: 3", "max_attempts: 1");
@@ -475,9 +475,9 @@ async fn a_request_that_takes_long_is_no_silence() {
     orbit.stop().await;
 }
 
-/// A node that goes away waits for a moment, then leaves the request to whoever comes.
+/// A stopping node waits briefly for its requests, and then requeues them.
 #[tokio::test(flavor = "multi_thread")]
-async fn a_node_that_stops_gives_its_requests_back() {
+async fn stopping_node_requeues_its_requests() {
     let site = Site::open(|_, number| if number == 1 { Reply::Nothing } else { site::text(200, "again") }).await;
     let orbit = Orbit::start(&[&site], &[]).await;
     let id = orbit.begin("call", json!({"request": get(site.url("/"))})).await;

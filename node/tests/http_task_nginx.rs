@@ -131,7 +131,7 @@ async fn a_chunked_response_is_read_and_a_truncated_one_fails() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_pooled_connection_that_closes_costs_no_attempt() {
+async fn closed_pooled_connection_does_not_use_up_an_attempt() {
     let Some(nginx) = Fixture::start().await else { return };
     for method in ["GET", "POST"] {
         nginx.response("GET", "/echo").await;

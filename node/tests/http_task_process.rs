@@ -1,4 +1,4 @@
-//! `orbit.http.request` in a process of its own: one that is killed in the middle, and one that trusts a certificate.
+//! `orbit.http.request` in a separate node process: a kill during a request, and trusted certificates.
 
 use std::io::{BufRead, BufReader};
 use std::net::SocketAddr;
@@ -19,7 +19,7 @@ steps: [{id: get, task: orbit.http.request, input: '${input.request}', retry: {m
 result: ${steps.get.output}
 ";
 
-/// `orbit dev` and where it listens.
+/// An `orbit dev` process and its address.
 struct Dev {
     child: Child,
     http: SocketAddr,
@@ -30,7 +30,7 @@ impl Dev {
     fn start(dir: &Path, flags: &[(&str, &str)], variables: &[(&str, &Path)]) -> Self {
         let mut command = Command::new(env!("CARGO_BIN_EXE_orbit"));
         command.env_clear().arg("dev").stdin(Stdio::null()).stdout(Stdio::piped());
-        // A file, because a pipe that nobody reads would stop the node.
+        // Log to a file, because an unread pipe would block the node.
         let log = std::fs::File::create(dir.join("log")).unwrap();
         command.stderr(log);
         command.args(["--data-dir".as_ref(), dir.join("data").as_os_str()]).args(["--cluster-shards", "2"]);
@@ -49,7 +49,7 @@ impl Dev {
         Self { child, http, log: dir.join("log") }
     }
 
-    /// Ends it without a word, and says what it had logged.
+    /// Kills the process and returns its log.
     fn kill(mut self) -> String {
         self.child.kill().unwrap();
         self.child.wait().unwrap();
@@ -80,14 +80,14 @@ impl Dev {
     }
 }
 
-/// Node lost under a built-in (L5): the same attempt, the same key, `redelivery`; at once, without a time-out between.
+/// The redelivery keeps its attempt number and does not wait for a timeout (language L5).
 #[tokio::test(flavor = "multi_thread")]
-async fn a_request_that_a_killed_node_had_sent_is_sent_again_with_the_same_key() {
+async fn request_of_a_killed_node_is_resent_with_the_same_key() {
     let site = Site::open(|_, number| if number == 1 { Reply::Nothing } else { site::text(200, "again") }).await;
     let dir = tempfile::tempdir().unwrap();
     std::fs::write(dir.path().join("kingdom"), "Bearer k3y-of-the-kingdom").unwrap();
     let allow = site.address.to_string();
-    // Longer than any test has patience: nothing is taken back because a session was silent.
+    // The session timeout outlasts the test, so it cannot be what requeues the task.
     let flags = [
         ("--http-task-allow", &*allow),
         ("--http-task-secrets-dir", dir.path().to_str().unwrap()),
@@ -121,7 +121,7 @@ async fn a_request_that_a_killed_node_had_sent_is_sent_again_with_the_same_key()
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_certificate_that_the_machine_trusts_is_trusted_and_no_other() {
+async fn https_accepts_only_certificates_that_the_system_trusts() {
     let dir = tempfile::tempdir().unwrap();
     let certified = rcgen::generate_simple_self_signed(vec!["localhost".to_owned()]).unwrap();
     let (cert, roots) = (certified.cert.der().clone(), dir.path().join("roots.pem"));
@@ -135,7 +135,7 @@ async fn a_certificate_that_the_machine_trusts_is_trusted_and_no_other() {
     let port = listener.local_addr().unwrap().port();
     tokio::spawn(async move {
         while let Ok((stream, _)) = listener.accept().await {
-            // A client that does not trust us ends the handshake.
+            // A client that does not trust the certificate aborts the handshake.
             let Ok(mut stream) = acceptor.accept(stream).await else { continue };
             let mut head = [0; 4_096];
             let _ = stream.read(&mut head).await;

@@ -1,4 +1,4 @@
-//! Executions found by their attributes, acted on together, and removed: through HTTP and gRPC.
+//! Attribute search, batches, deletion and retention, over HTTP and gRPC.
 
 use std::collections::BTreeMap;
 use std::io::{self, Write};
@@ -23,7 +23,7 @@ steps: [{id: wait, await: {signal: go}}]
 result: {told: '${steps.wait.output}'}
 ";
 
-/// `a0`, `a1`, … of ann, one of bob.
+/// Starts a node with `count` waiting executions for ann (`a0`, `a1`, …) and one for bob (`b0`).
 async fn waiters(settings: &[(&'static str, &str)], count: usize) -> Node {
     let node = Node::start_with(settings).await;
     let deployed = node.ask(Ask::new("POST", "/v1/workflows").body("application/yaml", DOCUMENT)).await;
@@ -57,7 +57,7 @@ async fn begin(node: &Node, batch: &Value) -> String {
     started["batch_id"].as_str().unwrap().to_owned()
 }
 
-/// The state of a batch once it is done.
+/// Waits until a batch is done, and returns its state.
 async fn done(node: &Node, id: &str) -> Value {
     let look = async {
         loop {
@@ -80,7 +80,7 @@ async fn executions_are_found_by_their_attributes() {
     assert_eq!(ids(&page), ["a1"]);
     assert_eq!(page["executions"][0]["attributes"], json!({"n": 1, "who": "ann"}));
     assert_eq!((count(&node, "attr.who=ann").await, count(&node, "attr.who=").await), (3, 0));
-    // From page to page; a cursor of other attributes is refused.
+    // Follow the cursor. It is rejected with a different filter.
     let first = get(&node, "/v1/executions?attr.who=ann&limit=2").await;
     let cursor = first["next_cursor"].as_str().unwrap();
     let second = get(&node, &format!("/v1/executions?attr.who=ann&limit=2&cursor={cursor}")).await;
@@ -99,7 +99,7 @@ async fn executions_are_found_by_their_attributes() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_batch_acts_on_all_that_fit_and_on_no_other() {
+async fn batch_acts_only_on_matching_executions() {
     let node = waiters(&[], 5).await;
     let filter = json!({"attr.who": "ann"});
     let trial = json!({"filter": filter, "action": "cancel", "dry_run": true});
@@ -113,7 +113,7 @@ async fn a_batch_acts_on_all_that_fit_and_on_no_other() {
     let id = begin(&node, &json!({"filter": {"status": "paused"}, "action": "resume"})).await;
     assert_eq!(done(&node, &id).await["done"], 5);
 
-    // Those that cannot be signalled any more are named.
+    // The batch lists the executions that can no longer be signalled.
     assert_eq!(post(&node, "/v1/executions/a0/cancel", &json!({"force": true})).await.0, 200);
     let signal = json!({"filter": filter, "action": "signal", "signal": "go", "payload": {"n": 7}});
     let state = done(&node, &begin(&node, &signal).await).await;
@@ -133,7 +133,7 @@ async fn a_batch_acts_on_all_that_fit_and_on_no_other() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_batch_can_be_stopped() {
-    // After fifty at once it rests for fifty seconds.
+    // The batch handles fifty executions at once, and then pauses for fifty seconds.
     let node = waiters(&[("limits.batch_rate", "1")], 60).await;
     let id = begin(&node, &json!({"filter": {"attr.who": "ann"}, "action": "pause"})).await;
     let look = async { while get(&node, &format!("/v1/batches/{id}")).await["done"] != 50 {} };
@@ -158,7 +158,7 @@ async fn finished(clients: &mut OrbitServiceClient<Channel>, id: &str) -> Batch 
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn the_same_over_grpc() {
+async fn batches_and_deletes_work_over_grpc() {
     let node = waiters(&[], 3).await;
     let mut clients = OrbitServiceClient::new(node.grpc().await);
     let filter = ExecutionFilter {
@@ -202,7 +202,7 @@ async fn the_same_over_grpc() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn what_is_over_goes_after_its_retention() {
+async fn finished_execution_is_deleted_after_its_retention() {
     let node = waiters(&[("retention", "1s")], 1).await;
     assert_eq!(post(&node, "/v1/executions/a0/cancel", &json!({})).await.0, 200);
     let removed = async {
@@ -214,9 +214,9 @@ async fn what_is_over_goes_after_its_retention() {
     node.server.stop().await.unwrap();
 }
 
-/// A history that is full ends its execution, so whoever runs the node hears of it long before.
+/// A full history ends its execution, so the metric warns operators well before that.
 #[tokio::test(flavor = "multi_thread")]
-async fn a_history_that_grows_long_is_counted_once() {
+async fn long_history_is_counted_once() {
     let node = waiters(&[], 1).await;
     let document = "{name: hoarder, version: 1.0.0, signals: {more: {type: string}, go: {}}, \
                     steps: [{id: wait, await: {signal: go}}]}";
@@ -234,7 +234,7 @@ async fn a_history_that_grows_long_is_counted_once() {
     node.server.stop().await.unwrap();
 }
 
-/// What the nodes of this process log for the audit.
+/// The audit log of all nodes in this process.
 static LOG: Mutex<Vec<u8>> = Mutex::new(Vec::new());
 
 struct Log;
@@ -250,7 +250,7 @@ impl Write for Log {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn who_changes_what_is_written_down() {
+async fn deletes_forced_cancels_and_batches_are_audited() {
     let filter = tracing_subscriber::EnvFilter::new("off,orbit::audit=info");
     tracing_subscriber::fmt().json().flatten_event(true).with_env_filter(filter).with_writer(|| Log).init();
     let node = waiters(&[], 3).await;
@@ -264,7 +264,7 @@ async fn who_changes_what_is_written_down() {
     node.server.stop().await.unwrap();
     let text = String::from_utf8(LOG.lock().unwrap().clone()).unwrap();
     let lines: Vec<Value> = text.lines().map(|line| serde_json::from_str(line).unwrap()).collect();
-    // Other tests of this file write as well.
+    // Other tests in this process write to the same log.
     let line = |action: &str, field: &str, id: &str| {
         let of = lines.iter().filter(|line| line["action"] == action && line[field] == id);
         let of: Vec<_> = of.filter(|line| line["outcome"] != "NOT_FOUND").collect();

@@ -1,5 +1,5 @@
-//! The OpenAPI document is true: every route is in it and no other, every answer of a node has the shape that stands
-//! there, and every body takes the fields that stand there.
+//! The OpenAPI document matches the node: it has exactly the node's routes, every response fits its schema, and every
+//! request body accepts the documented fields.
 
 use std::collections::BTreeSet;
 
@@ -24,14 +24,14 @@ steps:
   - {id: charge, task: pay.charge, timeout: 1h, heartbeat_timeout: 1h, retry: {max_attempts: 2, initial_delay: 10ms}}
 ";
 
-/// A node, its document, and the successes that were seen of all that stand there.
+/// A node, its OpenAPI document, and the documented success responses seen so far.
 struct Held {
     node: Node,
     document: Value,
     seen: BTreeSet<(String, String)>,
 }
 
-/// Forbids what is not named, so that a field of an answer that stands nowhere is found.
+/// Forbids additional properties, so that an undocumented response field fails validation.
 fn close(shape: &mut Value) {
     match shape {
         Value::Object(members) => {
@@ -59,7 +59,7 @@ impl Held {
         jsonschema::options().with_draft(Draft::Draft202012).build(&root).unwrap()
     }
 
-    /// Asks, and holds question and answer against the document.
+    /// Sends a request, and validates it and its response against the document.
     async fn ask(&mut self, method: &str, path: &str, target: &str, body: Option<Value>) -> Answer {
         let ask = Ask::new(method, target);
         let ask = body.as_ref().map_or(ask.clone(), |body| ask.json(&body.to_string()));
@@ -102,7 +102,7 @@ impl Held {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn every_route_answers_in_the_shapes_that_stand_there() {
+async fn responses_match_their_documented_schemas() {
     let mut held = Held::new().await;
     workflows(&mut held).await;
     let start = json!({"workflow": "order", "version": "1.0.0", "execution_id": "o-1", "input": {}, "priority": 2});
@@ -131,7 +131,7 @@ async fn every_route_answers_in_the_shapes_that_stand_there() {
 async fn nodes(held: &mut Held) {
     held.post("/v1/cluster/init", json!({})).await;
     held.post("/v1/admin/check", json!({"shard": 0})).await;
-    // One that was given a number and never came.
+    // Join a node that gets an id but never starts.
     let (seed, nowhere) = (held.node.server.addresses.peer.to_string(), PeerAddress("127.0.0.1:1".to_owned()));
     let (seed, knows) = (PeerAddress(seed), orbit_actors::format::knows());
     let joined = membership::join(&GrpcTransport, &seed, "ghost", &nowhere, Uuid::from_u128(7), knows).await;
@@ -165,7 +165,7 @@ async fn workflows(held: &mut Held) {
         .map(|name| json!({"name": name, "version": "1.0.0", "steps": [{"id": "s", "sleep": "1h"}]}))
         .into_iter()
         .collect();
-    // A body of JSON is one document; several are YAML.
+    // A JSON body holds one document. Several documents need YAML.
     held.post("/v1/workflows?form=list", two[0].clone()).await;
     held.post("/v1/workflows?form=list", two[0].clone()).await;
     let several = held.node.ask(deploy(&format!("{}\n---\n{}\n", two[0], two[1]))).await;
@@ -280,7 +280,7 @@ async fn many(held: &mut Held) {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn every_route_its_parameters_and_its_fields_stand_there_and_no_others() {
+async fn documented_routes_parameters_and_fields_match_the_node() {
     let held = Held::new().await;
     let paths = held.document["paths"].as_object().unwrap();
     assert_eq!(paths.values().map(|methods| methods.as_object().unwrap().len()).sum::<usize>(), ROUTES.len());
@@ -297,7 +297,7 @@ async fn every_route_its_parameters_and_its_fields_stand_there_and_no_others() {
         let refer = |parameter| resolve(&held.document, parameter);
         let parameters = described["parameters"].as_array().into_iter().flatten().map(refer);
         let query: BTreeSet<_> = parameters.filter(|p| p["in"] == "query").map(|p| text(&p["name"])).collect();
-        // A filter has a limit that a count refuses.
+        // The count route parses `limit` and `cursor` as part of the filter, but rejects them.
         let known: BTreeSet<_> = match route.path {
             "/v1/executions:count" => known.into_iter().filter(|name| name != "limit" && name != "cursor").collect(),
             _ => known,
@@ -313,7 +313,7 @@ async fn every_route_its_parameters_and_its_fields_stand_there_and_no_others() {
                 let answer = held.node.ask(Ask::new(route.method, &target).json("{\"colour\": 1}")).await;
                 assert_eq!(fields(shape), named(&answer), "{what}");
             }
-            // Unknown fields are ignored there; but the fields are those of gRPC.
+            // Worker routes ignore unknown fields, so compare with the gRPC message instead.
             BodyKind::WorkerJson => {
                 let name = shape["$ref"].as_str().unwrap().rsplit('/').next().unwrap();
                 let file = set.file.iter().find(|file| file.package() == "orbit.worker.v1").unwrap();
@@ -335,7 +335,7 @@ fn text(value: &Value) -> String {
     value.as_str().unwrap().to_owned()
 }
 
-/// What a refusal says is known: "expected `a` or `b`", "expected one of `a`, `b`".
+/// The names that an error message lists, as in "expected `a` or `b`" or "expected one of `a`, `b`".
 fn named(answer: &Answer) -> BTreeSet<String> {
     assert_eq!(answer.status, 400, "{}", answer.text());
     let message = answer.json()["error"]["message"].clone();

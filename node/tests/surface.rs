@@ -1,4 +1,4 @@
-//! Work done through every surface: a document becomes an execution, its tasks reach workers, results come back.
+//! End-to-end tests over HTTP and gRPC: deploy a workflow, start it, dispatch its tasks and collect the results.
 
 use std::time::Duration;
 
@@ -30,7 +30,7 @@ steps:
 result: '${steps.charge.output}'
 ";
 
-/// Beyond what a double holds.
+/// An integer that a double cannot represent.
 const BIG: &str = "9007199254740993";
 
 async fn post(node: &Node, path: &str, body: &Value) -> (u16, Value) {
@@ -67,7 +67,7 @@ async fn poll(node: &Node, session: &str, wait_ms: u64) -> Option<Value> {
     (status == 200).then_some(task)
 }
 
-/// Waits until so many requests beside this one are under way.
+/// Waits until `requests` requests are in flight, not counting the request for the metrics.
 async fn arrived(node: &Node, requests: usize) {
     let wanted = format!("orbit_http_requests_under_way {}\n", requests + 1);
     let look = async { while !node.ask(Ask::new("GET", "/v1/metrics")).await.text().contains(&wanted) {} };
@@ -75,7 +75,7 @@ async fn arrived(node: &Node, requests: usize) {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn over_http() {
+async fn workflow_runs_end_to_end_over_http() {
     let node = Node::start().await;
     deploy(&node).await;
     let again = node.ask(Ask::new("POST", "/v1/workflows").body("application/yaml", DOCUMENT)).await;
@@ -139,7 +139,7 @@ async fn over_http() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_worker_that_hangs_up_in_a_poll_takes_no_task_along() {
+async fn abandoned_poll_takes_no_task() {
     let node = Node::start().await;
     deploy(&node).await;
     let (gone, stays) = (register(&node, "gone").await, register(&node, "stays").await);
@@ -160,7 +160,7 @@ async fn a_worker_that_hangs_up_in_a_poll_takes_no_task_along() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn whoever_waits_is_answered_when_the_node_goes_away() {
+async fn waiting_requests_get_a_response_at_shutdown() {
     let node = Node::start().await;
     deploy(&node).await;
     post(&node, "/v1/executions", &json!({"workflow": "order", "execution_id": "o", "input": {"n": 1}})).await;
@@ -211,7 +211,7 @@ fn success(token: &str, output: &str) -> workers::Result {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn over_grpc() {
+async fn workflow_runs_end_to_end_over_grpc() {
     let node = Node::start().await;
     let mut clients = OrbitServiceClient::new(node.grpc().await);
     let source = RegisterWorkflowsRequest { source: DOCUMENT.into(), format: "yaml".into() };
@@ -241,7 +241,7 @@ async fn over_grpc() {
         let results = message.tasks.iter().map(|task| success(&task.token, std::str::from_utf8(&task.input).unwrap()));
         let results: Vec<_> = results.collect();
         done += results.len();
-        // A slot for each result, in the same message: the next task rides on the commit.
+        // Offer a slot with each result, so that the next dispatch can share the result's commit.
         let slots = results.len() as u32;
         let life = TaskHeartbeatRequest { token: tokens.first().cloned().unwrap_or_default(), details: None };
         let heartbeat = Some(Tokens { tokens: tokens.clone() });
@@ -267,7 +267,7 @@ async fn over_grpc() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_stream_that_breaks_gives_back_what_it_had_not_received() {
+async fn broken_stream_requeues_tasks_without_a_receipt() {
     let node = Node::start().await;
     deploy(&node).await;
     let first = WorkerMessage { hello: Some(hello()), slots: 1, ..WorkerMessage::default() };
@@ -284,7 +284,7 @@ async fn a_stream_that_breaks_gives_back_what_it_had_not_received() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_stream_begins_with_a_hello_and_has_one_only() {
+async fn stream_needs_exactly_one_hello_at_its_start() {
     let node = Node::start().await;
     let mut client = WorkerServiceClient::new(node.grpc().await);
     let none = client.work(tokio_stream::iter([WorkerMessage { slots: 1, ..WorkerMessage::default() }])).await;
@@ -304,7 +304,7 @@ async fn a_stream_begins_with_a_hello_and_has_one_only() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_stream_hears_that_the_node_goes_away() {
+async fn stream_receives_drain_at_shutdown() {
     let node = Node::start().await;
     let first = WorkerMessage { hello: Some(hello()), slots: 1, ..WorkerMessage::default() };
     let (sender, mut stream) = open(&node, first).await;

@@ -1,4 +1,4 @@
-//! A client reaches only its own workflows.
+//! Client scopes: a client can access only its own workflows.
 
 use orbit_node::gateway::http::route::ROUTES;
 use orbit_proto::api::GetExecutionRequest;
@@ -19,7 +19,7 @@ fn with_executions() -> NodeProcess {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn every_route_of_an_execution_checks_its_workflow() {
+async fn execution_routes_check_the_workflow_scope() {
     let node = with_executions();
     for route in ROUTES.iter().filter(|route| route.path.starts_with("/v1/executions/{id}")) {
         let body = if route.path.ends_with(":start") { json!({"workflow": "shop-a"}) } else { Value::Null };
@@ -99,7 +99,7 @@ fn a_client_deploys_only_documents_within_its_scope() {
 }
 
 #[test]
-fn a_source_does_not_reveal_the_documents_beside_it() {
+fn workflow_source_hides_other_documents_of_the_same_file() {
     let node = with_executions();
     let source = format!("---\n{}\n---\n{}", document("shop-c"), document("payroll"));
     let deploy = super::request("admin", "POST /v1/workflows", Value::Null).body("application/yaml", source);

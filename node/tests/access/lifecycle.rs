@@ -24,7 +24,7 @@ fn audit(node: &NodeProcess) -> Vec<Value> {
 }
 
 #[test]
-fn incomplete_settings_stop_the_node_instead_of_leaving_it_open() {
+fn incomplete_auth_settings_stop_the_node() {
     let node = unstarted("[[admin]]");
     node.write("empty", "\n");
     for (settings, cause) in [

@@ -1,4 +1,4 @@
-//! Every route and method with every caller, against the table in the manual.
+//! Tests every route and method with every kind of caller against `docs/permissions.md`.
 
 use orbit_node::gateway::http::route::ROUTES;
 use serde_json::{Value, json};
@@ -7,7 +7,7 @@ use super::{SETTINGS, bearer, call, channel, entry, request, secured, unstarted}
 use crate::process::eventually;
 use crate::support::{frame, raw_call};
 
-/// Each has a client of the same name.
+/// Each action has a client with the same name that may perform only that action.
 const ACTIONS: [&str; 12] =
     ["start", "read", "list", "signal", "query", "cancel", "pause", "redrive", "delete", "deploy", "inspect", "*"];
 

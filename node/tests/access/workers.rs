@@ -17,7 +17,7 @@ fn identities() -> String {
 }
 
 #[test]
-fn an_identity_cannot_act_for_another() {
+fn worker_identity_cannot_act_for_another() {
     let node = secured(&identities());
     let mut java = registration("packer", "shop-a");
     java["runtime"] = json!("java");
@@ -43,7 +43,7 @@ fn an_identity_cannot_act_for_another() {
     assert_eq!(call(&node, "teller", "POST /v1/tasks/complete", task).json()["accepted"], true);
     assert_eq!(get(&node, "admin", "/v1/executions/e").json()["status"], "COMPLETED");
 
-    // Only the owner resumes a session, even where the node has forgotten it.
+    // Only its owner can resume a session, even after the node has forgotten it.
     call(&node, "teller", "POST /v1/workers/unregister", session.clone());
     for (worker, task) in [("packer", "shop-a"), ("teller", "bank")] {
         let mut body = registration(worker, task);
@@ -53,7 +53,7 @@ fn an_identity_cannot_act_for_another() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn revoking_or_narrowing_ends_open_polls_and_streams() {
+async fn revoked_or_narrowed_credential_ends_open_polls_and_streams() {
     let node = secured(&identities());
     let poll = |caller: &str, task| {
         let mut session = call(&node, caller, REGISTER, registration(caller, task)).json();

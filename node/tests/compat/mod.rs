@@ -1,16 +1,16 @@
-//! What releases have left, `compat/<version>`: this version opens each store, finds in it what was there, and brings
-//! to an end what was under way.
+//! Compatibility with the data of each release, in `compat/<version>`. This version opens each store, reads its
+//! contents and finishes its open executions.
 //!
 //! ```text
-//! compat/<version>/commit            what made it
-//!                  descriptor.binpb  the .proto files (held against today's in orbit-proto)
-//!                  histories/        <execution>.<run>.jsonl, beside the documents (decided again in orbit-workflow)
-//!                  states/           what `show` said of executions that were over
-//!                  store/            the data directory of a node that was stopped
+//! compat/<version>/commit            the commit that wrote the directory
+//!                  descriptor.binpb  the .proto files, which orbit-proto compares with the current ones
+//!                  histories/        <execution>.<run>.jsonl and their documents, which orbit-workflow replays
+//!                  states/           the responses to `show` for finished executions
+//!                  store/            the data directory of a stopped node
 //! ```
 //!
-//! `scripts/compat` makes the directory of the version in Cargo.toml, once, when it is released. What is there is never
-//! changed.
+//! `scripts/compat` writes the directory for the version in Cargo.toml once, at its release. It never changes
+//! afterwards.
 
 mod stories;
 
@@ -35,15 +35,15 @@ use uuid::Uuid;
 
 use crate::support::{Ask, Node, PATIENCE, config};
 
-/// Sessions are lost soon, so that what a worker held is free soon.
+/// Sessions time out quickly, so that the tasks of a lost worker are soon requeued.
 const SETTINGS: [(&str, &str); 4] = [
     ("cluster.shards", "4"),
     ("limits.heartbeat_interval_ms", "500"),
     ("limits.session_timeout_ms", "2000"),
-    // What a release left is to be found for years.
+    // Released stores must keep their finished executions for years.
     ("retention", "36500d"),
 ];
-/// How long until everything that is to end has ended; some wait for half a minute.
+/// Timeout for all executions to finish. Some of them wait for half a minute.
 const UNTIL_ALL_END: Duration = Duration::from_secs(120);
 
 fn compat() -> PathBuf {
@@ -56,7 +56,7 @@ async fn open(dir: TempDir) -> Node {
     Node { server, dir }
 }
 
-/// A history with the bytes as they are.
+/// The events of a run, as raw JSON.
 async fn history(node: &Node, id: &str, run: u64) -> Vec<String> {
     #[derive(serde::Deserialize)]
     struct Page {
@@ -80,7 +80,7 @@ async fn ids(node: &Node) -> Vec<String> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn every_store_that_a_release_left_is_opened_and_goes_on() {
+async fn released_stores_open_and_finish_their_executions() {
     let mut versions: Vec<_> = fs::read_dir(compat()).unwrap().map(|entry| entry.unwrap().path()).collect();
     versions.sort();
     for version in versions {
@@ -101,7 +101,7 @@ async fn every_store_that_a_release_left_is_opened_and_goes_on() {
     }
 }
 
-/// The record of the cluster as it lies in the data, and whether any node has a row. Tables 34 and 35 of group 0.
+/// The raw cluster record and the number of node rows, from tables 34 and 35 of group 0.
 fn record_and_nodes(dir: &TempDir) -> (Bytes, usize) {
     let state = Storage::open(&dir.path().join("data"), None).unwrap().state;
     let row = |table: u8| vec![0, 0, table, 0, 0];
@@ -116,9 +116,9 @@ fn record_and_nodes(dir: &TempDir) -> (Bytes, usize) {
     (state.get(&row(34)).unwrap().expect("the record of the cluster"), nodes)
 }
 
-/// 0.2.0 refuses a record that begins with another byte than 01, and knows no rows of nodes.
+/// Version 0.2.0 rejects a cluster record whose first byte is not 01, and does not support node rows.
 #[tokio::test(flavor = "multi_thread")]
-async fn a_store_of_0_2_0_stays_one_until_its_format_is_raised() {
+async fn store_of_0_2_0_keeps_its_format_until_it_is_upgraded() {
     let dir = tempfile::tempdir().unwrap();
     copy(&compat().join("0.2.0/store"), &dir.path().join("data"));
     let (before, _) = record_and_nodes(&dir);
@@ -178,7 +178,7 @@ async fn finds_what_was_there(node: &Node, version: &Path) {
     }
 }
 
-/// Names of signals are known, executions are found by their attributes, what an operator left is taken up.
+/// Checks signal deduplication and attribute search, and continues the paused and suspended executions.
 async fn goes_on_since_0_2(node: &Node) {
     let again = signal(node, "box-b", 2).await;
     let history = get(node, "/v1/executions/box-b/history").await;
@@ -192,7 +192,7 @@ async fn goes_on_since_0_2(node: &Node) {
     let parked = get(node, "/v1/executions?attention=true").await;
     assert_eq!(parked["executions"][0]["execution_id"], "box-parked", "{parked}");
     post(node, "/v1/executions/box-parked/redrive", &json!({"action": "resolve", "output": 1})).await;
-    // `family-midway` adds the third.
+    // `family-midway` sends the third signal later.
     assert_eq!(get(node, "/v1/executions/box-b/queries/sum").await["value"], 0);
 }
 
@@ -207,7 +207,7 @@ async fn goes_on_since_0_6(node: &Node) {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_store_of_0_5_0_accepts_expression_extensions_once_its_format_is_raised() {
+async fn store_of_0_5_0_accepts_expression_extensions_after_a_format_upgrade() {
     let dir = tempfile::tempdir().unwrap();
     copy(&compat().join("0.5.0/store"), &dir.path().join("data"));
     let node = open(dir).await;
@@ -269,9 +269,9 @@ fn copy(from: &Path, to: &Path) {
     }
 }
 
-/// The stories end as told in a node of today as well, and leave what a release leaves; `ORBIT_COMPAT` is where to.
+/// Runs the scenarios on this version and writes a release's directory, to `ORBIT_COMPAT` if that is set.
 #[tokio::test(flavor = "multi_thread")]
-async fn a_release_leaves_what_it_made() {
+async fn current_version_writes_usable_release_data() {
     let kept = tempfile::tempdir().unwrap();
     let target = std::env::var_os("ORBIT_COMPAT").map_or_else(|| kept.path().to_owned(), PathBuf::from);
     let dir = tempfile::tempdir().unwrap();
@@ -299,11 +299,11 @@ async fn a_release_leaves_what_it_made() {
     fs::write(target.join("descriptor.binpb"), orbit_proto::DESCRIPTORS).unwrap();
     let Node { server, dir } = node;
     server.stop().await.unwrap();
-    // Opened again, the stores turn their logs into tables: a later version must read both.
+    // Reopening flushes the stores' write-ahead logs into tables. A later version must read both.
     let Node { server, dir } = open(dir).await;
     server.stop().await.unwrap();
     copy(&dir.path().join("data"), &target.join("store"));
-    // What was left is what a later version finds.
+    // Run the checks that a later version will run on this data.
     let node = open(dir).await;
     goes_on_since_0_2(&node).await;
     goes_on_since_0_6(&node).await;

@@ -1,4 +1,4 @@
-//! The executions of which a release leaves the stored form: some are over, the others stop in the middle.
+//! The executions that each release stores in `compat/`. Some are finished, and the others are still open.
 
 use std::collections::BTreeMap;
 
@@ -21,7 +21,7 @@ pub const DOCUMENTS: [(&str, &str); 6] = [
 
 const DAY_MS: u64 = 86_400_000;
 
-/// What a worker does with a task.
+/// The worker's response to a task.
 enum Act {
     Complete,
     Refuse(&'static str),
@@ -29,7 +29,7 @@ enum Act {
     Hold,
 }
 
-/// A worker of every task, over HTTP.
+/// An HTTP worker for all tasks.
 pub struct Worker {
     session: String,
 }
@@ -44,7 +44,7 @@ impl Worker {
         Self { session: answer["worker_session_id"].as_str().unwrap().to_owned() }
     }
 
-    /// Does as `act` says until nothing comes any more.
+    /// Handles tasks as `act` decides, until a poll returns none.
     async fn work(&self, node: &Node, act: impl Fn(&str, &str, &str) -> Act) {
         while let Some(task) = self.poll(node, 300).await {
             let word = |name: &str| task[name].as_str().unwrap();
@@ -62,7 +62,7 @@ impl Worker {
         }
     }
 
-    /// Completes everything that comes.
+    /// Completes all available tasks.
     pub async fn finish(&self, node: &Node) {
         self.work(node, |_, _, _| Act::Complete).await;
     }
@@ -80,7 +80,7 @@ impl Worker {
     }
 }
 
-/// Deploys and plays everything.
+/// Deploys the documents and runs all scenarios.
 pub async fn play(node: &Node) {
     for (_, document) in DOCUMENTS {
         let deployed = node.ask(Ask::new("POST", "/v1/workflows").body("application/yaml", document)).await;
@@ -110,7 +110,7 @@ pub async fn since_0_6(node: &Node) {
     start(node, "invoice", "invoice-open", input).await;
 }
 
-/// Children, signals and their names, attributes, an operator's work: some of it over, some in the middle.
+/// Finished and open executions with the features of 0.2.0: children, signals, attributes, pause and suspension.
 async fn since_0_2(node: &Node, worker: &Worker) {
     for id in ["box-a", "box-b", "box-paused", "box-parked"] {
         start(node, "box", id, json!({})).await;
@@ -131,7 +131,7 @@ async fn since_0_2(node: &Node, worker: &Worker) {
     post(node, "/v1/executions/family-stopped/cancel", &json!({"reason": "in the middle"})).await;
 }
 
-/// A signal whose name says which it is.
+/// Sends signal number `n`, with a deduplication id derived from it.
 pub async fn signal(node: &Node, id: &str, n: u64) -> Value {
     post(node, &format!("/v1/executions/{id}/signals/add?dedup_id=n{n}"), &json!({"n": n})).await
 }
@@ -153,7 +153,7 @@ fn story(execution: &str, task: &str, step: &str) -> Act {
     }
 }
 
-/// How each is to end once a worker does everything and time has come; those that are not here go on.
+/// The final status of each execution, once all tasks complete and its timers fire. Unlisted ones keep running.
 pub fn ends() -> BTreeMap<&'static str, &'static str> {
     [
         ("order-done", "COMPLETED"),
@@ -170,7 +170,7 @@ pub fn ends() -> BTreeMap<&'static str, &'static str> {
     .into()
 }
 
-/// … and those that came with 0.2.0, after what [`super::goes_on_since_0_2`] does.
+/// The final statuses of the executions added in 0.2.0, after [`super::goes_on_since_0_2`].
 pub fn ends_since_0_2() -> BTreeMap<&'static str, &'static str> {
     [
         ("family-done", "COMPLETED"),
@@ -185,7 +185,7 @@ pub fn ends_since_0_2() -> BTreeMap<&'static str, &'static str> {
     .into()
 }
 
-/// Those that are over when the store is left.
+/// The executions that are finished when the store is written.
 pub const OVER: [&str; 4] = ["order-done", "order-refused", "rounds-done", "tour-done"];
 
 pub async fn start(node: &Node, workflow: &str, id: &str, input: Value) -> Value {

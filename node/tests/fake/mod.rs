@@ -1,4 +1,4 @@
-//! A server that answers as a test says, and the binary called against it.
+//! A fake HTTP server with scripted responses, and helpers that run the binary against it.
 
 #![allow(dead_code, clippy::expect_used)]
 
@@ -12,23 +12,23 @@ use axum::http::StatusCode;
 use axum::response::Response;
 use tokio::runtime::Runtime;
 
-/// A request as the server saw it.
+/// A received request.
 #[derive(Clone, Debug)]
 pub struct Seen {
     pub method: String,
-    /// With its query.
+    /// Path and query string.
     pub path: String,
     pub body: String,
     pub authorization: String,
     pub media_type: String,
-    /// How many requests to this path came before.
+    /// Number of earlier requests to this path.
     pub before: usize,
 }
 
-/// What it answers: the status and the body; `None` breaks the connection.
+/// Response status and body. `None` breaks the connection.
 pub type Answer = Option<(u16, String)>;
 
-/// A listening server; it ends when it is dropped.
+/// A listening server, which stops when dropped.
 pub struct Fake {
     pub address: SocketAddr,
     seen: Arc<Mutex<Vec<Seen>>>,
@@ -36,7 +36,7 @@ pub struct Fake {
 }
 
 impl Fake {
-    /// Serves answers.
+    /// Starts a server that responds with `answer`.
     pub fn new(answer: impl Fn(&Seen) -> Answer + Send + Sync + 'static) -> Self {
         let runtime = tokio::runtime::Builder::new_multi_thread().worker_threads(1).enable_all().build();
         let runtime = runtime.expect("a runtime");
@@ -46,7 +46,7 @@ impl Fake {
             let (list, answer) = (Arc::clone(&list), Arc::clone(&answer));
             async move {
                 let seen = record(request, &list).await;
-                // Answers may block until something happened.
+                // The callback may block.
                 let answered = tokio::task::spawn_blocking(move || answer(&seen)).await.expect("an answer");
                 respond(answered)
             }
@@ -58,17 +58,17 @@ impl Fake {
         Self { address, seen, _runtime: runtime }
     }
 
-    /// What came so far.
+    /// The requests received so far.
     pub fn seen(&self) -> Vec<Seen> {
         self.seen.lock().expect("a list").clone()
     }
 
-    /// What came to paths that begin like this.
+    /// The received requests whose path starts with `path`.
     pub fn seen_at(&self, path: &str) -> Vec<Seen> {
         self.seen().into_iter().filter(|seen| seen.path.starts_with(path)).collect()
     }
 
-    /// `orbit` with arguments, to be run against this server.
+    /// An `orbit` command that is addressed to this server.
     pub fn command(&self, arguments: &[&str]) -> Command {
         let mut command = orbit(arguments);
         command.env("ORBIT_ADDRESS", format!("http://{}", self.address));
@@ -101,7 +101,7 @@ async fn record(request: Request, list: &Mutex<Vec<Seen>>) -> Seen {
 
 fn respond(answer: Answer) -> Response {
     let Some((status, body)) = answer else {
-        // A body that fails before its first byte: the client sees a connection that breaks.
+        // The body fails before its first byte, so the client sees a broken connection.
         let broken = tokio_stream::once(Err::<String, _>(std::io::Error::other("broken")));
         return Response::builder().header("content-length", "9").body(Body::from_stream(broken)).expect("broken");
     };
@@ -109,7 +109,7 @@ fn respond(answer: Answer) -> Response {
     Response::builder().status(status).body(Body::from(body)).expect("a response")
 }
 
-/// `orbit` with arguments and none of the caller's settings.
+/// An `orbit` command that does not inherit an address or token.
 pub fn orbit(arguments: &[&str]) -> Command {
     let mut command = Command::new(env!("CARGO_BIN_EXE_orbit"));
     command.args(arguments).env_remove("ORBIT_ADDRESS").env_remove("ORBIT_TOKEN").stdin(Stdio::null());
@@ -133,12 +133,12 @@ impl Drop for Running {
     }
 }
 
-/// An error as nodes answer it.
+/// An error response in the node's format.
 pub fn refusal(status: u16, code: &str, message: &str) -> Answer {
     Some((status, format!(r#"{{"error":{{"code":"{code}","message":"{message}"}}}}"#)))
 }
 
-/// A success.
+/// A 200 response.
 pub fn ok(body: &str) -> Answer {
     Some((200, body.to_owned()))
 }

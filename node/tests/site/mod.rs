@@ -1,4 +1,4 @@
-//! A site on loopback that answers as it is told and remembers what it was asked, byte for byte.
+//! An HTTP server on loopback that sends scripted responses and records each request.
 #![allow(dead_code, clippy::unwrap_used, clippy::expect_used)]
 
 use std::collections::BTreeMap;
@@ -9,28 +9,28 @@ use tokio::io::{AsyncBufReadExt, AsyncReadExt, AsyncWriteExt, BufStream};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::watch;
 
-/// A request as it came.
+/// A received request.
 #[derive(Clone, Debug)]
 pub struct Seen {
     pub method: String,
     pub target: String,
     pub headers: BTreeMap<String, String>,
     pub body: String,
-    /// From which port it came: the connection.
+    /// The client's port, which identifies the connection.
     pub port: u16,
 }
 
-/// What is done about a request.
+/// The scripted response to a request.
 pub enum Reply {
     /// Status, headers, body.
     Answer(u16, Vec<(&'static str, String)>, Vec<u8>),
-    /// These bytes.
+    /// Sends raw bytes.
     Raw(Vec<u8>),
-    /// These bytes, and then the connection closes.
+    /// Sends raw bytes and closes the connection.
     Close(Vec<u8>),
-    /// Chunks without end.
+    /// Sends an endless chunked body.
     Endless,
-    /// Nothing, until the other side goes.
+    /// Sends nothing, and waits until the client disconnects.
     Nothing,
 }
 
@@ -54,11 +54,11 @@ pub fn redirect(status: u16, to: &str) -> Reply {
     Reply::Answer(status, vec![("location", to.to_owned())], Vec::new())
 }
 
-/// What has happened at the site so far.
+/// The site's record of requests and disconnects.
 #[derive(Clone, Debug, Default)]
 pub struct Log {
     pub seen: Vec<Seen>,
-    /// Connections that the other side left while it was owed an answer.
+    /// Number of clients that disconnected before their response was complete.
     pub left: usize,
 }
 
@@ -70,7 +70,7 @@ pub struct Site {
 type Respond = dyn Fn(&Seen, usize) -> Reply + Send + Sync;
 
 impl Site {
-    /// Answers each request, which it is told the number of, from 1.
+    /// Starts a site. `respond` receives each request and its number, starting at 1.
     pub async fn open(respond: impl Fn(&Seen, usize) -> Reply + Send + Sync + 'static) -> Self {
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let address = listener.local_addr().unwrap();
@@ -93,7 +93,7 @@ impl Site {
         self.log.borrow().seen.clone()
     }
 
-    /// Waits until something has happened.
+    /// Waits until the log satisfies `happened`.
     pub async fn until(&self, happened: impl FnMut(&Log) -> bool) {
         let mut log = self.log.clone();
         let waited = tokio::time::timeout(std::time::Duration::from_secs(60), log.wait_for(happened)).await;
@@ -137,7 +137,7 @@ async fn read(stream: &mut BufStream<TcpStream>, port: u16) -> Option<Seen> {
     Some(Seen { method, target, headers, body: String::from_utf8(body).unwrap(), port })
 }
 
-/// Whether the other side is still there.
+/// Sends the reply. Returns false if the client has disconnected.
 async fn write(stream: &mut BufStream<TcpStream>, reply: Reply) -> bool {
     let written = async |stream: &mut BufStream<TcpStream>, bytes: &[u8]| {
         stream.write_all(bytes).await.is_ok() && stream.flush().await.is_ok()
@@ -148,7 +148,7 @@ async fn write(stream: &mut BufStream<TcpStream>, reply: Reply) -> bool {
             for (name, value) in headers {
                 head += &format!("{name}: {value}\r\n");
             }
-            // Who has heard enough goes before the end; that is no fault here.
+            // A client may disconnect before it has read the whole body, which is not an error here.
             written(stream, &[format!("{head}\r\n").as_bytes(), &body].concat()).await
         }
         Reply::Raw(bytes) => written(stream, &bytes).await,

@@ -1,4 +1,4 @@
-//! A node in this process, and clients that say exactly what they are told, also what no proper client would.
+//! An in-process node, and raw HTTP and gRPC clients that can also send malformed requests.
 #![allow(dead_code, clippy::unwrap_used, clippy::expect_used)]
 
 use std::collections::BTreeMap;
@@ -15,10 +15,10 @@ use tempfile::TempDir;
 use tonic::transport::{Channel, Endpoint};
 use tower::{Service, ServiceExt};
 
-/// How long anything may take here.
+/// Timeout for any wait in these tests.
 pub const PATIENCE: Duration = Duration::from_secs(60);
 
-/// A node with data of its own on free ports.
+/// A node with a temporary data directory and free ports.
 pub struct Node {
     pub server: Server,
     pub dir: TempDir,
@@ -45,14 +45,14 @@ impl Node {
         endpoint.connect().await.unwrap()
     }
 
-    /// One request over HTTP on a connection of its own.
+    /// Sends one HTTP request on a new connection.
     pub async fn ask(&self, request: Ask) -> Answer {
         let address = self.http();
         tokio::task::spawn_blocking(move || request.send(address)).await.unwrap()
     }
 }
 
-/// Free ports, data in a directory, and what else is said.
+/// A configuration with free ports, data under `dir`, and `settings` as overrides.
 pub fn config(dir: &TempDir, settings: &[(&'static str, &str)]) -> Config {
     let mut flags =
         Flags::default().with("data_dir", dir.path().join("data").to_str().unwrap()).with("cluster.shards", "2");
@@ -65,7 +65,7 @@ pub fn config(dir: &TempDir, settings: &[(&'static str, &str)]) -> Config {
     Config::load(None, &BTreeMap::new(), &flags).unwrap()
 }
 
-/// A request over HTTP/1.1, byte for byte.
+/// A raw HTTP/1.1 request.
 #[derive(Clone)]
 pub struct Ask {
     method: String,
@@ -79,7 +79,7 @@ impl Ask {
         Self { method: method.into(), target: target.into(), headers: Vec::new(), body: Vec::new() }
     }
 
-    /// Names it instead of what is sent otherwise.
+    /// Adds a header. An explicit `host` or `content-length` replaces the default one.
     pub fn header(mut self, name: &str, value: &str) -> Self {
         self.headers.push((name.into(), value.into()));
         self
@@ -109,7 +109,7 @@ impl Ask {
         head + "\r\n"
     }
 
-    /// Sends it and hears the answer.
+    /// Sends the request and reads the response.
     pub fn send(&self, address: SocketAddr) -> Answer {
         let mut stream = self.only_send(address);
         let mut bytes = Vec::new();
@@ -117,7 +117,7 @@ impl Ask {
         Answer::read(&bytes)
     }
 
-    /// Sends it and hears nothing yet.
+    /// Sends the request and returns the connection, without reading the response.
     pub fn only_send(&self, address: SocketAddr) -> TcpStream {
         let mut stream = TcpStream::connect(address).unwrap();
         stream.set_read_timeout(Some(PATIENCE)).unwrap();
@@ -127,7 +127,7 @@ impl Ask {
     }
 }
 
-/// What came back.
+/// An HTTP response.
 #[derive(Debug)]
 pub struct Answer {
     pub status: u16,
@@ -155,7 +155,7 @@ impl Answer {
         serde_json::from_slice(&self.body).unwrap_or_else(|error| panic!("{error}: {}", self.text()))
     }
 
-    /// The code of an error, after a look at whether all of it is as it should be.
+    /// Asserts that this is a well-formed error response, and returns its code.
     pub fn code(&self) -> String {
         self.is_stamped();
         let body = self.json();
@@ -168,7 +168,7 @@ impl Answer {
         error["code"].as_str().unwrap().to_owned()
     }
 
-    /// Every answer has both headers, and none lets foreign pages in.
+    /// Asserts that the response has the API version and request id headers, and no CORS headers.
     pub fn is_stamped(&self) {
         assert_eq!(self.headers.get("x-orbit-api-version").map(String::as_str), Some("orbit-api/1"), "{self:?}");
         assert!(self.headers.get("x-request-id").is_some_and(|id| id.len() == 36), "{self:?}");
@@ -176,7 +176,7 @@ impl Answer {
     }
 }
 
-/// What a gRPC call ended with: its status and Orbit's code in the metadata.
+/// The outcome of a gRPC call: its status, and Orbit's error code from the metadata and the error details.
 #[derive(Debug, PartialEq, Eq)]
 pub struct Ended {
     pub code: tonic::Code,
@@ -204,7 +204,7 @@ pub async fn raw_call(channel: &mut Channel, method: &str, body: Vec<u8>, header
     ended(&tonic::Status::from_header_map(&headers).expect("a status"))
 }
 
-/// What stands in a status.
+/// Extracts the codes from a status.
 pub fn ended(status: &tonic::Status) -> Ended {
     use tonic_types::StatusExt;
     let orbit = status.metadata().get("orbit-error-code").map(|code| code.to_str().unwrap().to_owned());
@@ -212,7 +212,7 @@ pub fn ended(status: &tonic::Status) -> Ended {
     Ended { code: status.code(), orbit, reason }
 }
 
-/// A message of gRPC: flag, length as announced, bytes.
+/// A gRPC frame: compression flag, declared length and bytes.
 pub fn frame(flag: u8, announced: u32, bytes: &[u8]) -> Vec<u8> {
     [&[flag], &announced.to_be_bytes()[..], bytes].concat()
 }

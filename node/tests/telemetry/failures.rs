@@ -1,4 +1,4 @@
-//! A telemetry failure costs one log line and spans, and nothing else.
+//! A telemetry failure only drops spans and logs one line.
 
 use std::net::TcpListener;
 

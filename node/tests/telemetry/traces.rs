@@ -39,7 +39,7 @@ workflow saga !REJECTED
   wait approval
 ";
 
-/// Notes its trace context, and fails the first attempt of `charge`.
+/// Records its trace context, and fails the first attempt of `charge`.
 const WORKER: &str = r#"echo "$TRACEPARENT" >>contexts
 [ "$ORBIT_UNIT/$ORBIT_ATTEMPT" != charge/1 ]"#;
 
@@ -51,7 +51,7 @@ fn signal(node: &NodeProcess, id: &str) {
     node.ok(Ask::new("POST", &format!("/v1/executions/{id}/signals/go?dedup_id=1")).json("{}"));
 }
 
-/// Waits for so many spans. A redelivery, which a slow machine can cause, adds one that is left out here.
+/// Waits for `count` spans. Ignores the extra span of a redelivery, which a slow machine can cause.
 fn spans(collector: &Collector, trace: &str, count: usize) -> Vec<Span> {
     eventually("all spans", || {
         let mut spans = collector.trace(trace);
@@ -165,7 +165,7 @@ fn sampling_payloads_headers_and_resource_follow_the_settings() {
 }
 
 #[test]
-fn the_work_of_the_node_joins_the_trace_of_the_caller() {
+fn node_spans_join_the_trace_of_the_caller() {
     let collector = Collector::start();
     let node = NodeProcess::dev(&format!("{} --otlp-node-sample-ratio=1 --log-level=warn", collector.settings()));
     node.deploy("{name: one, version: 1.0.0, tasks: {work: {version: 1.0.0}}, steps: [{id: a, task: work}]}");
