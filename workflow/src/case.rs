@@ -1,4 +1,4 @@
-//! Test cases of a workflow: the engine itself, with mocked tasks and skipped time (L15).
+//! Runs a workflow's test cases on the real engine, with mocked tasks and simulated time (L15).
 //!
 //! ```text
 //!          script of the case          mocked workers, timers, outbox
@@ -9,15 +9,15 @@
 //!                 └──────────── effects ◀── state ◀─────┘
 //! ```
 //!
-//! Nothing around the engine decides anything: after each command what the world owes is read off the state
-//! (`effects`), put into one queue and given back as commands when its time has come. So a case is a function of
-//! document and file alone, and what happens at the same moment happens in the same order every time.
+//! Only the engine makes decisions. After each command, `effects` derives the pending actions from the state and adds
+//! them to one queue. Each becomes a command when it is due. The result of a case therefore depends only on the
+//! document and the test file, and simultaneous actions always run in the same order.
 //!
-//! - `file`, `scalar`, `wording`: the cases file; `names`: what its names must mean in the documents
-//! - `world`, `live`: the queue, the executions and what is armed for each run
-//! - `effects`, `outbox`, `worker`: what states ask for
-//! - `script`, `rejection`: what callers do and what they are told
-//! - `compare`, `waiting`, `report`: what came of it
+//! - `file`, `scalar`, `wording`: parse the test file; `names`: checks its names against the documents
+//! - `world`, `live`: the queue, the executions and each run's scheduled actions
+//! - `effects`, `outbox`, `worker`: timers, messages and mock workers
+//! - `script`, `rejection`: client requests and their responses
+//! - `compare`, `waiting`, `report`: the comparison with the expectations, and its report
 
 use std::sync::Arc;
 
@@ -48,17 +48,18 @@ use world::World;
 #[doc(hidden)]
 pub use crate::deprecated::Moment;
 
-/// Whether the engine is checked beside the document.
+/// The checks to run on a case.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Checks {
-    /// Only what the case expects.
+    /// Only the case's expectations.
     #[default]
     Expectations,
-    /// Also, after commands: folding the history gives the state, nothing more follows from it, and it is sound.
+    /// Also the engine's invariants after commands: the state equals the fold of the history, no decision is pending,
+    /// and the state is consistent.
     Engine,
 }
 
-/// Runs one case against documents; the first is the one that a case means when it names none.
+/// Runs one case. The first of `definitions` is the default for a case that names no workflow.
 #[must_use]
 pub fn run(case: &Case, definitions: &[Arc<Definition>], checks: Checks) -> Report {
     let mut world = World::new(case, definitions, checks);

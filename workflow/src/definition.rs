@@ -1,10 +1,9 @@
-//! A checked definition: what a document means, ready to be decided on.
+//! A validated, compiled workflow definition.
 //!
-//! Made from the normal form alone ([`Definition::from_normal_form`] in [`crate::document`]), so that a node that has
-//! only the stored normal form builds exactly the same thing as the node that compiled the author's text. All steps of
-//! the document lie in one list; blocks, the workflow itself among them, hold indexes into it, in the order in which
-//! the walk looks at them (L1, L4). Nothing here can be wrong once made: names are resolved, expressions compiled,
-//! shapes checked.
+//! It is built from the normal form alone ([`Definition::from_normal_form`] in [`crate::document`]), so a node that
+//! loads the stored form gets exactly the same definition as the node that compiled the source. All steps are in one
+//! list. Blocks, including the workflow itself, hold indexes into it in evaluation order (L1, L4). A definition is
+//! always valid: its names are resolved, its expressions compiled and its schemas checked.
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::Arc;
@@ -22,19 +21,19 @@ pub struct Definition {
     pub name: String,
     /// Semantic version without build metadata.
     pub version: semver::Version,
-    /// What the author says of it; not part of the hash.
+    /// The author's description. It is not part of the hash.
     pub description: Option<String>,
     /// `sha256:<hex>` over the canonical JSON of the normal form.
     pub hash: String,
     /// The normal form itself, canonical JSON.
     pub normal_form: Arc<str>,
-    /// Time-out of the whole run, ms from its creation.
+    /// Timeout of the whole run, in ms from its creation.
     pub timeout_ms: Option<u64>,
-    /// How long a finished execution is kept, ms; `None`: the server's default.
+    /// Retention of a finished execution, ms. `None` selects the server's default.
     pub retention_ms: Option<u64>,
-    /// What may be started with; closed against undeclared top-level properties as L1 says.
+    /// Input contract. It rejects undeclared top-level properties as L1 specifies.
     pub input: Option<Contract>,
-    /// What the workflow's result must look like.
+    /// Contract of the workflow's result.
     pub output: Option<Contract>,
     /// Searchable attributes, evaluated once at the start.
     pub attributes: BTreeMap<String, Attribute>,
@@ -50,28 +49,28 @@ pub struct Definition {
     pub steps: Vec<Step>,
     /// The workflow itself: the root block.
     pub root: Block,
-    /// Blocks that run at the end or beside the steps (L9).
+    /// End handlers and event handlers (L9).
     pub handlers: Handlers,
     /// Step id to its index; ids are unique in the whole document.
     pub by_id: HashMap<String, StepIndex>,
-    /// Whether some condition that is looked at again and again (`done_when`, `until`, `where`) reads what changes
-    /// without an event inside of what it belongs to: `execution.history_events`, a step outside of the block whose
-    /// `done_when` it is, or, in a handler, steps of the root.
+    /// True if a re-evaluated condition (`done_when`, `until`, `where`) reads a value that can change without an event
+    /// inside its own step. Such values are `execution.history_events`, a step outside the block that has the
+    /// `done_when`, and the root's steps when read from a handler.
     pub watches_elsewhere: bool,
-    /// … among them the `where` of a wait.
+    /// True if one of those conditions is the `where` of an `await`.
     pub waits_watch_elsewhere: bool,
-    /// … and which steps they belong to, but for the root itself.
+    /// The steps that have such a condition, excluding the root.
     pub watchers: Vec<Watch>,
 }
 
-/// A step with a condition that reads what changes elsewhere.
+/// A step with a condition that depends on state outside the step.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Watch {
     /// The step.
     pub step: StepIndex,
-    /// It reads the number of events: each may change it.
+    /// The condition reads the event count, so any event may change it.
     pub counts: bool,
-    /// Steps elsewhere that it names.
+    /// The outside steps that the condition references.
     pub steps: BTreeSet<String>,
 }
 
@@ -82,9 +81,9 @@ pub struct StepIndex(pub u32);
 /// A searchable attribute.
 #[derive(Clone, Debug)]
 pub struct Attribute {
-    /// What it is indexed as.
+    /// The indexed type.
     pub kind: AttributeKind,
-    /// Over `input` and `execution`.
+    /// An expression over `input` and `execution`.
     pub value: Expression,
 }
 
@@ -103,95 +102,95 @@ pub enum AttributeKind {
     Time,
 }
 
-/// What is agreed about one worker task.
+/// The contract of a worker task.
 #[derive(Clone, Debug)]
 pub struct TaskContract {
-    /// Versions match exactly.
+    /// Contract version, which a worker must match exactly.
     pub version: semver::Version,
-    /// Checked before the unit is scheduled.
+    /// Input schema, checked before the unit is scheduled.
     pub input: Option<Contract>,
-    /// Checked when the worker answers.
+    /// Output schema, checked when the worker reports its result.
     pub output: Option<Contract>,
 }
 
 /// A block: the root, a step with `steps`, a handler.
 #[derive(Clone, Debug, Default)]
 pub struct Block {
-    /// In the order of the walk: again and again the first in document order whose dependencies are placed.
+    /// Steps in evaluation order: a topological order in which the first ready step of the document comes next.
     pub steps: Vec<StepIndex>,
-    /// What it yields at a good end; null when not written.
+    /// The block's output on success. The default is null.
     pub result: Option<Template>,
-    /// Ends the block early and well.
+    /// Condition that closes the block early and successfully.
     pub done_when: Option<Expression>,
-    /// How long in-flight work may still answer when this block is closed; `None`: the block around it decides.
+    /// Time to wait for in-flight work when the block closes. `None` inherits it from the enclosing block.
     pub cancel_grace_ms: Option<u64>,
 }
 
 /// Handlers of the workflow (L9).
 #[derive(Clone, Debug, Default)]
 pub struct Handlers {
-    /// After the undo of a failed run.
+    /// Runs after the compensations of a failed run.
     pub failure: Option<Block>,
-    /// After the undo of a cancelled run.
+    /// Runs after the compensations of a cancelled run.
     pub cancel: Option<Block>,
-    /// After the undo of a run that timed out.
+    /// Runs after the compensations of a run that timed out.
     pub timeout: Option<Block>,
-    /// Always, and last.
+    /// Always runs, and runs last.
     pub exit: Option<Block>,
-    /// One instance per signal, beside the steps.
+    /// Handlers by signal name. Each signal starts an instance, concurrently with the steps.
     pub event: BTreeMap<String, Block>,
 }
 
-/// One entry of the document.
+/// A step of the document.
 #[derive(Clone, Debug)]
 pub struct Step {
     /// `[a-z_][a-z0-9_]{0,63}`, unique in the document.
     pub id: String,
-    /// The step whose block this one stands in; `None`: the root's or a handler's.
+    /// The enclosing block step. `None` for a step directly in the root or a handler.
     pub parent: Option<StepIndex>,
-    /// Place in its block's order, from 0.
+    /// Position in its block's evaluation order, from 0.
     pub position: u32,
     /// Steps of the same block that must be resolved first, ascending by position.
     pub depends_on: Vec<StepIndex>,
     /// Steps of the same block that wait for this one, ascending by position.
     pub dependents: Vec<StepIndex>,
-    /// False: skipped.
+    /// Condition. The step is skipped if it is false.
     pub when: Option<Expression>,
-    /// What the step does.
+    /// The step's kind and its settings.
     pub kind: Kind,
-    /// One unit per element of a list.
+    /// Runs one unit per element of a list.
     pub for_each: Option<ForEach>,
-    /// Again and again until a condition holds.
+    /// Repeats the step until a condition holds.
     pub repeat: Option<Repeat>,
-    /// How often and when a failed unit is tried again, as far as written.
+    /// Retry policy, if the document has one.
     pub retry: Option<Retry>,
-    /// Ends the step early.
+    /// Limit on the step's total duration.
     pub deadline: Option<Deadline>,
-    /// First match decides; none: fail.
+    /// Failure rules. The first match applies, and the default is to fail.
     pub on_failure: Vec<FailureRule>,
-    /// How the step's work is undone.
+    /// The step's compensation.
     pub compensate: Option<Compensate>,
 }
 
-/// The kinds of L1.
+/// The step kinds of L1.
 #[derive(Clone, Debug)]
 pub enum Kind {
-    /// Carried out by a worker.
+    /// A task that a worker runs.
     Task(Task),
     /// A child execution.
     Workflow {
-        /// Its name; may be an expression.
+        /// The child's workflow name. It may be an expression.
         name: Template,
-        /// Pinned here, when it does not stand in `workflows`.
+        /// The pinned version, unless it is declared in `workflows`.
         version: Option<semver::Version>,
-        /// What it starts with.
+        /// The child's input.
         input: Template,
     },
     /// Waits for signals.
     Await(Await),
-    /// Waits for a while.
+    /// Waits for a duration.
     Sleep(DurationSpec),
-    /// Waits for a moment: RFC 3339 or ms since 1970.
+    /// Waits until a time, given in RFC 3339 or as ms since 1970.
     SleepUntil(Template),
     /// Evaluates an expression.
     Compute(Expression),
@@ -199,53 +198,53 @@ pub enum Kind {
     Signal(SignalSpec),
     /// A block of steps.
     Steps(Block),
-    /// Fails on purpose.
+    /// Fails with a given error.
     Fail {
-        /// `[A-Z][A-Z0-9_]{0,63}`, none of Orbit's own.
+        /// Matches `[A-Z][A-Z0-9_]{0,63}`, and is not one of Orbit's own codes.
         code: String,
-        /// Shown to people.
+        /// Human-readable message.
         message: Option<Template>,
         /// Any JSON.
         details: Option<Template>,
     },
-    /// Goes on in a new run.
+    /// Continues the execution in a new run.
     ContinueAsNew {
         /// The next run's input.
         input: Template,
     },
 }
 
-/// A worker task as a step or an undo calls it.
+/// A call of a worker task, by a step or a compensation.
 #[derive(Clone, Debug)]
 pub struct Task {
-    /// Its name; may be an expression over declared names.
+    /// The task name. It may be an expression that selects a declared task.
     pub name: Template,
-    /// What the worker gets.
+    /// The task input.
     pub input: Template,
-    /// Only workers that announce this runtime.
+    /// Restricts the task to workers that announce this runtime.
     pub language: Option<String>,
-    /// One attempt, from its dispatch.
+    /// Timeout of one attempt, from its dispatch.
     pub timeout: Option<DurationSpec>,
-    /// From scheduling to dispatch.
+    /// Timeout from scheduling to dispatch.
     pub queue_timeout: Option<DurationSpec>,
-    /// Longest silence of a worker about the task.
+    /// Maximum time between task heartbeats.
     pub heartbeat_timeout: Option<DurationSpec>,
 }
 
 /// A wait for signals (L7).
 #[derive(Clone, Debug)]
 pub struct Await {
-    /// Their names; the output names the signal when there are several.
+    /// Signal names. If there are several, the output names the signal that arrived.
     pub signals: Vec<String>,
-    /// Whether the document lists them (`[a]` is not `a`).
+    /// True if the document gives the names as a list. `[a]` differs from `a`.
     pub several: bool,
-    /// Others stay in the buffer.
+    /// The `where` condition. Signals that do not match stay in the buffer.
     pub accept: Option<Expression>,
-    /// Takes signals until this holds; the output is the list.
+    /// Consumes signals until this condition holds. The output is then the list of them.
     pub until: Option<Expression>,
-    /// Longest wait.
+    /// Maximum time to wait.
     pub timeout: Option<DurationSpec>,
-    /// What the time-out does.
+    /// Action on timeout.
     pub on_timeout: OnExpiry,
 }
 
@@ -256,99 +255,99 @@ pub struct SignalSpec {
     pub execution: Template,
     /// The signal's name.
     pub name: Template,
-    /// Its payload; `{}` when not written.
+    /// The payload. The default is `{}`.
     pub payload: Template,
 }
 
-/// A duration: fixed, or evaluated once when the thing starts.
+/// A duration that is constant, or evaluated once when it starts to run.
 #[derive(Clone, Debug)]
 pub enum DurationSpec {
     /// Milliseconds.
     Fixed(u64),
-    /// A string that holds `${…}`; must yield a number of ms or a duration text.
+    /// A string with `${…}` that evaluates to a number of ms or a duration string.
     Evaluated(Template),
 }
 
 /// `for` (L6).
 #[derive(Clone, Debug)]
 pub struct ForEach {
-    /// Must yield a list.
+    /// An expression that evaluates to a list.
     pub each: Expression,
     /// The loop variable.
     pub variable: String,
-    /// Elements in flight at a time: 1 to 10 000; not written: 1 000.
+    /// Maximum elements in flight, from 1 to 10,000. The default is 1,000.
     pub concurrency: Option<Template>,
-    /// Elements that may fail: a number, a percentage or `all`; not written: none.
+    /// Tolerated element failures: a number, a percentage or `all`. The default is none.
     pub max_failures: Option<Template>,
-    /// Ends the fan-out early and well.
+    /// Condition that closes the fan-out early and successfully.
     pub done_when: Option<Expression>,
 }
 
 /// `repeat` (L6): do-until.
 #[derive(Clone, Debug)]
 pub struct Repeat {
-    /// Asked after each iteration.
+    /// Exit condition, evaluated after each iteration.
     pub until: Expression,
-    /// Before the second and further iterations.
+    /// Delay before each iteration except the first.
     pub delay: Option<DurationSpec>,
-    /// Grows the delay; not written: 1.
+    /// Growth factor of the delay. The default is 1.
     pub multiplier: Option<f64>,
     /// Caps the delay.
     pub max_delay: Option<DurationSpec>,
-    /// Most iterations; not written: 1 000.
+    /// Maximum iterations. The default is 1,000.
     pub max: Option<u32>,
 }
 
-/// `retry` (L3), as far as written; what is left out has the defaults of the language.
+/// `retry` (L3) as the document gives it. Omitted fields use the language's defaults.
 #[derive(Clone, Debug, Default)]
 pub struct Retry {
-    /// Attempts in all.
+    /// Maximum attempts, including the first.
     pub max_attempts: Option<u32>,
-    /// Before the second attempt.
+    /// Delay before the second attempt.
     pub initial_delay: Option<DurationSpec>,
-    /// Grows the delay per attempt.
+    /// Growth factor of the delay per attempt.
     pub multiplier: Option<f64>,
     /// Caps the delay.
     pub max_delay: Option<DurationSpec>,
-    /// 0 to 1: share of the delay that varies.
+    /// Fraction of the delay that varies, from 0 to 1.
     pub jitter: Option<f64>,
-    /// Codes that are never tried again.
+    /// Error codes that are never retried.
     pub non_retryable: Vec<String>,
 }
 
 /// `deadline` (L6).
 #[derive(Clone, Debug)]
 pub struct Deadline {
-    /// From the moment the step is ready.
+    /// Time limit, from when the step is ready.
     pub after: DurationSpec,
-    /// What happens then.
+    /// Action when the deadline passes.
     pub on_deadline: OnExpiry,
 }
 
-/// What a time-out or deadline does.
+/// The action on a timeout or deadline.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum OnExpiry {
     /// The step fails.
     Fail,
-    /// The step succeeds with what is there.
+    /// The step succeeds with its partial output.
     Continue,
 }
 
 /// One rule of `on_failure` (L5).
 #[derive(Clone, Debug)]
 pub struct FailureRule {
-    /// Over `error` and what the step sees; not written: always.
+    /// Condition over `error` and the step's scope. A rule without one always matches.
     pub when: Option<Expression>,
-    /// What is done.
+    /// The action.
     pub then: OnFailure,
 }
 
-/// What a definite failure does.
+/// The action on a failure that is not retried.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum OnFailure {
-    /// The block around closes.
+    /// The enclosing block closes.
     Fail,
-    /// The failure is handled; dependants go.
+    /// The failure is handled, and dependent steps run.
     Continue,
     /// The unit waits for an operator.
     Suspend,
@@ -357,31 +356,31 @@ pub enum OnFailure {
 /// `compensate` (L9).
 #[derive(Clone, Debug)]
 pub struct Compensate {
-    /// What is carried out.
+    /// The compensating action.
     pub action: UndoAction,
-    /// As a step's.
+    /// Retry policy, as for a step.
     pub retry: Option<Retry>,
-    /// Also at the good end of the enclosing block.
+    /// Also runs when the enclosing block succeeds.
     pub always: bool,
-    /// A failed undo waits for an operator instead of being recorded.
+    /// A failed compensation is suspended for an operator, instead of being recorded as failed.
     pub suspend_on_failure: bool,
 }
 
-/// How something is undone.
+/// A compensating action.
 #[derive(Clone, Debug)]
 pub enum UndoAction {
-    /// By a worker.
+    /// Runs a task.
     Task(Task),
-    /// By a child execution.
+    /// Runs a child workflow.
     Workflow {
-        /// Its name.
+        /// The child's workflow name.
         name: Template,
-        /// Pinned here, when it does not stand in `workflows`.
+        /// The pinned version, unless it is declared in `workflows`.
         version: Option<semver::Version>,
-        /// What it starts with.
+        /// The child's input.
         input: Template,
     },
-    /// By a signal.
+    /// Sends a signal.
     Signal(SignalSpec),
 }
 
@@ -392,13 +391,13 @@ impl Definition {
         &self.steps[index.0 as usize]
     }
 
-    /// The step called `id`, wherever it stands.
+    /// The step with this id, in any block.
     #[must_use]
     pub fn step_named(&self, id: &str) -> Option<&Step> {
         self.by_id.get(id).map(|index| self.step(*index))
     }
 
-    /// Whether the unit at `key` is one that waits for signals, and none that is around such: a fan-out, a loop.
+    /// True if the unit at `key` itself waits for signals. False for a `for` or `repeat` around such units.
     #[must_use]
     pub fn awaits(&self, key: &str) -> bool {
         let segment = crate::key::last_segment(key);
@@ -420,7 +419,7 @@ impl Step {
         }
     }
 
-    /// Tasks, children and signals: what happens outside and can be undone.
+    /// True for tasks, children and signals, which have external effects that can be compensated.
     #[must_use]
     pub fn acts_outside(&self) -> bool {
         matches!(self.kind, Kind::Task(_) | Kind::Workflow { .. } | Kind::Signal(_))
@@ -428,7 +427,7 @@ impl Step {
 }
 
 impl Block {
-    /// The constant null that a block yields when it has no `result`.
+    /// The output of a block without `result`, which is null.
     #[must_use]
     pub fn no_result() -> Value {
         Value::Null

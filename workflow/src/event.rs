@@ -1,8 +1,8 @@
-//! Everything that can happen to an execution (L12).
+//! The events of an execution (L12).
 //!
-//! The history of a run is a list of [`Recorded`] events, `seq` 1, 2, 3… without a gap, the terminal one last. State
-//! is their left fold ([`crate::state`]). In JSON the fields lie flat beside `seq`, `timestamp_ms` and `type`; payloads
-//! are embedded byte for byte.
+//! A run's history is a list of [`Recorded`] events, numbered from 1 without gaps, with the terminal event last. State
+//! is their left fold ([`crate::state`]). In JSON, an event's fields are on the same level as `seq`, `timestamp_ms` and
+//! `type`. Payloads are embedded byte for byte.
 
 use std::collections::BTreeMap;
 
@@ -25,17 +25,17 @@ pub use parts::{
     UncertainReason,
 };
 
-/// Place of an event in its run's history, from 1.
+/// Sequence number of an event in its run's history, from 1.
 pub type Seq = u64;
 
-/// An event as it stands in a history.
+/// An event with its sequence number and time.
 #[derive(Clone, Debug, PartialEq, Serialize)]
 pub struct Recorded {
-    /// Its place.
+    /// Sequence number.
     pub seq: Seq,
-    /// When it happened by the shard's time, ms since 1970.
+    /// Shard time of the event, ms since 1970.
     pub timestamp_ms: u64,
-    /// What happened.
+    /// The event.
     #[serde(flatten)]
     pub event: Event,
 }
@@ -60,7 +60,7 @@ macro_rules! events {
             }
         )*
 
-        /// What can happen.
+        /// An event of any type.
         #[derive(Clone, Debug, PartialEq, Serialize)]
         #[serde(tag = "type")]
         #[allow(missing_docs)] // each variant is documented at its struct
@@ -69,10 +69,10 @@ macro_rules! events {
         }
 
         impl Event {
-            /// Every type of event, by name.
+            /// The names of all event types.
             pub const TYPES: &'static [&'static str] = &[$(stringify!($name)),*];
 
-            /// Its type's name.
+            /// The name of the event's type.
             #[must_use]
             pub fn name(&self) -> &'static str {
                 match self { $(Self::$name(_) => stringify!($name),)* }
@@ -89,7 +89,7 @@ macro_rules! events {
 }
 
 events! {
-    /// A run begins.
+    /// A run was created.
     WorkflowCreated {
         /// The definition's name.
         workflow: String,
@@ -97,78 +97,78 @@ events! {
         version: String,
         /// The definition's hash.
         definition_hash: String,
-        /// Version of the rules by which this run is decided as long as it lives.
+        /// Version of the language rules, fixed for the life of the run.
         rules: u32,
-        /// What it was started with, defaults filled in.
+        /// The input, with defaults filled in.
         input: Payload,
         /// Number of the run, from 1.
         run: u32,
         /// Searchable attributes.
         attributes: BTreeMap<String, Value>,
-        /// When run 1 was created; from run 2 on. Keys and children use this time.
+        /// Creation time of run 1, present from run 2 on. Idempotency keys and children use this time.
         #![serde(default, skip_serializing_if = "Option::is_none")]
         first_created_at_ms: Option<u64>,
-        /// Whose child it is.
+        /// The parent, if this is a child execution.
         #![serde(default, skip_serializing_if = "Option::is_none")]
         parent: Option<Parent>,
         /// The schedule that started it.
         #![serde(default, skip_serializing_if = "Option::is_none")]
         schedule_id: Option<String>,
-        /// The occurrence that it stands for.
+        /// Time of the schedule's occurrence.
         #![serde(default, skip_serializing_if = "Option::is_none")]
         scheduled_at: Option<u64>,
-        /// When the run's time-out is due.
+        /// Due time of the run's timeout.
         #![serde(default, skip_serializing_if = "Option::is_none")]
         timeout_at_ms: Option<u64>,
         /// W3C trace context of the caller.
         #![serde(default, skip_serializing_if = "Option::is_none")]
         traceparent: Option<String>,
-        /// 1 to 5, 1 first.
+        /// Priority from 1 (highest) to 5.
         #![serde(default, skip_serializing_if = "Option::is_none")]
         priority: Option<u8>,
-        /// Shares a priority by turns.
+        /// Key for round-robin fairness within a priority.
         #![serde(default, skip_serializing_if = "Option::is_none")]
         fairness_key: Option<String>,
     }
-    /// The run may be decided.
+    /// The run started, so decisions can be made.
     WorkflowStarted {}
-    /// A block or a wait opens.
+    /// A block or an `await` opened.
     StepOpened {
         /// The unit.
         step: Key,
         /// Attempt of the block, from 1.
         attempt: u32,
     }
-    /// A list became elements.
+    /// A `for` recorded its items.
     StepFanOut {
         /// The step.
         step: Key,
-        /// Items; further ones follow while `more`.
+        /// The items. If `more` is set, the list continues in the next event.
         items: Vec<Payload>,
-        /// Elements in flight at a time, as evaluated.
+        /// Evaluated limit on elements in flight.
         #![serde(default, skip_serializing_if = "Option::is_none")]
         concurrency: Option<u32>,
-        /// Elements that may fail, as evaluated.
+        /// Evaluated number of tolerated element failures.
         #![serde(default, skip_serializing_if = "Option::is_none")]
         max_failures: Option<u32>,
-        /// Whether further events of this type follow.
+        /// True if further events of this type follow.
         #![serde(default, skip_serializing_if = "is_false")]
         more: bool,
     }
-    /// An attempt of a task, child or signal is due to be carried out.
+    /// An attempt of a task, child or signal was scheduled.
     StepScheduled {
         /// The unit.
         step: Key,
         /// Attempt, from 1.
         attempt: u32,
-        /// What it gets; left out when it was scheduled before.
+        /// The input. Omitted if the unit was scheduled before.
         #![serde(default, skip_serializing_if = "Option::is_none")]
         input: Option<Payload>,
         /// The same on every dispatch of the unit.
         idempotency_key: String,
-        /// Whether this attempt may have been dispatched before.
+        /// True if this attempt may have been dispatched before.
         redelivery: bool,
-        /// Which workers it waits for.
+        /// The queue of a task.
         #![serde(default, skip_serializing_if = "Option::is_none")]
         queue: Option<Queue>,
         /// The child it starts.
@@ -177,36 +177,36 @@ events! {
         /// The signal it sends.
         #![serde(default, skip_serializing_if = "Option::is_none")]
         signal: Option<SignalTarget>,
-        /// From each dispatch.
+        /// Timeout of each dispatch.
         #![serde(default, skip_serializing_if = "Option::is_none")]
         timeout_ms: Option<u64>,
-        /// From this event to the dispatch.
+        /// Timeout from this event to the dispatch.
         #![serde(default, skip_serializing_if = "Option::is_none")]
         queue_timeout_ms: Option<u64>,
-        /// Longest silence about the attempt.
+        /// Maximum time between task heartbeats.
         #![serde(default, skip_serializing_if = "Option::is_none")]
         heartbeat_timeout_ms: Option<u64>,
     }
-    /// A step is left out.
+    /// A step was skipped.
     StepSkipped {
         /// The step.
         step: Key,
-        /// Why.
+        /// The reason.
         reason: SkipReason,
     }
-    /// A worker gets an attempt.
+    /// An attempt was dispatched to a worker.
     StepDispatched {
         /// The unit.
         step: Key,
         /// The attempt.
         attempt: u32,
-        /// Names this dispatch; shown to callers without its random part.
+        /// Identifies this dispatch. Callers see it without its random part.
         token: String,
-        /// Who gets it.
+        /// The worker.
         worker_id: String,
-        /// Through which session.
+        /// The worker's session.
         worker_session: String,
-        /// When the attempt times out.
+        /// Time at which the attempt times out.
         #![serde(default, skip_serializing_if = "Option::is_none")]
         deadline_ms: Option<u64>,
     }
@@ -214,9 +214,9 @@ events! {
     StepSucceeded {
         /// The unit.
         step: Key,
-        /// The attempt that did.
+        /// The successful attempt.
         attempt: u32,
-        /// What it yields; a `for` carries none and is read from its units.
+        /// The output. A `for` has none, because its output is assembled from its elements.
         #![serde(default, skip_serializing_if = "Option::is_none", deserialize_with = "json::present")]
         output: Option<Payload>,
     }
@@ -226,209 +226,209 @@ events! {
         step: Key,
         /// The attempt.
         attempt: u32,
-        /// Why.
+        /// The error.
         error: TaskError,
-        /// Whether it may have happened all the same.
+        /// True if the attempt may have taken effect despite the error.
         unknown: bool,
     }
-    /// Nobody knows what became of a dispatch.
+    /// The outcome of a dispatch is unknown.
     StepAttemptUncertain {
         /// The unit.
         step: Key,
         /// The attempt.
         attempt: u32,
-        /// Why.
+        /// The reason.
         reason: UncertainReason,
     }
-    /// A failed attempt is tried again later.
+    /// A retry of a failed attempt was scheduled.
     RetryScheduled {
         /// The unit.
         step: Key,
         /// Its next attempt.
         next_attempt: u32,
-        /// How long that is from now.
+        /// Delay until the retry.
         delay_ms: u64,
-        /// When.
+        /// Time of the retry.
         fire_at_ms: u64,
     }
-    /// A unit failed for good.
+    /// A unit failed permanently.
     StepFailed {
         /// The unit.
         step: Key,
-        /// Why.
+        /// The error.
         error: TaskError,
-        /// Whether the execution goes on as if it were resolved.
+        /// True if the failure is handled, so that the execution continues.
         handled: bool,
     }
     /// A failed unit waits for an operator.
     StepSuspended {
         /// The unit.
         step: Key,
-        /// Why it failed.
+        /// The error.
         error: TaskError,
     }
-    /// An open unit is given up because something around it closes.
+    /// An open unit was cancelled because an enclosing block or step is closing.
     StepCancelled {
         /// The unit.
         step: Key,
     }
-    /// A step, block or the workflow (`step` empty) closes early, or with something left to undo.
+    /// A step, block or the workflow (empty `step`) began to close, either early or with compensations to run.
     StepClosing {
-        /// What closes.
+        /// The closing step.
         step: Key,
-        /// Why.
+        /// The reason.
         reason: CloseReason,
-        /// What it will yield; frozen now.
+        /// The step's output, which is fixed from now on.
         #![serde(default, skip_serializing_if = "Option::is_none", deserialize_with = "json::present")]
         output: Option<Payload>,
-        /// What it will fail with.
+        /// The error with which the step will fail.
         #![serde(default, skip_serializing_if = "Option::is_none")]
         error: Option<TaskError>,
     }
-    /// A timer runs: a sleep, a wait's time-out, a delay between iterations, a `deadline:` or a `grace:`.
+    /// A timer started: a sleep, an `await` timeout, a delay between iterations, a `deadline:` or a `grace:`.
     TimerStarted {
         /// The timer.
         step: Key,
-        /// When it is due.
+        /// Due time.
         fire_at_ms: u64,
     }
-    /// A timer was due.
+    /// A timer fired.
     TimerFired {
         /// The timer.
         step: Key,
     }
-    /// A signal came in.
+    /// A signal was received.
     SignalReceived {
         /// Its name.
         signal: String,
         /// Its payload.
         payload: Payload,
-        /// The sender's name for it.
+        /// The sender's deduplication id.
         #![serde(default, skip_serializing_if = "Option::is_none")]
         dedup_id: Option<String>,
     }
-    /// A wait took a signal.
+    /// An `await` consumed a signal.
     SignalConsumed {
-        /// The wait.
+        /// The `await` unit.
         step: Key,
-        /// The SignalReceived.
+        /// Sequence number of the signal's `SignalReceived`.
         signal_seq: Seq,
     }
     /// A result came too late and changes nothing.
     StaleResultIgnored {
         /// The unit.
         step: Key,
-        /// The dispatch that it is for.
+        /// Token of the result's dispatch.
         token: String,
-        /// Whether it was a success.
+        /// Success or failure.
         outcome: ResultKind,
     }
-    /// Somebody asked to cancel.
+    /// Cancellation was requested.
     CancelRequested {
-        /// Why.
+        /// The reason.
         reason: String,
-        /// End now, without undo.
+        /// Ends the run immediately, without compensation.
         force: bool,
     }
-    /// The time-out of the run was due.
+    /// The run's timeout expired.
     WorkflowTimeoutReached {}
-    /// Undoing begins.
+    /// Compensation began.
     CompensationStarted {
-        /// What closes.
+        /// The closing step.
         step: Key,
-        /// Why.
+        /// The reason for closing.
         reason: CloseReason,
-        /// What is undone, in this order; further ones follow while `more`.
+        /// The units to compensate, in order. If `more` is set, the list continues in the next event.
         steps: Vec<Key>,
-        /// Whether further events of this type follow.
+        /// True if further events of this type follow.
         #![serde(default, skip_serializing_if = "is_false")]
         more: bool,
     }
-    /// A unit could not be undone.
+    /// A compensation failed.
     CompensationFailed {
-        /// The unit that was to be undone.
+        /// The unit that was being compensated.
         step: Key,
-        /// Why not.
+        /// The error.
         error: TaskError,
     }
-    /// Undoing is done.
+    /// All compensations of a closing step have finished.
     CompensationCompleted {
-        /// What closes.
+        /// The closing step.
         step: Key,
     }
-    /// A handler begins.
+    /// A handler started.
     HandlerStarted {
         /// The handler.
         step: Key,
         /// The payload of its signal.
         #![serde(default, skip_serializing_if = "Option::is_none", deserialize_with = "json::present")]
         event: Option<Payload>,
-        /// How the run ends badly.
+        /// The run's failure, if it ends unsuccessfully.
         #![serde(default, skip_serializing_if = "Option::is_none")]
         failure: Option<Failure>,
     }
-    /// A handler ended.
+    /// A handler finished.
     HandlerFinished {
         /// The handler.
         step: Key,
-        /// What it yields.
+        /// The handler's result.
         #![serde(default, skip_serializing_if = "Option::is_none", deserialize_with = "json::present")]
         result: Option<Payload>,
-        /// What it failed with.
+        /// The handler's error.
         #![serde(default, skip_serializing_if = "Option::is_none")]
         error: Option<TaskError>,
     }
-    /// Nothing is decided or dispatched until it is resumed.
+    /// The run was paused. Nothing is decided or dispatched until it is resumed.
     WorkflowPaused {}
-    /// Deciding goes on.
+    /// The run was resumed.
     WorkflowResumed {}
-    /// An operator moves failed or suspended units.
+    /// An operator redrove failed or suspended units.
     WorkflowRedriven {
-        /// Which, with what contains them.
+        /// The units, including their containers.
         steps: Vec<Key>,
-        /// How.
+        /// The action.
         action: RedriveAction,
-        /// What a resolved one yields.
+        /// The output for `resolve`.
         #![serde(default, skip_serializing_if = "Option::is_none", deserialize_with = "json::present")]
         output: Option<Payload>,
     }
-    /// The run ended well.
+    /// The run completed successfully.
     WorkflowCompleted {
         /// Its result.
         output: Payload,
-        /// Signals that nobody took.
+        /// Number of unconsumed signals.
         unconsumed_signals: u64,
     }
     /// The run failed.
     WorkflowFailed {
-        /// Why.
+        /// The error.
         error: TaskError,
-        /// All undoing of the run.
+        /// Overall outcome of the run's compensations.
         compensation: Compensation,
-        /// Signals that nobody took.
+        /// Number of unconsumed signals.
         unconsumed_signals: u64,
     }
     /// The run was cancelled.
     WorkflowCancelled {
-        /// All undoing of the run.
+        /// Overall outcome of the run's compensations.
         compensation: Compensation,
-        /// Signals that nobody took.
+        /// Number of unconsumed signals.
         unconsumed_signals: u64,
     }
     /// The run timed out.
     WorkflowTimedOut {
-        /// All undoing of the run.
+        /// Overall outcome of the run's compensations.
         compensation: Compensation,
-        /// Signals that nobody took.
+        /// Number of unconsumed signals.
         unconsumed_signals: u64,
     }
-    /// The execution goes on in a new run.
+    /// The execution continues in a new run.
     WorkflowContinuedAsNew {
-        /// Its number.
+        /// Number of the new run.
         run: u32,
-        /// Its input.
+        /// Input of the new run.
         input: Payload,
-        /// Signals that move on to it.
+        /// Number of signals carried over to the new run.
         unconsumed_signals: u64,
     }
 }
@@ -439,7 +439,7 @@ fn is_false(flag: &bool) -> bool {
 }
 
 impl Event {
-    /// Whether a run ends with this event.
+    /// True if this event ends a run.
     #[must_use]
     pub fn is_terminal(&self) -> bool {
         matches!(

@@ -1,4 +1,4 @@
-//! How units, blocks, timers and idempotency keys are named (L8, L11).
+//! Keys of units, blocks and timers, and idempotency keys (L8, L11).
 //!
 //! ```text
 //! key     = [compensate:|deadline:|grace:] [handler.] segment{.segment}
@@ -6,9 +6,9 @@
 //! handler = on:failure | on:exit~2 | on:event:<signal>@<seq>
 //! ```
 //!
-//! A *path* is the key of an open block instance: the empty text for the root, `x` or `x~2` for a block step, a
-//! handler's name. Everything here is text slicing: state is a fold that needs no definition, so the keys themselves
-//! say what lies where.
+//! A *path* is the key of an open block instance: the empty string for the root, `x` or `x~2` for a block step, or a
+//! handler's name. All functions here only slice strings. State is folded without a definition, so the keys themselves
+//! must encode the tree structure.
 
 use std::borrow::Borrow;
 use std::fmt;
@@ -21,13 +21,13 @@ use sha2::{Digest, Sha256};
 /// The name of the root block and of the workflow as a whole in events.
 pub const ROOT: &str = "";
 
-/// Begins the key of a unit that undoes another.
+/// Key prefix of a compensation unit.
 pub const COMPENSATE: &str = "compensate:";
 
-/// Begins the name of a step's deadline timer.
+/// Key prefix of a step's deadline timer.
 pub const DEADLINE: &str = "deadline:";
 
-/// Begins the name of a closing's grace timer.
+/// Key prefix of a closing step's grace timer.
 pub const GRACE: &str = "grace:";
 
 /// The key of a unit, a block instance or a timer.
@@ -86,16 +86,16 @@ impl fmt::Debug for Key {
 pub struct Segment<'a> {
     /// The step's id, or the handler's name.
     pub id: &'a str,
-    /// Which element of a `for`.
+    /// Element index of a `for`.
     pub element: Option<u32>,
-    /// Which iteration of a `repeat`.
+    /// Iteration number of a `repeat`.
     pub iteration: Option<u32>,
-    /// Which attempt of a block.
+    /// Attempt number of a block.
     pub attempt: Option<u32>,
 }
 
 impl<'a> Segment<'a> {
-    /// Reads one segment. Total: what is no number is no part.
+    /// Parses one segment. It never fails: a suffix that is not a number stays in the id.
     #[must_use]
     pub fn parse(text: &'a str) -> Self {
         if is_handler(text) {
@@ -118,19 +118,19 @@ fn split_number(text: &str, mark: char) -> (&str, Option<u32>) {
     }
 }
 
-/// Whether `key` names a handler or something inside one.
+/// True if `key` names a handler or something inside one.
 #[must_use]
 pub fn is_handler(key: &str) -> bool {
     key.starts_with("on:")
 }
 
-/// Whether `path` names a handler itself: its one segment.
+/// True if `path` names a handler itself, and so has one segment.
 #[must_use]
 pub fn is_handler_path(path: &str) -> bool {
     is_handler(path) && !path.contains('.')
 }
 
-/// Whether `key` names a unit that undoes another.
+/// True if `key` names a compensation unit.
 #[must_use]
 pub fn is_undo(key: &str) -> bool {
     key.starts_with(COMPENSATE)
@@ -141,13 +141,13 @@ pub fn segments(key: &str) -> impl DoubleEndedIterator<Item = &str> {
     key.split('.').filter(|segment| !segment.is_empty())
 }
 
-/// The last segment, read.
+/// The parsed last segment.
 #[must_use]
 pub fn last_segment(key: &str) -> Segment<'_> {
     Segment::parse(key.rsplit_once('.').map_or(key, |(_, last)| last))
 }
 
-/// The path of the block that `key` stands in; the root for top-level keys.
+/// The path of the block that contains `key`. For a top-level key, this is the root.
 #[must_use]
 pub fn parent(key: &str) -> &str {
     key.rsplit_once('.').map_or(ROOT, |(parent, _)| parent)
@@ -159,7 +159,7 @@ pub fn join(path: &str, id: &str) -> Key {
     if path.is_empty() { Key::from(id) } else { Key::from(format!("{path}.{id}")) }
 }
 
-/// Where the last segment of `key` begins.
+/// Byte offset of the last segment of `key`.
 fn last_start(key: &str) -> usize {
     key.rfind('.').map_or(0, |dot| dot + 1)
 }
@@ -172,7 +172,7 @@ pub fn step_of(key: &str) -> &str {
     if is_handler(&key[start..]) { key } else { &key[..end] }
 }
 
-/// `x[2]#3~1` → `x[2]`, `x#3` → `x`: the element, or the step where there is no `for`.
+/// `x[2]#3~1` → `x[2]`, `x#3` → `x`: the element, or the step if it has no `for`.
 #[must_use]
 pub fn element_of(key: &str) -> &str {
     let start = last_start(key);
@@ -186,7 +186,7 @@ pub fn element(step: &str, index: u32) -> Key {
     Key::from(format!("{step}[{index}]"))
 }
 
-/// `x~2` → `x`: the unit whose open block instance a path is. A handler's path is its own.
+/// `x~2` → `x`: the unit that owns a block instance. A handler's path is returned unchanged.
 #[must_use]
 pub fn unit_of(path: &str) -> &str {
     let start = last_start(path);
@@ -196,7 +196,7 @@ pub fn unit_of(path: &str) -> &str {
     }
 }
 
-/// Whether `key` lies at or below `top`. Handlers do not lie below the root, undo units below nothing.
+/// True if `key` is at or below `top`. Handlers are not below the root, and compensations are not below anything.
 #[must_use]
 pub fn is_under(key: &str, top: &str) -> bool {
     if is_undo(key) {
@@ -208,20 +208,20 @@ pub fn is_under(key: &str, top: &str) -> bool {
     let Some(rest) = key.strip_prefix(top) else { return false };
     match rest.chars().next() {
         None | Some('.') => true,
-        // `on:exit~2` is another handler than `on:exit`, not an attempt of it.
+        // `on:exit~2` is a separate handler, not an attempt of `on:exit`.
         Some('[' | '#' | '~') => !is_handler_path(top),
         Some(_) => false,
     }
 }
 
-/// What `key` is a part of, from itself outwards to the root: unit, iteration's repeat, element, step, block instance.
+/// `key` and its ancestors, outwards to the root: unit, `repeat`, element, step, block instance.
 ///
 /// `x[1]#2.y` → `x[1]#2.y`, `x[1]#2`, `x[1]`, `x`, ``. A handler's chain ends with the handler.
 pub fn chain(key: &str) -> impl Iterator<Item = &str> {
     std::iter::successors(Some(key), |key| enclosing(key))
 }
 
-/// The next thing outwards; `None` at the root and at a handler.
+/// The nearest ancestor of `key`. `None` for the root and for a handler.
 #[must_use]
 pub fn enclosing(key: &str) -> Option<&str> {
     if key.is_empty() || is_handler_path(key) {
@@ -243,15 +243,15 @@ pub fn child_id(parent: &str, key: &str, run: u32, attempt: u32) -> String {
     format!("{parent}.{key}{run}{attempt}")
 }
 
-/// The idempotency key of a unit: equal for every attempt, redelivery and redrive of it, different when the
-/// execution's id is used again (L11).
+/// The idempotency key of a unit. It is the same for every attempt, redelivery and redrive, and differs if the
+/// execution id is reused (L11).
 #[must_use]
 pub fn idempotency_key(execution_id: &str, created_at_ms: u64, run: u32, key: &str) -> String {
     let digest = digest([execution_id, &created_at_ms.to_string(), &run.to_string(), key]);
     digest.iter().take(16).map(|byte| format!("{byte:02x}")).collect()
 }
 
-/// The variation of a retry's delay, in [-1, 1): chance without randomness (L3).
+/// Deterministic jitter for a retry delay, in [-1, 1) (L3).
 #[must_use]
 pub fn jitter(execution_id: &str, run: u32, key: &str, attempt: u32) -> f64 {
     let digest = digest([execution_id, &run.to_string(), key, &attempt.to_string()]);
@@ -285,7 +285,7 @@ mod tests {
     }
 
     #[test]
-    fn parts_of_a_key() {
+    fn key_functions_extract_and_join_parts() {
         assert_eq!(step_of("a.x[2]#3~1"), "a.x");
         assert_eq!(element_of("a.x[2]#3~1"), "a.x[2]");
         assert_eq!(element_of("x#3"), "x");
@@ -298,7 +298,7 @@ mod tests {
     }
 
     #[test]
-    fn below_means_whole_segments() {
+    fn is_under_compares_whole_segments() {
         assert!(is_under("x[1].y", "x"));
         assert!(is_under("x", ROOT));
         assert!(!is_under("xy", "x"));
@@ -311,7 +311,7 @@ mod tests {
     }
 
     #[test]
-    fn the_chain_goes_outwards() {
+    fn chain_lists_ancestors_from_the_inside_out() {
         let chain: Vec<_> = chain("x[1]#2~3.y").collect();
         assert_eq!(chain, ["x[1]#2~3.y", "x[1]#2~3", "x[1]#2", "x[1]", "x", ""]);
         let chain: Vec<_> = super::chain("on:exit~2.y").collect();

@@ -1,11 +1,11 @@
-//! What a history adds up to: the state of one run.
+//! The state of one run.
 //!
-//! State is the left fold of a total [`evolve`](Execution::evolve) over the history and needs no definition (L12). It
-//! lies in rows, one head and one per unit, timer, closing…, so that a change touches only the rows that changed
-//! ([`Table::take_changed`]) and a wake-up reads only what a rule asks for.
+//! State is the left fold of the total function [`evolve`](Execution::evolve) over the history, and needs no definition
+//! (L12). It is stored as one head row plus a row per unit, timer, closing and so on. A commit therefore writes only
+//! the changed rows ([`Table::take_changed`]), and a waking run reads only the rows that it needs.
 //!
-//! What must hold at any moment: `seq` is the number of events; a unit that is resolved has its place in the history
-//! ([`Unit::done`]); counters of containers equal what their units say ([`Execution::check`]).
+//! Invariants: `seq` is the number of events; a resolved unit records the event that resolved it ([`Unit::done`]); and
+//! the counters of containers agree with their units ([`Execution::check`]).
 
 use serde::{Deserialize, Serialize};
 
@@ -35,7 +35,7 @@ pub use crate::deprecated::{HandOver, Taken};
 /// The state of one run.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Execution {
-    /// What is read at every wake-up.
+    /// Run-level state, which is read at every wake-up.
     pub head: Head,
     /// Units, blocks, elements and iterations by key.
     pub units: Table<Unit>,
@@ -43,44 +43,44 @@ pub struct Execution {
     pub items: Table<Payload>,
     /// Running and fired timers by name.
     pub timers: Table<Timer>,
-    /// What is closing or has closed.
+    /// Steps that are closing or have closed.
     pub closings: Table<Closing>,
-    /// What each closing undoes.
+    /// The compensation list of each closing step.
     pub undo_lists: Table<UndoList>,
-    /// Every unit that is or was to be undone.
+    /// Units whose compensation is or was due.
     pub undos: Table<Undo>,
     /// Handlers that have started.
     pub handlers: Table<Handler>,
-    /// Dispatches by the place of their StepDispatched.
+    /// Dispatches by the sequence number of their `StepDispatched`.
     pub hand_overs: Table<Dispatch, Seq>,
-    /// Signals that nobody took, by the place of their SignalReceived.
+    /// Unconsumed signals by the sequence number of their `SignalReceived`.
     pub signals: Table<Signal, Seq>,
 }
 
 /// Status of a run.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub enum RunStatus {
-    /// Not over.
+    /// Not finished.
     #[default]
     Running,
-    /// Ended well.
+    /// Completed successfully.
     Completed,
     /// Failed.
     Failed,
     /// Cancelled.
     Cancelled,
-    /// Its time-out passed.
+    /// Timed out.
     TimedOut,
-    /// Went on in a new run.
+    /// Continued in a new run.
     Continued,
 }
 
 impl RunStatus {
-    /// Every one.
+    /// All statuses.
     pub const ALL: [Self; 6] =
         [Self::Running, Self::Completed, Self::Failed, Self::Cancelled, Self::TimedOut, Self::Continued];
 
-    /// As test cases and expressions write it.
+    /// The name used in test cases and expressions.
     #[must_use]
     pub fn as_str(self) -> &'static str {
         match self {
@@ -94,145 +94,145 @@ impl RunStatus {
     }
 }
 
-/// What is read at every wake-up.
+/// Run-level state, which is read at every wake-up.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct Head {
-    /// Place of the last event.
+    /// Sequence number of the last event.
     pub seq: Seq,
     /// Bytes of all events, as [`Event::weight`] counts them.
     pub history_bytes: u64,
     /// Time of the last event, ms.
     pub updated_at_ms: u64,
-    /// Whether and how it is over.
+    /// The run's status.
     pub status: RunStatus,
-    /// Nothing is decided or dispatched.
+    /// While paused, nothing is decided or dispatched.
     pub paused: bool,
-    /// Somebody asked to cancel: the reason.
+    /// The cancellation reason, if cancellation was requested.
     pub cancel: Option<String>,
-    /// … and not to undo anything.
+    /// The cancellation is forced, which skips compensation.
     pub force: bool,
-    /// The time-out of the run was due.
+    /// The run's timeout has expired.
     pub timed_out: bool,
-    /// What it was started with.
+    /// The run's input.
     pub input: Option<Payload>,
     /// The result, or the next run's input.
     pub output: Option<Payload>,
-    /// Why it failed.
+    /// The error of a failed run.
     pub error: Option<TaskError>,
-    /// When this run was created, ms.
+    /// Creation time of this run, ms.
     pub created_at_ms: u64,
-    /// When run 1 was created, ms.
+    /// Creation time of run 1, ms.
     pub first_created_at_ms: u64,
-    /// When it was started, ms.
+    /// Start time, ms.
     pub started_at_ms: Option<u64>,
-    /// When the run's time-out is due, ms.
+    /// Due time of the run's timeout, ms.
     pub timeout_at_ms: Option<u64>,
     /// The schedule that started it.
     pub schedule_id: Option<String>,
-    /// … and the occurrence that it stands for, ms.
+    /// Time of the schedule's occurrence, ms.
     pub scheduled_at_ms: Option<u64>,
-    /// 1 to 5, 1 first.
+    /// Priority from 1 (highest) to 5.
     pub priority: Option<u8>,
-    /// Shares a priority by turns.
+    /// Key for round-robin fairness within a priority.
     pub fairness_key: Option<String>,
-    /// W3C trace context of whoever started it.
+    /// W3C trace context of the caller that started it.
     pub traceparent: Option<String>,
     /// Number of the run, from 1.
     pub run: u32,
-    /// 1 + how often the end was taken back.
+    /// One more than the number of times that a redrive has reopened the finished run.
     pub ends: u32,
-    /// Whose child it is.
+    /// The parent, if this is a child execution.
     pub parent: Option<Parent>,
     /// Progress of the root block.
     pub root: Progress,
-    /// Units whose undo is or was due.
+    /// Number of units whose compensation is or was due.
     pub undo_total: u64,
-    /// … of them undone.
+    /// Number of units compensated successfully.
     pub undo_done: u64,
-    /// Signals that nobody took.
+    /// Number of unconsumed signals.
     pub unconsumed_signals: u64,
-    /// Event handlers that run.
+    /// Number of running event handlers.
     pub handlers_running: u64,
-    /// Suspended units and undos.
+    /// Number of suspended units, including compensations.
     pub attention: u64,
 }
 
-/// What a block knows of its steps without looking at them.
+/// Counters of a block's steps, which avoid reading their rows.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Progress {
-    /// Steps that have a unit.
+    /// Number of steps that have a unit.
     pub started: u32,
-    /// … of them resolved.
+    /// Number of resolved steps.
     pub resolved: u32,
-    /// The first that failed unhandled.
+    /// The first step with an unhandled failure.
     pub failed: Option<Key>,
 }
 
-/// A timer, named after what it is for.
+/// A timer. Its key names the unit or step that it belongs to.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Timer {
-    /// When it is due, ms; `None`: it is not running.
+    /// Due time, ms. `None` if the timer is not running.
     pub fire_at_ms: Option<u64>,
-    /// The TimerFired that stands, if any.
+    /// Sequence number of its `TimerFired`, unless the timer was reset since.
     pub fired: Option<Seq>,
 }
 
-/// A StepClosing.
+/// The record of a `StepClosing`.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Closing {
-    /// Why.
+    /// The reason.
     pub reason: crate::event::CloseReason,
-    /// What it will yield, frozen.
+    /// The step's output, fixed when closing began.
     pub output: Option<Payload>,
-    /// What it will fail with.
+    /// The error with which the step will fail.
     pub error: Option<TaskError>,
-    /// Its place.
+    /// Sequence number of the `StepClosing`.
     pub seq: Seq,
 }
 
-/// What one closing undoes.
+/// The compensation list of one closing step.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct UndoList {
-    /// In this order.
+    /// The units to compensate, in order.
     pub steps: Vec<Key>,
-    /// Further ones follow.
+    /// A further event will extend the list.
     pub more: bool,
-    /// All done.
+    /// All compensations have finished.
     pub done: bool,
-    /// Place of its first CompensationStarted.
+    /// Sequence number of its first `CompensationStarted`.
     pub since: Seq,
 }
 
-/// One unit that is to be undone.
+/// The compensation record of one unit.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Undo {
-    /// The closing that undoes it.
+    /// The closing step that compensates the unit.
     pub closing: Key,
-    /// How it went.
+    /// The outcome, once the compensation has finished.
     pub outcome: Option<UndoOutcome>,
 }
 
-/// How an undo went.
+/// The outcome of a compensation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum UndoOutcome {
-    /// It is undone.
+    /// It succeeded.
     Done,
-    /// It could not be.
+    /// It failed.
     Failed,
 }
 
 /// A handler that has started.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct Handler {
-    /// Whether it is over.
+    /// True if it has finished.
     pub done: bool,
     /// The payload of its signal.
     pub event: Option<Payload>,
-    /// How the run ends badly.
+    /// The run's failure, if it ends unsuccessfully.
     pub failure: Option<crate::event::Failure>,
     /// Progress of its block.
     pub progress: Progress,
-    /// Its HandlerStarted.
+    /// Sequence number of its `HandlerStarted`.
     pub since: Seq,
 }
 
@@ -243,27 +243,27 @@ pub struct Dispatch {
     pub unit: Key,
     /// The attempt.
     pub attempt: u32,
-    /// As it stands in the StepDispatched.
+    /// The token, as recorded in `StepDispatched`.
     pub token: String,
-    /// Who got it.
+    /// The worker.
     pub worker_id: String,
 }
 
-/// A signal that came in.
+/// A received signal.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Signal {
     /// Its name.
     pub signal: String,
     /// Its payload.
     pub payload: Payload,
-    /// The sender's name for it.
+    /// The sender's deduplication id.
     pub dedup_id: Option<String>,
-    /// Who took it. Since 0.2 the row of a taken signal is removed instead; what 0.1 left there is not read.
+    /// The consuming unit, set only by version 0.1. Such rows are ignored. Later versions delete a consumed signal.
     pub(crate) taken_by: Option<Key>,
 }
 
 impl Execution {
-    /// The state that a history adds up to.
+    /// Computes the state from a history.
     #[must_use]
     pub fn fold(history: &[Recorded]) -> Self {
         let mut state = Self::default();
@@ -282,7 +282,7 @@ impl Execution {
         recorded
     }
 
-    /// Whether the run is over.
+    /// True if the run has finished.
     #[must_use]
     pub fn is_over(&self) -> bool {
         self.head.status != RunStatus::Running
@@ -294,19 +294,19 @@ impl Execution {
         self.units.get(key)
     }
 
-    /// Whether timer `name` runs.
+    /// True if timer `name` is running.
     #[must_use]
     pub fn timer_runs(&self, name: &str) -> bool {
         self.timers.get(name).is_some_and(|timer| timer.fire_at_ms.is_some())
     }
 
-    /// Whether timer `name` has fired and still stands.
+    /// True if timer `name` has fired and was not reset since.
     #[must_use]
     pub fn timer_fired(&self, name: &str) -> bool {
         self.timers.get(name).is_some_and(|timer| timer.fired.is_some())
     }
 
-    /// The closing at or around `key` that is met first from outside; it decides about everything below it.
+    /// The outermost closing step at or around `key`. It governs everything below it.
     #[must_use]
     pub fn outermost_closing<'k>(&self, key: &'k str) -> Option<&'k str> {
         if self.closings.is_surely_empty() {
@@ -321,7 +321,7 @@ impl Execution {
         self.closings.get(key)
     }
 
-    /// What a block knows of its steps.
+    /// The step counters of the block at `path`.
     #[must_use]
     pub fn progress(&self, path: &str) -> Option<&Progress> {
         if path.is_empty() {
@@ -333,7 +333,7 @@ impl Execution {
         self.unit(key::unit_of(path)).map(|unit| &unit.progress)
     }
 
-    /// How all undoing of the run went so far.
+    /// The overall outcome of the run's compensations so far.
     #[must_use]
     pub fn compensation(&self) -> Compensation {
         match (self.head.undo_total, self.head.undo_done) {
@@ -343,7 +343,7 @@ impl Execution {
         }
     }
 
-    /// Forgets which rows changed: they are written.
+    /// Marks all rows as unchanged.
     pub fn forget_changes(&mut self) {
         self.units.take_changed();
         self.items.take_changed();

@@ -1,13 +1,13 @@
-//! Random documents of every kind and attribute.
+//! Generates random documents that cover every step kind and attribute.
 
 use serde_json::{Map, Value as Json, json};
 
 use crate::Tape;
 
-/// Deepest nesting where it is not meant to be deep.
+/// Maximum nesting depth of most documents. A few are deeper.
 const DEPTH: usize = 4;
 
-/// A document of its own for every tape.
+/// Generates the document that `tape` determines.
 pub fn random(tape: &mut Tape) -> Json {
     let depth = if tape.chance(8) { 7 } else { DEPTH };
     let mut generator = Generator { tape, ids: 0, depth, answers_bell: false };
@@ -18,7 +18,7 @@ pub fn random(tape: &mut Tape) -> Json {
     document
 }
 
-/// Contracts, signals and input that every document here has.
+/// Wraps `steps` in a document with the contracts, signals and input that all generated documents share.
 pub fn frame(tape: &mut Tape, steps: Vec<Json>) -> Json {
     json!({
         "name": "case",
@@ -51,7 +51,7 @@ struct Generator<'t> {
     tape: &'t mut Tape,
     ids: usize,
     depth: usize,
-    /// Inside the handler of the signal `bell`.
+    /// True while generating the handler of the signal `bell`.
     answers_bell: bool,
 }
 
@@ -198,7 +198,7 @@ impl Generator<'_> {
     fn compensate(&mut self, percent: usize, id: &str, step: &mut Map<String, Json>) {
         if self.tape.chance(percent) {
             let mut undo = compensate(self.tape, id);
-            // A handler that sends the signal it answers starts itself again, and fills the history.
+            // A handler that sends its own signal would trigger itself until the history is full.
             if self.answers_bell && undo["signal"]["name"] == "bell" {
                 undo["signal"]["name"] = json!("go");
             }
@@ -265,7 +265,7 @@ impl Generator<'_> {
         }
     }
 
-    /// What the document says beside its steps.
+    /// Adds the top-level fields, handlers and an optional `continue_as_new` step.
     fn rest(&mut self, document: &mut Json) {
         let mut steps = document["steps"].as_array().cloned().unwrap_or_default();
         if self.tape.chance(10) {
@@ -311,7 +311,7 @@ impl Generator<'_> {
     }
 }
 
-/// An undo of every form.
+/// A random compensation: a task, a signal or a child workflow.
 pub fn compensate(tape: &mut Tape, id: &str) -> Json {
     let mut undo = match tape.below(10) {
         0..8 => json!({"task": "undo", "input": {"u": id, "out": "${output}", "key": "${idempotency_key}"}}),
@@ -333,7 +333,7 @@ pub fn compensate(tape: &mut Tape, id: &str) -> Json {
     undo
 }
 
-/// A condition that ends a block with its first success.
+/// A condition that holds once any of `steps` has succeeded.
 fn any_succeeded(steps: &[Json]) -> String {
     let all: Vec<_> = steps.iter().map(|step| format!("steps.{}.status == 'succeeded'", id_of(step))).collect();
     all.join(" || ")
@@ -346,9 +346,9 @@ mod tests {
 
     use super::*;
 
-    /// Two executions of a simulation wrote 200 000 events each: an undo in their handler of `bell` rang the bell.
+    /// Such a handler would trigger itself until the history is full.
     #[test]
-    fn no_handler_sends_the_signal_that_it_answers() {
+    fn handler_never_sends_its_own_signal() {
         let (mut answers, mut undone_by_signal) = (0, 0);
         for seed in 0..5_000 {
             let mut dice = StdRng::seed_from_u64(seed);

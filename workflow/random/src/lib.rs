@@ -1,5 +1,5 @@
-//! Random documents of every kind and attribute: for the property tests of `workflow`, and for whole clusters that live
-//! through them.
+//! Random workflow documents that cover every step kind and attribute, for the property tests of `workflow` and for
+//! cluster simulations.
 
 #![warn(missing_docs)]
 

@@ -1,9 +1,9 @@
-//! Chance that can be shrunk: a tape of numbers, read from the front; past its end there are only zeros.
+//! A shrinkable random source: a tape of numbers that is read from the front and yields zeros past its end.
 //!
-//! Every choice of a case reads the next number, and zero is the simplest choice. So a shorter tape, or one with
-//! smaller numbers, is a simpler case, and proptest can shrink any failing case by shrinking its tape.
+//! Each choice reads the next number, and zero is the simplest choice. A shorter tape, or one with smaller numbers,
+//! therefore gives a simpler case, so proptest can shrink a failing case by shrinking its tape.
 
-/// A tape that is being read.
+/// A sequence of numbers and a read position.
 #[derive(Clone, Debug)]
 pub struct Tape {
     numbers: Vec<u32>,
@@ -11,7 +11,7 @@ pub struct Tape {
 }
 
 impl Tape {
-    /// One of these numbers.
+    /// Creates a tape that yields `numbers`.
     #[must_use]
     pub fn new(numbers: Vec<u32>) -> Self {
         Self { numbers, at: 0 }
@@ -28,17 +28,17 @@ impl Tape {
         self.next() as usize % end.max(1)
     }
 
-    /// A number from `first` to `last`.
+    /// A number from `first` to `last`, inclusive.
     pub fn within(&mut self, first: usize, last: usize) -> usize {
         first + self.below(last - first + 1)
     }
 
-    /// True in so many of a hundred cases; never past the end of the tape.
+    /// True with a probability of `percent`. False past the end of the tape, unless `percent` is 100.
     pub fn chance(&mut self, percent: usize) -> bool {
         self.below(100) >= 100 - percent
     }
 
-    /// One of them.
+    /// A random element of `all`.
     pub fn pick<T: Clone>(&mut self, all: &[T]) -> T {
         all[self.below(all.len())].clone()
     }

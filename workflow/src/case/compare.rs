@@ -1,4 +1,4 @@
-//! What was expected, beside what came.
+//! Compares the results of a case with its expectations.
 
 use super::file::{Case, Expect};
 use super::live::LiveRun;
@@ -10,12 +10,12 @@ use crate::event::{Event, Recorded};
 use crate::state::RunStatus;
 use crate::value::{Payload, Value};
 
-/// Lines that are shown beside one that is missing.
+/// Maximum number of similar lines shown for an unmet expectation.
 const NEAREST_MAX: usize = 5;
-/// Characters of a value in a message.
+/// Maximum characters of a value in a message.
 const SHOWN_MAX: usize = 2_000;
 
-/// What came of `case` in its world.
+/// Builds the report of `case` from its finished simulation.
 pub(super) fn compare(case: &Case, mut world: World<'_>) -> Report {
     let expect = &case.expect;
     let id = expect.of.as_deref().unwrap_or(MAIN);
@@ -35,12 +35,12 @@ pub(super) fn compare(case: &Case, mut world: World<'_>) -> Report {
                 differences.push(Difference::new("runs", expected.to_string(), runs.len().to_string()));
             }
         }
-        // All the rest would merely follow from it.
+        // Any further differences would only be consequences of the rejected start.
         None if world.start_refused => {
             let World { timeline, .. } = world;
             return Report { name: case.name.clone(), differences, notes, timeline, events, simulated_ms };
         }
-        // Every start was refused, as it should be.
+        // Every start was rejected, as expected.
         None if !expect.is_about_an_execution() => {}
         None => differences.push(Difference::new("the end", format!("an execution {id}"), "none")),
     }
@@ -50,7 +50,7 @@ pub(super) fn compare(case: &Case, mut world: World<'_>) -> Report {
     Report { name: case.name.clone(), differences, notes, timeline, events, simulated_ms }
 }
 
-/// When the run ended: results of what was given up may still come in after that.
+/// Time of the run's terminal event. Stale results may be recorded after it.
 fn ended_at_ms(live: &LiveRun) -> Option<u64> {
     let is_end = |event: &Event| {
         matches!(
@@ -180,12 +180,12 @@ fn compare_lines(expect: &Expect, timeline: &[TimelineEvent], differences: &mut 
     }
 }
 
-/// A line as a whole, or as far as a space.
+/// True if `wanted` equals the line, or a prefix of it that ends before a space.
 fn fits(line: &str, wanted: &str) -> bool {
     line.strip_prefix(wanted).is_some_and(|rest| rest.is_empty() || rest.starts_with(' '))
 }
 
-/// Lines about the same step and of the same type, those after `from` first; else those of either.
+/// The lines most similar to `wanted` by event type and step, starting at `from`. Falls back to the last lines.
 fn nearest(lines: &[&TimelineEvent], from: usize, wanted: &str) -> Vec<TimelineEvent> {
     let mut words = wanted.split(' ');
     let (kind, step) = (words.next().unwrap_or_default(), words.next());

@@ -1,4 +1,4 @@
-//! What a state asks for: timers, offers to workers, deliveries. Read off the state alone, after each command.
+//! Derives timers, task offers and message deliveries from the state after each command.
 
 use std::rc::Rc;
 
@@ -10,7 +10,7 @@ use crate::key::{self, Key};
 use crate::state::{Status, Unit, Work};
 
 impl World<'_> {
-    /// Arms what the state asks for and is not armed yet; what has ended passes its end on.
+    /// Schedules the actions that the state needs and that are not scheduled yet. Propagates the end of a finished run.
     pub(super) fn effects(&mut self, at: RunIndex) {
         if self.lives[at.0].run.state().is_over() {
             return self.after_end(at);
@@ -63,7 +63,7 @@ impl World<'_> {
         self.put(&mut due);
     }
 
-    /// A ready task; `pickup` is how long it waits in the queue.
+    /// Offers a ready task. Its mock's `pickup` sets the time in the queue.
     fn offer(&mut self, at: RunIndex, key: &Key, unit: &Unit) {
         let offer = self.lives[at.0].offer(key, unit);
         if !self.lives[at.0].armed.insert(Cause::Offer(offer.clone())) {
@@ -76,7 +76,7 @@ impl World<'_> {
         }
     }
 
-    /// How long the mocked worker lets it wait. What it does is chosen once, also when a pause comes between.
+    /// The task's time in the queue. The mock outcome is chosen only once, even across a pause.
     fn pickup(&mut self, at: RunIndex, offer: &Offer, unit: &Unit) -> Option<u64> {
         if let Some(chosen) = self.lives[at.0].chosen.get(offer) {
             return Some(chosen.pickup_ms());
@@ -94,7 +94,7 @@ impl World<'_> {
         }
     }
 
-    /// A child or signal, once per attempt; a child that is to be stopped is told so, once.
+    /// Sends a child's start or a signal, once per attempt. Also sends one stop request to a child in a closing block.
     pub(super) fn ship(&mut self, at: RunIndex, key: &Key, unit: &Unit) {
         let Some(message) = OutboxMessage::of(key, unit) else { return };
         let live = &mut self.lives[at.0];
@@ -115,7 +115,7 @@ impl World<'_> {
     }
 }
 
-/// Once per cause.
+/// Schedules `cause`, unless it is already scheduled.
 fn arm(live: &mut LiveRun, at: RunIndex, cause: Cause, at_ms: u64, due: &mut Vec<(u64, Action)>) {
     if live.armed.insert(cause.clone()) {
         due.push((at_ms, Action::Due { at, cause }));

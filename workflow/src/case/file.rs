@@ -1,4 +1,4 @@
-//! The cases file as its author writes it (L15).
+//! The format of a test file (L15).
 
 use std::collections::{BTreeMap, HashSet};
 use std::sync::Arc;
@@ -13,11 +13,11 @@ use crate::document::{Data, Fault, FaultCollector, Faults, Format};
 use crate::event::UncertainReason;
 use crate::value::Value;
 
-/// One case: what is given, what the world does, what must come of it.
+/// A test case: its input, mocks, scripted requests and expectations.
 #[derive(Clone, Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Case {
-    /// What the case is called.
+    /// The case's name.
     pub name: String,
     #[serde(default)]
     pub(super) input: Option<Sent>,
@@ -46,12 +46,12 @@ pub struct Case {
 }
 
 impl Case {
-    /// Whether nothing is ever started, as the case expects it: then there is no end that could be expected.
+    /// True if the case expects every start to be rejected, so that there is no final status.
     fn starts_nothing(&self) -> bool {
         self.all_starts().iter().all(|start| start.refused.is_some())
     }
 
-    /// Who is started: the one that the case is about, when it lists none.
+    /// The case's starts. If it lists none, the default execution is started.
     pub(super) fn all_starts(&self) -> Vec<StartStep> {
         if !self.starts.is_empty() {
             return self.starts.clone();
@@ -67,37 +67,37 @@ impl Case {
     }
 }
 
-/// What a mocked worker does with one dispatch.
+/// A mock worker's response to one dispatch.
 #[derive(Clone, Debug, Default, Deserialize)]
 #[serde(deny_unknown_fields, default)]
 pub(super) struct Outcome {
-    /// Only for dispatches for which this holds.
+    /// Condition that a dispatch must meet.
     pub(super) when: Option<When>,
-    /// Only so often.
+    /// Maximum number of uses.
     pub(super) times: Option<u64>,
-    /// How long it takes; 10 ms.
+    /// Task duration. The default is 10 ms.
     pub(super) after: Option<Ms>,
-    /// It never answers.
+    /// The worker never reports a result.
     pub(super) never: bool,
-    /// It neither answers nor shows a sign of life.
+    /// The worker sends neither a result nor heartbeats.
     pub(super) silent: bool,
-    /// The dispatch becomes uncertain then; with `after` the worker answers all the same.
+    /// Delay until the dispatch becomes uncertain. With `after`, the worker still reports its result.
     pub(super) lost: Option<Ms>,
-    /// Why it becomes uncertain: `worker_lost` unless written.
+    /// Reason for the uncertainty. The default is `worker_lost`.
     pub(super) reason: Option<UncertainReason>,
-    /// How long it waits in the queue.
+    /// Time in the queue.
     pub(super) pickup: Option<Ms>,
-    /// How often the same result is sent.
+    /// Number of times that the result is sent.
     pub(super) sent: Option<Times>,
-    /// How long after one another; 10 ms.
+    /// Interval between repeats of the result. The default is 10 ms.
     pub(super) again: Option<Ms>,
-    /// What it yields: `{}` unless written.
+    /// Task output. The default is `{}`.
     pub(super) output: Option<Output>,
-    /// What it fails with.
+    /// Task error.
     pub(super) error: Option<MockError>,
 }
 
-/// How a mocked worker fails.
+/// The error of a mocked task.
 #[derive(Clone, Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(super) struct MockError {
@@ -108,7 +108,7 @@ pub(super) struct MockError {
     pub(super) retryable: bool,
     #[serde(default)]
     pub(super) details: Option<Sent>,
-    /// It may have happened all the same.
+    /// The task may have taken effect despite the error.
     #[serde(default)]
     pub(super) unknown: bool,
 }
@@ -124,7 +124,7 @@ pub(super) struct ExpectedReply {
     pub(super) answer: Option<Value>,
 }
 
-/// A step of the script: its fields, and when, to whom and with what answer, like every other.
+/// Declares script steps. Each has its own fields, plus a time and an expected reply.
 macro_rules! steps {
     ($($(#[$doc:meta])* $name:ident { $($(#[$attr:meta])* $field:ident: $type:ty,)* })*) => { $(
         $(#[$doc])*
@@ -149,7 +149,7 @@ macro_rules! steps {
 }
 
 steps! {
-    /// A signal is sent.
+    /// Sends a signal.
     SignalStep {
         name: String,
         #[serde(default)]
@@ -159,19 +159,19 @@ steps! {
         #[serde(default)]
         dedup_id: Option<String>,
     }
-    /// Somebody cancels.
+    /// Cancels an execution.
     CancelStep {
         #[serde(default)]
         to: Option<String>,
         #[serde(default)]
         force: bool,
     }
-    /// Somebody pauses or resumes.
+    /// Pauses or resumes an execution.
     PlainStep {
         #[serde(default)]
         to: Option<String>,
     }
-    /// An operator redrives.
+    /// Redrives an execution.
     RedriveStep {
         #[serde(default)]
         to: Option<String>,
@@ -182,7 +182,7 @@ steps! {
         #[serde(default)]
         output: Option<Sent>,
     }
-    /// An execution is started.
+    /// Starts an execution.
     StartStep {
         id: String,
         #[serde(default)]
@@ -204,7 +204,7 @@ impl From<Ms> for PlainStep {
     }
 }
 
-/// Somebody asks.
+/// Runs a query, and checks its value.
 #[derive(Clone, Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(super) struct QueryStep {
@@ -215,60 +215,60 @@ pub(super) struct QueryStep {
     pub(super) to: Option<String>,
 }
 
-/// What must have come of it.
+/// The expectations of a case.
 #[derive(Clone, Debug, Default, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(super) struct Expect {
-    /// Left out only where every start is refused.
+    /// May be omitted only if every start is rejected.
     #[serde(default)]
     pub(super) status: Option<String>,
-    /// Of this execution: status, output, error, events.
+    /// The execution whose status, output, error and events are checked.
     #[serde(default)]
     pub(super) of: Option<String>,
-    /// Lines of this execution only.
+    /// Restricts line expectations to this execution.
     #[serde(default)]
     pub(super) of_lines: Option<String>,
     #[serde(default, deserialize_with = "present")]
     pub(super) output: Option<Value>,
     #[serde(default)]
     pub(super) error: Option<String>,
-    /// These lines, in this order.
+    /// Lines that must appear, in this order.
     #[serde(default)]
     pub(super) includes: Vec<String>,
-    /// None of these lines.
+    /// Lines that must not appear.
     #[serde(default)]
     pub(super) excludes: Vec<String>,
-    /// How many lines begin so.
+    /// Number of lines per prefix.
     #[serde(default)]
     pub(super) count: BTreeMap<String, usize>,
-    /// How often each task was dispatched.
+    /// Number of dispatches per task.
     #[serde(default)]
     pub(super) calls: BTreeMap<String, usize>,
-    /// … and with what.
+    /// Inputs of those dispatches.
     #[serde(default)]
     pub(super) inputs: BTreeMap<String, Vec<Value>>,
-    /// Events with these fields, in this order.
+    /// Fields of events that must appear, in this order.
     #[serde(default)]
     pub(super) events_like: Vec<BTreeMap<String, Value>>,
-    /// Sizes of the batches of the start.
+    /// Sizes of the event batches that the start produces.
     #[serde(default)]
     pub(super) first_batches: Option<Vec<usize>>,
-    /// How many events the last run has.
+    /// Number of events in the last run.
     #[serde(default)]
     pub(super) events: Option<usize>,
-    /// How many runs there are.
+    /// Number of runs.
     #[serde(default)]
     pub(super) runs: Option<usize>,
-    /// The last event is at this time or earlier.
+    /// Latest allowed time of the last event.
     #[serde(default)]
     pub(super) ends_by: Option<Ms>,
-    /// … or later.
+    /// Earliest allowed time of the last event.
     #[serde(default)]
     pub(super) not_before: Option<Ms>,
 }
 
 impl Expect {
-    /// Whether it says anything of an execution, so that there must be one.
+    /// True if any expectation needs an execution to exist.
     pub(super) fn is_about_an_execution(&self) -> bool {
         let Self { status, output, error, events_like, first_batches, events, runs, ends_by, not_before, .. } = self;
         let ends = status.is_some() || output.is_some() || error.is_some() || runs.is_some();
@@ -277,18 +277,18 @@ impl Expect {
     }
 }
 
-/// Reads a cases file.
+/// Parses a test file.
 ///
 /// # Errors
-/// Every case that is none, each with the place of its first fault.
+/// The first error of each invalid case, with its position.
 pub fn parse(source: &str) -> Result<Vec<Case>, Faults> {
     read(source, None)
 }
 
-/// Reads a cases file that lies beside these documents.
+/// Parses a test file, and checks its names against `definitions`.
 ///
 /// # Errors
-/// As [`parse`]; and every name that means nothing in them, with its place.
+/// Those of [`parse`], and each unknown name with its position.
 pub fn parse_for(source: &str, definitions: &[Arc<Definition>]) -> Result<Vec<Case>, Faults> {
     read(source, Some(&Names::of(definitions)))
 }
@@ -331,7 +331,7 @@ fn read(source: &str, names: Option<&Names<'_>>) -> Result<Vec<Case>, Faults> {
     }
 }
 
-/// Whether these keys of a case lead to something that a caller or a worker sends.
+/// True if this key path of a case holds a payload that a client or worker sends.
 fn is_payload(keys: &[&str]) -> bool {
     matches!(
         keys,

@@ -1,4 +1,4 @@
-//! A run in the world of a case: its history, and what is armed for it already.
+//! A simulated run: its history, and the actions already scheduled for it.
 
 use std::collections::{BTreeSet, HashMap, HashSet};
 use std::rc::Rc;
@@ -14,41 +14,41 @@ use crate::state::{Status, Unit};
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub(super) struct RunIndex(pub(super) usize);
 
-/// A task that waits in its queue: this very time.
+/// One stay of a task in its queue. A retry or redelivery is a new offer.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub(super) struct Offer {
     pub(super) key: Key,
     pub(super) at_ms: u64,
     pub(super) attempt: u32,
-    /// How often the unit was dispatched before.
+    /// Number of earlier dispatches of the unit.
     pub(super) dispatches: u32,
 }
 
-/// Why a command will be due; each is armed once.
+/// The cause of a scheduled command. Each cause is scheduled once.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub(super) enum Cause {
-    /// A timer of the history, by the event that began it.
+    /// A timer, identified by the event that started it.
     Timer(Key, Seq),
-    /// The time-out of the run.
+    /// The run's timeout.
     Timeout(u64),
-    /// The time-out of a dispatch.
+    /// The timeout of a dispatch.
     Attempt(Key, Seq),
-    /// Its worker shows no sign of life.
+    /// The heartbeat timeout of a dispatch.
     Heartbeat(Key, Seq),
-    /// Nobody takes it.
+    /// The queue timeout of an offer.
     Queue(Offer),
-    /// A worker takes it.
+    /// A worker's pickup of an offer.
     Offer(Offer),
 }
 
 /// Identifies a message that a run sends once.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub(super) enum MessageId {
-    /// A child or signal.
+    /// A child's start or a signal.
     Delivery(Key, u32),
-    /// The order to a child to stop.
+    /// A stop request to a child.
     Stop(Key, u32),
-    /// The end, by its number.
+    /// The run's end, numbered because a redriven run ends again.
     End(u32),
 }
 
@@ -56,23 +56,23 @@ pub(super) enum MessageId {
 pub(super) struct LiveRun {
     pub(super) run: Run,
     pub(super) history: Vec<Recorded>,
-    /// Sizes of the batches of the first command.
+    /// Sizes of the event batches of the first command.
     pub(super) first_batches: Option<Vec<usize>>,
     pub(super) armed: HashSet<Cause>,
     pub(super) shipped: HashSet<MessageId>,
-    /// What mocked workers will do with offers that are open.
+    /// Mock outcomes chosen for the open offers.
     pub(super) chosen: HashMap<Offer, Rc<MockResult>>,
-    /// What waits for the run to be resumed.
+    /// Actions deferred until the run is resumed.
     pub(super) deferred: Vec<Action>,
-    /// Units that events since the last look were about.
+    /// Units named by events since the last scan for effects.
     touched: BTreeSet<Key>,
-    /// Timers that have begun since the last look.
+    /// Timers started since the last scan.
     new_timers: Vec<Key>,
-    /// The last look may have missed something, or something around everything has changed.
+    /// The next scan must cover everything, after a resume, a redrive or the start of a closing.
     look_at_all: bool,
     /// Units that are scheduled or dispatched.
     in_work: BTreeSet<Key>,
-    /// Where each timer began.
+    /// Sequence number of the event that started each timer.
     timers_since: HashMap<Key, Seq>,
     dispatches: HashMap<Key, u32>,
 }
@@ -105,7 +105,7 @@ impl LiveRun {
         self.run.state().unit(key)
     }
 
-    /// Takes an event into the history and remembers what is to be looked at.
+    /// Appends an event to the history, and records what the next scan must cover.
     pub(super) fn note(&mut self, recorded: Recorded) {
         match &recorded.event {
             Event::WorkflowResumed(_) | Event::StepClosing(_) => self.look_at_all = true,
@@ -130,7 +130,7 @@ impl LiveRun {
         self.new_timers.push(timer.clone());
     }
 
-    /// Timers that run and may not be armed yet, in the order in which they began.
+    /// Running timers that may not be scheduled yet, in start order.
     pub(super) fn timers_to_arm(&mut self) -> Vec<(Cause, u64)> {
         let mut names = std::mem::take(&mut self.new_timers);
         if self.look_at_all {
@@ -146,7 +146,7 @@ impl LiveRun {
         names.into_iter().filter_map(timer).collect()
     }
 
-    /// Units in work that may need something, in the order of their first events. Ends the look: timers come first.
+    /// Active units that may need an action, ordered by first event. Ends the scan, so handle the timers first.
     pub(super) fn units_to_serve(&mut self) -> Vec<(Key, Unit)> {
         let touched = std::mem::take(&mut self.touched);
         for key in &touched {
@@ -164,19 +164,19 @@ impl LiveRun {
         units
     }
 
-    /// The offer as which a scheduled unit waits now.
+    /// The current offer of a scheduled unit.
     pub(super) fn offer(&self, key: &Key, unit: &Unit) -> Offer {
         let dispatches = self.dispatches.get(key).copied().unwrap_or_default();
         Offer { key: key.clone(), at_ms: unit.at_ms, attempt: unit.attempt, dispatches }
     }
 
-    /// Whether this offer is still the one.
+    /// True if this is still the unit's current offer.
     pub(super) fn is_open(&self, offer: &Offer) -> bool {
         let unit = self.unit(&offer.key).filter(|unit| unit.status == Status::Scheduled && unit.is_task());
         unit.is_some_and(|unit| self.offer(&offer.key, unit) == *offer)
     }
 
-    /// Whether this dispatch is in flight.
+    /// True if this dispatch is in flight.
     pub(super) fn is_in_flight(&self, key: &Key, dispatch: Seq) -> bool {
         self.unit(key).is_some_and(|unit| unit.token == Some(dispatch))
     }

@@ -1,4 +1,4 @@
-//! Names in a cases file that mean nothing in its documents: a slip there would make a case pass or fail for nothing.
+//! Checks the names in a test file against its documents. A typo could otherwise pass or fail a case by accident.
 
 use std::cell::Cell;
 use std::collections::BTreeSet;
@@ -11,20 +11,20 @@ use crate::event::Event;
 use crate::key::{self, COMPENSATE, DEADLINE, GRACE};
 use crate::state::RunStatus;
 
-/// How the workflow itself prints in a line.
+/// The workflow's own key in an event line.
 const WORKFLOW: &str = "(workflow)";
-/// Types of events whose second word is a step, by how they begin.
+/// Prefixes of the event types whose lines have a step as their second word.
 const ABOUT_STEPS: [&str; 7] =
     ["Step", "Timer", "RetryScheduled", "Compensation", "Handler", "SignalConsumed", "StaleResultIgnored"];
 
-/// What the documents of a file name. A task that is chosen by expression is one of the declared ones.
+/// The names that the documents declare. A task that an expression selects must be declared too.
 pub(super) struct Names<'d> {
     tasks: BTreeSet<&'d str>,
     steps: BTreeSet<&'d str>,
     signals: BTreeSet<&'d str>,
     queries: BTreeSet<&'d str>,
     workflows: BTreeSet<&'d str>,
-    /// How many unknown ones there were.
+    /// Number of unknown names found.
     slips: Cell<usize>,
 }
 
@@ -51,7 +51,7 @@ impl<'d> Names<'d> {
         names
     }
 
-    /// Faults of case `index` of `file`. A name that is to be refused may be any.
+    /// Checks case `index` of `file`. A request that is expected to be rejected may use any name.
     pub(super) fn check(&self, file: &Data, index: usize, case: &Case, faults: &mut FaultCollector) {
         let mut at_value = |pointer: String, slip: Option<NameError>| {
             if let Some((message, meant)) = slip {
@@ -88,7 +88,7 @@ impl<'d> Names<'d> {
         self.check_members(file, &at, case, faults);
     }
 
-    /// Names that are the names of members.
+    /// Checks the names that are object keys.
     fn check_members(&self, file: &Data, at: &str, case: &Case, faults: &mut FaultCollector) {
         let mut at_name = |around: String, name: &str, slip: Option<NameError>| {
             if let Some((message, meant)) = slip {
@@ -122,7 +122,7 @@ impl<'d> Names<'d> {
         self.unknown(name, &self.workflows, |name| format!("no document beside the cases is called {name}"))
     }
 
-    /// A step by its key: the id in its last segment counts.
+    /// Checks the step id in the last segment of a key.
     fn step(&self, key: &str) -> Option<NameError> {
         if key.is_empty() || key == WORKFLOW {
             return None;
@@ -131,20 +131,20 @@ impl<'d> Names<'d> {
         while let Some(rest) = [COMPENSATE, DEADLINE, GRACE].iter().find_map(|prefix| bare.strip_prefix(prefix)) {
             bare = rest;
         }
-        // The signal of an event handler may be anything in front of its `@`.
+        // In an event handler's key, any signal name may precede the `@`.
         if bare.is_empty() || key::is_handler(bare) && (!bare.contains('.') || key::last_segment(bare).id.contains('@'))
         {
             return None;
         }
         let id = key::last_segment(bare).id;
         let (message, meant) = self.unknown(id, &self.steps, |id| format!("the workflow has no step {id}"))?;
-        // The whole key is shown as it would be right.
+        // Suggest the whole corrected key.
         let meant =
             meant.and_then(|meant| key.rfind(id).map(|at| key[..at].to_owned() + &meant + &key[at + id.len()..]));
         Some((message, meant))
     }
 
-    /// A line of the timeline, or its beginning.
+    /// Checks an event line, or a prefix of one.
     fn line(&self, line: &str) -> Option<NameError> {
         let mut words = line.split(' ');
         let kind = words.next().unwrap_or_default();
@@ -173,8 +173,7 @@ impl<'d> Names<'d> {
         self.unknown(&word.to_lowercase(), &known, message)
     }
 
-    /// A name that is not among the known ones. Looking for the one that was meant is spared once there is enough to
-    /// mend.
+    /// Returns an error if `name` is unknown. Skips the search for a suggestion beyond the error limit.
     fn unknown(&self, name: &str, known: &BTreeSet<&str>, message: impl Fn(&str) -> String) -> Option<NameError> {
         if known.contains(name) {
             return None;

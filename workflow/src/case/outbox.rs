@@ -1,4 +1,4 @@
-//! Between executions: children, signals, ends (L8, L10).
+//! Messages between executions: child starts, signals and results (L8, L10).
 
 use std::sync::Arc;
 
@@ -65,7 +65,7 @@ impl World<'_> {
         }
     }
 
-    /// The document of this name; without a version the first one.
+    /// The definition with this name and version. Without a version, the first with this name.
     pub(super) fn definition(&self, name: &str, version: Option<&str>) -> Option<Arc<crate::definition::Definition>> {
         let fits = |version: &str, wanted: Option<&str>| wanted.is_none_or(|wanted| wanted == version);
         let found = self
@@ -76,7 +76,7 @@ impl World<'_> {
     }
 
     pub(super) fn answer(&mut self, at: RunIndex, key: &Key, attempt: u32, result: Result<Payload, TaskError>) {
-        // An answer that nobody waits for any more is refused, and nothing follows.
+        // The engine rejects a result that is no longer awaited, which has no effect.
         let _ = self.give(at, DeliveryResult { unit: key, attempt, result });
         self.effects(at);
     }
@@ -90,7 +90,8 @@ impl World<'_> {
         }
     }
 
-    /// Passes an end on, once: the next run, children that a force left behind, the parent.
+    /// Propagates a run's end once: starts the next run, or stops children left by a forced cancel and notifies the
+    /// parent.
     pub(super) fn after_end(&mut self, at: RunIndex) {
         let live = &mut self.lives[at.0];
         let ends = live.run.state().head.ends;
@@ -125,11 +126,11 @@ impl World<'_> {
         }
     }
 
-    /// The next run, and those after it that end as soon as they begin.
+    /// Starts the next run, and any further runs if it continues as new immediately.
     fn next_runs(&mut self, at: RunIndex) {
         self.continued.push_back(at);
         if self.continued.len() > 1 {
-            // Somebody further out starts them, one after the other.
+            // An outer call is already draining the queue.
             return;
         }
         while let Some(at) = self.continued.front().copied() {
@@ -140,7 +141,7 @@ impl World<'_> {
         }
     }
 
-    /// Created, unconsumed signals, started: one commit (L10).
+    /// Creates the run, carries over unconsumed signals and starts it, in one commit (L10).
     fn next_run(&mut self, at: RunIndex) {
         let run = &self.lives[at.0].run;
         let command = Start::next_run(run.state());

@@ -6,7 +6,7 @@ use crate::command::Refusal;
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Rejection {
     pub(super) code: &'static str,
-    /// Empty where the code says it all.
+    /// Empty if the code needs no explanation.
     pub(super) message: String,
 }
 
@@ -32,7 +32,7 @@ impl From<Refusal> for Rejection {
     }
 }
 
-/// `refused CODE`, and why in brackets.
+/// Formats as `refused CODE`, with any message in parentheses.
 impl std::fmt::Display for Rejection {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         let Self { code, message } = self;

@@ -1,11 +1,11 @@
-//! What came of a case.
+//! The report of a test case.
 
 use std::fmt;
 
 use crate::event::Event;
 use crate::value::Payload;
 
-/// Characters of a value beside a line.
+/// Maximum characters of a value shown next to an event line.
 const VALUE_MAX: usize = 120;
 
 /// The result of one case.
@@ -13,20 +13,20 @@ const VALUE_MAX: usize = 120;
 pub struct Report {
     /// The case's name.
     pub name: String,
-    /// What was expected and came otherwise; nothing: it passed.
+    /// Unmet expectations. Empty if the case passed.
     pub differences: Vec<Difference>,
-    /// What may be meant otherwise though nothing says so.
+    /// Possible mistakes that do not fail the case.
     pub notes: Vec<String>,
-    /// Every event of every execution, in the order in which it was written.
+    /// The events of all executions, in the order of recording.
     pub timeline: Vec<TimelineEvent>,
-    /// Events of the last run of the execution that is looked at.
+    /// Number of events in the last run of the checked execution.
     pub events: usize,
-    /// When that run ended, ms from the beginning of the case; while it runs, the last moment that was looked at.
+    /// End time of that run in ms since the case began, or the last simulated time if it is still running.
     pub simulated_ms: u64,
 }
 
 impl Report {
-    /// Whether all was as expected.
+    /// True if all expectations were met.
     #[must_use]
     pub fn passed(&self) -> bool {
         self.differences.is_empty()
@@ -36,13 +36,13 @@ impl Report {
 /// An event of the timeline.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct TimelineEvent {
-    /// Since the case began, ms.
+    /// Time since the case began, ms.
     pub at_ms: u64,
-    /// Whose event it is.
+    /// The event's execution.
     pub execution_id: String,
     /// `Type step details…`.
     pub line: String,
-    /// What went in or came out, cut short; no part of the line. Empty: nothing did.
+    /// The event's truncated input, output or error message, if any. It is not part of `line`.
     pub values: String,
 }
 
@@ -71,7 +71,7 @@ fn cut(text: &str) -> String {
     }
 }
 
-/// A time span as documents write it: `1h30m`, `9s`, `10ms`.
+/// Formats a duration as in documents: `1h30m`, `9s`, `10ms`.
 #[must_use]
 pub fn duration(ms: u64) -> String {
     let mut text = String::new();
@@ -92,16 +92,16 @@ impl fmt::Display for TimelineEvent {
     }
 }
 
-/// Something that was expected and came otherwise.
+/// An unmet expectation.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Difference {
-    /// Which expectation.
+    /// Name of the expectation.
     pub what: String,
-    /// What it says.
+    /// The expected value.
     pub expected: String,
-    /// What came instead.
+    /// The actual value.
     pub came: String,
-    /// The lines of the timeline that are nearest to it.
+    /// The most similar lines of the timeline.
     pub near: Vec<TimelineEvent>,
 }
 

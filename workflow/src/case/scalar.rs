@@ -1,4 +1,4 @@
-//! Parts of a cases file that may be written in more than one way.
+//! Values of a test file that have several notations.
 
 use std::fmt;
 use std::marker::PhantomData;
@@ -11,10 +11,10 @@ use crate::expression::text::parse_duration_ms;
 use crate::expression::{Expression, References, Scope, Template};
 use crate::value::{Digits, Payload, Source, Strings, with_numbers_of};
 
-/// What the expressions of a mocked outcome may look at.
+/// Variables available to the expressions of a mock outcome.
 const OUTCOME_NAMES: [&str; 4] = ["input", "attempt", "unit", "call"];
 
-/// A duration or a moment from the start of the case: `1h30m`, or a number of ms.
+/// A duration, or a time since the start of the case: `1h30m`, or a number of ms.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct Ms(pub(super) u64);
 
@@ -47,7 +47,7 @@ impl Visitor<'_> for MsVisitor {
     }
 }
 
-/// How often a result is sent: bounded, because each waits in the queue from the start.
+/// Number of times that a result is sent. It is bounded, because all repeats are queued at once.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Times(pub(super) u16);
 
@@ -63,7 +63,7 @@ impl<'de> Deserialize<'de> for Times {
     }
 }
 
-/// One of something, or a list of them.
+/// A single value or a list.
 #[derive(Clone, Debug)]
 pub(super) struct OneOrMany<T>(pub(super) Vec<T>);
 
@@ -97,7 +97,7 @@ impl<'de, T: Deserialize<'de>> Visitor<'de> for OneOrManyVisitor<T> {
     }
 }
 
-/// Something that happens at one moment or at several: `10m`, `{at: 10m, …}` or a list of the latter.
+/// One or more timed requests: `10m`, `{at: 10m, …}` or a list of such objects.
 #[derive(Clone, Debug)]
 pub(super) struct Moments<T>(pub(super) Vec<T>);
 
@@ -166,7 +166,7 @@ impl<'de> Deserialize<'de> for Sent {
     }
 }
 
-/// Any JSON whose texts may hold `${…}` over the same names.
+/// A mock output: any JSON, whose strings may hold `${…}` over the variables in `OUTCOME_NAMES`.
 #[derive(Clone, Debug)]
 pub(super) struct Output {
     template: Template,
@@ -207,7 +207,7 @@ fn only_known<E: Error>(references: &References) -> Result<(), E> {
     }
 }
 
-/// `null` is a value, absence is none.
+/// Deserializes an explicit `null` as `Some`, so that it differs from an absent field.
 pub(super) fn present<'de, D, T>(deserializer: D) -> Result<Option<T>, D::Error>
 where
     D: Deserializer<'de>,

@@ -1,4 +1,4 @@
-//! What callers do, at which time, and what they must be told.
+//! The scripted client requests of a case, with their times and expected replies.
 
 use super::file::{CancelStep, Case, ExpectedReply, PlainStep, QueryStep, RedriveStep, SignalStep, StartStep};
 use super::rejection::Rejection;
@@ -11,10 +11,10 @@ use crate::event::RedriveAction;
 use crate::key::Key;
 use crate::value::{Payload, Value};
 
-/// The execution that is meant when a case names none.
+/// Id of the default execution.
 pub(super) const MAIN: &str = "x";
 
-/// Something that a caller does.
+/// A scripted request.
 #[derive(Clone, Debug)]
 pub(super) struct Step {
     pub(super) at_ms: u64,
@@ -34,7 +34,7 @@ enum CallerAction {
 }
 
 impl Step {
-    /// The script of a case, in the order in which things of the same moment happen.
+    /// The script of a case. Requests with the same time run in this order.
     pub(super) fn of(case: &Case) -> Vec<Self> {
         let mut steps = Vec::new();
         let mut add = |at: Ms, told: ExpectedReply, what: CallerAction| steps.push(Self { at_ms: at.0, told, what });
@@ -62,7 +62,7 @@ impl Step {
         steps
     }
 
-    /// For messages.
+    /// Describes the request in messages.
     fn name(&self) -> String {
         let what = match &self.what {
             CallerAction::Start(step) => format!("start {}", step.id),
@@ -76,7 +76,7 @@ impl Step {
         format!("{what} at {}", report::duration(self.at_ms))
     }
 
-    /// Whether a refusal that the case says nothing about is a difference: signals and cancels may come too late.
+    /// True if an unexpected rejection fails the case. Signals and cancels may arrive after the execution's end.
     fn must_succeed(&self, refused: Option<&str>) -> bool {
         !matches!(self.what, CallerAction::Signal(_) | CallerAction::Cancel(_)) || refused != Some("EXECUTION_FINISHED")
     }
@@ -92,7 +92,7 @@ fn payload(sent: Option<&Sent>) -> Payload {
 }
 
 impl World<'_> {
-    /// Step `index` of the script happens.
+    /// Runs step `index` of the script.
     pub(super) fn play(&mut self, index: usize) {
         let step = self.script[index].clone();
         let answer = match &step.what {

@@ -1,4 +1,4 @@
-//! A case that should fail, fails, and says why; a file that is none, is refused with its place.
+//! Failing cases report their reasons, and invalid test files are rejected with a position.
 
 use std::sync::Arc;
 
@@ -36,7 +36,7 @@ fn differences(cases: &str) -> String {
 }
 
 #[test]
-fn what_came_otherwise_is_told_with_the_nearest_lines() {
+fn differences_are_reported_with_the_nearest_lines() {
     let text = differences(
         "- {name: x, mocks: {a.do: {error: {code: E1, message: no}}}, expect: {status: completed, output: 1, \
          includes: [StepFailed a E2], excludes: [WorkflowFailed], calls: {b.do: 1}, events: 3}}",
@@ -57,7 +57,7 @@ calls of b.do: expected 1, came 0"
 }
 
 #[test]
-fn the_order_of_lines_counts() {
+fn includes_checks_the_order_of_lines() {
     let text = differences("- {name: x, expect: {status: completed, includes: [StepSucceeded b, StepSucceeded a]}}");
     assert!(text.contains("only earlier than what stands before it in the list"), "{text}");
     assert!(text.contains("0.010s x StepSucceeded a"), "{text}");
@@ -83,7 +83,7 @@ fn inputs_counts_times_and_batches_are_compared() {
 }
 
 #[test]
-fn answers_of_callers_are_compared() {
+fn replies_to_scripted_requests_are_compared() {
     let text = differences(
         "- {name: x, signals: [{at: 1, name: s, refused: EXECUTION_FINISHED}], redrive: [{at: 1h}], \
          pause: {at: 2h, to: \"y\"}, queries: [{at: 1ms, name: q, value: 1}], starts: [{id: x}, {id: x}], \
@@ -101,7 +101,7 @@ pause at 2h: expected accepted, came refused NOT_FOUND"
 }
 
 #[test]
-fn a_document_that_never_ends_stops_at_a_bound() {
+fn endless_workflow_stops_at_a_limit() {
     let document = "{name: echo, version: 1.0.0, signals: {s: {}}, steps: [{id: w, await: {signal: s}}, \
                     {id: a, continue_as_new: {input: {}}, after: [w]}, {id: t, signal: {execution: x, name: s}}]}";
     let report = report(document, "- {name: x, signals: [{at: 1, name: s}], expect: {status: completed}}");
@@ -110,7 +110,7 @@ fn a_document_that_never_ends_stops_at_a_bound() {
 }
 
 #[test]
-fn a_mock_that_cannot_be_is_told() {
+fn invalid_mock_fails_the_case() {
     let text = differences("- {name: x, mocks: {a.do: {error: {code: INTERNAL}}}, expect: {status: failed}}");
     assert!(text.starts_with("the mock of a: expected an outcome, came INTERNAL is a reserved error code"), "{text}");
     let text = differences("- {name: x, mocks: {a.do: {when: input.n > 1}}, expect: {status: completed}}");
@@ -118,7 +118,7 @@ fn a_mock_that_cannot_be_is_told() {
 }
 
 #[test]
-fn a_start_that_is_refused_has_no_end() {
+fn rejected_start_needs_no_expected_status() {
     let document = DOCUMENT.replace("tasks:", "input: {type: object, required: [n]}\ntasks:");
     let told = |case: &str| report(&document, case).differences.iter().map(ToString::to_string).collect::<Vec<_>>();
     let starts = "starts: [{id: x, input: {}, refused: INVALID_INPUT}]";
@@ -132,7 +132,7 @@ fn a_start_that_is_refused_has_no_end() {
 }
 
 #[test]
-fn a_file_that_is_none_is_refused_with_its_place() {
+fn invalid_file_is_rejected_with_a_position() {
     let refused = |cases: &str| parse(cases).map(|_| ()).unwrap_err().to_string();
     let text = refused("- name: x\n  mocks:\n    a.do: [{}, {tims: 2}]\n  expect: {status: completed}");
     assert!(
@@ -154,7 +154,7 @@ fn a_file_that_is_none_is_refused_with_its_place() {
 }
 
 #[test]
-fn what_is_due_during_a_pause_is_due_on_resume() {
+fn timeouts_and_losses_during_a_pause_take_effect_on_resume() {
     let report = report(
         DOCUMENT,
         "- {name: x, mocks: {a.do: [{times: 1, lost: 2s}, {}], b.do: [{times: 1, error: {code: TIMEOUT}}, {}]}, \
@@ -168,7 +168,7 @@ fn what_is_due_during_a_pause_is_due_on_resume() {
 }
 
 #[test]
-fn an_outcome_is_chosen_once_though_a_pause_comes_between() {
+fn mock_outcome_is_chosen_once_across_a_pause() {
     let report = report(
         DOCUMENT,
         "- {name: x, mocks: {a.do: [{times: 1, pickup: 10s, output: 1}, {error: {code: E1}}]}, pause: 5s, resume: 60s, \
@@ -185,7 +185,7 @@ fn a_child_needs_its_document() {
     assert_eq!(text, "the child of k: expected c 2.0.0 among the documents of the case, came none");
 }
 
-/// The one fault of a case on [`DOCUMENT`].
+/// The single error of a case for [`DOCUMENT`].
 fn slip(case: &str) -> String {
     let refused = parse_for(&format!("- {{name: x, {case}}}"), &definitions(DOCUMENT));
     let faults = refused.map(|_| ()).expect_err(case);
@@ -194,7 +194,7 @@ fn slip(case: &str) -> String {
 }
 
 #[test]
-fn names_that_the_document_does_not_have_are_refused_with_their_place() {
+fn unknown_names_are_rejected_with_a_position() {
     let cases = "- name: x
   input: {}
   mocks:
@@ -231,7 +231,7 @@ fn names_that_the_document_does_not_have_are_refused_with_their_place() {
 }
 
 #[test]
-fn names_that_stand_for_more_than_a_step_are_known() {
+fn built_in_names_and_compound_keys_are_accepted() {
     let case = "- {name: x, mocks: {orbit.http.request: {}}, signals: [{at: 1, name: z, refused: UNKNOWN_SIGNAL}], \
                 expect: {status: Completed, excludes: [StepClosing (workflow) failed, 'TimerFired grace:', \
                 'TimerFired deadline:a', 'StepSucceeded compensate:a[3].b#2~1', HandlerStarted on:failure, \
@@ -240,7 +240,7 @@ fn names_that_stand_for_more_than_a_step_are_known() {
 }
 
 #[test]
-fn a_signal_that_nobody_takes_fails_the_case() {
+fn unexpectedly_rejected_request_fails_the_case() {
     let text = differences(
         "- {name: x, signals: [{at: 1ms, name: goo}, {at: 1h, name: goo}], \
                             expect: {status: completed}}",
@@ -256,7 +256,7 @@ signal goo at 1h: expected accepted, came refused UNKNOWN_SIGNAL"
 }
 
 #[test]
-fn a_start_that_is_refused_says_why_and_nothing_else() {
+fn unexpectedly_rejected_start_is_the_only_difference() {
     let document = "{name: n, version: 1.0.0, input: {type: object, required: [k]}, steps: [{id: a, compute: '1'}]}";
     let told = |cases: &str| {
         let differences = report(document, cases).differences;
@@ -271,7 +271,7 @@ fn a_start_that_is_refused_says_why_and_nothing_else() {
 }
 
 #[test]
-fn what_a_running_execution_waits_for_is_told() {
+fn status_difference_lists_what_a_running_execution_waits_for() {
     let document = "
 name: w
 version: 1.0.0
@@ -300,7 +300,7 @@ steps:
 }
 
 #[test]
-fn a_call_that_no_outcome_fits_is_noted() {
+fn call_without_a_matching_outcome_is_noted() {
     let document = "{name: n, version: 1.0.0, tasks: {t.a: {version: 1.0.0}}, \
                     steps: [{id: a, for: {each: '[1, 2, 3]', as: i}, task: t.a}]}";
     let report = report(document, "- {name: x, mocks: {t.a: [{times: 1}]}, expect: {status: completed}}");
@@ -310,13 +310,13 @@ fn a_call_that_no_outcome_fits_is_noted() {
 }
 
 #[test]
-fn the_time_of_a_case_is_that_of_the_end() {
+fn simulated_time_is_the_time_of_the_terminal_event() {
     let report = report(DOCUMENT, "- {name: x, mocks: {a.do: {sent: 2, again: 1h}}, expect: {status: completed}}");
     assert_eq!((report.simulated_ms, report.passed()), (20, true));
 }
 
 #[test]
-fn values_stand_beside_lines() {
+fn timeline_shows_inputs_outputs_and_messages() {
     let long = "y".repeat(300);
     let report = report(
         DOCUMENT,

@@ -1,19 +1,19 @@
-//! What must hold of every run at any moment, whatever the document says.
+//! Engine invariants, which hold for every run of every document.
 
 use super::live::LiveRun;
 use super::report::{self, Difference};
 use crate::decide;
 use crate::state::Execution;
 
-/// Histories up to this length are checked after every command, longer ones after some: a check costs as much as the
-/// history is long.
+/// Histories up to this length are checked after every command. Longer ones are sampled, because a check takes linear
+/// time.
 const EVENTS_MAX: usize = 300;
 
 pub(super) fn is_worth_it(live: &LiveRun) -> bool {
     live.history.len() <= EVENTS_MAX || live.history.len().is_multiple_of(97)
 }
 
-/// History is the truth: folding it gives the state, nothing more follows from that, and it is sound.
+/// Checks that the state equals the fold of the history, that no decision is pending, and that it is consistent.
 pub(super) fn fault(live: &LiveRun, now_ms: u64) -> Option<Difference> {
     let (run, state) = (&live.run, live.run.state());
     let fault = |expected: &str, came: String| {

@@ -1,15 +1,15 @@
-//! What a run that is not over waits for.
+//! Describes what an unfinished run waits for.
 
 use super::live::LiveRun;
 use crate::definition::Kind;
 use crate::key::{self, Key};
 use crate::state::{Status, Unit, Work};
 
-/// Units that are named; the rest is counted.
+/// Maximum number of units listed. The rest are only counted.
 const SHOWN_MAX: usize = 5;
 
-/// `prepare~1.offers.fast (its mock never answers)`, in the order in which they began; empty: nothing.
-/// `until` tells that the case stopped looking, rather than that nothing more would have happened.
+/// Lists the unresolved units in start order, as in `prepare~1.offers.fast (its mock never answers)`.
+/// `until` is true if the case reached its time limit while actions were still queued.
 pub(super) fn waiting_for(live: &LiveRun, until: bool) -> String {
     let state = live.run.state();
     let mut units: Vec<_> = state.units.iter().filter(|(_, unit)| !unit.status.is_resolved()).collect();
@@ -49,12 +49,12 @@ fn wait_reason(live: &LiveRun, key: &Key, unit: &Unit, until: bool) -> Option<St
     })
 }
 
-/// The signals that an open wait takes.
+/// Describes the signals that an open `await` waits for.
 fn awaited(live: &LiveRun, key: &Key, unit: &Unit) -> Option<String> {
     let segment = key::last_segment(key);
     let step = live.run.definition().step_named(segment.id)?;
     let Kind::Await(wait) = &step.kind else { return None };
-    // A `for` or `repeat` over it waits for its parts.
+    // The `for` or `repeat` around an `await` waits for its inner units, not for a signal.
     let container = unit.fan_out.is_some() || step.repeat.is_some() && segment.iteration.is_none();
     (!container).then(|| format!("no signal {} has come", wait.signals.join(" or ")))
 }

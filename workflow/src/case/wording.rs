@@ -1,6 +1,6 @@
-//! Messages about the form of a cases file, in the words of its author.
+//! Rewrites serde's errors about a test file in terms that its author knows.
 
-/// What the reader of the file calls its types, and what they are to an author.
+/// Serde's type names and their replacements.
 const WORDS: [(&str, &str); 12] = [
     ("a sequence", "a list"),
     ("sequence", "a list"),
@@ -16,7 +16,7 @@ const WORDS: [(&str, &str); 12] = [
     ("unit", "null"),
 ];
 
-/// `message` of the reader without the names of its types; what would be right, where that can be seen.
+/// Replaces serde's type names in `message`, and suggests a correction where one is evident.
 pub(super) fn plain(message: &str) -> String {
     let wrong = message.strip_prefix("invalid type: ").or_else(|| message.strip_prefix("invalid value: "));
     let Some((found, expected)) = wrong.and_then(|wrong| wrong.rsplit_once(", expected ")) else {
@@ -51,7 +51,7 @@ mod tests {
     use super::plain;
 
     #[test]
-    fn names_of_types_do_not_show() {
+    fn serde_type_names_are_replaced() {
         for (message, said) in [
             (
                 "invalid type: string \"SMTP_DOWN\", expected struct MockError",

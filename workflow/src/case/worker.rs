@@ -14,7 +14,7 @@ use crate::key::Key;
 use crate::state::{Unit, Work};
 use crate::value::{Payload, Value};
 
-/// How long a mocked worker takes unless the case says otherwise, ms.
+/// Default duration of a mocked task, ms.
 const AFTER: Ms = Ms(10);
 
 /// The mocked result of one dispatch.
@@ -29,7 +29,7 @@ impl MockResult {
         self.outcome.pickup.unwrap_or_default().0
     }
 
-    /// Whether the worker answers at all.
+    /// True if the worker reports a result.
     fn answers(&self) -> bool {
         let Outcome { never, silent, lost, after, .. } = &self.outcome;
         !(*never || *silent || lost.is_some() && after.is_none())
@@ -42,7 +42,7 @@ pub(super) struct Mocks<'c> {
     rules: &'c BTreeMap<String, OneOrMany<Outcome>>,
     calls: HashMap<String, u64>,
     used: HashMap<(String, usize), u64>,
-    /// Calls that no outcome of their mock fits: the first by task, and how many.
+    /// Calls that matched no outcome, per task: the number of the first one, and their count.
     unmatched: BTreeMap<String, (u64, u64)>,
 }
 
@@ -51,7 +51,7 @@ impl<'c> Mocks<'c> {
         Self { rules, calls: HashMap::new(), used: HashMap::new(), unmatched: BTreeMap::new() }
     }
 
-    /// The first outcome that fits; without one the task succeeds with `{}`.
+    /// Selects the first matching outcome. If none matches, the task succeeds with `{}`.
     ///
     /// # Errors
     /// An expression of the case failed.
@@ -91,7 +91,7 @@ impl<'c> Mocks<'c> {
         Ok(MockResult { outcome: Outcome::default(), output: nothing() })
     }
 
-    /// What a list of outcomes left open.
+    /// Notes about the calls that matched no outcome.
     pub(super) fn notes(&self) -> Vec<String> {
         let note = |(task, (first, count)): (&String, &(u64, u64))| {
             let more = match count - 1 {
@@ -105,13 +105,13 @@ impl<'c> Mocks<'c> {
     }
 }
 
-/// `{}`
+/// The default output, `{}`.
 fn nothing() -> Payload {
     Payload::from(Value::map::<&str>([]))
 }
 
 impl World<'_> {
-    /// A worker takes an offer, if it is still open.
+    /// Dispatches an offer, if it is still open.
     pub(super) fn dispatch(&mut self, at: RunIndex, offer: &Offer) {
         let live = &mut self.lives[at.0];
         if live.is_paused() {
@@ -120,7 +120,7 @@ impl World<'_> {
         }
         let open = live.is_open(offer);
         let Some(chosen) = live.chosen.remove(offer).filter(|_| open) else { return };
-        // The same for every dispatch: nothing here is secret.
+        // A constant nonce suffices, because simulated tokens need not be secret.
         let taken = DispatchTask { unit: &offer.key, worker_id: "worker", worker_session: "session", nonce: [0; 8] };
         let Ok(token) = self.give(at, taken) else { return };
         let key = &offer.key;
@@ -134,7 +134,7 @@ impl World<'_> {
         self.effects(at);
     }
 
-    /// Puts all that the worker will do into the queue.
+    /// Schedules all of the worker's actions for this dispatch.
     fn foresee(&mut self, at: RunIndex, key: &Key, unit: &Unit, token: &Token, chosen: &Rc<MockResult>) {
         let (outcome, now_ms) = (&chosen.outcome, self.now_ms);
         if let (true, Some(ms)) = (outcome.silent, unit.heartbeat_timeout_ms) {
@@ -156,19 +156,19 @@ impl World<'_> {
         }
     }
 
-    /// A dispatch is given up; what was lost during a pause is noticed on resume (L10).
+    /// Marks a dispatch as uncertain. A loss during a pause takes effect on resume (L10).
     pub(super) fn lose(&mut self, at: RunIndex, token: Token, reason: UncertainReason) {
         let live = &mut self.lives[at.0];
         if live.is_paused() {
             live.deferred.push(Action::Lose { at, token, reason });
             return;
         }
-        // Refused when it is not in flight any more: then there is nothing to give up.
+        // The engine rejects this if the dispatch is no longer in flight, which is harmless.
         let _ = self.give(at, Uncertain { token: &token, reason });
         self.effects(at);
     }
 
-    /// The worker's result. Whether it still counts is the engine's business.
+    /// Reports the worker's result. The engine decides whether it is stale.
     pub(super) fn report(&mut self, at: RunIndex, key: Key, token: Token, chosen: Rc<MockResult>) {
         match &chosen.outcome.error {
             None => drop(self.give(at, Complete { token: &token, output: chosen.output.clone() })),
@@ -207,7 +207,7 @@ impl World<'_> {
     }
 }
 
-/// A mock may stand for the engine's own clock.
+/// The engine timeout that a mock's error code simulates, if any.
 fn own_clock(code: &str) -> Option<Expiry> {
     match code {
         "TIMEOUT" => Some(Expiry::Timeout),

@@ -1,4 +1,4 @@
-//! The world of a case: executions, and one queue of what will happen to them.
+//! The simulation of a case: its executions, and one queue of scheduled actions.
 
 use std::collections::{BTreeMap, HashMap, VecDeque};
 use std::rc::Rc;
@@ -19,35 +19,35 @@ use crate::event::{Parent, TaskError, UncertainReason};
 use crate::key::Key;
 use crate::value::{Payload, Value};
 
-/// Things that may happen in one case: beyond, the document never ends by itself.
+/// Maximum actions per case. A workflow that needs more is treated as endless.
 const STEPS_MAX: usize = if cfg!(test) { 5_000 } else { 400_000 };
-/// Runs of all executions of one case.
+/// Maximum runs per case, over all executions.
 const RUNS_MAX: usize = 10_000;
-/// Events of all executions of one case: a history has a million at most.
+/// Maximum events per case, over all executions. It exceeds the limit of a million for one history.
 const EVENTS_MAX: usize = 1_200_000;
-/// Batches that one command may lead to.
+/// Maximum event batches per command.
 const BATCHES_MAX: usize = 2_000;
-/// The last moment that is looked at when the case names none: some centuries.
+/// Default time limit of a case, about three centuries.
 const UNTIL_MS: u64 = 10_000_000_000_000;
 
 /// A scheduled action of the simulation.
 #[derive(Clone, Debug)]
 pub(super) enum Action {
-    /// A caller does something: index into the script.
+    /// A scripted request, by its index in the script.
     Caller(usize),
-    /// Time is up for something.
+    /// A timer or timeout is due.
     Due { at: RunIndex, cause: Cause },
     /// A worker takes an offer.
     Dispatch { at: RunIndex, offer: Offer },
-    /// A worker answers.
+    /// A worker reports its result.
     Report { at: RunIndex, key: Key, token: Token, chosen: Rc<MockResult> },
-    /// A dispatch is given up.
+    /// A dispatch is lost.
     Lose { at: RunIndex, token: Token, reason: UncertainReason },
-    /// A child is started, a signal sent.
+    /// A child is started, or a signal is delivered.
     Deliver { at: RunIndex, message: OutboxMessage },
-    /// A child is told to stop.
+    /// A child is asked to stop.
     StopChild { at: RunIndex, key: Key, child: String, force: bool },
-    /// A parent is told how its child ended.
+    /// A parent receives its child's result.
     TellParent { at: RunIndex, key: Key, attempt: u32, result: Result<Payload, TaskError> },
 }
 
@@ -64,18 +64,18 @@ pub(super) struct World<'c> {
     pub(super) timeline: Vec<TimelineEvent>,
     /// Inputs of all dispatches by task.
     pub(super) calls: BTreeMap<String, Vec<Value>>,
-    /// What callers were told otherwise than expected.
+    /// Unmet expectations found during the simulation.
     pub(super) differences: Vec<Difference>,
     dedup: HashMap<(String, String, String), (Value, Accepted)>,
     until_ms: u64,
     checks: Checks,
-    /// Somebody could not start what the case wants started.
+    /// A start was unexpectedly rejected.
     pub(super) start_refused: bool,
-    /// The case stopped looking before nothing more could happen.
+    /// The simulation ended while actions were still queued.
     pub(super) cut: bool,
-    /// Runs whose next one is to be started.
+    /// Runs that continued as new, and whose next run has not started yet.
     pub(super) continued: VecDeque<RunIndex>,
-    /// The case cannot go on.
+    /// The simulation was aborted.
     pub(super) stopped: bool,
 }
 
@@ -107,13 +107,13 @@ impl<'c> World<'c> {
         world
     }
 
-    /// Puts something into the queue; what is overdue happens now, after all that is due now already.
+    /// Schedules an action. An overdue one runs now, after the actions that are already due.
     pub(super) fn at(&mut self, at_ms: u64, act: Action) {
         self.inserted += 1;
         self.queue.insert((at_ms.max(self.now_ms), self.inserted), act);
     }
 
-    /// Lets everything happen until nothing more will, or the case's time is over.
+    /// Runs actions until the queue is empty or the time limit is reached.
     pub(super) fn run(&mut self) {
         let mut steps = 0;
         while let Some(((at_ms, _), act)) = self.queue.pop_first() {
@@ -135,7 +135,7 @@ impl<'c> World<'c> {
         }
     }
 
-    /// The case cannot go on.
+    /// Aborts the simulation, and records the first reason.
     pub(super) fn stop(&mut self, why: Difference) {
         if !std::mem::replace(&mut self.stopped, true) {
             self.differences.push(why);
@@ -158,11 +158,11 @@ impl<'c> World<'c> {
     fn due(&mut self, at: RunIndex, cause: Cause) {
         let live = &mut self.lives[at.0];
         if live.is_paused() {
-            // What was due meanwhile is due on resume (L10): it is armed again then.
+            // It is scheduled again on resume (L10).
             live.armed.remove(&cause);
             return;
         }
-        // What has become pointless meanwhile is refused, and nothing follows.
+        // The engine rejects a command that has become obsolete, which has no effect.
         match &cause {
             Cause::Timer(timer, _) => drop(self.give(at, TimerDue { timer })),
             Cause::Timeout(_) => drop(self.give(at, TimeoutDue)),
@@ -182,7 +182,7 @@ impl<'c> World<'c> {
 
     // ---- commands
 
-    /// Gives a command to a run and takes all that follows from it.
+    /// Sends a command to a run, and records all resulting events.
     pub(super) fn give<C: Command>(&mut self, at: RunIndex, command: C) -> Result<C::Answer, Refusal> {
         let now_ms = self.now_ms;
         let (answer, mut batch) = self.lives[at.0].run.handle(now_ms, command)?;
@@ -253,7 +253,7 @@ impl<'c> World<'c> {
         RunIndex(self.lives.len() - 1)
     }
 
-    /// Gives a command to the newest run of an execution.
+    /// Sends a command to the latest run of an execution.
     pub(super) fn tell<C: Command>(&mut self, id: &str, command: C) -> Result<C::Answer, Rejection> {
         let at = self.newest(id).ok_or("NOT_FOUND")?;
         let answer = self.give(at, command).map_err(Rejection::from);
@@ -261,7 +261,7 @@ impl<'c> World<'c> {
         answer
     }
 
-    /// Undeclared is asked first, then the dedup row, which outlives runs and the end (L7).
+    /// Sends a signal. The declaration is checked before the deduplication record, which outlives the run (L7).
     pub(super) fn signal(
         &mut self,
         id: &str,

@@ -1,19 +1,19 @@
-//! Errors of units, and the codes that only Orbit gives (L13).
+//! Unit errors, and the error codes reserved for Orbit (L13).
 
 use serde::Deserialize;
 
 use super::sparse::sparse;
 use crate::value::Payload;
 
-/// Why a unit or an execution failed.
+/// The error of a unit or an execution.
 #[derive(Clone, Debug, PartialEq, Deserialize)]
 pub struct TaskError {
-    /// `[A-Z][A-Z0-9_]*`: for programs.
+    /// Machine-readable code that matches `[A-Z][A-Z0-9_]*`.
     pub code: String,
-    /// For people; may be empty.
+    /// Human-readable message. It may be empty.
     #[serde(default)]
     pub message: String,
-    /// Whether another attempt may help.
+    /// True if another attempt may succeed.
     #[serde(default = "yes")]
     pub retryable: bool,
     /// Any JSON.
@@ -28,37 +28,37 @@ fn yes() -> bool {
 }
 
 impl TaskError {
-    /// One of Orbit's own that no attempt can mend.
+    /// A non-retryable error.
     #[must_use]
     pub fn permanent(code: &str, message: impl Into<String>) -> Self {
         Self { code: code.to_owned(), message: message.into(), retryable: false, details: None }
     }
 
-    /// One that another attempt may mend.
+    /// A retryable error.
     #[must_use]
     pub fn transient(code: &str, message: impl Into<String>) -> Self {
         Self { code: code.to_owned(), message: message.into(), retryable: true, details: None }
     }
 
-    /// An expression of the document failed.
+    /// The error of a failed expression.
     #[must_use]
     pub fn expression(fault: impl ToString) -> Self {
         Self::permanent("EXPRESSION_ERROR", fault.to_string())
     }
 
-    /// Bytes that it counts in an event.
+    /// The error's share of an event's weight, in bytes.
     pub(super) fn weight(&self) -> usize {
         self.message.len() + self.details.as_ref().map_or(0, Payload::len)
     }
 
-    /// Whether an attempt that ended with this code may have happened all the same (L5).
+    /// True if an attempt that failed with this code may still have taken effect (L5).
     #[must_use]
     pub fn leaves_outcome_unknown(code: &str) -> bool {
         UNKNOWN_OUTCOME.contains(&code)
     }
 }
 
-/// Every code that Orbit makes; workers and documents may use none of them.
+/// The codes reserved for Orbit. Workers and documents must not use them.
 pub const CODES: &[&str] = &[
     "TIMEOUT",
     "QUEUE_TIMEOUT",
@@ -87,7 +87,7 @@ pub const CODES: &[&str] = &[
     "INTERNAL",
 ];
 
-/// Codes after which the attempt may have happened all the same.
+/// Codes of attempts that may still have taken effect.
 const UNKNOWN_OUTCOME: &[&str] = &[
     "TIMEOUT",
     "HEARTBEAT_TIMEOUT",
@@ -97,7 +97,7 @@ const UNKNOWN_OUTCOME: &[&str] = &[
     "WORKER_LOST",
 ];
 
-/// Whether only Orbit may give `code`.
+/// True if `code` is reserved for Orbit.
 #[must_use]
 pub fn is_own_code(code: &str) -> bool {
     CODES.contains(&code)

@@ -1,4 +1,4 @@
-//! Events read back from JSON, payloads byte for byte.
+//! Parses events from JSON, preserving payloads byte for byte.
 //!
 //! Serde's flattening would go through a buffer that loses the bytes of raw JSON, so an event is read in two passes:
 //! first its members as raw text, then the fields of its type.
@@ -11,13 +11,13 @@ use serde_json::value::RawValue;
 use super::{Event, Recorded};
 use crate::value::Payload;
 
-/// Why a text is no event.
+/// An error in parsing an event.
 #[derive(Debug, thiserror::Error)]
 pub enum ReadError {
-    /// It is no JSON, or a field is missing or has another type.
+    /// The text is not JSON, or a field is missing or has the wrong type.
     #[error("not a valid event: {0}")]
     Malformed(#[from] serde_json::Error),
-    /// Its type is none that this version knows.
+    /// This version does not know the event type.
     #[error("unknown event type {0:?}; it may need a newer version of Orbit")]
     UnknownType(String),
 }
@@ -26,7 +26,7 @@ impl Recorded {
     /// Reads one event of a history.
     ///
     /// # Errors
-    /// [`ReadError`] when the text is no event of this version.
+    /// [`ReadError`] if the text is not a valid event for this version.
     pub fn from_json(text: &str) -> Result<Self, ReadError> {
         let mut members: BTreeMap<String, Box<RawValue>> = serde_json::from_str(text)?;
         let seq = serde_json::from_str(take(&mut members, "seq").get())?;
@@ -37,10 +37,10 @@ impl Recorded {
         Ok(Self { seq, timestamp_ms, event })
     }
 
-    /// As it stands in a history.
+    /// The event's JSON form in a history.
     #[must_use]
     pub fn to_json(&self) -> String {
-        // Every key is a string and every payload valid JSON, so there is nothing that can fail.
+        // Serialization cannot fail: every key is a string, and every payload is valid JSON.
         serde_json::to_string(self).unwrap_or_default()
     }
 }
@@ -49,7 +49,7 @@ fn take(members: &mut BTreeMap<String, Box<RawValue>>, name: &str) -> Box<RawVal
     members.remove(name).unwrap_or_else(|| RawValue::NULL.to_owned())
 }
 
-/// `null` is a payload, absence is none.
+/// Deserializes an explicit `null` as a payload, so that it differs from an absent field.
 pub(super) fn present<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Option<Payload>, D::Error> {
     Payload::deserialize(deserializer).map(Some)
 }

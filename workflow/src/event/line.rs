@@ -1,4 +1,4 @@
-//! An event as one line of a test case or a terminal (L15).
+//! Formats an event as one line, for test cases and terminals (L15).
 
 use std::fmt;
 
@@ -18,7 +18,7 @@ impl fmt::Display for Event {
 }
 
 impl Event {
-    /// The unit, block or timer that it is about; the empty key is the workflow.
+    /// The key of the event's unit, block or timer. The empty key is the workflow.
     #[must_use]
     pub fn step(&self) -> Option<&Key> {
         Some(match self {

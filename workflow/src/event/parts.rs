@@ -1,4 +1,4 @@
-//! What events are made of.
+//! Field types of events.
 
 use serde::{Deserialize, Serialize};
 
@@ -6,14 +6,14 @@ use super::sparse::sparse;
 use crate::key::Key;
 use crate::value::Payload;
 
-/// Whose child an execution is: exactly one attempt of one unit of one run (L8).
+/// The parent of a child execution: one attempt of one unit of one run (L8).
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Parent {
-    /// The parent.
+    /// The parent's id.
     pub execution_id: String,
-    /// When its run 1 was created.
+    /// Creation time of the parent's first run.
     pub created_at_ms: u64,
-    /// Its run.
+    /// The parent's run number.
     pub run: u32,
     /// The unit.
     pub step: Key,
@@ -21,7 +21,7 @@ pub struct Parent {
     pub attempt: u32,
 }
 
-/// Which workers a task waits for.
+/// The queue of a task, which determines the workers that can take it.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, Deserialize)]
 pub struct Queue {
     /// The task's name.
@@ -29,7 +29,7 @@ pub struct Queue {
     /// Its contract's version; built-in tasks have none.
     #[serde(default)]
     pub version: Option<String>,
-    /// Only workers of this runtime.
+    /// Restricts the task to workers of this runtime.
     #[serde(default)]
     pub language: Option<String>,
 }
@@ -52,19 +52,19 @@ pub struct Child {
 
 sparse! { Child { id, workflow, version } hash }
 
-/// Where a signal goes.
+/// The destination of a signal.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SignalTarget {
-    /// The receiver.
+    /// The receiving execution.
     pub execution: String,
-    /// The signal.
+    /// The signal name.
     pub name: String,
 }
 
-/// What an end handler sees (L9).
+/// The failure that an end handler receives (L9).
 #[derive(Clone, Debug, PartialEq, Deserialize)]
 pub struct Failure {
-    /// How the run ends.
+    /// The reason why the run ends.
     pub reason: CloseReason,
     /// The error's code.
     #[serde(default)]
@@ -86,10 +86,10 @@ macro_rules! words {
         pub enum $name { $($(#[$word_doc])* #[serde(rename = $text)] $variant,)* }
 
         impl $name {
-            /// Every one of them.
+            /// All variants.
             pub const ALL: &'static [Self] = &[$(Self::$variant),*];
 
-            /// As it stands in events.
+            /// The variant's name in events.
             #[must_use]
             pub fn as_str(self) -> &'static str {
                 match self { $(Self::$variant => $text,)* }
@@ -99,70 +99,70 @@ macro_rules! words {
 }
 
 words! {
-    /// Why a step was skipped.
+    /// The reason why a step was skipped.
     SkipReason {
         /// Its `when` was false.
         When = "when",
     }
-    /// Why something closes (L6).
+    /// The reason why a step or run closes (L6).
     CloseReason {
-        /// It is done, perhaps early.
+        /// It succeeded, possibly early.
         Done = "done",
-        /// Its deadline passed and it goes on with what is there.
+        /// Its deadline passed, and it succeeds with a partial output.
         Deadline = "deadline",
-        /// The run goes on in a new one.
+        /// The execution continues in a new run.
         Continued = "continued",
-        /// Something inside failed.
+        /// A unit inside it failed.
         Failed = "failed",
-        /// Its deadline passed.
+        /// Its deadline passed, and it fails.
         DeadlineFailed = "deadline_failed",
-        /// Somebody asked for it.
+        /// Cancellation was requested.
         Cancelled = "cancelled",
-        /// The run's time-out passed.
+        /// The run's timeout expired.
         Timeout = "timeout",
     }
-    /// Why nobody knows what became of a dispatch (L5).
+    /// The reason why the outcome of a dispatch is unknown (L5).
     UncertainReason {
-        /// Its session went silent.
+        /// The worker's session timed out.
         WorkerLost = "worker_lost",
-        /// The worker never confirmed it.
+        /// The worker never confirmed receipt.
         NotReceived = "not_received",
-        /// The node under a built-in task went down.
+        /// The node that ran a built-in task went down.
         NodeLost = "node_lost",
-        /// The worker left; not counted against the task.
+        /// The worker unregistered. This does not count towards the task's limit of lost dispatches.
         Unregistered = "unregistered",
-        /// It was in flight when what it belongs to closed.
+        /// The task was in flight when an enclosing step closed.
         Stopped = "stopped",
     }
-    /// What a worker reported.
+    /// The kind of a worker's result.
     ResultKind {
-        /// Complete.
+        /// The task completed.
         Success = "success",
-        /// Fail.
+        /// The task failed.
         Failure = "failure",
     }
-    /// What an operator does with units (L10).
+    /// The action of a redrive (L10).
     RedriveAction {
-        /// Try again.
+        /// Retries the units.
         Retry = "retry",
-        /// Take this output.
+        /// Marks the units as succeeded, with a given output.
         Resolve = "resolve",
-        /// Give up.
+        /// Fails the units permanently.
         Fail = "fail",
     }
-    /// How all undoing of a run went.
+    /// The overall outcome of a run's compensations.
     Compensation {
-        /// Nothing was to be undone.
+        /// There was nothing to compensate.
         None = "none",
-        /// All was undone.
+        /// All compensations succeeded.
         Completed = "completed",
-        /// Something was not.
+        /// At least one compensation did not succeed.
         Failed = "failed",
     }
 }
 
 impl CloseReason {
-    /// Whether what closes for this reason ends badly: then everything that happened inside is undone.
+    /// True for an unsuccessful end, which compensates everything inside that took effect.
     #[must_use]
     pub fn is_bad(self) -> bool {
         matches!(self, Self::Failed | Self::DeadlineFailed | Self::Cancelled | Self::Timeout)

@@ -1,6 +1,6 @@
-//! Members that are not there: left out where people read, kept where rows are stored.
+//! Serialization that omits absent fields in JSON, but keeps them in stored rows.
 //!
-//! JSON leaves an absent member out. The binary form of rows has no names, so there every member must have its place.
+//! The binary form of rows has no field names, so every field must be present at its position.
 
 macro_rules! sparse {
     ($name:ident { $($always:ident),+ } $($sometimes:ident),+) => {

@@ -1,10 +1,10 @@
-//! How much an event counts in batches and histories.
+//! The weight of an event, for the size limits of batches and histories.
 
 use super::Event;
 use crate::value::Payload;
 
 impl Event {
-    /// Bytes that it counts in batches and histories: its payloads, and a hundred for the rest.
+    /// The event's weight in bytes: the size of its payloads, plus 100 for the rest.
     #[must_use]
     pub fn weight(&self) -> usize {
         let payload = match self {

@@ -1,4 +1,4 @@
-//! What must hold of a state, counted a second time from its units.
+//! Consistency checks that recompute a state's counters from its units.
 
 use std::collections::BTreeMap;
 
@@ -28,7 +28,7 @@ impl Execution {
         counted
     }
 
-    /// `x~1` is no more once `x~2` is open.
+    /// True if `path` is its block's current attempt. `x~1` is not, once `x~2` has opened.
     pub(super) fn is_open_instance(&self, path: &str) -> bool {
         if path.is_empty() || key::is_handler_path(path) {
             return true;
@@ -37,7 +37,7 @@ impl Execution {
         self.unit(key::unit_of(path)).is_some_and(|unit| attempt.is_none_or(|attempt| attempt == unit.attempt))
     }
 
-    /// What is wrong with this state; nothing, if the engine is right.
+    /// The inconsistencies in this state. Any entry indicates an engine bug.
     #[must_use]
     pub fn check(&self) -> Vec<String> {
         let mut faults = Vec::new();
@@ -74,7 +74,7 @@ impl Execution {
         faults
     }
 
-    /// Timers that run for nothing, and units that wait for a timer that does not run.
+    /// Finds running timers that nothing waits for, and units that wait for a stopped timer.
     fn check_timers(&self) -> Vec<String> {
         let mut faults = Vec::new();
         if self.is_over() {
@@ -86,7 +86,7 @@ impl Execution {
             }
         }
         for (key, unit) in self.units.iter() {
-            // While it is paused, or something around it closes, it may have to wait for that to go on.
+            // During a pause or inside a closing step, a waiting unit may have no running timer.
             let waits = matches!(unit.status, Status::Waiting | Status::RetryWait)
                 && !self.head.paused
                 && self.outermost_closing(key).is_none();
@@ -105,8 +105,8 @@ impl Execution {
         if let Some(unit) = self.unit(key) {
             return !unit.is_resolved();
         }
-        // The delay before an iteration is named after the iteration, which has no unit yet. It is not cancelled when
-        // what is around it ends early: then it fires for nothing.
+        // The delay before an iteration is named after that iteration, which has no unit yet. The timer is not
+        // cancelled if an enclosing step ends early, and then fires without effect.
         self.unit(key::element_of(key)).is_some()
     }
 }

@@ -1,4 +1,4 @@
-//! Where two states of one run differ, row by row: for whoever holds stored rows against the fold of the history.
+//! Row-by-row differences between two states of a run, used to compare stored rows with the fold of the history.
 
 use std::collections::BTreeMap;
 use std::fmt::{Debug, Display};
@@ -6,20 +6,20 @@ use std::hash::Hash;
 
 use super::{Execution, Lookup, RowKind, Table};
 
-/// One row that is not the same in both.
+/// A row that differs between two states.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Difference {
-    /// What kind of row it is.
+    /// The row's kind.
     pub kind: RowKind,
-    /// Its key, as people read it; empty for the head.
+    /// The row's key as text. Empty for the head.
     pub key: String,
-    /// What of it is only in the first: a line per field; `None`: the first has no such row.
+    /// The debug lines that only the first state's row has. `None` if that state lacks the row.
     pub first: Option<String>,
-    /// … only in the second.
+    /// The same for the second state.
     pub second: Option<String>,
 }
 
-/// Lines that are told of one row; the rest is counted.
+/// Maximum lines reported per row. The rest are only counted.
 const LINES_MAX: usize = 8;
 
 impl Execution {
@@ -66,7 +66,7 @@ fn difference<V: Debug>(kind: RowKind, key: String, first: Option<&V>, second: O
     Difference { kind, key, first: only_in(&first, &second), second: only_in(&second, &first) }
 }
 
-/// The lines of a text that the other has not.
+/// The lines of `text` that are not in `other`.
 fn only_in(text: &Option<String>, other: &Option<String>) -> Option<String> {
     let text = text.as_ref()?;
     let other: Vec<&str> = other.as_deref().map(|other| other.lines().collect()).unwrap_or_default();
@@ -84,7 +84,7 @@ mod tests {
     use crate::state::{Status, Timer, Unit};
 
     #[test]
-    fn equal_states_do_not_differ_and_others_say_where() {
+    fn differences_name_the_rows_and_fields_that_differ() {
         let mut first = Execution::default();
         first.units.insert(Key::from("a"), Unit::new(1, 5));
         let mut second = first.clone();

@@ -1,4 +1,4 @@
-//! State ← event. Total: no definition, no failure; an event about a unit that does not exist changes nothing.
+//! Applies events to the state. This needs no definition and cannot fail, even for an event about a missing unit.
 
 use super::{
     Closing, ConsumedSignal, Dispatch, Execution, Handler, RunStatus, Signal, Status, Undo, UndoOutcome, Unit, Work,
@@ -88,7 +88,7 @@ impl Execution {
                 let closing =
                     Closing { reason: e.reason, output: e.output.clone(), error: e.error.clone(), seq: at.seq };
                 self.closings.insert(e.step.clone(), closing);
-                // What itself closes waits for nothing more: neither a retry nor its deadline (L16).
+                // A closing step no longer waits for its retry or its deadline (L16).
                 self.stop_timer(&e.step);
                 self.stop_timer(&format!("{DEADLINE}{}", &*e.step));
             }
@@ -145,7 +145,7 @@ impl Execution {
 
     fn ended(&mut self, status: RunStatus, output: Option<&Payload>, error: Option<&TaskError>) {
         self.head.status = status;
-        // A force ends also what is paused.
+        // A forced cancel also ends a paused run.
         self.head.paused = false;
         self.head.output = output.cloned();
         self.head.error = error.cloned();
@@ -158,7 +158,7 @@ impl Execution {
 
     // ---- units
 
-    /// Makes the unit at `key` if it is not there, and counts it where it belongs.
+    /// Creates the unit at `key` if it is missing, and updates its container's counters.
     pub(super) fn make_unit(&mut self, key: &Key, at: EventPosition) {
         if self.units.contains(&**key) {
             return;
@@ -204,7 +204,7 @@ impl Execution {
         }
     }
 
-    /// Every change of a status goes through here, so that counters follow.
+    /// All status changes go through here, which keeps the counters correct.
     pub(super) fn set_status(&mut self, key: &Key, status: Status) {
         let Some(unit) = self.units.get_mut(&**key) else { return };
         let before = std::mem::replace(&mut unit.status, status);
@@ -226,7 +226,7 @@ impl Execution {
     fn resolve(&mut self, key: &Key, status: Status, at: EventPosition) {
         self.make_unit(key, at);
         if status != Status::Succeeded && self.unit(key).is_some_and(Unit::is_in_flight) {
-            // Given up while with a worker: it may have happened (L5).
+            // A unit that is abandoned in flight may have taken effect (L5).
             self.with_unit(key, |unit| unit.unknown = true);
         }
         self.set_status(key, status);
@@ -323,7 +323,7 @@ impl Execution {
         self.with_unit(key, |unit| {
             unit.output = output.cloned();
             unit.unknown = false;
-            // An attempt number never falls, though an older attempt may have succeeded after all.
+            // The attempt number never decreases, even if an older attempt succeeds late.
             unit.attempt = unit.attempt.max(attempt);
         });
         self.resolve(key, Status::Succeeded, at);
@@ -430,7 +430,7 @@ impl Execution {
         }
     }
 
-    // ---- signals, undo, handlers
+    // ---- signals, compensation, handlers
 
     fn consumed(&mut self, wait: &Key, signal_seq: Seq) {
         let Some(signal) = self.signals.remove(&signal_seq) else { return };
@@ -472,7 +472,7 @@ impl Execution {
         at: EventPosition,
     ) {
         self.handlers.insert(name.clone(), Handler { event, failure, since: at.seq, ..Handler::default() });
-        // The start of an event handler takes its signal.
+        // Starting an event handler consumes its signal.
         let Some((signal, seq)) = name.strip_prefix("on:event:").and_then(|rest| rest.split_once('@')) else { return };
         self.head.handlers_running += 1;
         let Ok(seq) = seq.parse::<Seq>() else { return };

@@ -1,5 +1,5 @@
-//! An operator moves units: closings are taken back, deadlines and the time-out start over, attempts count on with a
-//! fresh budget (L10). The event names everything that moves, so that no definition is needed.
+//! Applies a redrive: closings are reverted, deadlines and the run's timeout restart, and attempt numbers continue with
+//! a fresh retry budget (L10). The event lists every affected unit, so no definition is needed.
 
 use super::evolve::EventPosition;
 use super::{Execution, Progress, RunStatus, Status};
@@ -14,7 +14,7 @@ impl Execution {
         for key in &e.steps {
             match e.action {
                 RedriveAction::Resolve => {
-                    // Also one that failed before it began, which `reopen` has taken away.
+                    // Recreate a unit that failed before it began, which `reopen` has removed.
                     self.make_unit(key, at);
                     self.set_status(key, Status::Resolving);
                     self.with_unit(key, |unit| unit.output.clone_from(&e.output));
@@ -50,7 +50,7 @@ impl Execution {
             self.count_element(key, |fan_out, _| fan_out.failed -= 1);
         }
         if never_begun {
-            // Never came as far as being scheduled: starts as new.
+            // The unit was never scheduled, so it starts from scratch.
             self.units.remove(&**key);
             self.count_element(key, |fan_out, element| {
                 fan_out.holes.insert(element);
@@ -74,11 +74,11 @@ impl Execution {
         self.closings.remove(&*instance);
     }
 
-    /// Counts anew what blocks know of their steps, and what waits for an operator.
+    /// Recomputes the step counters of all blocks, and the number of suspended units.
     fn recount(&mut self) {
         let mut counted = self.counted();
         self.head.root = counted.remove(ROOT).unwrap_or_default();
-        // Only what is counted otherwise now is touched, and so written: a long execution has many that are done.
+        // Touch only rows whose counters changed, to avoid rewriting the many finished units of a long run.
         let mut count = |path: &str, before: &Progress| {
             let now = counted.remove(path).unwrap_or_default();
             (now != *before).then_some(now)

@@ -1,15 +1,15 @@
-//! A run as it is stored: one head and rows of a few kinds, each written only where it changed.
+//! The stored form of a run: one head row and rows of several kinds. Only changed rows are written.
 //!
 //! ```text
 //! value = format byte 1 │ bincode 1 of the row          key = bytes of the key; for dispatches, results and
-//!                                                             signals the place in the history, u64 big-endian
+//!                                                             signals the sequence number, u64 big-endian
 //! ```
 //!
 //! A large input would be rewritten with the head at every commit. The head can therefore have the format byte 2
 //! instead: it then has no input, and a second row of its kind, with the key `input`, holds it.
 //!
-//! These are private records: whoever stores them puts the execution and its run before the key, and a release that
-//! changes one writes another format byte and still reads the old one. Rows can always be made again from the history.
+//! These formats are private. The store prefixes each key with the execution and its run. A release that changes a
+//! format writes a new format byte, and still reads the old one. Rows can always be rebuilt from the history.
 
 use std::sync::Arc;
 
@@ -29,7 +29,7 @@ const INPUT_KEY: &[u8] = b"input";
 /// Inputs up to this size stay in the head, which saves a read.
 const INLINE_INPUT_BYTES_MAX: usize = 1 << 10;
 
-/// The kinds of rows. The numbers are part of stored keys and are never used again for anything else.
+/// The kinds of rows. The numbers are part of stored keys and are never reused.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[repr(u8)]
 pub enum RowKind {
@@ -43,9 +43,9 @@ pub enum RowKind {
     Timer = 4,
     /// A closing.
     Closing = 5,
-    /// What a closing undoes.
+    /// The compensation list of a closing step.
     UndoList = 6,
-    /// A unit that is undone.
+    /// The compensation record of a unit.
     Undo = 7,
     /// A handler.
     Handler = 8,
@@ -66,20 +66,20 @@ pub struct RowChange {
     pub kind: RowKind,
     /// Its key within the run.
     pub key: Vec<u8>,
-    /// What it is now; `None`: it is gone.
+    /// The new value. `None` if the row was deleted.
     pub value: Option<Vec<u8>>,
 }
 
-/// A stored row is none that this release can read.
+/// An error in reading a stored row.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum RowError {
     /// Written by a newer release.
     #[error("a row has format {0}, which needs a newer release")]
     UnknownFormat(u8),
-    /// Not what was written.
+    /// The row is corrupt.
     #[error("a row is damaged: {0}")]
     Damaged(String),
-    /// It could not be read at all.
+    /// The store failed to read the row.
     #[error("a row cannot be read: {0}")]
     Unreadable(String),
 }
@@ -87,7 +87,7 @@ pub enum RowError {
 /// A stored row: its key within the run, and its value.
 pub type StoredRow = (Vec<u8>, Vec<u8>);
 
-/// Where the rows of one run are read from.
+/// Read access to the rows of one run.
 pub trait ReadRows: std::fmt::Debug + Send + Sync {
     /// The value of one row.
     ///
@@ -110,20 +110,20 @@ pub trait ReadRows: std::fmt::Debug + Send + Sync {
         Ok(())
     }
 
-    /// A row could not be read while a rule asked for it. Remembered until [`failure`](Self::failure) is asked for.
+    /// Records a read error that occurred during a decision, for [`failure`](Self::failure) to return.
     fn fail(&self, error: RowError);
 
-    /// The first thing that went wrong, if anything did. Asked after each command: a decision that was made without a
-    /// row that exists must be thrown away, and the run with it.
+    /// The first recorded error, if any. Check it after each command: a decision that missed an existing row must be
+    /// discarded, together with the in-memory run.
     fn failure(&self) -> Option<RowError>;
 }
 
-/// Keys as bytes.
+/// A key that can be stored as bytes.
 pub trait RowKey: Sized {
-    /// As it is stored.
+    /// Encodes the key.
     fn to_bytes(&self) -> Vec<u8>;
 
-    /// Read back.
+    /// Decodes a key.
     fn from_bytes(bytes: &[u8]) -> Option<Self>;
 }
 
@@ -147,10 +147,10 @@ impl RowKey for Seq {
     }
 }
 
-/// A row as bytes.
+/// Encodes a row, with its format byte.
 fn encode<V: Serialize>(row: &V) -> Vec<u8> {
     let mut bytes = vec![FORMAT];
-    // Rows hold nothing that cannot be written: no maps with odd keys, no failing implementations.
+    // Serialization cannot fail: rows have no unsupported map keys and no fallible `Serialize` implementations.
     let written = bincode::serialize_into(&mut bytes, row);
     debug_assert!(written.is_ok(), "a row that cannot be written: {written:?}");
     bytes
@@ -246,7 +246,7 @@ impl Source<Signal, Seq> for PendingSignals {
     }
 }
 
-/// A table whose rows lie in `rows`.
+/// A table that loads its rows from `rows`.
 pub(crate) fn table<V, K>(kind: RowKind, rows: &Arc<dyn ReadRows>) -> Table<V, K>
 where
     V: DeserializeOwned,
@@ -271,10 +271,10 @@ fn head_row(key: &[u8], value: Vec<u8>) -> RowChange {
 }
 
 impl Execution {
-    /// A run that sleeps in `rows`: only its head is read now.
+    /// Opens a run that is stored in `rows`, reading only its head. Returns `None` if there is no head.
     ///
     /// # Errors
-    /// [`RowError`] when the head cannot be read; `None` when there is none.
+    /// [`RowError`] if the head cannot be read.
     pub fn asleep(rows: &Arc<dyn ReadRows>) -> Result<Option<Self>, RowError> {
         Ok(Self::load(rows)?.map(|(state, _)| state))
     }
@@ -299,7 +299,7 @@ impl Execution {
         Ok(Some((state, input_row)))
     }
 
-    /// What changed since the last call: the head, and the rows of every kind.
+    /// The head, and all rows that changed since the last call.
     pub fn take_changes(&mut self) -> Vec<RowChange> {
         self.with_table_changes(vec![head_row(&[], encode(&self.head))])
     }

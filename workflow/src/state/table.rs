@@ -1,8 +1,8 @@
-//! Rows by key: which of them changed, and where those lie that are not in memory.
+//! A table of rows that loads them on demand and tracks changes.
 //!
-//! A new run has all its rows in memory. One that wakes up has none: a row is read from its [`Source`] when a rule asks
-//! for it and stays until the run goes to sleep, so that a wake-up costs what it touches and not what the execution
-//! has become. A rule holds plain references meanwhile; reading adds rows and moves none.
+//! A new run has all its rows in memory, and a run that wakes up has none. A row is read from its [`Source`] on first
+//! use and cached until the run sleeps. The cost of a wake-up therefore depends on the rows that it touches, not on the
+//! size of the execution. Loading never moves cached rows, so rules can hold references to them.
 
 use std::borrow::Borrow;
 use std::cell::{Cell, RefCell};
@@ -17,15 +17,15 @@ use elsa::FrozenMap;
 use super::Unit;
 use crate::key::{self, Key};
 
-/// Where rows of one kind are stored.
+/// Storage for the rows of one kind.
 ///
-/// A source that cannot read answers as if there were nothing and remembers why; whoever gave the command asks it
-/// afterwards and then throws run and decision away.
+/// On a read error, a source returns no rows and records the error. The caller checks for it after the command, and
+/// then discards the decision and the in-memory run.
 pub trait Source<V, K = Key>: Debug + Send + Sync {
     /// The row at `key`.
     fn load(&self, key: &K) -> Option<V>;
 
-    /// Every row whose key begins with `prefix`; all of them for the empty one.
+    /// All rows whose key begins with `prefix`.
     fn load_all(&self, prefix: &str) -> Vec<(K, V)>;
 
     /// Like [`load_all`](Self::load_all), but only the rows that match. The others need not be in memory together.
@@ -34,9 +34,9 @@ pub trait Source<V, K = Key>: Debug + Send + Sync {
     }
 }
 
-/// What a key can be looked up by.
+/// A borrowed form of a key, for lookups.
 pub trait Lookup<K>: Hash + Ord {
-    /// The key itself.
+    /// The owned key.
     fn to_key(&self) -> K;
 }
 
@@ -60,17 +60,17 @@ impl Lookup<u64> for u64 {
 
 /// Rows of one kind. Remembers which were written since [`Table::take_changed`], so that only they are stored.
 pub struct Table<V, K = Key> {
-    /// What is known: rows, and keys at which there is none.
+    /// Cached rows, including keys that are known to have no row.
     rows: FrozenMap<K, Box<Row<V, K>>>,
-    /// Keys of the rows that are known, in order.
+    /// Keys of the cached rows that exist, in order.
     known: RefCell<BTreeSet<K>>,
     changed: BTreeSet<K>,
     source: Option<Arc<dyn Source<V, K>>>,
-    /// Every stored row is known.
+    /// True if all stored rows are cached.
     whole: Cell<bool>,
-    /// Every stored row whose key begins with one of these is known.
+    /// Key prefixes whose stored rows are all cached.
     read: RefCell<Vec<Box<str>>>,
-    /// Every stored unit that is unresolved and whose key begins with one of these is known.
+    /// Key prefixes whose unresolved units are all cached.
     read_unresolved: RefCell<Vec<Box<str>>>,
 }
 
@@ -108,7 +108,7 @@ impl<V: Clone, K: Ord + Clone> Clone for Table<V, K> {
     }
 }
 
-/// Two tables are equal when their rows are, wherever they lie; what was written lately is no part of the state.
+/// Tables are equal if their rows are, whether cached or stored. Change tracking is ignored.
 impl<V: PartialEq, K: Ord + Hash + Clone + Lookup<K>> PartialEq for Table<V, K> {
     fn eq(&self, other: &Self) -> bool {
         self.iter().eq(other.iter())
@@ -123,7 +123,7 @@ impl<V: Debug, K: Ord + Hash + Clone + Debug> Debug for Table<V, K> {
 }
 
 impl<V, K: Ord + Hash + Clone> Table<V, K> {
-    /// Rows that lie in `source`.
+    /// A table that loads its rows from `source`.
     #[must_use]
     pub fn stored(source: Arc<dyn Source<V, K>>) -> Self {
         Self { source: Some(source), whole: Cell::new(false), ..Self::default() }
@@ -152,7 +152,7 @@ impl<V, K: Ord + Hash + Clone> Table<V, K> {
         self.rows.insert(key.clone(), Box::new(Row { key, row })).row.as_ref()
     }
 
-    /// The row at `key`, to be changed.
+    /// The row at `key`, marked as changed.
     pub fn get_mut<Q: Lookup<K> + ?Sized>(&mut self, key: &Q) -> Option<&mut V>
     where
         K: Borrow<Q>,
@@ -162,7 +162,7 @@ impl<V, K: Ord + Hash + Clone> Table<V, K> {
         self.rows.as_mut().get_mut(key).and_then(|known| known.row.as_mut())
     }
 
-    /// Whether there is a row at `key`.
+    /// True if there is a row at `key`.
     pub fn contains<Q: Lookup<K> + ?Sized>(&self, key: &Q) -> bool
     where
         K: Borrow<Q>,
@@ -177,7 +177,7 @@ impl<V, K: Ord + Hash + Clone> Table<V, K> {
         self.rows.as_mut().insert(key.clone(), Box::new(Row { key, row: Some(row) }));
     }
 
-    /// The row at `key`, made when it is missing, to be changed.
+    /// The row at `key`, created if it is missing, and marked as changed.
     pub fn entry(&mut self, key: &K, make: impl FnOnce() -> V) -> &mut V
     where
         K: Lookup<K>,
@@ -217,23 +217,23 @@ impl<V, K: Ord + Hash + Clone> Table<V, K> {
         })
     }
 
-    /// Whether there is none, as far as can be said without reading.
+    /// True if the table is known to be empty without reading.
     pub fn is_surely_empty(&self) -> bool {
         self.whole.get() && self.known.borrow().is_empty()
     }
 
-    /// How many there are. Reads all that are stored.
+    /// The number of rows. Reads all stored rows.
     pub fn len(&self) -> usize {
         self.know_all("");
         self.known.borrow().len()
     }
 
-    /// Whether there is none. Reads all that are stored.
+    /// True if there are no rows. Reads all stored rows.
     pub fn is_empty(&self) -> bool {
         self.len() == 0
     }
 
-    /// Whether rows were written or removed since the last [`take_changed`](Self::take_changed).
+    /// True if rows were written or removed since the last [`take_changed`](Self::take_changed).
     pub fn is_changed(&self) -> bool {
         !self.changed.is_empty()
     }
@@ -250,13 +250,13 @@ impl<V, K: Ord + Hash + Clone> Table<V, K> {
         self.read.borrow_mut().push(Box::from(prefix));
     }
 
-    /// The source, unless all its rows with this prefix are known.
+    /// The source, unless all its rows with this prefix are cached.
     fn unread_source(&self, prefix: &str) -> Option<&dyn Source<V, K>> {
         self.source.as_deref().filter(|_| !self.whole.get() && !covers(&self.read, prefix))
     }
 
     fn learn_stored(&self, rows: Vec<(K, V)>) {
-        // What is known already may have been changed since it was stored.
+        // Keep cached rows, because they may be newer than the stored ones.
         for (key, row) in rows.into_iter().filter(|(key, _)| self.rows.get(key).is_none()) {
             self.learn(key, Some(row));
         }
@@ -268,7 +268,7 @@ fn covers(prefixes: &RefCell<Vec<Box<str>>>, prefix: &str) -> bool {
 }
 
 impl<V> Table<V> {
-    /// Rows at or below `top`, by key; undo units lie below nothing, handlers not below the root.
+    /// Rows at or below `top`, by key. Compensations are not below anything, and handlers are not below the root.
     pub fn under(&self, top: &str) -> impl Iterator<Item = (&Key, &V)> {
         self.know_all(top);
         self.known_under(top)
@@ -345,14 +345,14 @@ mod tests {
     }
 
     #[test]
-    fn a_row_is_read_once_also_when_there_is_none() {
+    fn present_and_missing_rows_are_read_only_once() {
         let (source, table) = stored();
         assert_eq!((table.get("a"), table.get("a"), table.get("x"), table.get("x")), (Some(&1), Some(&1), None, None));
         assert_eq!(read(&source), ["a", "x"]);
     }
 
     #[test]
-    fn what_was_changed_or_removed_is_not_read_over() {
+    fn scan_does_not_overwrite_changed_or_removed_rows() {
         let (source, mut table) = stored();
         *table.get_mut("b").expect("it is stored") = 20;
         table.remove("b[0]");

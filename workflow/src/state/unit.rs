@@ -1,4 +1,4 @@
-//! A unit: what is really carried out, and every container of units.
+//! The state of a unit: a task, child, signal or other step, or a container of units.
 
 use serde::{Deserialize, Serialize};
 
@@ -6,121 +6,121 @@ use super::Progress;
 use crate::event::{Child, Queue, Seq, SignalTarget, TaskError};
 use crate::value::Payload;
 
-/// Where a unit stands.
+/// The status of a unit.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Status {
-    /// Nothing has happened to it.
+    /// Not started.
     #[default]
     Pending,
-    /// A sleep that runs.
+    /// A running sleep.
     Waiting,
-    /// A block, `for`, `repeat` or wait that is open.
+    /// An open block, `for`, `repeat` or `await`.
     Open,
-    /// Due to be dispatched.
+    /// Ready for dispatch.
     Scheduled,
-    /// With a worker.
+    /// Dispatched to a worker.
     Dispatched,
-    /// Nobody knows what became of its dispatch.
+    /// The outcome of its dispatch is unknown.
     Uncertain,
-    /// Its attempt failed; what follows is not decided.
+    /// Its attempt failed, and the next action is not decided yet.
     AttemptFailed,
-    /// Tried again later.
+    /// Waits for a retry.
     RetryWait,
     /// Waits for an operator.
     Suspended,
-    /// An operator gave its output.
+    /// An operator has resolved it with an output.
     Resolving,
-    /// An operator gave it up.
+    /// An operator has failed it.
     Failing,
-    /// An operator lets it begin anew.
+    /// An operator has retried it.
     Redriven,
-    /// Over, well.
+    /// Succeeded.
     Succeeded,
-    /// Over, badly.
+    /// Failed.
     Failed,
-    /// Left out.
+    /// Skipped.
     Skipped,
-    /// Given up because something around it closed.
+    /// Cancelled because an enclosing step closed.
     Cancelled,
 }
 
 impl Status {
-    /// Whether nothing more happens to the unit by itself.
+    /// True for a final status, which changes only through a redrive.
     #[must_use]
     pub fn is_resolved(self) -> bool {
         matches!(self, Self::Succeeded | Self::Failed | Self::Skipped | Self::Cancelled)
     }
 }
 
-/// What is carried out outside.
+/// The external work of a unit.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Work {
-    /// By a worker.
+    /// A task for a worker.
     Task(Queue),
-    /// By a child execution.
+    /// A child execution.
     Child(Child),
-    /// By another execution that gets a signal.
+    /// A signal to another execution.
     Signal(SignalTarget),
 }
 
 /// One row per unit.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct Unit {
-    /// Where it stands.
+    /// The unit's status.
     pub status: Status,
-    /// Attempt, from 1; 0: none yet.
+    /// Attempt number, from 1. Zero before the first attempt.
     pub attempt: u32,
-    /// Attempts that do not count against the budget (before a redrive).
+    /// Attempts before the last redrive, which do not count against the retry budget.
     pub base: u32,
-    /// What it carries out outside.
+    /// The unit's external work, if any.
     pub work: Option<Work>,
-    /// What that gets.
+    /// Input of that work.
     pub input: Option<Payload>,
-    /// Given with every dispatch.
+    /// Sent with every dispatch.
     pub idempotency_key: Option<String>,
-    /// What it yielded.
+    /// The output.
     pub output: Option<Payload>,
-    /// Why it, or its last attempt, failed.
+    /// The error of the unit or its last attempt.
     pub error: Option<TaskError>,
-    /// Failed, and the execution goes on.
+    /// The failure was handled, so the execution continues.
     pub handled: bool,
-    /// It may have happened though nobody said so.
+    /// The work may have taken effect, although no success was reported.
     pub unknown: bool,
-    /// Where it was resolved.
+    /// Sequence number of the event that resolved it.
     pub done: Option<Seq>,
-    /// Its first event.
+    /// Sequence number of its first event.
     pub since: Seq,
-    /// It was opened: a container or a wait.
+    /// True for a container or an `await` that has opened.
     pub opened: bool,
     /// The dispatch in flight.
     pub token: Option<Seq>,
-    /// Whether this attempt was dispatched before.
+    /// True if this attempt was dispatched before.
     pub redelivery: bool,
-    /// Dispatches of this attempt that came to nothing.
+    /// Number of lost dispatches of this attempt.
     pub lost: u32,
-    /// When it was scheduled or dispatched last, ms.
+    /// Time of the last scheduling or dispatch, ms.
     pub at_ms: u64,
-    /// When this attempt was put into its queue first, ms: a redelivered task keeps its age.
+    /// Time at which this attempt was first queued, ms. A redelivered task keeps its age.
     pub queued_at_ms: u64,
-    /// When it was scheduled first or opened, ms.
+    /// Time at which it was first scheduled or opened, ms.
     pub started_at_ms: u64,
-    /// When it was resolved, ms.
+    /// Time at which it was resolved, ms.
     pub finished_at_ms: Option<u64>,
-    /// From each dispatch, ms.
+    /// Timeout of each dispatch, ms.
     pub timeout_ms: Option<u64>,
-    /// From scheduling to dispatch, ms.
+    /// Timeout from scheduling to dispatch, ms.
     pub queue_timeout_ms: Option<u64>,
-    /// Longest silence about the attempt, ms.
+    /// Maximum time between task heartbeats, ms.
     pub heartbeat_timeout_ms: Option<u64>,
-    /// A `for` and its elements.
+    /// Element counters of a `for`.
     pub fan_out: Option<FanOut>,
     /// Last finished iteration of a `repeat`.
     pub iteration: Option<u32>,
-    /// … and its output.
+    /// Output of that iteration.
     pub last_output: Option<Payload>,
     /// Progress of the open instance of a block.
     pub progress: Progress,
-    /// Signals that a wait took.
+    /// Signals that an `await` has consumed.
     pub taken: Vec<ConsumedSignal>,
 }
 
@@ -133,20 +133,20 @@ pub struct ConsumedSignal {
     pub payload: Payload,
 }
 
-/// What a `for` knows of its elements without looking at them.
+/// Counters of the elements of a `for`, which avoid reading their rows.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct FanOut {
-    /// How many items there are so far; each is a row of its own.
+    /// Number of items recorded so far. Each has its own row.
     pub total: u32,
-    /// Further ones follow.
+    /// A further event will add items.
     pub more: bool,
-    /// Elements in flight at a time, as evaluated.
+    /// Evaluated limit on elements in flight.
     pub concurrency: Option<u32>,
-    /// Elements that may fail, as evaluated.
+    /// Evaluated number of tolerated element failures.
     pub max_failures: u32,
-    /// Elements that have or had a unit: all below this index, less `holes`.
+    /// All elements below this index have a unit, except those in `holes`.
     pub started: u32,
-    /// Elements below `started` that begin anew.
+    /// Elements below `started` that must start again.
     pub holes: std::collections::BTreeSet<u32>,
     /// Elements that succeeded.
     pub succeeded: u32,
@@ -157,16 +157,16 @@ pub struct FanOut {
 }
 
 impl FanOut {
-    /// Elements at a time where nothing is written.
+    /// Default limit on elements in flight.
     pub const CONCURRENCY: u32 = 1_000;
 
-    /// Elements at a time.
+    /// The limit on elements in flight.
     #[must_use]
     pub fn concurrency(&self) -> u32 {
         self.concurrency.unwrap_or(Self::CONCURRENCY)
     }
 
-    /// Elements that have a unit and are not resolved. Cancelled ones count, which only happens when it closes.
+    /// Number of started, unresolved elements. It includes cancelled ones, which exist only once the `for` closes.
     #[must_use]
     pub fn in_flight(&self) -> u32 {
         let begun = self.started - u32::try_from(self.holes.len()).unwrap_or(u32::MAX);
@@ -181,13 +181,13 @@ impl Unit {
         Self { since, started_at_ms: now_ms, ..Self::default() }
     }
 
-    /// Whether nothing more happens to it by itself.
+    /// True if the unit has a final status.
     #[must_use]
     pub fn is_resolved(&self) -> bool {
         self.status.is_resolved()
     }
 
-    /// Whether dependants go: succeeded, skipped, or failed and handled (L3).
+    /// True if dependent steps may run: the unit succeeded, was skipped, or has a handled failure (L3).
     #[must_use]
     pub fn lets_go(&self) -> bool {
         match self.status {
@@ -197,7 +197,7 @@ impl Unit {
         }
     }
 
-    /// A task from its dispatch, a child or signal from its StepScheduled (L6).
+    /// True for a task from its dispatch, and for a child or signal from its `StepScheduled` (L6).
     #[must_use]
     pub fn is_in_flight(&self) -> bool {
         match self.status {
@@ -207,19 +207,19 @@ impl Unit {
         }
     }
 
-    /// Whether it happened, or may have: then a bad end undoes it.
+    /// True if the unit took effect or may have, so that an unsuccessful end compensates it.
     #[must_use]
     pub fn happened(&self) -> bool {
         self.status == Status::Succeeded || self.unknown
     }
 
-    /// Whether workers carry it out.
+    /// True if a worker runs it.
     #[must_use]
     pub fn is_task(&self) -> bool {
         matches!(self.work, Some(Work::Task(_)))
     }
 
-    /// The word that expressions see (L2).
+    /// The status as expressions see it (L2).
     #[must_use]
     pub fn visible_status(&self) -> &'static str {
         match self.status {
