@@ -1,11 +1,13 @@
 name: mill-job
 version: 1.0.0
+cancel_grace: 30m
 input:
   type: object
   required: [machine, program]
   properties: {machine: {type: string}, program: {type: string}}
 tasks:
   mill.run: {version: 1.0.0}
+  mill.stop: {version: 1.0.0}
 signals:
   granted: {type: object}
 steps:
@@ -15,7 +17,13 @@ steps:
       signal: {execution: "${input.machine}", name: release, payload: {from: "${execution.id}"}}
       always: true
   - {id: turn, after: [ask], await: {signal: granted, timeout: 8h}}
-  - {id: run, after: [turn], task: mill.run, input: {program: "${input.program}"}, timeout: 30m, retry: {max_attempts: 1}}
+  - id: run
+    after: [turn]
+    task: mill.run
+    input: {program: "${input.program}"}
+    timeout: 30m
+    retry: {max_attempts: 1}
+    compensate: {task: mill.stop, input: {machine: "${input.machine}"}, timeout: 1m}
 result: "${steps.run.output}"
 ---
 name: machine
