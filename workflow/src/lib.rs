@@ -31,6 +31,7 @@ pub mod event;
 pub mod expression;
 pub mod failpoint;
 pub mod key;
+mod pattern;
 pub mod replay;
 pub mod state;
 pub mod value;

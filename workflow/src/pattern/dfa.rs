@@ -1,0 +1,174 @@
+//! A lazy DFA: the steps of the NFA simulation, remembered.
+//!
+//! A state is a list of threads. A transition is computed, and paid for, when a scan first takes it. The lazy DFA of
+//! `regex-automata` does not report that work, and stops at a Unicode word boundary.
+
+use std::collections::{BTreeMap, HashMap};
+use std::sync::Arc;
+
+use regex_automata::util::primitives::StateID;
+
+use super::nfa::{Context, Goal, Scan, Scratch};
+use super::{OverBudget, charge};
+
+/// Memory for the states of all patterns. Sizes are counted by the constants here, so no platform differs.
+const CACHE_BYTES_MAX: usize = 16 << 20;
+const DFA_BYTES: usize = 512;
+const STATE_BYTES: usize = 128;
+const ID_BYTES: usize = 4;
+
+/// A scan that fills the cache continues only if it has read this many bytes per computed transition.
+const BYTES_PER_TRANSITION_MIN: usize = 10;
+
+/// Taking a known transition.
+const BYTE_COST: u64 = 5;
+/// Computing a transition, without the simulation. Each thread before and after it is copied or hashed.
+const TRANSITION_COST: u64 = 200;
+const THREAD_COST: u64 = 3;
+
+pub(super) enum Outcome {
+    Finished(Option<usize>),
+    /// States are not reused, so the simulation is faster.
+    GaveUp,
+}
+
+/// The DFAs by pattern and direction.
+#[derive(Debug, Default)]
+pub(super) struct Cache {
+    dfas: BTreeMap<(u128, bool), Dfa>,
+    bytes: usize,
+}
+
+#[derive(Debug, Default)]
+struct Dfa {
+    /// The first one is the start state.
+    states: Vec<State>,
+    by_threads: HashMap<Arc<[u32]>, u32>,
+    /// The contexts met so far, a few dozen at most.
+    contexts: Vec<Context>,
+}
+
+#[derive(Debug)]
+struct State {
+    threads: Arc<[u32]>,
+    /// By context, then by byte class.
+    transitions: Vec<Transition>,
+}
+
+/// The next state, and in the lowest bit whether a match ends before the byte.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+struct Transition(u32);
+
+impl Transition {
+    const UNKNOWN: Self = Transition(u32::MAX);
+}
+
+/// The progress of a scan, which outlasts the clearing of the cache.
+#[derive(Default)]
+struct Progress {
+    read: usize,
+    computed: usize,
+    found: Option<usize>,
+    /// The threads to continue with after the cache was cleared.
+    threads: Option<Arc<[u32]>>,
+}
+
+impl Cache {
+    pub(super) fn scan(
+        &mut self,
+        scan: &Scan<'_>,
+        scratch: &mut Scratch<()>,
+        budget: &mut u64,
+    ) -> Result<Outcome, OverBudget> {
+        let mut progress = Progress::default();
+        loop {
+            let dfa = self.dfas.entry((scan.id, scan.goal == Goal::Start)).or_default();
+            if dfa.states.is_empty() {
+                charge(budget, TRANSITION_COST)?;
+                self.bytes += DFA_BYTES;
+                dfa.state_of(Arc::new([scan.start_state().as_u32()]), &mut self.bytes);
+            }
+            dfa.run(scan, &mut progress, scratch, &mut self.bytes, budget)?;
+            if progress.threads.is_none() {
+                return Ok(Outcome::Finished(progress.found));
+            }
+            *self = Cache::default();
+            if progress.read < progress.computed * BYTES_PER_TRANSITION_MIN {
+                return Ok(Outcome::GaveUp);
+            }
+        }
+    }
+}
+
+impl Dfa {
+    /// Scans to the end, or until the cache is full. Then it leaves the current threads in `progress`.
+    fn run(
+        &mut self,
+        scan: &Scan<'_>,
+        progress: &mut Progress,
+        scratch: &mut Scratch<()>,
+        bytes: &mut usize,
+        budget: &mut u64,
+    ) -> Result<(), OverBudget> {
+        let (classes, cost) = (scan.nfa.byte_classes(), BYTE_COST + scan.context_cost());
+        let width = classes.alphabet_len();
+        let mut state = progress.threads.take().map_or(0, |threads| self.state_of(threads, bytes)) as usize;
+        for read in progress.read..=scan.len() {
+            charge(budget, cost)?;
+            let (at, byte) = scan.position(read);
+            let context = scan.context(at);
+            let row = self.row_of(context);
+            let index = row * width + byte.map_or(width - 1, |byte| usize::from(classes.get(byte)));
+            let mut transition = self.states[state].transitions.get(index).copied().unwrap_or(Transition::UNKNOWN);
+            if transition == Transition::UNKNOWN {
+                let threads = &self.states[state].threads;
+                if *bytes > CACHE_BYTES_MAX {
+                    (progress.read, progress.threads) = (read, Some(Arc::clone(threads)));
+                    return Ok(());
+                }
+                progress.computed += 1;
+                scratch.threads.clear();
+                scratch.threads.extend(threads.iter().map(|id| (StateID::new_unchecked(*id as usize), ())));
+                let matched = scratch.advance(scan, at, context, byte, budget)?.is_some();
+                let copied = threads.len() + scratch.threads.len();
+                let next = self.state_of(scratch.threads.iter().map(|(id, ())| id.as_u32()).collect(), bytes);
+                transition = Transition(next << 1 | u32::from(matched));
+                let transitions = &mut self.states[state].transitions;
+                let added = ((row + 1) * width).saturating_sub(transitions.len());
+                transitions.reserve_exact(added);
+                transitions.resize(transitions.len() + added, Transition::UNKNOWN);
+                transitions[index] = transition;
+                *bytes += added * ID_BYTES;
+                charge(budget, TRANSITION_COST + copied as u64 * THREAD_COST + added as u64)?;
+            }
+            if transition.0 & 1 == 1 {
+                progress.found = Some(at);
+                if scan.goal == Goal::AnyEnd {
+                    break;
+                }
+            }
+            state = (transition.0 >> 1) as usize;
+            if self.states[state].threads.is_empty() {
+                break;
+            }
+        }
+        Ok(())
+    }
+
+    #[inline]
+    fn row_of(&mut self, context: Context) -> usize {
+        self.contexts.iter().position(|known| *known == context).unwrap_or_else(|| {
+            self.contexts.push(context);
+            self.contexts.len() - 1
+        })
+    }
+
+    fn state_of(&mut self, threads: Arc<[u32]>, bytes: &mut usize) -> u32 {
+        *self.by_threads.entry(threads).or_insert_with_key(|threads| {
+            *bytes += STATE_BYTES + threads.len() * ID_BYTES;
+            self.states.push(State { threads: Arc::clone(threads), transitions: Vec::new() });
+            // The size of the cache keeps this far below 2^31.
+            self.states.len() as u32 - 1
+        })
+    }
+}
