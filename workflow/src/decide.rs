@@ -132,7 +132,5 @@ impl<'a> std::ops::Deref for Walk<'a> {
 #[must_use]
 pub fn next_event(definition: &Definition, state: &Execution, execution_id: &str, now_ms: u64) -> Option<Event> {
     let facts = Facts { definition, state, execution_id, now_ms, limits: Limits::default() };
-    let mut work_queue = WorkQueue::default();
-    work_queue.add_everything(&facts);
-    work_queue.next(facts)
+    WorkQueue::of_everything(&facts, Corrections::Applied).next(facts)
 }

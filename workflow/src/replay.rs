@@ -82,7 +82,8 @@ pub fn replay(definition: &Definition, execution_id: &str, history: &[Recorded])
         return Err(Error::Definition { recorded, given });
     }
     let mut state = Execution::default();
-    let mut again = Replayer { definition, execution_id, work_queue: WorkQueue::default(), since: 0 };
+    let mut again =
+        Replayer { definition, execution_id, work_queue: WorkQueue::default(), earlier: [None, None], since: 0 };
     let mut replayed = Replayed::default();
     for (expected, recorded) in (1..).zip(history) {
         if recorded.seq != expected {
@@ -91,9 +92,9 @@ pub fn replay(definition: &Definition, execution_id: &str, history: &[Recorded])
         // Before, what a start wrote is its own.
         if state.head.started_at_ms.is_some() {
             let decided = again.next(&state, recorded.timestamp_ms);
-            let earlier = |error| match again.uncorrected(&state, recorded.timestamp_ms) {
-                Some(event) if same(&event, &recorded.event) => Ok(true),
-                _ => Err(error),
+            let earlier = |error| {
+                let mut decisions = again.uncorrected(&state, recorded.timestamp_ms);
+                decisions.find_map(|decided| follows(decided, recorded).ok()).ok_or(error)
             };
             replayed.decided += u64::from(follows(decided, recorded).or_else(earlier)?);
         }
@@ -103,6 +104,7 @@ pub fn replay(definition: &Definition, execution_id: &str, history: &[Recorded])
     }
     match decide::next_event(definition, &state, execution_id, state.head.updated_at_ms) {
         None => Ok(replayed),
+        _ if again.uncorrected(&state, state.head.updated_at_ms).any(|decided| decided.is_none()) => Ok(replayed),
         more => Err(differs(replayed.events + 1, more, None)),
     }
 }
@@ -110,11 +112,17 @@ pub fn replay(definition: &Definition, execution_id: &str, history: &[Recorded])
 /// One walk over so many units is worth as much as one event.
 const UNITS_PER_EVENT: usize = 64;
 
+/// The decisions of earlier releases, newest first.
+const EARLIER: [Corrections; 2] = [Corrections::Before080, Corrections::Omitted];
+
 /// Decides the events of one history again, in order.
 struct Replayer<'a> {
     definition: &'a Definition,
     execution_id: &'a str,
     work_queue: WorkQueue,
+    /// A queue for each of [`EARLIER`], from the first difference on. A node that produces no event today has left
+    /// `work_queue`, but may have produced one then.
+    earlier: [Option<WorkQueue>; 2],
     /// Events since the last walk.
     since: usize,
 }
@@ -130,14 +138,19 @@ impl<'a> Replayer<'a> {
         decide::next_event(self.definition, state, self.execution_id, now_ms)
     }
 
-    /// The event that releases before 0.6.0 decided. A history may mix both kinds, because leaders change.
-    fn uncorrected(&mut self, state: &Execution, now_ms: u64) -> Option<Event> {
-        self.work_queue.next_with(self.facts(state, now_ms), Corrections::Omitted)
+    /// The next event of each earlier release. A history may mix releases, because leaders change.
+    fn uncorrected<'b>(&'b mut self, state: &'b Execution, now_ms: u64) -> impl Iterator<Item = Option<Event>> + 'b {
+        let facts = self.facts(state, now_ms);
+        self.earlier.iter_mut().zip(EARLIER).map(move |(work_queue, corrections)| {
+            work_queue.get_or_insert_with(|| WorkQueue::of_everything(&facts, corrections)).next(facts)
+        })
     }
 
     fn note(&mut self, state: &Execution, recorded: &Recorded) {
         let facts = self.facts(state, recorded.timestamp_ms);
-        self.work_queue.note(&facts, recorded);
+        for work_queue in self.earlier.iter_mut().flatten().chain([&mut self.work_queue]) {
+            work_queue.note(&facts, recorded);
+        }
     }
 
     fn facts<'b>(&self, state: &'b Execution, now_ms: u64) -> Facts<'b>

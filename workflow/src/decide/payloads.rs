@@ -15,7 +15,9 @@ use crate::value::{Digits, Payload, Source, Strings, Value, has_large_double};
 pub(crate) enum Corrections {
     #[default]
     Applied,
-    /// As before 0.6.0: integers beyond i64 are rounded, and only a workflow's input gets defaults.
+    /// As 0.6.0 and 0.7.0 decided.
+    Before080,
+    /// As before 0.6.0: in addition, integers beyond i64 are rounded, and only a workflow's input gets defaults.
     Omitted,
 }
 
@@ -51,14 +53,14 @@ impl Walk<'_> {
     /// The compact text of a payload.
     pub(super) fn compact(&self, payload: &Payload) -> Payload {
         match self.corrections {
-            Corrections::Applied => payload.compact(),
+            Corrections::Applied | Corrections::Before080 => payload.compact(),
             Corrections::Omitted => Payload::from(payload.value()),
         }
     }
 
     /// An edited copy of `original`, with the digits of its large integers where they are unambiguous.
     pub(super) fn with_digits_of(&self, copy: Payload, original: Option<&Payload>) -> Payload {
-        let Some(original) = original.filter(|_| self.corrections == Corrections::Applied) else { return copy };
+        let Some(original) = original.filter(|_| self.corrections != Corrections::Omitted) else { return copy };
         let sources = [Source { name: String::new(), payload: original.clone() }];
         Digits::find(slice::from_ref(&copy), &sources, Strings::Opaque).restore(&copy).unwrap_or(copy)
     }
@@ -95,7 +97,7 @@ impl Walk<'_> {
     /// The payload as its contract accepts it.
     pub(super) fn accept(&self, contract: &Contract, payload: Payload) -> Result<Payload, Vec<ValueFault>> {
         match self.corrections {
-            Corrections::Applied => contract.accept(payload),
+            Corrections::Applied | Corrections::Before080 => contract.accept(payload),
             Corrections::Omitted => contract.check(&payload).map(|()| payload),
         }
     }

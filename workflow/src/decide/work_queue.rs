@@ -18,6 +18,7 @@ pub struct WorkQueue {
     nodes: BTreeMap<WalkPosition, Node>,
     memo: Memo,
     visited: u64,
+    corrections: Corrections,
 }
 
 /// The cost of deciding so far, in machine-independent steps.
@@ -39,13 +40,15 @@ pub(crate) struct Memo {
 }
 
 impl WorkQueue {
-    /// The next event, or none at the fixpoint. The caller appends it to the state and [notes](Self::note) it.
-    pub fn next(&mut self, facts: Facts<'_>) -> Option<Event> {
-        self.next_with(facts, Corrections::Applied)
+    /// A queue of all open nodes. A replay omits corrections to recognize the decisions of earlier releases.
+    pub(crate) fn of_everything(facts: &Facts<'_>, corrections: Corrections) -> Self {
+        let mut work_queue = WorkQueue { corrections, ..WorkQueue::default() };
+        work_queue.add_everything(facts);
+        work_queue
     }
 
-    /// As [`Self::next`]. A replay omits the corrections to recognize the decisions of earlier releases.
-    pub(crate) fn next_with(&mut self, facts: Facts<'_>, corrections: Corrections) -> Option<Event> {
+    /// The next event, or none at the fixpoint. The caller appends it to the state and [notes](Self::note) it.
+    pub fn next(&mut self, facts: Facts<'_>) -> Option<Event> {
         let head = &facts.state.head;
         if head.paused && !head.force || facts.state.is_over() {
             self.nodes.clear();
@@ -54,7 +57,7 @@ impl WorkQueue {
         while let Some((place, node)) = self.nodes.first_key_value() {
             let (place, node) = (place.clone(), node.clone());
             self.visited += 1;
-            let mut walk = Walk { facts, memo: &mut self.memo, corrections };
+            let mut walk = Walk { facts, memo: &mut self.memo, corrections: self.corrections };
             match walk.visit(&node) {
                 Err(Next(event)) => return Some(*event),
                 Ok(follow_up) => {
