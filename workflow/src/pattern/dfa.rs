@@ -22,9 +22,15 @@ const BYTES_PER_TRANSITION_MIN: usize = 10;
 
 /// Taking a known transition.
 const BYTE_COST: u64 = 5;
+/// The same in a DFA with more than this many states, which no longer fits the processor's cache.
+const LARGE_DFA_BYTE_COST: u64 = 80;
+const LARGE_DFA_STATES: usize = 8_192;
 /// Computing a transition, without the simulation. Each thread before and after it is copied or hashed.
 const TRANSITION_COST: u64 = 200;
 const THREAD_COST: u64 = 3;
+
+/// Bytes that are read before they are paid for.
+const SKIPPED_BYTES_MAX: usize = 4_096;
 
 pub(super) enum Outcome {
     Finished(Option<usize>),
@@ -110,11 +116,15 @@ impl Dfa {
         bytes: &mut usize,
         budget: &mut u64,
     ) -> Result<(), OverBudget> {
-        let (classes, cost) = (scan.nfa.byte_classes(), BYTE_COST + scan.context_cost());
+        let (classes, context_cost) = (scan.nfa.byte_classes(), scan.context_cost());
         let width = classes.alphabet_len();
         let mut state = progress.threads.take().map_or(0, |threads| self.state_of(threads, bytes)) as usize;
-        for read in progress.read..=scan.len() {
-            charge(budget, cost)?;
+        let mut read = progress.read;
+        while read <= scan.len() {
+            let cost = if self.states.len() > LARGE_DFA_STATES { LARGE_DFA_BYTE_COST } else { BYTE_COST };
+            let skipped = if context_cost == 0 && read > 0 { self.skip(scan, &mut state, read) } else { 0 };
+            read += skipped;
+            charge(budget, (skipped as u64 + 1) * cost + context_cost)?;
             let (at, byte) = scan.position(read);
             let context = scan.context(at);
             let row = self.row_of(context);
@@ -151,8 +161,31 @@ impl Dfa {
             if self.states[state].threads.is_empty() {
                 break;
             }
+            read += 1;
         }
         Ok(())
+    }
+
+    /// Takes known transitions that end no match, between bytes where no assertion holds. Returns their number.
+    fn skip(&mut self, scan: &Scan<'_>, state: &mut usize, from: usize) -> usize {
+        let classes = scan.nfa.byte_classes();
+        let row = self.row_of(Context::default()) * classes.alphabet_len();
+        let (mut read, mut current) = (from, &self.states[*state]);
+        while let (_, Some(byte)) = scan.position(read)
+            && read - from < SKIPPED_BYTES_MAX
+        {
+            // An unknown transition has the bit of a match too.
+            let transition = current.transitions.get(row + usize::from(classes.get(byte)));
+            let Some(next) = transition.filter(|next| next.0 & 1 == 0).map(|next| (next.0 >> 1) as usize) else {
+                break;
+            };
+            current = &self.states[next];
+            if current.threads.is_empty() {
+                break;
+            }
+            (*state, read) = (next, read + 1);
+        }
+        read - from
     }
 
     #[inline]

@@ -13,7 +13,7 @@ use super::{Groups, OverBudget, Pattern, charge};
 const POSITION_COST: u64 = 10;
 
 /// Testing one assertion such as `\b` at one position.
-const ASSERTION_COST: u64 = 20;
+const ASSERTION_COST: u64 = 40;
 
 /// The result that a scan looks for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
