@@ -16,9 +16,11 @@ use serde::de::{self, Deserialize, Deserializer, MapAccess, SeqAccess, Visitor};
 use serde::ser::{Serialize, Serializer};
 
 mod digits;
+mod memory;
 mod payload;
 
-pub(crate) use digits::{Digits, Source, Strings, has_large_double, with_numbers_of};
+pub(crate) use digits::{Digits, LargeDouble, Source, Strings, has_large_double, with_numbers_of};
+pub(crate) use memory::estimated_bytes;
 pub use payload::{Payload, PayloadError};
 
 /// How deep lists and maps may lie in each other in a JSON text: serde_json's own bound.

@@ -158,8 +158,9 @@ fn only_objects(input: Payload) -> Result<Payload, Refusal> {
 /// Evaluated once, over input and execution; null is none.
 fn attributes(scope: &StartScope<'_>, input: &Payload) -> Result<BTreeMap<String, Value>, Refusal> {
     let (mut values, mut faults) = (BTreeMap::new(), Vec::new());
+    let host = crate::expression::Standalone::new(scope, Some(input));
     for (name, attribute) in &scope.definition.attributes {
-        let value = attribute.value.evaluate(scope).map_err(|error| error.to_string());
+        let value = attribute.value.evaluate_in(&host).map_err(|error| error.to_string());
         match value.and_then(|value| with_digits(value, input)).and_then(|value| typed(attribute.kind, value)) {
             Ok(Value::Null) => {}
             Ok(value) => drop(values.insert(name.clone(), value)),

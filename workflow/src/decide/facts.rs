@@ -116,12 +116,12 @@ impl<'a> Facts<'a> {
 
     /// A condition: must be boolean.
     pub(crate) fn condition(&self, expression: &Expression, scope: &StepScope<'_>) -> Result<bool, TaskError> {
-        expression.condition(scope).map_err(TaskError::expression)
+        expression.condition_in(scope).map_err(TaskError::expression)
     }
 
     /// Whether `expression` holds; an error is no match: a stranger's payload must not kill an execution (L2).
     pub(crate) fn matches(&self, expression: &Expression, scope: &StepScope<'_>) -> bool {
-        matches!(expression.evaluate(scope), Ok(Value::Bool(true)))
+        matches!(expression.evaluate_in(scope), Ok(Value::Bool(true)))
     }
 
     /// A template's value.
@@ -129,7 +129,7 @@ impl<'a> Facts<'a> {
         if let Some(constant) = template.constant() {
             return Ok(constant.clone());
         }
-        template.evaluate(scope).map_err(TaskError::expression)
+        template.evaluate_in(scope).map_err(TaskError::expression)
     }
 
     /// A duration in ms.

@@ -1,5 +1,7 @@
 //! A unit has definitely failed: retries used up, or none would help (L5).
 
+use std::cell::LazyCell;
+
 use super::events::closing_failed;
 use super::{Facts, Role, Walk, WalkResult, next};
 use crate::definition::{OnFailure, Step};
@@ -33,15 +35,16 @@ impl Walk<'_> {
         }
         next(StepFailed { step, error, handled })
     }
+
+    /// All conditions share one scope, and so one budget.
+    fn rule(&self, key: &str, step: &Step, error: &TaskError) -> OnFailure {
+        let scope = LazyCell::new(|| self.scope(key).with_error(error));
+        let rule = step.on_failure.iter().find(|rule| rule.when.as_ref().is_none_or(|w| self.matches(w, &scope)));
+        rule.map_or(OnFailure::Fail, |rule| rule.then)
+    }
 }
 
 impl Facts<'_> {
-    fn rule(&self, key: &str, step: &Step, error: &TaskError) -> OnFailure {
-        let scope = || self.scope(key).with_error(error);
-        let rule = step.on_failure.iter().find(|rule| rule.when.as_ref().is_none_or(|w| self.matches(w, &scope())));
-        rule.map_or(OnFailure::Fail, |rule| rule.then)
-    }
-
     fn is_element(&self, key: &str) -> bool {
         let segment = key::last_segment(key);
         segment.element.is_some() && segment.iteration.is_none()

@@ -106,7 +106,7 @@ impl Walk<'_> {
     /// Items are recorded once; no event is over its bound, the rest goes on in further ones (L12).
     fn fan_out_event(&self, key: &Key, for_each: &ForEach, have: Option<usize>) -> Result<StepFanOut, TaskError> {
         let scope = self.scope(key);
-        let value = for_each.each.evaluate(&scope).map_err(TaskError::expression)?;
+        let value = for_each.each.evaluate_in(&scope).map_err(TaskError::expression)?;
         let Value::List(items) = value else {
             return Err(TaskError::expression("for.each: a list is needed"));
         };

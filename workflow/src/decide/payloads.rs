@@ -7,15 +7,18 @@ use super::scope::StepScope;
 use super::{PAYLOAD_BYTES_MAX, Walk};
 use crate::contract::{Contract, ValueFault};
 use crate::event::TaskError;
-use crate::expression::{Expression, Template};
+use crate::expression::{Expression, Host, Template};
 use crate::value::{Digits, Payload, Source, Strings, Value, has_large_double};
+
+/// Work for looking up large doubles in one payload.
+const SOURCE_COST: u64 = 50;
 
 /// Selects between the corrected decisions and those that older histories hold (decision 0210).
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) enum Corrections {
     #[default]
     Applied,
-    /// As 0.6.0 and 0.7.0 decided.
+    /// As 0.6.0 and 0.7.0 decided: only steps limit an expression, and rounded integers may compare as equal.
     Before080,
     /// As before 0.6.0: in addition, integers beyond i64 are rounded, and only a workflow's input gets defaults.
     Omitted,
@@ -32,7 +35,7 @@ impl Walk<'_> {
 
     /// An expression's value as a payload.
     pub(super) fn computed(&self, expression: &Expression, scope: &StepScope<'_>) -> Result<Payload, TaskError> {
-        let mut payload = bounded(&expression.evaluate(scope).map_err(TaskError::expression)?)?;
+        let mut payload = bounded(&expression.evaluate_in(scope).map_err(TaskError::expression)?)?;
         self.restore_digits(slice::from_mut(&mut payload), [expression], scope)?;
         Ok(payload)
     }
@@ -42,7 +45,11 @@ impl Walk<'_> {
         let mut payload = Payload::from(self.value(template, scope)?);
         let expressions = template.expressions().map(|(_, expression)| expression);
         // A rounded number in a message is better than losing the failure's own code.
-        let _ = self.restore_digits(slice::from_mut(&mut payload), expressions, scope);
+        let rounded = payload.clone();
+        let is_restored = self.restore_digits(slice::from_mut(&mut payload), expressions, scope).is_ok();
+        if !is_restored && self.corrections == Corrections::Applied {
+            payload = rounded;
+        }
         Ok(match payload.value() {
             Value::String(text) => text.to_string(),
             Value::Null => String::new(),
@@ -77,10 +84,15 @@ impl Walk<'_> {
         }
         let expressions: Vec<_> = expressions.into_iter().collect();
         let (sources, strings) = (scope.sources(&expressions), Expression::use_of_strings(&expressions));
+        // Evaluating the expressions again must not halve their budget.
+        scope.budget().renew();
         // As doubles, `x + 1` equals `x`. The digits of `x` would be wrong for it.
         for expression in expressions.iter().filter(|expression| expression.may_add()) {
-            let result = Payload::from(expression.evaluate(scope).map_err(TaskError::expression)?);
-            Digits::find(&[result], &sources, strings).require_unrounded().map_err(TaskError::expression)?;
+            let result = Payload::from(expression.evaluate_in(scope).map_err(TaskError::expression)?);
+            if has_large_double(result.as_str()) {
+                scope.budget().work(sources.len(), SOURCE_COST).map_err(TaskError::expression)?;
+                Digits::find(&[result], &sources, strings).require_unrounded().map_err(TaskError::expression)?;
+            }
         }
         let (digits, mut bytes) = (Digits::find(results, &sources, strings), 0);
         for result in results {

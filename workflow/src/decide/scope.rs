@@ -1,17 +1,24 @@
 //! What expressions see (L2).
 
+use std::rc::Rc;
+
 use crate::event::TaskError;
-use crate::expression::{EvalError, Operand, Scope, View};
+use crate::expression::{EvalError, Operand, Release, Scope, View};
 use crate::key::{self, Key, ROOT};
-use crate::state::{FanOut, Unit};
-use crate::value::{Payload, Value};
+use crate::state::FanOut;
+use crate::value::{Payload, Source, Value};
 
 use super::repeat::iteration_key;
-use super::{Facts, Role};
+use super::{Corrections, Facts, Walk};
 
+mod reader;
 mod sources;
+mod unit;
 
-/// What the unit at a key sees.
+use reader::Reader;
+use unit::{UnitView, ViewContext};
+
+/// What the unit at a key sees. The expressions that are evaluated in one scope share its budget.
 pub(crate) struct StepScope<'a> {
     facts: Facts<'a>,
     /// The unit, or the path of the block whose own expressions are evaluated.
@@ -19,6 +26,9 @@ pub(crate) struct StepScope<'a> {
     /// Where names of steps are looked up first.
     block: &'a str,
     extra: Vec<(&'static str, Extra)>,
+    /// The payloads behind `extra`, by their paths.
+    extra_payloads: Vec<Source>,
+    context: Rc<ViewContext<'a>>,
 }
 
 /// A variable that only some expressions see.
@@ -29,11 +39,11 @@ pub(super) enum Extra {
 }
 
 /// What a block's own expressions see: `result` and `done_when`, and queries at the root.
-pub struct BlockScope<'a>(StepScope<'a>);
+pub struct BlockScope<'a>(Facts<'a>);
 
 impl std::fmt::Debug for BlockScope<'_> {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        write!(f, "BlockScope({:?})", self.0.key)
+        write!(f, "BlockScope({ROOT:?})")
     }
 }
 
@@ -41,25 +51,32 @@ impl<'a> BlockScope<'a> {
     /// What queries see of a run.
     #[must_use]
     pub fn root(facts: Facts<'a>) -> Self {
-        Self(facts.block_scope(ROOT))
+        Self(facts)
+    }
+
+    fn scope(&self) -> StepScope<'_> {
+        StepScope::new(self.0, ROOT, ROOT, Corrections::Applied)
     }
 }
 
 impl Scope for BlockScope<'_> {
     fn variable(&self, name: &str) -> Option<Operand<'_>> {
-        self.0.variable(name)
+        self.scope().lookup(name)
     }
 }
 
-impl<'a> Facts<'a> {
+impl<'a> Walk<'a> {
     /// What the unit at `key` sees.
-    pub(crate) fn scope(&self, key: &'a str) -> StepScope<'a> {
-        StepScope { facts: *self, key, block: key::parent(key), extra: Vec::new() }
+    pub(crate) fn scope<'k>(&self, key: &'k str) -> StepScope<'k>
+    where
+        'a: 'k,
+    {
+        StepScope::of_unit(self.facts, key, self.corrections)
     }
 
     /// What the block at `path` sees: its own steps too.
     pub(crate) fn block_scope(&self, path: &'a str) -> StepScope<'a> {
-        StepScope { facts: *self, key: path, block: path, extra: Vec::new() }
+        StepScope::new(self.facts, path, path, self.corrections)
     }
 
     /// What `for.done_when` sees (L6).
@@ -80,20 +97,37 @@ impl<'a> Facts<'a> {
 }
 
 impl<'a> StepScope<'a> {
+    /// What the unit at `key` sees.
+    pub(super) fn of_unit(facts: Facts<'a>, key: &'a str, corrections: Corrections) -> Self {
+        Self::new(facts, key, key::parent(key), corrections)
+    }
+
+    fn new(facts: Facts<'a>, key: &'a str, block: &'a str, corrections: Corrections) -> Self {
+        let release = if corrections == Corrections::Applied { Release::Current } else { Release::Before080 };
+        let context = Rc::new(ViewContext { facts, reader: Reader::new(release), reading: key });
+        StepScope { facts, key, block, extra: Vec::new(), extra_payloads: Vec::new(), context }
+    }
+
     /// … and a variable more.
     pub(super) fn with(mut self, name: &'static str, value: impl Into<Value>) -> Self {
         self.extra.push((name, Extra::Value(value.into())));
         self
     }
 
+    /// Names the payload that the value at `path` was read from.
+    pub(super) fn with_payload(mut self, path: &str, payload: Option<&Payload>) -> Self {
+        self.extra_payloads.extend(payload.map(|payload| Source { name: path.to_owned(), payload: payload.clone() }));
+        self
+    }
+
     /// … and `error`.
     pub(super) fn with_error(self, error: &TaskError) -> Self {
-        self.with("error", error_value(error))
+        self.with("error", error_value(error)).with_payload("error.details", error.details.as_ref())
     }
 
     /// Loop variables and what handlers see, from the innermost outwards.
     fn enclosing(&self, name: &str) -> Option<Value> {
-        key::chain(self.key).find_map(|at| self.of_level(at, name))
+        self.context.reader.variable(name, || key::chain(self.key).find_map(|at| self.of_level(at, name)))
     }
 
     fn of_level(&self, at: &str, name: &str) -> Option<Value> {
@@ -133,15 +167,13 @@ impl<'a> StepScope<'a> {
         }
         (name == "index").then(|| Value::from(element))
     }
-}
 
-impl Scope for StepScope<'_> {
-    fn variable(&self, name: &str) -> Option<Operand<'_>> {
+    fn lookup(&self, name: &str) -> Option<Operand<'a>> {
         if let Some((_, extra)) = self.extra.iter().rev().find(|(extra, _)| *extra == name) {
             return Some(match extra {
                 Extra::Value(value) => Operand::value(value.clone()),
                 Extra::Element(key, index) => {
-                    Operand::view(UnitView { facts: self.facts, key: key.clone(), index: Some(*index) })
+                    Operand::view(UnitView { context: Rc::clone(&self.context), key: key.clone(), index: Some(*index) })
                 }
             });
         }
@@ -151,9 +183,15 @@ impl Scope for StepScope<'_> {
         match name {
             "input" => Some(Operand::value(self.facts.state.head.input.as_ref().map(Payload::shared_value))),
             "execution" => Some(Operand::view(ExecutionView { facts: self.facts })),
-            "steps" => Some(Operand::view(StepsView { facts: self.facts, block: Key::from(self.block) })),
+            "steps" => Some(Operand::view(StepsView { context: Rc::clone(&self.context), block: self.block })),
             _ => None,
         }
+    }
+}
+
+impl Scope for StepScope<'_> {
+    fn variable(&self, name: &str) -> Option<Operand<'_>> {
+        self.lookup(name)
     }
 }
 
@@ -193,18 +231,18 @@ impl<'a> View<'a> for ExecutionView<'a> {
 
 /// `steps`: names are looked up from the innermost block outwards (L4).
 struct StepsView<'a> {
-    facts: Facts<'a>,
-    block: Key,
+    context: Rc<ViewContext<'a>>,
+    block: &'a str,
 }
 
 impl<'a> View<'a> for StepsView<'a> {
     fn member(&self, name: &str) -> Result<Operand<'a>, EvalError> {
-        let unit = |key| Operand::view(UnitView { facts: self.facts, key, index: None });
-        Ok(self.facts.step_key(&self.block, name).map_or_else(Operand::null, unit))
+        let unit = |key| Operand::view(UnitView { context: Rc::clone(&self.context), key, index: None });
+        Ok(self.context.facts.step_key(self.block, name).map_or_else(Operand::null, unit))
     }
 
     fn has(&self, name: &str) -> bool {
-        self.facts.definition.by_id.contains_key(name)
+        self.context.facts.definition.by_id.contains_key(name)
     }
 
     fn to_value(&self) -> Result<Value, EvalError> {
@@ -228,104 +266,6 @@ impl Facts<'_> {
     fn has_step(&self, path: &str, name: &str) -> bool {
         let (Some(block), Some(index)) = (self.block_at(path), self.definition.by_id.get(name)) else { return false };
         block.steps.get(self.definition.step(*index).position as usize) == Some(index)
-    }
-}
-
-/// A step, or an element of its `units`.
-struct UnitView<'a> {
-    facts: Facts<'a>,
-    key: Key,
-    index: Option<u32>,
-}
-
-const STEP: [&str; 7] = ["status", "output", "error", "started_at", "finished_at", "iteration", "units"];
-const ELEMENT: [&str; 4] = ["index", "status", "output", "error"];
-
-impl<'a> UnitView<'a> {
-    fn members(&self) -> &'static [&'static str] {
-        if self.index.is_some() { &ELEMENT } else { &STEP }
-    }
-
-    fn units(&self, unit: &'a Unit) -> Operand<'a> {
-        let count = unit.fan_out.as_ref().map_or(0, |fan_out| fan_out.total);
-        let units = (0..count).map(|index| UnitView {
-            facts: self.facts,
-            key: key::element(&self.key, index),
-            index: Some(index),
-        });
-        Operand::list(units.map(Operand::view).collect())
-    }
-}
-
-impl<'a> View<'a> for UnitView<'a> {
-    fn member(&self, name: &str) -> Result<Operand<'a>, EvalError> {
-        if name == "index" {
-            return Ok(Operand::value(self.index));
-        }
-        let Some(unit) = self.facts.unit(&self.key) else {
-            return Ok(if name == "status" { Operand::value("pending") } else { Operand::null() });
-        };
-        Ok(match name {
-            "status" => Operand::value(unit.visible_status()),
-            "output" => self.facts.output_of(&self.key, unit),
-            "error" => Operand::value(self.facts.error_of(unit)),
-            "started_at" => Operand::value(unit.started_at_ms),
-            "finished_at" => Operand::value(unit.finished_at_ms),
-            "iteration" => Operand::value(unit.iteration),
-            "units" => self.units(unit),
-            _ => Operand::null(),
-        })
-    }
-
-    fn has(&self, name: &str) -> bool {
-        self.members().contains(&name)
-    }
-
-    fn to_value(&self) -> Result<Value, EvalError> {
-        let names = if self.index.is_some() { &ELEMENT[..] } else { &STEP[..3] };
-        let members = names.iter().map(|name| Ok((*name, self.member(name)?.to_value()?)));
-        members.collect::<Result<Vec<_>, _>>().map(Value::map)
-    }
-}
-
-impl<'a> Facts<'a> {
-    /// A `for` is read from its units, a running repeat shows its last finished iteration (L6, L2).
-    fn output_of(&self, key: &str, unit: &'a Unit) -> Operand<'a> {
-        use crate::state::Status;
-        if let (Some(fan_out), None, Role::For) = (&unit.fan_out, &unit.output, self.role(key)) {
-            return match unit.status {
-                Status::Succeeded => self.elements_output(key, fan_out),
-                _ => Operand::null(),
-            };
-        }
-        let output = match unit.status {
-            Status::Succeeded => unit.output.as_ref(),
-            status if !status.is_resolved() => unit.last_output.as_ref(),
-            _ => None,
-        };
-        // A step is read by many, an element by few.
-        let read = if key::last_segment(key).element.is_some() { Payload::value } else { Payload::shared_value };
-        Operand::value(output.map(read))
-    }
-
-    /// In item order, null where not succeeded before the closing.
-    fn elements_output(&self, key: &str, fan_out: &FanOut) -> Operand<'a> {
-        let closed = self.state.closing(key).map(|closing| closing.seq);
-        let outputs = (0..fan_out.total).map(|index| {
-            let unit = self.unit(&key::element(key, index))?;
-            let in_time = closed.is_none_or(|closed| unit.done.is_some_and(|done| done <= closed));
-            let succeeded = unit.status == crate::state::Status::Succeeded;
-            if succeeded && in_time { unit.output.as_ref().map(Payload::value) } else { None }
-        });
-        Operand::value(Value::list(outputs.map(Value::from)))
-    }
-
-    fn error_of(&self, unit: &Unit) -> Value {
-        use crate::state::Status;
-        match (&unit.error, unit.status) {
-            (Some(error), Status::Failed | Status::Suspended) => error_value(error),
-            _ => Value::Null,
-        }
     }
 }
 

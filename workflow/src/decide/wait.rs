@@ -18,7 +18,7 @@ impl Walk<'_> {
                 None => return next(succeeded(key, 1, Some(self.taken_one(last, wait)))),
                 Some(until) => {
                     let scope = self.scope(key).with("count", unit.taken.len());
-                    let scope = scope.with("last", taken_value(last));
+                    let scope = scope.with("last", taken_value(last)).with_payload("last.payload", Some(&last.payload));
                     if or_fail!(self, key, self.condition(until, &scope)) {
                         return next(succeeded(key, 1, Some(self.taken(unit, wait))));
                     }

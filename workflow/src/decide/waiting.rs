@@ -12,7 +12,8 @@
 
 use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
 
-use super::{Facts, Role};
+use super::scope::StepScope;
+use super::{Corrections, Facts, Role};
 use crate::definition::{Await, Kind};
 use crate::event::{Event, Recorded, Seq};
 use crate::failpoint::{self, Failpoint};
@@ -29,6 +30,7 @@ pub(crate) struct SignalMatcher {
     untaken: Option<BTreeMap<String, BTreeSet<Seq>>>,
     /// How often a wait was asked about a signal.
     asked: u64,
+    corrections: Corrections,
 }
 
 #[derive(Debug, Default)]
@@ -59,17 +61,22 @@ impl<'a> Facts<'a> {
         }
     }
 
-    fn wants(&self, key: &str, wait: &Await, signal: &Signal) -> bool {
+    fn wants(&self, key: &str, wait: &Await, signal: &Signal, corrections: Corrections) -> bool {
         let Some(accept) = &wait.accept else { return true };
-        let scope = self.scope(key).with("signal", signal.signal.as_str());
-        self.matches(accept, &scope.with("payload", signal.payload.value()))
+        let scope = StepScope::of_unit(*self, key, corrections).with("signal", signal.signal.as_str());
+        let scope = scope.with("payload", signal.payload.value()).with_payload("payload", Some(&signal.payload));
+        self.matches(accept, &scope)
     }
 }
 
 impl SignalMatcher {
+    pub(super) fn new(corrections: Corrections) -> Self {
+        Self { corrections, ..Self::default() }
+    }
+
     /// Nothing is known any more.
     pub(super) fn forget(&mut self) {
-        *self = Self { unknown: true, asked: self.asked, ..Self::default() };
+        *self = Self { unknown: true, asked: self.asked, ..Self::new(self.corrections) };
     }
 
     pub(super) fn asked(&self) -> u64 {
@@ -273,7 +280,7 @@ impl SignalMatcher {
 
     fn ask(&mut self, facts: &Facts<'_>, key: &Key, signal: &Signal) -> bool {
         self.asked += 1;
-        facts.wait_at(key).is_some_and(|wait| facts.wants(key, wait, signal))
+        facts.wait_at(key).is_some_and(|wait| facts.wants(key, wait, signal, self.corrections))
     }
 
     /// Does a wait that was opened before, and has not been asked about this signal yet, want it?

@@ -42,7 +42,8 @@ pub(crate) struct Memo {
 impl WorkQueue {
     /// A queue of all open nodes. A replay omits corrections to recognize the decisions of earlier releases.
     pub(crate) fn of_everything(facts: &Facts<'_>, corrections: Corrections) -> Self {
-        let mut work_queue = WorkQueue { corrections, ..WorkQueue::default() };
+        let memo = Memo { waiting: SignalMatcher::new(corrections), ..Memo::default() };
+        let mut work_queue = WorkQueue { memo, corrections, ..WorkQueue::default() };
         work_queue.add_everything(facts);
         work_queue
     }

@@ -4,15 +4,15 @@ use std::collections::BTreeMap;
 use std::rc::Rc;
 use std::sync::Arc;
 
-use regex::Regex;
-
 use super::EvalError;
-use super::function::{Call, pattern};
-use super::meter::Meter;
-use super::node::{Loop, LoopKind, Node, Operator, Pattern, Program};
+use super::budget::Budget;
+use super::function::Call;
+use super::meter::{BYTES_MAX, Meter};
+use super::node::{Loop, LoopKind, Node, Operator, Program};
 use super::normalize;
 use super::operator::{add, arithmetic, compare, equal, negate};
 use super::scope::{Operand, Scope};
+use crate::pattern::{Matcher, Pattern as Regex};
 use crate::value::Value;
 
 mod macros;
@@ -31,16 +31,22 @@ pub(super) struct Evaluator<'e, 's> {
     failed_locals: Vec<(usize, EvalError)>,
     /// Patterns that were no literals; their compilation is paid for once.
     patterns: BTreeMap<Arc<str>, Regex>,
+    matcher: Matcher,
     meter: Meter,
 }
 
 type Evaluated<'s> = Result<Operand<'s>, EvalError>;
 
 impl<'e, 's> Evaluator<'e, 's> {
-    pub(super) fn new(program: &'e Program, scope: &'s dyn Scope) -> Self {
+    pub(super) fn new(program: &'e Program, scope: &'s dyn Scope, budget: Budget) -> Self {
         let variables = vec![None; program.variables.len()];
         let (locals, failed_locals) = (Vec::new(), Vec::new());
-        Evaluator { program, scope, variables, locals, failed_locals, patterns: BTreeMap::new(), meter: Meter::new() }
+        let (patterns, matcher, meter) = (BTreeMap::new(), Matcher::default(), Meter::new(budget));
+        Evaluator { program, scope, variables, locals, failed_locals, patterns, matcher, meter }
+    }
+
+    pub(super) fn into_meter(self) -> Meter {
+        self.meter
     }
 
     pub(super) fn evaluate(&mut self, node: &Node) -> Evaluated<'s> {
@@ -50,7 +56,7 @@ impl<'e, 's> Evaluator<'e, 's> {
             Node::Variable(place) => self.variable(*place),
             Node::Local(slot) => self.local(*slot),
             Node::Member(of, name) => self.member(of, name),
-            Node::Has(of, name) => Ok(truth(self.evaluate(of)?.has(name))),
+            Node::Has(of, name) => self.has(of, name),
             Node::Index(sides) => self.index(&sides[0], &sides[1]),
             Node::Not(of) => Ok(truth(!self.condition(of)?)),
             Node::Negate(of) => Ok(Operand::Value(negate(&self.value(of)?)?)),
@@ -90,6 +96,7 @@ impl<'e, 's> Evaluator<'e, 's> {
 
     fn local(&self, slot: usize) -> Evaluated<'s> {
         if let Some((_, error)) = self.failed_locals.iter().find(|(failed, _)| *failed == slot) {
+            self.meter.key(&error.message)?;
             return Err(error.clone());
         }
         // A loop binds its variable in the place that the parser has counted.
@@ -102,6 +109,7 @@ impl<'e, 's> Evaluator<'e, 's> {
         }
         // The parser has given every variable its place.
         let name = self.program.variables.get(place).map_or("", |name| name);
+        self.meter.key(name)?;
         let operand = self.scope.variable(name).ok_or_else(|| EvalError::new(format!("unknown name `{name}`")))?;
         if let Some(known) = self.variables.get_mut(place) {
             *known = Some(operand.clone());
@@ -114,7 +122,13 @@ impl<'e, 's> Evaluator<'e, 's> {
         self.member_of(&of, name)
     }
 
+    fn has(&mut self, of: &Node, name: &str) -> Evaluated<'s> {
+        self.meter.key(name)?;
+        Ok(truth(self.evaluate(of)?.has(name)))
+    }
+
     fn member_of(&mut self, of: &Operand<'s>, name: &str) -> Evaluated<'s> {
+        self.meter.key(name)?;
         match of {
             Operand::View(view) => {
                 if let Some(content) = view.as_optional() {
@@ -159,7 +173,12 @@ impl<'e, 's> Evaluator<'e, 's> {
                 Ok(Operand::Value(place(index)?.and_then(|place| values.get(place)).cloned().unwrap_or_default()))
             }
             Operand::Value(Value::Map(_) | Value::Null) | Operand::View(_) => match (index, of.as_optional()) {
-                (Value::String(name), _) => self.member_of(of, name),
+                (Value::String(name), _) => {
+                    if of.has(name) {
+                        self.meter.key_tie(name)?;
+                    }
+                    self.member_of(of, name)
+                }
                 (_, Some(content)) => self.optional_element(content, index),
                 (_, None) => Ok(Operand::null()),
             },
@@ -202,7 +221,10 @@ impl<'e, 's> Evaluator<'e, 's> {
                 return Err(EvalError::new("the key of a map is a string"));
             };
             let value = self.value(value)?;
-            map.insert(key, value);
+            self.meter.key(&key)?;
+            if map.insert(Arc::clone(&key), value).is_some() {
+                self.meter.key_tie(&key)?;
+            }
         }
         Ok(Operand::value(map))
     }
@@ -231,35 +253,15 @@ impl<'e, 's> Evaluator<'e, 's> {
             Operator::Less | Operator::LessOrEqual | Operator::Greater | Operator::GreaterOrEqual => {
                 truth(compare(operator, &a, &b, meter)?)
             }
-            Operator::Add => Operand::Value(add(&a, &b, meter)?),
+            Operator::Add => Operand::Value(add(&a, &b, meter).map(|sum| meter.computed(sum))?),
             Operator::Subtract | Operator::Multiply | Operator::Divide | Operator::Remainder => {
-                Operand::Value(arithmetic(operator, &a, &b)?)
+                let result = arithmetic(operator, &a, &b)?;
+                if operator == Operator::Subtract && a == b {
+                    meter.tie(&a)?;
+                }
+                Operand::Value(meter.computed(result))
             }
         })
-    }
-
-    fn matches(&mut self, text: &Node, pattern: &Pattern) -> Evaluated<'s> {
-        let text = self.value(text)?;
-        let Value::String(text) = &text else {
-            return Err(EvalError::new(format!("matches() is no method of a {}", text.kind())));
-        };
-        self.meter.bytes(text.len().saturating_mul(pattern::COST_PER_BYTE))?;
-        match pattern {
-            Pattern::Fixed(regex) => Ok(truth(regex.is_match(text))),
-            Pattern::Computed(node) => {
-                let Value::String(source) = self.value(node)? else {
-                    return Err(EvalError::new("the pattern of matches() is a string"));
-                };
-                if let Some(regex) = self.patterns.get(&source) {
-                    return Ok(truth(regex.is_match(text)));
-                }
-                self.meter.steps(pattern::COST_TO_COMPILE)?;
-                let regex = pattern::compile("matches", &source)?;
-                let matched = regex.is_match(text);
-                self.patterns.insert(source, regex);
-                Ok(truth(matched))
-            }
-        }
     }
 
     fn run_loop(&mut self, loop_: &Loop) -> Evaluated<'s> {
@@ -422,7 +424,11 @@ fn contains(a: &Value, b: &Value, meter: &mut Meter) -> Result<bool, EvalError> 
             }
             Ok(false)
         }
-        Value::Map(entries) => Ok(a.as_str().is_some_and(|key| entries.contains_key(key))),
+        Value::Map(entries) => {
+            let Value::String(key) = a else { return Ok(false) };
+            meter.key(key)?;
+            if entries.contains_key(key) { meter.key_tie(key).map(|()| true) } else { Ok(false) }
+        }
         Value::Null => Ok(false),
         other => Err(EvalError::new(format!("`in` needs a list or a map on its right, not {}", other.kind()))),
     }
@@ -435,8 +441,15 @@ fn described(value: &Value) -> String {
     }
 }
 
-/// What leaves an evaluation.
-pub(super) fn result(evaluator: &mut Evaluator<'_, '_>, node: &Node) -> Result<Value, EvalError> {
-    let operand = evaluator.evaluate(node)?;
-    normalize::normalize(&operand.into_value(&mut evaluator.meter)?)
+/// Work for checking and normalizing one byte of a result.
+const RESULT_COST_PER_BYTE: u64 = 4;
+
+/// What leaves an evaluation, and its length as JSON.
+pub(super) fn result(evaluator: &mut Evaluator<'_, '_>, node: &Node) -> Result<(Value, usize), EvalError> {
+    let value = evaluator.evaluate(node)?.into_value(&mut evaluator.meter)?;
+    // A value that is too big has been walked as far as the bound.
+    let size = normalize::size(&value);
+    let paid = evaluator.meter.budget().work(*size.as_ref().unwrap_or(&BYTES_MAX), RESULT_COST_PER_BYTE);
+    let (size, ()) = (size?, paid?);
+    Ok((normalize::with_integers(&value), size))
 }

@@ -4,6 +4,8 @@
 //! run. The sums are the same on every machine: running out is part of an expression's meaning.
 
 use super::EvalError;
+use super::budget::Budget;
+use super::ties::Ties;
 use crate::value::Value;
 
 /// Steps that one evaluation may take.
@@ -13,25 +15,62 @@ pub const STEPS_MAX: u64 = 1_000_000;
 pub const BYTES_MAX: usize = 8 << 20;
 
 // Costs in 64ths of a step, so that small walks add up exactly.
-const STEP: u64 = 64;
+pub(super) const STEP: u64 = 64;
 const ELEMENT: u64 = 16;
 const BYTE: u64 = 1;
+
+/// A lookup compares its key with a few dozen others, which may all begin alike.
+const KEY_BYTES_PER_WORK: usize = 2;
 
 /// Counts down what is left.
 #[derive(Debug)]
 pub(super) struct Meter {
     left: u64,
     exhausted: bool,
+    budget: Budget,
+    ties: Ties,
 }
 
 impl Meter {
-    pub(super) fn new() -> Self {
-        Meter { left: STEPS_MAX * STEP, exhausted: false }
+    pub(super) fn new(budget: Budget) -> Self {
+        Meter { left: STEPS_MAX * STEP, exhausted: false, budget, ties: Ties::default() }
+    }
+
+    /// Pays the steps taken from the shared budget.
+    pub(super) fn finish(self) -> Result<Ties, EvalError> {
+        self.budget.steps(STEPS_MAX * STEP - self.left).map(|()| self.ties)
+    }
+
+    /// The budget for the work and memory that steps do not measure.
+    pub(super) fn budget(&self) -> &Budget {
+        &self.budget
+    }
+
+    /// A key is compared with those of a map, at no cost in steps.
+    pub(super) fn key(&self, key: &str) -> Result<(), EvalError> {
+        self.budget.work(key.len() / KEY_BYTES_PER_WORK, 1)
+    }
+
+    /// A value was found equal to another one.
+    pub(super) fn tie(&mut self, value: &Value) -> Result<(), EvalError> {
+        self.ties.note(value, &self.budget)
+    }
+
+    /// A computed key was found in a map.
+    pub(super) fn key_tie(&mut self, key: &str) -> Result<(), EvalError> {
+        self.budget.work(key.len(), 1)?;
+        self.ties.note_text(key, &self.budget)
+    }
+
+    /// Passes on the result of arithmetic.
+    pub(super) fn computed(&mut self, result: Value) -> Value {
+        self.ties.note_computed(&result);
+        result
     }
 
     /// Whether it ran out: then no `||` may swallow the error.
     pub(super) fn is_exhausted(&self) -> bool {
-        self.exhausted
+        self.exhausted || self.budget.is_exhausted()
     }
 
     /// A node is visited.
@@ -122,7 +161,7 @@ mod tests {
 
     #[test]
     fn runs_out_after_a_million_steps_and_stays_out() {
-        let mut meter = Meter::new();
+        let mut meter = Meter::new(Budget::new(Default::default()));
         for _ in 0..STEPS_MAX {
             meter.step().unwrap();
         }
@@ -134,7 +173,7 @@ mod tests {
 
     #[test]
     fn small_walks_add_up() {
-        let mut meter = Meter::new();
+        let mut meter = Meter::new(Budget::new(Default::default()));
         for _ in 0..STEPS_MAX * STEP {
             meter.bytes(1).unwrap();
         }

@@ -8,6 +8,7 @@
 //!
 //! - evaluating is a function of expression and scope alone: no clock, no randomness, no I/O, maps in key order;
 //! - it ends after at most [`STEPS_MAX`] steps, and builds no value over [`BYTES_MAX`];
+//! - the time and memory that steps do not measure are paid from a `Budget`, which a template's expressions share;
 //! - no text, however hostile, overflows the stack or panics;
 //! - what leaves an expression is finite, normalised (a whole double within i64 is an integer) and can be stored;
 //! - an expression that a release accepts keeps its value, error message and cost, because histories record them.
@@ -22,13 +23,16 @@ use std::sync::Arc;
 
 use crate::value::Value;
 
+mod budget;
 mod evaluate;
 mod function;
+mod host;
 mod lexer;
 pub(crate) mod lint;
 mod literal;
 mod meter;
 mod names;
+mod nesting;
 mod node;
 mod normalize;
 mod operator;
@@ -38,9 +42,13 @@ mod references;
 mod scope;
 mod template;
 pub mod text;
+mod ties;
 
+pub(crate) use budget::{Budget, Release};
+pub(crate) use host::{Host, Standalone};
 pub use meter::{BYTES_MAX, STEPS_MAX};
 pub use names::is_reserved;
+pub(crate) use parser::PatternBudget;
 pub use parser::{DEPTH_MAX, LOOPS_MAX, NESTING_MAX, TEXT_BYTES_MAX};
 pub use references::References;
 pub use scope::{Operand, Scope, View};
@@ -100,7 +108,12 @@ impl Expression {
     /// than as `steps.<id>`, or is over the bounds: [`TEXT_BYTES_MAX`],
     /// [`NESTING_MAX`], [`LOOPS_MAX`], [`DEPTH_MAX`].
     pub fn compile(text: &str) -> Result<Self, CompileError> {
-        let (program, references) = parser::parse(text)?;
+        Self::compile_within(text, &mut PatternBudget::default())
+    }
+
+    /// As [`Expression::compile`], with a budget for literal patterns that other expressions share.
+    pub(crate) fn compile_within(text: &str, patterns: &mut PatternBudget) -> Result<Self, CompileError> {
+        let (program, references) = parser::parse(text, patterns)?;
         Ok(Expression(Arc::new(Compiled { text: text.to_owned(), program, references })))
     }
 
@@ -126,7 +139,11 @@ impl Expression {
     /// Whatever the language calls an error: wrong types, null where an operator needs a value, division by zero,
     /// too many steps, too big a value.
     pub fn evaluate(&self, scope: &dyn Scope) -> Result<Value, EvalError> {
-        self.run(scope, evaluate::result)
+        self.evaluate_in(&Standalone::new(scope, None))
+    }
+
+    pub(crate) fn evaluate_in(&self, host: &dyn Host) -> Result<Value, EvalError> {
+        self.run(host, evaluate::result).map(|(value, _)| value)
     }
 
     /// The value of an expression that is a condition.
@@ -135,17 +152,35 @@ impl Expression {
     ///
     /// As [`Expression::evaluate`], and for every value that is no boolean, null included.
     pub fn condition(&self, scope: &dyn Scope) -> Result<bool, EvalError> {
-        self.run(scope, |evaluator, root| evaluator.condition(root))
+        self.condition_in(&Standalone::new(scope, None))
+    }
+
+    pub(crate) fn condition_in(&self, host: &dyn Host) -> Result<bool, EvalError> {
+        self.run(host, |evaluator, root| evaluator.condition(root))
     }
 
     fn run<T>(
         &self,
-        scope: &dyn Scope,
+        host: &dyn Host,
         with: impl FnOnce(&mut Evaluator<'_, '_>, &node::Node) -> Result<T, EvalError>,
     ) -> Result<T, EvalError> {
-        let program = &self.0.program;
-        with(&mut Evaluator::new(program, scope), &program.root)
-            .map_err(|error| EvalError::new(format!("{} in `{}`", error.message, excerpt(&self.0.text))))
+        let (program, budget) = (&self.0.program, host.budget());
+        let run = || {
+            // Once the shared steps have run out, even the first node is too much.
+            budget.steps(1)?;
+            if program.nests_too_deep && budget.is_current() {
+                return Err(normalize::too_deep());
+            }
+            let mut evaluator = Evaluator::new(program, host, budget.clone());
+            let result = with(&mut evaluator, &program.root);
+            let ties = evaluator.into_meter().finish();
+            let (result, ties) = (result?, ties?);
+            if !ties.is_empty() && budget.is_current() {
+                ties.check(self, &host.payloads(self), budget)?;
+            }
+            Ok(result)
+        };
+        run().map_err(|error| EvalError::new(format!("{} in `{}`", error.message, excerpt(&self.0.text))))
     }
 }
 

@@ -2,9 +2,8 @@
 
 use std::sync::Arc;
 
-use regex::Regex;
-
 use super::function::{Function, Search};
+use crate::pattern;
 use crate::value::Value;
 
 /// The tree, and the free names that it reads by their place in `variables`.
@@ -14,6 +13,8 @@ pub(super) struct Program {
     pub variables: Vec<Arc<str>>,
     /// The first function or syntax that releases before 0.6.0 reject.
     pub extension: Option<String>,
+    /// Whether values on the way may be too deep for the stack. Stored definitions must load, so evaluation fails.
+    pub nests_too_deep: bool,
 }
 
 /// One step of an evaluation each.
@@ -48,6 +49,24 @@ pub(super) enum Node {
     Loop(Box<Loop>),
     Macro(Box<Macro>),
     Search(Box<SearchCall>),
+}
+
+impl Node {
+    /// The nodes directly below this one.
+    pub(super) fn children(&self) -> Vec<&Node> {
+        match self {
+            Node::Literal(_) | Node::Variable(_) | Node::Local(_) => Vec::new(),
+            Node::Member(of, _) | Node::Has(of, _) | Node::Not(of) | Node::Negate(of) => vec![of],
+            Node::Index(sides) | Node::Binary(_, sides) => sides.iter().collect(),
+            Node::Conditional(parts) => parts.iter().collect(),
+            Node::Logic { sides: nodes, .. } | Node::List(nodes) | Node::Call(_, nodes) => nodes.iter().collect(),
+            Node::Map(entries) => entries.iter().flatten().collect(),
+            Node::Matches { text, pattern } => pattern.computed().into_iter().chain([&**text]).collect(),
+            Node::Search(call) => call.arguments.iter().chain(call.pattern.computed()).collect(),
+            Node::Loop(loop_) => loop_.filter.iter().chain([&loop_.over, &loop_.body]).collect(),
+            Node::Macro(macro_) => macro_.filter.iter().chain([&macro_.over, &macro_.body]).collect(),
+        }
+    }
 }
 
 /// A call of a function that takes a regular expression.
@@ -109,8 +128,14 @@ pub(super) const MACROS: [(&str, MacroKind); 13] = [
 
 #[derive(Debug)]
 pub(super) enum Pattern {
-    Fixed(Regex),
+    Fixed(pattern::Pattern),
     Computed(Box<Node>),
+}
+
+impl Pattern {
+    pub(super) fn computed(&self) -> Option<&Node> {
+        if let Pattern::Computed(node) = self { Some(node) } else { None }
+    }
 }
 
 /// A macro over the elements of a list or the keys of a map.

@@ -10,7 +10,12 @@ use crate::value::{DEPTH_MAX, Value, whole};
 /// Normalizes a result. Unchanged parts are shared, not copied.
 pub(super) fn normalize(value: &Value) -> Result<Value, EvalError> {
     size(value)?;
-    Ok(normal(value).unwrap_or_else(|| value.clone()))
+    Ok(with_integers(value))
+}
+
+/// The value with whole doubles as integers. Its [`size`] must have been checked.
+pub(super) fn with_integers(value: &Value) -> Value {
+    normal(value).unwrap_or_else(|| value.clone())
 }
 
 /// The length of a value's JSON text in bytes, a little over it for doubles.

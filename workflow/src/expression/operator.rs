@@ -12,6 +12,10 @@ use crate::value::{Value, compare_mixed};
 
 /// The language's equality, paying for every element and text compared.
 pub(super) fn equal(a: &Value, b: &Value, meter: &mut Meter) -> Result<bool, EvalError> {
+    if same(a, b, meter)? { meter.tie(a).map(|()| true) } else { Ok(false) }
+}
+
+fn same(a: &Value, b: &Value, meter: &mut Meter) -> Result<bool, EvalError> {
     meter.elements(1)?;
     match (a, b) {
         (Value::String(a), Value::String(b)) => {
@@ -26,7 +30,7 @@ pub(super) fn equal(a: &Value, b: &Value, meter: &mut Meter) -> Result<bool, Eva
                 return Ok(false);
             }
             for (a, b) in a.iter().zip(b.iter()) {
-                if !equal(a, b, meter)? {
+                if !same(a, b, meter)? {
                     return Ok(false);
                 }
             }
@@ -39,7 +43,7 @@ pub(super) fn equal(a: &Value, b: &Value, meter: &mut Meter) -> Result<bool, Eva
             // Both are in key order, so equal maps agree place by place.
             for ((a_key, a), (b_key, b)) in a.iter().zip(b.iter()) {
                 meter.bytes(a_key.len())?;
-                if a_key != b_key || !equal(a, b, meter)? {
+                if a_key != b_key || !same(a, b, meter)? {
                     return Ok(false);
                 }
             }
@@ -74,6 +78,9 @@ pub(super) fn compare(operator: Operator, a: &Value, b: &Value, meter: &mut Mete
     })?;
     if nan(a) || nan(b) {
         return Ok(false);
+    }
+    if ordering.is_eq() {
+        meter.tie(a)?;
     }
     Ok(match operator {
         Operator::Less => ordering.is_lt(),

@@ -11,6 +11,7 @@
 use super::CompileError;
 use super::lexer::{Kind, Token, tokens};
 use super::names::{Names, is_reserved};
+use super::nesting::{ADDED_LEVELS_MAX, added_levels};
 use super::node::{Node, Operator, Program};
 use super::references::References;
 use crate::value::Value;
@@ -34,18 +35,39 @@ pub const NESTING_MAX: usize = 64;
 /// How many macros may stand inside each other.
 pub const LOOPS_MAX: usize = 16;
 
+/// The remaining work for compiling literal patterns. The default covers 200 MB of automata.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct PatternBudget(u64);
+
+impl PatternBudget {
+    /// For a stored definition, which must load whatever later releases refuse.
+    pub(crate) fn unlimited() -> Self {
+        PatternBudget(u64::MAX)
+    }
+}
+
+impl Default for PatternBudget {
+    fn default() -> Self {
+        PatternBudget(4_000_000_000)
+    }
+}
+
 /// Compiles a text.
-pub(super) fn parse(text: &str) -> Result<(Program, References), CompileError> {
+pub(super) fn parse(text: &str, patterns: &mut PatternBudget) -> Result<(Program, References), CompileError> {
     if text.len() > TEXT_BYTES_MAX {
         return Err(CompileError::new(0, format!("an expression is at most {TEXT_BYTES_MAX} bytes long")));
     }
-    let mut parser = Parser { tokens: tokens(text)?, at: 0, depth: 0, names: Names::default(), extension: None };
-    let root = parser.conditional()?.node;
+    let (tokens, names) = (tokens(text)?, Names::default());
+    let mut parser = Parser { tokens, at: 0, depth: 0, names, extension: None, patterns: *patterns };
+    let parsed = parser.conditional();
+    *patterns = parser.patterns;
+    let root = parsed?.node;
     if !matches!(parser.kind(), Kind::End) {
         return Err(parser.unexpected("the end"));
     }
     let (variables, references) = parser.names.finish();
-    Ok((Program { root, variables, extension: parser.extension }, references))
+    let nests_too_deep = added_levels(&root, &mut Vec::new()) > ADDED_LEVELS_MAX;
+    Ok((Program { root, variables, extension: parser.extension, nests_too_deep }, references))
 }
 
 /// A node and how deep it is. Evaluating recurses as deep as that, so it is bounded here.
@@ -64,6 +86,7 @@ struct Parser<'t> {
     names: Names<'t>,
     /// See [`Program::extension`].
     extension: Option<String>,
+    patterns: PatternBudget,
 }
 
 type Parsed<T = Part> = Result<T, CompileError>;

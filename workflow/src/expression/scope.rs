@@ -129,7 +129,7 @@ impl<'a> Operand<'a> {
             Operand::Value(value) => Ok(value),
             views => {
                 let value = views.into_value(meter)?;
-                meter.elements(width(&value, 3))?;
+                pay_for_width(&value, 3, meter)?;
                 Ok(value)
             }
         }
@@ -164,13 +164,14 @@ impl<'a> Operand<'a> {
     }
 }
 
-/// How many elements lie in the outer levels of a value.
-fn width(value: &Value, levels: usize) -> usize {
+/// Pays for the elements in the outer levels of a value, while counting them: shared parts may make billions.
+fn pay_for_width(value: &Value, levels: usize, meter: &mut Meter) -> Result<(), EvalError> {
+    meter.elements(1)?;
     match value {
-        _ if levels == 0 => 1,
-        Value::List(values) => values.iter().map(|value| width(value, levels - 1)).sum::<usize>() + 1,
-        Value::Map(entries) => entries.values().map(|value| width(value, levels - 1)).sum::<usize>() + 1,
-        _ => 1,
+        _ if levels == 0 => Ok(()),
+        Value::List(values) => values.iter().try_for_each(|value| pay_for_width(value, levels - 1, meter)),
+        Value::Map(entries) => entries.values().try_for_each(|value| pay_for_width(value, levels - 1, meter)),
+        _ => Ok(()),
     }
 }
 

@@ -9,8 +9,11 @@ use std::sync::Arc;
 
 use super::meter::{BYTES_MAX, too_big};
 use super::normalize::normalize;
-use super::{CompileError, EvalError, Expression, Scope, literal};
+use super::{CompileError, EvalError, Expression, Host, PatternBudget, Scope, Standalone, evaluate, literal};
 use crate::value::Value;
+
+/// The longest pointer. Every expression has one, so a text below longer keys gets that of a value around it.
+const POINTER_BYTES_MAX: usize = 512;
 
 /// A compiled template. Cheap to clone; two are equal when they were compiled from equal values.
 #[derive(Clone, Debug)]
@@ -29,7 +32,7 @@ struct Compiled {
 #[derive(Debug)]
 struct LocatedExpression {
     /// The text that holds it.
-    pointer: String,
+    pointer: Arc<str>,
     /// Characters before it in the text.
     offset: usize,
     expression: Expression,
@@ -71,8 +74,17 @@ impl Template {
     ///
     /// All faults at once: expressions that cannot be compiled, `${` without its `}`.
     pub fn compile(value: &serde_json::Value) -> Result<Self, Vec<TemplateFault>> {
-        let mut compiler = Compiler::default();
+        Self::compile_within(value, &mut PatternBudget::default())
+    }
+
+    /// As [`Template::compile`], with a budget for literal patterns that other templates share.
+    pub(crate) fn compile_within(
+        value: &serde_json::Value,
+        patterns: &mut PatternBudget,
+    ) -> Result<Self, Vec<TemplateFault>> {
+        let mut compiler = Compiler { patterns: *patterns, ..Compiler::default() };
         let part = compiler.part(value);
+        *patterns = compiler.patterns;
         if !compiler.faults.is_empty() {
             return Err(compiler.faults);
         }
@@ -100,7 +112,7 @@ impl Template {
 
     /// The expressions, each with the JSON pointer of the text that holds it.
     pub fn expressions(&self) -> impl Iterator<Item = (&str, &Expression)> {
-        self.0.expressions.iter().map(|placed| (placed.pointer.as_str(), &placed.expression))
+        self.0.expressions.iter().map(|placed| (&*placed.pointer, &placed.expression))
     }
 
     /// The expressions, each with the characters that stand before it in its text.
@@ -108,16 +120,21 @@ impl Template {
         self.0.expressions.iter().map(|placed| (placed.offset, &placed.expression))
     }
 
-    /// The value with every expression evaluated, normalised. Each expression has a budget of its own.
+    /// The value with every expression evaluated, normalised. Each expression has steps of its own, and all share a
+    /// larger budget.
     ///
     /// # Errors
     ///
     /// The first error of an expression, or a result over the bounds of a value.
     pub fn evaluate(&self, scope: &dyn Scope) -> Result<Value, EvalError> {
+        self.evaluate_in(&Standalone::new(scope, None))
+    }
+
+    pub(crate) fn evaluate_in(&self, host: &dyn Host) -> Result<Value, EvalError> {
         match &self.0.part {
             Part::Constant(value) => Ok(value.clone()),
-            Part::Typed(expression) => expression.evaluate(scope),
-            part => normalize(&part.evaluate(scope)?),
+            Part::Typed(expression) => expression.evaluate_in(host),
+            part => normalize(&part.evaluate(host, &mut 0)?),
         }
     }
 
@@ -134,28 +151,33 @@ impl PartialEq for Template {
 }
 
 impl Part {
-    fn evaluate(&self, scope: &dyn Scope) -> Result<Value, EvalError> {
+    /// `bytes` sums the results so far, so that evaluation stops as soon as the whole is too big.
+    fn evaluate(&self, host: &dyn Host, bytes: &mut usize) -> Result<Value, EvalError> {
+        let mut counted = |(value, size)| {
+            *bytes += size;
+            if *bytes > BYTES_MAX && host.budget().is_current() { Err(too_big()) } else { Ok(value) }
+        };
         match self {
             Part::Constant(value) => Ok(value.clone()),
-            Part::Typed(expression) => expression.evaluate(scope),
-            Part::Spliced(pieces) => spliced(pieces, scope),
+            Part::Typed(expression) => counted(expression.run(host, evaluate::result)?),
+            Part::Spliced(pieces) => spliced(pieces, host).and_then(|text| counted((Value::from(&*text), text.len()))),
             Part::List(parts) => {
-                Ok(Value::from(parts.iter().map(|part| part.evaluate(scope)).collect::<Result<Vec<_>, _>>()?))
+                Ok(Value::from(parts.iter().map(|part| part.evaluate(host, bytes)).collect::<Result<Vec<_>, _>>()?))
             }
             Part::Map(parts) => {
-                let entries = parts.iter().map(|(key, part)| Ok((Arc::clone(key), part.evaluate(scope)?)));
+                let entries = parts.iter().map(|(key, part)| Ok((Arc::clone(key), part.evaluate(host, bytes)?)));
                 Ok(Value::from(entries.collect::<Result<BTreeMap<_, _>, _>>()?))
             }
         }
     }
 }
 
-fn spliced(pieces: &[Piece], scope: &dyn Scope) -> Result<Value, EvalError> {
+fn spliced(pieces: &[Piece], host: &dyn Host) -> Result<String, EvalError> {
     let mut text = String::new();
     for piece in pieces {
         match piece {
             Piece::Text(literal) => text.push_str(literal),
-            Piece::Expression(expression) => match expression.evaluate(scope)? {
+            Piece::Expression(expression) => match expression.evaluate_in(host)? {
                 Value::Null => {}
                 Value::String(string) => text.push_str(&string),
                 other => text.push_str(&other.to_json()),
@@ -165,7 +187,7 @@ fn spliced(pieces: &[Piece], scope: &dyn Scope) -> Result<Value, EvalError> {
             return Err(too_big());
         }
     }
-    Ok(Value::from(text))
+    Ok(text)
 }
 
 #[derive(Default)]
@@ -173,6 +195,7 @@ struct Compiler {
     pointer: String,
     expressions: Vec<LocatedExpression>,
     faults: Vec<TemplateFault>,
+    patterns: PatternBudget,
 }
 
 impl Compiler {
@@ -206,8 +229,9 @@ impl Compiler {
 
     fn inside(&mut self, step: &str, value: &serde_json::Value) -> Part {
         let length = self.pointer.len();
-        self.pointer.push('/');
-        self.pointer.push_str(step);
+        if length + step.len() < POINTER_BYTES_MAX {
+            self.pointer.extend(["/", step]);
+        }
         let part = self.part(value);
         self.pointer.truncate(length);
         part
@@ -221,13 +245,16 @@ impl Compiler {
                 return Part::Constant(Value::Null);
             }
         };
+        let mut shared_pointer = None;
         let compiled = pieces
             .into_iter()
             .filter_map(|piece| match piece {
                 RawPiece::Text(text) => Some(Piece::Text(text)),
-                RawPiece::Expression { source, offset } => match Expression::compile(source) {
+                RawPiece::Expression { source, offset } => match Expression::compile_within(source, &mut self.patterns)
+                {
                     Ok(expression) => {
-                        let (pointer, placed) = (self.pointer.clone(), expression.clone());
+                        let pointer = Arc::clone(shared_pointer.get_or_insert_with(|| Arc::from(&*self.pointer)));
+                        let placed = expression.clone();
                         self.expressions.push(LocatedExpression { pointer, offset, expression: placed });
                         Some(Piece::Expression(expression))
                     }

@@ -3,7 +3,7 @@
 //! A [`Value`] holds such an integer as the nearest double, which prints as `1.8446744073709552e+19`. [`Digits`] finds
 //! these doubles in a JSON text, and replaces each with the integer that it was read from.
 
-use std::collections::{BTreeMap, HashMap, HashSet};
+use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
 use std::ops::Range;
 
 use serde_json::Value as Json;
@@ -106,7 +106,35 @@ fn candidates(text: &str, mark: Range<usize>) -> impl Iterator<Item = Range<usiz
     starts.flat_map(move |start| [start..mark.end + 3, start..mark.end + 2])
 }
 
+/// A double that stands for more than one integer. Only the minimum of i64 keeps its sign, as in [`LargeNumbers`].
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) struct LargeDouble(u64);
+
+impl LargeDouble {
+    pub(crate) fn of(value: &Value) -> Option<Self> {
+        let minimum = i64::MIN as f64;
+        let double = match *value {
+            Value::Int(i64::MIN) => minimum,
+            Value::Double(double) if double.is_finite() && double.abs() >= -minimum => double,
+            _ => return None,
+        };
+        Some(LargeDouble(if double == minimum { double } else { double.abs() }.to_bits()))
+    }
+
+    /// Those that may be printed in a text. None if there is no sign of one, which is quick to see.
+    pub(crate) fn printed_in(text: &str) -> Option<impl Iterator<Item = Self>> {
+        let doubles = std::iter::once(text).flat_map(printed_doubles);
+        (text.len() >= "1e+19".len() && has_large_double(text))
+            .then(|| doubles.filter_map(|(_, printed)| Self::of(&Value::Double(printed.parse().ok()?))))
+    }
+
+    fn printed(&self) -> String {
+        Value::Double(f64::from_bits(self.0)).to_json()
+    }
+}
+
 /// A payload that an expression can read.
+#[derive(Clone)]
 pub(crate) struct Source {
     /// The expression that reads it, such as `steps.a.output`.
     pub name: String,
@@ -160,6 +188,19 @@ impl<'a> Digits<'a> {
         for text in results.iter().map(Payload::as_str) {
             printed.extend(printed_doubles(text).into_iter().map(|(_, double)| double));
         }
+        Self::of_printed(&printed, sources, strings)
+    }
+
+    /// Looks up `doubles` in `sources`.
+    pub(crate) fn of(
+        doubles: &BTreeSet<LargeDouble>,
+        sources: impl IntoIterator<Item = &'a Source>,
+        strings: Strings,
+    ) -> Self {
+        Self::of_printed(&doubles.iter().map(LargeDouble::printed).collect(), sources, strings)
+    }
+
+    fn of_printed(printed: &HashSet<String>, sources: impl IntoIterator<Item = &'a Source>, strings: Strings) -> Self {
         let mut found: BTreeMap<String, Vec<Origin<'a>>> = BTreeMap::new();
         for source in sources {
             let numbers = source.payload.large_numbers();
@@ -188,6 +229,19 @@ impl<'a> Digits<'a> {
     /// A message that names a field whose integer was rounded.
     pub(crate) fn require_unrounded(&self) -> Result<(), String> {
         self.0.iter().try_for_each(|(printed, origins)| require_unrounded(printed, origins))
+    }
+
+    /// Checks that each double stands for one number. Those in `computed` are also results of arithmetic.
+    ///
+    /// # Errors
+    /// A message that names a field whose integer was rounded.
+    pub(crate) fn require_unique(&self, computed: &BTreeSet<LargeDouble>) -> Result<(), String> {
+        let is_computed = |printed: &str| {
+            let double = printed.parse().ok().and_then(|double| LargeDouble::of(&Value::Double(double)));
+            double.is_some_and(|double| computed.contains(&double))
+        };
+        let mut ambiguous = self.0.iter().filter(|(printed, origins)| origins.len() > 1 || is_computed(printed));
+        ambiguous.try_for_each(|(printed, origins)| require_unrounded(printed, origins))
     }
 
     /// A result with the digits of its integers restored.

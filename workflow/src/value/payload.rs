@@ -32,6 +32,7 @@ struct PayloadInner {
     text: Box<str>,
     /// The text read, once somebody has asked for [`Payload::shared_value`].
     value: OnceLock<Value>,
+    estimated_bytes: OnceLock<u32>,
     /// Boxed, because few payloads are ever searched.
     large_numbers: OnceLock<Box<LargeNumbers>>,
 }
@@ -55,6 +56,7 @@ impl Payload {
         Payload(Arc::new(PayloadInner {
             text: Box::from(text),
             value: OnceLock::new(),
+            estimated_bytes: OnceLock::new(),
             large_numbers: OnceLock::new(),
         }))
     }
@@ -101,13 +103,19 @@ impl Payload {
     /// The text, read. Costs as much as the text is long.
     pub fn value(&self) -> Value {
         // Whoever first made this payload has read the text with the same parser: it cannot fail here.
-        Value::from_json(&self.0.text).unwrap_or_default()
+        self.0.value.get().cloned().unwrap_or_else(|| Value::from_json(&self.0.text).unwrap_or_default())
     }
 
     /// The text, read once for all who hold this payload: for what is asked for again and again, as an execution's
     /// input by each element of a fan-out. Costs memory as long as the payload lives.
     pub fn shared_value(&self) -> Value {
         self.0.value.get_or_init(|| self.value()).clone()
+    }
+
+    /// An upper estimate of the memory that the value takes, computed once for all who hold this payload.
+    pub(crate) fn estimated_bytes(&self) -> usize {
+        let estimate = || u32::try_from(super::estimated_bytes(&self.0.text)).unwrap_or(u32::MAX);
+        *self.0.estimated_bytes.get_or_init(estimate) as usize
     }
 
     /// The numbers beyond i64, searched once for all who hold this payload.

@@ -7,6 +7,7 @@ mod events;
 mod expression_scope;
 mod expressions;
 mod keys;
+mod large_integers;
 mod payloads;
 mod scheduling;
 mod step_attributes;

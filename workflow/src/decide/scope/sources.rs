@@ -2,9 +2,9 @@
 
 use std::collections::BTreeSet;
 
-use super::{BlockScope, StepScope};
+use super::{BlockScope, Extra, StepScope};
 use crate::decide::repeat::iteration_key;
-use crate::expression::{EvalError, Expression};
+use crate::expression::{Budget, EvalError, Expression, Host};
 use crate::key::{self, Key};
 use crate::value::{Digits, Payload, Source, Value, has_large_double};
 
@@ -14,13 +14,33 @@ impl BlockScope<'_> {
     /// # Errors
     /// As [`Expression::evaluate`], or the value holds a rounded integer.
     pub fn query(&self, expression: &Expression) -> Result<Value, EvalError> {
-        let value = expression.evaluate(self)?;
+        let scope = self.scope();
+        let value = expression.evaluate_in(&scope)?;
         let result = Payload::from(&value);
         if has_large_double(result.as_str()) {
-            let (sources, strings) = (self.0.sources(&[expression]), Expression::use_of_strings(&[expression]));
+            let (sources, strings) = (scope.sources(&[expression]), Expression::use_of_strings(&[expression]));
             Digits::find(&[result], &sources, strings).require_unrounded().map_err(EvalError::new)?;
         }
         Ok(value)
+    }
+}
+
+impl Host for StepScope<'_> {
+    fn budget(&self) -> &Budget {
+        &self.context.reader.budget
+    }
+
+    fn payloads(&self, expression: &Expression) -> Vec<Source> {
+        let mut sources = self.sources(&[expression]);
+        // Messages of restored digits call these details `failure`, and histories record them.
+        sources.iter_mut().filter(|source| source.name == "failure").for_each(|source| source.name += ".details");
+        sources.extend(self.extra_payloads.iter().cloned());
+        for (name, extra) in &self.extra {
+            if let Extra::Element(key, _) = extra {
+                self.add_unit(key, name, &mut sources);
+            }
+        }
+        sources
     }
 }
 

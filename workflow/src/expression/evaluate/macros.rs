@@ -168,6 +168,9 @@ impl<'s> Evaluator<'_, 's> {
         for index in 0..entries.values.len() {
             let key = self.at_entry((macro_, entries, index), &macro_.body, Self::evaluate)?;
             let (key, item) = (self.map_key(key)?, self.whole_value(entries.item(index))?);
+            if groups.contains_key(&key) {
+                self.meter.key_tie(&key)?;
+            }
             groups.entry(key).or_default().push(item);
         }
         Ok(Operand::Value(Value::map(groups.into_iter().map(|(key, items)| (key, Value::from(items))))))

@@ -3,9 +3,9 @@
 use super::{text_in, wrong};
 use crate::expression::EvalError;
 use crate::expression::meter::{BYTES_MAX, Meter};
-use crate::expression::normalize::{normalize, size as json_size};
+use crate::expression::normalize::size as json_size;
 use crate::expression::scope::Operand;
-use crate::value::Value;
+use crate::value::{Value, estimated_bytes};
 
 /// Characters (Unicode scalar values) of a string, elements of a list, entries of a map.
 pub(super) fn size<'a>(arguments: Vec<Operand<'a>>, meter: &mut Meter) -> Result<Operand<'a>, EvalError> {
@@ -47,7 +47,7 @@ pub(super) fn to_json(arguments: &[Value], meter: &mut Meter) -> Result<Value, E
     let measured = json_size(value);
     meter.bytes(*measured.as_ref().unwrap_or(&BYTES_MAX))?;
     measured?;
-    Ok(Value::from(normalize(value)?.to_json()))
+    Ok(Value::from(value.to_json()))
 }
 
 /// From decimal digits, or a number without its fraction.
@@ -112,5 +112,6 @@ pub(super) fn json(arguments: &[Value], meter: &mut Meter) -> Result<Value, Eval
     // Reading costs about as much as two passes.
     meter.text_of(text.len())?;
     meter.bytes(text.len())?;
+    meter.budget().memory(estimated_bytes(text))?;
     Value::from_json(text).map_err(|fault| EvalError::new(format!("json(): {fault}")))
 }

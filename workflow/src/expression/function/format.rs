@@ -15,6 +15,8 @@ const DIGITS_MAX: usize = 100;
 const PRECISION_DEFAULT: usize = 6;
 /// Steps for printing a number. A double has up to 309 digits before its point.
 const NUMBER_STEPS: u64 = 8;
+/// Work for one digit of a double with a fixed precision, which may need long arithmetic.
+const DIGIT_COST: u64 = 100;
 
 struct Clause {
     /// `-` pads on the right, and `0` pads with zeros after the sign.
@@ -100,6 +102,9 @@ fn print(clause: &Clause, value: &Value, meter: &mut Meter) -> Result<String, Ev
             text.extend(nibbles.filter_map(|nibble| char::from_digit(nibble.into(), 16)));
         }
         _ => return Err(EvalError::new(format!("format() cannot print this {} with %{verb}", value.kind()))),
+    }
+    if matches!(verb, 'f' | 'e') {
+        meter.budget().work(text.len(), DIGIT_COST)?;
     }
     if verb == 'X' {
         text.make_ascii_uppercase();

@@ -36,7 +36,7 @@ pub(super) fn sum(arguments: &[Value], meter: &mut Meter) -> Result<Value, EvalE
             (other, _) => return Err(wrong("sum", "numbers", other)),
         }
     }
-    Ok(doubles.map_or_else(|| exact(integers), Value::Double))
+    Ok(meter.computed(doubles.map_or_else(|| exact(integers), Value::Double)))
 }
 
 /// The least; null of an empty list.
@@ -61,7 +61,16 @@ pub(super) fn sort(arguments: &[Value], meter: &mut Meter) -> Result<Value, Eval
 
 pub(super) fn is_sorted(arguments: &[Value], meter: &mut Meter) -> Result<Value, EvalError> {
     let list = comparable(arguments, "isSorted", meter)?;
-    Ok(Value::Bool(list.is_sorted_by(|a, b| ordered(a, b).is_le())))
+    let is_sorted = list.is_sorted_by(|a, b| ordered(a, b).is_le());
+    if is_sorted {
+        note_neighbours(list.iter(), meter)?;
+    }
+    Ok(Value::Bool(is_sorted))
+}
+
+/// Notes the ties among sorted values.
+fn note_neighbours<'v>(sorted: impl Iterator<Item = &'v Value> + Clone, meter: &mut Meter) -> Result<(), EvalError> {
+    sorted.clone().zip(sorted.skip(1)).filter(|(a, b)| a == b).try_for_each(|(a, _)| meter.tie(a))
 }
 
 /// The indexes of a list of sort keys, in the order of the keys. The sort is stable.
@@ -69,6 +78,7 @@ pub(in crate::expression) fn sorted_indexes(keys: &Value, meter: &mut Meter) -> 
     let keys = comparable(std::slice::from_ref(keys), "sortBy", meter)?;
     let mut indexes: Vec<_> = (0..keys.len()).collect();
     indexes.sort_by(|a, b| ordered(&keys[*a], &keys[*b]));
+    note_neighbours(indexes.iter().map(|index| &keys[*index]), meter)?;
     Ok(indexes)
 }
 
@@ -132,7 +142,13 @@ pub(super) fn sets(
     let (a, b) = (list_in(arguments, 0, name)?, list_in(arguments, 1, name)?);
     let rounds = rounds(a.len() + b.len());
     a.iter().chain(b).try_for_each(|value| meter.walk(value, rounds))?;
-    Ok(Value::Bool(relation(&a.iter().map(Ordered).collect(), &b.iter().map(Ordered).collect())))
+    let (a, b): (BTreeSet<_>, BTreeSet<_>) = (a.iter().map(Ordered).collect(), b.iter().map(Ordered).collect());
+    // A tie can only make a relation hold.
+    let holds = relation(&a, &b);
+    if holds {
+        a.intersection(&b).try_for_each(|common| meter.tie(common.0))?;
+    }
+    Ok(Value::Bool(holds))
 }
 
 /// The first of equal elements each, where it stood.
@@ -140,8 +156,11 @@ pub(super) fn distinct(arguments: &[Value], meter: &mut Meter) -> Result<Value, 
     let list = list_in(arguments, 0, "distinct")?;
     let rounds = rounds(list.len());
     list.iter().try_for_each(|value| meter.walk(value, rounds))?;
-    let mut seen = BTreeSet::new();
-    Ok(Value::list(list.iter().filter(|value| seen.insert(Ordered(value))).cloned()))
+    let (mut seen, mut kept) = (BTreeSet::new(), Vec::new());
+    for value in list {
+        if seen.insert(Ordered(value)) { kept.push(value.clone()) } else { meter.tie(value)? }
+    }
+    Ok(Value::from(kept))
 }
 
 /// Any values in some order that agrees with the language's equality.

@@ -7,7 +7,7 @@ use super::wrong;
 use crate::expression::EvalError;
 use crate::expression::meter::Meter;
 use crate::expression::normalize::too_deep;
-use crate::value::{DEPTH_MAX, Value};
+use crate::value::{DEPTH_MAX, Value, estimated_bytes};
 
 type Map = BTreeMap<Arc<str>, Value>;
 
@@ -22,6 +22,7 @@ pub(super) fn merge(arguments: &[Value], meter: &mut Meter) -> Result<Value, Eva
     for argument in arguments {
         let entries = argument.as_map().ok_or_else(|| wrong("merge", "maps", argument))?;
         meter.list_of(merged.len() + entries.len())?;
+        entries.keys().try_for_each(|key| meter.key(key))?;
         merged.extend(entries.iter().map(|(key, value)| (Arc::clone(key), value.clone())));
     }
     Ok(Value::from(merged))
@@ -82,6 +83,7 @@ pub(super) fn values(arguments: &[Value], meter: &mut Meter) -> Result<Value, Ev
 pub(super) fn entries(arguments: &[Value], meter: &mut Meter) -> Result<Value, EvalError> {
     let map = map_in(arguments, "entries")?;
     meter.list_of(map.len().saturating_mul(3))?;
+    meter.budget().memory(map.len().saturating_mul(estimated_bytes(r#"{"key":0,"value":0}"#)))?;
     Ok(Value::list(
         map.iter().map(|(key, value)| Value::map([("key", Value::String(Arc::clone(key))), ("value", value.clone())])),
     ))

@@ -28,6 +28,9 @@ pub(super) use lookup::{BIND, Callee, NAMESPACES, find, is_known, is_macro, misr
 pub(super) use search::{Found, SearchArguments};
 pub(super) use table::{OPTIONAL_LIST, OPTIONAL_MAP, OPTIONAL_OF};
 
+/// Work for reading a duration, which may have a part for every two bytes.
+const DURATION_COST_PER_BYTE: u64 = 50;
+
 /// How a function is called.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Style {
@@ -65,7 +68,7 @@ type Operands = for<'a> fn(Vec<Operand<'a>>, &mut Meter) -> Result<Operand<'a>, 
 type Values = fn(&[Value], &mut Meter) -> Result<Value, EvalError>;
 
 /// A function whose second argument is a regular expression.
-pub(super) type Search = fn(&SearchArguments<'_>, &mut Meter) -> Result<Found, EvalError>;
+pub(super) type Search = fn(&mut SearchArguments<'_>, &mut Meter) -> Result<Found, EvalError>;
 
 /// The receiver of a method, or an argument, that must be a list.
 fn list_in<'v>(arguments: &'v [Value], place: usize, name: &str) -> Result<&'v [Value], EvalError> {

@@ -4,7 +4,7 @@ use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use sha2::{Digest, Sha256};
 
-use super::{limit_in, text_in};
+use super::{DURATION_COST_PER_BYTE, limit_in, text_in};
 use crate::expression::EvalError;
 use crate::expression::meter::Meter;
 use crate::expression::text::{parse_duration_ms, parse_timestamp_ms};
@@ -21,14 +21,14 @@ pub(super) fn sha256(arguments: &[Value], meter: &mut Meter) -> Result<Value, Ev
     let text = text_in(arguments, 0, "sha256")?;
     meter.steps(1)?;
     meter.bytes(text.len())?;
-    let digest = Sha256::digest(text);
-    Ok(Value::from(digest.iter().map(|byte| format!("{byte:02x}")).collect::<String>()))
+    Ok(Value::from(format!("{:x}", Sha256::digest(text))))
 }
 
 /// In milliseconds.
 pub(super) fn duration(arguments: &[Value], meter: &mut Meter) -> Result<Value, EvalError> {
     let text = text_in(arguments, 0, "duration")?;
     meter.bytes(text.len())?;
+    meter.budget().work(text.len(), DURATION_COST_PER_BYTE)?;
     let ms = parse_duration_ms(text).and_then(|ms| i64::try_from(ms).ok());
     ms.map(Value::Int).ok_or_else(|| EvalError::new("duration() needs a text like 250ms, 1.5s or 1h30m"))
 }
@@ -66,6 +66,10 @@ pub(super) fn split(arguments: &[Value], meter: &mut Meter) -> Result<Value, Eva
     if separator.is_empty() {
         meter.list_of(text.chars().count())?;
         return Ok(Value::list(text.chars().map(|c| Value::from(c.encode_utf8(&mut [0; 4]) as &str))));
+    }
+    if separator.len() > text.len() {
+        // A separator that cannot occur is not paid for, so it must not be read.
+        return meter.list_of(1).map(|()| Value::list([Value::from(text)]));
     }
     meter.list_of(text.matches(separator).count() + 1)?;
     Ok(Value::list(text.split(separator).map(Value::from)))

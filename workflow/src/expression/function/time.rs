@@ -9,7 +9,7 @@ use chrono::{DateTime, Datelike, FixedOffset, SecondsFormat, Timelike};
 use jiff::Timestamp;
 use jiff::tz::TimeZoneDatabase;
 
-use super::{text_in, whole_in};
+use super::{DURATION_COST_PER_BYTE, text_in, whole_in};
 use crate::expression::meter::Meter;
 use crate::expression::text::parse_signed_duration_ms;
 use crate::expression::{EvalError, excerpt};
@@ -131,6 +131,7 @@ pub(super) fn format_time(arguments: &[Value], meter: &mut Meter) -> Result<Valu
 pub(super) fn duration(arguments: &[Value], meter: &mut Meter) -> Result<Value, EvalError> {
     let text = text_in(arguments, 0, "duration")?;
     meter.bytes(text.len())?;
+    meter.budget().work(text.len(), DURATION_COST_PER_BYTE)?;
     let ms = parse_signed_duration_ms(text).map(Value::Int);
     ms.ok_or_else(|| EvalError::new("duration() needs a text like 250ms, -1.5s or 1h30m"))
 }

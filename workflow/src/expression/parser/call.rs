@@ -3,6 +3,7 @@
 use super::{CompileError, Kind, Node, Parsed, Parser, Part, Value, above, not_ours};
 use crate::expression::function::{self, Callee, Style, pattern};
 use crate::expression::node::{Pattern, SearchCall};
+use crate::pattern::{OverBudget, Pattern as Regex};
 
 impl<'t> Parser<'t> {
     /// The arguments of a call, behind its opening bracket.
@@ -115,25 +116,30 @@ impl<'t> Parser<'t> {
         // The arities in the tables guarantee a text and a pattern.
         let node = match found.callee {
             Callee::Function(_) if name == "matches" => {
-                let pattern = compiled(name, parts.remove(1))?;
+                let pattern = self.pattern(name, parts.remove(1))?;
                 Node::Matches { text: Box::new(parts.remove(0).node), pattern }
             }
             Callee::Function(function) => Node::Call(function, nodes(parts)),
             Callee::Search(name, search) => {
-                let pattern = compiled(name, parts.remove(1))?;
+                let pattern = self.pattern(name, parts.remove(1))?;
                 Node::Search(Box::new(SearchCall { name, search, pattern, arguments: nodes(parts) }))
             }
         };
         above(depth, offset, start, node)
     }
-}
 
-/// Compiles a pattern now if it is a literal.
-fn compiled(name: &str, argument: Part) -> Parsed<Pattern> {
-    match argument.node {
-        Node::Literal(Value::String(text)) => pattern::compile(name, &text)
-            .map(Pattern::Fixed)
-            .map_err(|error| CompileError::new(argument.offset, error.message)),
-        node => Ok(Pattern::Computed(Box::new(node))),
+    /// Compiles a pattern now if it is a literal.
+    fn pattern(&mut self, name: &str, argument: Part) -> Parsed<Pattern> {
+        let Node::Literal(Value::String(source)) = &argument.node else {
+            return Ok(Pattern::Computed(Box::new(argument.node)));
+        };
+        let message = match Regex::compile_within(source, &mut self.patterns.0) {
+            Ok(Ok(regex)) => return Ok(Pattern::Fixed(regex)),
+            Ok(Err(reason)) => pattern::invalid(name, &reason).message,
+            Err(OverBudget) => "the regular expressions of this source are too costly to compile; use fewer or \
+                                smaller ones, such as [0-9A-Za-z_] for \\w"
+                .to_owned(),
+        };
+        Err(CompileError::new(argument.offset, message))
     }
 }

@@ -1,0 +1,60 @@
+//! Reads the payloads of the state for the expressions of one scope.
+
+use std::cell::RefCell;
+use std::collections::HashMap;
+
+use crate::expression::{Budget, EvalError, Release};
+use crate::key::Key;
+use crate::value::{Payload, Value};
+
+/// A value of a unit.
+#[derive(Clone, Copy, PartialEq, Eq, Hash)]
+pub(super) enum Part {
+    Output,
+    Error,
+}
+
+/// Each value is read and paid for once, however often a loop asks for it.
+pub(super) struct Reader {
+    pub budget: Budget,
+    values: RefCell<HashMap<(Key, Part), Value>>,
+    /// Loop variables and what handlers see. They are too few to need paying for.
+    variables: RefCell<Vec<(String, Value)>>,
+}
+
+impl Reader {
+    pub(super) fn new(release: Release) -> Self {
+        Reader { budget: Budget::new(release), values: RefCell::default(), variables: RefCell::default() }
+    }
+
+    /// A value of the unit at `key`. `read` is called only the first time.
+    pub(super) fn once(
+        &self,
+        key: &Key,
+        part: Part,
+        read: impl FnOnce() -> Result<Value, EvalError>,
+    ) -> Result<Value, EvalError> {
+        let name = (key.clone(), part);
+        if let Some(value) = self.values.borrow().get(&name) {
+            return Ok(value.clone());
+        }
+        let value = read()?;
+        self.values.borrow_mut().insert(name, value.clone());
+        Ok(value)
+    }
+
+    /// A variable. `read` is called until it has found one.
+    pub(super) fn variable(&self, name: &str, read: impl FnOnce() -> Option<Value>) -> Option<Value> {
+        if let Some((_, value)) = self.variables.borrow().iter().find(|(known, _)| known == name) {
+            return Some(value.clone());
+        }
+        let value = read()?;
+        self.variables.borrow_mut().push((name.to_owned(), value.clone()));
+        Some(value)
+    }
+
+    /// Pays for the value of a payload, whether or not the payload has it cached.
+    pub(super) fn pay_for(&self, payload: &Payload) -> Result<(), EvalError> {
+        self.budget.memory(payload.estimated_bytes())
+    }
+}

@@ -1,0 +1,43 @@
+//! The engine's side of an evaluation.
+
+use super::budget::{Budget, Release};
+use super::{Expression, Operand, Scope};
+use crate::value::{Payload, Source};
+
+/// A scope with a budget, which knows the payloads behind its variables.
+pub(crate) trait Host: Scope {
+    fn budget(&self) -> &Budget;
+
+    /// Every payload that `expression` can read, named by its path.
+    fn payloads(&self, expression: &Expression) -> Vec<Source>;
+}
+
+/// Any scope, with a new budget.
+pub(crate) struct Standalone<'a> {
+    scope: &'a dyn Scope,
+    budget: Budget,
+    input: Option<&'a Payload>,
+}
+
+impl<'a> Standalone<'a> {
+    /// `input` is the payload behind the variable of that name, if it is known.
+    pub(crate) fn new(scope: &'a dyn Scope, input: Option<&'a Payload>) -> Self {
+        Standalone { scope, budget: Budget::new(Release::Current), input }
+    }
+}
+
+impl Scope for Standalone<'_> {
+    fn variable(&self, name: &str) -> Option<Operand<'_>> {
+        self.scope.variable(name)
+    }
+}
+
+impl Host for Standalone<'_> {
+    fn budget(&self) -> &Budget {
+        &self.budget
+    }
+
+    fn payloads(&self, _: &Expression) -> Vec<Source> {
+        self.input.into_iter().map(|input| Source { name: "input".to_owned(), payload: input.clone() }).collect()
+    }
+}

@@ -1,0 +1,43 @@
+//! The memory that a JSON text takes as a [`Value`](super::Value): up to 70 times its length.
+
+/// A map, with the first node of its tree.
+const MAP_BYTES: usize = 576;
+const KEY_BYTES: usize = 40;
+/// A list, with room for its first elements.
+const LIST_BYTES: usize = 160;
+/// An element, in a list that may be half empty.
+const ELEMENT_BYTES: usize = 48;
+/// The header of a string, for each of its two quotes.
+const QUOTE_BYTES: usize = 16;
+
+/// An upper estimate of the bytes of a text's value. It is part of the language, so it must not follow the platform.
+pub(crate) fn estimated_bytes(text: &str) -> usize {
+    let (mut bytes, mut in_string, mut is_escaped) = (text.len(), false, false);
+    for byte in text.bytes() {
+        bytes += match byte {
+            b'"' if !is_escaped => {
+                in_string = !in_string;
+                QUOTE_BYTES
+            }
+            _ if in_string => 0,
+            b'{' => MAP_BYTES,
+            b':' => KEY_BYTES,
+            b'[' => LIST_BYTES,
+            b',' => ELEMENT_BYTES,
+            _ => 0,
+        };
+        is_escaped = byte == b'\\' && !is_escaped;
+    }
+    bytes
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn brackets_inside_strings_are_text() {
+        let text = r#"["{\"[,\\",{}]"#;
+        assert_eq!(estimated_bytes(text), text.len() + LIST_BYTES + 2 * QUOTE_BYTES + ELEMENT_BYTES + MAP_BYTES);
+    }
+}
