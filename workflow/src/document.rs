@@ -91,8 +91,9 @@ pub fn compile(source: &str, format: Format) -> Result<Vec<Compiled>, Faults> {
     let allowed = allow::lines(source);
     let mut compiled = Vec::new();
     let mut faults = FaultCollector::default();
+    let mut patterns = check::PatternBudgets::default();
     for document in &documents {
-        match compile_one(document, source, &allowed) {
+        match compile_one(document, source, &allowed, &mut patterns) {
             Ok(one) => compiled.push(one),
             Err(found) => faults.append(found),
         }
@@ -137,9 +138,15 @@ fn control_character(source: &str) -> Option<marked::SourcePosition> {
     })
 }
 
-fn compile_one(document: &marked::Marked, source: &str, allowed: &BTreeSet<u32>) -> Result<Compiled, FaultCollector> {
-    let mut report = check::Report::default();
+fn compile_one(
+    document: &marked::Marked,
+    source: &str,
+    allowed: &BTreeSet<u32>,
+    patterns: &mut check::PatternBudgets,
+) -> Result<Compiled, FaultCollector> {
+    let mut report = check::Report { patterns: *patterns, ..check::Report::default() };
     let checked = check::check(document, &mut report);
+    *patterns = report.patterns;
     let (Some(checked), true) = (checked, report.faults.is_empty()) else { return Err(report.faults) };
     let json = normal_form::write(&checked);
     let hash = hash::definition_hash(&json);

@@ -27,6 +27,7 @@ pub(super) mod uses;
 use super::fault::{FAULTS_MAX, Fault, FaultCollector, Warning};
 use super::marked::{Marked, SourcePosition, Tree};
 use super::outline::Outline;
+use crate::expression::PatternBudget;
 
 /// What the rules have found.
 #[derive(Default)]
@@ -37,6 +38,15 @@ pub(super) struct Report {
     pub(super) is_normal_form: bool,
     /// The document's `check_formats`, if it is written.
     pub(super) checks_formats: Option<bool>,
+    pub(super) patterns: PatternBudgets,
+}
+
+/// The remaining work for the literal patterns of all documents of a source.
+#[derive(Clone, Copy, Default)]
+pub(super) struct PatternBudgets {
+    expressions: PatternBudget,
+    /// For plain texts that are compiled only to warn about them.
+    texts: PatternBudget,
 }
 
 impl Report {
@@ -63,9 +73,9 @@ impl Report {
         }
     }
 
-    /// Whether further warnings are not kept: nothing need be looked for.
+    /// Whether further warnings are not kept: nothing need be looked for. A document with faults shows none.
     pub(super) fn has_warned_enough(&self) -> bool {
-        self.warnings.len() >= FAULTS_MAX
+        self.warnings.len() >= FAULTS_MAX || !self.faults.is_empty()
     }
 }
 
@@ -94,8 +104,9 @@ pub(super) fn check<'a>(document: &'a Marked, report: &mut Report) -> Option<Che
     signals::check(&outline, report);
     let ir_version = ir_version::check(&outline, report);
     let json = document.to_json();
-    numbers::check(&outline, &json, report);
-    let uses = uses::check(&outline, &json, report);
+    let shapes = types::Shapes::default();
+    numbers::check(&outline, &json, &shapes, report);
+    let uses = uses::check(&outline, &json, shapes, report);
     let graph = graph::check(&outline, &uses, report);
     advice::check(&outline, &uses, report);
     Some(CheckedDocument { outline, graph, ir_version })

@@ -13,7 +13,7 @@ pub const FAULTS_MAX: usize = 100;
 const KEPT_MAX: usize = 10 * FAULTS_MAX;
 
 /// Characters of one path or message.
-const TEXT_MAX: usize = 1_000;
+pub(super) const TEXT_MAX: usize = 1_000;
 
 /// One thing that is wrong, as `details.faults` of the API shows it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
@@ -101,7 +101,7 @@ impl From<Fault> for FaultCollector {
 }
 
 /// A text at most [`TEXT_MAX`] characters long.
-pub(super) fn bounded(text: String) -> String {
+fn bounded(text: String) -> String {
     match text.char_indices().nth(TEXT_MAX) {
         Some((end, _)) => format!("{}…", &text[..end]),
         None => text,
@@ -185,39 +185,51 @@ impl fmt::Display for Warning {
     }
 }
 
+/// Edits that a slip may have.
+const EDITS_MAX: usize = 3;
+
+/// Names of a similar length that are compared with a slip.
+const CANDIDATES_MAX: usize = 2_000;
+
 /// The name among `known` that `written` is nearest to, when it is near enough to be a slip.
 pub(crate) fn nearest<'a>(written: &str, known: impl IntoIterator<Item = &'a str>) -> Option<&'a str> {
     // Longer ones than any name of the language: not worth a square of time.
     if written.len() > 128 {
         return None;
     }
-    let allowed = (written.chars().count() / 3).clamp(1, 3);
+    let length = written.chars().count();
+    let allowed = (length / 3).clamp(1, EDITS_MAX);
     known
         .into_iter()
         .filter(|name| *name != written && name.len() <= 128)
+        .filter(|name| name.chars().count().abs_diff(length) <= allowed)
+        .take(CANDIDATES_MAX)
         .map(|name| (distance(written, name), name))
         .filter(|(far, name)| *far <= allowed && *far < name.chars().count())
         .min()
         .map(|(_, name)| name)
 }
 
-/// Edits (insert, delete, replace, swap of neighbours) between two short texts, letter case ignored.
+/// Edits (insert, delete, replace, swap of neighbours) between two short texts, letter case ignored. Only
+/// results up to [`EDITS_MAX`] are exact, which keeps the time linear.
 fn distance(a: &str, b: &str) -> usize {
     let a: Vec<char> = a.to_lowercase().chars().collect();
     let b: Vec<char> = b.to_lowercase().chars().collect();
-    let mut before: Vec<usize> = Vec::new();
+    let far = EDITS_MAX + 1;
     let mut last: Vec<usize> = (0..=b.len()).collect();
+    let (mut before, mut row) = (last.clone(), last.clone());
     for i in 1..=a.len() {
-        let mut row = vec![i];
-        for j in 1..=b.len() {
+        let first = i.saturating_sub(far).min(b.len());
+        row[first] = if first == 0 { i } else { far };
+        for j in first + 1..=b.len().min(i + EDITS_MAX) {
             let replaced = last[j - 1] + usize::from(a[i - 1] != b[j - 1]);
             let mut best = replaced.min(last[j] + 1).min(row[j - 1] + 1);
             if i > 1 && j > 1 && a[i - 1] == b[j - 2] && a[i - 2] == b[j - 1] {
                 best = best.min(before[j - 2] + 1);
             }
-            row.push(best);
+            row[j] = best;
         }
-        before = std::mem::replace(&mut last, row);
+        (before, last, row) = (last, row, before);
     }
     last[b.len()]
 }

@@ -26,6 +26,8 @@ pub(super) struct Marked {
     /// inside the text is a place in the source.
     pub(super) inside: Option<SourcePosition>,
     pub(super) notation: Notation,
+    /// The indexes of a large object's members, in the order of their keys. Rules look into it once per expression.
+    pub(super) by_key: Box<[u32]>,
 }
 
 /// YAML notations that can differ from what the author meant.
@@ -75,14 +77,33 @@ pub(super) const INTEGER_MAX: i64 = 1 << 53;
 /// Levels of lists and objects: everything that walks a tree may recurse.
 pub(super) const NESTING_MAX: usize = 100;
 
+/// Members of an object that are searched one by one.
+const UNINDEXED_MEMBERS_MAX: usize = 32;
+
 impl Marked {
     pub(super) fn new(tree: Tree, place: SourcePosition) -> Marked {
-        Marked { tree, place, inside: None, notation: Notation::Other }
+        let mut by_key = Box::<[u32]>::default();
+        if let Tree::Map(entries) = &tree
+            && entries.len() > UNINDEXED_MEMBERS_MAX
+        {
+            by_key = (0..).take(entries.len()).collect();
+            by_key.sort_by_key(|index| &entries[*index as usize].key);
+        }
+        Marked { tree, place, inside: None, notation: Notation::Other, by_key }
     }
 
     /// The member called `key`, when this is an object that has it.
     pub(super) fn get(&self, key: &str) -> Option<&Marked> {
-        self.entries().iter().find(|entry| entry.key == key).map(|entry| &entry.value)
+        self.entry(key).map(|entry| &entry.value)
+    }
+
+    fn entry(&self, key: &str) -> Option<&Entry> {
+        let entries = self.entries();
+        if self.by_key.is_empty() {
+            return entries.iter().find(|entry| entry.key == key);
+        }
+        let found = self.by_key.binary_search_by_key(&key, |index| &entries[*index as usize].key).ok()?;
+        Some(&entries[self.by_key[found] as usize])
     }
 
     /// The members of an object; of anything else none.
@@ -142,7 +163,7 @@ impl Marked {
     pub(super) fn key_place_of(&self, pointer: &str) -> SourcePosition {
         let Some((around, name)) = pointer.rsplit_once('/') else { return self.place };
         let name = name.replace("~1", "/").replace("~0", "~");
-        let entry = self.at(around).entries().iter().find(|entry| entry.key == name);
+        let entry = self.at(around).entry(&name);
         entry.map_or_else(|| self.place_of(pointer), |entry| entry.key_place)
     }
 

@@ -226,7 +226,7 @@ impl<'a> Reader<'a> {
             (_, ScalarStyle::Literal | ScalarStyle::Folded) => Notation::Block,
             _ => Notation::Other,
         };
-        Ok(Marked { tree, place, inside, notation })
+        Ok(Marked { inside, notation, ..Marked::new(tree, place) })
     }
 
     /// Where the text itself begins, when the source shows it letter by letter.

@@ -19,6 +19,9 @@ mod types;
 
 pub(crate) use types::{Type, is_url, reaches_path};
 
+/// Searches for a token that may fail before the positions of an expression are given up.
+const MISSES_MAX: usize = 100;
+
 /// The warning about a timestamp that becomes text.
 pub(crate) const TIMESTAMP_AS_TEXT: &str =
     "a timestamp is written as milliseconds since 1970; use `formatTime(…)` for a date, or `int(…)` for the number";
@@ -55,6 +58,7 @@ impl Expression {
             environment,
             tokens: tokens(self.text()).unwrap_or_default(),
             cursor: 0,
+            misses: 0,
             locals: Vec::new(),
             findings: Vec::new(),
         };
@@ -81,6 +85,8 @@ struct Linter<'e, 'a> {
     tokens: Vec<Token<'e>>,
     /// The first token that no node has claimed.
     cursor: usize,
+    /// Searches that read all remaining tokens in vain.
+    misses: usize,
     locals: Vec<Type<'a>>,
     findings: Vec<Finding>,
 }
@@ -88,8 +94,12 @@ struct Linter<'e, 'a> {
 impl<'a> Linter<'_, 'a> {
     /// Moves past the next token that `is_wanted` accepts, given the token before it. Returns its index.
     fn advance(&mut self, is_wanted: impl Fn(&Kind<'_>, &Kind<'_>) -> bool) -> usize {
+        if self.misses == MISSES_MAX {
+            return self.cursor;
+        }
         let before = |at: usize| at.checked_sub(1).map_or(&Kind::End, |before| &self.tokens[before].kind);
         let found = (self.cursor..self.tokens.len()).find(|&at| is_wanted(before(at), &self.tokens[at].kind));
+        self.misses += usize::from(found.is_none());
         self.cursor = found.map_or(self.cursor, |at| at + 1);
         found.unwrap_or(self.cursor)
     }
@@ -190,7 +200,9 @@ impl<'a> Linter<'_, 'a> {
             return Some(format!("{message}; `-` subtracts, so write ['{hyphenated}']"));
         }
         // `line2` is no misspelling of `line1`.
-        let stem = |name: &str| name.trim_end_matches(|c: char| c.is_ascii_digit()).to_owned();
+        fn stem(name: &str) -> &[u8] {
+            &name.as_bytes()[..name.len() - name.bytes().rev().take(20).take_while(u8::is_ascii_digit).count()]
+        }
         match nearest(name, declared.into_iter().filter(|declared| stem(declared) != stem(name))) {
             Some(similar) => Some(format!("{message} (did you mean `{similar}`?)")),
             None => (shape.allows_undeclared() == Some(false)).then_some(message),
@@ -328,8 +340,7 @@ impl<'a> Linter<'_, 'a> {
     }
 
     fn search(&mut self, SearchCall { pattern, arguments, .. }: &SearchCall) -> Type<'a> {
-        let computed = if let Pattern::Computed(pattern) = pattern { Some(&**pattern) } else { None };
-        self.untyped(arguments.iter().take(1).chain(computed).chain(arguments.iter().skip(1)))
+        self.untyped(arguments.iter().take(1).chain(pattern.computed()).chain(arguments.iter().skip(1)))
     }
 }
 

@@ -7,7 +7,7 @@ use crate::definition::{
     Await, Compensate, Deadline, DurationSpec, FailureRule, ForEach, Kind, OnExpiry, OnFailure, Repeat, Retry,
     SignalSpec, Task, UndoAction,
 };
-use crate::expression::{Expression, Template};
+use crate::expression::{Expression, PatternBudget, Template};
 
 type Node = Map<String, Json>;
 
@@ -198,7 +198,7 @@ pub(super) fn template(node: &Node, field: &str) -> Result<Option<Template>> {
 }
 
 fn compiled(json: &Json) -> Result<Template> {
-    match Template::compile(json) {
+    match Template::compile_within(json, &mut PatternBudget::unlimited()) {
         Ok(template) => Ok(template),
         Err(faults) => wrong(faults.first().map(|fault| fault.message.clone()).unwrap_or_default()),
     }
@@ -207,7 +207,7 @@ fn compiled(json: &Json) -> Result<Template> {
 pub(super) fn expression(node: &Node, field: &str) -> Result<Option<Expression>> {
     match node.get(field) {
         None => Ok(None),
-        Some(Json::String(text)) => match Expression::compile(text) {
+        Some(Json::String(text)) => match Expression::compile_within(text, &mut PatternBudget::unlimited()) {
             Ok(expression) => Ok(Some(expression)),
             Err(error) => within(field, wrong(error.message)),
         },

@@ -7,10 +7,12 @@ use crate::expression::Expression;
 
 /// Warns of a text without `${` that stands where `${…}` would be evaluated. `block` is the one in whose sight it is.
 pub(super) fn check(outline: &Outline<'_>, block: Option<usize>, node: &Marked, path: &str, report: &mut Report) {
-    let Some(text) = node.text() else { return };
+    let Some(text) = node.text().filter(|_| !report.has_warned_enough()) else { return };
     if text.contains("{{") || text.contains("$(") {
         report.warn(node.place, path, "this is sent as text; write an expression as \"${…}\"".to_owned());
-    } else if names_something(outline, block, text) && Expression::compile(text).is_ok() {
+    } else if names_something(outline, block, text)
+        && Expression::compile_within(text, &mut report.patterns.texts).is_ok()
+    {
         report.warn(node.place, path, format!("this is sent as text; write \"${{{text}}}\""));
     }
 }

@@ -34,14 +34,13 @@ const SAYS_MORE: [&str; 12] = [
 ];
 
 /// The properties of `input`, when there can be no others (L1).
-pub(super) fn declared_input(document: &Marked) -> Option<Vec<&str>> {
+pub(super) fn declared_input(document: &Marked) -> Option<&Marked> {
     let schema = document.get("input")?;
     let open = schema.get("additionalProperties").is_some_and(|more| more.tree != Tree::Boolean(false));
     if open || SAYS_MORE.iter().any(|keyword| schema.get(keyword).is_some()) {
         return None;
     }
-    let declared: Vec<&str> = schema.get("properties")?.entries().iter().map(|entry| entry.key.as_str()).collect();
-    (!declared.is_empty()).then_some(declared)
+    schema.get("properties").filter(|properties| !properties.entries().is_empty())
 }
 
 /// An expression that begins `start` characters into the text of `node`, and its enclosing block.
@@ -56,7 +55,7 @@ pub(super) struct ExpressionSource<'c> {
 
 pub(super) fn check(
     outline: &Outline<'_>,
-    input: Option<&[&str]>,
+    input: Option<&Marked>,
     written: &ExpressionSource<'_>,
     report: &mut Report,
 ) {
@@ -75,12 +74,15 @@ pub(super) fn check(
         }
     }
     for (member, offset) in &names.input_members {
-        let Some(declared) = input.filter(|declared| !declared.contains(&member.as_str())) else { continue };
+        let Some(input) = input.filter(|input| !report.has_warned_enough() && input.get(member).is_none()) else {
+            continue;
+        };
+        let declared: Vec<&str> = input.entries().iter().map(|entry| entry.key.as_str()).collect();
         let message = format!("`input` declares no `{member}`, so this reads null");
         let hyphenated = |name: &&&str| name.strip_prefix(member.as_str()).is_some_and(|rest| rest.starts_with('-'));
         let message = match declared.iter().find(hyphenated) {
             Some(name) => format!("{message} (did you mean `input['{name}']`?)"),
-            None => with_suggestion(message, member, declared),
+            None => with_suggestion(message, member, &declared),
         };
         report.warn(place(offset), path, message);
     }

@@ -3,6 +3,7 @@
 use serde_json::Value as Json;
 
 use super::Report;
+use super::types::Shapes;
 use crate::contract::Shape;
 use crate::document::marked::{Marked, Notation, join};
 use crate::document::outline::{BlockOwner, Outline};
@@ -12,11 +13,11 @@ use crate::document::yaml::shortened;
 const MONEY: [&str; 10] = ["amount", "balance", "cost", "discount", "fee", "limit", "price", "rate", "tax", "total"];
 
 /// Checks the data that a document sends. Its other numbers, such as `jitter`, cannot be meant as strings.
-pub(super) fn check(outline: &Outline<'_>, json: &Json, report: &mut Report) {
-    let mut field = |node: &Marked, path: &str, keys: &[&str], schema: Option<&Json>| {
+pub(super) fn check<'a>(outline: &Outline<'_>, json: &'a Json, shapes: &Shapes<'a>, report: &mut Report) {
+    let mut field = |node: &Marked, path: &str, keys: &[&str], schema: Option<&'a Json>| {
         let Some(node) = keys.iter().try_fold(node, |node, key| node.get(key)) else { return };
         let path = keys.iter().fold(path.to_owned(), |path, key| join(&path, key));
-        data(node, &path, schema.and_then(Shape::of).as_ref(), report);
+        data(node, &path, schema.and_then(|schema| shapes.of(schema)).as_ref(), report);
     };
     for block in &outline.blocks {
         let Some(node) = block.node else { continue };
@@ -36,7 +37,9 @@ pub(super) fn check(outline: &Outline<'_>, json: &Json, report: &mut Report) {
 
 /// Checks the values that one subschema lists.
 pub(super) fn check_schema(schema: &Marked, path: &str, report: &mut Report) {
-    let declared = serde_json::json!({ "type": schema.get("type").map(Marked::to_json) });
+    // A valid list of types is short.
+    let kinds = schema.get("type").filter(|kinds| kinds.items().len() < 10);
+    let declared = serde_json::json!({ "type": kinds.map(Marked::to_json) });
     for keyword in ["default", "const", "enum"] {
         let Some(node) = schema.get(keyword) else { continue };
         let (path, shape) = (join(path, keyword), Shape::of(&declared));
@@ -50,6 +53,9 @@ pub(super) fn check_schema(schema: &Marked, path: &str, report: &mut Report) {
 }
 
 fn data(node: &Marked, path: &str, shape: Option<&Shape<'_>>, report: &mut Report) {
+    if report.has_warned_enough() {
+        return;
+    }
     if let Notation::Number(written) = &node.notation
         && is_suspect(written, path, shape.and_then(Shape::kind))
     {

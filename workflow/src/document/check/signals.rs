@@ -5,20 +5,13 @@ use crate::document::marked::{Marked, Tree, join};
 use crate::document::outline::Outline;
 
 pub(super) fn check(outline: &Outline<'_>, report: &mut Report) {
-    let declared: Vec<&str> = outline
-        .document
-        .get("signals")
-        .map_or(&[][..], Marked::entries)
-        .iter()
-        .map(|entry| entry.key.as_str())
-        .collect();
-    let handlers = outline.document.get("handlers").and_then(|handlers| handlers.get("event"));
-    let handled: Vec<&str> = handlers.map_or(&[][..], Marked::entries).iter().map(|entry| entry.key.as_str()).collect();
-    for entry in handlers.map_or(&[][..], Marked::entries) {
-        if !declared.contains(&entry.key.as_str()) {
+    let declared = outline.document.get("signals");
+    let handled = outline.document.get("handlers").and_then(|handlers| handlers.get("event"));
+    for entry in handled.map_or(&[][..], Marked::entries) {
+        if !has(declared, &entry.key) {
             let message = format!("the signal `{}` is not declared in `signals`", entry.key);
             let path = join("/handlers/event", &entry.key);
-            report.misnamed(entry.key_place, &path, message, &entry.key, declared.iter().copied());
+            report.misnamed(entry.key_place, &path, message, &entry.key, names(declared));
         }
     }
     for step in &outline.steps {
@@ -27,20 +20,28 @@ pub(super) fn check(outline: &Outline<'_>, report: &mut Report) {
         match &node.tree {
             Tree::List(items) => {
                 for (index, item) in items.iter().enumerate() {
-                    awaited(item, &join(&path, index), &declared, &handled, report);
+                    awaited(item, &join(&path, index), declared, handled, report);
                 }
             }
-            _ => awaited(node, &path, &declared, &handled, report),
+            _ => awaited(node, &path, declared, handled, report),
         }
     }
 }
 
-fn awaited(node: &Marked, path: &str, declared: &[&str], handled: &[&str], report: &mut Report) {
+fn has(object: Option<&Marked>, name: &str) -> bool {
+    object.is_some_and(|object| object.get(name).is_some())
+}
+
+fn names(object: Option<&Marked>) -> impl Iterator<Item = &str> {
+    object.into_iter().flat_map(Marked::entries).map(|entry| entry.key.as_str())
+}
+
+fn awaited(node: &Marked, path: &str, declared: Option<&Marked>, handled: Option<&Marked>, report: &mut Report) {
     let Some(name) = node.text() else { return };
-    if !declared.contains(&name) {
+    if !has(declared, name) {
         let message = format!("the signal `{name}` is not declared in `signals`");
-        report.misnamed(node.place, path, message, name, declared.iter().copied());
-    } else if handled.contains(&name) {
+        report.misnamed(node.place, path, message, name, names(declared));
+    } else if has(handled, name) {
         report.fault(node.place, path, format!("the signal `{name}` has a handler and may not be awaited too"));
     }
 }

@@ -1,10 +1,12 @@
 //! The static types of a document's input, signals and steps.
 
-use std::cell::Cell;
+use std::cell::{Cell, RefCell};
+use std::collections::HashMap;
 
 use serde_json::Value as Json;
 
 use super::scope::{EXECUTION_FIELDS, Variables};
+use crate::contract::Shape;
 use crate::document::marked::Marked;
 use crate::document::outline::{Kind, Outline, StepNode};
 use crate::expression::lint::{Environment, Type};
@@ -12,11 +14,22 @@ use crate::expression::lint::{Environment, Type};
 /// Declared names that are compared with the undeclared fields of one document.
 const COMPARISONS_MAX: usize = 20_000;
 
+/// The shapes of a document's schemas, by address. Each is made once, because that may walk the whole schema.
+#[derive(Default)]
+pub(super) struct Shapes<'a>(RefCell<HashMap<*const Json, Option<Shape<'a>>>>);
+
+impl<'a> Shapes<'a> {
+    pub(super) fn of(&self, schema: &'a Json) -> Option<Shape<'a>> {
+        self.0.borrow_mut().entry(std::ptr::from_ref(schema)).or_insert_with(|| Shape::of(schema)).clone()
+    }
+}
+
 /// The types that contracts give, and those inferred so far.
 pub(super) struct Types<'c, 'a> {
     outline: &'c Outline<'a>,
     /// The document, in which the schemas are found.
     json: &'a Json,
+    shapes: Shapes<'a>,
     /// The output of one unit of each step.
     outputs: Vec<Type<'a>>,
     checks_input: bool,
@@ -24,12 +37,23 @@ pub(super) struct Types<'c, 'a> {
 }
 
 impl<'c, 'a> Types<'c, 'a> {
-    pub(super) fn new(outline: &'c Outline<'a>, json: &'a Json) -> Self {
+    pub(super) fn new(outline: &'c Outline<'a>, json: &'a Json, shapes: Shapes<'a>) -> Self {
         let checks_input = super::members::declared_input(outline.document).is_some();
-        let mut types =
-            Types { outline, json, outputs: Vec::new(), checks_input, comparisons_left: Cell::new(COMPARISONS_MAX) };
+        let mut types = Types {
+            outline,
+            json,
+            shapes,
+            outputs: Vec::new(),
+            checks_input,
+            comparisons_left: Cell::new(COMPARISONS_MAX),
+        };
         types.outputs = outline.steps.iter().map(|step| types.declared_output(step)).collect();
         types
+    }
+
+    /// The type of data with an optional schema.
+    fn of_schema(&self, schema: Option<&'a Json>) -> Type<'a> {
+        schema.map_or(Type::Data, |schema| self.shapes.of(schema).map_or(Type::Unknown, Type::Declared))
     }
 
     fn declared_output(&self, step: &StepNode<'a>) -> Type<'a> {
@@ -38,7 +62,7 @@ impl<'c, 'a> Types<'c, 'a> {
             Some(Kind::Task) => {
                 let name = step.node.get("task").and_then(Marked::text).unwrap_or_default();
                 match self.json["tasks"].get(name) {
-                    Some(contract) => Type::of_schema(contract.get("output")),
+                    Some(contract) => self.of_schema(contract.get("output")),
                     None if name == "orbit.http.request" => {
                         Type::map([("status", Type::Integer), ("headers", Type::Data), ("body", Type::Data)])
                     }
@@ -58,13 +82,13 @@ impl<'c, 'a> Types<'c, 'a> {
             "id" | "workflow" | "version" | "parent_id" => (name, Type::SafeText),
             _ => (name, Type::Integer),
         };
-        let (input, execution) = (Type::of_schema(self.json.get("input")), Type::map(EXECUTION_FIELDS.map(field)));
+        let (input, execution) = (self.of_schema(self.json.get("input")), Type::map(EXECUTION_FIELDS.map(field)));
         Variables::default().with_type("input", input).with_type("execution", execution)
     }
 
     /// The payload of a signal.
     pub(super) fn signal(&self, name: &str) -> Type<'a> {
-        Type::of_schema(self.json["signals"].get(name))
+        self.of_schema(self.json["signals"].get(name))
     }
 
     /// The payload that an `await` for a single signal receives.

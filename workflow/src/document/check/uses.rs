@@ -7,9 +7,9 @@ use std::collections::BTreeSet;
 
 use super::interpolation::{self, Interpolated};
 use super::scope::{EXECUTION_FIELDS, Variables};
-use super::types::{Types, Visible};
+use super::types::{Shapes, Types, Visible};
 use super::{Report, hyphens, literals, members};
-use crate::document::fault::{FAULTS_MAX, Fault, bounded};
+use crate::document::fault::{FAULTS_MAX, Fault, TEXT_MAX};
 use crate::document::marked::{Marked, SourcePosition, Tree, join};
 use crate::document::outline::{BlockNode, BlockOwner, Outline, Visibility};
 use crate::expression::lint::Type;
@@ -49,9 +49,15 @@ pub(in crate::document) struct Uses {
 }
 
 /// `json` is the document without positions.
-pub(super) fn check<'a>(outline: &Outline<'a>, json: &'a serde_json::Value, report: &mut Report) -> Uses {
+pub(super) fn check<'a>(
+    outline: &Outline<'a>,
+    json: &'a serde_json::Value,
+    shapes: Shapes<'a>,
+    report: &mut Report,
+) -> Uses {
     let input = members::declared_input(outline.document);
-    let mut checker = Checker { outline, report, input, types: Types::new(outline, json), uses: Uses::default() };
+    let mut checker =
+        Checker { outline, report, input, types: Types::new(outline, json, shapes), uses: Uses::default() };
     let globals = checker.types.globals();
     for (index, block) in outline.blocks.iter().enumerate() {
         let variables = match block.home {
@@ -70,7 +76,7 @@ struct Checker<'c, 'a> {
     outline: &'c Outline<'a>,
     report: &'c mut Report,
     /// The properties of `input`, when there can be no others.
-    input: Option<Vec<&'a str>>,
+    input: Option<&'a Marked>,
     types: Types<'c, 'a>,
     uses: Uses,
 }
@@ -238,7 +244,7 @@ impl<'a> Checker<'_, 'a> {
     ) -> Option<(References, Type<'a>)> {
         let node = node?;
         let text = node.text()?;
-        match Expression::compile(text) {
+        match Expression::compile_within(text, &mut self.report.patterns.expressions) {
             Ok(expression) => {
                 self.references(expression.references(), node, 0, path, at);
                 Some((expression.references().clone(), self.lint(&expression, node, 0, path, at)))
@@ -275,7 +281,7 @@ impl<'a> Checker<'_, 'a> {
     }
 
     fn spliced(&mut self, text: &str, node: &Marked, path: &str, at: ExpressionSite<'_, 'a>, all: &mut References) {
-        match Template::text(text) {
+        match Template::compile_within(&text.into(), &mut self.report.patterns.expressions) {
             Ok(template) => {
                 let mut values = Vec::new();
                 for (offset, expression) in template.offsets() {
@@ -334,12 +340,14 @@ impl<'a> Checker<'_, 'a> {
             self.report.misnamed(place_inside(node, start), path, message, field, EXECUTION_FIELDS);
         }
         let written = members::ExpressionSource { names, node, start, path, block: at.block };
-        members::check(self.outline, self.input.as_deref(), &written, self.report);
+        members::check(self.outline, self.input, &written, self.report);
         for (id, offset) in &names.steps {
             let place = place_inside(node, start + offset);
             let Some(target) = self.target(id, place, path, at) else { continue };
             let Some(block) = at.block else { continue };
-            let found = Use { block, by: at.by, target, place, path: bounded(path.to_owned()), orders: at.orders };
+            // One byte more than a fault shows, so that it still ends in an ellipsis.
+            let path = path[..path.floor_char_boundary(TEXT_MAX + 1)].to_owned();
+            let found = Use { block, by: at.by, target, place, path, orders: at.orders };
             if names.step_outputs.contains_key(id) && !names.guarded_steps.contains(id) {
                 self.uses.unguarded.push(found.clone());
             }

@@ -41,11 +41,6 @@ pub(crate) enum Type<'a> {
 }
 
 impl<'a> Type<'a> {
-    /// The type of data with an optional schema.
-    pub(crate) fn of_schema(schema: Option<&'a Json>) -> Self {
-        schema.map_or(Type::Data, |schema| Shape::of(schema).map_or(Type::Unknown, Type::Declared))
-    }
-
     pub(super) fn of_literal(value: &Value) -> Self {
         match value {
             Value::Int(_) => Type::Integer,
