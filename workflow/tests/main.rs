@@ -7,6 +7,7 @@ mod memory_store;
 mod cases;
 mod compat;
 mod control_flow;
+mod costly_expressions;
 mod cut_batch;
 mod differential;
 mod documents;
