@@ -83,6 +83,7 @@ pub(crate) fn of_storage(error: impl std::fmt::Display) -> Error {
 /// A command was refused.
 pub(crate) fn of_refusal(refusal: &Refusal) -> Error {
     let code = match refusal {
+        _ if refusal.code() == Code::PayloadTooLarge.as_str() => Code::PayloadTooLarge,
         Refusal::Finished => Code::ExecutionFinished,
         Refusal::InvalidInput(_) => Code::InvalidInput,
         Refusal::UnknownSignal { .. } => Code::UnknownSignal,

@@ -9,6 +9,7 @@
 
 use std::sync::Arc;
 
+use crate::contract::is_too_large;
 use crate::decide::{DecisionCost, Facts, Limits, WorkQueue};
 use crate::definition::Definition;
 use crate::event::{Event, Recorded, Seq};
@@ -138,6 +139,7 @@ impl Refusal {
     #[must_use]
     pub fn code(&self) -> &'static str {
         match self {
+            Self::InvalidInput(faults) | Self::InvalidSignal(faults) if is_too_large(faults) => "PAYLOAD_TOO_LARGE",
             Self::Finished => "EXECUTION_FINISHED",
             Self::InvalidInput(_) => "INVALID_INPUT",
             Self::UnknownSignal { .. } => "UNKNOWN_SIGNAL",

@@ -1,26 +1,48 @@
 //! JSON Schemas (2020-12) of inputs, outputs and payloads.
 //!
 //! A contract is compiled once and shared. Nothing is ever fetched: a reference must lie inside its own schema.
-//! Patterns run on an engine without backtracking, so a foreign payload cannot make them slow. Integers compare exactly
-//! up to the whole of i64 and u64.
+//! Integers compare exactly up to the whole of i64 and u64.
+//!
+//! Validation and defaults have a deterministic budget, so no pair of schema and payload takes unbounded time or memory.
+//! For that, this module applies subschemas itself, and leaves single assertions to `jsonschema` (decision 0211).
+//!
+//! ```text
+//! schema ─ schema::faults ─ compile ─▶ Graph ─┬─ validate ─▶ verdict
+//!                                             └─ report ───▶ faults
+//! ```
 
+use std::collections::HashSet;
 use std::fmt;
 use std::sync::Arc;
 
-use jsonschema::error::ValidationErrorKind;
-use jsonschema::{Draft, PatternOptions, ValidationError, Validator};
+use jsonschema::Draft;
 use serde::Serialize;
 use serde_json::Value as Json;
 
-use crate::decide::PAYLOAD_BYTES_MAX;
 use crate::value::{Payload, Value, with_numbers_of};
+use budget::Exceeded;
+use compile_budget::Patterns;
+use graph::Graph;
+use validate::{Instance, Validation};
 
+mod assertions;
+mod budget;
+mod compile;
+mod compile_budget;
 mod fill;
+mod graph;
+mod pattern;
 mod references;
+mod report;
 mod schema;
 mod shape;
 mod stack;
+mod unevaluated;
+mod unique;
+mod validate;
 
+pub(crate) use budget::Limits;
+pub(crate) use compile_budget::CompileBudget;
 pub(crate) use shape::Shape;
 
 /// Faults of one value that are told; the first ones are enough to find the rest.
@@ -28,9 +50,6 @@ pub const VALUE_FAULTS_MAX: usize = 20;
 
 /// Characters of one message.
 const MESSAGE_MAX: usize = 300;
-
-/// Bytes that one compiled pattern may take, and again its cache.
-const PATTERN_BYTES_MAX: usize = 1 << 20;
 
 /// Patterns of all schemas of one document.
 pub(crate) const PATTERNS_MAX: usize = schema::PATTERNS_MAX;
@@ -61,6 +80,12 @@ pub struct ContractFault {
     pub message: String,
 }
 
+impl ContractFault {
+    fn new(pointer: &str, message: impl Into<String>) -> Self {
+        Self { pointer: pointer.to_owned(), message: short(message.into()) }
+    }
+}
+
 /// What is wrong with a value.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error, Serialize)]
 #[error("{}{message}", before(path))]
@@ -69,6 +94,17 @@ pub struct ValueFault {
     pub path: String,
     /// For people; never shows the value itself, which may be secret or long.
     pub message: String,
+}
+
+impl From<Exceeded> for Vec<ValueFault> {
+    fn from(exceeded: Exceeded) -> Self {
+        vec![ValueFault { path: String::new(), message: exceeded.message() }]
+    }
+}
+
+/// True if a payload was rejected because its defaults make it too large.
+pub(crate) fn is_too_large(faults: &[ValueFault]) -> bool {
+    faults == Vec::from(Exceeded::FilledBytes)
 }
 
 /// A place in front of a message; the value itself needs none.
@@ -80,11 +116,12 @@ fn before(pointer: &str) -> String {
 #[derive(Clone)]
 pub struct Contract {
     inner: Arc<Inner>,
+    limits: Limits,
 }
 
 struct Inner {
     schema: Json,
-    validator: Validator,
+    graph: Graph,
     /// Whether `default` occurs at all.
     has_defaults: bool,
     recursion: stack::Recursion,
@@ -97,18 +134,35 @@ impl Contract {
     /// Every place at which it is no JSON Schema 2020-12, refers outside itself or to itself without end, or has a
     /// pattern that the engine does not take.
     pub fn compile(schema: &Json) -> Result<Contract, Vec<ContractFault>> {
-        Contract::compile_with(schema, Formats::Ignored)
+        Contract::compile_within(schema, Formats::Ignored, &mut CompileBudget::default())
     }
 
+    /// Compiles a schema of a stored definition.
     pub(crate) fn compile_with(schema: &Json, formats: Formats) -> Result<Contract, Vec<ContractFault>> {
-        let faults = schema::faults(schema);
+        Contract::compile_within(schema, formats, &mut CompileBudget::unlimited())
+    }
+
+    pub(crate) fn compile_within(
+        schema: &Json,
+        formats: Formats,
+        budget: &mut CompileBudget,
+    ) -> Result<Contract, Vec<ContractFault>> {
+        let mut patterns = Patterns::new(budget);
+        let faults = schema::faults(schema, &mut patterns);
         if !faults.is_empty() {
             return Err(faults);
         }
-        let validator = build(schema, formats).map_err(|error| vec![contract_fault(&error)])?;
+        let graph = compile::compile(schema, formats, &mut patterns).map_err(|fault| vec![fault])?;
+        budget.check_reach(&graph).map_err(|message| vec![ContractFault::new("", message)])?;
         let has_defaults = schema::mentions_default(schema);
-        let recursion = stack::Recursion::of(schema);
-        Ok(Contract { inner: Arc::new(Inner { schema: schema.clone(), validator, has_defaults, recursion }) })
+        let recursion = stack::Recursion::of(schema, graph.reach);
+        let inner = Arc::new(Inner { schema: schema.clone(), graph, has_defaults, recursion });
+        Ok(Contract { inner, limits: Limits::CURRENT })
+    }
+
+    /// The same contract with other limits.
+    pub(crate) fn with_limits(&self, limits: Limits) -> Contract {
+        Contract { inner: Arc::clone(&self.inner), limits }
     }
 
     /// Compiles the schema of a workflow's input: top-level properties that it does not declare are refused, unless it
@@ -117,11 +171,12 @@ impl Contract {
     /// # Errors
     /// As [`Contract::compile`].
     pub fn compile_closed(schema: &Json) -> Result<Contract, Vec<ContractFault>> {
+        Contract::compile(schema)?;
         Contract::compile_closed_with(schema, Formats::Ignored)
     }
 
     pub(crate) fn compile_closed_with(schema: &Json, formats: Formats) -> Result<Contract, Vec<ContractFault>> {
-        Contract::compile(schema)?;
+        Contract::compile_with(schema, formats)?;
         Contract::compile_with(&schema::closed(schema), formats)
     }
 
@@ -146,66 +201,79 @@ impl Contract {
         self.check_json(&Json::from(value))
     }
 
-    /// Puts in the defaults of what is missing, at any depth. A payload in which nothing is missing stays byte for
-    /// byte what it was.
+    /// Fills in the defaults of missing properties, at any depth. The payload stays byte for byte what it was if nothing
+    /// is missing, or if the defaults exceed a limit.
     #[must_use]
     pub fn fill_defaults(&self, payload: Payload) -> Payload {
         if !self.inner.has_defaults {
             return payload;
         }
         let mut json = read(&payload);
-        if self.fill_json(&mut json) { written(&json, &payload) } else { payload }
+        match self.fill_json(&mut json, None) {
+            Ok(true) => self.written(&json, &payload).unwrap_or(payload),
+            Ok(false) | Err(_) => payload,
+        }
     }
 
     /// Fills in defaults, then checks: how every input is taken (L1).
     ///
     /// # Errors
-    /// As [`Contract::check`], for the filled payload.
+    /// As [`Contract::check`], for the filled payload; or the defaults make it too large.
     pub fn accept_input(&self, payload: Payload) -> Result<Payload, Vec<ValueFault>> {
         let mut json = read(&payload);
-        let filled = self.inner.has_defaults && self.fill_json(&mut json);
+        let filled = self.inner.has_defaults && self.fill_json(&mut json, None)?;
         self.check_json(&json)?;
-        Ok(if filled { written(&json, &payload) } else { payload })
+        Ok(if filled { self.written(&json, &payload)? } else { payload })
     }
 
     /// Checks a payload. If it lacks required properties that have a default, those are filled in. A payload that is
     /// valid as it is stays byte for byte what it was.
     ///
     /// # Errors
-    /// As [`Contract::check`], for the filled payload.
+    /// As [`Contract::accept_input`].
     pub fn accept(&self, payload: Payload) -> Result<Payload, Vec<ValueFault>> {
         let mut json = read(&payload);
-        let Err(faults) = self.check_json(&json) else { return Ok(payload) };
-        let mut defaults = json.clone();
-        if !(self.inner.has_defaults && self.fill_json(&mut defaults)) {
-            return Err(faults);
-        }
+        let Some(faults) = self.faults(&json)? else { return Ok(payload) };
+        let Some(defaults) = self.with_defaults(&json)? else { return Err(faults) };
+        // The rounds share one budget.
+        let mut limits = self.limits;
         for _ in 0..FILL_ROUNDS_MAX {
-            if !self.inner.recursion.stack_for(&defaults).run(|| self.fill_required(&mut json, &defaults)) {
+            if !self.fill_required(&mut json, &defaults, &mut limits)? {
                 break;
             }
         }
         self.check_json(&json)?;
-        // Defaults can make a payload too long or too deep to be stored.
-        let filled = Payload::parse(with_numbers_of(&json, payload.as_str()).as_str());
-        filled.ok().filter(|filled| filled.len() <= PAYLOAD_BYTES_MAX).ok_or(faults)
+        Ok(self.written(&json, &payload)?)
+    }
+
+    /// A copy of `value` with at least the defaults of required properties. `None` if there are none to add.
+    fn with_defaults(&self, value: &Json) -> Result<Option<Json>, Exceeded> {
+        if !self.inner.has_defaults {
+            return Ok(None);
+        }
+        let copy_with = |only| {
+            let mut copy = value.clone();
+            Ok(self.fill_json(&mut copy, only)?.then_some(copy))
+        };
+        let required = fill::required_names(&self.inner.schema);
+        // Optional defaults are not kept, so their size must not reject the payload.
+        copy_with(None).or_else(|_: Exceeded| copy_with(Some(&required)))
     }
 
     /// Copies each missing required property from `defaults`. Returns whether there was any.
-    fn fill_required(&self, json: &mut Json, defaults: &Json) -> bool {
-        let missing = self.inner.validator.iter_errors(json).filter_map(|error| {
-            let ValidationErrorKind::Required { property: Json::String(name) } = error.kind() else { return None };
-            let object = error.instance_path().to_string();
-            Some((defaults.pointer(&object)?.get(name)?.clone(), object, name.clone()))
-        });
-        let missing: Vec<_> = missing.collect();
-        let found = !missing.is_empty();
-        for (default, object, name) in missing {
-            if let Some(Json::Object(members)) = json.pointer_mut(&object) {
-                members.insert(name, default);
+    fn fill_required(&self, json: &mut Json, defaults: &Json, limits: &mut Limits) -> Result<bool, Exceeded> {
+        let search = || Validation::new(&self.inner.graph, *limits).missing(json, limits);
+        let missing = self.inner.recursion.stack_for(json).run(search)?;
+        let mut found = false;
+        for (object, name) in missing {
+            if let Some(default) = defaults.pointer(&object).and_then(|object| object.get(&name))
+                && let Some(Json::Object(members)) = json.pointer_mut(&object)
+            {
+                members.insert(name, default.clone());
+                found = true;
             }
         }
-        found
+        Ok(found)
     }
 
     /// The schema.
@@ -214,20 +282,34 @@ impl Contract {
         &self.inner.schema
     }
 
-    fn fill_json(&self, value: &mut Json) -> bool {
-        self.inner.recursion.stack_for(value).run(|| fill::fill(&self.inner.schema, value))
+    fn fill_json(&self, value: &mut Json, only: Option<&HashSet<&str>>) -> Result<bool, Exceeded> {
+        self.inner.recursion.stack_for(value).run(|| fill::fill(&self.inner.schema, value, only, self.limits))
     }
 
     fn check_json(&self, value: &Json) -> Result<(), Vec<ValueFault>> {
-        self.inner.recursion.stack_for(value).run(|| self.validate(value))
+        self.faults(value)?.map_or(Ok(()), Err)
     }
 
-    fn validate(&self, value: &Json) -> Result<(), Vec<ValueFault>> {
-        if self.inner.validator.is_valid(value) {
-            return Ok(());
+    /// `None` if the value is valid.
+    fn faults(&self, value: &Json) -> Result<Option<Vec<ValueFault>>, Exceeded> {
+        self.inner.recursion.stack_for(value).run(|| {
+            let mut validation = Validation::new(&self.inner.graph, self.limits);
+            if validation.is_valid(self.inner.graph.root, Instance::of(value))? {
+                return Ok(None);
+            }
+            validation.renew(self.limits);
+            Ok(Some(validation.faults(value)))
+        })
+    }
+
+    /// The filled payload, with the numbers of the original as they were written.
+    fn written(&self, json: &Json, original: &Payload) -> Result<Payload, Exceeded> {
+        let filled = with_numbers_of(json, original.as_str());
+        if filled.len() > self.limits.filled_bytes {
+            return Err(Exceeded::FilledBytes);
         }
-        let faults = self.inner.validator.iter_errors(value).take(VALUE_FAULTS_MAX).map(|error| value_fault(&error));
-        Err(faults.collect())
+        // What serde_json wrote, it reads; the fallback keeps the promise not to panic.
+        Ok(Payload::parse(filled.as_str()).unwrap_or_default())
     }
 }
 
@@ -237,32 +319,9 @@ impl fmt::Debug for Contract {
     }
 }
 
-fn build(schema: &Json, formats: Formats) -> Result<Validator, ValidationError<'static>> {
-    jsonschema::options()
-        .with_draft(Draft::Draft202012)
-        .offline()
-        .should_validate_formats(formats == Formats::Checked)
-        .with_pattern_options(PatternOptions::regex().size_limit(PATTERN_BYTES_MAX).dfa_size_limit(PATTERN_BYTES_MAX))
-        .build(schema)
-}
-
 /// A payload is JSON that serde_json has read before (L12: kept byte for byte), so reading it again cannot fail.
 fn read(payload: &Payload) -> Json {
     serde_json::from_str(payload.as_str()).unwrap_or(Json::Null)
-}
-
-/// The filled payload, with the numbers of the original as they were written.
-fn written(json: &Json, original: &Payload) -> Payload {
-    // What serde_json wrote, it reads; the fallback keeps the promise not to panic.
-    Payload::parse(with_numbers_of(json, original.as_str()).as_str()).unwrap_or_default()
-}
-
-fn contract_fault(error: &ValidationError<'_>) -> ContractFault {
-    ContractFault { pointer: error.instance_path().to_string(), message: short(error.to_string()) }
-}
-
-fn value_fault(error: &ValidationError<'_>) -> ValueFault {
-    ValueFault { path: error.instance_path().to_string(), message: short(error.masked_with("this").to_string()) }
 }
 
 fn short(message: String) -> String {
@@ -272,5 +331,7 @@ fn short(message: String) -> String {
     }
 }
 
+#[cfg(test)]
+mod differential;
 #[cfg(test)]
 mod tests;

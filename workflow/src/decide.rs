@@ -51,7 +51,7 @@ mod waiting;
 mod watching;
 mod work_queue;
 
-pub(crate) use block::violation;
+pub(crate) use block::{BEFORE_FAULTS, violation};
 pub use facts::Facts;
 pub(crate) use facts::Role;
 pub(crate) use payloads::Corrections;

@@ -178,9 +178,20 @@ fn follows(decided: Option<Event>, recorded: &Recorded) -> Result<bool, Error> {
 fn same(decided: &Event, recorded: &Event) -> bool {
     let json = |event: &Event| {
         let recorded = Recorded { seq: 1, timestamp_ms: 0, event: event.clone() };
-        serde_json::from_str::<serde_json::Value>(&recorded.to_json()).ok()
+        serde_json::from_str::<serde_json::Value>(&recorded.to_json()).ok().map(without_faults)
     };
     decided == recorded || json(decided).is_some_and(|decided| json(recorded) == Some(decided))
+}
+
+/// An event without the list of faults in a contract violation, whose wording depends on the release.
+fn without_faults(mut event: serde_json::Value) -> serde_json::Value {
+    if let Some(error) = event.get_mut("error").filter(|error| error.is_object())
+        && matches!(error["code"].as_str(), Some("INPUT_CONTRACT_VIOLATION" | "OUTPUT_CONTRACT_VIOLATION"))
+        && let Some((subject, _)) = error["message"].as_str().and_then(|text| text.split_once(decide::BEFORE_FAULTS))
+    {
+        error["message"] = subject.into();
+    }
+    event
 }
 
 fn differs(seq: Seq, expected: Option<Event>, recorded: Option<Event>) -> Error {

@@ -2,12 +2,14 @@
 #![allow(clippy::unwrap_used, clippy::expect_used, clippy::print_stdout)]
 
 mod history;
+mod memory_cap;
 mod memory_store;
 
 mod cases;
 mod compat;
 mod control_flow;
 mod costly_expressions;
+mod costly_schemas;
 mod cut_batch;
 mod differential;
 mod documents;

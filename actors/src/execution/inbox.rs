@@ -96,7 +96,7 @@ impl<E: Environment> ExecutionActorState<E> {
                 let origin = Origin { parent: Some(parent), ..Origin::default() };
                 match self.begin(&Start { request, definition }, origin, commit) {
                     Ok(_) => None,
-                    Err(error) if error.code == Code::InvalidInput => Some(error),
+                    Err(error) if matches!(error.code, Code::InvalidInput | Code::PayloadTooLarge) => Some(error),
                     Err(error) => return Err(error),
                 }
             }

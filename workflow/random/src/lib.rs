@@ -4,6 +4,7 @@
 #![warn(missing_docs)]
 
 mod document;
+pub mod schema;
 mod tape;
 
 pub use document::{compensate, frame, random};

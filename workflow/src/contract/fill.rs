@@ -1,106 +1,186 @@
-//! Defaults: put in where a property is missing, before anything is checked (L1).
+//! Fills in the defaults of missing properties, before validation (L1).
 
-use serde_json::Value as Json;
+use std::collections::{HashMap, HashSet};
+use std::ptr;
 
+use serde_json::{Map, Value as Json};
+
+use super::budget::{Budget, Exceeded, Limits};
 use super::references::References;
 use super::stack::depth;
 use crate::value::DEPTH_MAX;
 
-/// Schemas that are looked at for one payload: far more than any honest one needs, so that parts which refer to each
-/// other twice at every level cannot take for ever. What is left after that keeps its gaps.
-const STEPS_MAX: usize = 1_000_000;
+/// Subschemas that are visited for one payload. After that, the remaining defaults are left out.
+const VISITS_MAX: usize = 1_000_000;
 
-/// Fills `value` by `schema`; whether anything was put in.
-pub(super) fn fill(schema: &Json, value: &mut Json) -> bool {
-    let mut filler =
-        Filler { references: References::of(schema), inserting: Vec::new(), steps_left: STEPS_MAX, filled: false };
-    filler.value(schema, value, 1);
-    filler.filled
+/// Fills `value` by `schema`, and returns true if anything was added. With `only`, other properties of `value` itself
+/// stay missing, but an added default is still filled completely.
+pub(super) fn fill(
+    schema: &Json,
+    value: &mut Json,
+    only: Option<&HashSet<&str>>,
+    limits: Limits,
+) -> Result<bool, Exceeded> {
+    let mut filler = Filler {
+        references: References::of(schema),
+        measures: HashMap::new(),
+        only,
+        inserting: Vec::new(),
+        open: Vec::new(),
+        visits_left: VISITS_MAX,
+        budget: Budget::new(limits),
+        bytes_left: limits.filled_bytes,
+    };
+    filler.value(schema, value, 1)?;
+    Ok(filler.bytes_left < limits.filled_bytes)
+}
+
+/// The names in all `required` and `dependentRequired` lists, and possibly others.
+pub(super) fn required_names(schema: &Json) -> HashSet<&str> {
+    let (mut names, mut pending) = (HashSet::new(), vec![(schema, false)]);
+    while let Some((part, is_required)) = pending.pop() {
+        match part {
+            Json::String(name) if is_required => drop(names.insert(name.as_str())),
+            Json::Array(items) => pending.extend(items.iter().map(|item| (item, is_required))),
+            Json::Object(members) => pending.extend(members.iter().map(|(keyword, member)| {
+                (member, is_required || matches!(keyword.as_str(), "required" | "dependentRequired" | "dependencies"))
+            })),
+            _ => {}
+        }
+    }
+    names
 }
 
 struct Filler<'a> {
     references: References<'a>,
-    /// Schemas whose default is being filled itself: one that holds itself again is put in once.
+    /// The depth and the size of each default.
+    measures: HashMap<*const Json, (usize, usize)>,
+    only: Option<&'a HashSet<&'a str>>,
+    /// Subschemas whose default is being filled. A default that contains itself is added once.
     inserting: Vec<&'a Json>,
-    steps_left: usize,
-    filled: bool,
+    /// The targets of the references being followed, each with the nesting level of its value.
+    open: Vec<(&'a Json, usize)>,
+    visits_left: usize,
+    budget: Budget,
+    bytes_left: usize,
 }
 
 impl<'a> Filler<'a> {
     /// `level` is the nesting level of `value`, from 1. A default that would exceed the nesting limit is left out.
-    fn value(&mut self, schema: &'a Json, value: &mut Json, level: usize) {
-        if !(value.is_object() || value.is_array()) || !self.step() {
-            return;
+    fn value(&mut self, schema: &'a Json, value: &mut Json, level: usize) -> Result<(), Exceeded> {
+        self.budget.spend(1)?;
+        if !(value.is_object() || value.is_array()) || !self.visit() {
+            return Ok(());
         }
+        self.budget.enter()?;
         match value {
-            Json::Object(_) => self.object(schema, value, level),
-            Json::Array(items) => self.list(schema, items, level),
+            Json::Object(members) => self.object(schema, members, level)?,
+            Json::Array(items) => self.list(schema, items, level)?,
             _ => {}
         }
-        if let Some(target) = self.references.target(schema) {
-            self.value(target, value, level);
+        if let Some(target) = self.open_target(schema, level)? {
+            self.value(target, value, level)?;
+            self.open.pop();
         }
         for part in schema.get("allOf").and_then(Json::as_array).into_iter().flatten() {
-            self.value(part, value, level);
+            self.value(part, value, level)?;
         }
+        self.budget.leave();
+        Ok(())
     }
 
-    fn step(&mut self) -> bool {
-        self.steps_left = self.steps_left.saturating_sub(1);
-        self.steps_left > 0
+    fn visit(&mut self) -> bool {
+        self.visits_left = self.visits_left.saturating_sub(1);
+        self.visits_left > 0
     }
 
-    fn object(&mut self, schema: &'a Json, value: &mut Json, level: usize) {
-        let Json::Object(members) = value else { return };
-        let properties = schema.get("properties").and_then(Json::as_object);
-        for (name, property) in properties.into_iter().flatten() {
-            if let Some(member) = members.get_mut(name) {
-                self.value(property, member, level + 1);
-            } else if let Some((part, default)) = self.default_of(property)
-                && !self.inserting.iter().any(|open| std::ptr::eq(*open, part))
-                && level + depth(default) <= DEPTH_MAX
-            {
-                let mut inserted = default.clone();
-                self.inserting.push(part);
-                self.value(property, &mut inserted, level + 1);
-                self.inserting.pop();
-                members.insert(name.clone(), inserted);
-                self.filled = true;
+    /// Opens the target of the reference in `schema`, unless it is already open at this level.
+    fn open_target(&mut self, schema: &'a Json, level: usize) -> Result<Option<&'a Json>, Exceeded> {
+        let Some(target) = self.references.target(schema) else { return Ok(None) };
+        for (open, _) in self.open.iter().rev().take_while(|(_, at)| *at == level) {
+            self.budget.spend(1)?;
+            if ptr::eq(*open, target) {
+                return Ok(None);
             }
         }
-        // Members that `properties` does not know follow `additionalProperties`, unless a pattern claims them.
+        self.open.push((target, level));
+        Ok(Some(target))
+    }
+
+    fn object(&mut self, schema: &'a Json, members: &mut Map<String, Json>, level: usize) -> Result<(), Exceeded> {
+        let properties = schema.get("properties").and_then(Json::as_object);
+        for (name, property) in properties.into_iter().flatten() {
+            self.budget.spend_on(name)?;
+            if let Some(member) = members.get_mut(name) {
+                self.value(property, member, level + 1)?;
+            } else if let Some(default) = self.filled_default(name, property, level)? {
+                members.insert(name.clone(), default);
+            }
+        }
+        // Undeclared members follow `additionalProperties`, unless a pattern may claim them.
         let others = schema.get("additionalProperties").filter(|_| schema.get("patternProperties").is_none());
         if let Some(others) = others.filter(|others| others.is_object()) {
             for (name, member) in members.iter_mut() {
+                self.budget.spend_on(name)?;
                 if properties.is_none_or(|properties| !properties.contains_key(name)) {
-                    self.value(others, member, level + 1);
+                    self.value(others, member, level + 1)?;
                 }
             }
         }
+        Ok(())
     }
 
-    fn list(&mut self, schema: &'a Json, items: &mut [Json], level: usize) {
+    /// The value for a missing property of an object at `level`.
+    fn filled_default(&mut self, name: &str, property: &'a Json, level: usize) -> Result<Option<Json>, Exceeded> {
+        if self.inserting.is_empty() && self.only.is_some_and(|only| !only.contains(name)) {
+            return Ok(None);
+        }
+        let Some((part, default)) = self.default_of(property, level + 1)? else { return Ok(None) };
+        self.budget.spend(2 + self.inserting.len() / 16)?;
+        let measure = || (depth(default), default.to_string().len());
+        let (levels, bytes) = *self.measures.entry(ptr::from_ref(default)).or_insert_with(measure);
+        if self.inserting.iter().any(|open| ptr::eq(*open, part)) || level + levels > DEPTH_MAX {
+            return Ok(None);
+        }
+        // The name is written with two quotes and a colon.
+        self.bytes_left = self.bytes_left.checked_sub(name.len() + 3 + bytes).ok_or(Exceeded::FilledBytes)?;
+        let mut filled = default.clone();
+        self.inserting.push(part);
+        self.value(property, &mut filled, level + 1)?;
+        self.inserting.pop();
+        Ok(Some(filled))
+    }
+
+    fn list(&mut self, schema: &'a Json, items: &mut [Json], level: usize) -> Result<(), Exceeded> {
         let first = schema.get("prefixItems").and_then(Json::as_array).map_or(&[][..], Vec::as_slice);
-        for (index, item) in items.iter_mut().enumerate() {
-            if let Some(part) = first.get(index).or_else(|| schema.get("items")) {
-                self.value(part, item, level + 1);
-            }
+        for (item, part) in items.iter_mut().zip(first.iter().chain(schema.get("items").into_iter().cycle())) {
+            self.value(part, item, level + 1)?;
         }
+        Ok(())
     }
 
-    /// The default of a property, its own or that of what it refers to or is made of, and the schema that says it.
-    fn default_of(&mut self, property: &'a Json) -> Option<(&'a Json, &'a Json)> {
+    /// The default in a property's schema, its reference or its `allOf`, and the subschema that has it.
+    fn default_of(&mut self, property: &'a Json, level: usize) -> Result<Option<(&'a Json, &'a Json)>, Exceeded> {
         if let Some(default) = property.get("default") {
-            return Some((property, default));
+            return Ok(Some((property, default)));
         }
-        if !self.step() {
-            return None;
+        self.budget.spend(1)?;
+        if !self.visit() {
+            return Ok(None);
         }
-        // References in place do not go round in circles: the schema has been checked for that.
-        if let Some(found) = self.references.target(property).and_then(|target| self.default_of(target)) {
-            return Some(found);
+        self.budget.enter()?;
+        let mut found = None;
+        if let Some(target) = self.open_target(property, level)? {
+            found = self.default_of(target, level)?;
+            self.open.pop();
         }
-        let parts = property.get("allOf").and_then(Json::as_array);
-        parts.into_iter().flatten().find_map(|part| self.default_of(part))
+        for part in property.get("allOf").and_then(Json::as_array).into_iter().flatten() {
+            if found.is_some() {
+                break;
+            }
+            found = self.default_of(part, level)?;
+        }
+        self.budget.leave();
+        Ok(found)
     }
 }

@@ -17,17 +17,19 @@ pub(super) struct References<'a> {
     ids: OnceCell<NamedSchemas<'a>>,
     /// By the part that they are searched in.
     anchors: RefCell<HashMap<*const Json, NamedSchemas<'a>>>,
+    /// By the address of the reference, whose text can be long.
+    targets: RefCell<HashMap<*const str, Option<&'a Json>>>,
 }
 
 impl<'a> References<'a> {
     pub(super) fn of(root: &'a Json) -> Self {
-        Self { root, ids: OnceCell::new(), anchors: RefCell::default() }
+        Self { root, ids: OnceCell::new(), anchors: RefCell::default(), targets: RefCell::default() }
     }
 
     /// The schema that `part` points to.
-    pub(super) fn target(&self, part: &Json) -> Option<&'a Json> {
+    pub(super) fn target(&self, part: &'a Json) -> Option<&'a Json> {
         let target = part.get("$ref").or_else(|| part.get("$dynamicRef")).and_then(Json::as_str)?;
-        self.resolve(target)
+        *self.targets.borrow_mut().entry(std::ptr::from_ref(target)).or_insert_with(|| self.resolve(target))
     }
 
     /// The schema that a reference names.

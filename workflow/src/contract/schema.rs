@@ -5,8 +5,9 @@ use std::collections::{HashMap, HashSet};
 use jsonschema::meta;
 use serde_json::Value as Json;
 
+use super::ContractFault;
+use super::compile_budget::Patterns;
 use super::references::References;
-use super::{ContractFault, contract_fault, short};
 use crate::document::join;
 
 const DIALECT: &str = "https://json-schema.org/draft/2020-12/schema";
@@ -50,7 +51,7 @@ const NAMED: [&str; 5] = ["properties", "patternProperties", "$defs", "definitio
 pub(super) const IN_PLACE: [&str; 8] = ["allOf", "anyOf", "oneOf", "not", "if", "then", "else", "dependentSchemas"];
 
 /// Everything that is wrong with `schema`, bounded.
-pub(super) fn faults(schema: &Json) -> Vec<ContractFault> {
+pub(super) fn faults(schema: &Json, compiled: &mut Patterns<'_>) -> Vec<ContractFault> {
     if !(schema.is_object() || schema.is_boolean()) {
         let message = "a JSON Schema is an object or a boolean".to_owned();
         return vec![ContractFault { pointer: String::new(), message }];
@@ -59,24 +60,24 @@ pub(super) fn faults(schema: &Json) -> Vec<ContractFault> {
     match schema.get("$schema").map(Json::as_str) {
         None => {}
         Some(Some(dialect)) if dialect.trim_end_matches('#') == DIALECT => {}
-        Some(_) => found.push(fault("/$schema", &format!("only JSON Schema 2020-12 is known: {DIALECT}"))),
+        Some(_) => found.push(ContractFault::new("/$schema", format!("only JSON Schema 2020-12 is known: {DIALECT}"))),
     }
     let mut parts = 0;
     each(schema, &mut |_, _| parts += 1);
     if parts > PARTS_MAX || patterns(schema) > PATTERNS_MAX {
         let message = format!("too big: a schema has at most {PARTS_MAX} parts and {PATTERNS_MAX} patterns");
-        return vec![fault("", &message)];
+        return vec![ContractFault::new("", message)];
     }
     let references = References::of(schema);
     each(schema, &mut |pointer, part| {
         if found.len() < FAULTS_MAX {
-            part_faults(&references, pointer, part, &mut found);
+            part_faults(&references, compiled, pointer, part, &mut found);
         }
     });
     if found.is_empty() {
         let validator = meta::options();
         if let Err(error) = validator.validate(schema) {
-            found.push(contract_fault(&error));
+            found.push(ContractFault::new(error.instance_path().as_str(), error.to_string()));
         }
     }
     if found.is_empty() {
@@ -96,37 +97,34 @@ pub(super) fn patterns(schema: &Json) -> usize {
     patterns
 }
 
-fn part_faults(references: &References<'_>, pointer: &str, part: &Json, found: &mut Vec<ContractFault>) {
+fn part_faults(
+    references: &References<'_>,
+    compiled: &mut Patterns<'_>,
+    pointer: &str,
+    part: &Json,
+    found: &mut Vec<ContractFault>,
+) {
     for keyword in ["$ref", "$dynamicRef"] {
         let Some(target) = part.get(keyword).and_then(Json::as_str) else { continue };
         let (resource, fragment) = target.split_once('#').unwrap_or((target, ""));
         let at = format!("{pointer}/{keyword}");
         if !resource.is_empty() && !references.has_id(resource) {
-            found.push(fault(&at, &format!("refers outside this schema, which is never fetched: {target}")));
+            found
+                .push(ContractFault::new(&at, format!("refers outside this schema, which is never fetched: {target}")));
         } else if resource.is_empty()
             && fragment.starts_with('/')
             && !references.has_ids()
             && references.resolve(target).is_none()
         {
-            found.push(fault(&at, &format!("refers to nothing: {target}")));
+            found.push(ContractFault::new(&at, format!("refers to nothing: {target}")));
         }
     }
     let patterns = part.get("pattern").and_then(Json::as_str).map(|text| ("pattern".to_owned(), text));
     let keys = part.get("patternProperties").and_then(Json::as_object);
     let keys = keys.into_iter().flatten().map(|(key, _)| (format!("patternProperties/{}", escaped(key)), key.as_str()));
     for (at, text) in patterns.into_iter().chain(keys) {
-        if let Err(message) = pattern(text) {
-            found.push(fault(&format!("{pointer}/{at}"), &message));
-        }
-    }
-}
-
-/// Whether the engine takes `text`, asked by compiling a schema of nothing else.
-fn pattern(text: &str) -> Result<(), String> {
-    match super::build(&serde_json::json!({ "pattern": text }), super::Formats::Ignored) {
-        Ok(_) => Ok(()),
-        Err(_) => {
-            Err(format!("no regular expression (or one that needs look-around or backtracking, or is too big): {text}"))
+        if let Err(message) = compiled.compile(text) {
+            found.push(ContractFault::new(&format!("{pointer}/{at}"), message));
         }
     }
 }
@@ -147,7 +145,7 @@ fn endless(root: &Json, found: &mut Vec<ContractFault>) {
         if found.is_empty()
             && let Err(message) = reach(&references, part, &mut Vec::new(), &mut known)
         {
-            found.push(fault(pointer, &message));
+            found.push(ContractFault::new(pointer, message));
         }
     });
 }
@@ -281,10 +279,6 @@ fn same_value<'a>(
     }
 }
 
-fn fault(pointer: &str, message: &str) -> ContractFault {
-    ContractFault { pointer: pointer.to_owned(), message: short(message.to_owned()) }
-}
-
-fn escaped(segment: &str) -> String {
+pub(super) fn escaped(segment: &str) -> String {
     segment.replace('~', "~0").replace('/', "~1")
 }

@@ -8,6 +8,8 @@ use std::thread;
 
 use serde_json::Value as Json;
 
+use super::budget::NESTING_MAX;
+use super::graph::Reach;
 use super::schema::IN_PLACE;
 use crate::value::DEPTH_MAX;
 
@@ -16,9 +18,9 @@ const FRAME_BYTES: usize = 4 << 10;
 /// Stack that the calling thread is assumed to have left.
 const INLINE_BYTES_MAX: usize = 512 << 10;
 /// This is address space: only the pages that are touched take memory.
-const STACK_BYTES_MAX: usize = 1 << 30;
+const STACK_BYTES_MAX: usize = NESTING_MAX * FRAME_BYTES;
 
-const REFERENCES: [&str; 2] = ["$ref", "$dynamicRef"];
+const REFERENCES: [&str; 3] = ["$ref", "$dynamicRef", "$recursiveRef"];
 
 /// An upper bound of the recursion that a schema can cause.
 ///
@@ -33,7 +35,7 @@ pub(super) struct Recursion {
 }
 
 impl Recursion {
-    pub(super) fn of(schema: &Json) -> Self {
+    pub(super) fn of(schema: &Json, reach: Reach) -> Self {
         let (mut recursion, mut pending) = (Self::default(), vec![schema]);
         while let Some(part) = pending.pop() {
             match part {
@@ -48,6 +50,8 @@ impl Recursion {
                 _ => {}
             }
         }
+        // A reference can also lead into a built-in meta-schema.
+        recursion.links = recursion.links.max(reach.chain);
         recursion
     }
 

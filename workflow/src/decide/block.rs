@@ -88,8 +88,14 @@ impl Walk<'_> {
     }
 }
 
+/// The words of a violation's message that precede the list of faults.
+pub(crate) const BEFORE_FAULTS: &str = " breaks its contract: ";
+
 /// A payload that breaks its contract. `what` says which: a run shows the message without the step.
 pub(crate) fn violation(code: &str, what: &str, faults: &[crate::contract::ValueFault]) -> TaskError {
+    if crate::contract::is_too_large(faults) {
+        return TaskError::permanent("PAYLOAD_TOO_LARGE", format!("{what} is too large: {}", faults[0]));
+    }
     let faults = faults.iter().map(ToString::to_string).collect::<Vec<_>>().join("; ");
-    TaskError::permanent(code, format!("{what} breaks its contract: {faults}"))
+    TaskError::permanent(code, format!("{what}{BEFORE_FAULTS}{faults}"))
 }

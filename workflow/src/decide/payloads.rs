@@ -5,7 +5,7 @@ use std::slice;
 use super::facts::bounded;
 use super::scope::StepScope;
 use super::{PAYLOAD_BYTES_MAX, Walk};
-use crate::contract::{Contract, ValueFault};
+use crate::contract::{Contract, Limits, ValueFault};
 use crate::event::TaskError;
 use crate::expression::{Expression, Host, Template};
 use crate::value::{Digits, Payload, Source, Strings, Value, has_large_double};
@@ -108,9 +108,19 @@ impl Walk<'_> {
 
     /// The payload as its contract accepts it.
     pub(super) fn accept(&self, contract: &Contract, payload: Payload) -> Result<Payload, Vec<ValueFault>> {
+        let contract = self.limited(contract);
         match self.corrections {
             Corrections::Applied | Corrections::Before080 => contract.accept(payload),
             Corrections::Omitted => contract.check(&payload).map(|()| payload),
         }
+    }
+
+    /// The contract with the limits of the release whose decisions are made.
+    pub(super) fn limited(&self, contract: &Contract) -> Contract {
+        contract.with_limits(if self.corrections == Corrections::Applied {
+            Limits::CURRENT
+        } else {
+            Limits::BEFORE_0_8_0
+        })
     }
 }

@@ -258,7 +258,8 @@ impl Walk<'_> {
     fn continue_as_new(&mut self, key: &Key, input: &Template) -> WalkResult {
         let input = or_fail!(self, key, self.payload(input, &self.scope(key)));
         let input = match &self.definition.input {
-            Some(contract) => contract
+            Some(contract) => self
+                .limited(contract)
                 .accept_input(input)
                 .map_err(|faults| super::block::violation("INPUT_CONTRACT_VIOLATION", "the next input", &faults)),
             None => Ok(input),

@@ -27,6 +27,7 @@ pub(super) mod uses;
 use super::fault::{FAULTS_MAX, Fault, FaultCollector, Warning};
 use super::marked::{Marked, SourcePosition, Tree};
 use super::outline::Outline;
+use crate::contract::CompileBudget;
 use crate::expression::PatternBudget;
 
 /// What the rules have found.
@@ -47,6 +48,7 @@ pub(super) struct PatternBudgets {
     expressions: PatternBudget,
     /// For plain texts that are compiled only to warn about them.
     texts: PatternBudget,
+    schemas: CompileBudget,
 }
 
 impl Report {

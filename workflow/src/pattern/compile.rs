@@ -40,6 +40,7 @@ const FEW_CHARACTERS: u64 = 1_000;
 
 impl Pattern {
     /// Compiles a pattern at any cost. The error says in one line what is wrong.
+    #[cfg(test)]
     pub(crate) fn compile(source: &str) -> Result<Pattern, String> {
         Self::compile_within(source, &mut { u64::MAX }).unwrap_or_else(|OverBudget| Err(too_big()))
     }

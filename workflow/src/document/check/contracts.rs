@@ -4,7 +4,7 @@ use serde_json::Value as Json;
 
 use super::Report;
 use super::schemas::{self, TYPES};
-use crate::contract::{Contract, PATTERNS_MAX};
+use crate::contract::{Contract, Formats, PATTERNS_MAX};
 use crate::document::marked::{Marked, Tree, join};
 
 pub(super) fn check(document: &Marked, report: &mut Report) {
@@ -37,7 +37,7 @@ pub(super) fn check(document: &Marked, report: &mut Report) {
 
 fn check_one(node: &Marked, json: &Json, path: &str, report: &mut Report) {
     schemas::check(node, path, report);
-    let Err(faults) = Contract::compile(json) else { return };
+    let Err(faults) = Contract::compile_within(json, Formats::Ignored, &mut report.patterns.schemas) else { return };
     for fault in faults {
         let place = node.place_of(&fault.pointer);
         let path = format!("{path}{}", fault.pointer);

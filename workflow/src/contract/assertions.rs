@@ -1,0 +1,146 @@
+//! The keywords of a subschema that apply no further subschema, such as `type`, `enum`, `minimum` and `format`.
+//!
+//! The `jsonschema` crate checks them. Their cost is known in advance, so it is paid before the call.
+
+use jsonschema::{Draft, ValidationError, Validator};
+use serde_json::{Map, Value as Json, json};
+
+use super::Formats;
+use super::budget::text_steps;
+
+const KEYWORDS: [&str; 17] = [
+    "type",
+    "const",
+    "enum",
+    "minimum",
+    "maximum",
+    "exclusiveMinimum",
+    "exclusiveMaximum",
+    "multipleOf",
+    "minLength",
+    "maxLength",
+    "minItems",
+    "maxItems",
+    "minProperties",
+    "maxProperties",
+    "required",
+    "dependentRequired",
+    "format",
+];
+/// Annotations, except in drafts 6 and 7.
+const CONTENT_KEYWORDS: [&str; 2] = ["contentEncoding", "contentMediaType"];
+
+/// `multipleOf` with a fraction computes with big numbers. Each bit of the exponents adds a step.
+const DIVISION_STEPS: usize = 20;
+/// Comparisons with the values of an `enum` that one step pays for.
+const COMPARISONS_PER_STEP: usize = 4;
+
+pub(super) struct Assertions {
+    validator: Validator,
+    /// Comparing a scalar with the values of `const` and `enum`.
+    scalar_steps: usize,
+    /// Comparing an array or object with them.
+    container_steps: usize,
+    /// An `enum` of only strings or only integers is searched, not scanned.
+    is_enum_of_strings: bool,
+    is_enum_of_integers: bool,
+    /// Looking up the required properties.
+    required_steps: usize,
+    parses_strings: bool,
+    divisor: Option<f64>,
+}
+
+impl Assertions {
+    /// The assertions among the keywords of a subschema.
+    pub(super) fn select(keywords: &Map<String, Json>, draft: Draft) -> Map<String, Json> {
+        let content = CONTENT_KEYWORDS.iter().filter(|_| matches!(draft, Draft::Draft6 | Draft::Draft7));
+        let present = KEYWORDS.iter().chain(content).filter_map(|name| keywords.get_key_value(*name));
+        let mut selected: Map<_, _> = present.map(|(name, value)| (name.clone(), value.clone())).collect();
+        if let Some(Json::Object(dependencies)) = keywords.get("dependencies") {
+            let lists = dependencies.iter().filter(|(_, value)| value.is_array());
+            selected
+                .insert("dependencies".to_owned(), lists.map(|(name, list)| (name.clone(), list.clone())).collect());
+        }
+        selected
+    }
+
+    /// Compiles the result of [`select`](Self::select).
+    pub(super) fn compile(keywords: &Json, draft: Draft, formats: Formats) -> Result<Self, ValidationError<'static>> {
+        // Behind a reference, the keywords are not checked against the meta-schema again. Subschemas under unknown
+        // keywords never were, and may list a required property twice, for example.
+        let validator = jsonschema::options()
+            .with_draft(if draft == Draft::Unknown { Draft::Draft202012 } else { draft })
+            .offline()
+            .should_validate_formats(formats == Formats::Checked)
+            .build(&json!({"$ref": "#/assertions", "assertions": keywords}))?;
+        let options = keywords["enum"].as_array().map_or(&[][..], Vec::as_slice);
+        let compared = || options.iter().chain(keywords.get("const"));
+        let is_enum_of = |is_kind: fn(&Json) -> bool| {
+            keywords.get("const").is_none() && options.iter().all(|option| option.is_null() || is_kind(option))
+        };
+        let has = |name: &str| keywords.get(name).is_some();
+        Ok(Self {
+            validator,
+            scalar_steps: compared().map(|value| value.as_str().map_or(1, text_steps)).sum::<usize>()
+                / COMPARISONS_PER_STEP,
+            container_steps: compared().map(steps_to_walk).sum::<usize>() / COMPARISONS_PER_STEP,
+            is_enum_of_strings: is_enum_of(Json::is_string),
+            is_enum_of_integers: is_enum_of(Json::is_i64),
+            required_steps: ["required", "dependentRequired", "dependencies"]
+                .into_iter()
+                .filter_map(|name| keywords.get(name).map(steps_to_walk))
+                .sum(),
+            parses_strings: (formats == Formats::Checked && has("format")) || CONTENT_KEYWORDS.into_iter().any(has),
+            divisor: keywords["multipleOf"].as_f64(),
+        })
+    }
+
+    /// An upper bound of the cost of [`is_valid`](Self::is_valid).
+    pub(super) fn steps(&self, value: &Json) -> usize {
+        1 + match value {
+            Json::String(text) => {
+                let compare = if self.is_enum_of_strings { 0 } else { self.scalar_steps };
+                compare + if self.parses_strings { text.len() } else { text_steps(text) - 1 }
+            }
+            Json::Number(number) => {
+                let compare = if self.is_enum_of_integers && number.is_i64() { 0 } else { self.scalar_steps };
+                let divide = |divisor| division_steps(number.as_f64().unwrap_or_default(), divisor);
+                compare + self.divisor.map_or(0, divide)
+            }
+            Json::Object(_) => self.container_steps + self.required_steps,
+            Json::Array(_) => self.container_steps,
+            Json::Null | Json::Bool(_) if self.is_enum_of_strings || self.is_enum_of_integers => 0,
+            Json::Null | Json::Bool(_) => self.scalar_steps,
+        }
+    }
+
+    /// An upper bound of the cost of [`errors`](Self::errors), each of which copies its keyword's value.
+    pub(super) fn error_steps(&self, value: &Json) -> usize {
+        16 * (self.steps(value) + self.container_steps)
+    }
+
+    pub(super) fn is_valid(&self, value: &Json) -> bool {
+        self.validator.is_valid(value)
+    }
+
+    pub(super) fn errors<'v>(&'v self, value: &'v Json) -> impl Iterator<Item = ValidationError<'v>> {
+        self.validator.iter_errors(value)
+    }
+}
+
+fn division_steps(dividend: f64, divisor: f64) -> usize {
+    let exponent = |number: f64| if number == 0.0 { 0 } else { ((number.to_bits() >> 52) & 0x7ff).abs_diff(1023) };
+    DIVISION_STEPS + (exponent(dividend) + exponent(divisor)) as usize
+}
+
+/// The steps for visiting every part of a value.
+pub(super) fn steps_to_walk(value: &Json) -> usize {
+    match value {
+        Json::String(text) => text_steps(text),
+        Json::Array(items) => 1 + items.iter().map(steps_to_walk).sum::<usize>(),
+        Json::Object(members) => {
+            1 + members.iter().map(|(name, member)| text_steps(name) + steps_to_walk(member)).sum::<usize>()
+        }
+        Json::Null | Json::Bool(_) | Json::Number(_) => 1,
+    }
+}

@@ -1,0 +1,100 @@
+//! The limits of one validation. They count work, not time, so every node and every replay reaches the same verdict.
+
+use crate::decide::PAYLOAD_BYTES_MAX;
+
+/// Subschemas that may be applied inside each other. It bounds the stack.
+pub(super) const NESTING_MAX: usize = 50_000;
+
+/// Bytes of text that one step compares or copies.
+const BYTES_PER_STEP: usize = 64;
+
+/// The limits of one validation, or of filling in the defaults of one payload.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Limits {
+    /// A step applies one keyword to one value, or visits one property or element.
+    pub(super) steps: u64,
+    /// Work of all pattern matches, in the units of [`crate::pattern`].
+    pub(super) pattern_work: u64,
+    /// Size of a payload with its defaults.
+    pub(super) filled_bytes: usize,
+}
+
+impl Limits {
+    pub(crate) const CURRENT: Self =
+        Self { steps: 50_000_000, pattern_work: 500_000_000, filled_bytes: PAYLOAD_BYTES_MAX };
+
+    /// For replay. Releases before 0.8.0 were limited only by the size of a Raft log entry.
+    pub(crate) const BEFORE_0_8_0: Self =
+        Self { steps: Self::CURRENT.steps * 20, pattern_work: Self::CURRENT.pattern_work * 100, filled_bytes: 8 << 20 };
+}
+
+/// A limit that was exceeded.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Exceeded {
+    Steps,
+    Nesting,
+    PatternWork,
+    FilledBytes,
+}
+
+impl Exceeded {
+    /// Histories record these messages.
+    pub(super) fn message(self) -> String {
+        match self {
+            Self::Steps => format!(
+                "too costly: validation takes more than {} steps; simplify the schema or send less data",
+                Limits::CURRENT.steps
+            ),
+            Self::Nesting => format!(
+                "too costly: validation nests more than {NESTING_MAX} subschemas; shorten the chains of references"
+            ),
+            Self::PatternWork => "too costly: matching the schema's patterns takes too much work; simplify them or \
+                                  send shorter strings"
+                .to_owned(),
+            Self::FilledBytes => {
+                format!("with the schema's defaults filled in, the payload exceeds {PAYLOAD_BYTES_MAX} bytes")
+            }
+        }
+    }
+}
+
+/// The remaining steps, and the current nesting.
+pub(super) struct Budget {
+    steps: u64,
+    nesting: usize,
+}
+
+impl Budget {
+    pub(super) fn new(limits: Limits) -> Self {
+        Self { steps: limits.steps, nesting: 0 }
+    }
+
+    pub(super) fn steps_left(&self) -> u64 {
+        self.steps
+    }
+
+    pub(super) fn spend(&mut self, steps: usize) -> Result<(), Exceeded> {
+        self.steps = self.steps.checked_sub(steps as u64).ok_or(Exceeded::Steps)?;
+        Ok(())
+    }
+
+    /// Pays for comparing or copying `text`.
+    pub(super) fn spend_on(&mut self, text: &str) -> Result<(), Exceeded> {
+        self.spend(text_steps(text))
+    }
+
+    /// Enters a subschema. [`leave`](Self::leave) must follow, unless a limit is exceeded.
+    pub(super) fn enter(&mut self) -> Result<(), Exceeded> {
+        self.nesting += 1;
+        if self.nesting > NESTING_MAX { Err(Exceeded::Nesting) } else { self.spend(1) }
+    }
+
+    pub(super) fn leave(&mut self) {
+        self.nesting -= 1;
+    }
+}
+
+/// The steps for comparing or copying `text`.
+pub(super) fn text_steps(text: &str) -> usize {
+    1 + text.len() / BYTES_PER_STEP
+}

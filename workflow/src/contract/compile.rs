@@ -1,0 +1,317 @@
+//! Compiles a schema into a [`Graph`]. Each reachable subschema is compiled once, without recursion.
+
+use std::collections::{BTreeMap, HashMap};
+use std::ptr;
+use std::sync::Arc;
+
+use referencing::{Draft, Registry, Resolved, Resolver, Vocabulary};
+use serde_json::{Map, Value as Json};
+
+use super::assertions::{Assertions, steps_to_walk};
+use super::budget::text_steps;
+use super::compile_budget::Patterns;
+use super::graph::{ANYTHING, Graph, Keyword, NOTHING, NodeId, Properties, Reach};
+use super::pattern::SchemaPattern;
+use super::{ContractFault, Formats, short};
+use crate::document::join;
+
+/// The base URI of a schema without `$id`.
+const DEFAULT_BASE: &str = "json-schema:///";
+
+/// A subschema with dynamic anchors in scope is compiled once per scope. This limits the total size of those copies.
+const COPY_STEPS_MAX: usize = 1_000_000;
+
+type Result<T> = std::result::Result<T, ContractFault>;
+
+pub(super) fn compile(schema: &Json, formats: Formats, patterns: &mut Patterns<'_>) -> Result<Graph> {
+    let unresolved = |error: referencing::Error| ContractFault::new("", error.to_string());
+    let resource = Draft::Draft202012.create_resource_ref(schema);
+    let base = resource.id().unwrap_or(DEFAULT_BASE);
+    // The default retriever fetches nothing.
+    let registry = Registry::new().draft(Draft::Draft202012).add(base, resource);
+    let registry = registry.and_then(referencing::RegistryBuilder::prepare).map_err(unresolved)?;
+    let mut base = referencing::uri::from_str(base).map_err(unresolved)?;
+    base.set_fragment(None);
+    let mut compiler = Compiler {
+        document: schema,
+        formats,
+        is_dynamic: has_dynamic_anchor(schema),
+        nodes: vec![Box::new([]), Box::new([Keyword::False])],
+        ids: HashMap::new(),
+        pending: Vec::new(),
+        assertions: HashMap::new(),
+        patterns,
+        copy_steps: 0,
+    };
+    let resolver = registry.resolver(base).in_subresource(resource).map_err(unresolved)?;
+    let root = compiler.node(schema, resolver, Draft::Draft202012)?;
+    while let Some((id, subschema)) = compiler.pending.pop() {
+        compiler.nodes[id] = compiler.keywords(&subschema)?.into();
+    }
+    Ok(Graph { reach: Reach::of(&compiler.nodes), nodes: compiler.nodes, root })
+}
+
+/// A subschema that is an object, and its context.
+struct Subschema<'s> {
+    json: &'s Json,
+    members: &'s Map<String, Json>,
+    resolver: Resolver<'s>,
+    draft: Draft,
+}
+
+impl<'s> Subschema<'s> {
+    /// The value of a keyword, if this draft has it.
+    fn get(&self, keyword: &str) -> Option<&'s Json> {
+        self.members.get(keyword).filter(|_| self.draft.is_known_keyword(keyword))
+    }
+
+    /// Only a bundled meta-schema can switch a vocabulary off.
+    fn has_vocabulary(&self, vocabulary: &Vocabulary) -> bool {
+        self.draft != Draft::Unknown || {
+            let resource = self.resolver.lookup("").map_or(self.json, |resolved| resolved.contents());
+            self.resolver.find_vocabularies(self.draft, resource).contains(vocabulary)
+        }
+    }
+}
+
+struct Compiler<'s, 'p, 'b> {
+    document: &'s Json,
+    formats: Formats,
+    /// The target of a reference can depend on the dynamic scope.
+    is_dynamic: bool,
+    nodes: Vec<Box<[Keyword]>>,
+    /// The nodes of each subschema, by dynamic scope.
+    ids: HashMap<*const Json, HashMap<Vec<String>, NodeId>>,
+    pending: Vec<(NodeId, Subschema<'s>)>,
+    assertions: HashMap<(Draft, String), Arc<Assertions>>,
+    patterns: &'p mut Patterns<'b>,
+    copy_steps: usize,
+}
+
+impl<'s> Compiler<'s, '_, '_> {
+    /// The node of a subschema. A new one is queued for compilation.
+    fn node(&mut self, json: &'s Json, resolver: Resolver<'s>, draft: Draft) -> Result<NodeId> {
+        let members = match json {
+            Json::Bool(false) => return Ok(NOTHING),
+            Json::Bool(true) => return Ok(ANYTHING),
+            Json::Object(members) if members.is_empty() => return Ok(ANYTHING),
+            Json::Object(members) => members,
+            _ => return Err(self.fault(json, "a JSON Schema is an object or a boolean")),
+        };
+        let scope = self.dynamic_scope(&resolver);
+        let copies = self.ids.entry(ptr::from_ref(json)).or_default();
+        let id = *copies.entry(scope).or_insert(self.nodes.len());
+        if id == self.nodes.len() {
+            if copies.len() > 1 {
+                self.copy_steps += steps_to_walk(json);
+            }
+            self.nodes.push(Box::new([]));
+            self.pending.push((id, Subschema { json, members, resolver, draft }));
+        }
+        if self.copy_steps > COPY_STEPS_MAX {
+            return Err(ContractFault::new("", "too costly: dynamic references reach subschemas in too many scopes"));
+        }
+        Ok(id)
+    }
+
+    /// The resources in the dynamic scope, outermost first. Entering one again changes no dynamic reference.
+    fn dynamic_scope(&mut self, resolver: &Resolver<'s>) -> Vec<String> {
+        let (mut scope, uris) = (Vec::new(), resolver.dynamic_scope());
+        if self.is_dynamic {
+            for uri in uris.iter().map(|uri| uri.as_str()).collect::<Vec<_>>().into_iter().rev() {
+                self.copy_steps += text_steps(uri) + scope.len() / 16;
+                if !scope.iter().any(|outer| outer == uri) {
+                    scope.push(uri.to_owned());
+                }
+            }
+        }
+        scope
+    }
+
+    fn child(&mut self, parent: &Subschema<'s>, json: &'s Json) -> Result<NodeId> {
+        let draft = parent.draft.detect(json);
+        let resolver = parent.resolver.in_subresource(draft.create_resource_ref(json));
+        let resolver = resolver.map_err(|error| self.fault(json, error.to_string()))?;
+        self.node(json, resolver, draft)
+    }
+
+    fn one(&mut self, parent: &Subschema<'s>, keyword: &str) -> Result<Option<NodeId>> {
+        parent.get(keyword).map(|json| self.child(parent, json)).transpose()
+    }
+
+    /// As [`one`](Self::one), but a value that is no schema is ignored.
+    fn one_if_schema(&mut self, parent: &Subschema<'s>, keyword: &str) -> Result<Option<NodeId>> {
+        let is_schema = parent.get(keyword).is_some_and(|json| json.is_object() || json.is_boolean());
+        if is_schema { self.one(parent, keyword) } else { Ok(None) }
+    }
+
+    fn list(&mut self, parent: &Subschema<'s>, keyword: &str) -> Result<Option<Vec<NodeId>>> {
+        let Some(json) = parent.get(keyword) else { return Ok(None) };
+        let items = json.as_array().ok_or_else(|| self.fault(json, "expected an array of schemas"))?;
+        items.iter().map(|item| self.child(parent, item)).collect::<Result<_>>().map(Some)
+    }
+
+    fn named(&mut self, parent: &Subschema<'s>, keyword: &str) -> Result<Vec<(&'s str, NodeId)>> {
+        let Some(json) = parent.get(keyword) else { return Ok(Vec::new()) };
+        let members = json.as_object().ok_or_else(|| self.fault(json, "expected an object of schemas"))?;
+        // The arrays in `dependencies` are assertions.
+        let schemas = members.iter().filter(|(_, member)| !(keyword == "dependencies" && member.is_array()));
+        schemas.map(|(name, member)| Ok((name.as_str(), self.child(parent, member)?))).collect()
+    }
+
+    fn keywords(&mut self, schema: &Subschema<'s>) -> Result<Vec<Keyword>> {
+        let mut keywords = Vec::new();
+        // Up to draft 7, `$ref` replaces its siblings.
+        let is_old = matches!(schema.draft, Draft::Draft4 | Draft::Draft6 | Draft::Draft7);
+        if !(is_old && schema.members.contains_key("$ref")) {
+            if schema.has_vocabulary(&Vocabulary::Validation) {
+                self.assertions(schema, &mut keywords)?;
+            }
+            if schema.has_vocabulary(&Vocabulary::Applicator) {
+                self.object_keywords(schema, &mut keywords)?;
+                self.array_keywords(schema, &mut keywords)?;
+                self.in_place_keywords(schema, &mut keywords)?;
+            }
+            if schema.has_vocabulary(&Vocabulary::Unevaluated) {
+                keywords.extend(self.one(schema, "unevaluatedProperties")?.map(Keyword::UnevaluatedProperties));
+                keywords.extend(self.one(schema, "unevaluatedItems")?.map(Keyword::UnevaluatedItems));
+            }
+        }
+        for keyword in ["$ref", "$recursiveRef", "$dynamicRef"] {
+            keywords.extend(self.reference(schema, keyword)?.map(Keyword::Ref));
+        }
+        Ok(keywords)
+    }
+
+    fn assertions(&mut self, schema: &Subschema<'s>, keywords: &mut Vec<Keyword>) -> Result<()> {
+        let selected = Assertions::select(schema.members, schema.draft);
+        if !selected.is_empty() {
+            let selected = Json::Object(selected);
+            let key = (schema.draft, selected.to_string());
+            if !self.assertions.contains_key(&key) {
+                let compiled = Assertions::compile(&selected, schema.draft, self.formats);
+                let compiled = compiled.map_err(|error| self.fault(schema.json, error.to_string()))?;
+                self.assertions.insert(key.clone(), Arc::new(compiled));
+            }
+            keywords.push(Keyword::Assertions(Arc::clone(&self.assertions[&key])));
+        }
+        if let Some(json) = schema.get("pattern") {
+            let source = json.as_str().ok_or_else(|| self.fault(json, "a pattern is a string"))?;
+            keywords.push(Keyword::Pattern(self.pattern(source, json)?));
+        }
+        if schema.get("uniqueItems") == Some(&Json::Bool(true)) {
+            keywords.push(Keyword::UniqueItems);
+        }
+        Ok(())
+    }
+
+    fn pattern(&mut self, source: &str, at: &Json) -> Result<Arc<SchemaPattern>> {
+        self.patterns.compile(source).map_err(|message| self.fault(at, message))
+    }
+
+    fn object_keywords(&mut self, schema: &Subschema<'s>, keywords: &mut Vec<Keyword>) -> Result<()> {
+        let named: BTreeMap<_, _> = owned(self.named(schema, "properties")?);
+        let is_tag = |property: &Json| {
+            property.get("const").is_some() || property["enum"].as_array().is_some_and(|options| options.len() == 1)
+        };
+        let tags = named.iter().filter(|(name, _)| is_tag(&schema.json["properties"][name.as_str()]));
+        let tags: Vec<_> = tags.map(|(name, node)| (name.clone(), *node)).collect();
+        if !tags.is_empty() {
+            keywords.insert(0, Keyword::Tags(tags));
+        }
+        let mut patterns = Vec::new();
+        for (source, node) in self.named(schema, "patternProperties")? {
+            patterns.push((self.pattern(source, &schema.json["patternProperties"][source])?, node));
+        }
+        let additional = self.one(schema, "additionalProperties")?;
+        if !named.is_empty() || !patterns.is_empty() || additional.is_some() {
+            keywords.push(Keyword::Properties(Box::new(Properties { named, patterns, additional })));
+        }
+        keywords.extend(self.one_if_schema(schema, "propertyNames")?.map(Keyword::PropertyNames));
+        Ok(())
+    }
+
+    fn array_keywords(&mut self, schema: &Subschema<'s>, keywords: &mut Vec<Keyword>) -> Result<()> {
+        if let Some(prefix) = self.list(schema, "prefixItems")? {
+            keywords.push(Keyword::Items { prefix, rest: self.one_if_schema(schema, "items")? });
+        } else if let Some(rest) = self.one_if_schema(schema, "items")? {
+            keywords.push(Keyword::Items { prefix: Vec::new(), rest: Some(rest) });
+        }
+        if schema.get("items").is_some_and(Json::is_array) {
+            let prefix = self.list(schema, "items")?.unwrap_or_default();
+            keywords.push(Keyword::Items { prefix, rest: self.one(schema, "additionalItems")? });
+        }
+        if let Some(contains) = self.one(schema, "contains")? {
+            let bound = |keyword, absent| schema.get(keyword).and_then(Json::as_f64).map_or(absent, |n| n as u64);
+            let (min, max) = (bound("minContains", 1), bound("maxContains", u64::MAX));
+            keywords.push(Keyword::Contains { schema: contains, min, max });
+        }
+        Ok(())
+    }
+
+    fn in_place_keywords(&mut self, schema: &Subschema<'s>, keywords: &mut Vec<Keyword>) -> Result<()> {
+        let non_empty = |named: Vec<_>| (!named.is_empty()).then(|| owned(named));
+        keywords.extend(non_empty(self.named(schema, "dependencies")?).map(Keyword::Dependencies));
+        keywords.extend(non_empty(self.named(schema, "dependentSchemas")?).map(Keyword::DependentSchemas));
+        keywords.extend(self.list(schema, "allOf")?.map(Keyword::AllOf));
+        keywords.extend(self.list(schema, "anyOf")?.map(Keyword::AnyOf));
+        keywords.extend(self.list(schema, "oneOf")?.map(Keyword::OneOf));
+        if let Some(not) = self.one(schema, "not")? {
+            keywords.push(Keyword::Not { schema: not, text: short(schema.json["not"].to_string()) });
+        }
+        // Alone, `if` matters only to `unevaluatedProperties` and `unevaluatedItems`.
+        if let Some(condition) = self.one_if_schema(schema, "if")? {
+            let then = self.one(schema, "then")?.unwrap_or(ANYTHING);
+            keywords.push(Keyword::If { condition, then, otherwise: self.one(schema, "else")?.unwrap_or(ANYTHING) });
+        }
+        Ok(())
+    }
+
+    fn reference(&mut self, schema: &Subschema<'s>, keyword: &str) -> Result<Option<NodeId>> {
+        let is_recursive = keyword == "$recursiveRef";
+        let Some(json) = schema.get(keyword).filter(|_| !is_recursive || schema.draft == Draft::Draft201909) else {
+            return Ok(None);
+        };
+        let resolved = match json.as_str().ok_or_else(|| self.fault(json, "a reference is a string"))? {
+            _ if is_recursive => schema.resolver.lookup_recursive_ref(),
+            "" => return Ok(None),
+            reference => schema.resolver.lookup(reference),
+        };
+        let (target, resolver, draft) =
+            resolved.map(Resolved::into_inner).map_err(|error| self.fault(json, error.to_string()))?;
+        if ptr::eq(target, schema.json) { Ok(None) } else { self.node(target, resolver, draft).map(Some) }
+    }
+
+    fn fault(&self, at: &Json, message: impl Into<String>) -> ContractFault {
+        ContractFault::new(&pointer_to(self.document, at).unwrap_or_default(), message)
+    }
+}
+
+fn owned<C: FromIterator<(String, NodeId)>>(named: Vec<(&str, NodeId)>) -> C {
+    named.into_iter().map(|(name, node)| (name.to_owned(), node)).collect()
+}
+
+fn has_dynamic_anchor(json: &Json) -> bool {
+    match json {
+        Json::Array(items) => items.iter().any(has_dynamic_anchor),
+        Json::Object(members) => members
+            .iter()
+            .any(|(name, member)| name == "$dynamicAnchor" || name == "$recursiveAnchor" || has_dynamic_anchor(member)),
+        _ => false,
+    }
+}
+
+/// The JSON pointer of a part of `json`.
+fn pointer_to(json: &Json, part: &Json) -> Option<String> {
+    match json {
+        _ if ptr::eq(json, part) => Some(String::new()),
+        Json::Array(items) => items
+            .iter()
+            .enumerate()
+            .find_map(|(index, item)| pointer_to(item, part).map(|rest| join("", index) + &rest)),
+        Json::Object(members) => {
+            members.iter().find_map(|(name, member)| pointer_to(member, part).map(|rest| join("", name) + &rest))
+        }
+        _ => None,
+    }
+}
