@@ -68,7 +68,14 @@ def peer_frames() -> Iterator[bytes]:
         yield field(1, field(4, body))
 
 
+def tapes() -> Iterator[bytes]:
+    """Pseudo-random choices for the generator of schemas and payloads."""
+    for seed in range(200):
+        yield hashlib.shake_128(bytes([seed])).digest(400 + seed % 2)
+
+
 TARGETS: dict[str, Callable[[], Iterator[bytes]]] = {
+    "contract": tapes,
     "document": documents,
     "expression": expressions,
     "token": tokens,
