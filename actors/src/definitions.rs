@@ -12,6 +12,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use orbit_proto::engine::{DefinitionName, DefinitionRecord};
 use orbit_proto::store::Precondition;
 use orbit_proto::store::precondition::Check;
+use orbit_raft::disk::block_in_place;
 use orbit_raft::{Environment, Group, Part};
 use semver::Version;
 use serde_json::json;
@@ -183,7 +184,7 @@ impl<E: Environment> Definitions<E> {
         if let Some(known) = self.cached(&record.hash) {
             return Ok(known);
         }
-        let definition = Definition::from_normal_form(&record.normal_form).map_err(of_storage)?;
+        let definition = block_in_place(|| Definition::from_normal_form(&record.normal_form)).map_err(of_storage)?;
         Ok(self.cache().insert(Arc::new(definition)))
     }
 

@@ -60,9 +60,13 @@ pub(crate) enum RpcError {
 /// Leader-only state, returned with a read index.
 #[derive(Debug, Default)]
 pub(crate) struct LeaderInfo {
-    /// The error with which the execution's actor crashed on the leader.
-    pub(crate) crashed: Option<String>,
+    /// The reason for which the execution is set aside. For [`ALL_EXECUTIONS`], a JSON array of the ids that are.
+    pub(crate) set_aside: Option<String>,
 }
+
+/// In a read index request, this stands for all executions of the shard. It is not a valid id, so a node before 0.8.0
+/// answers that nothing is set aside.
+pub(crate) const ALL_EXECUTIONS: &str = "";
 
 impl<E: Environment> PeerClient<E> {
     pub(crate) fn new(caller: Caller<E>, leader_timeout: Duration, health: ClusterHealth) -> Self {
@@ -135,7 +139,7 @@ impl<E: Environment> PeerClient<E> {
             Ok(answer::What::ReadIndex(answer)) => {
                 let applied = group.wait_for(|now| now.applied.is_some_and(|id| id.index >= answer.index));
                 match tokio::time::timeout_at(until, applied).await {
-                    Ok(Some(_)) => Ok(Some(LeaderInfo { crashed: answer.broken })),
+                    Ok(Some(_)) => Ok(Some(LeaderInfo { set_aside: answer.broken })),
                     _ => Err(of_read(&ReadError::NoQuorum)),
                 }
             }

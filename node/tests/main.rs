@@ -26,6 +26,7 @@ mod cli_worker;
 mod commands;
 mod compat;
 mod container;
+mod containment;
 mod contract;
 mod dev;
 mod dev_cluster;

@@ -54,3 +54,25 @@ pub fn is_active(failpoint: Failpoint) -> bool {
     };
     *CHOSEN.get_or_init(choose) == Some(failpoint)
 }
+
+/// A decision that every budget has missed. With `ORBIT_PLANT=poison`, computing the payload `"hang"`, `"abort"` or
+/// `"panic"` does just that. `"wait:PATH"` takes until that file exists.
+#[cfg(feature = "planted")]
+pub(crate) fn poison(payload: &crate::value::Payload) {
+    static IS_CHOSEN: std::sync::LazyLock<bool> =
+        std::sync::LazyLock::new(|| std::env::var("ORBIT_PLANT").is_ok_and(|name| name == "poison"));
+    let pause = || std::thread::park_timeout(std::time::Duration::from_millis(10));
+    match payload.as_str().trim_matches('"') {
+        _ if !*IS_CHOSEN => {}
+        "hang" => loop {
+            pause();
+        },
+        "abort" => std::process::abort(),
+        "panic" => panic!("a poisoned decision"),
+        text => {
+            while text.strip_prefix("wait:").is_some_and(|path| !std::path::Path::new(path).exists()) {
+                pause();
+            }
+        }
+    }
+}

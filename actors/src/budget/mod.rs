@@ -2,6 +2,7 @@
 //!
 //! - `background`: timers, messages, batch operations and retention
 //! - `bytes`: large requests and large commits
+//! - `decisions`: concurrent decisions of one workflow
 //! - `parsing`: large JSON in requests
 //! - `reads`: reads of stored state
 //!
@@ -15,11 +16,13 @@ use tokio::sync::{Semaphore, oneshot};
 
 mod background;
 mod bytes;
+mod decisions;
 mod parsing;
 mod reads;
 
 pub(crate) use background::BackgroundBudget;
 pub(crate) use bytes::ByteBudget;
+pub(crate) use decisions::DecisionBudget;
 pub use parsing::parse_within_budget;
 pub(crate) use reads::ReadBudget;
 
@@ -28,6 +31,7 @@ pub(crate) use reads::ReadBudget;
 pub(crate) struct Budgets {
     pub(crate) background: BackgroundBudget,
     pub(crate) bytes: ByteBudget,
+    pub(crate) decisions: DecisionBudget,
     pub(crate) reads: ReadBudget,
 }
 

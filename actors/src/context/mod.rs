@@ -1,9 +1,10 @@
-//! State that a shard actor shares with its execution actors. It is in memory only.
+//! State that a shard actor shares with its execution actors. None of it is replicated.
 //!
 //! - `timers`, `heartbeat_timeouts`: the next deadlines
 //! - `waiters`: callers that wait for an execution to change or end
 //! - `pending_outbox`: outbox slots with unsent messages
-//! - `crashed`: executions whose actor failed
+//! - `set_aside`: executions that take no requests
+//! - `crash_journal`: decisions in progress, to find one that kills the process
 
 use std::fmt;
 use std::sync::Arc;
@@ -26,17 +27,21 @@ use crate::random::RandomSource;
 use crate::settings::{Settings, millis};
 use crate::telemetry::Telemetry;
 use crate::telemetry::trace::ExportProgress;
-use crashed::CrashedExecutions;
 use heartbeat_timeouts::HeartbeatTimeouts;
 use pending_outbox::PendingOutbox;
+use set_aside::SetAside;
 use timers::Timers;
 use waiters::Waiters;
 
-mod crashed;
+mod crash_journal;
 mod heartbeat_timeouts;
 mod pending_outbox;
+mod set_aside;
 mod timers;
 mod waiters;
+
+pub(crate) use crash_journal::{CrashJournal, InputKinds};
+pub(crate) use set_aside::{Reason, SLOW_DECISION};
 
 /// The worker sessions of other nodes.
 pub(crate) trait RemoteSessions: Send + Sync {
@@ -53,6 +58,7 @@ pub(crate) struct Services<E: Environment> {
     pub(crate) health: ClusterHealth,
     pub(crate) formats: Formats,
     pub(crate) budgets: Arc<Budgets>,
+    pub(crate) journal: Arc<CrashJournal>,
 }
 
 /// State that a shard shares with its executions.
@@ -73,7 +79,9 @@ pub(crate) struct Context<E: Environment> {
     pub(crate) waiters: Waiters,
     /// Callers waiting for any change.
     pub(crate) changes: Waiters,
-    pub(crate) crashed: CrashedExecutions,
+    pub(crate) set_aside: SetAside,
+    /// Shared by all shards of the node.
+    pub(crate) journal: Arc<CrashJournal>,
     pub(crate) outbox: PendingOutbox,
     /// Notified when a batch operation is created.
     pub(crate) batches: Notify,
@@ -123,7 +131,8 @@ impl<E: Environment> Context<E> {
             heartbeats: HeartbeatTimeouts::default(),
             waiters: Waiters::default(),
             changes: Waiters::default(),
-            crashed: CrashedExecutions::default(),
+            set_aside: SetAside::default(),
+            journal: Arc::clone(&services.journal),
             outbox: PendingOutbox::default(),
             batches: Notify::new(),
             random: settings.dice,

@@ -185,6 +185,14 @@ impl Dispatcher {
         });
     }
 
+    /// Discards a queue's units in memory, so that its rows are read again.
+    pub(crate) fn reread(&self, shard: ShardId, queue: &Queue) {
+        self.with(|state| {
+            state.queues.open(queue);
+            state.window_of(queue, shard, window::Window::invalidate);
+        });
+    }
+
     /// Supplies a queue's oldest rows, on request or after an election. `more` is true if further rows follow.
     pub(crate) fn refilled(&self, shard: ShardId, queue: &Queue, rows: Vec<Ready>, more: bool) {
         self.with(|state| {

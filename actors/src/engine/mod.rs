@@ -145,6 +145,7 @@ impl<E: Environment> Engine<E> {
                 }
             }
             let _ = running.supervisor.stop_and_wait(None, Some(Duration::from_secs(5))).await;
+            running.router.local_shards().iter().take(1).for_each(|shard| shard.context.journal.close());
         }
         match self.0.node.lock().await.take() {
             Some(node) => node.shutdown().await,

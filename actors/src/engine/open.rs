@@ -11,7 +11,7 @@ use super::{Engine, Inner, Running};
 use crate::background;
 use crate::cluster::{Cluster, bootstrap, health_monitor};
 use crate::consistency::{Checker, Replicas};
-use crate::context::{Context, Services};
+use crate::context::{Context, CrashJournal, Services};
 use crate::definitions::Definitions;
 use crate::dispatch::{Dispatcher, DispatcherSettings};
 use crate::error::{Code, Error, Result};
@@ -35,7 +35,7 @@ impl<E: Environment> Engine<E> {
     /// # Errors
     /// The groups do not open, or there is no cluster.
     pub async fn open(node: RaftNode<E>, settings: Settings, create: Option<PeerAddress>) -> Result<Self> {
-        Self::open_traced(node, settings, create, None).await
+        Self::open_traced(node, settings, create, None, None).await
     }
 
     /// Like [`Engine::open`], and exports execution traces.
@@ -45,6 +45,7 @@ impl<E: Environment> Engine<E> {
         settings: Settings,
         create: Option<PeerAddress>,
         tracing: Option<Tracing>,
+        data_dir: Option<std::path::PathBuf>,
     ) -> Result<Self> {
         let telemetry = Arc::new(Telemetry::new(node.instruments().clone(), tracing));
         let (identity, stale) = (*node.identity(), node.stale());
@@ -54,7 +55,8 @@ impl<E: Environment> Engine<E> {
         let peers = PeerClient::new(node.caller(), settings.leader_timeout, health);
         let (clocks, formats) = (node.peer_clocks(), Formats::new());
         let groups = bootstrap::open(&node, &settings, &formats, create).await?;
-        let router = build_router(peers, groups, Arc::clone(&telemetry), &formats, &settings);
+        let journal = data_dir.as_deref().map(CrashJournal::open).unwrap_or_default();
+        let router = build_router(peers, groups, Arc::clone(&telemetry), journal, &formats, &settings);
         let spawned = Actor::spawn(None, Supervisor::<E>::default(), router.local_shards().to_vec()).await;
         let (supervisor, _) = spawned.map_err(|error| Error::new(Code::Internal, error.to_string()))?;
         let cluster = Cluster::new(Arc::clone(&router), settings.clone(), identity, formats);
@@ -85,6 +87,7 @@ fn build_router<E: Environment>(
     peers: PeerClient<E>,
     groups: bootstrap::Groups<E>,
     telemetry: Arc<Telemetry>,
+    journal: CrashJournal,
     formats: &Formats,
     settings: &Settings,
 ) -> Arc<Router<E>> {
@@ -103,6 +106,7 @@ fn build_router<E: Environment>(
         health: peers.health.clone(),
         formats: formats.clone(),
         budgets: Arc::default(),
+        journal: Arc::new(journal),
     };
     // Shard ids are `u16`.
     let count = groups.shards.len() as u16;

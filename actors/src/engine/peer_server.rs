@@ -18,6 +18,7 @@ use super::{Engine, Inner, Running};
 use crate::error::{Code, Error, Result};
 use crate::failure::{of_proposal, of_read, of_storage, shutting_down};
 use crate::peer;
+use crate::peer::ALL_EXECUTIONS;
 use crate::shard::Shard;
 
 /// Serves requests until the engine is dropped.
@@ -93,7 +94,11 @@ impl<E: Environment> Engine<E> {
 async fn read_index<E: Environment>(running: &Running<E>, question: ReadIndex) -> Result<ReadIndexAnswer> {
     let group = group(running, question.group)?;
     let log_id = group.read_index().map_err(|error| of_read(&error)).await?;
-    let broken = question.execution_id.and_then(|id| running.router.shard(&id).crash_message(&id));
+    let asked = question.execution_id.zip(shard_of_group(running, &group));
+    let broken = asked.and_then(|(id, shard)| match id.as_str() {
+        ALL_EXECUTIONS => serde_json::to_string(&shard.context.set_aside.ids()).ok(),
+        id => shard.context.set_aside.reason(id).map(|reason| reason.error().message),
+    });
     Ok(ReadIndexAnswer { index: log_id.index, broken })
 }
 

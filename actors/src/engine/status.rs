@@ -72,7 +72,7 @@ impl<E: Environment> Engine<E> {
 
     /// Executions stopped by an internal error, on the shards led here.
     pub fn broken_executions(&self) -> usize {
-        self.router().map_or(0, |router| router.local_shards().iter().map(|shard| shard.context.crashed.len()).sum())
+        self.router().map_or(0, |router| router.local_shards().iter().map(|shard| shard.context.set_aside.len()).sum())
     }
 
     /// Runs removed by retention since the node started.

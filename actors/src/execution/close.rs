@@ -38,15 +38,11 @@ pub(super) fn row(id: &str, run: u32, change: RowChange) -> Write {
 }
 
 impl<E: Environment> ExecutionActorState<E> {
-    /// Builds the parts of a commit batch; none if there is nothing to write.
-    ///
-    /// # Errors
-    /// The decisions must not be committed. Callers receive the error.
-    pub(super) fn close(&mut self, commit: &mut CommitBatch) -> Result<()> {
-        if let Some(error) = commit.error.take() {
-            return Err(error);
+    /// Builds the parts of a commit batch; none if there is nothing to write. A failure is stored in the batch.
+    pub(super) fn close(&mut self, commit: &mut CommitBatch) {
+        if commit.error.is_none() {
+            commit.error = self.close_run(commit).err();
         }
-        self.close_run(commit)
     }
 
     /// Builds a part from the current run's decisions so far.

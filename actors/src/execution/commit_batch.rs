@@ -58,6 +58,8 @@ pub(crate) struct CommitBatch {
     pub(crate) bytes: usize,
     /// It continues a decision that was split over commits.
     pub(crate) continues_decision: bool,
+    /// It holds one forced cancel or removal, and runs no rules.
+    pub(crate) ends_execution: bool,
     /// Write heartbeat details even without events.
     pub(crate) flush: bool,
     /// Set if the decisions must not be committed.

@@ -340,7 +340,7 @@ impl<E: Environment> ExecutionActorState<E> {
         commit.effects.active_delta += 1;
         // A workflow may continue forever without waiting, so further runs decide in their own commits.
         // If each run needs several commits, a queued interrupt gets its only chance here.
-        let stops_early = commit.runs_begun > 1 || (self.busy_commits > 0 && !self.waiting.is_empty());
+        let stops_early = commit.runs_begun > 1 || (self.busy_commits > 0 && !self.queue.is_empty());
         let begun = if stops_early { self.begin_only(commit, command) } else { self.command(commit, command) };
         if let Err(error) = begun {
             commit.error = Some(error);

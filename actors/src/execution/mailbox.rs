@@ -10,6 +10,7 @@ use workflow::event::Queue;
 use super::observe::request_span;
 use super::{Request, Response};
 use crate::budget::Share;
+use crate::context::InputKinds;
 use crate::dispatch::Slot;
 use crate::error::{Error, Result};
 use crate::storage::Ready;
@@ -46,6 +47,24 @@ impl Input {
     /// True for the requests that can stop an execution that never waits.
     pub(crate) fn is_interrupt(&self) -> bool {
         matches!(self, Self::Request(Request::Cancel { .. } | Request::Pause))
+    }
+
+    pub(crate) fn is_forced_cancel(&self) -> bool {
+        matches!(self, Self::Request(Request::Cancel { force: true, .. }))
+    }
+
+    /// Its kind in the crash journal.
+    pub(crate) fn kind(&self) -> InputKinds {
+        1 << match self {
+            Self::Request(Request::Start(_)) => 0,
+            Self::Request(Request::Complete { .. } | Request::Fail { .. }) => 1,
+            Self::Request(Request::Signal(_)) => 2,
+            Self::Request(Request::Messages(_)) => 3,
+            Self::Timer(_) | Self::HeartbeatTimeout(_) => 4,
+            Self::Proceed => 5,
+            Self::Offer(..) | Self::Request(Request::TaskHeartbeat { .. } | Request::Requeue { .. }) => 6,
+            Self::Request(_) | Self::Expire { .. } => 7,
+        }
     }
 
     /// True for new work, which is rejected under overload.
@@ -113,7 +132,7 @@ pub(crate) enum ShardMsg {
     Idle { id: Arc<str>, handled: u64, bytes: usize, eviction: Eviction },
     /// The dispatcher needs more rows of a queue.
     Refill(Queue),
-    /// Time to evict idle executions.
+    /// Time to evict idle executions and to look for slow decisions.
     Sweep,
 }
 

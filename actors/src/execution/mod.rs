@@ -9,7 +9,6 @@
 //! It decides only from applied state, so never while a commit is in flight. A failed commit discards its decisions and
 //! the resulting state.
 
-use std::collections::VecDeque;
 use std::marker::PhantomData;
 use std::sync::Arc;
 use std::time::Duration;
@@ -21,7 +20,7 @@ use ractor::{Actor, ActorProcessingErr, ActorRef};
 use tokio::time::Instant;
 use workflow::command::Cancel;
 
-use crate::context::Context;
+use crate::context::{Context, Reason};
 use crate::error::{Code, Error};
 use crate::failure::{not_leader, outcome_unknown};
 use commit_batch::CommitBatch;
@@ -34,17 +33,20 @@ mod commit_batch;
 mod decide;
 mod effects;
 mod inbox;
+mod isolation;
 mod load;
 mod loaded;
 mod mailbox;
 mod observe;
 pub(crate) mod outbox;
+mod queue;
 mod remove;
 pub(crate) mod request;
 mod signal;
 mod start;
 
 pub(crate) use mailbox::{Envelope, Eviction, Input, Permit, ShardMsg};
+pub(crate) use queue::InputQueue;
 pub(crate) use request::{FreeSlots, Request, Response};
 
 /// Heartbeat details are written with the next commit, or after this delay at the latest.
@@ -58,9 +60,9 @@ const RETRY_DELAY: Duration = Duration::from_secs(1);
 
 /// A message to an execution actor.
 #[derive(Debug)]
-#[allow(clippy::large_enum_variant)] // the large variant is the common one
 pub(crate) enum Msg {
-    Deliver(Envelope),
+    /// The shard has added an input to the queue.
+    Queued,
     /// The outcome of the in-flight commit.
     Committed(Result<Applied, ProposeError>),
     /// The in-flight commit has timed out, but may still be applied.
@@ -86,6 +88,9 @@ pub(crate) struct ExecutionArgs<E: Environment> {
     pub(crate) shard: ActorRef<ShardMsg>,
     pub(crate) term: Term,
     pub(crate) id: Arc<str>,
+    pub(crate) queue: Arc<InputQueue>,
+    /// Decisions are recorded in the crash journal until this time.
+    pub(crate) journal_until: Instant,
 }
 
 #[derive(Debug)]
@@ -97,7 +102,8 @@ pub(crate) struct ExecutionActorState<E: Environment> {
     pub(super) loaded: Option<LoadedRun>,
     /// Size of the heartbeat details received since they were last written.
     details_bytes: usize,
-    waiting: VecDeque<Envelope>,
+    queue: Arc<InputQueue>,
+    journal_until: Instant,
     in_flight: Option<CommitBatch>,
     /// The in-flight commit has outlasted the callers' timeout.
     overdue: bool,
@@ -112,7 +118,7 @@ pub(crate) struct ExecutionActorState<E: Environment> {
     continues_at: Option<Instant>,
     /// Waiting for the shard to become writable.
     blocked: bool,
-    /// Another node leads its shard.
+    /// Another node leads its shard, or the shard has abandoned it.
     resigned: bool,
 }
 
@@ -134,7 +140,7 @@ impl<E: Environment> Actor for ExecutionActor<E> {
         _: ActorRef<Msg>,
         args: ExecutionArgs<E>,
     ) -> Result<ExecutionActorState<E>, ActorProcessingErr> {
-        let ExecutionArgs { context, shard, term, id } = args;
+        let ExecutionArgs { context, shard, term, id, queue, journal_until } = args;
         Ok(ExecutionActorState {
             context,
             shard,
@@ -142,7 +148,8 @@ impl<E: Environment> Actor for ExecutionActor<E> {
             id,
             loaded: None,
             details_bytes: 0,
-            waiting: VecDeque::new(),
+            queue,
+            journal_until,
             in_flight: None,
             overdue: false,
             started: None,
@@ -169,7 +176,9 @@ impl<E: Environment> Actor for ExecutionActor<E> {
         }
         match msg {
             Msg::Resign => {}
-            Msg::Deliver(envelope) => state.waiting.push_back(envelope),
+            // An earlier commit batch has taken the input.
+            Msg::Queued if state.queue.is_empty() => return Ok(()),
+            Msg::Queued => {}
             Msg::Committed(outcome) => state.committed(outcome),
             Msg::CommitOverdue => state.report_overdue(),
             Msg::Flush if state.context.is_read_only() => drop(myself.send_after(FLUSH_DELAY, || Msg::Flush)),
@@ -178,44 +187,43 @@ impl<E: Environment> Actor for ExecutionActor<E> {
         if state.overdue {
             state.reject_waiting();
         }
-        // An input may have to load rows. The outcome of a commit never waits for the budget.
-        if state.in_flight.is_none() && !state.waiting.is_empty() {
-            let context = Arc::clone(&state.context);
-            context.budgets.reads.for_execution(|| state.process_queue(&myself)).await;
-        } else {
-            state.process_queue(&myself);
-        }
+        state.process_queue(&myself).await;
         Ok(())
     }
 }
 
 impl<E: Environment> ExecutionActorState<E> {
     /// Processes commit batches until one is in flight or the queue is empty.
-    fn process_queue(&mut self, myself: &ActorRef<Msg>) {
+    async fn process_queue(&mut self, myself: &ActorRef<Msg>) {
         while self.in_flight.is_none() {
             // The stored run may be in the middle of a split decision, which no command may overtake. A removal does
             // not wait, because it frees space on a read-only shard. A read error is reported with the input.
-            if self.waiting.front().is_some_and(|envelope| !envelope.input.is_removal()) {
-                let _ = self.load();
+            if self.loaded.is_none() && self.queue.starts_with(|input| !input.is_removal()) {
+                Arc::clone(&self.context).budgets.reads.for_execution(|| drop(self.load())).await;
             }
             if self.is_blocked() {
                 return;
             }
             let mut commit = CommitBatch { flush: self.flush == Flush::Due, ..CommitBatch::default() };
-            if !self.fill_batch(&mut commit) {
+            if self.queue.is_empty() && !commit.flush && !self.must_proceed() {
                 return self.report_idle(myself);
+            }
+            if !self.decide_batch(&mut commit).await {
+                self.resigned = true;
+                commit.send_responses(Some(&Reason::Abandoned.error()));
+                return myself.stop(None);
             }
             if commit.flush {
                 self.flush = Flush::No;
             }
-            match self.close(&mut commit) {
-                Ok(()) if commit.parts.is_empty() => self.finish(commit, None),
-                Ok(()) => {
+            match commit.error.take() {
+                None if commit.parts.is_empty() => self.finish(commit, None),
+                None => {
                     let parts = std::mem::take(&mut commit.parts);
                     self.propose(myself, parts, commit.commit_span());
                     self.in_flight = Some(commit);
                 }
-                Err(error) => self.discard(commit, &error),
+                Some(error) => self.discard(commit, &error),
             }
         }
     }
@@ -224,43 +232,32 @@ impl<E: Environment> ExecutionActorState<E> {
     /// it once it is writable.
     fn is_blocked(&mut self) -> bool {
         let was = self.blocked;
-        self.blocked = self.loaded.as_ref().is_some_and(|loaded| loaded.unfinished) && self.context.is_read_only();
+        self.blocked = self.must_proceed() && self.context.is_read_only();
         if self.blocked && !was {
             self.retry_later(vec![Input::Proceed]);
         }
         self.blocked
     }
 
-    /// Handles queued inputs. Returns false if there is nothing to do.
-    fn fill_batch(&mut self, commit: &mut CommitBatch) -> bool {
-        if self.loaded.as_ref().is_some_and(|loaded| loaded.unfinished) {
+    /// Continues a split decision, or handles queued inputs.
+    fn fill_batch(&mut self, commit: &mut CommitBatch) {
+        if self.must_proceed() {
             commit.continues_decision = true;
             let interrupt = self.take_interrupt(commit);
             self.reject_starved();
-            self.proceed(commit, interrupt);
-            return true;
+            return self.proceed(commit, interrupt);
         }
         self.busy_commits = 0;
-        while !commit.is_full() {
-            let Some(envelope) = self.waiting.pop_front() else { break };
-            let alone = envelope.input.is_removal();
-            if alone && (commit.inputs > 0 || commit.flush) {
-                self.waiting.push_front(envelope);
-                break;
-            }
+        // A forced cancel and a removal get their own batch. A split decision must finish before the next input.
+        while !commit.is_full()
+            && !self.must_proceed()
+            && let Some(envelope) = self.queue.pop_if(|input| !input.is_removal() && !input.is_forced_cancel())
+        {
             commit.inputs += 1;
             commit.permits.extend(envelope.permit);
             self.decide_span(envelope.span, commit)
                 .in_scope(|| self.handle_input(envelope.input, envelope.reply, commit));
-            if alone {
-                break;
-            }
-            // A split decision must finish before the next input.
-            if self.loaded.as_ref().is_some_and(|loaded| loaded.unfinished) {
-                break;
-            }
         }
-        commit.inputs > 0 || commit.flush
     }
 
     /// Rejects queued requests that an execution that never waits would otherwise starve.
@@ -269,11 +266,7 @@ impl<E: Environment> ExecutionActorState<E> {
         if self.busy_commits < BUSY_COMMITS_MAX {
             return;
         }
-        let (kept, away): (VecDeque<_>, _) = std::mem::take(&mut self.waiting)
-            .into_iter()
-            .partition(|envelope| envelope.input.is_interrupt() || envelope.input.for_retry().is_some());
-        self.waiting = kept;
-        for envelope in away {
+        for envelope in self.queue.take_all(|input| !input.is_interrupt() && input.for_retry().is_none()) {
             let deletes = envelope.input.is_removal();
             self.handled += 1;
             envelope.reject(match deletes {
@@ -290,9 +283,9 @@ impl<E: Environment> ExecutionActorState<E> {
     /// inputs that reach a workflow that never waits.
     fn take_interrupt(&mut self, commit: &mut CommitBatch) -> Option<Interrupt> {
         let loaded = self.loaded.as_ref().filter(|loaded| loaded.begun)?;
-        let Some(at) = self.waiting.iter().position(|envelope| envelope.input.is_interrupt()) else {
+        let Some(envelope) = self.queue.take_first(Input::is_interrupt) else {
             // The message stays queued and has no effect when it is handled.
-            return self.waiting.iter().find_map(|envelope| match &envelope.input {
+            return self.queue.find_map(|input| match input {
                 Input::Request(Request::Messages(batch)) => batch
                     .messages
                     .iter()
@@ -301,7 +294,6 @@ impl<E: Environment> ExecutionActorState<E> {
                 _ => None,
             });
         };
-        let envelope = self.waiting.remove(at)?;
         commit.inputs += 1;
         commit.permits.extend(envelope.permit);
         commit.respond(envelope.reply, Ok(Response::Done));
@@ -356,21 +348,16 @@ impl<E: Environment> ExecutionActorState<E> {
 
     /// Rejects queued requests while a commit is overdue. Internal inputs stay queued.
     fn reject_waiting(&mut self) {
-        let waiting = std::mem::take(&mut self.waiting).into_iter();
-        let (kept, away): (VecDeque<_>, VecDeque<_>) =
-            waiting.partition(|envelope| envelope.input.for_retry().is_some());
-        self.waiting = kept;
+        let away = self.queue.take_all(|input| input.for_retry().is_none());
         self.handled += away.len() as u64;
         away.into_iter().for_each(|envelope| envelope.reject(not_leader()));
     }
 
-    /// Handles a message after leadership was lost. Undecided inputs get `NO_LEADER`, not `OUTCOME_UNKNOWN`. An
-    /// in-flight commit reports its outcome, and the next leader recovers its effects from storage. Returns true once
-    /// the actor can stop.
+    /// Handles a message after leadership was lost. The shard has emptied the queue. An in-flight commit reports its
+    /// outcome, and the next leader recovers its effects from storage. Returns true once the actor can stop.
     fn resign(&mut self, msg: Msg) -> bool {
         self.resigned = true;
         match msg {
-            Msg::Deliver(envelope) => envelope.reject(not_leader()),
             Msg::Committed(outcome) => {
                 let failed = crate::failure::of_commit(&self.id, outcome);
                 if let Some(mut commit) = self.in_flight.take() {
@@ -378,12 +365,11 @@ impl<E: Environment> ExecutionActorState<E> {
                 }
             }
             Msg::CommitOverdue => self.report_overdue(),
-            Msg::Flush | Msg::Resign => {}
+            Msg::Queued | Msg::Flush | Msg::Resign => {}
         }
         if self.overdue {
             self.in_flight = None;
         }
-        self.waiting.drain(..).for_each(|envelope| envelope.reject(not_leader()));
         self.in_flight.is_none()
     }
 
@@ -413,7 +399,7 @@ impl<E: Environment> ExecutionActorState<E> {
             self.continues_at = Some(now + RETRY_DELAY);
             commit.retries.push(Input::Proceed);
         }
-        for envelope in self.waiting.drain(..) {
+        for envelope in self.queue.take_all(|_| true) {
             self.handled += 1;
             commit.retries.extend(envelope.input.for_retry().filter(|input| !matches!(input, Input::Proceed)));
             envelope.reject(error.clone());
@@ -425,6 +411,9 @@ impl<E: Environment> ExecutionActorState<E> {
         match failed {
             None => self.do_effects(std::mem::take(&mut commit.effects)),
             Some(_) => self.retry_later(std::mem::take(&mut commit.retries)),
+        }
+        if commit.ends_execution && failed.is_none() {
+            self.release_if_ended();
         }
         commit.send_responses(failed);
         self.handled += commit.inputs as u64;

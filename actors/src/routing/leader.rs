@@ -3,8 +3,6 @@
 use std::sync::Arc;
 
 use opentelemetry::TraceId;
-use orbit_proto::engine::StartChild;
-use orbit_proto::engine::message::Body;
 use orbit_proto::node;
 use orbit_raft::Environment;
 use tokio::time::Instant;
@@ -82,7 +80,7 @@ impl<E: Environment> ShardClient<E> {
 
     /// Waits until this node has the definitions of the children that the messages start, if they are deployed.
     pub(super) async fn await_child_definitions(&self, batch: &MessageBatch) -> Result<()> {
-        for start in child_starts(batch) {
+        for start in batch.child_starts() {
             if self.router.definitions.local(&start.workflow, &start.version)?.is_none() {
                 return self.router.definitions.catch_up().await;
             }
@@ -93,16 +91,9 @@ impl<E: Environment> ShardClient<E> {
     /// The trace of the parent, if the batch starts a child. A failed lookup only detaches the child's trace.
     async fn parent_trace(&self, batch: &MessageBatch) -> Option<TraceId> {
         self.local.context.telemetry.tracing.as_ref()?;
-        let parent = child_starts(batch).find_map(|start| start.parent.as_ref())?;
+        let parent = batch.child_starts().find_map(|start| start.parent.as_ref())?;
         self.router.shard(&parent.execution_id).trace_of_parent(parent).await
     }
-}
-
-fn child_starts(batch: &MessageBatch) -> impl Iterator<Item = &StartChild> {
-    batch.messages.iter().filter_map(|(_, message)| match &message.body {
-        Some(Body::Start(start)) => Some(start),
-        _ => None,
-    })
 }
 
 /// True if the response may have been produced without a commit.

@@ -1,13 +1,16 @@
 //! Reads that span all shards.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use orbit_raft::{Environment, Group};
 
 use super::Router;
 use crate::api::{ExecutionPage, ListExecutions, Summary};
-use crate::error::Result;
+use crate::error::{Code, Result};
+use crate::peer::ALL_EXECUTIONS;
 use crate::storage::read;
+use crate::storage::search_index::ListPosition;
 
 impl<E: Environment> Router<E> {
     /// A page of executions, newest first. With `workflows`, it covers only those.
@@ -16,22 +19,68 @@ impl<E: Environment> Router<E> {
         filter: &ListExecutions,
         workflows: Option<&[String]>,
     ) -> Result<ExecutionPage> {
-        self.catch_up().await?;
+        let set_aside = self.catch_up_with_set_aside().await?;
         let as_of_ms = self.groups().map(Group::now_ms).min().unwrap_or(0);
-        let summarize = |id: &str| {
-            let stored = read::load(self.shard(id).group(), id, None, None)?;
-            // Lists are ordered by the creation of the first run.
-            Ok(Summary { created_at_ms: stored.state.head.first_created_at_ms, ..read::summary(id, &stored)? })
+        let page = || {
+            let unindexed = self.unindexed_matches(&set_aside, filter, workflows)?;
+            read::page(self.groups(), filter, workflows, unindexed, |id| Ok(self.summary(id, &set_aside)?.0))
         };
-        let (executions, next_cursor) =
-            self.budgets.reads.for_client(|| read::page(self.groups(), filter, workflows, summarize)).await?;
+        let (executions, next_cursor) = self.budgets.reads.for_client(page).await?;
         Ok(ExecutionPage { executions, next_cursor, as_of_ms })
     }
 
     /// The number of matching executions, and true if that is only a lower bound.
-    pub(crate) async fn count(&self, filter: &ListExecutions, workflows: Option<&[String]>) -> Result<(u64, bool)> {
-        self.catch_up().await?;
-        self.budgets.reads.for_client(|| read::count(self.groups(), filter, workflows)).await
+    pub(crate) async fn count(
+        self: &Arc<Self>,
+        filter: &ListExecutions,
+        workflows: Option<&[String]>,
+    ) -> Result<(u64, bool)> {
+        let set_aside = self.catch_up_with_set_aside().await?;
+        let count = || {
+            let (count, at_least) = read::count(self.groups(), filter, workflows)?;
+            Ok((count + self.unindexed_matches(&set_aside, filter, workflows)?.len() as u64, at_least))
+        };
+        self.budgets.reads.for_client(count).await
+    }
+
+    /// A list entry, and true if it needs attention only because it is set aside.
+    fn summary(self: &Arc<Self>, id: &str, set_aside: &BTreeSet<Arc<str>>) -> Result<(Summary, bool)> {
+        let stored = read::load(self.shard(id).group(), id, None, None)?;
+        // Lists are ordered by the creation of the first run.
+        let mut summary =
+            Summary { created_at_ms: stored.state.head.first_created_at_ms, ..read::summary(id, &stored)? };
+        let is_raised = summary.attention == 0 && set_aside.contains(id) && !stored.state.is_over();
+        summary.attention += u64::from(is_raised);
+        Ok((summary, is_raised))
+    }
+
+    /// The matches of an `attention` filter that the search index lacks, because only their leader knows about them.
+    fn unindexed_matches(
+        self: &Arc<Self>,
+        set_aside: &BTreeSet<Arc<str>>,
+        filter: &ListExecutions,
+        workflows: Option<&[String]>,
+    ) -> Result<Vec<ListPosition>> {
+        let mut matches = Vec::new();
+        for id in set_aside.iter().filter(|_| filter.attention) {
+            match self.summary(id, set_aside) {
+                Ok((summary, true)) if read::matches(filter, workflows, &summary) => {
+                    matches.push(ListPosition::new(summary.created_at_ms, id));
+                }
+                // Its start may never have been committed.
+                Err(error) if error.code != Code::NotFound => return Err(error),
+                _ => {}
+            }
+        }
+        Ok(matches)
+    }
+
+    /// Like [`Self::catch_up`], and returns the executions that the leaders have set aside.
+    async fn catch_up_with_set_aside(&self) -> Result<BTreeSet<Arc<str>>> {
+        let leaders = self.groups().map(|group| self.peers.read_index(group, Some(ALL_EXECUTIONS)));
+        let remote = futures::future::try_join_all(leaders).await?.into_iter().filter_map(|leader| leader.set_aside);
+        let remote = remote.flat_map(|json| serde_json::from_str::<Vec<Arc<str>>>(&json).unwrap_or_default());
+        Ok(remote.chain(self.replicas.iter().flat_map(|shard| shard.context.set_aside.ids())).collect())
     }
 
     /// Waits until the local replicas have applied every acknowledged write.

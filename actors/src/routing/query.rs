@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use orbit_proto::engine::RunRecord;
+use orbit_raft::disk::block_in_place;
 use orbit_raft::{Environment, Group};
 use workflow::command::{Run, declared};
 use workflow::decide::BlockScope;
@@ -50,7 +51,7 @@ fn evaluate<E: Environment>(shard: &Shard<E>, id: &Arc<str>, query: &str) -> Res
         let message = format!("the workflow declares no query {query:?}; it has: {declared}");
         return Err(Error::new(Code::UnknownQuery, message));
     };
-    let value = BlockScope::root(run.facts(shard.context.group.now_ms())).query(expression);
+    let value = block_in_place(|| BlockScope::root(run.facts(shard.context.group.now_ms())).query(expression));
     // To the expression, an unreadable row looks like a missing one.
     if let Some(failure) = rows.failure() {
         return Err(of_storage(failure));

@@ -67,16 +67,12 @@ impl<E: Environment> ShardClient<E> {
         let mut stored = read::load_for_show(self.group(), id, run)?;
         stored.definition = self.router.definitions.by_hash(&stored.record.definition_hash)?;
         let mut state = read::show(id, &stored, || read::units_total(self.group(), id, stored.run))?;
-        let crash = leader.crashed.or_else(|| self.crash_message(id));
-        if let Some(message) = crash.filter(|_| !stored.state.is_over()) {
+        let local = || self.local.context.set_aside.reason(id).map(|reason| reason.error().message);
+        if let Some(message) = leader.set_aside.or_else(local).filter(|_| !stored.state.is_over()) {
+            state.summary.attention = state.summary.attention.max(1);
             state.internal_error = Some(ErrorSummary { code: Code::Internal.as_str().to_owned(), message });
         }
         Ok(state)
-    }
-
-    /// The error with which an execution's actor crashed on this node.
-    pub(crate) fn crash_message(&self, id: &str) -> Option<String> {
-        self.local.context.crashed.message(id)
     }
 
     pub(crate) async fn units(&self, id: &str, run: Option<u32>, page: Page<'_>) -> Result<UnitPage> {

@@ -11,14 +11,16 @@ use orbit_raft::{Environment, Leadership, Term};
 use ractor::{Actor, ActorProcessingErr, ActorRef, SupervisionEvent};
 use tokio::sync::watch;
 use tokio::task::JoinHandle;
+use tokio::time::Instant;
 use workflow::event::Queue;
 
-use crate::context::Context;
+use crate::context::{Context, Reason};
 use crate::error::{Code, Error};
-use crate::execution::{Envelope, Eviction, ExecutionActor, ExecutionArgs, Input, Msg, ShardMsg};
+use crate::execution::{Envelope, Eviction, ExecutionActor, ExecutionArgs, InputQueue, ShardMsg};
 use crate::failure::not_leader;
 use residents::Residents;
 
+mod containment;
 mod handle;
 mod read_only;
 mod recovery;
@@ -33,6 +35,9 @@ pub(crate) use replica::Shard;
 const SWEEP_INTERVAL: Duration = Duration::from_secs(1);
 /// Time that a new leader waits for missing definitions.
 const CATCH_UP_TIMEOUT: Duration = Duration::from_millis(300);
+/// A new leader records its decisions in the crash journal for this long. It then repeats the inputs that may have killed
+/// the last leader.
+const JOURNAL_TIME: Duration = Duration::from_secs(60);
 /// Queued inputs per execution, beyond which new work is rejected.
 const WAITING_MAX: u64 = 1_000;
 
@@ -67,6 +72,7 @@ pub(crate) struct ShardState<E: Environment> {
 #[derive(Debug)]
 struct LeaderState {
     term: Term,
+    since: Instant,
     residents: Residents,
     timers: JoinHandle<()>,
 }
@@ -130,7 +136,10 @@ impl<E: Environment> Actor for ShardActor<E> {
             ShardMsg::Leadership(_) => state.resign(),
             ShardMsg::Idle { id, handled, bytes, eviction } => state.mark_idle(&id, handled, bytes, eviction),
             ShardMsg::Refill(queue) => state.refill(&queue),
-            ShardMsg::Sweep => state.sweep(),
+            ShardMsg::Sweep => {
+                state.sweep();
+                state.watch_decisions(&myself).await?;
+            }
         }
         state.context.set_resident(state.leading.as_ref().map_or(0, |leading| leading.residents.len()));
         Ok(())
@@ -184,12 +193,10 @@ impl<E: Environment> ShardState<E> {
             },
             false => (id, envelope),
         };
-        if let Some(message) = self.context.crashed.message(&id) {
-            if let Input::Offer(ready, _) = &envelope.input {
-                // Others get the slot; this task is not offered again while it waits in memory.
-                self.context.dispatcher.withdraw(self.context.shard, &ready.queue, &ready.order, &ready.unit);
-            }
-            envelope.reject(Error::new(Code::Internal, message));
+        if let Some(reason) = self.context.set_aside.reason(&id)
+            && !containment::admits(&reason, &envelope.input)
+        {
+            containment::reject(&self.context, &reason, envelope);
             return Ok(());
         }
         if envelope.input.may_be_shed() && leading.residents.waiting(&id) >= WAITING_MAX {
@@ -198,16 +205,19 @@ impl<E: Environment> ShardState<E> {
             return Ok(());
         }
         if !leading.residents.contains(&id) {
+            let queue = Arc::new(InputQueue::default());
             let args = ExecutionArgs {
                 context: Arc::clone(&self.context),
                 shard: myself.clone(),
                 term: leading.term,
                 id: Arc::clone(&id),
+                queue: Arc::clone(&queue),
+                journal_until: leading.since + JOURNAL_TIME,
             };
             let (actor, _) = Actor::spawn_linked(None, ExecutionActor::<E>::default(), args, myself.get_cell()).await?;
-            leading.residents.insert(Arc::clone(&id), actor);
+            leading.residents.insert(Arc::clone(&id), actor, queue);
         }
-        leading.residents.send(&id, Msg::Deliver(envelope));
+        leading.residents.send(&id, envelope);
         Ok(())
     }
 
@@ -217,9 +227,10 @@ impl<E: Environment> ShardState<E> {
         }
         self.resign();
         let timers = tokio::spawn(timer_loop::run(Arc::clone(&self.context), myself.clone()));
-        self.leading = Some(LeaderState { term, residents: Residents::default(), timers });
+        self.leading = Some(LeaderState { term, since: Instant::now(), residents: Residents::default(), timers });
         tracing::info!(shard = self.context.shard, %term, "this node leads the shard");
         self.context.telemetry.metrics.count_leader_changes(self.context.shard, 1);
+        containment::restore_culprits(&self.context);
         self.recover(myself);
         self.leads.send_replace(true);
     }
@@ -237,7 +248,7 @@ impl<E: Environment> ShardState<E> {
         leading.residents.resign();
         self.context.dispatcher.resign(self.context.shard);
         self.context.heartbeats.clear();
-        self.context.crashed.clear();
+        self.context.set_aside.clear();
         // The next leader counts them, so a sum over all nodes includes none twice.
         self.context.set_active(0);
         self.context.waiters.wake_all();
@@ -271,6 +282,6 @@ impl<E: Environment> ShardState<E> {
         let Some(leading) = self.leading.as_mut() else { return };
         let Some(id) = leading.residents.remove_failed(actor) else { return };
         tracing::error!(execution = %id, error, "INTERNAL: an execution crashed and was stopped");
-        self.context.crashed.insert(id, error.to_owned());
+        self.context.set_aside.insert(id, Reason::Panicked(error.to_owned()));
     }
 }

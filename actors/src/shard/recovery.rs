@@ -71,20 +71,30 @@ fn should_stop<E: Environment>(context: &Context<E>, token: &Token, unit: &str) 
     rows.failure().map_or(Ok(stop), |error| Err(of_storage(error)))
 }
 
-/// Reads the oldest tasks of a queue for the dispatcher.
+/// Reads the oldest tasks of a queue for the dispatcher, except those of executions that are set aside.
 pub(crate) fn refill<E: Environment>(context: &Context<E>, queue: &Queue) -> Result<()> {
-    let range = table::ready_in(queue);
-    let rows = context.group.read(|reader| reader.range(&range, WINDOW + 1)).map_err(of_storage)?;
-    let more = rows.len() > WINDOW;
-    let mut window = Vec::with_capacity(rows.len());
-    for (key, value) in rows.into_iter().take(WINDOW) {
-        let row: ReadyRow = table::decode("queues", &value).map_err(of_storage)?;
-        let parts = table::ready_parts(&key);
-        let (queue, order, unit) = parts.ok_or_else(|| of_storage("a queue key is corrupt"))?;
-        window.push(Ready { queue, order, unit, attempt: row.attempt });
-    }
+    let set_aside = context.set_aside.ids();
+    let (mut window, mut failure) = (Vec::new(), None);
+    let visit = |key: &[u8], value: &[u8]| {
+        match ready_task(key, value) {
+            Ok(ready) if set_aside.binary_search(&ready.unit.execution_id).is_ok() => {}
+            Ok(ready) => window.push(ready),
+            Err(error) => failure = Some(error),
+        }
+        if window.len() > WINDOW || failure.is_some() { ControlFlow::Break(()) } else { ControlFlow::Continue(()) }
+    };
+    context.group.read(|reader| reader.scan(&table::ready_in(queue), visit)).map_err(of_storage)?;
+    failure.map_or(Ok(()), Err)?;
+    let more = window.len() > WINDOW;
+    window.truncate(WINDOW);
     context.dispatcher.refilled(context.shard, queue, window, more);
     Ok(())
+}
+
+fn ready_task(key: &[u8], value: &[u8]) -> Result<Ready> {
+    let row: ReadyRow = table::decode("queues", value).map_err(of_storage)?;
+    let (queue, order, unit) = table::ready_parts(key).ok_or_else(|| of_storage("a queue key is corrupt"))?;
+    Ok(Ready { queue, order, unit, attempt: row.attempt })
 }
 
 fn resume_unfinished<E: Environment>(context: &Context<E>, shard: &ActorRef<ShardMsg>) -> Result<()> {

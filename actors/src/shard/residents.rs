@@ -6,12 +6,14 @@
 //!     └────────input────────┘
 //! ```
 
-use std::collections::{BTreeMap, HashMap};
+use std::collections::{BTreeMap, HashMap, VecDeque};
 use std::sync::Arc;
+use std::time::Duration;
 
 use ractor::{ActorId, ActorRef};
 
-use crate::execution::{Eviction, Msg};
+use crate::execution::{Envelope, Eviction, Input, InputQueue, Msg};
+use crate::failure::not_leader;
 
 /// Sweeps before an idle execution is evicted.
 const IDLE_SWEEPS: u64 = 5;
@@ -19,6 +21,7 @@ const IDLE_SWEEPS: u64 = 5;
 #[derive(Debug)]
 struct Resident {
     actor: ActorRef<Msg>,
+    queue: Arc<InputQueue>,
     sent: u64,
     handled: u64,
     bytes: usize,
@@ -46,9 +49,9 @@ impl Residents {
         self.by_id.len()
     }
 
-    pub(crate) fn insert(&mut self, id: Arc<str>, actor: ActorRef<Msg>) {
+    pub(crate) fn insert(&mut self, id: Arc<str>, actor: ActorRef<Msg>, queue: Arc<InputQueue>) {
         self.ids.insert(actor.get_id(), Arc::clone(&id));
-        self.by_id.insert(id, Resident { actor, sent: 0, handled: 0, bytes: 0, idle_key: None });
+        self.by_id.insert(id, Resident { actor, queue, sent: 0, handled: 0, bytes: 0, idle_key: None });
     }
 
     /// The number of unhandled inputs of an execution.
@@ -56,7 +59,7 @@ impl Residents {
         self.by_id.get(id).map_or(0, |awake| awake.sent - awake.handled)
     }
 
-    pub(crate) fn send(&mut self, id: &str, msg: Msg) {
+    pub(crate) fn send(&mut self, id: &str, envelope: Envelope) {
         let Some(awake) = self.by_id.get_mut(id) else { return };
         awake.sent += 1;
         if let Some(place) = awake.idle_key.take() {
@@ -64,7 +67,31 @@ impl Residents {
         }
         // An actor is removed here before it stops, unless it crashed. Then the reply is dropped, and the caller gets
         // `OUTCOME_UNKNOWN`.
-        let _ = awake.actor.cast(msg);
+        awake.queue.push(envelope);
+        let _ = awake.actor.cast(Msg::Queued);
+    }
+
+    /// Takes inputs out of an execution's queue.
+    pub(crate) fn take_back(&mut self, id: &str, wanted: impl Fn(&Input) -> bool) -> VecDeque<Envelope> {
+        let Some(awake) = self.by_id.get_mut(id) else { return VecDeque::new() };
+        let taken = awake.queue.take_all(wanted);
+        awake.sent -= taken.len() as u64;
+        taken
+    }
+
+    pub(crate) fn has_decided_for(&self, id: &str, time: Duration) -> bool {
+        self.by_id.get(id).is_some_and(|awake| awake.queue.has_decided_for(time))
+    }
+
+    /// The executions whose current decision began at least `time` ago, ordered by id.
+    pub(crate) fn deciding_for(&self, time: Duration) -> BTreeMap<Arc<str>, Arc<InputQueue>> {
+        let slow = self.by_id.iter().filter(|(_, awake)| awake.queue.has_decided_for(time));
+        slow.map(|(id, awake)| (Arc::clone(id), Arc::clone(&awake.queue))).collect()
+    }
+
+    /// Forgets an abandoned actor. It stops by itself if its decision ever ends.
+    pub(crate) fn forget(&mut self, id: &str) {
+        self.remove(id);
     }
 
     /// An execution says that nothing waits. It may be wrong by now.
@@ -130,9 +157,10 @@ impl Residents {
         Some(id)
     }
 
-    /// Tells all executions to stop after leadership was lost.
+    /// Tells all executions to stop after leadership was lost. Undecided inputs get `NO_LEADER`.
     pub(crate) fn resign(&mut self) {
         for awake in std::mem::take(self).by_id.into_values() {
+            awake.queue.take_all(|_| true).into_iter().for_each(|envelope| envelope.reject(not_leader()));
             // The actor may have stopped.
             let _ = awake.actor.cast(Msg::Resign);
         }

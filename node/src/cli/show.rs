@@ -138,7 +138,9 @@ fn print(output: &mut Output, state: State) {
     if !state.waiting_for.is_empty() {
         output.line(format_args!("waits for {}", state.waiting_for.join(", ")));
     }
-    if state.attention > 0 {
+    if let Some(ErrorSummary { message, .. }) = &state.internal_error {
+        output.line(format_args!("attention {message}"));
+    } else if state.attention > 0 {
         let (wait, them) = if state.attention == 1 { ("waits", "it") } else { ("wait", "them") };
         let units = super::counted(state.attention as usize, "unit");
         let moves = format!("`orbit redrive {}` moves {them}", state.execution_id);

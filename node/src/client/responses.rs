@@ -92,6 +92,8 @@ pub(crate) struct State {
     #[serde(default)]
     pub(crate) error: Option<ErrorSummary>,
     #[serde(default)]
+    pub(crate) internal_error: Option<ErrorSummary>,
+    #[serde(default)]
     pub(crate) input: Option<Box<RawValue>>,
     #[serde(default)]
     pub(crate) output: Option<Box<RawValue>>,

@@ -235,7 +235,14 @@ impl Server {
         }
         let address = PeerAddress(addresses::advertised(config, open.addresses.peer)?);
         let create = (mode != StartMode::Member).then(|| address.clone());
-        let engine = Engine::open_traced(node, settings(config, address, with.cache_bytes), create, tracing).await?;
+        let engine = Engine::open_traced(
+            node,
+            settings(config, address, with.cache_bytes),
+            create,
+            tracing,
+            Some(config.data_dir.clone()),
+        )
+        .await?;
         open.peer_switch.set(peer_router);
         let built_in = Worker::start(engine.clone(), identity.incarnation, http_task(config))?;
         let (standing, heard) = watch::channel(Lifecycle::Started);

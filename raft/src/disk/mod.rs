@@ -35,6 +35,8 @@ use bytes::Bytes;
 use futures::future::BoxFuture;
 
 pub use batch::{Batch, KeyRange, Op};
+#[doc(hidden)]
+pub use blocking::block_in_place;
 pub use error::Error;
 pub use fatal::{EXIT_STORAGE, FatalHook, end_process};
 pub use memory::{MemoryDisk, MemoryFrozen, MemoryHeld};

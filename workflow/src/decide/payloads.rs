@@ -28,6 +28,8 @@ impl Walk<'_> {
     /// A template's value as a payload.
     pub(super) fn payload(&self, template: &Template, scope: &StepScope<'_>) -> Result<Payload, TaskError> {
         let mut payload = bounded(&self.value(template, scope)?)?;
+        #[cfg(feature = "planted")]
+        crate::failpoint::poison(&payload);
         let expressions = template.expressions().map(|(_, expression)| expression);
         self.restore_digits(slice::from_mut(&mut payload), expressions, scope)?;
         Ok(payload)

@@ -11,7 +11,8 @@
 
 mod outgoing;
 
-use orbit_proto::engine::Message;
+use orbit_proto::engine::message::Body;
+use orbit_proto::engine::{Message, StartChild};
 
 use crate::id::ShardId;
 use crate::storage::table::MessageNumber;
@@ -28,4 +29,13 @@ pub(crate) struct MessageBatch {
     pub(crate) messages: Vec<(MessageNumber, Message)>,
     /// The trace that a child started by this batch joins. The receiving node looks it up.
     pub(crate) parent_trace: Option<opentelemetry::TraceId>,
+}
+
+impl MessageBatch {
+    pub(crate) fn child_starts(&self) -> impl Iterator<Item = &StartChild> {
+        self.messages.iter().filter_map(|(_, message)| match &message.body {
+            Some(Body::Start(start)) => Some(start),
+            _ => None,
+        })
+    }
 }

@@ -80,15 +80,17 @@ fn find<E: Environment>(
     Ok(all)
 }
 
-/// A page over all shards; `summarize` reads one execution.
+/// A page over all shards. `unindexed` are matches that no search finds, and `summarize` reads one execution.
 pub(crate) fn page<'g, E: Environment>(
     groups: impl Iterator<Item = &'g Group<E>>,
     filter: &ListExecutions,
     scope: Option<&[String]>,
+    unindexed: Vec<ListPosition>,
     summarize: impl Fn(&str) -> Result<Summary>,
 ) -> Result<(Vec<Summary>, Option<String>)> {
     let after = read_cursor(filter)?;
-    let (mut hits, mut upto) = (Vec::new(), None::<ListPosition>);
+    let (mut hits, mut upto) = (unindexed, None::<ListPosition>);
+    hits.retain(|hit| after.as_ref().is_none_or(|after| hit > after));
     for group in groups {
         let found = find(group, filter, scope, after.as_ref())?;
         hits.extend(found.hits);
@@ -122,6 +124,18 @@ pub(crate) fn page<'g, E: Environment>(
         told = Some(hit);
     }
     Ok((summaries, upto.map(|place| write_cursor(&place, filter))))
+}
+
+/// Checks all fields against the filter and the scope.
+pub(crate) fn matches(filter: &ListExecutions, scope: Option<&[String]>, summary: &Summary) -> bool {
+    let ListExecutions { workflow, version, since_ms, until_ms, .. } = filter;
+    let key = search_index::key(&[0], &ListPosition::new(summary.created_at_ms, &summary.execution_id));
+    let period = search_index::within(&[0], None, *since_ms, *until_ms);
+    (period.from..period.to).contains(&key)
+        && scope.is_none_or(|scope| scope.contains(&summary.workflow))
+        && workflow.as_ref().is_none_or(|wanted| *wanted == summary.workflow)
+        && version.as_ref().is_none_or(|wanted| *wanted == summary.version)
+        && still_matches(filter, summary)
 }
 
 /// Rechecks the mutable fields against the filter.

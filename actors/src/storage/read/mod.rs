@@ -10,7 +10,7 @@ mod state;
 
 pub(crate) use history::history;
 pub(crate) use inbox::{decode_inbox_number, inbox_numbers};
-pub(crate) use list::{count, page};
+pub(crate) use list::{count, matches, page};
 pub(crate) use queues::{QueueBacklog, backlogs, queues};
 pub(crate) use size::fit_runs;
 pub(crate) use state::{

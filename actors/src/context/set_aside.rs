@@ -1,0 +1,92 @@
+//! The executions that a shard leader has set aside. They take no requests except a forced cancel and a delete, and the
+//! rest of the shard carries on.
+
+use std::collections::BTreeMap;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
+
+use crate::error::{Code, Error};
+
+/// Maximum entries. An execution that is not recorded is retried on its next input.
+const MAX: usize = 1_000;
+
+/// An execution is set aside while one decision takes longer than this.
+pub(crate) const SLOW_DECISION: Duration = Duration::from_secs(10);
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) enum Reason {
+    /// A decision is still running. The execution continues if it ends.
+    Slow,
+    /// A decision was given up for a forced cancel, which has not been committed yet.
+    Abandoned,
+    /// Its actor failed with this error.
+    Panicked(String),
+    /// The process died during its decisions; see [`super::CrashJournal`].
+    KilledNode,
+}
+
+impl Reason {
+    /// The error for the execution's callers.
+    pub(crate) fn error(&self) -> Error {
+        let cause = match self {
+            Self::Slow => format!(
+                "the execution is set aside while a decision that has taken more than {} s is still running",
+                SLOW_DECISION.as_secs()
+            ),
+            Self::Abandoned => "the execution is set aside because a slow decision was abandoned".to_owned(),
+            Self::Panicked(error) => format!(
+                "the execution hit an internal error and is stopped until the shard leader changes or the node \
+                 restarts: {error}"
+            ),
+            Self::KilledNode => "the execution is set aside because the shard leader's process died twice while \
+                                 running its rules"
+                .to_owned(),
+        };
+        let code = if *self == Self::Slow { Code::Overloaded } else { Code::Internal };
+        Error::new(code, format!("{cause}; a forced cancel ends it"))
+    }
+}
+
+/// The executions of one shard that are set aside. Empty on a follower.
+#[derive(Debug, Default)]
+pub(crate) struct SetAside(Mutex<BTreeMap<Arc<str>, Reason>>);
+
+impl SetAside {
+    fn lock(&self) -> MutexGuard<'_, BTreeMap<Arc<str>, Reason>> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    pub(crate) fn insert(&self, id: Arc<str>, reason: Reason) {
+        let mut reasons = self.lock();
+        if reasons.len() < MAX || reasons.contains_key(&id) {
+            reasons.insert(id, reason);
+        }
+    }
+
+    pub(crate) fn remove(&self, id: &str) -> Option<Reason> {
+        self.lock().remove(id)
+    }
+
+    pub(crate) fn reason(&self, id: &str) -> Option<Reason> {
+        self.lock().get(id).cloned()
+    }
+
+    /// True if the execution's rules must not run.
+    pub(crate) fn is_stopped(&self, id: &str) -> bool {
+        self.lock().get(id).is_some_and(|reason| *reason != Reason::Slow)
+    }
+
+    /// In ascending order.
+    pub(crate) fn ids(&self) -> Vec<Arc<str>> {
+        self.lock().keys().cloned().collect()
+    }
+
+    pub(crate) fn len(&self) -> usize {
+        self.lock().len()
+    }
+
+    /// Called when leadership ends.
+    pub(crate) fn clear(&self) {
+        self.lock().clear();
+    }
+}

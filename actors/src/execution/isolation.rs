@@ -1,0 +1,124 @@
+//! Runs an execution's rules so that they cannot stall the node (decision 0483).
+//!
+//! Budgets bound the cost of the rules. In case they miss something, a decision leaves the runtime's worker threads, the
+//! shard can watch and abandon it, and the crash journal records it. A forced cancel and a removal run no rules, so they
+//! need none of that.
+
+use std::sync::Arc;
+
+use orbit_raft::Environment;
+use orbit_raft::disk::block_in_place;
+use tokio::time::Instant;
+use workflow::command::Cancel;
+use workflow::definition::Definition;
+use workflow::state::RunStatus;
+
+use super::commit_batch::CommitBatch;
+use super::decide::Interrupt;
+use super::{ExecutionActorState, Input, Request, Response};
+use crate::context::Reason;
+
+impl<E: Environment> ExecutionActorState<E> {
+    /// Fills and closes a commit batch. Returns false if the shard has abandoned this actor meanwhile.
+    pub(super) async fn decide_batch(&mut self, commit: &mut CommitBatch) -> bool {
+        let (context, id) = (Arc::clone(&self.context), Arc::clone(&self.id));
+        let is_unfinished = self.must_proceed();
+        if self.can_force_cancel() || (!is_unfinished && self.queue.starts_with(Input::is_removal) && !commit.flush) {
+            commit.ends_execution = true;
+            let end = || {
+                self.fill_without_rules(commit);
+                self.close(commit);
+            };
+            context.budgets.reads.for_execution(end).await;
+            return true;
+        }
+        self.queue.begin_decision();
+        let is_suspect = context.journal.is_suspect(&id);
+        let _turn = if is_suspect { context.journal.turn().await } else { None };
+        let _permit = context.budgets.decisions.acquire(&self.workflow()).await;
+        let decide = || {
+            let _entry = (is_suspect || Instant::now() < self.journal_until).then(|| {
+                let unfinished = if is_unfinished { Input::Proceed.kind() } else { 0 };
+                context.journal.record(&id, self.queue.fold(unfinished, |kinds, input| kinds | input.kind()))
+            });
+            self.fill_batch(commit);
+            self.close(commit);
+        };
+        context.budgets.reads.for_execution(|| block_in_place(decide)).await;
+        self.queue.end_decision()
+    }
+
+    /// True if a split decision must continue before any other input.
+    pub(super) fn must_proceed(&self) -> bool {
+        self.loaded.as_ref().is_some_and(|loaded| loaded.unfinished) && !self.context.set_aside.is_stopped(&self.id)
+    }
+
+    /// A forced cancel overtakes all other inputs, except the start that creates the execution.
+    fn can_force_cancel(&self) -> bool {
+        match self.loaded {
+            Some(_) => self.queue.find_map(|input| input.is_forced_cancel().then_some(())).is_some(),
+            None => self.queue.starts_with(Input::is_forced_cancel),
+        }
+    }
+
+    /// The name and version of the workflow whose rules will run. Empty if no queued input creates the execution.
+    fn workflow(&self) -> String {
+        let of = |definition: &Definition| format!("{} {}", definition.name, definition.version);
+        let started = |input: &Input| match input {
+            Input::Request(Request::Start(start)) => Some(of(&start.definition)),
+            Input::Request(Request::Signal(signal)) => signal.start.as_ref().map(|start| of(&start.definition)),
+            Input::Request(Request::Messages(batch)) => {
+                batch.child_starts().next().map(|start| format!("{} {}", start.workflow, start.version))
+            }
+            _ => None,
+        };
+        let loaded = self.loaded.as_ref().map(|loaded| of(loaded.run.definition()));
+        loaded.or_else(|| self.queue.find_map(started)).unwrap_or_default()
+    }
+
+    /// Handles one forced cancel, or else one removal.
+    fn fill_without_rules(&mut self, commit: &mut CommitBatch) {
+        let cancel = self.can_force_cancel().then(|| self.queue.take_first(Input::is_forced_cancel)).flatten();
+        let Some(envelope) = cancel.or_else(|| self.queue.pop_if(Input::is_removal)) else { return };
+        commit.inputs += 1;
+        commit.permits.extend(envelope.permit);
+        let is_unfinished = self.loaded.as_ref().is_some_and(|loaded| loaded.unfinished);
+        self.decide_span(envelope.span, commit).in_scope(|| match envelope.input {
+            Input::Request(Request::Cancel { reason, force }) if is_unfinished => {
+                let response = self.cancel_unfinished(commit, Cancel { reason, force });
+                commit.respond(envelope.reply, response.map(|()| Response::Done));
+            }
+            input => self.handle_input(input, envelope.reply, commit),
+        });
+    }
+
+    /// Cancels a run in the middle of a split decision, whose rest is never made.
+    fn cancel_unfinished(&mut self, commit: &mut CommitBatch, cancel: Cancel) -> crate::error::Result<()> {
+        // The caller is told if the commit fails, and the decision then continues.
+        commit.continues_decision = true;
+        match self.loaded.as_ref().map(|loaded| loaded.run.state().head.status) {
+            Some(RunStatus::Running) => {}
+            Some(RunStatus::Continued) => {
+                // Counting a run makes the next one stop before its first decision.
+                commit.runs_begun += 1;
+                self.proceed(commit, None);
+            }
+            _ => {
+                // The run has ended, so nothing is left to decide.
+                self.proceed(commit, None);
+                return self.command(commit, cancel);
+            }
+        }
+        self.proceed(commit, Some(Interrupt::Cancel(cancel)));
+        Ok(())
+    }
+
+    /// Lets an execution that was set aside take requests again, once it has ended or is gone.
+    pub(super) fn release_if_ended(&self) {
+        if self.loaded.as_ref().is_none_or(|loaded| loaded.run.state().is_over())
+            && self.context.set_aside.remove(&self.id) == Some(Reason::KilledNode)
+        {
+            self.context.journal.release(&self.id);
+        }
+    }
+}
