@@ -11,10 +11,14 @@ use orbit_raft::disk::KeyRange;
 use orbit_raft::{Environment, Group};
 use tokio::sync::{Notify, Semaphore};
 
+use crate::error::Result;
+use crate::failure::of_storage;
 use crate::storage::table::{self, Timer};
 
 /// Maximum rows per read, and maximum fired timers that are not handled yet.
 const IN_FLIGHT_MAX: usize = 512;
+/// Pause before a failed scan is repeated.
+const RETRY_MS: u64 = 1_000;
 
 /// The timers of a shard.
 #[derive(Debug)]
@@ -113,34 +117,38 @@ impl Timers {
 
     /// Takes up to `limit` due timers. Returns `None` if the timers were restarted meanwhile.
     pub(crate) fn take_due<E: Environment>(&self, group: &Group<E>, now_ms: u64, limit: usize) -> Option<Vec<Timer>> {
-        self.take_due_from(now_ms, limit, |range, limit| {
-            let mut stored = Vec::new();
+        self.take_due_from(now_ms, limit, |range, limit, stored| {
             let visit = |key: &[u8], _: &[u8]| {
                 stored.extend(Timer::from_key(key));
                 if stored.len() < limit { ControlFlow::Continue(()) } else { ControlFlow::Break(()) }
             };
-            if let Err(error) = group.read(|reader| reader.scan(range, visit)) {
-                tracing::error!(%error, "timers cannot be read");
-            }
-            stored
+            group.read(|reader| reader.scan(range, visit)).map_err(of_storage)
         })
     }
 
-    /// `scan` may wait for the disk, so it runs without the lock.
+    /// `scan` may wait for the disk, so it runs without the lock. If it fails, the rows that it has read still count.
     fn take_due_from(
         &self,
         now_ms: u64,
         limit: usize,
-        scan: impl FnOnce(&KeyRange, usize) -> Vec<Timer>,
+        scan: impl FnOnce(&KeyRange, usize, &mut Vec<Timer>) -> Result<()>,
     ) -> Option<Vec<Timer>> {
+        let (begun, mut stored) = (self.with(|armed| armed.begin_scan(now_ms)), Vec::new());
         // One extra row gives the next due time.
-        let scanned = self.with(|armed| armed.begin_scan(now_ms)).map(|(id, range)| (id, scan(&range, limit + 1)));
+        let failure = begun.as_ref().and_then(|(_, range)| scan(range, limit + 1, &mut stored).err());
+        if let Some(error) = &failure {
+            tracing::error!(%error, "timers cannot be read; retrying");
+        }
         self.with(|armed| {
-            let mut due = match scanned {
+            let mut due = match begun {
                 Some((id, _)) if id != armed.scan_id => return None,
-                Some((_, stored)) => armed.finish_scan(stored, now_ms, limit),
+                Some(_) => armed.finish_scan(stored, now_ms, limit),
                 None => Vec::new(),
             };
+            if failure.is_some() {
+                // The unread rows may be due.
+                armed.next_ms = armed.next_ms.into_iter().chain([now_ms + RETRY_MS]).min();
+            }
             while due.len() < limit && armed.behind.first().is_some_and(|timer| timer.due_ms <= now_ms) {
                 due.extend(armed.behind.pop_first());
             }
@@ -168,10 +176,11 @@ mod tests {
 
     /// Takes the timers that are due at `now_ms`. `meanwhile` runs after the scan has read `stored`.
     fn take(timers: &Timers, now_ms: u64, stored: &[u64], meanwhile: impl FnOnce()) -> Option<Vec<u64>> {
-        let due = timers.take_due_from(now_ms, 10, |range, limit| {
+        let due = timers.take_due_from(now_ms, 10, |range, limit, read| {
             assert!(timers.state.try_lock().is_ok(), "the scan holds the lock");
             meanwhile();
-            stored.iter().copied().map(timer).filter(|timer| timer.key() >= range.from).take(limit).collect()
+            read.extend(stored.iter().copied().map(timer).filter(|timer| timer.key() >= range.from).take(limit));
+            Ok(())
         });
         Some(due?.iter().map(|timer| timer.due_ms).collect())
     }
@@ -194,5 +203,20 @@ mod tests {
         timers.restart();
         assert_eq!(take(&timers, 30, &[20], || timers.restart()), None);
         assert_eq!(take(&timers, 30, &[20], || {}), Some(vec![20]));
+    }
+
+    #[test]
+    fn a_failed_scan_is_repeated_after_a_pause() {
+        let timers = Timers::default();
+        timers.restart();
+        let due = timers.take_due_from(30, 10, |_, _, read| {
+            read.push(timer(10));
+            timers.arm(timer(60_000));
+            Err(of_storage("an I/O error"))
+        });
+        assert_eq!(due, Some(vec![timer(10)]));
+        assert_eq!(timers.next_ms(), Some(30 + RETRY_MS));
+        assert_eq!(take(&timers, 30 + RETRY_MS, &[10, 20, 60_000], || {}), Some(vec![20]));
+        assert_eq!(timers.next_ms(), Some(60_000));
     }
 }
