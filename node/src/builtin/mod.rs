@@ -13,7 +13,7 @@
 //! - `exchange`, `connect`: the request and its answer, the connections;
 //! - `race`, `reuse`: hosts with several addresses, and pooled connections that the server closes;
 //! - [`allow`], `address`: whom a request may reach;
-//! - `response`, `failure`: what the answer means.
+//! - `response`, `surrogate`, `failure`: what the answer means.
 //!
 //! Documents are written by people who may not be trusted with the network of the node. What they could try stands,
 //! with what stops it, in `docs/http-task.md`.
@@ -28,6 +28,7 @@ mod request;
 mod response;
 mod reuse;
 mod secret;
+mod surrogate;
 mod worker;
 
 use std::path::PathBuf;

@@ -15,6 +15,7 @@ use super::exchange::HttpResponse;
 use super::failure::Failure;
 use super::request::Call;
 use super::secret::Redactor;
+use super::surrogate::replace_unpaired;
 
 /// An answer as it is recorded.
 #[derive(Serialize)]
@@ -25,6 +26,9 @@ struct Record<'a> {
     /// How a body that is no text is written.
     #[serde(skip_serializing_if = "Option::is_none")]
     encoding: Option<&'static str>,
+    /// The reason why a body that is declared as JSON was not parsed.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    json_error: Option<String>,
     /// The body is longer than what is kept of a failure.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     body_omitted: bool,
@@ -49,15 +53,14 @@ pub(super) fn outcome(
     let retryable = failed && is_retryable(answer.status);
     let retry_after_ms = if retryable { retry_after_ms(&answer.headers, now) } else { None };
     let headers = answer.headers.iter().map(|(name, value)| (name.clone(), redactor.text(value))).collect();
-    let record = |json: bool| {
-        let (body, encoding) = written(body.as_deref().unwrap_or_default(), json, redactor)?;
-        let body_omitted = answer.body.is_none();
-        let status = answer.status.as_u16();
-        let record = Record { status, headers: &headers, body: &body, encoding, body_omitted, retry_after_ms };
+    let recorded = encode_body(body.as_deref().unwrap_or_default(), is_json(&answer.headers), redactor);
+    let recorded = recorded.and_then(|Body { value, encoding, json_error }| {
+        let (status, body_omitted) = (answer.status.as_u16(), answer.body.is_none());
+        let record =
+            Record { status, headers: &headers, body: &value, encoding, json_error, body_omitted, retry_after_ms };
         Payload::parse(&serde_json::to_string(&record).ok()?).ok()
-    };
-    // JSON that is deeper than a payload may be is kept as a text.
-    let recorded = record(is_json(&answer.headers)).or_else(|| record(false)).unwrap_or_default();
+    });
+    let recorded = recorded.unwrap_or_default();
     if !failed {
         return Ok(recorded);
     }
@@ -84,17 +87,41 @@ fn is_retryable(status: StatusCode) -> bool {
     matches!(status.as_u16(), 408 | 425 | 429) || status.is_server_error()
 }
 
-/// A body as JSON, if it is to be and is; otherwise as a text, or what is no text in base64.
-fn written(body: &[u8], json: bool, redactor: &Redactor) -> Option<(Box<RawValue>, Option<&'static str>)> {
+/// A body, and the fields of [`Record`] that describe it.
+struct Body {
+    value: Box<RawValue>,
+    encoding: Option<&'static str>,
+    json_error: Option<String>,
+}
+
+/// Encodes a body as JSON if it is declared so and can be parsed, or else as text, or else in base64.
+fn encode_body(body: &[u8], is_json: bool, redactor: &Redactor) -> Option<Body> {
     if body.is_empty() {
-        return Some((to_raw_value(&()).ok()?, None));
+        return Some(Body { value: to_raw_value(&()).ok()?, encoding: None, json_error: None });
     }
     let Ok(text) = std::str::from_utf8(body) else {
-        return Some((to_raw_value(&STANDARD.encode(body)).ok()?, Some("base64")));
+        let json_error =
+            is_json.then(|| "the body is not UTF-8; it may be compressed or use another charset".to_owned());
+        return Some(Body { value: to_raw_value(&STANDARD.encode(body)).ok()?, encoding: Some("base64"), json_error });
     };
     let text = redactor.strings(text.strip_prefix('\u{feff}').unwrap_or(text));
-    let parsed = if json { serde_json::from_str::<Box<RawValue>>(&text).ok() } else { None };
-    Some((parsed.map_or_else(|| to_raw_value(&text).ok(), Some)?, None))
+    let json_error = match is_json.then(|| parse_json(&text)) {
+        Some(Ok(value)) => return Some(Body { value, encoding: None, json_error: None }),
+        Some(Err(reason)) => Some(reason),
+        None => None,
+    };
+    Some(Body { value: to_raw_value(&text).ok()?, encoding: None, json_error })
+}
+
+/// Parses JSON by the rules of payloads, and keeps the digits of its numbers.
+fn parse_json(text: &str) -> Result<Box<RawValue>, String> {
+    let text = replace_unpaired(text);
+    // In the output, the body is one level deeper.
+    if Payload::parse(&format!("[{text}]")).is_err() {
+        let reason = Payload::parse(&text).err().map(|error| error.to_string());
+        return Err(reason.unwrap_or_else(|| "the body is nested too deeply".to_owned()));
+    }
+    serde_json::from_str(&text).map_err(|error| format!("not a JSON value: {error}"))
 }
 
 fn is_json(headers: &BTreeMap<String, String>) -> bool {

@@ -42,15 +42,39 @@ fn a_body_is_json_when_it_says_so_and_is() {
         assert_eq!(body(media_type, br#"{"a": [1, null]}"#), of(json!({"a": [1, null]})), "{media_type}");
     }
     assert_eq!(body("text/plain", b"[1]"), of(json!("[1]")));
-    assert_eq!(body("application/json", b"[1"), of(json!("[1")), "what is none stays a text");
     assert_eq!(body("application/json", b""), of(json!(null)));
     assert_eq!(body("application/json", "\u{feff}[1]".as_bytes()), of(json!([1])));
-    let deep = "[".repeat(5_000) + &"]".repeat(5_000);
-    assert_eq!(body("application/json", deep.as_bytes()), of(json!(deep)), "deeper than a payload may be");
     let gzip = [0x1f, 0x8b, 8, 0, 0xff];
     let output = body("application/json", &gzip);
     assert_eq!(output["body"], STANDARD.encode(gzip), "nothing is decompressed");
     assert_eq!(output["encoding"], "base64");
+    assert!(output["json_error"].as_str().unwrap().contains("not UTF-8"));
+    assert_eq!(body("image/png", &gzip).get("json_error"), None);
+}
+
+#[test]
+fn an_unpaired_surrogate_is_read_as_a_replacement_character() {
+    let output = body("application/json", br#"{"cut\udc00": "a\ud83d", "whole": "\ud83d\ude00"}"#);
+    assert_eq!(output["body"], json!({"cut\u{fffd}": "a\u{fffd}", "whole": "😀"}));
+    assert_eq!(body("text/plain", br#""\ud83d""#)["body"], r#""\ud83d""#);
+}
+
+#[test]
+fn json_that_cannot_be_parsed_stays_text_and_names_the_reason() {
+    let nested = |depth: usize| "[".repeat(depth) + &"]".repeat(depth);
+    assert!(body("application/json", nested(126).as_bytes())["body"].is_array());
+    for (text, reason) in [
+        ("[1", "EOF while parsing"),
+        ("[NaN]", "line 1 column 2"),
+        ("1, 2", "trailing characters"),
+        (r#"["\ud83d", 1e400]"#, "number out of range"),
+        (nested(127).as_str(), "nested too deeply"),
+        (nested(5_000).as_str(), "recursion limit"),
+    ] {
+        let output = body("application/json", text.as_bytes());
+        assert_eq!(output["body"], text);
+        assert!(output["json_error"].as_str().unwrap().contains(reason), "{}", output["json_error"]);
+    }
 }
 
 #[test]

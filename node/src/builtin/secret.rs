@@ -11,6 +11,7 @@ use http::HeaderValue;
 use tokio::io::AsyncReadExt;
 
 use super::failure::{Failure, Refusal};
+use super::surrogate::replace_unpaired;
 
 /// Shorter ones could not be told from ordinary text in an answer.
 const BYTES_MIN: usize = 8;
@@ -118,7 +119,8 @@ impl Redactor {
             out.push_str(before);
             let end = end_of_string(from.as_bytes()).unwrap_or(from.len());
             let (literal, behind) = from.split_at(end);
-            let said = serde_json::from_str::<String>(literal).ok().filter(|said| finder.is_match(said));
+            let said =
+                serde_json::from_str::<String>(&replace_unpaired(literal)).ok().filter(|said| finder.is_match(said));
             match said.and_then(|said| serde_json::to_string(&self.text(&said)).ok()) {
                 Some(hidden) => out.push_str(&hidden),
                 None => out.push_str(literal),
@@ -239,6 +241,7 @@ mod tests {
         assert_eq!(strings(go), r#"{"v": "[secret]", "n": 1.10, "k\n": "other \u0041"}"#);
         let every: String = secret.encode_utf16().map(|unit| format!("\\u{unit:04x}")).collect();
         assert_eq!(strings(&format!("[\"<{every}>\", \"open\\")), "[\"<[secret]>\", \"open\\");
+        assert_eq!(strings(&format!(r#""{every}\ud83d""#)), "\"[secret]\u{fffd}\"");
         assert!(!redact(secret, "tok_S3cr%26t/Val%2Bue%229%3Cx%3E").contains("S3cr"));
         for before in ["", "u", "u:", "u:t", "user:"] {
             for engine in [&STANDARD_NO_PAD, &URL_SAFE_NO_PAD] {
