@@ -14,6 +14,7 @@
 //! - `telemetry`: OTLP export;
 //! - [`builtin`]: tasks that the node carries out itself;
 //! - `client`: the other side of it, for commands;
+//! - `escape`: makes text safe to print on a terminal;
 //! - `bench`: measures a node from outside.
 
 mod auth;
@@ -24,6 +25,7 @@ mod client;
 pub mod config;
 mod deprecated;
 mod encoding;
+mod escape;
 pub mod gateway;
 pub mod server;
 mod telemetry;

@@ -16,6 +16,7 @@ mod cli_authoring;
 mod cli_client;
 mod cli_commands;
 mod cli_completion;
+mod cli_escaping;
 mod cli_habits;
 mod cli_help;
 mod cli_many;

@@ -16,6 +16,7 @@ use super::remote::Remote;
 use super::{Error, counted, filter, table};
 use crate::client::responses::{Batch, BatchStarted, ExecutionPage, Summary};
 use crate::client::{self, Call, Client, Idempotency, Response};
+use crate::escape::escape;
 
 /// Number of executions in a preview, and of errors in a result.
 const SHOWN: usize = 5;
@@ -194,9 +195,9 @@ async fn follow(client: &Client, id: &str) -> Result<Response, Error> {
         let is_done = state.status == "DONE";
         // When stderr is closed there is nobody to tell.
         if in_place {
-            let _ = write!(io::stderr(), "\r{}{}", progress(&state), if is_done { "\n" } else { "" });
+            let _ = write!(io::stderr(), "\r{}{}", escape(&progress(&state)), if is_done { "\n" } else { "" });
         } else if !is_done && told.elapsed() >= TELL {
-            let _ = writeln!(io::stderr(), "{}", progress(&state));
+            let _ = writeln!(io::stderr(), "{}", escape(&progress(&state)));
             told = Instant::now();
         }
         if is_done {

@@ -3,6 +3,7 @@
 use std::io::{self, IsTerminal, Write};
 
 use super::Error;
+use crate::escape::escape;
 
 /// Asks a yes-or-no question at the terminal. Fails unless the answer is yes.
 pub(super) fn ask(question: String) -> Result<(), Error> {
@@ -10,7 +11,7 @@ pub(super) fn ask(question: String) -> Result<(), Error> {
         return Err(Error::NotConfirmed(question));
     }
     let mut answer = String::new();
-    let asked = write!(io::stderr(), "{question} [y/N] ").and_then(|()| io::stdin().read_line(&mut answer));
+    let asked = write!(io::stderr(), "{} [y/N] ", escape(&question)).and_then(|()| io::stdin().read_line(&mut answer));
     asked.map_err(|error| Error::System(error.to_string()))?;
     let agreed = ["y", "yes"].contains(&answer.trim().to_lowercase().as_str());
     if agreed { Ok(()) } else { Err(Error::Declined) }

@@ -195,7 +195,8 @@ pub(super) fn finish_banner(scheme: &str, mut http: SocketAddr, output: &mut Out
     }
     let address = format!("{scheme}://{http}");
     let option = if address == DEFAULT_ADDRESS { String::new() } else { format!(" --address {address}") };
-    output.line(format_args!("Next, in another terminal: orbit{option} deploy FILE\n"));
+    output.line(format_args!("Next, in another terminal: orbit{option} deploy FILE"));
+    output.line("");
     output.flush();
     deferred_log::release();
 }

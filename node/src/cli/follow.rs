@@ -30,7 +30,7 @@ pub(crate) async fn wait_once(client: &Client, id: &str) -> Result<Response, Err
 pub(crate) fn print_end(state: &State, output: &mut Output) {
     let State { execution_id, status, omitted, output: result, .. } = state;
     match result {
-        Some(result) => output.line(format_args!("{execution_id} {status}: {}", result.get())),
+        Some(result) => output.labelled_json(format_args!("{execution_id} {status}:"), result.get()),
         None if omitted.iter().any(|member| member == "output") => {
             output.line(format_args!("{execution_id} {status}: the output is too large to be shown here"));
         }

@@ -11,6 +11,7 @@ use super::print::Output;
 use super::remote::{Remote, RemoteCommand, duration};
 use super::{Error, cluster, counted, moves};
 use crate::client::{Call, Client, Idempotency};
+use crate::escape::escape;
 
 /// How often it is looked how far it is.
 const LOOK: Duration = Duration::from_secs(1);
@@ -98,7 +99,7 @@ impl Progress {
         }
         if self.in_place {
             // When stderr is closed there is nobody to tell.
-            let _ = write!(io::stderr(), "\r{told}\x1b[K");
+            let _ = write!(io::stderr(), "\r{}\x1b[K", escape(&told));
         } else {
             output.note(&told);
         }

@@ -1,13 +1,17 @@
 //! Everything that is printed: results to stdout, errors to stderr.
 //!
+//! Text for people is always [escaped](crate::escape). Data for programs is escaped only on a terminal.
+//!
 //! A reader that has seen enough (`| head -1`) closes the pipe: the rest is not printed, and the exit code is what it
 //! would have been.
 
 use std::fmt::Display;
-use std::io::{self, BufWriter, ErrorKind, StdoutLock, Write};
+use std::io::{self, BufWriter, ErrorKind, IsTerminal, StdoutLock, Write};
 
 use clap::ValueEnum;
 use serde::Serialize;
+
+use crate::escape::{escape, escape_keeping_layout};
 
 /// Output format.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
@@ -24,16 +28,31 @@ pub(crate) enum OutputFormat {
 /// Where results go.
 pub(crate) struct Output {
     out: BufWriter<StdoutLock<'static>>,
+    is_terminal: bool,
     result: io::Result<()>,
 }
 
 impl Output {
     pub(crate) fn new() -> Self {
-        Self { out: BufWriter::new(io::stdout().lock()), result: Ok(()) }
+        Self { out: BufWriter::new(io::stdout().lock()), is_terminal: io::stdout().is_terminal(), result: Ok(()) }
     }
 
-    /// One line, or several.
+    /// Exactly one line of text.
     pub(crate) fn line(&mut self, text: impl Display) {
+        self.write(&escape(&text.to_string()));
+    }
+
+    /// A label and a JSON value, which stays valid and keeps its own line breaks.
+    pub(crate) fn labelled_json(&mut self, label: impl Display, json: &str) {
+        self.write(&format!("{} {}", escape(&label.to_string()), escape_keeping_layout(json)));
+    }
+
+    /// JSON, YAML or other text for programs. A pipe or file gets it byte for byte.
+    pub(crate) fn data(&mut self, text: &str) {
+        if self.is_terminal { self.write(&escape_keeping_layout(text)) } else { self.write(text) }
+    }
+
+    fn write(&mut self, text: &str) {
         if self.result.is_ok() {
             self.result = writeln!(self.out, "{text}");
         }
@@ -58,7 +77,7 @@ impl Output {
             OutputFormat::Json | OutputFormat::Table => serde_json::to_string_pretty(value).map_err(io::Error::other),
         };
         match text {
-            Ok(text) => self.line(text.trim_end()),
+            Ok(text) => self.data(text.trim_end()),
             Err(error) if self.result.is_ok() => self.result = Err(error),
             Err(_) => {}
         }
@@ -66,15 +85,14 @@ impl Output {
 
     /// One sentence to stderr, after what has been printed so far.
     pub(crate) fn error(&mut self, error: &impl Display) {
-        self.flush();
-        // When stderr is closed as well there is nobody to tell.
-        let _ = writeln!(io::stderr(), "error: {error}");
+        self.note(format_args!("error: {error}"));
     }
 
     /// Something beside the result, to stderr: programs that read the result do not meet it there.
     pub(crate) fn note(&mut self, text: impl Display) {
         self.flush();
-        let _ = writeln!(io::stderr(), "{text}");
+        // When stderr is closed as well there is nobody to tell.
+        let _ = writeln!(io::stderr(), "{}", escape(&text.to_string()));
     }
 
     /// Prints what is left.

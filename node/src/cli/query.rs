@@ -51,7 +51,7 @@ impl RemoteCommand for Query {
             }
             self.remote.show(&answer, output, |output, answer: QueryAnswer| {
                 if let Some(value) = answer.value {
-                    output.line(value.get());
+                    output.data(value.get());
                 }
             })?;
             if value.is_none() {

@@ -62,7 +62,8 @@ fn print_report(output: &mut Output, report: &Report) {
     let removed: Vec<_> = report.removed_nodes.iter().map(u64::to_string).collect();
     let removed = if removed.is_empty() { "none".to_owned() } else { removed.join(", ") };
     output.line(format_args!("Node {} forms a new cluster. Removed nodes: {removed}.", report.node));
-    output.line("If a shard had writes after the time shown, they are lost, even if acknowledged:\n");
+    output.line("If a shard had writes after the time shown, they are lost, even if acknowledged:");
+    output.line("");
     let row = |group: &GroupReport| {
         vec![
             group.shard.map_or_else(|| "metadata".to_owned(), |shard| shard.to_string()),

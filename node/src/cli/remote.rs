@@ -62,7 +62,7 @@ impl Remote {
     pub(crate) fn show_text(&self, form: OutputFormat, text: &str, output: &mut Output) {
         match form {
             OutputFormat::Yaml => output.value(form, &Json(text)),
-            OutputFormat::Json | OutputFormat::Table => output.line(text.trim_end()),
+            OutputFormat::Json | OutputFormat::Table => output.data(text.trim_end()),
         }
     }
 

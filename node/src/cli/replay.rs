@@ -123,9 +123,8 @@ impl Replay {
         }
         output.line(format_args!("{} run {}: event {seq} is another", whole.execution_id, whole.run));
         let side = |event: &Option<Event>, none: &str| event.as_ref().map_or_else(|| none.to_owned(), written);
-        output
-            .line(format_args!("  expected {}", side(expected, "nothing: the rules wait for something from outside")));
-        output.line(format_args!("  recorded {}", side(recorded, "nothing: the history ends before")));
+        output.labelled_json("  expected", &side(expected, "nothing: the rules wait for something from outside"));
+        output.labelled_json("  recorded", &side(recorded, "nothing: the history ends before"));
     }
 }
 

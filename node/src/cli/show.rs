@@ -129,7 +129,7 @@ fn print(output: &mut Output, state: State) {
     }
     for (what, value) in [("input", &state.input), ("output", &state.output)] {
         if let Some(value) = value {
-            output.line(format_args!("{what:<9} {}", value.get()));
+            output.labelled_json(format_args!("{what:<9}"), value.get());
         }
     }
     for what in &state.omitted {

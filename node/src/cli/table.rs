@@ -3,6 +3,7 @@
 use comfy_table::{ContentArrangement, Table, presets};
 
 use super::print::Output;
+use crate::escape::escape;
 
 /// Longest text in a cell.
 const CELL_MAX: usize = 60;
@@ -39,9 +40,9 @@ pub(crate) fn lines(headings: &[&str], rows: Vec<Vec<String>>) -> Vec<String> {
     table.lines().map(|line| line.trim_end().to_owned()).collect()
 }
 
-/// A text on one line, shortened; what would move the cursor or change colours does not reach the terminal.
+/// A text on one line, shortened. It is escaped here, so that columns are measured as they are printed.
 pub(crate) fn cut(text: &str, longest: usize) -> String {
-    let text = text.replace(char::is_control, " ");
+    let text = escape(&text.replace(['\n', '\r', '\t'], " "));
     match text.char_indices().nth(longest) {
         Some((end, _)) => format!("{}…", &text[..end]),
         None => text,

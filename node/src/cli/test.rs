@@ -127,7 +127,7 @@ impl Test {
             }
         }
         for difference in &report.differences {
-            output.line(format_args!("     {}", difference.to_string().replace('\n', "\n     ")));
+            difference.to_string().split('\n').for_each(|line| output.line(format_args!("     {line}")));
         }
         for note in &report.notes {
             output.line(format_args!("     note: {note}"));

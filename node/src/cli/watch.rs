@@ -109,7 +109,7 @@ impl Watch {
                 let why = table::cut(&line.why, WHY_MAX);
                 output.line(format_args!("{:>12}  {}{gap}{why}", format!("+{after}"), line.text));
             }
-            OutputFormat::Json => output.line(event),
+            OutputFormat::Json => output.data(event),
             OutputFormat::Yaml => {
                 output.line("---");
                 self.remote.show_text(OutputFormat::Yaml, event, output);

@@ -13,6 +13,7 @@ use tracing_subscriber::util::SubscriberInitExt;
 use tracing_subscriber::{EnvFilter, Layer, Registry, reload};
 
 use super::deferred_log::{self, Writer};
+use super::log_fields::EscapedFields;
 use crate::config::{Config, LogFormat};
 
 /// A further consumer of log records or spans.
@@ -38,7 +39,9 @@ pub(crate) fn start_with(config: &Config, mut layers: Vec<ExtraLayer>) {
     };
     let stderr = tracing_subscriber::fmt::layer().with_writer(errors.with_max_level(Level::ERROR).or_else(|| Writer));
     let stderr = match config.log_format {
-        LogFormat::Text => stderr.with_ansi(io::IsTerminal::is_terminal(&io::stderr())).boxed(),
+        LogFormat::Text => {
+            stderr.fmt_fields(EscapedFields).with_ansi(io::IsTerminal::is_terminal(&io::stderr())).boxed()
+        }
         LogFormat::Json => stderr.json().flatten_event(true).boxed(),
     };
     layers.push(stderr.with_filter(filter_fn(|record| record.target() != SPAN_TARGET)).boxed());

@@ -12,7 +12,7 @@
 //! - `disk`: how full the disk is;
 //! - `files`: how many files and connections may be open;
 //! - `health`: the port for probes;
-//! - [`log`] and `deferred_log`: the log.
+//! - [`log`], `log_fields` and `deferred_log`: the log.
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;
@@ -43,6 +43,7 @@ mod handshake;
 mod health;
 mod listeners;
 pub mod log;
+mod log_fields;
 pub(crate) mod reload;
 mod security;
 mod serve;

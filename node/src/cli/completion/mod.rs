@@ -12,6 +12,7 @@ use clap_complete::{CompletionCandidate, Shell, engine, generate};
 
 use super::print::Output;
 use super::{Error, definition, syntax};
+use crate::escape::escape;
 
 /// First argument of a completion request.
 pub(super) const CALLBACK: &str = "__complete";
@@ -36,7 +37,7 @@ impl Completion {
             Shell::Fish => script.extend(include_bytes!("orbit.fish")),
             shell => generate(shell, &mut definition(), "orbit", &mut script),
         }
-        output.line(String::from_utf8_lossy(&script).trim_end());
+        output.data(String::from_utf8_lossy(&script).trim_end());
         Vec::new()
     }
 }
@@ -50,9 +51,9 @@ pub(super) fn respond(request: &[OsString]) {
     let mut output = Output::new();
     for candidate in candidates(&before, &word) {
         let value = candidate.get_value().to_str().and_then(|value| value.strip_prefix(kept));
-        let Some(value) = value.filter(|value| !value.contains(char::is_control)) else { continue };
+        let Some(value) = value.filter(|value| escape(value) == *value) else { continue };
         match candidate.get_help() {
-            Some(help) => output.line(format_args!("{value}\t{}", help.to_string().replace(char::is_control, " "))),
+            Some(help) => output.data(&format!("{value}\t{}", escape(&help.to_string().replace(['\n', '\t'], " ")))),
             None => output.line(value),
         }
     }
