@@ -2,7 +2,7 @@
 
 use serde_json::Value;
 
-use crate::process::{NodeProcess, eventually};
+use crate::process::{NodeProcess, eventually, run};
 
 const DATA: &str = "ORBIT_DATA_DIR=data";
 const WORKFLOWS: &str = "
@@ -83,4 +83,46 @@ fn a_directory_without_data_is_refused_and_left_alone() {
     let refused = recover(&node, "--yes").unwrap_err();
     assert!(refused.contains("NOT_RECOVERED: data holds no data of Orbit"), "{refused}");
     assert!(!node.dir.path().join("data").exists());
+}
+
+/// The error of a node that does not start.
+fn refusal(node: &NodeProcess) -> String {
+    run(&mut node.command("server", DATA)).unwrap_err()
+}
+
+fn stopped_node() -> NodeProcess {
+    let mut node = NodeProcess::dev(DATA);
+    node.stop();
+    node
+}
+
+#[test]
+fn after_an_interrupted_recovery_the_node_advises_repeating_the_command() {
+    let mut node = stopped_node();
+    recover(&node, "--yes").unwrap();
+    // The state before the last step, which moves the new identity into place.
+    let data = node.dir.path().join("data");
+    std::fs::create_dir(data.join("recovery")).unwrap();
+    std::fs::rename(data.join("IDENTITY"), data.join("recovery/IDENTITY")).unwrap();
+    for error in [refusal(&node), recover(&node, "--dry-run").unwrap_err()] {
+        assert!(error.contains("delete nothing, and run `orbit cluster recover` on it again"), "{error}");
+        assert!(!error.contains("empty"), "{error}");
+    }
+    recover(&node, "--yes").unwrap();
+    node.start("server", DATA);
+    node.wait_until_ready();
+}
+
+#[test]
+fn errors_about_damaged_data_follow_the_runbook() {
+    for (file, text) in [("IDENTITY", Some("x")), ("IDENTITY", None), ("STARTS", Some("x")), ("log/CURRENT", Some("x"))]
+    {
+        let node = stopped_node();
+        let path = node.dir.path().join("data").join(file);
+        text.map_or_else(|| std::fs::remove_file(&path), |text| std::fs::write(&path, text)).unwrap();
+        let error = refusal(&node);
+        for advice in ["`orbit leave --node N --lost`", "otherwise keep the data", "never use a backup"] {
+            assert!(error.contains(advice) && !error.contains("restore"), "{file}: {error}");
+        }
+    }
 }

@@ -25,8 +25,10 @@ use prost::Message;
 use uuid::Uuid;
 use xxhash_rust::xxh3::xxh3_64;
 
+use crate::advice::REPLACE_NODE;
 use crate::disk::{Batch, Disk, RocksDisk, RocksRole, View};
 use crate::log_store::key::{decode, encode};
+use crate::quorum_recovery;
 use crate::state_store::key;
 use crate::types::NodeId;
 
@@ -70,15 +72,15 @@ pub enum Error {
     },
     /// The directory is not empty, but has no identity.
     #[error(
-        "{path} is not empty and has no readable IDENTITY; if it is the data of a node, restore that file from a \
-             copy or replace the node; otherwise choose an empty directory"
+        "{path} is not empty and has no readable IDENTITY; check the path, because a new node needs an empty \
+         directory. If it holds a node's data, that data is damaged: {REPLACE_NODE}"
     )]
     NotEmpty {
         /// The directory.
         path: PathBuf,
     },
     /// The identity cannot be read.
-    #[error("{path} is damaged ({reason}); restore it from a copy, or replace this node")]
+    #[error("{} {}", .path.display(), describe_damage(.reason))]
     Damaged {
         /// The file or database.
         path: PathBuf,
@@ -97,7 +99,8 @@ pub enum Error {
     },
     /// A database belongs to a different node than its directory.
     #[error(
-        "{path} belongs to node {found:?}, the directory it is in to {expected:?}; restore this node's own database"
+        "{path} belongs to node {found:?}, the directory it is in to {expected:?}; check the mounts. If this node's \
+         own database is gone: {REPLACE_NODE}"
     )]
     Mixed {
         /// The database.
@@ -134,6 +137,19 @@ pub enum Error {
         /// The cause.
         source: io::Error,
     },
+}
+
+/// The reason of [`Error::Damaged`] while a recovery is half done. The released enum cannot have a variant for it.
+const INTERRUPTED_RECOVERY: &str = "a recovery was interrupted";
+
+fn describe_damage(reason: &str) -> String {
+    match reason {
+        INTERRUPTED_RECOVERY => format!(
+            "is incomplete, because {reason}; delete nothing, and run `orbit cluster recover` on it again, without \
+             --dry-run"
+        ),
+        _ => format!("is damaged ({reason}); {REPLACE_NODE}"),
+    }
 }
 
 /// The open databases of a node, with verified identities.
@@ -182,6 +198,9 @@ impl Storage {
     pub fn open(path: &Path, cluster: Option<Uuid>) -> Result<Self, Error> {
         let Some(identity) = read_identity(path)? else {
             let path = path.to_owned();
+            if quorum_recovery::interrupted(&path)?.is_some() {
+                return Err(Error::Damaged { path, reason: INTERRUPTED_RECOVERY.to_owned() });
+            }
             let nothing = is_empty(&path)? || path.join("CREATING").exists();
             return Err(if nothing { Error::Missing { path } } else { Error::NotEmpty { path } });
         };

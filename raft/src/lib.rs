@@ -36,6 +36,7 @@
 #![warn(missing_docs)]
 #![cfg_attr(test, allow(clippy::unwrap_used, clippy::expect_used))]
 
+mod advice;
 mod audit;
 pub mod clock;
 mod consensus;

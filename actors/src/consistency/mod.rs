@@ -88,13 +88,13 @@ impl Rule {
             }
             Self::Orphan => "no parent will receive this child's result; cancel it or let it finish, and report it",
             Self::LostWrite => {
-                "this node has lost acknowledged writes; if the check passes on another node, remove this one with \
-                 `orbit leave --node N --lost` and rejoin it with an empty data directory; otherwise restore a copy of \
-                 the data, or check which of the execution's tasks ran before you start it again"
+                "this node has lost acknowledged writes; if the check passes on another node, start this one with an \
+                 empty data directory and remove its old id with `orbit leave --node N --lost`; otherwise keep the \
+                 data, and check which of the execution's tasks ran before you start it again"
             }
             Self::Replicas => {
-                "stop that node, remove it with `orbit leave --node N --lost`, and let it join again with an empty \
-                 data directory"
+                "while the other nodes have a quorum, start that node with an empty data directory and remove its old \
+                 id with `orbit leave --node N --lost`; replace one node at a time"
             }
         }
     }

@@ -167,7 +167,7 @@ pub(super) fn list(output: &mut Output, nodes: ClusterState) {
     if 2 * silent.len() >= all {
         output.note(format!(
             "{} of {all} nodes are unreachable from this node: without a majority the cluster cannot make progress or \
-             remove nodes; bring them back",
+             remove nodes; bring them back, or if their disks are permanently lost, see `orbit cluster recover --help`",
             silent.len()
         ));
         return;

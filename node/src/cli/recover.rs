@@ -53,7 +53,9 @@ impl Recover {
         if !self.yes {
             confirm::ask("Replace the cluster with this node alone? The other nodes can never rejoin.".to_owned())?;
         }
-        print_next_steps(output, &recovery.commit()?);
+        let advice = "the recovery is incomplete; delete nothing, fix the error below and run this command again";
+        let old_data = recovery.commit().inspect_err(|_| output.note(advice))?;
+        print_next_steps(output, &old_data);
         Ok(())
     }
 }
@@ -82,9 +84,9 @@ fn print_report(output: &mut Output, report: &Report) {
 }
 
 fn print_next_steps(output: &mut Output, old_data: &Path) {
-    output.note(format_args!(
-        "recovered; start this node, run `orbit admin check`, then add nodes with empty data directories\n\
-         the old data is in {}; delete it when you no longer need it",
-        old_data.display()
-    ));
+    output.note(
+        "recovered; start this node, deploy your workflows again, run `orbit admin check`, then add nodes with empty \
+         data directories",
+    );
+    output.note(format_args!("the old data is in {}; delete it when the cluster is healthy", old_data.display()));
 }

@@ -2,6 +2,8 @@
 
 use std::io;
 
+use crate::advice::REPLACE_NODE;
+
 /// A storage operation failed. Except after [`Error::InUse`], unsynced data may have been lost.
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
@@ -12,7 +14,7 @@ pub enum Error {
         path: String,
     },
     /// The stored data is corrupt. Nothing was changed.
-    #[error("the store is damaged ({what}); nothing was changed: replace this node, or restore its data from a copy")]
+    #[error("the store is damaged ({what}); nothing was changed; {REPLACE_NODE}")]
     Damaged {
         /// Description of the corruption.
         what: String,

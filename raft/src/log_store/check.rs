@@ -10,6 +10,7 @@
 //! A violation means that durable data was lost. Such a node must not continue under its id.
 
 use super::GroupLog;
+use crate::advice::REPLACE_NODE;
 use crate::consensus::{RaftLogId, log_id_public};
 use crate::disk::Disk;
 use crate::types::{GroupId, LogId};
@@ -20,7 +21,7 @@ pub enum Inconsistent {
     /// The state has applied entries that the log does not have.
     #[error(
         "group {group}: the state has applied entry {applied}, but the log ends at {}: the log was cut short; nothing \
-         was changed: replace this node, or restore its data from a copy", shown(.last)
+         was changed; {REPLACE_NODE}", shown(.last)
     )]
     LogCutShort {
         /// The group.
@@ -33,7 +34,7 @@ pub enum Inconsistent {
     /// The log was purged beyond the last applied entry.
     #[error(
         "group {group}: the log is purged up to {purged}, but the state goes only to {}: the state was cut short; \
-         nothing was changed: replace this node, or restore its data from a copy", shown(.applied)
+         nothing was changed; {REPLACE_NODE}", shown(.applied)
     )]
     StateCutShort {
         /// The group.
@@ -46,7 +47,7 @@ pub enum Inconsistent {
     /// An entry has a later term than the node's stored vote.
     #[error(
         "group {group}: entry {seen} is of a later term than this node has voted in ({voted}): its vote was lost, and \
-         it might vote twice; nothing was changed: replace this node, or restore its data from a copy"
+         it might vote twice; nothing was changed; {REPLACE_NODE}"
     )]
     VoteLost {
         /// The group.

@@ -48,7 +48,7 @@ pub enum Error {
     #[error(transparent)]
     Unreadable(#[from] Unreadable),
     /// Entries are missing in the middle.
-    #[error("the log of group {group} lacks entry {index}; replace this node, or restore its data from a copy")]
+    #[error("the log of group {group} lacks entry {index}; {}", crate::advice::REPLACE_NODE)]
     Hole {
         /// The group.
         group: GroupId,

@@ -101,8 +101,8 @@ impl<D: Disk> PeerIdentities for StoredPeerIdentities<D> {
             Some(before) if before.is_missing_in(hello) => {
                 return Err(Error::Stale(format!(
                     "node {node} was started with an older copy of its data, or runs a second time with a copy of it: \
-                     empty its disk and start it as a new node, then remove this one with `orbit leave --node {node} \
-                     --lost`"
+                     empty this data directory and start it as a new node; then remove the old id with `orbit leave \
+                     --node {node} --lost`, unless this was a second copy and the original is still running"
                 )));
             }
             _ => {}

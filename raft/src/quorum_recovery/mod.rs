@@ -21,6 +21,7 @@ use crate::state_store::key;
 use crate::types::GroupId;
 
 pub use swap::finish_interrupted;
+pub(crate) use swap::interrupted;
 
 /// The highest group number that a cluster can have.
 const GROUP_MAX: u16 = key::SLOTS;

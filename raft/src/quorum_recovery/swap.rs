@@ -57,12 +57,16 @@ pub(super) fn finish(data_dir: &Path, new: &Identity) -> Result<PathBuf, Error> 
 /// # Errors
 /// A file cannot be read or moved.
 pub fn finish_interrupted(data_dir: &Path) -> Result<Option<PathBuf>, Error> {
-    if read_identity(data_dir)?.is_some() {
+    interrupted(data_dir)?.map(|new| finish(data_dir, &new)).transpose()
+}
+
+/// The new identity of a swap that has begun and is not complete.
+pub(crate) fn interrupted(data_dir: &Path) -> Result<Option<Identity>, Error> {
+    let staging = data_dir.join(STAGING);
+    if read_identity(data_dir)?.is_some() || !staging.is_dir() {
         return Ok(None);
     }
-    let staged = read_identity(&data_dir.join(STAGING))?;
-    let begun = staged.filter(|new| backup(data_dir, new).join("IDENTITY").exists());
-    begun.map(|new| finish(data_dir, &new)).transpose()
+    Ok(read_identity(&staging)?.filter(|new| backup(data_dir, new).join("IDENTITY").exists()))
 }
 
 #[cfg(test)]
@@ -90,7 +94,8 @@ mod tests {
             let moves = ["log", "state"].into_iter().flat_map(|name| [(name, data, &*backup), (name, &*staging, data)]);
             moves.take(moves_done).for_each(|(name, from, to)| move_entry(name, from, to).unwrap());
 
-            assert!(Storage::open(data, None).is_err());
+            let refusal = Storage::open(data, None).unwrap_err().to_string();
+            assert!(refusal.contains("delete nothing, and run `orbit cluster recover` on it again"), "{refusal}");
             assert_eq!(finish_interrupted(data).unwrap(), Some(backup.clone()));
             assert_eq!(Storage::open(data, None).unwrap().identity, new);
             assert_eq!(Storage::open(&backup, None).unwrap().identity, old);
