@@ -68,6 +68,8 @@ struct LocalHealth {
 struct State {
     own: LocalHealth,
     others: BTreeMap<NodeId, (NodeHealth, Instant)>,
+    /// Peers that did not answer their latest probe.
+    silent: BTreeSet<NodeId>,
 }
 
 /// This node's view of the health of all nodes. Clones share the state.
@@ -82,7 +84,7 @@ impl ClusterHealth {
         let gauge = Gauge::new(limits);
         let own =
             LocalHealth { now: NodeHealth::default(), gauge, clock: ClockSkew::default(), full_since: None, missed: 0 };
-        Self { me, state: Arc::new(Mutex::new(State { own, others: BTreeMap::new() })) }
+        Self { me, state: Arc::new(Mutex::new(State { own, others: BTreeMap::new(), silent: BTreeSet::new() })) }
     }
 
     fn with<R>(&self, use_it: impl FnOnce(&mut State) -> R) -> R {
@@ -154,7 +156,18 @@ impl ClusterHealth {
         self.with(|state| {
             state.others.retain(|_, (_, at)| now.saturating_duration_since(*at) <= REPORT_TTL);
             state.others.insert(node, (condition, now));
+            state.silent.remove(&node);
         });
+    }
+
+    /// Records that a peer did not answer a probe.
+    pub(crate) fn record_silence(&self, node: NodeId) {
+        self.with(|state| state.silent.insert(node));
+    }
+
+    /// True if a peer did not answer its latest probe. A peer that has not been probed yet is not silent.
+    pub(crate) fn is_silent(&self, node: NodeId) -> bool {
+        self.with(|state| state.silent.contains(&node))
     }
 
     /// Voters known to be unhealthy. Nodes without a report are not included.

@@ -12,6 +12,7 @@ DAY = 86_400
 HEALTHY = {
     "up{}": "1x40",
     "orbit_ready{}": "1x40",
+    'orbit_shard_available{shard="0"}': "1x40",
     'orbit_shard_leader{shard="0"}': "1x40",
     'orbit_leader_changes_total{shard="0"}': "20x40",
     'orbit_follower_lag_entries{shard="0",follower="2"}': "50x40",
@@ -41,15 +42,19 @@ HEALTHY = {
 PEER = {
     "up{}": "1x40",
     "orbit_ready{}": "1x40",
+    'orbit_shard_available{shard="0"}': "1x40",
     'orbit_shard_leader{shard="0"}': "0x40",
     'orbit_task_queue_length{task="ship"}': "5x40",
     'orbit_task_workers{task="ship"}': "0x40",
 }
 DOWN = {"up{}": "1 0x39", "orbit_ready{}": "1 stale"}
+NO_QUORUM = {'orbit_shard_available{shard="0"}': "0x40"}
+CUT_OFF = NO_QUORUM | {"orbit_ready{}": "0x40"}
 FAULTS = {
     "OrbitClusterDown": DOWN,
     "OrbitNodeDown": DOWN,
-    "OrbitNodeNotReady": {"orbit_ready{}": "0x40"},
+    "OrbitNodeNotReady": CUT_OFF,
+    "OrbitShardUnavailable": NO_QUORUM,
     "OrbitShardWithoutLeader": {'orbit_shard_leader{shard="0"}': "0x40"},
     "OrbitFrequentLeaderChanges": {'orbit_leader_changes_total{shard="0"}': "0+1x40"},
     "OrbitFollowerLagging": {'orbit_follower_lag_entries{shard="0",follower="2"}': "0+1000x40"},
@@ -77,6 +82,7 @@ HARMLESS = {
     "restart": {
         "up{}": "1x9 0 0 1x28",
         "orbit_ready{}": "1x9 stale _ 0 1x27",
+        'orbit_shard_available{shard="0"}': "1x9 stale _ 0 1x27",
         'orbit_shard_leader{shard="0"}': "1x9 0 1x29",
         'orbit_leader_changes_total{shard="0"}': "20x9 stale _ 1x28",
         'orbit_rejections_total{reason="NO_LEADER"}': "0x9 500x30",
@@ -85,7 +91,7 @@ HARMLESS = {
 }
 
 
-def check_firing(directory, node, peer, expected):
+def check_firing(directory, node, peer, expected, ignored=""):
     """Checks that exactly the expected alerts ever fire, and that they have the labels that their summaries use."""
     targets = {
         'job="prod",instance="a"': HEALTHY | node,
@@ -101,9 +107,10 @@ def check_firing(directory, node, peer, expected):
     ]
     summaries = " ".join(ALERTS[name]["annotations"]["summary"] for name in expected)
     labelled = "".join(f',{label}!=""' for label in re.findall(r"\$labels\.(\w+)", summaries))
+    firing = f'alertstate="firing",alertname!="{ignored}"'
     checks = [
         {
-            "expr": f'count by (alertname, job) (last_over_time(ALERTS{{alertstate="firing"{matchers}}}[1h]))',
+            "expr": f"count by (alertname, job) (last_over_time(ALERTS{{{firing}{matchers}}}[1h]))",
             "eval_time": "40m",
             "exp_samples": [{"labels": f'{{alertname="{name}",job="prod"}}', "value": 1} for name in expected],
         }
@@ -122,6 +129,10 @@ def test_rule_file_is_valid():
 @pytest.mark.parametrize("alert", sorted(ALERTS.keys() | FAULTS.keys()))
 def test_fault_fires_only_its_alert(tmp_path, alert):
     check_firing(tmp_path, FAULTS[alert], DOWN if alert == "OrbitClusterDown" else {}, [alert])
+
+
+def test_a_shard_that_no_node_can_serve_is_named(tmp_path):
+    check_firing(tmp_path, CUT_OFF, CUT_OFF, ["OrbitShardUnavailable"], ignored="OrbitNodeNotReady")
 
 
 @pytest.mark.parametrize("case", HARMLESS)

@@ -15,6 +15,17 @@ fn the_memory_limit_sizes_the_block_cache() {
 }
 
 #[test]
+fn the_cache_of_executions_is_divided_among_the_shards_that_the_cluster_has() {
+    let mut node = NodeProcess::dev("--cluster-shards=32");
+    node.stop();
+    let mut command = node.command("dev", "--limits-memory-bytes=268435456");
+    let log = std::fs::File::create(node.dir.path().join("log")).unwrap();
+    let _node = Guard(command.env_remove("ORBIT_CLUSTER_SHARDS").stdout(Stdio::null()).stderr(log).spawn().unwrap());
+    let line = node.wait_for_log("sized the cache of executions");
+    assert!(line.ends_with("shards=32 bytes_per_shard=1048576"), "{line}");
+}
+
+#[test]
 fn a_restarted_node_is_ready_only_when_it_has_caught_up() {
     const APPLIED: &str = "orbit_shard_applied_index{shard=\"0\"}";
     let [node, _second, late] = &mut NodeProcess::cluster("--cluster-shards=1");

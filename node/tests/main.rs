@@ -41,6 +41,7 @@ mod http_task_reuse;
 mod many;
 mod openapi;
 mod openapi_requests;
+mod partial_outage;
 mod recover;
 mod shutdown;
 mod surface;

@@ -10,6 +10,7 @@ use orbit_raft::clock::JUMP_MAX;
 use orbit_raft::{Environment, Leadership, NodeId, PeerClocks, Term};
 use tokio::time::Instant;
 
+use super::availability::Availability;
 use super::{Cluster, members};
 use crate::disk::{DiskLevel, DiskProbe};
 use crate::health::{ClusterHealth, NodeHealth};
@@ -26,6 +27,7 @@ pub(super) async fn run<E: Environment>(cluster: Arc<Cluster<E>>, disk: DiskProb
         let ((), heard) = tokio::join!(measure_disk::<E>(&disk, health), poll_peers(&cluster));
         check_reachability(&cluster, &heard);
         learn_leaders(&cluster, &heard).await;
+        update_availability(&cluster, &heard);
         update_cut_off(&cluster, heard.iter().any(|standing| standing.you_are_removed));
         check_clock(&clocks, &cluster);
         update_read_only(&cluster);
@@ -76,6 +78,7 @@ async fn poll_peers<E: Environment>(cluster: &Cluster<E>) -> Vec<StandingAnswer>
     let asked = others.into_iter().map(|node| async move {
         let asked = cluster.peers.call(node, question::What::Standing(node::Standing::default()));
         let Ok(Ok(answer::What::Standing(standing))) = tokio::time::timeout(ANSWER_WAIT, asked).await else {
+            cluster.peers.health.record_silence(node);
             return None;
         };
         cluster.peers.health.record_peer(node, decode_health(&standing), Instant::now());
@@ -107,35 +110,43 @@ async fn learn_leaders<E: Environment>(cluster: &Cluster<E>, heard: &[StandingAn
     let _ = tokio::time::timeout(ANSWER_WAIT, join_all(told)).await;
 }
 
-fn has_quorum(voters: &BTreeSet<NodeId>, lives: impl Fn(&NodeId) -> bool) -> bool {
-    2 * voters.iter().filter(|node| lives(node)).count() > voters.len()
+/// Determines which groups have a quorum, and logs the changes of a partial outage.
+fn update_availability<E: Environment>(cluster: &Cluster<E>, heard: &[StandingAnswer]) {
+    let now = Instant::now();
+    let groups = cluster.groups().map(|group| (group.id(), group.status().majorities)).collect();
+    let live = cluster.peers.health.live_peers(now).into_iter().chain([cluster.peers.me]).collect();
+    let reached_by_peers = heard.iter().flat_map(|standing| &standing.reaches).copied().map(NodeId).collect();
+    cluster.availability.send_modify(|availability| {
+        let partial = |known: &Availability| known.outage.clone().filter(|_| !known.is_total_outage);
+        let before = partial(availability);
+        availability.update(&groups, &live, &reached_by_peers, now);
+        match partial(availability) {
+            outage if outage == before => {}
+            Some(outage) => tracing::error!(reason = %outage, "part of the cluster is unavailable"),
+            None if availability.is_total_outage => {}
+            None => tracing::info!("every shard has a quorum again"),
+        }
+    });
 }
 
-/// True if any shard has a quorum. `shards` yields each shard's voter sets, which all need a live majority.
-fn any_has_quorum(mut shards: impl Iterator<Item = Vec<BTreeSet<NodeId>>>, lives: impl Fn(&NodeId) -> bool) -> bool {
-    shards.any(|majorities| majorities.iter().all(|voters| has_quorum(voters, &lives)))
-}
-
-/// Determines whether this node can serve requests, and logs changes.
+/// Determines whether this node can serve any request, and logs changes.
 fn update_cut_off<E: Environment>(cluster: &Cluster<E>, removed: bool) {
-    let lives = |node: &NodeId| cluster.health_of(*node).is_some();
-    let majorities = cluster.groups().flat_map(|group| group.status().majorities);
-    let without = majorities.filter(|voters| !has_quorum(voters, lives));
-    let silent: BTreeSet<_> = without.flatten().filter(|node| !lives(node)).map(|node| node.0).collect();
+    let Availability { outage, is_total_outage, .. } = cluster.availability.borrow().clone();
     let unreached = cluster.peers.health.own().unreached;
-    let cut_off = match (removed, silent.is_empty()) {
+    let cut_off = match (removed, outage.filter(|_| is_total_outage)) {
         (true, _) => Some(
             "this node was removed from the cluster; stop it, and delete its data before it is started again"
                 .to_owned(),
         ),
-        (false, false) => Some(format!("no quorum: bring back nodes {silent:?}")),
-        (false, true) if unreached => Some(
+        (false, Some(outage)) => Some(format!("no quorum: bring back nodes {:?}", outage.nodes)),
+        (false, None) if unreached => Some(
             "the other nodes do not reach this one, which reaches them: see that its peer port is open, and that \
              peer.advertise is right"
                 .to_owned(),
         ),
-        (false, true) => None,
+        (false, None) => None,
     };
+    cluster.router.dispatcher.set_cut_off(cut_off.is_some(), Instant::now());
     cluster.cut_off.send_if_modified(|known| {
         let changed = *known != cut_off;
         match &cut_off {
@@ -146,9 +157,6 @@ fn update_cut_off<E: Environment>(cluster: &Cluster<E>, removed: bool) {
         *known = cut_off;
         changed
     });
-    // Workers stay connected while at least one shard is available.
-    let shards = cluster.router.local_shards().iter().map(|shard| shard.context.group.status().majorities);
-    cluster.router.dispatcher.set_cut_off(removed || unreached || !any_has_quorum(shards, lives), Instant::now());
 }
 
 /// Compares this node's clock with those of its peers.
@@ -230,22 +238,5 @@ impl<E: Environment> Cluster<E> {
 impl<E: Environment> Cluster<E> {
     pub(super) fn health_of(&self, node: NodeId) -> Option<NodeHealth> {
         self.peers.health.of(node, Instant::now())
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    /// Regression: losing two of five nodes cost a few shards their quorum. Every node then sent its workers away,
-    /// which stopped the other shards too.
-    #[test]
-    fn workers_stay_while_any_shard_has_a_quorum() {
-        let set = |nodes: [u64; 3]| vec![nodes.into_iter().map(NodeId).collect::<BTreeSet<_>>()];
-        let lives = |node: &NodeId| node.0 <= 3;
-        assert!(any_has_quorum([set([3, 4, 5]), set([1, 2, 4])].into_iter(), lives));
-        assert!(!any_has_quorum([set([3, 4, 5]), set([1, 4, 5])].into_iter(), lives));
-        let half_changed = [set([1, 2, 3]), set([3, 4, 5])].concat();
-        assert!(!any_has_quorum([half_changed].into_iter(), lives), "both sets must agree");
     }
 }

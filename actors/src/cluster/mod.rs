@@ -4,7 +4,7 @@
 //! - `members`: the node list in the metadata group; `membership`, `leave` and `announce` change it
 //! - `planner`: computes the next move of a group; `rebalancer` performs it; `plan` shows it to operators
 //! - `transfer`: manual leadership transfers
-//! - `health_monitor`: disks, clocks and reachability
+//! - `health_monitor`: disks, clocks and reachability; `availability`: the groups that have a quorum
 //! - `upgrade`: upgrades the cluster format
 
 use std::sync::Arc;
@@ -13,13 +13,15 @@ use orbit_raft::{Environment, Group, Identity, PeerClocks};
 use tokio::sync::watch;
 use tokio::task::JoinHandle;
 
-use crate::error::Error;
+use crate::error::{Error, Result};
 use crate::format::Formats;
 use crate::peer::PeerClient;
 use crate::routing::Router;
 use crate::settings::Settings;
+use availability::Availability;
 
 mod announce;
+pub(crate) mod availability;
 pub(crate) mod bootstrap;
 pub(crate) mod health_monitor;
 pub(crate) mod join;
@@ -43,13 +45,14 @@ pub(crate) struct Cluster<E: Environment> {
     pub(crate) formats: Formats,
     /// The reason why this node cannot serve requests, if any.
     pub(crate) cut_off: watch::Sender<Option<String>>,
+    pub(crate) availability: watch::Sender<Availability>,
     /// Set once the cluster format is too new for this version.
     pub(crate) incompatible: watch::Sender<Option<Error>>,
 }
 
 impl<E: Environment> Cluster<E> {
     pub(crate) fn new(router: Arc<Router<E>>, settings: Settings, identity: Identity, formats: Formats) -> Arc<Self> {
-        let (holds, cut_off, incompatible) = Default::default();
+        let (holds, cut_off, availability, incompatible) = Default::default();
         Arc::new(Self {
             peers: router.peers.clone(),
             router,
@@ -58,6 +61,7 @@ impl<E: Environment> Cluster<E> {
             holds,
             formats,
             cut_off,
+            availability,
             incompatible,
         })
     }
@@ -75,6 +79,13 @@ impl<E: Environment> Cluster<E> {
     /// The Raft groups on this node, the metadata group first.
     pub(crate) fn groups(&self) -> impl Iterator<Item = &Group<E>> {
         std::iter::once(self.meta()).chain(self.router.local_shards().iter().map(|shard| &shard.context.group))
+    }
+
+    /// Waits until this node has applied every acknowledged write, except in groups that are stalled.
+    pub(crate) async fn catch_up_where_possible(&self) -> Result<()> {
+        let stalled = self.availability.borrow().stalled.clone();
+        let groups = self.groups().filter(|group| !stalled.contains(&group.id()));
+        futures::future::try_join_all(groups.map(|group| self.peers.read_index(group, None))).await.map(drop)
     }
 
     fn meta(&self) -> &Group<E> {

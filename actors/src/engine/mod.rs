@@ -37,12 +37,16 @@ mod telemetry;
 mod warnings;
 mod workers;
 
+#[doc(hidden)]
+pub use crate::cluster::availability::Outage;
 pub use crate::cluster::upgrade::{FormatUpgrade, UpgradeMode};
 #[doc(hidden)]
 #[allow(deprecated)]
 pub use crate::deprecated::raise;
 pub use crate::dispatch::Connection;
 pub use crate::settings::Settings;
+#[doc(hidden)]
+pub use open::Extensions;
 
 /// Calls of a node that is not a member of a cluster yet.
 pub mod membership {
@@ -98,7 +102,8 @@ impl<E: Environment> fmt::Debug for Engine<E> {
 }
 
 impl<E: Environment> Engine<E> {
-    /// Becomes true once every shard has a leader. Earlier reads and writes wait.
+    /// Becomes true once every shard has a leader, except those that have long been without a quorum. Earlier reads
+    /// and writes wait.
     pub fn ready(&self) -> watch::Receiver<bool> {
         self.0.ready.subscribe()
     }

@@ -1,5 +1,6 @@
 //! Start-up of the engine: its groups, actors and background tasks.
 
+use std::path::PathBuf;
 use std::sync::{Arc, RwLock};
 
 use orbit_raft::{Environment, Leadership, NodeId, PeerAddress, RaftNode};
@@ -9,6 +10,7 @@ use tokio::sync::{Mutex, watch};
 use super::peer_server::PeerServer;
 use super::{Engine, Inner, Running};
 use crate::background;
+use crate::cluster::availability::Availability;
 use crate::cluster::{Cluster, bootstrap, health_monitor};
 use crate::consistency::{Checker, Replicas};
 use crate::context::{Context, CrashJournal, Services};
@@ -28,6 +30,18 @@ use crate::telemetry::{Telemetry, Tracing, backlog};
 /// Maximum ready tasks in memory, per queue and shard.
 const WINDOW_MAX: usize = 1_000;
 
+/// Options that the `orbit` binary adds to the settings. Internal.
+#[doc(hidden)]
+#[derive(Debug, Default)]
+pub struct Extensions {
+    /// Exports execution traces.
+    pub tracing: Option<Tracing>,
+    /// Size of the cache of executions, over all shards. It replaces [`Settings::alive_bytes_max`].
+    pub cache_bytes: Option<usize>,
+    /// The directory of the crash journal.
+    pub data_dir: Option<PathBuf>,
+}
+
 impl<E: Environment> Engine<E> {
     /// Opens the metadata group and the shards. If there is no cluster, `create` bootstraps a single-node cluster with
     /// that peer address.
@@ -35,17 +49,16 @@ impl<E: Environment> Engine<E> {
     /// # Errors
     /// The groups do not open, or there is no cluster.
     pub async fn open(node: RaftNode<E>, settings: Settings, create: Option<PeerAddress>) -> Result<Self> {
-        Self::open_traced(node, settings, create, None, None).await
+        Self::open_with(node, settings, create, Extensions::default()).await
     }
 
-    /// Like [`Engine::open`], and exports execution traces.
+    /// Like [`Engine::open`], with extensions. Internal.
     #[doc(hidden)]
-    pub async fn open_traced(
+    pub async fn open_with(
         node: RaftNode<E>,
-        settings: Settings,
+        mut settings: Settings,
         create: Option<PeerAddress>,
-        tracing: Option<Tracing>,
-        data_dir: Option<std::path::PathBuf>,
+        Extensions { tracing, cache_bytes, data_dir }: Extensions,
     ) -> Result<Self> {
         let telemetry = Arc::new(Telemetry::new(node.instruments().clone(), tracing));
         let (identity, stale) = (*node.identity(), node.stale());
@@ -55,6 +68,12 @@ impl<E: Environment> Engine<E> {
         let peers = PeerClient::new(node.caller(), settings.leader_timeout, health);
         let (clocks, formats) = (node.peer_clocks(), Formats::new());
         let groups = bootstrap::open(&node, &settings, &formats, create).await?;
+        if let Some(bytes) = cache_bytes {
+            // An existing cluster keeps its shard count, whatever the settings say.
+            let shards = groups.shards.len();
+            settings.alive_bytes_max = bytes / shards.max(1);
+            tracing::info!(shards, bytes_per_shard = settings.alive_bytes_max, "sized the cache of executions");
+        }
         let journal = data_dir.as_deref().map(CrashJournal::open).unwrap_or_default();
         let router = build_router(peers, groups, Arc::clone(&telemetry), journal, &formats, &settings);
         let spawned = Actor::spawn(None, Supervisor::<E>::default(), router.local_shards().to_vec()).await;
@@ -62,9 +81,15 @@ impl<E: Environment> Engine<E> {
         let cluster = Cluster::new(Arc::clone(&router), settings.clone(), identity, formats);
 
         let ready = watch::Sender::new(false);
+        let availability = cluster.availability.subscribe();
+        super::telemetry::observe_availability(
+            telemetry.instruments.meter(),
+            router.shard_count(),
+            availability.clone(),
+        );
         let mut tasks = vec![
             tokio::spawn(router.dispatcher.clone().run_timers()),
-            tokio::spawn(become_ready(router.local_shards().to_vec(), identity.node, ready.clone())),
+            tokio::spawn(become_ready(router.local_shards().to_vec(), identity.node, availability, ready.clone())),
             tokio::spawn(Arc::clone(&router.workers).broadcast_liveness()),
             tokio::spawn(Arc::clone(&router.workers).broadcast_demand()),
         ];
@@ -115,14 +140,21 @@ fn build_router<E: Environment>(
     Router::new(peers, services, workers, shards)
 }
 
-/// Sets `ready` once every shard has a leader.
-async fn become_ready<E: Environment>(shards: Vec<Arc<Shard<E>>>, me: NodeId, ready: watch::Sender<bool>) {
+/// Sets `ready` once every shard has a leader or is stalled.
+async fn become_ready<E: Environment>(
+    shards: Vec<Arc<Shard<E>>>,
+    me: NodeId,
+    mut availability: watch::Receiver<Availability>,
+    ready: watch::Sender<bool>,
+) {
     for shard in shards {
         let (mut leads, mut leadership) = (shard.leads.subscribe(), shard.context.group.leadership());
         let elsewhere = |now: &Leadership| matches!(now, Leadership::Follower { leader: Some(node) } if *node != me);
+        let is_stalled = |now: &Availability| now.stalled.contains(&shard.context.group.id());
         tokio::select! {
             led = leads.wait_for(|leads| *leads) => if led.is_err() { return },
             led = leadership.wait_for(elsewhere) => if led.is_err() { return },
+            stalled = availability.wait_for(is_stalled) => if stalled.is_err() { return },
         }
     }
     ready.send_replace(true);

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use orbit_raft::{Environment, GroupStatus, Identity, Leadership};
 
-use super::Engine;
+use super::{Engine, Outage};
 use crate::api::ShardHealth;
 use crate::consistency;
 use crate::error::Result;
@@ -25,9 +25,28 @@ impl<E: Environment> Engine<E> {
         self.router().map_or_else(|_| NodeHealth::default(), |router| router.peers.health.own())
     }
 
-    /// The reason why this node cannot serve requests, such as a lost quorum or its removal from the cluster.
+    /// The reason why this node cannot serve any request: no shard has a quorum, its peers cannot reach it, or it was
+    /// removed from the cluster.
     pub fn cut_off(&self) -> Option<String> {
         self.running().ok()?.cluster.cut_off.borrow().clone()
+    }
+
+    /// The groups of which this node reaches no quorum, if any. Internal.
+    #[doc(hidden)]
+    pub fn outage(&self) -> Option<Outage> {
+        self.running().ok()?.cluster.availability.borrow().outage.clone()
+    }
+
+    /// Like [`Engine::catch_up`], but skips the groups that have long been without a quorum. Internal.
+    #[doc(hidden)]
+    pub async fn catch_up_where_possible(&self) -> Result<()> {
+        self.running()?.cluster.catch_up_where_possible().await
+    }
+
+    /// True if some shard dispatches no tasks and accepts no results, because disks are nearly full. Internal.
+    #[doc(hidden)]
+    pub fn has_read_only_shards(&self) -> bool {
+        self.router().is_ok_and(|router| router.local_shards().iter().any(|shard| shard.context.is_read_only()))
     }
 
     /// The status of each shard.

@@ -2,9 +2,13 @@
 
 use std::sync::Weak;
 
+use opentelemetry::KeyValue;
+use opentelemetry::metrics::Meter;
 use orbit_raft::Environment;
+use tokio::sync::watch;
 
 use super::Engine;
+use crate::cluster::availability::Availability;
 use crate::error::Result;
 use crate::failure::shutting_down;
 use crate::routing::Router;
@@ -27,4 +31,17 @@ pub(super) fn backlog<E: Environment>(router: &Weak<Router<E>>) -> Result<Backlo
         backlog.add_shard(shard.context.shard, &shard.context.group)?;
     }
     Ok(backlog)
+}
+
+pub(super) fn observe_availability(meter: &Meter, shards: u16, availability: watch::Receiver<Availability>) {
+    let gauge = meter.u64_observable_gauge("orbit.shard.available");
+    let gauge = gauge.with_description("Whether this node reaches a quorum of the shard or the metadata group.");
+    let gauge = gauge.with_callback(move |gauge| {
+        let outage = availability.borrow().outage.clone().unwrap_or_default();
+        gauge.observe((!outage.metadata).into(), &[KeyValue::new("shard", "metadata")]);
+        for shard in 0..shards {
+            gauge.observe((!outage.shards.contains(&shard)).into(), &[KeyValue::new("shard", shard.to_string())]);
+        }
+    });
+    gauge.build();
 }

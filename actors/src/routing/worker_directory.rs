@@ -92,9 +92,23 @@ impl<E: Environment> WorkerDirectory<E> {
 
     /// Calls all peers. Responses later than `wait` are ignored.
     async fn broadcast(&self, what: &workers::What, wait: Duration) -> Vec<(NodeId, Option<node::WorkersAnswer>)> {
-        let asked = self.peer_ids().into_iter().map(|node| async move {
-            let answer = tokio::time::timeout(wait, self.call(node, what.clone())).await;
-            (node, answer.ok().and_then(Result::ok))
+        self.broadcast_within(what, |_| wait).await
+    }
+
+    /// A broadcast that a worker's call waits for. Silent peers are sent the message too, but are not waited for.
+    async fn announce(&self, what: &workers::What) -> Vec<(NodeId, Option<node::WorkersAnswer>)> {
+        let wait = |node| if self.peers.health.is_silent(node) { Duration::ZERO } else { BROADCAST_TIMEOUT };
+        self.broadcast_within(what, wait).await
+    }
+
+    async fn broadcast_within(
+        &self,
+        what: &workers::What,
+        wait: impl Fn(NodeId) -> Duration,
+    ) -> Vec<(NodeId, Option<node::WorkersAnswer>)> {
+        let asked = self.peer_ids().into_iter().map(|node| {
+            let answer = tokio::time::timeout(wait(node), self.call(node, what.clone()));
+            async move { (node, answer.await.ok().and_then(Result::ok)) }
         });
         join_all(asked).await
     }
@@ -102,7 +116,7 @@ impl<E: Environment> WorkerDirectory<E> {
     /// Broadcasts a local registration. Returns the tokens to cancel.
     pub(crate) async fn registered(&self, request: Register) -> Vec<String> {
         let sessions = node::Sessions { sessions: vec![wire::encode_register(request)], as_the_worker_says: true };
-        let answers = self.broadcast(&workers::What::Sessions(sessions), BROADCAST_TIMEOUT).await;
+        let answers = self.announce(&workers::What::Sessions(sessions)).await;
         answers.into_iter().filter_map(|(_, answer)| answer).flat_map(|answer| answer.cancel).collect()
     }
 
@@ -110,7 +124,7 @@ impl<E: Environment> WorkerDirectory<E> {
     pub(crate) async fn heartbeat(&self, session: &str, tokens: &[String]) -> Vec<String> {
         let tokens = Some(worker::Tokens { tokens: tokens.to_vec() });
         let said = worker::HeartbeatRequest { worker_session_id: session.to_owned(), tokens };
-        let answers = self.broadcast(&workers::What::Heartbeat(said), BROADCAST_TIMEOUT).await;
+        let answers = self.announce(&workers::What::Heartbeat(said)).await;
         let mut cancel = BTreeSet::new();
         for (node, answer) in answers {
             let Some(answer) = answer else { continue };
@@ -125,7 +139,7 @@ impl<E: Environment> WorkerDirectory<E> {
     /// Broadcasts the end of a session.
     pub(crate) async fn unregistered(&self, session: &str) {
         let left = worker::UnregisterRequest { worker_session_id: session.to_owned() };
-        self.broadcast(&workers::What::Unregister(left), BROADCAST_TIMEOUT).await;
+        self.announce(&workers::What::Unregister(left)).await;
     }
 
     /// Sends a peer the sessions that it does not know.

@@ -26,6 +26,17 @@ groups:
           summary: Node {{ $labels.instance }} is not ready.
           runbook: docs/alerts.md#orbitnodenotready
 
+      # A node that is not ready may be cut off from a healthy cluster, so it counts only if all nodes agree.
+      - alert: OrbitShardUnavailable
+        expr: |
+          max by (job, shard) (orbit_shard_available) == 0
+          or min by (job, shard) (orbit_shard_available and on (job, instance) orbit_ready == 1) == 0
+        for: 2m
+        labels: {severity: critical}
+        annotations:
+          summary: Nodes of {{ $labels.job }} reach no quorum of shard {{ $labels.shard }}.
+          runbook: docs/alerts.md#orbitshardunavailable
+
       - alert: OrbitShardWithoutLeader
         expr: max by (job, shard) (orbit_shard_leader) == 0
         for: 2m

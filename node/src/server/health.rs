@@ -46,7 +46,8 @@ async fn started<E: Environment>(State(service): State<ServiceCell<E>>) -> Respo
     probe_response(service.get().is_some(), "starting\n")
 }
 
-/// A node must catch up once after it starts, so that a rolling restart never stops a second node too early.
+/// A node must catch up once after it starts, so that a rolling restart never stops a second node too early. It
+/// stays ready while it can serve some shard, or one lost shard would take every node out of the load balancer.
 async fn ready<E: Environment>(
     State(service): State<ServiceCell<E>>,
     Extension(caught_up): Extension<Arc<AtomicBool>>,
@@ -54,10 +55,16 @@ async fn ready<E: Environment>(
     let Some(service) = service.get() else { return probe_response(false, "starting\n") };
     let health = service.health();
     if health.is_ok() && !caught_up.load(Ordering::Relaxed) {
-        if !matches!(tokio::time::timeout(CATCH_UP_TIME_MAX, service.engine().catch_up()).await, Ok(Ok(()))) {
+        if !matches!(
+            tokio::time::timeout(CATCH_UP_TIME_MAX, service.engine().catch_up_where_possible()).await,
+            Ok(Ok(()))
+        ) {
             return probe_response(false, "catching up\n");
         }
         caught_up.store(true, Ordering::Relaxed);
+    }
+    if let Some(outage) = service.engine().outage().filter(|_| health.is_ok()) {
+        return format!("degraded: {outage}\n").into_response();
     }
     let reason = health.reason.as_deref().map_or_else(|| format!("{}\n", health.status), |why| format!("{why}\n"));
     probe_response(health.is_ok(), reason)

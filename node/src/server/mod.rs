@@ -236,14 +236,9 @@ impl Server {
         }
         let address = PeerAddress(addresses::advertised(config, open.addresses.peer)?);
         let create = (mode != StartMode::Member).then(|| address.clone());
-        let engine = Engine::open_traced(
-            node,
-            settings(config, address, with.cache_bytes),
-            create,
-            tracing,
-            Some(config.data_dir.clone()),
-        )
-        .await?;
+        let extensions =
+            engine::Extensions { tracing, cache_bytes: with.cache_bytes, data_dir: Some(config.data_dir.clone()) };
+        let engine = Engine::open_with(node, settings(config, address), create, extensions).await?;
         open.peer_switch.set(peer_router);
         let built_in = Worker::start(engine.clone(), identity.incarnation, http_task(config))?;
         let (standing, heard) = watch::channel(Lifecycle::Started);
@@ -360,8 +355,7 @@ impl Server {
     }
 }
 
-fn settings(config: &Config, address: PeerAddress, cache_bytes: Option<usize>) -> engine::Settings {
-    let defaults = engine::Settings::default();
+fn settings(config: &Config, address: PeerAddress) -> engine::Settings {
     engine::Settings {
         shards: config.shards,
         shards_are_asked_for: config.shards_set,
@@ -376,8 +370,7 @@ fn settings(config: &Config, address: PeerAddress, cache_bytes: Option<usize>) -
         disk: disk::probe(&config.data_dir),
         disk_limits: config.disk_limits,
         node_name: config.node_name.clone(),
-        alive_bytes_max: cache_bytes.map_or(defaults.alive_bytes_max, |bytes| bytes / usize::from(config.shards)),
-        ..defaults
+        ..engine::Settings::default()
     }
 }
 

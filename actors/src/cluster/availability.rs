@@ -1,0 +1,153 @@
+//! The groups that this node can serve, judged by which of their voters respond.
+//!
+//! ```text
+//!   every group has a quorum    ready
+//!   some shard has a quorum     ready; health, metrics and the log name the groups that have none
+//!   no shard has a quorum       cut off
+//! ```
+//!
+//! A starting node must also catch up, or a rolling restart would stop the next voter too early. It skips only
+//! *stalled* groups: those that had no quorum for [`STALL_TIME`], even counting the nodes that only its peers reach.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::fmt;
+use std::time::Duration;
+
+use orbit_raft::{GroupId, NodeId};
+use tokio::time::Instant;
+
+use crate::id::ShardId;
+
+/// Long enough for nodes that start together to find each other.
+const STALL_TIME: Duration = Duration::from_secs(10);
+
+/// The voter sets of each group. All sets of a group need a majority; there are two during joint consensus.
+pub(super) type Voters = BTreeMap<GroupId, Vec<BTreeSet<NodeId>>>;
+
+/// The groups of which a node reaches no quorum. Internal.
+#[doc(hidden)]
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Outage {
+    /// Shards without a quorum, in ascending order.
+    pub shards: Vec<ShardId>,
+    /// The metadata group has no quorum.
+    pub metadata: bool,
+    /// The voters of those groups that do not respond.
+    pub nodes: BTreeSet<u64>,
+}
+
+impl fmt::Display for Outage {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let ids: Vec<_> = self.shards.iter().map(ToString::to_string).collect();
+        let shards = format!("shard{} {}", if ids.len() == 1 { "" } else { "s" }, ids.join(", "));
+        let groups = match (self.metadata, ids.is_empty()) {
+            (true, true) => "the metadata group".to_owned(),
+            (true, false) => format!("the metadata group and {shards}"),
+            (false, _) => shards,
+        };
+        write!(f, "no quorum for {groups}: bring back nodes {:?}", self.nodes)
+    }
+}
+
+/// The outcome of the latest round of health probes.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Availability {
+    /// `None` while every group has a quorum.
+    pub(crate) outage: Option<Outage>,
+    /// No shard has a quorum.
+    pub(super) is_total_outage: bool,
+    /// The groups that a starting node does not wait for.
+    pub(crate) stalled: BTreeSet<GroupId>,
+    /// The time since which no node is known to reach a quorum of a group.
+    lost_since: BTreeMap<GroupId, Instant>,
+}
+
+impl Availability {
+    /// This node reaches the nodes in `live`, and its peers reach those in `reached_by_peers`.
+    pub(super) fn update(
+        &mut self,
+        groups: &Voters,
+        live: &BTreeSet<NodeId>,
+        reached_by_peers: &BTreeSet<NodeId>,
+        now: Instant,
+    ) {
+        let (mut outage, mut lost_since) = (Outage::default(), BTreeMap::new());
+        let running = live | reached_by_peers;
+        for (group, sets) in groups {
+            let lost: Vec<_> = sets.iter().filter(|voters| !has_quorum(voters, live)).collect();
+            if lost.is_empty() {
+                continue;
+            }
+            // Group 0 is the metadata group.
+            match group.get().checked_sub(1) {
+                Some(shard) => outage.shards.push(shard),
+                None => outage.metadata = true,
+            }
+            outage.nodes.extend(lost.iter().flat_map(|voters| voters.difference(live)).map(|node| node.0));
+            if !lost.iter().all(|voters| has_quorum(voters, &running)) {
+                lost_since.insert(*group, self.lost_since.get(group).copied().unwrap_or(now));
+            }
+        }
+        self.is_total_outage = outage.shards.len() + 1 == groups.len();
+        let stalled = lost_since.iter().filter(|(_, since)| !self.is_total_outage && now - **since >= STALL_TIME);
+        self.stalled = stalled.map(|(group, _)| *group).collect();
+        self.lost_since = lost_since;
+        self.outage = Some(outage).filter(|outage| *outage != Outage::default());
+    }
+}
+
+fn has_quorum(voters: &BTreeSet<NodeId>, live: &BTreeSet<NodeId>) -> bool {
+    2 * voters.intersection(live).count() > voters.len()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn set(nodes: &[u64]) -> BTreeSet<NodeId> {
+        nodes.iter().copied().map(NodeId).collect()
+    }
+
+    /// The metadata group and two shards on five nodes.
+    fn groups() -> Voters {
+        let voters = [set(&[1, 2, 3, 4, 5]), set(&[1, 2, 3]), set(&[1, 4, 5])];
+        (0..).filter_map(GroupId::new).zip(voters.map(|voters| vec![voters])).collect()
+    }
+
+    fn judge(groups: &Voters, live: &[u64]) -> (Option<String>, bool) {
+        let mut availability = Availability::default();
+        availability.update(groups, &set(live), &set(&[]), Instant::now());
+        (availability.outage.map(|outage| outage.to_string()), availability.is_total_outage)
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn an_outage_is_total_only_if_no_shard_has_a_quorum() {
+        let partial = |text: &str| (Some(format!("no quorum for {text}")), false);
+        assert_eq!(judge(&groups(), &[1, 2, 4]), (None, false));
+        assert_eq!(judge(&groups(), &[1, 2, 3]), partial("shard 1: bring back nodes {4, 5}"));
+        assert_eq!(judge(&groups(), &[1, 2]), partial("the metadata group and shard 1: bring back nodes {3, 4, 5}"));
+        assert!(judge(&groups(), &[1]).1);
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn joint_consensus_needs_a_quorum_of_both_sets() {
+        let mut groups = groups();
+        groups.insert(GroupId::new(1).unwrap(), vec![set(&[1, 2, 3]), set(&[3, 4, 5])]);
+        assert!(judge(&groups, &[1, 2, 3]).1);
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_group_stalls_only_after_a_lasting_outage_that_the_peers_share() {
+        let (mut availability, start) = (Availability::default(), Instant::now());
+        let mut stalled = |periods: u32, live: &[u64], reached_by_peers: &[u64]| {
+            availability.update(&groups(), &set(live), &set(reached_by_peers), start + STALL_TIME * periods);
+            availability.stalled.iter().map(|group| group.get()).collect::<Vec<_>>()
+        };
+        assert!(stalled(0, &[1, 2, 3], &[]).is_empty());
+        assert_eq!(stalled(1, &[1, 2, 3], &[]), [2]);
+        assert!(stalled(2, &[1, 2, 3], &[4]).is_empty(), "a peer reaches node 4");
+        assert!(stalled(3, &[1, 2, 3], &[]).is_empty(), "the time starts again");
+        assert!(stalled(4, &[1], &[]).is_empty(), "a node that is cut off skips nothing");
+    }
+}
