@@ -167,7 +167,15 @@ async fn shards_on_nearly_exhausted_disks_accept_only_deletes_and_lose_nothing()
     let results = held.clone().map(|task| {
         let complete = Complete { token: task.token, output: json("1"), ..Complete::default() };
         let node = at(3);
-        tokio::spawn(async move { node.complete(complete).await })
+        // As a worker does, it resends a result that is refused for lack of space.
+        tokio::spawn(async move {
+            loop {
+                match node.complete(complete.clone()).await {
+                    Err(error) if is_disk(&error) => {}
+                    answer => return answer,
+                }
+            }
+        })
     });
     // Deletes succeed although results are waiting.
     deletes(node).await;
@@ -177,8 +185,14 @@ async fn shards_on_nearly_exhausted_disks_accept_only_deletes_and_lose_nothing()
     // The third task is not dispatched, and the poll still returns in time.
     let none = within(10, "an answer", at(1).poll(&session.worker_session_id, 1, Duration::from_millis(100))).await;
     assert_eq!(none.unwrap(), []);
+    // A result is refused with the reason, whether or not it is forwarded to the leader.
+    let result = Complete { token: held[0].token.clone(), output: json("1"), ..Complete::default() };
+    let refusals = futures::future::join_all([1, 2, 3].map(|number| cluster.node(number).complete(result.clone())));
+    for refused in within(30, "refusals", refusals).await {
+        assert!(refused.as_ref().is_err_and(is_disk), "{refused:?}");
+    }
     // There is no event to await for a timer that must not fire.
-    tokio::time::sleep(Duration::from_secs(5)).await;
+    tokio::time::sleep(Duration::from_secs(2)).await;
     assert_eq!(node.show("sleeper", None).await.unwrap().summary.status, "RUNNING", "it was due a second ago");
     assert!(results.iter().all(|result| !result.is_finished()));
 

@@ -31,6 +31,7 @@ mod containment;
 mod contract;
 mod dev;
 mod dev_cluster;
+mod full_disk;
 mod grpc_standards;
 mod http_conventions;
 mod http_task;

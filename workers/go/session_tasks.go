@@ -17,6 +17,7 @@ type delivery struct {
 	lastHeartbeat     time.Time
 	result            *result // nil while the handler runs
 	backoff           backoff
+	delayReason       string // The last one that was logged.
 }
 
 func (s *session) accept(task *workerpb.Task) {
@@ -117,12 +118,20 @@ func (s *session) queueTaskHeartbeat(d *delivery) {
 }
 
 func (s *session) acknowledged(ack *workerpb.Ack) {
+	if ack.Token == "" && ack.ErrorCode == nil {
+		s.Logger.Warn("orbit: the node warns", "warning", ack.GetReason())
+		return
+	}
 	st, d := s.stream, s.held[ack.Token]
 	if d == nil || d.result == nil {
 		return
 	}
 	switch code, failure := ack.GetErrorCode(), d.result.failure; {
 	case code == "NO_LEADER" || code == "OVERLOADED" || code == "OUTCOME_UNKNOWN":
+		if code == "OVERLOADED" && ack.GetReason() != d.delayReason {
+			d.delayReason = ack.GetReason()
+			s.Logger.Warn("orbit: resending a result", "task", d.task.Name, "reason", d.delayReason)
+		}
 		s.after(d.backoff.next(), func() {
 			if s.stream == st && s.held[d.token] == d { // A new stream has already resent it.
 				s.queueResult(d)

@@ -42,7 +42,7 @@ func openStream(
 	if err != nil {
 		return nil, nil, requestError(err, nil)
 	}
-	ctx, cancel := context.WithCancel(ctx)
+	ctx, cancel := context.WithCancel(metadata.AppendToOutgoingContext(ctx, "orbit-accept-warnings", "true"))
 	context.AfterFunc(ctx, func() { conn.Close() })
 	timeout := time.AfterFunc(welcomeTimeout, cancel)
 	defer func() {

@@ -3,25 +3,32 @@
 //! ```text
 //!   removals, heartbeats                 accepted: they free space or write nothing
 //!   starts, signals, cancels, …          rejected: the caller can retry or free space
-//!   results, messages, timers, requeues  deferred: they would be lost or merely resent
+//!   results                              held briefly, then rejected: the worker logs the reason and resends
+//!   messages, timers, requeues           deferred: they would be lost or merely resent
 //!   slot offers                          discarded: the dispatcher offers again
 //! ```
 //!
 //! Only inputs that were already in transit are deferred here. Later ones wait at their source.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use orbit_raft::{Environment, Leadership};
 use ractor::ActorRef;
 
 use crate::context::Context;
+use crate::error::Result;
 use crate::execution::{Envelope, Input, Request, ShardMsg};
 use crate::failure;
+
+/// Time for which a result is held. It slows down the resends of workers, whatever their backoff.
+const HOLD_TIME: Duration = Duration::from_secs(3);
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum ReadOnlyPolicy {
     Accept,
     Reject,
+    Hold,
     Defer,
     Discard,
 }
@@ -32,13 +39,23 @@ pub(crate) fn policy_for(input: &Input) -> ReadOnlyPolicy {
             Request::Remove | Request::TaskHeartbeat { .. } => ReadOnlyPolicy::Accept,
             Request::Start(_) | Request::Signal(_) | Request::Cancel { .. } => ReadOnlyPolicy::Reject,
             Request::Pause | Request::Resume | Request::Redrive { .. } => ReadOnlyPolicy::Reject,
-            Request::Complete { .. } | Request::Fail { .. } => ReadOnlyPolicy::Defer,
+            Request::Complete { .. } | Request::Fail { .. } => ReadOnlyPolicy::Hold,
             Request::Messages(_) | Request::Requeue { .. } => ReadOnlyPolicy::Defer,
         },
         Input::Expire { .. } => ReadOnlyPolicy::Accept,
         Input::Timer(_) | Input::HeartbeatTimeout(_) | Input::Proceed => ReadOnlyPolicy::Defer,
         Input::Offer(..) => ReadOnlyPolicy::Discard,
     }
+}
+
+/// Waits until the shard is writable. An input that is only held is rejected after [`HOLD_TIME`].
+pub(super) async fn until_writable<E: Environment>(context: &Context<E>, policy: ReadOnlyPolicy) -> Result<()> {
+    let writable = context.until_writable();
+    if policy == ReadOnlyPolicy::Hold {
+        return tokio::time::timeout(HOLD_TIME, writable).await.map_err(|_| failure::read_only());
+    }
+    writable.await;
+    Ok(())
 }
 
 /// Applies the read-only policy. Returns the input if it is accepted.
@@ -53,12 +70,14 @@ pub(super) fn apply_policy<E: Environment>(
         ReadOnlyPolicy::Reject => envelope.reject(failure::read_only()),
         // This frees the slot, and the queue is reread shortly.
         ReadOnlyPolicy::Discard => {}
-        ReadOnlyPolicy::Defer => {
+        policy @ (ReadOnlyPolicy::Hold | ReadOnlyPolicy::Defer) => {
             let (context, shard) = (Arc::clone(context), shard.clone());
             tokio::spawn(async move {
                 let mut leadership = context.group.leadership();
                 tokio::select! {
-                    () = context.until_writable() => {}
+                    writable = until_writable(&context, policy) => if let Err(error) = writable {
+                        return envelope.reject(error);
+                    },
                     // The shard actor then responds with `NO_LEADER`.
                     _ = leadership.wait_for(|now| !matches!(now, Leadership::Leader { .. })) => {}
                 }

@@ -6,7 +6,7 @@ use orbit_raft::{Applied, Environment, Leadership, Part, ProposeError};
 use ractor::ActorRef;
 use tokio::sync::{oneshot, watch};
 
-use super::read_only::{ReadOnlyPolicy, policy_for};
+use super::read_only::{self, ReadOnlyPolicy, policy_for};
 use crate::context::Context;
 use crate::error::{Code, Error, Result};
 use crate::execution::{Envelope, Input, Permit, Request, Response, ShardMsg};
@@ -66,7 +66,7 @@ impl<E: Environment> Shard<E> {
             match policy_for(&input) {
                 ReadOnlyPolicy::Reject => return Err(failure::read_only()),
                 // Wait before taking a permit, because deletions need one.
-                ReadOnlyPolicy::Defer => self.until_writable().await?,
+                policy @ (ReadOnlyPolicy::Hold | ReadOnlyPolicy::Defer) => self.until_writable(policy).await?,
                 ReadOnlyPolicy::Accept | ReadOnlyPolicy::Discard => {}
             }
         }
@@ -116,10 +116,10 @@ impl<E: Environment> Shard<E> {
         }
     }
 
-    async fn until_writable(&self) -> Result<()> {
+    async fn until_writable(&self, policy: ReadOnlyPolicy) -> Result<()> {
         let mut leads = self.leads.subscribe();
         tokio::select! {
-            () = self.context.until_writable() => Ok(()),
+            writable = read_only::until_writable(&self.context, policy) => writable,
             _ = leads.wait_for(|leads| !leads) => Err(not_leader()),
         }
     }

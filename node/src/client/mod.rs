@@ -15,6 +15,7 @@ use reqwest::Url;
 use serde::de::DeserializeOwned;
 use tokio::time::Instant;
 
+use crate::gateway::WARNING_HEADER;
 use crate::server::GRPC_PORT_HEADER;
 
 mod backoff;
@@ -51,6 +52,8 @@ pub(crate) struct Response {
     pub(crate) text: String,
     /// The gRPC port of the node. Only health responses have it.
     grpc_port: Option<u16>,
+    /// The reason why a worker may get no tasks. Only responses to polls and heartbeats have it.
+    pub(crate) warning: Option<String>,
 }
 
 impl Response {
@@ -170,7 +173,8 @@ impl Client {
         let header = |name: &str| headers.get(name).and_then(|value| value.to_str().ok());
         if status.is_success() {
             let grpc_port = header(GRPC_PORT_HEADER).and_then(|port| port.parse().ok());
-            return Ok(Response { status: status.as_u16(), text, grpc_port });
+            let warning = header(WARNING_HEADER).map(str::to_owned);
+            return Ok(Response { status: status.as_u16(), text, grpc_port, warning });
         }
         let retry_after = header("retry-after").and_then(|seconds| seconds.parse().ok()).map(Duration::from_secs);
         Err(match ApiError::read(text, retry_after) {

@@ -40,6 +40,7 @@ mod validate;
 mod workers;
 
 pub use service::{Lifecycle, Service};
+pub(crate) use workers::WARNING_HEADER;
 
 #[allow(deprecated)]
 #[doc(hidden)]

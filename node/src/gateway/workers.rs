@@ -15,8 +15,18 @@ const POLL_MS: (u64, u64) = (20_000, 60_000);
 /// How many tasks one answer brings at most.
 const TASKS_MAX: u64 = 100;
 
+/// The HTTP header and gRPC metadata key of [`Service::worker_warning`].
+pub(crate) const WARNING_HEADER: &str = "orbit-warning";
+const DISK_FULL: &str = "DISK_FULL: some or all shards dispatch no tasks and accept no results, because the disks of \
+                         most replicas are nearly full; free up space";
+
 #[allow(missing_docs)] // each is the operation of the engine with the same name
 impl<E: Environment> Service<E> {
+    /// The reason why ready tasks may not be dispatched, for workers to log.
+    pub(super) fn worker_warning(&self) -> Option<&'static str> {
+        self.engine().has_read_only_shards().then_some(DISK_FULL)
+    }
+
     pub async fn register(&self, _: Caller, request: Register) -> Result<Registered> {
         validate::register(&request)?;
         self.engine().register(self.scoped_registration(request)?).await

@@ -59,8 +59,11 @@ export class Channel {
 
   stream<I extends DescMessage, O extends DescMessage>(
     method: Method<I, O>,
+    headers: Record<string, string> = {},
   ): grpc.ClientDuplexStream<MessageInitShape<I>, MessageShape<O>> {
-    return this.#client.makeBidiStreamRequest(...marshal(method), this.#metadata());
+    const metadata = this.#metadata();
+    for (const [key, value] of Object.entries(headers)) metadata.set(key, value);
+    return this.#client.makeBidiStreamRequest(...marshal(method), metadata);
   }
 
   close(): void {

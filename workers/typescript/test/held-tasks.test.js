@@ -32,3 +32,17 @@ test("a timeout beyond the range of a timer does not fire early", (t) => {
   t.mock.timers.tick(1_001);
   assert.deepEqual(events, ["task", "cancel"]);
 });
+
+test("warnings and the reason for resending are logged once", (t) => {
+  t.mock.timers.enable({ apis: ["setTimeout"] });
+  const logs = [];
+  const held = new HeldTasks(
+    ({ type, message }) => type === "log" && logs.push(message),
+    () => {},
+  );
+  held.start(task);
+  held.finish("token", { output: new Uint8Array() });
+  const refusal = { token: "token", errorCode: "OVERLOADED", reason: "no space" };
+  for (const ack of [{ token: "", reason: "DISK_FULL" }, refusal, refusal]) held.acknowledge(ack);
+  assert.deepEqual(logs, ["the node warns: DISK_FULL", "resending a result of task: no space"]);
+});

@@ -172,17 +172,19 @@ impl Session {
             sleep(interval).await;
             let mut done = self.heartbeat(interval).await;
             if done.is_ok() && refreshed.elapsed() >= REFRESH {
-                done = self.refresh().await;
+                done = self.refresh().await.and(done);
                 refreshed = Instant::now();
             }
             match done {
-                Ok(()) => told.clear(),
+                Ok(None) => told.clear(),
+                Ok(Some(warning)) => self.log_once(&format!("warning: {warning}"), &mut told),
                 Err(error) => self.log_once(&error.to_string(), &mut told),
             }
         }
     }
 
-    async fn heartbeat(&self, interval: Duration) -> Result<(), client::Error> {
+    /// Returns the node's warning, if it has one.
+    async fn heartbeat(&self, interval: Duration) -> Result<Option<String>, client::Error> {
         let id = self.id();
         let request = Heartbeat { worker_session_id: id.clone(), tokens: self.in_flight.list() };
         // Late is as good as never: the next one says the same.
@@ -191,11 +193,11 @@ impl Session {
             Ok(answer) => match answer.read()? {
                 Alive { accepted: true, cancel } => {
                     self.in_flight.cancel(&cancel);
-                    Ok(())
+                    Ok(answer.warning)
                 }
-                Alive { accepted: false, .. } => self.renew(&id).await,
+                Alive { accepted: false, .. } => self.renew(&id).await.map(|()| None),
             },
-            Err(error) if error.code() == Some("UNKNOWN_SESSION") => self.renew(&id).await,
+            Err(error) if error.code() == Some("UNKNOWN_SESSION") => self.renew(&id).await.map(|()| None),
             Err(error) => Err(error),
         }
     }

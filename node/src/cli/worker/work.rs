@@ -4,6 +4,7 @@
 //! for go into the next one.
 
 use std::ffi::OsString;
+use std::fmt::Display;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -169,52 +170,63 @@ impl TaskRunner {
             never = self.send_task_heartbeats(&task, &stop) => match never {},
         };
         let (what, answered) = match &outcome {
-            Outcome::Done(output) => self.complete(&task.token, output).await,
+            Outcome::Done(output) => self.complete(&task, output).await,
             Outcome::Failed { code, message, retryable, unknown } => {
                 let (retryable, unknown) = (*retryable, *unknown);
                 let request = Fail { token: &task.token, error_code: code, error_message: message, retryable, unknown };
-                self.fail(&request).await
+                self.fail(&task, &request).await
             }
             // Another hand-over follows: this one is not reported.
             Outcome::Stopped if self.0.in_flight.is_shutting_down() => ("was stopped".to_owned(), None),
             Outcome::Stopped => {
-                self.fail(&stopped(&task.token)).await;
+                self.fail(&task, &stopped(&task.token)).await;
                 ("was stopped".to_owned(), None)
             }
         };
         self.0.in_flight.remove(&task.token);
         drop(slot);
-        let Task { execution_id, step_id, task_name, attempt, .. } = &task;
         let but = answered.map(|why| format!(", but that does not count: {why}")).unwrap_or_default();
-        self.0.log.line(format_args!("{execution_id} {step_id} ({task_name}, attempt {attempt}) {what}{but}"));
+        self.log_task(&task, format_args!("{what}{but}"));
+    }
+
+    fn log_task(&self, Task { execution_id, step_id, task_name, attempt, .. }: &Task, text: impl Display) {
+        self.0.log.line(format!("{execution_id} {step_id} ({task_name}, attempt {attempt}) {text}"));
     }
 
     /// Reports a success. If the node refuses the output, the task fails: otherwise it would be lost and run again.
     /// Returns the log text, and the reason if the result does not count.
-    async fn complete(&self, token: &str, output: &Payload) -> (String, Option<String>) {
+    async fn complete(&self, task: &Task, output: &Payload) -> (String, Option<String>) {
+        let token = &task.token;
         let call = Call::post(["v1", "tasks", "complete"], Idempotency::Idempotent).json(&Complete { token, output });
-        let reported = self.report(&call).await;
+        let reported = self.report(task, &call).await;
         let (error_code, error) = match &reported {
             Err(error) if error.code() == Some("PAYLOAD_TOO_LARGE") => ("OUTPUT_TOO_LARGE", error),
             Err(error) if error.code() == Some("INVALID_REQUEST") => ("OUTPUT_NOT_JSON", error),
             _ => return ("succeeded".to_owned(), rejection(reported)),
         };
         let error_message = &format!("the command succeeded, but the node refused its output: {error}");
-        self.fail(&Fail { token, error_code, error_message, retryable: false, unknown: true }).await
+        self.fail(task, &Fail { token, error_code, error_message, retryable: false, unknown: true }).await
     }
 
     /// Reports a failure. Returns the same as [`Self::complete`].
-    async fn fail(&self, request: &Fail<'_>) -> (String, Option<String>) {
+    async fn fail(&self, task: &Task, request: &Fail<'_>) -> (String, Option<String>) {
         let call = Call::post(["v1", "tasks", "fail"], Idempotency::Idempotent).json(request);
-        (format!("failed with {}", request.error_code), rejection(self.report(&call).await))
+        (format!("failed with {}", request.error_code), rejection(self.report(task, &call).await))
     }
 
     /// Sends a result until a node answers or refuses it.
-    async fn report(&self, call: &Call) -> Result<ResultAnswer, client::Error> {
-        let mut backoff = Backoff::without_deadline();
+    async fn report(&self, task: &Task, call: &Call) -> Result<ResultAnswer, client::Error> {
+        let (mut backoff, mut logged) = (Backoff::without_deadline(), String::new());
         loop {
             match self.0.client.once(call).await {
                 Ok(answer) => return answer.read(),
+                // Heartbeats still succeed, so they do not show why the result is delayed.
+                Err(client::Error::Refused(refusal)) if refusal.code == "OVERLOADED" => {
+                    if refusal.message != logged {
+                        self.log_task(task, format_args!("is resending its result: {}", refusal.message));
+                        logged = refusal.message;
+                    }
+                }
                 // A token of this worker may be exchanged under way.
                 Err(error) if error.is_transient() || error.code() == Some("UNAUTHENTICATED") => {}
                 Err(error) if matches!(error.code(), Some("INTERNAL" | "STORAGE_ERROR")) => {}

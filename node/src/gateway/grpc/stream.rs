@@ -53,6 +53,15 @@ const TASK_BYTES: usize = 1 << 10;
 
 type ReplySender = mpsc::Sender<Result<NodeMessage, Status>>;
 
+/// The way in which a stream gets the node's warning.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Warnings {
+    /// Only if the warning applies when the stream opens.
+    InWelcome,
+    /// Whenever it arises, as an ack without a token in the next reply.
+    AsAcks,
+}
+
 /// Reply to a result or heartbeat.
 enum Reply {
     Ack(Ack),
@@ -67,6 +76,7 @@ enum Reply {
 pub(super) async fn open<E: Environment>(
     service: Service<E>,
     mut incoming: Streaming<WorkerMessage>,
+    warnings: Warnings,
 ) -> Result<ReceiverStream<Result<NodeMessage, Status>>, Status> {
     let invalid = |message: &str| status(&Error::new(Code::InvalidRequest, message));
     let first = tokio::time::timeout(HELLO_TIME_MAX, incoming.message()).await;
@@ -77,8 +87,11 @@ pub(super) async fn open<E: Environment>(
     };
     let connection = service.connect(CALLER, convert::register(hello)).await.map_err(|error| status(&error))?;
     let (answers, waiting) = mpsc::channel(MESSAGES_WAITING_MAX);
-    let welcome =
-        NodeMessage { welcome: Some(convert::registered(connection.session.clone())), ..NodeMessage::default() };
+    let mut session = connection.session.clone();
+    if warnings == Warnings::InWelcome {
+        session.warnings.extend(service.worker_warning().map(str::to_owned));
+    }
+    let welcome = NodeMessage { welcome: Some(convert::registered(session)), ..NodeMessage::default() };
     // There is room: it is the first.
     let _ = answers.try_send(Ok(welcome));
     let stream = WorkerStream {
@@ -88,6 +101,8 @@ pub(super) async fn open<E: Environment>(
         queued: VecDeque::new(),
         details: HashMap::new(),
         in_flight: FuturesUnordered::new(),
+        warnings,
+        last_warning: None,
     };
     tokio::spawn(stream.serve(first, incoming));
     Ok(ReceiverStream::new(waiting))
@@ -110,6 +125,9 @@ struct WorkerStream<E: Environment> {
     /// The newest unfinished task heartbeat with details, by token.
     details: HashMap<String, Weak<TaskHeartbeatRequest>>,
     in_flight: FuturesUnordered<BoxFuture<'static, Reply>>,
+    warnings: Warnings,
+    /// The node's warning at the time of the last reply.
+    last_warning: Option<&'static str>,
 }
 
 /// Reason for closing a stream.
@@ -166,11 +184,12 @@ impl<E: Environment> WorkerStream<E> {
             tokio::select! {
                 () = self.answers.closed() => return CloseReason::Gone,
                 Some(answer) = self.in_flight.next() => {
-                    let message = match collect(&mut self.in_flight, answer) {
+                    let mut message = match collect(&mut self.in_flight, answer) {
                         Ok(Some(message)) => message,
                         Ok(None) => continue,
                         Err(error) => return CloseReason::Refused(status(&error)),
                     };
+                    message.acks.extend(self.new_warning());
                     if let Err(end) = self.send(message).await { return end }
                 }
                 count = self.connection.deliveries.recv_many(&mut deliveries, BATCH_MAX) => {
@@ -219,6 +238,16 @@ impl<E: Environment> WorkerStream<E> {
         }
         self.queued.extend(message.heartbeat.map(|heartbeat| Work::Heartbeat(heartbeat.tokens)));
         Ok(())
+    }
+
+    /// The node's warning, if the worker asked for warnings and has not had this one.
+    fn new_warning(&mut self) -> Option<Ack> {
+        if self.warnings == Warnings::InWelcome {
+            return None;
+        }
+        let before = std::mem::replace(&mut self.last_warning, self.service.worker_warning());
+        let warning = self.last_warning.filter(|warning| Some(*warning) != before)?;
+        Some(Ack { reason: Some(warning.to_owned()), ..Ack::default() })
     }
 
     /// Starts queued work up to the limit.

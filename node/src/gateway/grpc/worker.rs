@@ -10,14 +10,27 @@ use orbit_proto::worker::{
     UnregisterResponse, WorkerMessage,
 };
 use orbit_raft::Environment;
+use tonic::metadata::MetadataValue;
 use tonic::{Request, Response, Status, Streaming};
 
 use super::convert::{self, payload};
 use super::error::status;
 use super::for_caller;
-use super::stream;
+use super::stream::{self, Warnings};
 use crate::gateway::Service;
 use crate::gateway::caller::CALLER;
+use crate::gateway::workers::WARNING_HEADER;
+
+/// The metadata with which a stream asks for warnings. Other workers may rely on one ack per result.
+const ACCEPT_WARNINGS: &str = "orbit-accept-warnings";
+
+fn with_warning<E: Environment, T>(service: &Service<E>, message: T) -> Response<T> {
+    let mut response = Response::new(message);
+    if let Some(warning) = service.worker_warning() {
+        response.metadata_mut().insert(WARNING_HEADER, MetadataValue::from_static(warning));
+    }
+    response
+}
 
 /// Answers workers.
 pub(super) struct Workers<E: Environment>(pub(super) Service<E>);
@@ -37,7 +50,7 @@ impl<E: Environment> WorkerService for Workers<E> {
         let HeartbeatRequest { worker_session_id, tokens } = request.into_inner();
         let tokens = tokens.as_ref().map(|list| list.tokens.as_slice());
         let alive = service.heartbeat(CALLER, &worker_session_id, tokens).await.map_err(|error| status(&error))?;
-        Ok(Response::new(HeartbeatResponse { accepted: alive.accepted, cancel: alive.cancel }))
+        Ok(with_warning(&service, HeartbeatResponse { accepted: alive.accepted, cancel: alive.cancel }))
     }
 
     async fn poll(&self, request: Request<PollRequest>) -> Result<Response<PollResponse>, Status> {
@@ -45,7 +58,7 @@ impl<E: Environment> WorkerService for Workers<E> {
         let PollRequest { worker_session_id, wait_ms, max_tasks } = request.into_inner();
         let tasks = service.poll(CALLER, &worker_session_id, max_tasks.map(u64::from), wait_ms).await;
         let tasks = tasks.map_err(|error| status(&error))?;
-        Ok(Response::new(PollResponse { tasks: tasks.into_iter().map(convert::task).collect() }))
+        Ok(with_warning(&service, PollResponse { tasks: tasks.into_iter().map(convert::task).collect() }))
     }
 
     async fn complete(&self, request: Request<CompleteRequest>) -> Result<Response<ResultResponse>, Status> {
@@ -86,8 +99,12 @@ impl<E: Environment> WorkerService for Workers<E> {
     async fn work(&self, request: Request<Streaming<WorkerMessage>>) -> Result<Response<Self::WorkStream>, Status> {
         let service = for_caller(&self.0, &request)?;
         let limits = service.limits();
-        let mut response =
-            Response::<Self::WorkStream>::new(Box::pin(stream::open(service, request.into_inner()).await?));
+        let warnings = match request.metadata().get(ACCEPT_WARNINGS) {
+            Some(value) if value == "true" => Warnings::AsAcks,
+            _ => Warnings::InWelcome,
+        };
+        let stream = stream::open(service, request.into_inner(), warnings).await?;
+        let mut response = Response::<Self::WorkStream>::new(Box::pin(stream));
         response.metadata_mut().insert("orbit-max-message-bytes", limits.request_bytes_max.into());
         response.metadata_mut().insert("orbit-max-payload-bytes", limits.payload_bytes_max.into());
         Ok(response)

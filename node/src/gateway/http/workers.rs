@@ -1,7 +1,7 @@
 //! Handlers of the worker protocol. Unknown fields are ignored, because workers may be newer than the node.
 
 use axum::extract::State;
-use axum::http::{StatusCode, Uri};
+use axum::http::{HeaderValue, StatusCode, Uri};
 use axum::response::Response;
 use orbit_actors::api::{Complete, Fail, Register, TaskVersion};
 use orbit_actors::error::Result;
@@ -16,6 +16,14 @@ use super::query::Nothing;
 use super::response::{empty, error_response, json};
 use crate::gateway::Service;
 use crate::gateway::caller::CALLER;
+use crate::gateway::workers::WARNING_HEADER;
+
+fn with_warning<E: Environment>(service: &Service<E>, mut response: Response) -> Response {
+    if let Some(warning) = service.worker_warning() {
+        response.headers_mut().insert(WARNING_HEADER, HeaderValue::from_static(warning));
+    }
+    response
+}
 
 pub(super) async fn list<E: Environment>(service: &Service<E>, call: &Call) -> Result<Response> {
     let Nothing {} = call.query()?;
@@ -77,7 +85,8 @@ struct HeartbeatBody {
 pub(super) async fn heartbeat<E: Environment>(service: &Service<E>, call: &Call) -> Result<Response> {
     let Nothing {} = call.query()?;
     let HeartbeatBody { worker_session_id, tokens } = call.json_now()?;
-    json(StatusCode::OK, &service.heartbeat(CALLER, &worker_session_id, tokens.as_deref()).await?)
+    let alive = service.heartbeat(CALLER, &worker_session_id, tokens.as_deref()).await?;
+    Ok(with_warning(service, json(StatusCode::OK, &alive)?))
 }
 
 #[derive(Deserialize)]
@@ -98,11 +107,12 @@ pub(super) async fn poll<E: Environment>(service: &Service<E>, call: &Call) -> R
     let PollBody { worker_session_id, wait_ms, max_tasks } = call.json().await?;
     let (max, wait_ms) = (max_tasks.map(|count| count.0), wait_ms.map(|time| time.0));
     let tasks = service.poll(CALLER, &worker_session_id, max, wait_ms).await?;
-    match tasks.as_slice() {
-        [] => Ok(empty()),
-        [task] if max_tasks.is_none() => json(StatusCode::OK, task),
-        tasks => json(StatusCode::OK, &Tasks { tasks }),
-    }
+    let response = match tasks.as_slice() {
+        [] => empty(),
+        [task] if max_tasks.is_none() => json(StatusCode::OK, task)?,
+        tasks => json(StatusCode::OK, &Tasks { tasks })?,
+    };
+    Ok(with_warning(service, response))
 }
 
 #[derive(Deserialize)]

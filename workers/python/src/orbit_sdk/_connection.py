@@ -129,7 +129,7 @@ class Connection(threading.Thread):
 
     def _read(self, channel: grpc.Channel) -> str:
         work = channel.stream_stream(f"{SERVICE}/Work", pb.WorkerMessage.SerializeToString, pb.NodeMessage.FromString)
-        metadata, silence = self._transport.metadata(), math.inf
+        metadata, silence = (*self._transport.metadata(), ("orbit-accept-warnings", "true")), math.inf
         self._silence_deadline = time.monotonic() + WELCOME_SECONDS
         self._call = call = work(self._write(self._stream), metadata=metadata)
         if self._closing.is_set():

@@ -29,6 +29,7 @@ class Job:
     details: bytes | None = None
     result: pb.Result | None = None
     replaced: bool = False
+    delay_reason: str = ""
     backoff: Backoff = field(default_factory=lambda: Backoff(0.4))
 
     def cancel(self) -> None:
@@ -116,10 +117,16 @@ class Session:
         return job
 
     def _acknowledge(self, ack: pb.Ack) -> None:
+        if not ack.token and not ack.error_code:
+            log.warning("the node warns: %s", ack.reason)
+            return
         job = self._jobs.get(ack.token)
         if job is None or job.result is None:
             return
         if ack.error_code in TRANSIENT_CODES:
+            if ack.error_code == "OVERLOADED" and ack.reason != job.delay_reason:
+                job.delay_reason = ack.reason
+                log.warning("resending the result of %s: %s", job.task.task_name, ack.reason)
             self._stream.results_due[job] = self._clock() + job.backoff.next_delay()
             return
         if not ack.accepted:

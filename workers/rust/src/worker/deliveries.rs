@@ -30,6 +30,8 @@ struct Delivery {
     outcome: Option<Outcome>,
     resend_at: Option<Instant>,
     backoff: Backoff,
+    /// The last logged reason for resending the result.
+    delay_reason: Option<String>,
 }
 
 impl Delivery {
@@ -111,6 +113,7 @@ impl<'a> Deliveries<'a> {
             next_heartbeat: started,
             outcome: None,
             resend_at: None,
+            delay_reason: None,
             backoff: Backoff::default(),
         };
         self.by_token.insert(token.clone(), delivery);
@@ -145,7 +148,20 @@ impl<'a> Deliveries<'a> {
         }
     }
 
+    /// Logs a warning of the node, or a new reason for which a result must be resent.
+    fn log_delay(&mut self, ack: &Ack) {
+        match (self.by_token.get_mut(&ack.token), ack.error_code()) {
+            (None, "") if ack.token.is_empty() => tracing::warn!(warning = ack.reason, "the node warns"),
+            (Some(delivery), "OVERLOADED") if ack.reason != delivery.delay_reason => {
+                delivery.delay_reason.clone_from(&ack.reason);
+                tracing::warn!(task = delivery.context.task.name, reason = ack.reason, "resending a result");
+            }
+            _ => {}
+        }
+    }
+
     pub(super) fn acknowledge(&mut self, ack: &Ack, stream: &mut Stream) {
+        self.log_delay(ack);
         let Some(delivery) = self.by_token.get_mut(&ack.token) else { return };
         match (ack.error_code(), &mut delivery.outcome) {
             (_, None) => {}
@@ -199,5 +215,38 @@ impl<'a> Deliveries<'a> {
                 delivery.next_heartbeat = now + delivery.heartbeat_interval;
             }
         }
+    }
+}
+
+#[cfg(test)]
+#[allow(clippy::unwrap_used)]
+mod tests {
+    use super::*;
+
+    #[tokio::test]
+    async fn warnings_and_the_reason_for_resending_are_logged_once() {
+        let worker = Worker::new("127.0.0.1:1");
+        let mut deliveries = Deliveries::new(&worker, Handle::current(), tokio::sync::mpsc::unbounded_channel().0);
+        let delivery = Delivery {
+            context: Context::new(Task::received(proto::Task::default()), 0),
+            started: Instant::now(),
+            heartbeat_interval: Duration::ZERO,
+            next_heartbeat: Instant::now(),
+            outcome: None,
+            resend_at: None,
+            delay_reason: None,
+            backoff: Backoff::default(),
+        };
+        deliveries.by_token.insert("t".into(), delivery);
+        let warning = Ack { reason: Some("DISK_FULL".into()), ..Ack::default() };
+        let (reason, error_code) = (Some("no space".into()), Some("OVERLOADED".into()));
+        let refusal = Ack { token: "t".into(), accepted: false, reason, error_code };
+
+        let file = tempfile::NamedTempFile::new().unwrap();
+        let _log =
+            tracing::subscriber::set_default(tracing_subscriber::fmt().with_writer(file.reopen().unwrap()).finish());
+        [&warning, &refusal, &refusal].into_iter().for_each(|ack| deliveries.log_delay(ack));
+        let log = std::fs::read_to_string(file.path()).unwrap();
+        assert_eq!((log.matches("DISK_FULL").count(), log.matches("no space").count()), (1, 1), "{log}");
     }
 }

@@ -37,7 +37,9 @@ impl Stream {
         // A new channel has room.
         let _ = sender.try_send(WorkerMessage { hello: Some(hello), ..Default::default() });
         let mut client = WorkerServiceClient::new(channel).max_decoding_message_size(usize::MAX);
-        let (headers, mut incoming, _) = client.work(ReceiverStream::new(outgoing)).await?.into_parts();
+        let mut request = tonic::Request::new(ReceiverStream::new(outgoing));
+        request.metadata_mut().insert("orbit-accept-warnings", tonic::metadata::MetadataValue::from_static("true"));
+        let (headers, mut incoming, _) = client.work(request).await?.into_parts();
         let mut first = incoming.message().await?.unwrap_or_default();
         let welcome = first.welcome.take().filter(|welcome| welcome.accepted);
         let welcome = welcome.ok_or_else(|| Status::unavailable("the node sent no welcome"))?;

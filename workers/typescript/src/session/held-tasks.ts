@@ -17,6 +17,8 @@ interface HeldTask {
   /** The outcome is a substitute for one that the node could not parse. */
   replaced?: boolean;
   retries: number;
+  /** The last logged reason for resending the result. */
+  delayReason?: string;
   /** The timeout while the task runs, and then the pause before a resend. */
   timer?: NodeJS.Timeout;
   heartbeat?: { details?: Uint8Array; sentAt: number; timer?: NodeJS.Timeout };
@@ -84,10 +86,15 @@ export class HeldTasks {
   }
 
   acknowledge({ token, accepted, errorCode, reason = "" }: Ack): void {
+    if (!token && !errorCode) return this.emit({ type: "log", level: "warn", message: `the node warns: ${reason}` });
     const held = this.#tasks.get(token);
     if (!held?.outcome) return;
     clearTimeout(held.timer);
     if (errorCode && RETRYABLE_ACKS.has(errorCode)) {
+      if (errorCode === "OVERLOADED" && reason !== held.delayReason) {
+        held.delayReason = reason;
+        this.emit({ type: "log", level: "warn", message: `resending a result of ${held.name}: ${reason}` });
+      }
       held.timer = setTimeout(() => this.#markDue(held), backoffMs(++held.retries));
       return;
     }

@@ -43,7 +43,7 @@ export class Stream {
     private readonly listener: StreamListener,
   ) {
     this.#channel = new Channel(address, options);
-    this.#call = this.#channel.stream(WorkerService.method.work);
+    this.#call = this.#channel.stream(WorkerService.method.work, { "orbit-accept-warnings": "true" });
     this.#timer = setTimeout(() => this.#end("UNAVAILABLE", "no response to the hello"), WELCOME_TIMEOUT_MS);
     this.#call.on("metadata", (headers: Metadata) => this.#readLimits(headers));
     this.#call.on("data", (message: NodeMessage) => {

@@ -44,6 +44,8 @@ final class HeldTasks {
         Result result;
         /** The result is a substitute for one that the node could not parse. */
         boolean replaced;
+        /** The last logged reason for resending the result. */
+        String delayReason = "";
         /** Null before the first heartbeat, and empty until one has details. Set by the handler. */
         final AtomicReference<ByteString> details = new AtomicReference<>();
         /** Heartbeats since the last one was sent, plus one while the throttle timer runs. */
@@ -96,12 +98,20 @@ final class HeldTasks {
     }
 
     void acknowledge(Ack ack) {
+        if (ack.getToken().isEmpty() && !ack.hasErrorCode()) {
+            Log.warn("the node warns: " + ack.getReason());
+            return;
+        }
         HeldTask held = tasks.get(ack.getToken());
         if (held == null || held.result == null) {
             return;
         }
         held.timer.cancel(false);
         if (RETRYABLE_ACKS.contains(ack.getErrorCode())) {
+            if (ack.getErrorCode().equals("OVERLOADED") && !ack.getReason().equals(held.delayReason)) {
+                held.delayReason = ack.getReason();
+                Log.warn("resending a result of " + held.name + ": " + held.delayReason);
+            }
             held.timer = loop.after(held.backoff.nextMs(), () -> markDue(held));
             return;
         }

@@ -21,6 +21,8 @@ import orbit.worker.v1.WorkerServiceGrpc;
 /** One Work call on its own connection. It sends the session heartbeats and detects a silent node. */
 final class WorkStream extends ClientCall.Listener<NodeMessage> {
     private static final long WELCOME_TIMEOUT_MS = 10_000;
+    private static final Metadata.Key<String> ACCEPT_WARNINGS =
+            Metadata.Key.of("orbit-accept-warnings", Metadata.ASCII_STRING_MARSHALLER);
 
     private final String address;
     private final EventLoop loop;
@@ -50,6 +52,7 @@ final class WorkStream extends ClientCall.Listener<NodeMessage> {
         this.loop = loop;
         this.owner = owner;
         Metadata headers = endpoint.headers();
+        headers.put(ACCEPT_WARNINGS, "true");
         channel = endpoint.open(address);
         call = channel.newCall(WorkerServiceGrpc.getWorkMethod(), CallOptions.DEFAULT.withExecutor(loop));
         call.start(this, headers);

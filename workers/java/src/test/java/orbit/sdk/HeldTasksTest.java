@@ -1,7 +1,13 @@
 package orbit.sdk;
 
+import static org.junit.jupiter.api.Assertions.assertEquals;
+
+import java.util.ArrayList;
+import java.util.List;
 import java.util.Map;
 import java.util.concurrent.CompletableFuture;
+import java.util.logging.Logger;
+import orbit.worker.v1.Worker.Ack;
 import orbit.worker.v1.Worker.Task;
 import orbit.worker.v1.Worker.TaskContract;
 import orbit.worker.v1.Worker.TaskHeartbeatRequest;
@@ -41,6 +47,33 @@ class HeldTasksTest {
         try {
             lastSent.get();
         } finally {
+            loop.close();
+            held.close();
+        }
+    }
+
+    @Test
+    void warningsAndTheReasonForResendingAreLoggedOnce() throws Exception {
+        Map<TaskContract, TaskDefinition<?>> tasks =
+                Map.of(WorkerConfig.contract("one", "1"), new TaskDefinition<>(Void.class, (input, ctx) -> 1));
+        var config = new WorkerConfig(null, "test", 1, null, null, JacksonCodec.DEFAULT, new Metrics() {}, tasks);
+        var task = Task.newBuilder().setToken("t").setTaskName("one").setContractVersion("1");
+        var refusal = Ack.newBuilder().setToken("t").setErrorCode("OVERLOADED").setReason("no space");
+        var acks = List.of(Ack.newBuilder().setReason("DISK_FULL"), refusal, refusal);
+        var finished = new CompletableFuture<Void>();
+        var loop = new EventLoop(finished::completeExceptionally);
+        var logged = new ArrayList<String>();
+        var logger = Logger.getLogger("orbit.sdk");
+        held = new HeldTasks(config, loop, () -> finished.complete(null));
+        loop.execute(() -> held.start(task.build()));
+        try {
+            finished.get();
+            logger.setFilter(entry -> !logged.add(entry.getMessage()));
+            CompletableFuture.runAsync(() -> acks.forEach(ack -> held.acknowledge(ack.build())), loop)
+                    .get();
+            assertEquals(List.of("the node warns: DISK_FULL", "resending a result of one: no space"), logged);
+        } finally {
+            logger.setFilter(null);
             loop.close();
             held.close();
         }

@@ -1,0 +1,24 @@
+package orbit
+
+import (
+	"log/slog"
+	"strings"
+	"testing"
+
+	"google.golang.org/protobuf/proto"
+
+	"orbit-sdk/orbit/internal/gen/workerpb"
+)
+
+func TestWarningsAndTheReasonForResendingAreLoggedOnce(t *testing.T) {
+	var log strings.Builder
+	s := &session{ctx: t.Context(), held: map[string]*delivery{"t": {task: &Task{}, result: &result{}}}}
+	s.Logger = slog.New(slog.NewTextHandler(&log, nil))
+	refusal := &workerpb.Ack{Token: "t", ErrorCode: proto.String("OVERLOADED"), Reason: proto.String("no space")}
+	for _, ack := range []*workerpb.Ack{{Reason: proto.String("DISK_FULL")}, refusal, refusal} {
+		s.acknowledged(ack)
+	}
+	equal(t, strings.Count(log.String(), "DISK_FULL"), 1)
+	equal(t, strings.Count(log.String(), "no space"), 1)
+	equal(t, len(s.held), 1)
+}
