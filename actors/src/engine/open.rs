@@ -52,6 +52,17 @@ impl<E: Environment> Engine<E> {
         Self::open_with(node, settings, create, Extensions::default()).await
     }
 
+    #[doc(hidden)]
+    #[deprecated(since = "0.8.0", note = "use `open_with`")]
+    pub async fn open_traced(
+        node: RaftNode<E>,
+        settings: Settings,
+        create: Option<PeerAddress>,
+        tracing: Option<Tracing>,
+    ) -> Result<Self> {
+        Self::open_with(node, settings, create, Extensions { tracing, ..Extensions::default() }).await
+    }
+
     /// Like [`Engine::open`], with extensions. Internal.
     #[doc(hidden)]
     pub async fn open_with(
