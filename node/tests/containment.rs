@@ -24,6 +24,15 @@ steps:
   - {id: wide, after: [nap], for: {each: "range(input.width)", as: n}, compute: n}
   - {id: poisoned, after: [wide], compute: input.poison}
 ---
+name: parent
+version: 1.0.0
+workflows: {child: 1.0.0}
+steps: [{id: child, workflow: child, input: {poison: panic}}]
+---
+name: child
+version: 1.0.0
+steps: [{id: poisoned, compute: input.poison}]
+---
 name: healthy
 version: 1.0.0
 steps: [{id: nap, sleep: 1ms}]
@@ -131,6 +140,14 @@ fn panicked_execution_can_be_cancelled_and_deleted() {
     assert!(reason(&node, "a").contains("a poisoned decision"));
     assert!(node.cli("delete a").unwrap_err().contains("EXECUTION_RUNNING"));
     cancel_and_delete(&node, "a");
+}
+
+#[test]
+fn child_whose_start_panics_fails_its_parent() {
+    let node = NodeProcess::dev(POISON);
+    node.deploy(WORKFLOWS);
+    let failure = node.cli("start parent --wait").unwrap_err();
+    assert!(failure.contains("a poisoned decision"), "{failure}");
 }
 
 #[test]

@@ -224,6 +224,18 @@ fn largest_ordinary_payloads_are_within_the_budget() {
 }
 
 #[test]
+fn regex_format_pays_for_comparing_group_names() {
+    under_memory_cap(|| {
+        let mut document = with_input(&json!({"properties": {"a": {"format": "regex"}}}));
+        document["check_formats"] = true.into();
+        let groups = |count: usize| json!({"a": (0..count).map(|n| format!("(?<a{n}>)")).collect::<String>()});
+        start(&compile(&document).unwrap(), &groups(100)).unwrap();
+        let refusal = start(&compile(&document).unwrap(), &groups(170_000)).unwrap_err();
+        assert!(refusal.to_string().contains("too costly"), "{refusal}");
+    });
+}
+
+#[test]
 fn costly_patterns_under_unknown_keywords_are_refused_at_deploy() {
     under_memory_cap(|| {
         let patterns: Vec<_> =

@@ -13,13 +13,15 @@ use orbit_raft::{Environment, Part, Write};
 
 use crate::error::{Error, Result};
 use crate::execution::outbox::{MESSAGES_MAX, MessageBatch};
-use crate::failure::of_storage;
+use crate::failure::{of_storage, outcome_unknown};
 use crate::routing::Router;
 use crate::shard::Shard;
 use crate::storage::table::{self, MessageNumber};
 
 /// Approximate maximum bytes per batch.
 const BYTES_MAX: usize = 1 << 20;
+/// The receiver may be stuck in a decision. It deduplicates the messages that are then sent again.
+const SEND_TIMEOUT: Duration = Duration::from_secs(15);
 const RETRY_DELAY: Duration = Duration::from_millis(200);
 /// Labels the part for readers of the log. The state machine ignores it.
 const PART_DELIVERED: u32 = 4;
@@ -130,7 +132,8 @@ impl<E: Environment> OutboxSender<E> {
         let OutboxBatch { slot, to, keys, batch } = outbox_batch;
         let remove = |key| -> Write { table::delete(key) };
         let share = self.router.budgets.background.acquire(1).await;
-        let sent = self.router.shard(&to).send_messages(&to, batch).await;
+        let sent = tokio::time::timeout(SEND_TIMEOUT, self.router.shard(&to).send_messages(&to, batch)).await;
+        let sent = sent.unwrap_or_else(|_| Err(outcome_unknown(&to)));
         drop(share);
         let arrived = match sent {
             Ok(()) => {

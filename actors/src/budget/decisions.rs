@@ -1,37 +1,37 @@
-//! The budget for decisions. Each one occupies a thread, and a slow one keeps it.
+//! The budget for decisions. Each one occupies a thread of tokio's blocking pool, and a slow one keeps it.
 
 use std::collections::HashMap;
 use std::sync::{Arc, Mutex, PoisonError};
 
-use tokio::sync::{OwnedSemaphorePermit, Semaphore};
+use tokio::sync::Semaphore;
 
-use super::reads::EXECUTION_READS_MAX;
+use super::{acquire, with_permit};
 
-/// One faulty workflow can thus take only a quarter of the threads that executions have.
-const PER_WORKFLOW_MAX: usize = EXECUTION_READS_MAX / 4;
+const DECISIONS_MAX: usize = 128;
+/// One faulty workflow can thus take only a quarter of those threads.
+const PER_WORKFLOW_MAX: usize = DECISIONS_MAX / 4;
 
-/// Limits the concurrent decisions of each version of a workflow.
-#[derive(Debug, Default)]
-pub(crate) struct DecisionBudget(Mutex<HashMap<String, Arc<Semaphore>>>);
+/// Limits the concurrent decisions of a node, and of each version of a workflow.
+#[derive(Debug)]
+pub(crate) struct DecisionBudget {
+    all: Semaphore,
+    by_workflow: Mutex<HashMap<String, Arc<Semaphore>>>,
+}
+
+impl Default for DecisionBudget {
+    fn default() -> Self {
+        Self { all: Semaphore::new(DECISIONS_MAX), by_workflow: Mutex::default() }
+    }
+}
 
 impl DecisionBudget {
-    /// Waits until `workflow` may begin another decision.
-    pub(crate) async fn acquire(&self, workflow: &str) -> Option<OwnedSemaphorePermit> {
-        let permits = {
-            let mut by_workflow = self.0.lock().unwrap_or_else(PoisonError::into_inner);
-            match by_workflow.get(workflow) {
-                Some(permits) => Arc::clone(permits),
-                None => {
-                    let permits = Arc::new(Semaphore::new(PER_WORKFLOW_MAX));
-                    by_workflow.insert(workflow.to_owned(), Arc::clone(&permits));
-                    permits
-                }
-            }
+    /// Runs a decision of `workflow` once both limits allow it.
+    pub(crate) async fn run<T>(&self, workflow: String, decide: impl FnOnce() -> T) -> T {
+        let of_workflow = {
+            let mut by_workflow = self.by_workflow.lock().unwrap_or_else(PoisonError::into_inner);
+            Arc::clone(by_workflow.entry(workflow).or_insert_with(|| Arc::new(Semaphore::new(PER_WORKFLOW_MAX))))
         };
-        // Unlike `acquire`, `try_acquire` never yields while a permit is free. The semaphore is never closed.
-        match Arc::clone(&permits).try_acquire_owned() {
-            Ok(permit) => Some(permit),
-            Err(_) => permits.acquire_owned().await.ok(),
-        }
+        let _permit = acquire(&of_workflow).await;
+        with_permit(&self.all, decide).await
     }
 }

@@ -2,7 +2,7 @@
 //!
 //! - `background`: timers, messages, batch operations and retention
 //! - `bytes`: large requests and large commits
-//! - `decisions`: concurrent decisions of one workflow
+//! - `decisions`: concurrent decisions
 //! - `parsing`: large JSON in requests
 //! - `reads`: reads of stored state
 //!
@@ -12,7 +12,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use tokio::sync::{Semaphore, oneshot};
+use tokio::sync::{Semaphore, SemaphorePermit, oneshot};
 
 mod background;
 mod bytes;
@@ -71,12 +71,16 @@ impl Pool {
 
 /// Runs synchronous work once it has a permit.
 async fn with_permit<T>(permits: &Semaphore, work: impl FnOnce() -> T) -> T {
-    // Unlike `acquire`, `try_acquire` never yields while a permit is free. The semaphore is never closed.
-    let _permit = match permits.try_acquire() {
+    let _permit = acquire(permits).await;
+    work()
+}
+
+async fn acquire(permits: &Semaphore) -> Option<SemaphorePermit<'_>> {
+    // Unlike `Semaphore::acquire`, `try_acquire` never yields while a permit is free. The semaphore is never closed.
+    match permits.try_acquire() {
         Ok(permit) => Some(permit),
         Err(_) => permits.acquire().await.ok(),
-    };
-    work()
+    }
 }
 
 #[cfg(test)]

@@ -10,7 +10,7 @@ use super::with_permit;
 
 /// Each of these reads can hold a response of several megabytes.
 const CLIENT_READS_MAX: usize = 32;
-pub(super) const EXECUTION_READS_MAX: usize = 128;
+const EXECUTION_READS_MAX: usize = 128;
 
 /// Limits the threads that can wait for the disk. Clients and executions have separate limits, so that clients which
 /// read do not hold up executions.
@@ -32,7 +32,7 @@ impl ReadBudget {
         with_permit(&self.clients, read).await
     }
 
-    /// Loads an execution, or runs a decision, which loads rows on demand.
+    /// Loads or ends an execution. A decision, which loads rows on demand, has its own budget.
     pub(crate) async fn for_execution<T>(&self, read: impl FnOnce() -> T) -> T {
         with_permit(&self.executions, read).await
     }

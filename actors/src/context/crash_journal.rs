@@ -8,17 +8,19 @@
 //! One crash proves nothing, because `kill -9` also interrupts decisions. The files are local to the node and hold no
 //! execution data. If they are lost or cannot be written, a culprit only gets more attempts.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::fs::{self, File};
 use std::io::{self, Write};
 use std::os::unix::fs::FileExt;
 use std::path::{Path, PathBuf};
 use std::sync::{Mutex, MutexGuard, PoisonError};
-use std::time::Duration;
+use std::time::{Duration, UNIX_EPOCH};
 
 use orbit_raft::disk::block_in_place;
 use serde::{Deserialize, Serialize};
 use tokio::sync::{Semaphore, SemaphorePermit};
+
+use crate::settings::millis;
 
 /// The decisions in progress. It is never synced: the page cache outlives the process.
 const JOURNAL_FILE: &str = "decisions.journal";
@@ -27,6 +29,8 @@ const VERDICTS_FILE: &str = "set-aside.json";
 /// A slot holds the input kinds (1 byte, 0 if free), the length of the id (2 bytes, big-endian) and the id.
 const SLOT_BYTES: usize = 4_096;
 const SUSPECTS_MAX: usize = 1_000;
+/// The time of a file may be rounded down, and a shard's clock may be ahead of this node's.
+const CLOCK_SLACK: Duration = Duration::from_secs(2);
 /// A suspect waits this long for the decisions of other suspects.
 const TURN_TIMEOUT: Duration = Duration::from_secs(5);
 
@@ -38,7 +42,8 @@ struct Verdicts {
     /// Another version of Orbit may have fixed the cause, so it starts afresh.
     version: String,
     suspects: BTreeMap<String, InputKinds>,
-    culprits: BTreeSet<String>,
+    /// With the time of the last crash, in ms since 1970.
+    culprits: BTreeMap<String, u64>,
 }
 
 #[derive(Debug, Default)]
@@ -78,6 +83,9 @@ impl CrashJournal {
     fn try_open(data_dir: &Path) -> io::Result<Self> {
         let (journal_path, verdicts_path) = (data_dir.join(JOURNAL_FILE), data_dir.join(VERDICTS_FILE));
         let unfinished = fs::read(&journal_path).unwrap_or_default();
+        let written = fs::metadata(&journal_path).and_then(|metadata| metadata.modified()).ok();
+        let crashed_at =
+            written.and_then(|time| time.duration_since(UNIX_EPOCH).ok()).unwrap_or_default() + CLOCK_SLACK;
         // Emptied first, so that one crash is never counted twice.
         let journal = File::create(&journal_path)?;
         if !unfinished.is_empty() {
@@ -87,7 +95,7 @@ impl CrashJournal {
         let stored = fs::read(&verdicts_path).ok().and_then(|json| serde_json::from_slice::<Verdicts>(&json).ok());
         let stored = stored.filter(|stored| stored.version == version);
         let before = stored.unwrap_or_else(|| Verdicts { version: version.to_owned(), ..Verdicts::default() });
-        let verdicts = before.after_crash_in(unfinished.chunks(SLOT_BYTES).filter_map(decode));
+        let verdicts = before.after_crash_in(unfinished.chunks(SLOT_BYTES).filter_map(decode), millis(crashed_at));
         let is_changed = verdicts != before;
         let opened = Self { files: Some((journal, verdicts_path)), ..Self::default() };
         opened.lock().verdicts = verdicts;
@@ -116,14 +124,14 @@ impl CrashJournal {
         }
     }
 
-    /// The executions that have killed this node twice.
-    pub(crate) fn culprits(&self) -> BTreeSet<String> {
+    /// The executions that have killed this node twice, with the time of the second crash.
+    pub(crate) fn culprits(&self) -> BTreeMap<String, u64> {
         self.lock().verdicts.culprits.clone()
     }
 
     /// Forgets a culprit that has ended or is gone.
     pub(crate) fn release(&self, id: &str) {
-        let was_culprit = self.lock().verdicts.culprits.remove(id);
+        let was_culprit = self.lock().verdicts.culprits.remove(id).is_some();
         if was_culprit {
             self.save();
         }
@@ -162,13 +170,13 @@ impl CrashJournal {
 }
 
 impl Verdicts {
-    fn after_crash_in<'u>(&self, unfinished: impl Iterator<Item = (&'u str, InputKinds)>) -> Self {
+    fn after_crash_in<'u>(&self, unfinished: impl Iterator<Item = (&'u str, InputKinds)>, at_ms: u64) -> Self {
         let mut after = self.clone();
         for (id, kinds) in unfinished {
             if self.suspects.get(id).is_some_and(|earlier| earlier & kinds != 0) {
                 tracing::error!(execution = id, "the process died twice in a decision; the execution is set aside");
                 after.suspects.remove(id);
-                after.culprits.insert(id.to_owned());
+                after.culprits.insert(id.to_owned(), at_ms);
             } else {
                 tracing::info!(execution = id, "the process ended during a decision of this execution");
                 if after.suspects.len() >= SUSPECTS_MAX {
@@ -238,7 +246,7 @@ mod tests {
         let journal = CrashJournal::open(dir);
         finished.iter().for_each(|(id, kinds)| drop(journal.record(id, *kinds)));
         unfinished.iter().for_each(|(id, kinds)| std::mem::forget(journal.record(id, *kinds)));
-        journal.culprits().into_iter().collect()
+        journal.culprits().into_keys().collect()
     }
 
     #[test]
@@ -268,7 +276,7 @@ mod tests {
     #[test]
     fn verdicts_of_another_version_or_in_a_damaged_file_are_ignored() {
         let dir = tempfile::tempdir().unwrap();
-        for json in [r#"{"version": "0.0.1", "suspects": {}, "culprits": ["a"]}"#, "{"] {
+        for json in [r#"{"version": "0.0.1", "suspects": {}, "culprits": {"a": 1}}"#, "{"] {
             fs::write(dir.path().join(VERDICTS_FILE), json).unwrap();
             assert!(run(dir.path(), &[], &[]).is_empty());
         }

@@ -17,6 +17,8 @@ pub(crate) const SLOW_DECISION: Duration = Duration::from_secs(10);
 pub(crate) enum Reason {
     /// A decision is still running. The execution continues if it ends.
     Slow,
+    /// A decision is waiting for a thread. The execution continues when it gets one.
+    Starved,
     /// A decision was given up for a forced cancel, which has not been committed yet.
     Abandoned,
     /// Its actor failed with this error.
@@ -26,13 +28,27 @@ pub(crate) enum Reason {
 }
 
 impl Reason {
+    /// True if the execution continues by itself.
+    pub(crate) fn is_temporary(&self) -> bool {
+        matches!(self, Self::Slow | Self::Starved)
+    }
+
     /// The error for the execution's callers.
     pub(crate) fn error(&self) -> Error {
-        let cause = match self {
+        let code = if self.is_temporary() { Code::Overloaded } else { Code::Internal };
+        let remedy = if *self == Self::Starved { "" } else { "; a forced cancel ends it" };
+        Error::new(code, format!("{}{remedy}", self.cause()))
+    }
+
+    pub(crate) fn cause(&self) -> String {
+        match self {
             Self::Slow => format!(
                 "the execution is set aside while a decision that has taken more than {} s is still running",
                 SLOW_DECISION.as_secs()
             ),
+            Self::Starved => {
+                "the execution waits for a thread, because the decisions of other executions are slow".to_owned()
+            }
             Self::Abandoned => "the execution is set aside because a slow decision was abandoned".to_owned(),
             Self::Panicked(error) => format!(
                 "the execution hit an internal error and is stopped until the shard leader changes or the node \
@@ -41,9 +57,7 @@ impl Reason {
             Self::KilledNode => "the execution is set aside because the shard leader's process died twice while \
                                  running its rules"
                 .to_owned(),
-        };
-        let code = if *self == Self::Slow { Code::Overloaded } else { Code::Internal };
-        Error::new(code, format!("{cause}; a forced cancel ends it"))
+        }
     }
 }
 
@@ -71,9 +85,9 @@ impl SetAside {
         self.lock().get(id).cloned()
     }
 
-    /// True if the execution's rules must not run.
-    pub(crate) fn is_stopped(&self, id: &str) -> bool {
-        self.lock().get(id).is_some_and(|reason| *reason != Reason::Slow)
+    /// The reason for which the execution's rules must not run.
+    pub(crate) fn stop_reason(&self, id: &str) -> Option<Reason> {
+        self.reason(id).filter(|reason| !reason.is_temporary())
     }
 
     /// In ascending order.

@@ -29,6 +29,12 @@ pub(crate) struct PendingDispatch {
     pub(crate) token: Token,
 }
 
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Ending {
+    ForcedCancel,
+    Removal,
+}
+
 #[derive(Default)]
 pub(crate) struct CommitBatch {
     /// Events of the current run that no part holds yet.
@@ -58,8 +64,8 @@ pub(crate) struct CommitBatch {
     pub(crate) bytes: usize,
     /// It continues a decision that was split over commits.
     pub(crate) continues_decision: bool,
-    /// It holds one forced cancel or removal, and runs no rules.
-    pub(crate) ends_execution: bool,
+    /// Set if its only input is one that runs no rules.
+    pub(crate) ending: Option<Ending>,
     /// Write heartbeat details even without events.
     pub(crate) flush: bool,
     /// Set if the decisions must not be committed.

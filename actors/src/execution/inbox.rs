@@ -22,6 +22,9 @@ use crate::storage::table::{self, MessageNumber};
 
 impl<E: Environment> ExecutionActorState<E> {
     pub(super) fn receive_batch(&mut self, batch: MessageBatch, commit: &mut CommitBatch) -> Result<()> {
+        if let Some(reason) = self.context.set_aside.stop_reason(&self.id).filter(|_| self.loaded.is_some()) {
+            return Err(reason.error());
+        }
         batch.messages.into_iter().try_for_each(|(number, message)| {
             // A split decision must finish first. The remaining messages are resent.
             match self.loaded.as_ref().is_some_and(|loaded| loaded.unfinished) {
@@ -75,7 +78,10 @@ impl<E: Environment> ExecutionActorState<E> {
         let StartChild { workflow, version, input, parent } = start;
         let parent = decode_parent(parent.unwrap_or_default());
         let (run, step, attempt) = (parent.run, parent.step.to_string(), parent.attempt);
+        let stop_reason = self.context.set_aside.stop_reason(&self.id);
         let refused = match self.load()? {
+            // The start itself is the faulty decision. Failing the parent's step ends the resends.
+            None if stop_reason.is_some() => stop_reason.map(|reason| Error::new(Code::Internal, reason.cause())),
             Some(loaded) if loaded.run.state().head.parent.as_ref() == Some(&parent) => {
                 // After a recovery, the parent may have lost both its request and the result.
                 let result = outbox::result(&loaded.run);

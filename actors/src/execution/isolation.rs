@@ -13,10 +13,11 @@ use workflow::command::Cancel;
 use workflow::definition::Definition;
 use workflow::state::RunStatus;
 
-use super::commit_batch::CommitBatch;
+use super::commit_batch::{CommitBatch, Ending};
 use super::decide::Interrupt;
 use super::{ExecutionActorState, Input, Request, Response};
 use crate::context::Reason;
+use crate::storage::read::has_ended;
 
 impl<E: Environment> ExecutionActorState<E> {
     /// Fills and closes a commit batch. Returns false if the shard has abandoned this actor meanwhile.
@@ -24,7 +25,6 @@ impl<E: Environment> ExecutionActorState<E> {
         let (context, id) = (Arc::clone(&self.context), Arc::clone(&self.id));
         let is_unfinished = self.must_proceed();
         if self.can_force_cancel() || (!is_unfinished && self.queue.starts_with(Input::is_removal) && !commit.flush) {
-            commit.ends_execution = true;
             let end = || {
                 self.fill_without_rules(commit);
                 self.close(commit);
@@ -32,11 +32,14 @@ impl<E: Environment> ExecutionActorState<E> {
             context.budgets.reads.for_execution(end).await;
             return true;
         }
-        self.queue.begin_decision();
+        self.queue.begin_waiting();
         let is_suspect = context.journal.is_suspect(&id);
         let _turn = if is_suspect { context.journal.turn().await } else { None };
-        let _permit = context.budgets.decisions.acquire(&self.workflow()).await;
+        let workflow = self.workflow();
         let decide = || {
+            if !self.queue.begin_decision() {
+                return;
+            }
             let _entry = (is_suspect || Instant::now() < self.journal_until).then(|| {
                 let unfinished = if is_unfinished { Input::Proceed.kind() } else { 0 };
                 context.journal.record(&id, self.queue.fold(unfinished, |kinds, input| kinds | input.kind()))
@@ -44,13 +47,14 @@ impl<E: Environment> ExecutionActorState<E> {
             self.fill_batch(commit);
             self.close(commit);
         };
-        context.budgets.reads.for_execution(|| block_in_place(decide)).await;
+        context.budgets.decisions.run(workflow, || block_in_place(decide)).await;
         self.queue.end_decision()
     }
 
     /// True if a split decision must continue before any other input.
     pub(super) fn must_proceed(&self) -> bool {
-        self.loaded.as_ref().is_some_and(|loaded| loaded.unfinished) && !self.context.set_aside.is_stopped(&self.id)
+        self.loaded.as_ref().is_some_and(|loaded| loaded.unfinished)
+            && self.context.set_aside.stop_reason(&self.id).is_none()
     }
 
     /// A forced cancel overtakes all other inputs, except the start that creates the execution.
@@ -78,9 +82,12 @@ impl<E: Environment> ExecutionActorState<E> {
 
     /// Handles one forced cancel, or else one removal.
     fn fill_without_rules(&mut self, commit: &mut CommitBatch) {
+        // The input may have arrived after the last attempt to load. A read error is reported with the input.
+        let _ = self.load();
         let cancel = self.can_force_cancel().then(|| self.queue.take_first(Input::is_forced_cancel)).flatten();
         let Some(envelope) = cancel.or_else(|| self.queue.pop_if(Input::is_removal)) else { return };
         commit.inputs += 1;
+        commit.ending = Some(if envelope.input.is_removal() { Ending::Removal } else { Ending::ForcedCancel });
         commit.permits.extend(envelope.permit);
         let is_unfinished = self.loaded.as_ref().is_some_and(|loaded| loaded.unfinished);
         self.decide_span(envelope.span, commit).in_scope(|| match envelope.input {
@@ -99,9 +106,9 @@ impl<E: Environment> ExecutionActorState<E> {
         match self.loaded.as_ref().map(|loaded| loaded.run.state().head.status) {
             Some(RunStatus::Running) => {}
             Some(RunStatus::Continued) => {
-                // Counting a run makes the next one stop before its first decision.
+                // The next run must begin, which evaluates its attributes. Counting a run makes it stop there.
                 commit.runs_begun += 1;
-                self.proceed(commit, None);
+                block_in_place(|| self.proceed(commit, None));
             }
             _ => {
                 // The run has ended, so nothing is left to decide.
@@ -113,11 +120,11 @@ impl<E: Environment> ExecutionActorState<E> {
         Ok(())
     }
 
-    /// Lets an execution that was set aside take requests again, once it has ended or is gone.
-    pub(super) fn release_if_ended(&self) {
-        if self.loaded.as_ref().is_none_or(|loaded| loaded.run.state().is_over())
-            && self.context.set_aside.remove(&self.id) == Some(Reason::KilledNode)
-        {
+    /// Lets an execution that was set aside take requests again, once it has ended. If it was never stored, only a
+    /// removal does that: after a cancel, its parent would send the faulty start again.
+    pub(super) fn release_if_ended(&self, ending: Ending) {
+        let has_ended = self.loaded.as_ref().map_or(ending == Ending::Removal, |loaded| has_ended(loaded.run.state()));
+        if has_ended && self.context.set_aside.remove(&self.id) == Some(Reason::KilledNode) {
             self.context.journal.release(&self.id);
         }
     }

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use orbit_raft::Leadership;
+use ractor::ActorId;
 use tokio::sync::{OwnedSemaphorePermit, oneshot};
 use workflow::command::Token;
 use workflow::event::Queue;
@@ -129,7 +130,7 @@ pub(crate) enum ShardMsg {
     /// This node has gained or lost leadership.
     Leadership(Leadership),
     /// An execution has nothing to do.
-    Idle { id: Arc<str>, handled: u64, bytes: usize, eviction: Eviction },
+    Idle { actor: ActorId, handled: u64, bytes: usize, eviction: Eviction },
     /// The dispatcher needs more rows of a queue.
     Refill(Queue),
     /// Time to evict idle executions and to look for slow decisions.

@@ -241,6 +241,8 @@ impl<E: Environment> ExecutionActorState<E> {
 
     /// Continues a split decision, or handles queued inputs.
     fn fill_batch(&mut self, commit: &mut CommitBatch) {
+        // An input may have arrived after the last attempt to load. A read error is reported with the input.
+        let _ = self.load();
         if self.must_proceed() {
             commit.continues_decision = true;
             let interrupt = self.take_interrupt(commit);
@@ -412,8 +414,8 @@ impl<E: Environment> ExecutionActorState<E> {
             None => self.do_effects(std::mem::take(&mut commit.effects)),
             Some(_) => self.retry_later(std::mem::take(&mut commit.retries)),
         }
-        if commit.ends_execution && failed.is_none() {
-            self.release_if_ended();
+        if let Some(ending) = commit.ending.filter(|_| failed.is_none()) {
+            self.release_if_ended(ending);
         }
         commit.send_responses(failed);
         self.handled += commit.inputs as u64;
@@ -446,7 +448,7 @@ impl<E: Environment> ExecutionActorState<E> {
             Flush::No if evictable => Eviction::Now,
             Flush::No => Eviction::Later,
         };
-        let rest = ShardMsg::Idle { id: Arc::clone(&self.id), handled: self.handled, bytes, eviction };
+        let rest = ShardMsg::Idle { actor: myself.get_id(), handled: self.handled, bytes, eviction };
         // A shard that is gone takes its executions with it.
         let _ = self.shard.cast(rest);
     }

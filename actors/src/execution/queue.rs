@@ -10,12 +10,14 @@ use std::time::Duration;
 use tokio::time::Instant;
 
 use super::mailbox::{Envelope, Input};
+use crate::context::Reason;
 
 #[derive(Clone, Copy, Debug, Default)]
 enum Activity {
     #[default]
     Idle,
-    /// The actor has been deciding, or waiting for a thread to decide on, since this time.
+    /// The actor has been waiting for a thread since this time.
+    Waiting(Instant),
     Deciding(Instant),
     /// The shard has given up on the actor, which must commit nothing.
     Abandoned,
@@ -76,30 +78,50 @@ impl InputQueue {
         taken
     }
 
-    pub(super) fn begin_decision(&self) {
-        *self.activity() = Activity::Deciding(Instant::now());
+    /// Lets the queued inputs leave the shard's limits, which they would otherwise use up while the actor is stuck.
+    pub(crate) fn release_permits(&self) {
+        self.inputs().iter_mut().for_each(|envelope| envelope.permit = None);
+    }
+
+    pub(super) fn begin_waiting(&self) {
+        *self.activity() = Activity::Waiting(Instant::now());
+    }
+
+    /// Returns false if the actor has been abandoned.
+    pub(super) fn begin_decision(&self) -> bool {
+        self.advance(Activity::Deciding(Instant::now()))
     }
 
     /// Returns false if the actor has been abandoned.
     pub(super) fn end_decision(&self) -> bool {
-        let mut activity = self.activity();
-        if matches!(*activity, Activity::Deciding(_)) {
-            *activity = Activity::Idle;
-        }
-        matches!(*activity, Activity::Idle)
+        self.advance(Activity::Idle)
     }
 
-    /// True if the current decision began at least `time` ago.
-    pub(crate) fn has_decided_for(&self, time: Duration) -> bool {
-        matches!(*self.activity(), Activity::Deciding(since) if since.elapsed() >= time)
+    fn advance(&self, next: Activity) -> bool {
+        let mut activity = self.activity();
+        let is_abandoned = matches!(*activity, Activity::Abandoned);
+        if !is_abandoned {
+            *activity = next;
+        }
+        !is_abandoned
+    }
+
+    /// The reason why the actor has made no progress for at least `time`.
+    pub(crate) fn stuck_for(&self, time: Duration) -> Option<Reason> {
+        match *self.activity() {
+            Activity::Waiting(since) if since.elapsed() >= time => Some(Reason::Starved),
+            Activity::Deciding(since) if since.elapsed() >= time => Some(Reason::Slow),
+            _ => None,
+        }
     }
 
     /// Abandons the actor, unless its decision has just ended.
     pub(crate) fn abandon(&self) -> bool {
         let mut activity = self.activity();
-        if matches!(*activity, Activity::Deciding(_)) {
+        let is_busy = !matches!(*activity, Activity::Idle);
+        if is_busy {
             *activity = Activity::Abandoned;
         }
-        matches!(*activity, Activity::Abandoned)
+        is_busy
     }
 }

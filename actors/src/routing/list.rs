@@ -49,7 +49,7 @@ impl<E: Environment> Router<E> {
         // Lists are ordered by the creation of the first run.
         let mut summary =
             Summary { created_at_ms: stored.state.head.first_created_at_ms, ..read::summary(id, &stored)? };
-        let is_raised = summary.attention == 0 && set_aside.contains(id) && !stored.state.is_over();
+        let is_raised = summary.attention == 0 && set_aside.contains(id) && !read::has_ended(&stored.state);
         summary.attention += u64::from(is_raised);
         Ok((summary, is_raised))
     }

@@ -68,7 +68,8 @@ impl<E: Environment> ShardClient<E> {
         stored.definition = self.router.definitions.by_hash(&stored.record.definition_hash)?;
         let mut state = read::show(id, &stored, || read::units_total(self.group(), id, stored.run))?;
         let local = || self.local.context.set_aside.reason(id).map(|reason| reason.error().message);
-        if let Some(message) = leader.set_aside.or_else(local).filter(|_| !stored.state.is_over()) {
+        let has_ended = if run.is_none() { read::has_ended(&stored.state) } else { stored.state.is_over() };
+        if let Some(message) = leader.set_aside.or_else(local).filter(|_| !has_ended) {
             state.summary.attention = state.summary.attention.max(1);
             state.internal_error = Some(ErrorSummary { code: Code::Internal.as_str().to_owned(), message });
         }

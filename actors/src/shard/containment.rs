@@ -1,7 +1,7 @@
 //! Sets executions aside, so that one of them cannot stop its shard (decision 0483).
 //!
 //! ```text
-//!   a decision takes 10 s ─────────▶ Slow ───the decision ends──▶ running again
+//!   no progress for 10 s ──────────▶ Slow, Starved ───progress──▶ running again
 //!   a forced cancel waits for it ──▶ Abandoned ─┐
 //!   the actor panics ──────────────▶ Panicked ──┼─forced cancel or delete──▶ released
 //!   the process died twice ────────▶ KilledNode ┘
@@ -12,6 +12,7 @@ use std::time::Duration;
 
 use orbit_raft::Environment;
 use ractor::{ActorProcessingErr, ActorRef};
+use workflow::state::Execution;
 
 use super::ShardState;
 use crate::context::{Context, Reason, SLOW_DECISION};
@@ -22,13 +23,28 @@ use crate::storage::read;
 /// A forced cancel waits this long for a decision. Most end sooner, and abandoning one wastes its work.
 const CANCEL_PATIENCE: Duration = Duration::from_secs(1);
 
-/// True for the inputs that still reach an execution that is set aside.
-pub(super) fn admits(reason: &Reason, input: &Input) -> bool {
-    // Nobody would send a timer again, so it waits for a slow decision.
-    input.is_forced_cancel() || input.is_removal() || (*reason == Reason::Slow && input.for_retry().is_some())
+/// Returns the input unless its execution is set aside and must not get it.
+pub(super) fn admit<E: Environment>(context: &Context<E>, id: &str, envelope: Envelope) -> Option<Envelope> {
+    match context.set_aside.reason(id) {
+        None => return Some(envelope),
+        // It may wait for a long time, so it does not count towards the shard's limits.
+        Some(reason) if admits(&reason, &envelope.input) => return Some(Envelope { permit: None, ..envelope }),
+        Some(reason) => reject(context, &reason, envelope),
+    }
+    None
 }
 
-pub(super) fn reject<E: Environment>(context: &Context<E>, reason: &Reason, envelope: Envelope) {
+fn admits(reason: &Reason, input: &Input) -> bool {
+    match input {
+        _ if input.is_forced_cancel() || input.is_removal() => true,
+        // The actor takes messages only if the execution does not exist, so that a parent learns why.
+        Input::Request(Request::Messages(_)) => !reason.is_temporary(),
+        // Nobody would send a timer again.
+        _ => reason.is_temporary() && input.for_retry().is_some(),
+    }
+}
+
+fn reject<E: Environment>(context: &Context<E>, reason: &Reason, envelope: Envelope) {
     match &envelope.input {
         // Other executions get the slot.
         Input::Offer(ready, _) => context.dispatcher.withdraw(context.shard, &ready.queue, &ready.order, &ready.unit),
@@ -41,8 +57,11 @@ pub(super) fn reject<E: Environment>(context: &Context<E>, reason: &Reason, enve
 
 /// Sets aside the executions of this shard that have killed this node, unless another leader has ended them.
 pub(super) fn restore_culprits<E: Environment>(context: &Context<E>) {
-    for id in context.journal.culprits().into_iter().filter(|id| shard_of(id, context.shards) == context.shard) {
-        if read::load(&context.group, &id, None, None).is_ok_and(|stored| stored.state.is_over()) {
+    let culprits = context.journal.culprits().into_iter();
+    for (id, crashed_at_ms) in culprits.filter(|(id, _)| shard_of(id, context.shards) == context.shard) {
+        // The id may belong to a newer execution by now.
+        let is_gone = |state: &Execution| read::has_ended(state) || state.head.first_created_at_ms > crashed_at_ms;
+        if read::load(&context.group, &id, None, None).is_ok_and(|stored| is_gone(&stored.state)) {
             context.journal.release(&id);
         } else {
             context.set_aside.insert(id.into(), Reason::KilledNode);
@@ -56,17 +75,20 @@ impl<E: Environment> ShardState<E> {
         self.release_recovered();
         let Some(leading) = self.leading.as_mut() else { return Ok(()) };
         let mut redelivered = Vec::new();
-        for (id, queue) in leading.residents.deciding_for(CANCEL_PATIENCE) {
+        for (id, queue) in leading.residents.stuck_for(CANCEL_PATIENCE) {
+            queue.release_permits();
             if queue.find_map(|input| input.is_forced_cancel().then_some(())).is_some() && queue.abandon() {
                 tracing::warn!(execution = %id, "abandoned a slow decision for a forced cancel");
                 leading.residents.forget(&id);
                 self.context.set_aside.insert(Arc::clone(&id), Reason::Abandoned);
                 redelivered.extend(queue.take_all(|_| true).into_iter().map(|envelope| (Arc::clone(&id), envelope)));
-            } else if queue.has_decided_for(SLOW_DECISION) && self.context.set_aside.reason(&id).is_none() {
-                tracing::error!(execution = %id, "a decision is too slow; the execution is set aside until it ends");
-                self.context.set_aside.insert(Arc::clone(&id), Reason::Slow);
-                let rejected = leading.residents.take_back(&id, |input| !admits(&Reason::Slow, input));
-                rejected.into_iter().for_each(|envelope| reject(&self.context, &Reason::Slow, envelope));
+            } else if let Some(reason) = queue.stuck_for(SLOW_DECISION)
+                && self.context.set_aside.reason(&id).is_none_or(|known| known.is_temporary() && known != reason)
+            {
+                tracing::error!(execution = %id, "{}", reason.cause());
+                self.context.set_aside.insert(Arc::clone(&id), reason.clone());
+                let rejected = leading.residents.take_back(&id, |input| !admits(&reason, input));
+                rejected.into_iter().for_each(|envelope| reject(&self.context, &reason, envelope));
             }
         }
         for (id, envelope) in redelivered {
@@ -78,9 +100,10 @@ impl<E: Environment> ShardState<E> {
     fn release_recovered(&self) {
         let (Some(leading), set_aside) = (&self.leading, &self.context.set_aside) else { return };
         let mut recovered = set_aside.ids();
-        recovered.retain(|id| !set_aside.is_stopped(id) && !leading.residents.has_decided_for(id, SLOW_DECISION));
+        recovered
+            .retain(|id| set_aside.stop_reason(id).is_none() && !leading.residents.is_stuck_for(id, SLOW_DECISION));
         for id in &recovered {
-            tracing::info!(execution = %id, "a slow decision has ended");
+            tracing::info!(execution = %id, "an execution that was set aside makes progress again");
             set_aside.remove(id);
         }
         if recovered.is_empty() {

@@ -134,7 +134,7 @@ impl<E: Environment> Actor for ShardActor<E> {
             ShardMsg::Deliver { id, envelope } => state.deliver(&myself, id, envelope).await?,
             ShardMsg::Leadership(Leadership::Leader { term }) => state.lead(&myself, term),
             ShardMsg::Leadership(_) => state.resign(),
-            ShardMsg::Idle { id, handled, bytes, eviction } => state.mark_idle(&id, handled, bytes, eviction),
+            ShardMsg::Idle { actor, handled, bytes, eviction } => state.mark_idle(actor, handled, bytes, eviction),
             ShardMsg::Refill(queue) => state.refill(&queue),
             ShardMsg::Sweep => {
                 state.sweep();
@@ -193,12 +193,7 @@ impl<E: Environment> ShardState<E> {
             },
             false => (id, envelope),
         };
-        if let Some(reason) = self.context.set_aside.reason(&id)
-            && !containment::admits(&reason, &envelope.input)
-        {
-            containment::reject(&self.context, &reason, envelope);
-            return Ok(());
-        }
+        let Some(envelope) = containment::admit(&self.context, &id, envelope) else { return Ok(()) };
         if envelope.input.may_be_shed() && leading.residents.waiting(&id) >= WAITING_MAX {
             envelope
                 .reject(Error::new(Code::Overloaded, "too many requests are queued for this execution; retry later"));
@@ -265,9 +260,9 @@ impl<E: Environment> ShardState<E> {
         }
     }
 
-    fn mark_idle(&mut self, id: &Arc<str>, handled: u64, bytes: usize, eviction: Eviction) {
+    fn mark_idle(&mut self, actor: ractor::ActorId, handled: u64, bytes: usize, eviction: Eviction) {
         if let Some(leading) = self.leading.as_mut() {
-            leading.residents.mark_idle(id, handled, bytes, eviction);
+            leading.residents.mark_idle(actor, handled, bytes, eviction);
             leading.residents.shrink(self.resident_max, self.resident_bytes_max);
         }
     }

@@ -79,13 +79,13 @@ impl Residents {
         taken
     }
 
-    pub(crate) fn has_decided_for(&self, id: &str, time: Duration) -> bool {
-        self.by_id.get(id).is_some_and(|awake| awake.queue.has_decided_for(time))
+    pub(crate) fn is_stuck_for(&self, id: &str, time: Duration) -> bool {
+        self.by_id.get(id).is_some_and(|awake| awake.queue.stuck_for(time).is_some())
     }
 
-    /// The executions whose current decision began at least `time` ago, ordered by id.
-    pub(crate) fn deciding_for(&self, time: Duration) -> BTreeMap<Arc<str>, Arc<InputQueue>> {
-        let slow = self.by_id.iter().filter(|(_, awake)| awake.queue.has_decided_for(time));
+    /// The executions that have made no progress for at least `time`, ordered by id.
+    pub(crate) fn stuck_for(&self, time: Duration) -> BTreeMap<Arc<str>, Arc<InputQueue>> {
+        let slow = self.by_id.iter().filter(|(_, awake)| awake.queue.stuck_for(time).is_some());
         slow.map(|(id, awake)| (Arc::clone(id), Arc::clone(&awake.queue))).collect()
     }
 
@@ -95,7 +95,9 @@ impl Residents {
     }
 
     /// An execution says that nothing waits. It may be wrong by now.
-    pub(crate) fn mark_idle(&mut self, id: &Arc<str>, handled: u64, bytes: usize, eviction: Eviction) {
+    pub(crate) fn mark_idle(&mut self, actor: ActorId, handled: u64, bytes: usize, eviction: Eviction) {
+        // An actor of an earlier term may report late.
+        let Some(id) = &self.ids.get(&actor).cloned() else { return };
         let Some(awake) = self.by_id.get_mut(id) else { return };
         awake.handled = awake.handled.max(handled);
         self.bytes = self.bytes + bytes - awake.bytes;

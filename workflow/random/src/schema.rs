@@ -14,6 +14,8 @@ const DEFINITIONS: usize = 3;
 
 /// Payloads stay below the limit of 2 MiB.
 const PAYLOAD_BYTES_MAX: usize = 2_000_000;
+/// The size of one default, constant or chain of references.
+const PART_BYTES_MAX: usize = 50_000;
 
 /// A small schema. References to the same value point only forwards, so they form no cycle.
 pub fn schema(tape: &mut Tape) -> Value {
@@ -33,30 +35,37 @@ pub fn costly_schema(tape: &mut Tape) -> Value {
 
 /// A payload that may be long, wide or deep.
 pub fn costly_payload(tape: &mut Tape) -> Value {
-    let mut payload = if tape.chance(20) { long_text(tape).into() } else { value(tape, 2) };
+    sized_value(tape, PAYLOAD_BYTES_MAX)
+}
+
+fn sized_value(tape: &mut Tape, bytes_max: usize) -> Value {
+    let mut payload = if tape.chance(20) { long_text(tape, bytes_max).into() } else { value(tape, 2) };
+    let mut bytes = payload.to_string().len();
     for _ in 0..tape.below(4) {
-        let room = PAYLOAD_BYTES_MAX / (payload.to_string().len() + 16);
-        let (name, count) = (tape.pick(&NAMES), magnitude(tape, 19).min(room));
-        payload = match tape.below(6) {
+        let (name, count) = (tape.pick(&NAMES), magnitude(tape, 19).min(bytes_max / (bytes + 16)));
+        let (in_array, in_object) = (|inner| Value::Array(vec![inner]), |inner| Value::from_iter([(name, inner)]));
+        let shape = tape.below(6);
+        bytes = if shape < 3 { (bytes + 16) * count } else { bytes + 400 };
+        payload = match shape {
             0 => vec![payload; count].into(),
             1 => (0..count).map(|index| (format!("{name}{index}"), payload.clone())).collect(),
-            2 => (0..count).map(|index| json!([index, payload])).collect(),
-            3 => (0..tape.below(21)).fold(payload, |inner, _| json!({name: [inner]})),
-            4 => (0..tape.below(41)).fold(payload, |inner, _| json!({name: inner})),
-            _ => (0..tape.below(41)).fold(payload, |inner, _| json!([inner])),
+            2 => (0..count).map(|index| Value::Array(vec![index.into(), payload.clone()])).collect(),
+            3 => (0..tape.below(21)).fold(payload, |inner, _| in_object(in_array(inner))),
+            4 => (0..tape.below(41)).fold(payload, |inner, _| in_object(inner)),
+            _ => (0..tape.below(41)).fold(payload, |inner, _| in_array(inner)),
         };
     }
     payload
 }
 
-/// A power of two up to `2^bits`.
+/// A power of two up to `2^bits`. Large ones are rare, because they slow the search down.
 fn magnitude(tape: &mut Tape, bits: usize) -> usize {
-    1 << tape.within(0, bits)
+    1 << tape.within(0, bits).min(tape.within(0, bits))
 }
 
-fn long_text(tape: &mut Tape) -> String {
+fn long_text(tape: &mut Tape, bytes_max: usize) -> String {
     let piece = tape.pick(&["a", "ab", "(", "(a)", "[a", "a.", "{a}", "/~0", "%41", "1", "ä", r"\1", "(?<a>)"]);
-    let count = magnitude(tape, 20).min(PAYLOAD_BYTES_MAX / 2 / piece.len());
+    let count = magnitude(tape, 20).min(bytes_max / 2 / piece.len());
     // The parity of a counter's bits never repeats, which defeats the cache of a DFA.
     let varied = |index: usize| if index.wrapping_mul(index).count_ones().is_multiple_of(2) { piece } else { "b" };
     if tape.chance(50) { (0..count).map(varied).collect() } else { piece.repeat(count) }
@@ -94,7 +103,7 @@ impl Generator<'_> {
         if self.is_costly && self.tape.chance(50) {
             // Copies of `d0`, each of which refers to the next where `d0` refers to `d1`.
             let template = definitions["d0"].to_string();
-            let length = magnitude(self.tape, 12).min(1_000_000 / template.len());
+            let length = magnitude(self.tape, 12).min(PART_BYTES_MAX / template.len());
             let name = |link: usize| if link == length { "d1".to_owned() } else { format!("d0-{link}") };
             for link in 0..length {
                 let text = template.replace("/d1\"", &format!("/{}\"", name(link + 1)));
@@ -157,7 +166,7 @@ impl Generator<'_> {
             8 => ("pattern", self.pattern().into()),
             9 => tape.pick(&[("uniqueItems", json!(true)), ("default", json!({})), ("default", json!(1))]),
             10 => ("format", tape.pick(&FORMATS).into()),
-            11 => (tape.pick(&["default", "const"]), costly_payload(tape)),
+            11 => (tape.pick(&["default", "const"]), sized_value(tape, PART_BYTES_MAX)),
             _ => {
                 let (keyword, kind) = tape.pick(&[("enum", 0), ("enum", 1), ("required", 2)]);
                 let option = |index: usize| match kind {
@@ -165,7 +174,7 @@ impl Generator<'_> {
                     1 => json!({"a": [index]}),
                     _ => json!(format!("a{index}")),
                 };
-                (keyword, (0..magnitude(tape, 13)).map(option).collect())
+                (keyword, (0..magnitude(tape, 11)).map(option).collect())
             }
         }
     }
@@ -185,7 +194,7 @@ impl Generator<'_> {
                 let names: Vec<_> = (0..self.tape.within(1, 3)).map(|_| self.tape.pick(&NAMES)).collect();
                 ("properties", names.into_iter().map(|name| (name, self.subschema(depth, 0))).collect())
             }
-            2 => ("patternProperties", json!({self.pattern(): self.subschema(depth, 0)})),
+            2 => ("patternProperties", Value::from_iter([(self.pattern(), self.subschema(depth, 0))])),
             3 => ("prefixItems", (0..self.tape.within(1, 2)).map(|_| self.subschema(depth, 0)).collect()),
             4 => (self.tape.pick(&["items", "additionalProperties", "contains"]), self.subschema(depth, 0)),
             _ => {

@@ -7,6 +7,7 @@ use serde_json::{Map, Value as Json, json};
 
 use super::Formats;
 use super::budget::text_steps;
+use super::pattern::group_name_comparisons;
 
 const KEYWORDS: [&str; 17] = [
     "type",
@@ -47,6 +48,7 @@ pub(super) struct Assertions {
     /// Looking up the required properties.
     required_steps: usize,
     parses_strings: bool,
+    parses_patterns: bool,
     divisor: Option<f64>,
 }
 
@@ -91,6 +93,7 @@ impl Assertions {
                 .filter_map(|name| keywords.get(name).map(steps_to_walk))
                 .sum(),
             parses_strings: (formats == Formats::Checked && has("format")) || CONTENT_KEYWORDS.into_iter().any(has),
+            parses_patterns: formats == Formats::Checked && keywords["format"] == "regex",
             divisor: keywords["multipleOf"].as_f64(),
         })
     }
@@ -100,7 +103,8 @@ impl Assertions {
         1 + match value {
             Json::String(text) => {
                 let compare = if self.is_enum_of_strings { 0 } else { self.scalar_steps };
-                compare + if self.parses_strings { text.len() } else { text_steps(text) - 1 }
+                let names = if self.parses_patterns { group_name_comparisons(text) / COMPARISONS_PER_STEP } else { 0 };
+                compare + names + if self.parses_strings { text.len() } else { text_steps(text) - 1 }
             }
             Json::Number(number) => {
                 let compare = if self.is_enum_of_integers && number.is_i64() { 0 } else { self.scalar_steps };

@@ -5,6 +5,10 @@ use crate::decide::PAYLOAD_BYTES_MAX;
 /// Subschemas that may be applied inside each other. It bounds the stack.
 pub(super) const NESTING_MAX: usize = 50_000;
 
+/// Instrumented code is about this much slower. Smaller budgets let the fuzzer's time limit find only uncounted work.
+#[allow(unexpected_cfgs, reason = "cargo-fuzz sets it")]
+pub(super) const SLOWDOWN: u64 = if cfg!(fuzzing) { 20 } else { 1 };
+
 /// Bytes of text that one step compares or copies.
 const BYTES_PER_STEP: usize = 64;
 
@@ -21,7 +25,7 @@ pub(crate) struct Limits {
 
 impl Limits {
     pub(crate) const CURRENT: Self =
-        Self { steps: 50_000_000, pattern_work: 500_000_000, filled_bytes: PAYLOAD_BYTES_MAX };
+        Self { steps: 50_000_000 / SLOWDOWN, pattern_work: 500_000_000 / SLOWDOWN, filled_bytes: PAYLOAD_BYTES_MAX };
 
     /// For replay. Releases before 0.8.0 were limited only by the size of a Raft log entry.
     pub(crate) const BEFORE_0_8_0: Self =

@@ -18,9 +18,6 @@ use crate::document::join;
 /// The base URI of a schema without `$id`.
 const DEFAULT_BASE: &str = "json-schema:///";
 
-/// A subschema with dynamic anchors in scope is compiled once per scope. This limits the total size of those copies.
-const COPY_STEPS_MAX: usize = 1_000_000;
-
 type Result<T> = std::result::Result<T, ContractFault>;
 
 pub(super) fn compile(schema: &Json, formats: Formats, patterns: &mut Patterns<'_>) -> Result<Graph> {
@@ -35,7 +32,8 @@ pub(super) fn compile(schema: &Json, formats: Formats, patterns: &mut Patterns<'
     let mut compiler = Compiler {
         document: schema,
         formats,
-        is_dynamic: has_dynamic_anchor(schema),
+        is_dynamic: mentions(schema, ["$dynamicAnchor", "$recursiveAnchor"]),
+        has_unevaluated: mentions(schema, ["unevaluatedProperties", "unevaluatedItems"]),
         nodes: vec![Box::new([]), Box::new([Keyword::False])],
         ids: HashMap::new(),
         pending: Vec::new(),
@@ -79,6 +77,7 @@ struct Compiler<'s, 'p, 'b> {
     formats: Formats,
     /// The target of a reference can depend on the dynamic scope.
     is_dynamic: bool,
+    has_unevaluated: bool,
     nodes: Vec<Box<[Keyword]>>,
     /// The nodes of each subschema, by dynamic scope.
     ids: HashMap<*const Json, HashMap<Vec<String>, NodeId>>,
@@ -108,7 +107,7 @@ impl<'s> Compiler<'s, '_, '_> {
             self.nodes.push(Box::new([]));
             self.pending.push((id, Subschema { json, members, resolver, draft }));
         }
-        if self.copy_steps > COPY_STEPS_MAX {
+        if self.copy_steps > self.patterns.budget.copy_steps_max {
             return Err(ContractFault::new("", "too costly: dynamic references reach subschemas in too many scopes"));
         }
         Ok(id)
@@ -260,7 +259,8 @@ impl<'s> Compiler<'s, '_, '_> {
             keywords.push(Keyword::Not { schema: not, text: short(schema.json["not"].to_string()) });
         }
         // Alone, `if` matters only to `unevaluatedProperties` and `unevaluatedItems`.
-        if let Some(condition) = self.one_if_schema(schema, "if")? {
+        let has_effect = self.has_unevaluated || schema.get("then").or(schema.get("else")).is_some();
+        if has_effect && let Some(condition) = self.one_if_schema(schema, "if")? {
             let then = self.one(schema, "then")?.unwrap_or(ANYTHING);
             keywords.push(Keyword::If { condition, then, otherwise: self.one(schema, "else")?.unwrap_or(ANYTHING) });
         }
@@ -291,12 +291,13 @@ fn owned<C: FromIterator<(String, NodeId)>>(named: Vec<(&str, NodeId)>) -> C {
     named.into_iter().map(|(name, node)| (name.to_owned(), node)).collect()
 }
 
-fn has_dynamic_anchor(json: &Json) -> bool {
+/// True if an object anywhere in `json` has one of these names.
+fn mentions(json: &Json, names: [&str; 2]) -> bool {
     match json {
-        Json::Array(items) => items.iter().any(has_dynamic_anchor),
-        Json::Object(members) => members
-            .iter()
-            .any(|(name, member)| name == "$dynamicAnchor" || name == "$recursiveAnchor" || has_dynamic_anchor(member)),
+        Json::Array(items) => items.iter().any(|item| mentions(item, names)),
+        Json::Object(members) => {
+            members.iter().any(|(name, member)| names.contains(&&**name) || mentions(member, names))
+        }
         _ => false,
     }
 }

@@ -3,31 +3,36 @@
 use std::collections::HashMap;
 use std::sync::Arc;
 
+use super::budget::SLOWDOWN;
 use super::graph::Graph;
 use super::pattern::SchemaPattern;
 use crate::pattern::OverBudget;
 
 /// In the units of [`crate::pattern`].
-const PATTERN_WORK_MAX: u64 = 1_500_000_000;
+const PATTERN_WORK_MAX: u64 = 1_500_000_000 / SLOWDOWN;
 
 /// Subschemas that may apply to one value, counted along every path of references.
 const VISITS_MAX: u64 = 10_000_000;
+
+/// With dynamic anchors, a subschema is compiled once per dynamic scope. This limits the size of those copies.
+const COPY_STEPS_MAX: usize = 5_000_000;
 
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct CompileBudget {
     pattern_work: u64,
     visits_max: u64,
+    pub(super) copy_steps_max: usize,
 }
 
 impl Default for CompileBudget {
     fn default() -> Self {
-        Self { pattern_work: PATTERN_WORK_MAX, visits_max: VISITS_MAX }
+        Self { pattern_work: PATTERN_WORK_MAX, visits_max: VISITS_MAX, copy_steps_max: COPY_STEPS_MAX }
     }
 }
 
 impl CompileBudget {
     pub(super) fn unlimited() -> Self {
-        Self { pattern_work: u64::MAX, visits_max: u64::MAX }
+        Self { pattern_work: u64::MAX, visits_max: u64::MAX, copy_steps_max: usize::MAX }
     }
 
     pub(super) fn check_reach(&self, graph: &Graph) -> Result<(), String> {
@@ -43,7 +48,7 @@ impl CompileBudget {
 
 /// The compiled patterns of one schema.
 pub(super) struct Patterns<'b> {
-    budget: &'b mut CompileBudget,
+    pub(super) budget: &'b mut CompileBudget,
     compiled: HashMap<String, Arc<SchemaPattern>>,
 }
 

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use super::assertions::Assertions;
+use super::budget::NESTING_MAX;
 use super::pattern::SchemaPattern;
 
 /// The index of a subschema in its [`Graph`].
@@ -137,8 +138,8 @@ impl Reach {
             }
         }
         if largest.has_cycles {
-            // Validation stops a cycle when it follows a reference for the second time.
-            largest.chain = 2 * nodes.len();
+            // Each reference can enter the same subschemas again.
+            largest.chain = NESTING_MAX;
         }
         largest
     }

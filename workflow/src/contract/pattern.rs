@@ -11,16 +11,20 @@ const SCAN_WORK_PER_BYTE: u64 = 4;
 const PARSE_WORK_PER_BYTE: u64 = 1_000;
 const CLASS_WORK: u64 = 1_000_000;
 const FOLDED_CLASS_WORK: u64 = 10_000_000;
+/// Work for comparing two group names.
+const NAME_WORK: u64 = 5;
 
 pub(super) struct SchemaPattern {
     pub(super) source: String,
     engine: Engine,
 }
 
-/// The first two need no automaton, so its size limit does not apply to them.
+/// All but the last need no automaton, so its size limit does not apply to them.
 enum Engine {
     /// `^(a|b|c)$`, sorted.
     Words(Vec<String>),
+    /// `^abc`.
+    Prefix(String),
     /// `^[a-z]{1,5000}$`.
     RepeatedClass(RepeatedClass),
     Automaton(Pattern),
@@ -30,21 +34,27 @@ impl SchemaPattern {
     /// Compiles `source`, and subtracts the work from `work_left`. The result is `None` if the pattern is invalid, too
     /// large, or needs look-around or backreferences.
     pub(super) fn compile(source: &str, work_left: &mut u64) -> Result<Option<Self>, OverBudget> {
-        let engine = if let Some(PatternAnalysis::Alternation(mut words)) = jsonschema_regex::analyze_pattern(source) {
-            words.sort_unstable();
-            Some(Engine::Words(words))
-        } else {
-            *work_left = work_left.checked_sub(translation_work(source)).ok_or(OverBudget)?;
-            let Ok(translated) = jsonschema_regex::to_rust_regex(source) else { return Ok(None) };
-            let form = jsonschema_regex::search_form(source, &translated);
-            let mut automaton = |source| Ok(Pattern::compile_within(source, work_left)?.ok().map(Engine::Automaton));
-            match &form {
-                Some(Search::RepeatedClass(class)) => Some(Engine::RepeatedClass(class.clone())),
-                Some(Search::Collapsed(collapsed)) => automaton(collapsed.as_str())?,
-                None => automaton(&translated)?,
+        let engine = match jsonschema_regex::analyze_pattern(source) {
+            Some(PatternAnalysis::Alternation(mut words)) => {
+                words.sort_unstable();
+                Some(Engine::Words(words))
             }
+            Some(PatternAnalysis::Exact(word)) => Some(Engine::Words(vec![word.into_owned()])),
+            Some(PatternAnalysis::Prefix(prefix)) => Some(Engine::Prefix(prefix.into_owned())),
+            Some(PatternAnalysis::NoWhitespace) | None => Self::translate(source, work_left)?,
         };
         Ok(engine.map(|engine| Self { source: source.to_owned(), engine }))
+    }
+
+    fn translate(source: &str, work_left: &mut u64) -> Result<Option<Engine>, OverBudget> {
+        *work_left = work_left.checked_sub(translation_work(source)).ok_or(OverBudget)?;
+        let Ok(translated) = jsonschema_regex::to_rust_regex(source) else { return Ok(None) };
+        let source = match jsonschema_regex::search_form(source, &translated) {
+            Some(Search::RepeatedClass(class)) => return Ok(Some(Engine::RepeatedClass(class))),
+            Some(Search::Collapsed(collapsed)) => collapsed.into(),
+            None => translated,
+        };
+        Ok(Pattern::compile_within(&source, work_left)?.ok().map(Engine::Automaton))
     }
 
     /// Matches `text`, and subtracts the work from `work_left`.
@@ -55,6 +65,7 @@ impl SchemaPattern {
         };
         match &self.engine {
             Engine::Words(words) => scan().map(|()| words.binary_search_by(|word| word.as_str().cmp(text)).is_ok()),
+            Engine::Prefix(prefix) => scan().map(|()| text.starts_with(prefix)),
             Engine::RepeatedClass(class) => scan().map(|()| class.is_match(text)),
             Engine::Automaton(pattern) => matcher.is_match(pattern, text, work_left).map_err(|_| Exceeded::PatternWork),
         }
@@ -69,5 +80,11 @@ fn translation_work(source: &str) -> u64 {
     let classes = count(r"\p") + count(r"\P");
     let may_fold_case = source.split("(?").skip(1).any(|group| group.starts_with(['i', 'm', 's']));
     let class_work = if may_fold_case { (classes + count("[")) * FOLDED_CLASS_WORK } else { classes * CLASS_WORK };
-    (source.len() as u64).saturating_mul(per_byte).saturating_add(class_work)
+    let name_work = group_name_comparisons(source) as u64 * NAME_WORK;
+    (source.len() as u64).saturating_mul(per_byte).saturating_add(class_work).saturating_add(name_work)
+}
+
+/// An upper bound for the syntax check of ECMA-262, which compares each group and reference with the named groups.
+pub(super) fn group_name_comparisons(source: &str) -> usize {
+    source.matches("(?<").count().saturating_mul(source.matches(['(', '|', '\\']).count())
 }

@@ -17,6 +17,8 @@ use super::{MESSAGE_MAX, VALUE_FAULTS_MAX, ValueFault, short};
 
 /// Characters of a fault's path. Property names can be as long as the payload.
 const PATH_MAX: usize = 4_096;
+/// Further visits are not remembered, and may be repeated within the budget.
+const VISITS_MAX: usize = 400_000;
 /// Storing one missing property.
 const MISSING_STEPS: usize = 32;
 
@@ -123,7 +125,8 @@ pub(super) struct Report {
 
 impl Report {
     pub(super) fn is_first_visit(&mut self, target: NodeId, instance: usize) -> bool {
-        self.visited.insert((target, instance, self.in_branch))
+        let visit = (target, instance, self.in_branch);
+        if self.visited.len() < VISITS_MAX { self.visited.insert(visit) } else { !self.visited.contains(&visit) }
     }
 }
 

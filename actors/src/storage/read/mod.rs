@@ -14,8 +14,8 @@ pub(crate) use list::{count, matches, page};
 pub(crate) use queues::{QueueBacklog, backlogs, queues};
 pub(crate) use size::fit_runs;
 pub(crate) use state::{
-    Page, attribute_rows, ended_runs, load, load_for_show, not_found, parse_status, payload_of, run_number, runs, show,
-    status, summary, units, units_total,
+    Page, attribute_rows, ended_runs, has_ended, load, load_for_show, not_found, parse_status, payload_of, run_number,
+    runs, show, status, summary, units, units_total,
 };
 
 /// Maximum response size. Clients refuse more than 4 MiB.
