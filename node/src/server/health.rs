@@ -9,6 +9,7 @@ use axum::http::{StatusCode, header};
 use axum::response::{IntoResponse, Response};
 use axum::routing::get;
 use axum::{Extension, Router};
+use orbit_actors::engine::Engine;
 use orbit_actors::error::{Code, Error};
 use orbit_raft::Environment;
 
@@ -22,12 +23,38 @@ const CATCH_UP_TIME_MAX: Duration = Duration::from_millis(900);
 /// The service of a node, once it is there.
 pub(super) type ServiceCell<E> = Arc<OnceLock<Service<E>>>;
 
+/// Remembers that the node has caught up since its start. Clones share the state.
+#[derive(Clone, Default)]
+pub(super) struct CaughtUp(Arc<AtomicBool>);
+
+impl CaughtUp {
+    async fn check<E: Environment>(&self, engine: &Engine<E>) -> bool {
+        if !self.0.load(Ordering::Relaxed)
+            && let Ok(Ok(())) = tokio::time::timeout(CATCH_UP_TIME_MAX, engine.catch_up_where_possible()).await
+        {
+            self.0.store(true, Ordering::Relaxed);
+        }
+        self.0.load(Ordering::Relaxed)
+    }
+
+    /// Checks until it succeeds. Otherwise a node that is first probed during an outage would count as starting.
+    pub(super) async fn watch<E: Environment>(self, engine: Engine<E>) {
+        loop {
+            tokio::time::sleep(CATCH_UP_TIME_MAX).await;
+            let is_started = *engine.ready().borrow();
+            if is_started && self.check(&engine).await {
+                return;
+            }
+        }
+    }
+}
+
 /// The four routes.
-pub(super) fn router<E: Environment>(service: ServiceCell<E>) -> Router {
+pub(super) fn router<E: Environment>(service: ServiceCell<E>, caught_up: CaughtUp) -> Router {
     Router::new()
         .route("/livez", get(|| async { "ok\n" }))
         .route("/startupz", get(started::<E>))
-        .route("/readyz", get(ready::<E>).layer(Extension(Arc::new(AtomicBool::new(false)))))
+        .route("/readyz", get(ready::<E>).layer(Extension(caught_up)))
         .route("/metrics", get(metrics::<E>))
         .fallback(|| async {
             error_response(&Error::new(Code::NotFound, "this port serves /startupz, /livez, /readyz and /metrics"))
@@ -50,18 +77,12 @@ async fn started<E: Environment>(State(service): State<ServiceCell<E>>) -> Respo
 /// stays ready while it can serve some shard, or one lost shard would take every node out of the load balancer.
 async fn ready<E: Environment>(
     State(service): State<ServiceCell<E>>,
-    Extension(caught_up): Extension<Arc<AtomicBool>>,
+    Extension(caught_up): Extension<CaughtUp>,
 ) -> Response {
     let Some(service) = service.get() else { return probe_response(false, "starting\n") };
     let health = service.health();
-    if health.is_ok() && !caught_up.load(Ordering::Relaxed) {
-        if !matches!(
-            tokio::time::timeout(CATCH_UP_TIME_MAX, service.engine().catch_up_where_possible()).await,
-            Ok(Ok(()))
-        ) {
-            return probe_response(false, "catching up\n");
-        }
-        caught_up.store(true, Ordering::Relaxed);
+    if health.is_ok() && !caught_up.check(service.engine()).await {
+        return probe_response(false, "catching up\n");
     }
     if let Some(outage) = service.engine().outage().filter(|_| health.is_ok()) {
         return format!("degraded: {outage}\n").into_response();

@@ -17,7 +17,7 @@ use tower::ServiceExt;
 
 use super::addresses::{Addresses, Listeners};
 use super::handshake::Handshake;
-use super::health::{self, ServiceCell};
+use super::health::{self, CaughtUp, ServiceCell};
 use super::serve::{ListenerKind, serve};
 use super::{Security, files};
 use crate::config::Config;
@@ -89,6 +89,7 @@ pub(super) struct RunningListeners {
     pub(super) addresses: Addresses,
     /// Set once the service has started.
     pub(super) service_cell: ServiceCell<Production>,
+    pub(super) caught_up: CaughtUp,
     pub(super) http: RunningListener,
     pub(super) http_switch: RouterSwitch,
     pub(super) grpc: RunningListener,
@@ -101,12 +102,12 @@ pub(super) struct RunningListeners {
 impl RunningListeners {
     pub(super) fn start(listeners: Listeners, config: &Config, security: &Security) -> Self {
         let Listeners { http, grpc, peer, health, addresses } = listeners;
-        let service_cell = Arc::new(OnceLock::new());
+        let (service_cell, caught_up) = (Arc::new(OnceLock::new()), CaughtUp::default());
         let most = files::connections(config.connections_max);
         let probes = Arc::new(Handshake { is_guarded: security.api.is_guarded, ..Handshake::default() });
         let health = RunningListener::start(
             health,
-            health::router(Arc::clone(&service_cell)),
+            health::router(Arc::clone(&service_cell), caught_up.clone()),
             ListenerKind::Http,
             &probes,
             most,
@@ -117,7 +118,7 @@ impl RunningListeners {
         let grpc = RunningListener::start(grpc, router, ListenerKind::Grpc, &security.api, most);
         let (peer_switch, router) = RouterSwitch::new();
         let peer = RunningListener::start(peer, router, ListenerKind::Peer, &security.peer, most);
-        Self { addresses, service_cell, http, http_switch, grpc, grpc_switch, peer, peer_switch, health }
+        Self { addresses, service_cell, caught_up, http, http_switch, grpc, grpc_switch, peer, peer_switch, health }
     }
 
     pub(super) async fn stop(self) {

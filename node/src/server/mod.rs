@@ -18,6 +18,8 @@ use std::collections::BTreeMap;
 use std::path::PathBuf;
 use std::time::Duration;
 
+use futures::FutureExt;
+use futures::future::join;
 use orbit_actors::engine::{self, Engine};
 use orbit_actors::error::Code;
 use orbit_actors::format;
@@ -261,7 +263,8 @@ impl Server {
         let http_router = http::secured_router(service.clone(), names, with.security.access);
         open.http_switch.set(addresses::advertise_grpc_port(http_router, open.addresses.grpc.port()));
         open.grpc_switch.set(grpc_router);
-        let telling = tokio::spawn(publish_readiness(engine.ready(), serving.clone()));
+        let catch_up = open.caught_up.clone().watch(engine.clone());
+        let telling = tokio::spawn(join(catch_up, publish_readiness(engine.ready(), serving.clone())).map(drop));
         // Set once: this is the only place.
         let _ = open.service_cell.set(service.clone());
         let (addresses, data_dir) = (open.addresses, config.data_dir.clone());
