@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use orbit_actors::api::{BatchAction, Complete, ListExecutions, SendSignal, StartBatch};
+use orbit_actors::api::{BatchAction, Complete, ListExecutions, ResultAnswer, SendSignal, StartBatch};
 use orbit_actors::disk::DiskLevel;
 use orbit_actors::error::{Code, Error};
 use serde_json::json as details;
@@ -117,6 +117,28 @@ async fn only_starts_are_refused_when_all_disks_are_full() {
     cluster.end().await;
 }
 
+fn result(token: String) -> Complete {
+    Complete { token, output: json("1"), ..Complete::default() }
+}
+
+/// Resends a result while it is refused for lack of space, as a worker does.
+async fn resend(node: Node, result: Complete) -> Result<ResultAnswer, Error> {
+    loop {
+        match node.complete(result.clone()).await {
+            Err(error) if is_disk(&error) => {}
+            answer => return answer,
+        }
+    }
+}
+
+/// A result is refused with the reason, whether or not it is forwarded to the leader.
+async fn refuses_on_every_node(cluster: &Cluster, result: Complete) {
+    let refusals = futures::future::join_all([1, 2, 3].map(|number| cluster.node(number).complete(result.clone())));
+    for refused in within(30, "refusals", refusals).await {
+        assert!(refused.as_ref().is_err_and(is_disk), "{refused:?}");
+    }
+}
+
 /// Asserts that single and batch deletes succeed.
 async fn deletes(node: &Node) {
     node.delete("x0").await.unwrap();
@@ -164,19 +186,7 @@ async fn shards_on_nearly_exhausted_disks_accept_only_deletes_and_lose_nothing()
         assert!(refused.as_ref().is_some_and(is_disk), "{refused:?}");
     }
     let at = |number: u64| cluster.node(number).clone();
-    let results = held.clone().map(|task| {
-        let complete = Complete { token: task.token, output: json("1"), ..Complete::default() };
-        let node = at(3);
-        // As a worker does, it resends a result that is refused for lack of space.
-        tokio::spawn(async move {
-            loop {
-                match node.complete(complete.clone()).await {
-                    Err(error) if is_disk(&error) => {}
-                    answer => return answer,
-                }
-            }
-        })
-    });
+    let results = held.clone().map(|task| tokio::spawn(resend(at(3), result(task.token))));
     // Deletes succeed although results are waiting.
     deletes(node).await;
     // The worker's tasks are not cancelled.
@@ -185,12 +195,7 @@ async fn shards_on_nearly_exhausted_disks_accept_only_deletes_and_lose_nothing()
     // The third task is not dispatched, and the poll still returns in time.
     let none = within(10, "an answer", at(1).poll(&session.worker_session_id, 1, Duration::from_millis(100))).await;
     assert_eq!(none.unwrap(), []);
-    // A result is refused with the reason, whether or not it is forwarded to the leader.
-    let result = Complete { token: held[0].token.clone(), output: json("1"), ..Complete::default() };
-    let refusals = futures::future::join_all([1, 2, 3].map(|number| cluster.node(number).complete(result.clone())));
-    for refused in within(30, "refusals", refusals).await {
-        assert!(refused.as_ref().is_err_and(is_disk), "{refused:?}");
-    }
+    refuses_on_every_node(&cluster, result(held[0].token.clone())).await;
     // There is no event to await for a timer that must not fire.
     tokio::time::sleep(Duration::from_secs(2)).await;
     assert_eq!(node.show("sleeper", None).await.unwrap().summary.status, "RUNNING", "it was due a second ago");
