@@ -1,10 +1,11 @@
-//! The budget for decisions. Each one occupies a thread of tokio's blocking pool, and a slow one keeps it.
+//! The budget for decisions. Each one occupies a thread, and a slow one keeps it.
 
 use std::collections::HashMap;
 use std::sync::{Arc, Mutex, PoisonError};
 
 use tokio::sync::Semaphore;
 
+use super::worker_threads::WorkerThreads;
 use super::{acquire, with_permit};
 
 const DECISIONS_MAX: usize = 128;
@@ -16,11 +17,12 @@ const PER_WORKFLOW_MAX: usize = DECISIONS_MAX / 4;
 pub(crate) struct DecisionBudget {
     all: Semaphore,
     by_workflow: Mutex<HashMap<String, Arc<Semaphore>>>,
+    threads: WorkerThreads,
 }
 
 impl Default for DecisionBudget {
     fn default() -> Self {
-        Self { all: Semaphore::new(DECISIONS_MAX), by_workflow: Mutex::default() }
+        Self { all: Semaphore::new(DECISIONS_MAX), by_workflow: Mutex::default(), threads: WorkerThreads::default() }
     }
 }
 
@@ -32,6 +34,6 @@ impl DecisionBudget {
             Arc::clone(by_workflow.entry(workflow).or_insert_with(|| Arc::new(Semaphore::new(PER_WORKFLOW_MAX))))
         };
         let _permit = acquire(&of_workflow).await;
-        with_permit(&self.all, decide).await
+        with_permit(&self.all, || self.threads.run(decide)).await
     }
 }

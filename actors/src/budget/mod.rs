@@ -2,7 +2,7 @@
 //!
 //! - `background`: timers, messages, batch operations and retention
 //! - `bytes`: large requests and large commits
-//! - `decisions`: concurrent decisions
+//! - `decisions`, `worker_threads`: concurrent decisions, and the threads that they run on
 //! - `parsing`: large JSON in requests
 //! - `reads`: reads of stored state
 //!
@@ -19,12 +19,14 @@ mod bytes;
 mod decisions;
 mod parsing;
 mod reads;
+mod worker_threads;
 
 pub(crate) use background::BackgroundBudget;
 pub(crate) use bytes::ByteBudget;
 pub(crate) use decisions::DecisionBudget;
 pub use parsing::parse_within_budget;
 pub(crate) use reads::ReadBudget;
+pub(crate) use worker_threads::share_woken_task;
 
 /// The budgets of a node.
 #[derive(Debug, Default)]

@@ -1,7 +1,7 @@
 //! Runs an execution's rules so that they cannot stall the node (decision 0483).
 //!
-//! Budgets bound the cost of the rules. In case they miss something, a decision leaves the runtime's worker threads, the
-//! shard can watch and abandon it, and the crash journal records it. A forced cancel and a removal run no rules, so they
+//! Budgets bound the cost of the rules. In case they miss something, decisions get only some of the threads, the shard
+//! can watch and abandon them, and the crash journal records them. A forced cancel and a removal run no rules, so they
 //! need none of that.
 
 use std::sync::Arc;
@@ -47,7 +47,7 @@ impl<E: Environment> ExecutionActorState<E> {
             self.fill_batch(commit);
             self.close(commit);
         };
-        context.budgets.decisions.run(workflow, || block_in_place(decide)).await;
+        context.budgets.decisions.run(workflow, decide).await;
         self.queue.end_decision()
     }
 

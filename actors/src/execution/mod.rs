@@ -20,6 +20,7 @@ use ractor::{Actor, ActorProcessingErr, ActorRef};
 use tokio::time::Instant;
 use workflow::command::Cancel;
 
+use crate::budget::share_woken_task;
 use crate::context::{Context, Reason};
 use crate::error::{Code, Error};
 use crate::failure::{not_leader, outcome_unknown};
@@ -247,6 +248,7 @@ impl<E: Environment> ExecutionActorState<E> {
             commit.continues_decision = true;
             let interrupt = self.take_interrupt(commit);
             self.reject_starved();
+            share_woken_task();
             return self.proceed(commit, interrupt);
         }
         self.busy_commits = 0;
@@ -257,6 +259,7 @@ impl<E: Environment> ExecutionActorState<E> {
         {
             commit.inputs += 1;
             commit.permits.extend(envelope.permit);
+            share_woken_task();
             self.decide_span(envelope.span, commit)
                 .in_scope(|| self.handle_input(envelope.input, envelope.reply, commit));
         }

@@ -1,0 +1,81 @@
+//! Lets decisions use half of the runtime's worker threads, and keeps the runtime alive if they get stuck there.
+//!
+//! Handing a worker's tasks to another thread for every decision would cost a quarter of the throughput.
+
+use std::sync::atomic::{AtomicUsize, Ordering};
+use std::sync::{Arc, Once, Weak};
+use std::thread;
+use std::time::Duration;
+
+use orbit_raft::disk::block_in_place;
+use tokio::runtime::{Handle, RuntimeFlavor, worker_index};
+
+/// Well below the timeout of a Raft heartbeat.
+const WATCHDOG_INTERVAL: Duration = Duration::from_millis(50);
+
+#[derive(Debug)]
+pub(super) struct WorkerThreads {
+    /// Decisions that run on a worker.
+    occupied: Arc<AtomicUsize>,
+    watchdog: Once,
+}
+
+impl Default for WorkerThreads {
+    fn default() -> Self {
+        Self { occupied: Arc::default(), watchdog: Once::new() }
+    }
+}
+
+/// Frees a worker's place, also if the decision panics.
+struct Occupation<'w>(&'w AtomicUsize);
+
+impl Drop for Occupation<'_> {
+    fn drop(&mut self) {
+        self.0.fetch_sub(1, Ordering::Relaxed);
+    }
+}
+
+impl WorkerThreads {
+    /// Runs `decide` on this worker, or off the workers if half of them are deciding.
+    pub(super) fn run<T>(&self, decide: impl FnOnce() -> T) -> T {
+        let Some(runtime) = multi_thread_runtime() else { return decide() };
+        let places = runtime.metrics().num_workers() / 2;
+        let occupy = |occupied: usize| (occupied < places).then_some(occupied + 1);
+        if self.occupied.fetch_update(Ordering::Relaxed, Ordering::Relaxed, occupy).is_err() {
+            return block_in_place(decide);
+        }
+        let _occupation = Occupation(&self.occupied);
+        self.watchdog.call_once(|| {
+            let occupied = Arc::downgrade(&self.occupied);
+            let builder = thread::Builder::new().name("watchdog".to_owned());
+            if let Err(error) = builder.spawn(move || watch(&occupied, &runtime)) {
+                tracing::warn!(%error, "the watchdog cannot start; a slow decision may delay other work");
+            }
+        });
+        decide()
+    }
+}
+
+/// The other workers may all be asleep, and then nobody polls for I/O and timers. A new task wakes one.
+fn watch(occupied: &Weak<AtomicUsize>, runtime: &Handle) {
+    while let Some(count) = occupied.upgrade().map(|occupied| occupied.load(Ordering::Relaxed)) {
+        if count > 0 {
+            runtime.spawn(async {});
+        }
+        thread::park_timeout(WATCHDOG_INTERVAL);
+    }
+}
+
+/// Call this before running rules. The task that a worker has woken last is in its LIFO slot, where no other worker can
+/// steal it. An empty task takes its place.
+pub(crate) fn share_woken_task() {
+    if let Some(runtime) = multi_thread_runtime() {
+        runtime.spawn(async {});
+    }
+}
+
+/// The runtime, if this thread is one of several workers. A simulation has only one.
+fn multi_thread_runtime() -> Option<Handle> {
+    worker_index()?;
+    Handle::try_current().ok().filter(|runtime| runtime.runtime_flavor() == RuntimeFlavor::MultiThread)
+}
