@@ -121,8 +121,8 @@ fn hung_decision_costs_no_leadership_and_is_visible_on_every_node() {
     (0..10).for_each(|number| start(&nodes[0], &format!("hung-{number}"), &json!({"poison": "hang"})));
     for node in &nodes {
         eventually("the list", || (needing_attention(node).len() == 10).then_some(()));
-        assert_eq!(node.ok(Ask::new("GET", "/v1/executions/count?attention=true"))["count"], 10);
-        assert_eq!(node.ok(Ask::new("GET", "/v1/executions/count?attention=true&workflow=healthy"))["count"], 0);
+        assert_eq!(node.ok(Ask::new("GET", "/v1/executions:count?attention=true"))["count"], 10);
+        assert_eq!(node.ok(Ask::new("GET", "/v1/executions:count?attention=true&workflow=healthy"))["count"], 0);
         assert_serves(node);
     }
     for (number, node) in nodes.iter().enumerate() {

@@ -3,7 +3,7 @@
 //! A contract is compiled once and shared. Nothing is ever fetched: a reference must lie inside its own schema.
 //! Integers compare exactly up to the whole of i64 and u64.
 //!
-//! Validation and defaults have a deterministic budget, so no pair of schema and payload takes unbounded time or memory.
+//! Validation and defaults have a deterministic budget, so no schema or payload takes unbounded time or memory.
 //! For that, this module applies subschemas itself, and leaves single assertions to `jsonschema` (decision 0211).
 //!
 //! ```text
@@ -201,7 +201,7 @@ impl Contract {
         self.check_json(&Json::from(value))
     }
 
-    /// Fills in the defaults of missing properties, at any depth. The payload stays byte for byte what it was if nothing
+    /// Fills in defaults of missing properties, at any depth. The payload stays byte for byte what it was if nothing
     /// is missing, or if the defaults exceed a limit.
     #[must_use]
     pub fn fill_defaults(&self, payload: Payload) -> Payload {

@@ -188,7 +188,8 @@ fn data_that_would_fill_the_memory_is_not_read() {
         let input = json!({"text": json!(vec![json!({"": 0}); 100_000]).to_string()});
         assert_starts(&value("size(range(34).map(i, json(input.text)))", &input), TOO_MUCH);
         let steps = json!([
-            {"id": "f", "for": {"each": "range(40)"}, "steps": [{"id": "a", "compute": "1"}], "result": "${input.rows}"},
+            {"id": "f", "for": {"each": "range(40)"}, "steps": [{"id": "a", "compute": "1"}],
+                "result": "${input.rows}"},
         ]);
         let input = json!({"rows": vec![json!({"": 0}); 100_000]});
         assert_starts(&outcome(json!({"steps": steps, "result": "${size(steps.f.output)}"}), &input), TOO_MUCH);

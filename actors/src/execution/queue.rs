@@ -1,6 +1,6 @@
 //! The inputs that wait for an execution.
 //!
-//! The shard actor shares the queue with the execution's actor. It can thus take inputs back from an actor that is stuck
+//! The shard actor shares the queue with the execution's actor. It can take inputs back from an actor that is stuck
 //! in a decision.
 
 use std::collections::VecDeque;

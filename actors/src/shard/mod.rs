@@ -35,7 +35,7 @@ pub(crate) use replica::Shard;
 const SWEEP_INTERVAL: Duration = Duration::from_secs(1);
 /// Time that a new leader waits for missing definitions.
 const CATCH_UP_TIMEOUT: Duration = Duration::from_millis(300);
-/// A new leader records its decisions in the crash journal for this long. It then repeats the inputs that may have killed
+/// A new leader records decisions in the crash journal for this long. It then repeats the inputs that may have killed
 /// the last leader.
 const JOURNAL_TIME: Duration = Duration::from_secs(60);
 /// Queued inputs per execution, beyond which new work is rejected.

@@ -1,7 +1,7 @@
 //! Applies a compiled schema to a value, within a budget.
 //!
 //! One walk serves the verdict and the report. The verdict stops at the first violation, and allocates nothing for it.
-//! The result of a costly reference is cached per value, so subschemas that share a definition do not multiply its cost.
+//! The result of a costly reference is cached per value, so subschemas that share one do not multiply its cost.
 
 use std::collections::HashMap;
 use std::ptr;

@@ -140,7 +140,7 @@ fn state_from_rows(rows: RowSubset) -> Result<Execution> {
     rows.failure().map_or(Ok(state), |error| Err(of_storage(error)))
 }
 
-/// True if the execution has ended, given its newest run. A run that continues as new may be stored before the next one.
+/// True if the execution has ended, given its newest run. A continued run may be stored before the next one.
 pub(crate) fn has_ended(newest: &Execution) -> bool {
     newest.is_over() && newest.head.status != RunStatus::Continued
 }
