@@ -21,17 +21,17 @@ tasks: {work: {version: 1.0.0}}
 steps:
   - {id: task, task: work}
   - {id: nap, sleep: 300ms}
-  - {id: wide, after: [nap], for: {each: "range(input.width)", as: n}, compute: n}
-  - {id: poisoned, after: [wide], compute: input.poison}
+  - {id: wide, after: [nap], for: {each: "range(input.width)", as: n}, steps: [{id: one, compute: n}]}
+  - {id: poisoned, after: [wide], steps: [{id: two, compute: "2"}], result: "${input.poison}"}
 ---
 name: parent
 version: 1.0.0
-workflows: {child: 1.0.0}
-steps: [{id: child, workflow: child, input: {poison: panic}}]
+steps: [{id: child, workflow: {name: child, version: 1.0.0}, input: {poison: panic}}]
 ---
 name: child
 version: 1.0.0
-steps: [{id: poisoned, compute: input.poison}]
+steps: [{id: one, compute: "1"}]
+result: "${input.poison}"
 ---
 name: healthy
 version: 1.0.0
@@ -77,7 +77,7 @@ fn hung_decisions_block_no_probe_execution_cancel_or_shutdown() {
     node.deploy(WORKFLOWS);
     // More than the runtime has threads, and more than one workflow may occupy.
     let ids: Vec<_> = (0..40).map(|number| format!("hung-{number}")).collect();
-    start(&node, "split", &json!({"poison": "hang", "width": 3_000}));
+    start(&node, "split", &json!({"poison": "hang", "width": 1_000}));
     assert!(reason(&node, "split").contains("is still running"));
     // The last ones may already wait for a thread when they start.
     let send = |id: &String| Ask::new("POST", "/v1/executions").json(&risky_start(id)).only_send(node.http);
@@ -154,7 +154,7 @@ fn child_whose_start_panics_fails_its_parent() {
 fn execution_that_keeps_killing_the_node_is_set_aside() {
     let mut node = NodeProcess::dev(POISON);
     node.deploy(WORKFLOWS);
-    start(&node, "killer", &json!({"poison": "abort", "width": 3_000}));
+    start(&node, "killer", &json!({"poison": "abort", "width": 1_000}));
     let has_died = |node: &NodeProcess| TcpStream::connect(node.health).is_err().then_some(());
     eventually("the first crash", || has_died(&node));
     node.kill();

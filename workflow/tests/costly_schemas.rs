@@ -188,9 +188,9 @@ fn long_chains_and_cycles_do_not_overflow_the_stack() {
         };
         let deep = payload(&(0..100).fold(json!(1), |inner, _| json!({"a": inner})));
         let long = chain(60_000, json!({"properties": {"a": link(0)}}));
-        for faults in [long.check(&deep).unwrap_err(), long.accept_input(deep.clone()).unwrap_err()] {
-            assert!(faults[0].message.contains("nests more than 50000 subschemas"), "{faults:?}");
-        }
+        let faults = long.check(&deep).unwrap_err();
+        assert!(faults[0].message.contains("nests more than 50000 subschemas"), "{faults:?}");
+        assert!(long.accept_input(deep.clone()).unwrap_err()[0].message.starts_with("too costly"));
         chain(3, link(0)).accept_input(deep).unwrap();
         chain(3, link(0)).accept_input(payload(&json!({}))).unwrap();
     });

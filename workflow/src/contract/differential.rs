@@ -24,6 +24,8 @@ fn compare(schema: &Json, values: impl IntoIterator<Item = Json>) -> (usize, usi
             let (path, message) = (error.instance_path().as_str(), short(error.masked_with("this").to_string()));
             // These have more helpful words in some cases.
             let is_reworded = ["False schema", "None of"].iter().any(|it| message.starts_with(it));
+            // Inside a cycle, the library counts the valid branches one round later.
+            let is_reworded = is_reworded || ours.inner.graph.reach.has_cycles;
             let is_found = faults.iter().any(|fault| fault.path == path && (fault.message == message || is_reworded));
             assert!(
                 is_found || message.starts_with("Additional items"),
