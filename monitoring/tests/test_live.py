@@ -73,10 +73,13 @@ def test_alert_uses_existing_metrics_and_labels(stack, name):
     expression = ALERTS[name]["expr"]
     labels = set(re.findall(r'(\w+)[=!~]+"', expression))
     labels.update(*(group.split(", ") for group in re.findall(r"\b(?:by|on) \((.*?)\)", expression)))
+    # A metric after `and on (…)` only filters, so it needs only those labels.
+    filters = {metric: set(on.split(", ")) for on, metric in re.findall(r"and on \((.*?)\) (orbit_\w+)", expression)}
 
     def check():
         for metric in set(re.findall(r"\borbit_\w+", expression)) - NOT_EXPORTED:
-            assert any(labels <= series["metric"].keys() for series in stack.query(metric)), f"{metric} with {labels}"
+            needed = filters.get(metric, labels)
+            assert any(needed <= series["metric"].keys() for series in stack.query(metric)), f"{metric} with {needed}"
 
     eventually(check, stack.deadline)
 
