@@ -140,7 +140,8 @@ tasks: {t: {version: 1.0.0}}
 steps:
 - {id: task, task: t}
 - {id: wait, await: {signal: go}}
-- {id: all, compute: '[input.n, steps.task.output.n, steps.wait.output.n].map(n, [n / 2, n / 2 * 2 == n])'}
+- id: all
+  compute: '[input.n, steps.task.output.n, steps.wait.output.n].map(n, [n / 2, n * n < 1e37 && n / 2 * 2 == n])'
 result: 'half: ${steps.all.output}, same: ${[input.n, steps.task.output.n, steps.wait.output.n]}'
 ";
 
