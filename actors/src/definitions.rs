@@ -9,11 +9,11 @@ use std::fmt;
 use std::ops::ControlFlow;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
-use orbit_proto::engine::{DefinitionName, DefinitionRecord};
-use orbit_proto::store::Precondition;
-use orbit_proto::store::precondition::Check;
 use orbit_raft::disk::block_in_place;
 use orbit_raft::{Environment, Group, Part};
+use orbit_wire::engine::{DefinitionName, DefinitionRecord};
+use orbit_wire::store::Precondition;
+use orbit_wire::store::precondition::Check;
 use semver::Version;
 use serde_json::json;
 use workflow::definition::{Definition, Kind, UndoAction};

@@ -21,6 +21,28 @@ pub mod raise {
     pub type Raised = crate::engine::FormatUpgrade;
 }
 
+#[deprecated(since = "0.8.0", note = "convert the fields that you need")]
+pub mod wire {
+    use orbit_proto::worker::{RegisterRequest, Task};
+    use prost::Message;
+
+    use crate::api;
+    use crate::routing::wire::{decode_register, encode_task};
+
+    /// Converts between the released and the current type of one message. They share an encoding, so it cannot fail.
+    fn transcode<T: Message + Default>(message: &impl Message) -> T {
+        T::decode(message.encode_to_vec().as_slice()).unwrap_or_default()
+    }
+
+    pub fn task(task: &api::Task) -> Task {
+        transcode(&encode_task(task))
+    }
+
+    pub fn register_in(request: RegisterRequest) -> api::Register {
+        decode_register(transcode(&request))
+    }
+}
+
 pub(crate) mod membership {
     use crate::cluster::join;
     #[deprecated(since = "0.5.0", note = "use `respond_before_joining` and `seed_status`")]

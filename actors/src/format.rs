@@ -17,9 +17,9 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
-use orbit_proto::engine::ClusterRecord;
-use orbit_proto::store::write::Op;
 use orbit_raft::{FormatGate, GroupId, Part, SupportedFormats};
+use orbit_wire::engine::ClusterRecord;
+use orbit_wire::store::write::Op;
 use prost::Message;
 use tokio::sync::watch;
 use workflow::decide::RULES;

@@ -5,7 +5,7 @@
 use std::sync::{Arc, OnceLock};
 
 use bytes::Bytes;
-use orbit_proto::node::{self, answer, question};
+use orbit_wire::node::{self, answer, question};
 use prost::Message;
 use workflow::definition::Definition;
 use workflow::state::{Execution, ReadRows, RowError, RowKind, StoredRow};
@@ -155,9 +155,8 @@ mod tests {
             What::Redrive(node::Redrive { action: "retry".into(), ..Default::default() }),
         ];
         let ask = |what| question::What::Ask(node::Ask { execution_id: "a".into(), what: Some(what) });
-        let tasks = vec![orbit_proto::worker::Task { input: json, ..Default::default() }];
-        let result =
-            node::ask_answer::What::Result(orbit_proto::worker::ResultResponse { tasks, ..Default::default() });
+        let tasks = vec![orbit_wire::worker::Task { input: json, ..Default::default() }];
+        let result = node::ask_answer::What::Result(orbit_wire::worker::ResultResponse { tasks, ..Default::default() });
         let answer = node::Answer { what: Some(answer::What::Ask(node::AskAnswer { what: Some(result) })) };
         let questions = requests.map(|what| node::Question { what: Some(ask(what)) }.encode_to_vec());
         questions.into_iter().chain([answer.encode_to_vec()]).collect()

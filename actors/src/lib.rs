@@ -43,6 +43,8 @@ pub mod fuzz;
 pub mod health;
 pub mod history;
 mod id;
+#[doc(hidden)]
+pub mod internal;
 mod peer;
 mod random;
 #[doc(hidden)]
@@ -58,7 +60,6 @@ pub mod telemetry;
 pub use budget::parse_within_budget;
 #[doc(hidden)]
 #[allow(deprecated)]
-pub use deprecated::{Dice, condition};
+pub use deprecated::{Dice, condition, wire};
 pub use dispatch::Connection;
 pub use random::RandomSource;
-pub use routing::wire;

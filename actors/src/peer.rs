@@ -8,10 +8,10 @@ use std::fmt;
 use std::time::Duration;
 
 use bytes::Bytes;
-use orbit_proto::node::{Answer, Fault, Propose, Question, ReadIndex, answer, question};
 use orbit_raft::network::{CallError, Caller};
 use orbit_raft::state_store::PartOutcome;
 use orbit_raft::{Applied, Environment, Group, Leadership, NodeId, Part, PeerAddress, ProposeError, ReadError};
+use orbit_wire::node::{Answer, Fault, Propose, Question, ReadIndex, answer, question};
 use prost::Message;
 use tokio::sync::watch;
 use tokio::time::Instant;

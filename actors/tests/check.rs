@@ -8,10 +8,10 @@ use std::time::Duration;
 use bytes::Bytes;
 use orbit_actors::api::{BatchAction, CheckReport, Complete, Fail, Finding, ListExecutions, SendSignal, StartBatch};
 use orbit_actors::error::Code;
-use orbit_proto::engine::{Message, StopChild, message::Body};
 use orbit_raft::Storage;
 use orbit_raft::disk::{Batch, Disk, KeyRange, RocksDisk, View};
 use orbit_raft::state_store::key::slot_of;
+use orbit_wire::engine::{Message, StopChild, message::Body};
 use prost::Message as _;
 
 use crate::support::nodes::Cluster;

@@ -3,8 +3,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
-use orbit_proto::worker::result::Result as Outcome;
-use orbit_proto::worker::{NodeMessage, RegisterRequest, RegisterResponse, WorkerMessage};
+use orbit_wire::worker::result::Result as Outcome;
+use orbit_wire::worker::{NodeMessage, RegisterRequest, RegisterResponse, WorkerMessage};
 use prost::Message;
 use prost::bytes::Bytes;
 use tokio::sync::mpsc::UnboundedSender;
@@ -157,6 +157,8 @@ impl Cluster {
             heartbeat_interval_ms: HEARTBEAT_INTERVAL_MS,
             session_timeout_ms: self.policy.session_timeout_ms,
             warnings: Vec::new(),
+            max_message_bytes: self.policy.message_bytes as u64,
+            max_payload_bytes: self.policy.payload_bytes as u64,
         };
         let policy = self.policy.clone();
         self.streams.push(Stream { node, policy, hello, session, sender: Some(sender), ..Stream::default() });

@@ -3,8 +3,8 @@
 use std::io;
 use std::net::{Ipv4Addr, SocketAddr};
 
-use orbit_proto::worker as pb;
-use orbit_proto::worker::worker_service_server::{WorkerService, WorkerServiceServer};
+use orbit_wire::worker as pb;
+use orbit_wire::worker::worker_service_server::{WorkerService, WorkerServiceServer};
 use tokio::io::DuplexStream;
 use tokio::net::TcpListener;
 use tokio::sync::mpsc::{self, UnboundedSender};

@@ -2,8 +2,8 @@
 
 use std::collections::VecDeque;
 
-use orbit_proto::worker::result::Result as Outcome;
-use orbit_proto::worker::{NodeMessage, WorkerMessage};
+use orbit_wire::worker::result::Result as Outcome;
+use orbit_wire::worker::{NodeMessage, WorkerMessage};
 use tokio::time::Instant;
 
 const LINES_MAX: usize = 60;

@@ -158,7 +158,7 @@ fn api_reference_has_exactly_one_section_per_route() {
 /// HTTP bodies use the gRPC field names, so this covers both APIs.
 #[test]
 fn api_reference_names_every_method_and_field() {
-    let set = FileDescriptorSet::decode(orbit_proto::DESCRIPTORS).unwrap();
+    let set = FileDescriptorSet::decode(orbit_wire::DESCRIPTORS).unwrap();
     let public = |package: &str| ["orbit.api.v1", "orbit.worker.v1"].contains(&package);
     let mut names = BTreeSet::new();
     for file in set.file.iter().filter(|file| public(file.package())) {
@@ -182,7 +182,7 @@ fn routes_and_operations_are_unique() {
 
 /// The path `/package.Service/Method` of every public gRPC method.
 fn methods() -> Vec<String> {
-    let set = FileDescriptorSet::decode(orbit_proto::DESCRIPTORS).unwrap();
+    let set = FileDescriptorSet::decode(orbit_wire::DESCRIPTORS).unwrap();
     let mut methods = Vec::new();
     for file in set.file.iter().filter(|file| file.package() != "orbit.peer.v1") {
         for service in &file.service {

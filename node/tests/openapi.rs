@@ -284,7 +284,7 @@ async fn documented_routes_parameters_and_fields_match_the_node() {
     let held = Held::new().await;
     let paths = held.document["paths"].as_object().unwrap();
     assert_eq!(paths.values().map(|methods| methods.as_object().unwrap().len()).sum::<usize>(), ROUTES.len());
-    let set = prost_types::FileDescriptorSet::decode(orbit_proto::DESCRIPTORS).unwrap();
+    let set = prost_types::FileDescriptorSet::decode(orbit_wire::DESCRIPTORS).unwrap();
     for route in ROUTES {
         let what = format!("{} {}", route.method, route.path);
         let described = &paths[route.path][route.method.to_lowercase()];

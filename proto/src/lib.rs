@@ -1,17 +1,15 @@
-//! The messages of Orbit: what crosses the wire and what stays on disk.
+//! The protobuf messages and gRPC services of release 0.7.0. These types never change, and work with every later node.
 //!
-//! Read in this order:
+//! - [`store`]: log entries and state rows
+//! - [`history`]: stored events
+//! - [`peer`]: Raft traffic between nodes
+//! - [`engine`]: the values of the engine's rows
+//! - [`worker`]: the worker API
+//! - [`api`]: the client API
+//! - [`node`]: calls between nodes, above Raft
 //!
-//! - [`store`]: the records a node keeps, log and state;
-//! - [`history`]: the events of executions, as they are kept;
-//! - [`peer`]: how nodes speak to each other;
-//! - [`engine`]: what the engine keeps beside the histories;
-//! - [`worker`]: how workers get tasks and report results;
-//! - [`api`]: what clients ask of Orbit;
-//! - [`node`]: what nodes ask each other above replication.
-//!
-//! The code is generated from the files under `proto/`, whose comments are the reference. A released field never
-//! changes its number, type or meaning.
+//! The files in `proto/` document every field. To use fields and methods that were added after 0.7.0, generate your own
+//! code from [`PUBLIC`].
 
 #![warn(missing_docs)]
 
@@ -23,18 +21,16 @@ pub use generated::peer::v1 as peer;
 pub use generated::store::v1 as store;
 pub use generated::worker::v1 as worker;
 
-/// All of the `.proto` files as an encoded `FileDescriptorSet` without comments: for reflection, and to compare
-/// releases.
-pub const DESCRIPTORS: &[u8] = include_bytes!(concat!(env!("OUT_DIR"), "/descriptors.binpb"));
+/// The `.proto` files of release 0.7.0 as an encoded `FileDescriptorSet` without comments.
+pub const DESCRIPTORS: &[u8] = include_bytes!("../../compat/0.7.0/descriptor.binpb");
 
-/// The `.proto` files that workers and clients compile, with the paths by which they are imported. They import nothing
-/// but each other, so whoever has them needs no source tree.
+/// The current `.proto` files of workers and clients, with their import paths. They import no other files.
 pub const PUBLIC: [(&str, &str); 2] = [
     ("orbit/worker/v1/worker.proto", include_str!("../proto/orbit/worker/v1/worker.proto")),
     ("orbit/api/v1/orbit.proto", include_str!("../proto/orbit/api/v1/orbit.proto")),
 ];
 
-/// The packages nest as the generated code expects them to: it names its neighbours by `super::super`.
+/// The modules nest like the packages, because generated code refers to other packages through `super`.
 #[allow(missing_docs, missing_debug_implementations, clippy::all)]
 mod generated {
     pub mod store {

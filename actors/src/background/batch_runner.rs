@@ -11,9 +11,9 @@ use std::time::Duration;
 
 use futures::StreamExt;
 use futures::stream::FuturesUnordered;
-use orbit_proto::engine::batch_record::Action;
-use orbit_proto::engine::{BatchError, BatchRecord};
 use orbit_raft::Environment;
+use orbit_wire::engine::batch_record::Action;
+use orbit_wire::engine::{BatchError, BatchRecord};
 use tokio::time::Instant;
 use workflow::value::Payload;
 

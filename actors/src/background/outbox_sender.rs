@@ -7,9 +7,9 @@ use std::time::Duration;
 
 use futures::StreamExt;
 use futures::stream::FuturesUnordered;
-use orbit_proto::engine::Message;
 use orbit_raft::failpoint::{self, Failpoint};
 use orbit_raft::{Environment, Part, Write};
+use orbit_wire::engine::Message;
 
 use crate::error::{Error, Result};
 use crate::execution::outbox::{MESSAGES_MAX, MessageBatch};

@@ -6,13 +6,13 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
-use orbit_proto::engine::{ExpiryRow, ListRow, RunRecord, SignalRecord};
-use orbit_proto::store::precondition::Check;
-use orbit_proto::store::{Precondition, RowEquals};
 use orbit_raft::disk::KeyRange;
 use orbit_raft::state_store::PartOutcome;
 use orbit_raft::state_store::read::Reader;
 use orbit_raft::{Environment, Part, Write};
+use orbit_wire::engine::{ExpiryRow, ListRow, RunRecord, SignalRecord};
+use orbit_wire::store::precondition::Check;
+use orbit_wire::store::{Precondition, RowEquals};
 use tokio::time::Instant;
 
 use crate::error::Result;

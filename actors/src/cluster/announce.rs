@@ -13,9 +13,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
-use orbit_proto::engine::NodeRecord;
-use orbit_proto::node::{Join, Membership, answer, membership, question};
 use orbit_raft::{Environment, Group, NodeId, PeerAddress, SupportedFormats};
+use orbit_wire::engine::NodeRecord;
+use orbit_wire::node::{Join, Membership, answer, membership, question};
 use tokio::time::Instant;
 
 use super::members::{self, Nodes};

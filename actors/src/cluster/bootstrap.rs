@@ -3,10 +3,10 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use orbit_proto::engine::{ClusterRecord, NodeRecord};
-use orbit_proto::store::Precondition;
-use orbit_proto::store::precondition::Check;
 use orbit_raft::{Environment, Group, GroupId, Leadership, NodeId, Part, PeerAddress, RaftNode, SupportedFormats};
+use orbit_wire::engine::{ClusterRecord, NodeRecord};
+use orbit_wire::store::Precondition;
+use orbit_wire::store::precondition::Check;
 
 use crate::error::{Code, Error, Result};
 use crate::failure::{of_proposal, of_read, of_storage};

@@ -5,9 +5,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures::future::join_all;
-use orbit_proto::node::{self, LedGroup, StandingAnswer, answer, question};
 use orbit_raft::clock::JUMP_MAX;
 use orbit_raft::{Environment, Leadership, NodeId, PeerClocks, Term};
+use orbit_wire::node::{self, LedGroup, StandingAnswer, answer, question};
 use tokio::time::Instant;
 
 use super::availability::Availability;

@@ -1,9 +1,9 @@
 //! Calls of a node that is not a member yet: probing seeds and joining their cluster.
 
 use bytes::Bytes;
-use orbit_proto::node::{self, Answer, Question, answer, membership, question};
 use orbit_raft::network::Transport;
 use orbit_raft::{NodeId, PeerAddress, SupportedFormats};
+use orbit_wire::node::{self, Answer, Question, answer, membership, question};
 use prost::Message;
 use uuid::Uuid;
 

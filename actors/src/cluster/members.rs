@@ -3,10 +3,10 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use bytes::Bytes;
-use orbit_proto::engine::NodeRecord;
-use orbit_proto::store::precondition::Check;
-use orbit_proto::store::{Precondition, RowEquals};
 use orbit_raft::{Environment, Group, NodeId, Part, SupportedFormats};
+use orbit_wire::engine::NodeRecord;
+use orbit_wire::store::precondition::Check;
+use orbit_wire::store::{Precondition, RowEquals};
 use xxhash_rust::xxh3::xxh3_64;
 
 use super::bootstrap;

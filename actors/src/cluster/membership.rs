@@ -3,10 +3,10 @@
 use std::time::Duration;
 
 use bytes::Bytes;
-use orbit_proto::engine::NodeRecord;
-use orbit_proto::node::{self, answer, membership, question};
 use orbit_raft::failpoint::{self, Failpoint};
 use orbit_raft::{Environment, Group, Leadership, NodeId, SupportedFormats};
+use orbit_wire::engine::NodeRecord;
+use orbit_wire::node::{self, answer, membership, question};
 use tokio::time::Instant;
 
 use super::join::version_status;

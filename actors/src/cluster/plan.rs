@@ -3,8 +3,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use futures::future::join_all;
-use orbit_proto::node::{self, GroupMembers, GroupsAnswer, answer, question};
 use orbit_raft::{Environment, Leadership, NodeId};
+use orbit_wire::node::{self, GroupMembers, GroupsAnswer, answer, question};
 use tokio::time::Instant;
 
 use super::Cluster;

@@ -8,8 +8,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
-use orbit_proto::node::{self, answer, question};
 use orbit_raft::{Environment, Group, Leadership, MembershipError, NodeId, PeerAddress};
+use orbit_wire::node::{self, answer, question};
 use tokio::time::Instant;
 
 use super::members::{self, Nodes};

@@ -11,8 +11,8 @@ use std::collections::BTreeMap;
 use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
-use orbit_proto::node::{self, answer, question};
 use orbit_raft::{Environment, Group, Leadership, NodeId};
+use orbit_wire::node::{self, answer, question};
 use tokio::time::Instant;
 
 use super::membership::MOVE_WAIT;

@@ -1,11 +1,11 @@
 //! Upgrades the cluster format. Older versions cannot read the data afterwards.
 
-use orbit_proto::engine::ClusterRecord;
-use orbit_proto::node::{Standing, StandingAnswer, answer, question};
-use orbit_proto::store::precondition::Check;
-use orbit_proto::store::{Precondition, RowEquals};
 use orbit_raft::failpoint::{self, Failpoint};
 use orbit_raft::{Environment, NodeId, Part, SupportedFormats};
+use orbit_wire::engine::ClusterRecord;
+use orbit_wire::node::{Standing, StandingAnswer, answer, question};
+use orbit_wire::store::precondition::Check;
+use orbit_wire::store::{Precondition, RowEquals};
 
 use super::members::{self, Nodes};
 use super::membership::MOVE_WAIT;

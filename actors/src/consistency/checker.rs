@@ -13,10 +13,10 @@ use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use futures::future::join_all;
-use orbit_proto::engine::NodeRecord;
-use orbit_proto::node::{HashReplica, ReplicaAnswer, WatchReplica, answer, question};
 use orbit_raft::state_store::{BarrierSnapshot, LogBarrier};
 use orbit_raft::{Environment, Group, NodeId};
+use orbit_wire::engine::NodeRecord;
+use orbit_wire::node::{HashReplica, ReplicaAnswer, WatchReplica, answer, question};
 use tokio::time::Instant;
 use uuid::Uuid;
 

@@ -7,9 +7,9 @@ use std::collections::BTreeSet;
 use std::ops::ControlFlow;
 use std::sync::Arc;
 
-use orbit_proto::engine::{HeldRow, ListRow, ReadyRow, RunRecord};
 use orbit_raft::disk::KeyRange;
 use orbit_raft::state_store::read::Reader;
+use orbit_wire::engine::{HeldRow, ListRow, ReadyRow, RunRecord};
 use workflow::key::Key;
 use workflow::state::{Execution, ReadRows, RowKind};
 

@@ -10,8 +10,8 @@
 use std::collections::BTreeMap;
 use std::ops::ControlFlow;
 
-use orbit_proto::engine::Message;
 use orbit_raft::state_store::read::Reader;
+use orbit_wire::engine::Message;
 
 use super::{Findings, Rule, Scope};
 use crate::error::Result;

@@ -7,10 +7,10 @@ use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
 use bytes::Bytes;
-use orbit_proto::node::ReplicaAnswer;
 use orbit_raft::disk::StateDisk;
 use orbit_raft::state_store::{BarrierSnapshot, BarrierWatch, Hashing, LogBarrier};
 use orbit_raft::{Environment, Group};
+use orbit_wire::node::ReplicaAnswer;
 use tokio::sync::watch;
 use tokio::task::JoinHandle;
 

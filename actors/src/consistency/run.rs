@@ -3,10 +3,10 @@
 use std::ops::ControlFlow;
 use std::sync::Arc;
 
-use orbit_proto::engine::RunRecord;
 use orbit_raft::Environment;
 use orbit_raft::state_store::key;
 use orbit_raft::state_store::read::Reader;
+use orbit_wire::engine::RunRecord;
 use workflow::decide::{self, RULES};
 use workflow::definition::Definition;
 use workflow::event::Event;

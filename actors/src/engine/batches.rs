@@ -1,7 +1,7 @@
 //! Starts, reads and stops batch operations. `background::batch_runner` runs them.
 
-use orbit_proto::engine::BatchRecord;
 use orbit_raft::Environment;
+use orbit_wire::engine::BatchRecord;
 
 use super::Engine;
 use super::commands::valid_name;

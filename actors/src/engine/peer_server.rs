@@ -5,13 +5,13 @@ use std::sync::{Arc, Weak};
 use bytes::Bytes;
 use futures::future::BoxFuture;
 use futures::{FutureExt, TryFutureExt};
-use orbit_proto::node::{
-    Answer, Done, HashReplica, Propose, ProposeAnswer, Question, ReadIndex, ReadIndexAnswer, StandingAnswer,
-    WatchReplica, answer, question,
-};
 use orbit_raft::network::CallHandler;
 use orbit_raft::state_store::PartOutcome;
 use orbit_raft::{Environment, Group, NodeId};
+use orbit_wire::node::{
+    Answer, Done, HashReplica, Propose, ProposeAnswer, Question, ReadIndex, ReadIndexAnswer, StandingAnswer,
+    WatchReplica, answer, question,
+};
 use prost::Message;
 
 use super::{Engine, Inner, Running};

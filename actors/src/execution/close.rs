@@ -3,8 +3,8 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use orbit_proto::engine::{HeldRow, ReadyRow, RunRecord};
 use orbit_raft::{Environment, Part, Write};
+use orbit_wire::engine::{HeldRow, ReadyRow, RunRecord};
 use workflow::command::{Run, Token};
 use workflow::decide::Limits;
 use workflow::event::{Event, Recorded, StepDispatched, WorkflowCreated};

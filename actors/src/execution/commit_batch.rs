@@ -2,8 +2,8 @@
 
 use std::collections::HashMap;
 
-use orbit_proto::engine::SignalRecord;
 use orbit_raft::Part;
+use orbit_wire::engine::SignalRecord;
 use workflow::command::Token;
 use workflow::event::Recorded;
 use workflow::key::Key;

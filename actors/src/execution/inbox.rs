@@ -1,10 +1,10 @@
 //! Receives messages from other executions. Each takes effect in the commit that advances the inbox watermark.
 
 use opentelemetry::TraceId;
-use orbit_proto::engine::message::Body;
-use orbit_proto::engine::{Answer, Message, ParentOf, SendSignal, StartChild, StopChild, answer};
 use orbit_raft::Environment;
 use orbit_raft::failpoint::{self, Failpoint};
+use orbit_wire::engine::message::Body;
+use orbit_wire::engine::{Answer, Message, ParentOf, SendSignal, StartChild, StopChild, answer};
 use workflow::command::{Cancel, DeliveryResult, Run, SendSignal as Signal, undeliverable, unstartable};
 use workflow::event::{Parent, TaskError};
 use workflow::key::Key;

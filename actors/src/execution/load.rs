@@ -2,8 +2,8 @@
 
 use std::sync::Arc;
 
-use orbit_proto::engine;
 use orbit_raft::Environment;
+use orbit_wire::engine;
 use workflow::command::Run;
 use workflow::definition::Definition;
 

@@ -3,9 +3,9 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use orbit_proto::engine;
-use orbit_proto::store::precondition::Check;
-use orbit_proto::store::{Blank, Position, Precondition};
+use orbit_wire::engine;
+use orbit_wire::store::precondition::Check;
+use orbit_wire::store::{Blank, Position, Precondition};
 use workflow::command::Run;
 use workflow::decide::Limits;
 use workflow::state::{Execution, ReadRows};

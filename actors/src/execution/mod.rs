@@ -109,7 +109,7 @@ pub(crate) struct ExecutionActorState<E: Environment> {
     /// The in-flight commit has outlasted the callers' timeout.
     overdue: bool,
     /// Cached start record.
-    pub(super) started: Option<orbit_proto::engine::StartRecord>,
+    pub(super) started: Option<orbit_wire::engine::StartRecord>,
     /// Inputs handled since the actor started.
     handled: u64,
     /// Consecutive commits that could take no input.

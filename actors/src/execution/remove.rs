@@ -5,12 +5,12 @@
 
 use std::ops::ControlFlow;
 
-use orbit_proto::engine::RunRecord;
-use orbit_proto::store::{KeyRange as RangeOf, write};
 use orbit_raft::disk::KeyRange;
 use orbit_raft::state_store::key;
 use orbit_raft::state_store::read::Reader;
 use orbit_raft::{Environment, Write};
+use orbit_wire::engine::RunRecord;
+use orbit_wire::store::{KeyRange as RangeOf, write};
 
 use super::ExecutionActorState;
 use super::commit_batch::CommitBatch;

@@ -1,8 +1,8 @@
 //! External signals (L7). A signal with a `dedup_id` gets its own row, so duplicates are detected across runs and after
 //! the execution has finished.
 
-use orbit_proto::engine::SignalRecord;
 use orbit_raft::Environment;
+use orbit_wire::engine::SignalRecord;
 use workflow::command::{Accepted, CarriedSignal, Refusal, SendSignal};
 use workflow::definition::Definition;
 

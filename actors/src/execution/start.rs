@@ -1,7 +1,7 @@
 //! Starts an execution and deduplicates repeated starts.
 
-use orbit_proto::engine;
 use orbit_raft::Environment;
+use orbit_wire::engine;
 use sha2::{Digest, Sha256};
 use workflow::command::{self, CarriedSignal, Run};
 use workflow::definition::Definition;

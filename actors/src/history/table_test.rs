@@ -12,7 +12,7 @@ use super::parts::{PARTS, WORDS};
 type Members = BTreeMap<i32, String>;
 
 fn file() -> FileDescriptorProto {
-    let set = FileDescriptorSet::decode(orbit_proto::DESCRIPTORS).unwrap();
+    let set = FileDescriptorSet::decode(orbit_wire::DESCRIPTORS).unwrap();
     set.file.into_iter().find(|file| file.package() == "orbit.history.v1").unwrap()
 }
 

@@ -8,9 +8,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::ops::ControlFlow;
 use std::sync::Arc;
 
-use orbit_proto::engine::message::Body;
-use orbit_proto::engine::{ListRow, Message, RunRecord, Status};
 use orbit_raft::Write;
+use orbit_wire::engine::message::Body;
+use orbit_wire::engine::{ListRow, Message, RunRecord, Status};
 use workflow::event::Parent;
 use workflow::state::Execution;
 

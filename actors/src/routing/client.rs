@@ -3,9 +3,9 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
-use orbit_proto::engine::BatchRecord;
-use orbit_proto::node::{answer, question};
 use orbit_raft::{Environment, Group, Leadership, NodeId};
+use orbit_wire::engine::BatchRecord;
+use orbit_wire::node::{answer, question};
 use tokio::sync::watch;
 use tokio::time::Instant;
 

@@ -4,8 +4,8 @@
 //! leader until the deadline. The receiver never forwards it again, so it cannot loop. If a response is lost, only
 //! idempotent requests are retried; the others have an unknown outcome.
 
-use orbit_proto::node::answer;
 use orbit_raft::{Leadership, NodeId};
+use orbit_wire::node::answer;
 use tokio::sync::watch;
 use tokio::time::Instant;
 

@@ -3,8 +3,8 @@
 use std::sync::Arc;
 
 use opentelemetry::TraceId;
-use orbit_proto::node;
 use orbit_raft::Environment;
+use orbit_wire::node;
 use tokio::time::Instant;
 use workflow::definition::Definition;
 

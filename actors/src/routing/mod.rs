@@ -31,7 +31,7 @@ mod reads;
 mod registrations;
 mod results;
 pub(crate) mod wait;
-pub mod wire;
+pub(crate) mod wire;
 pub(crate) mod worker_directory;
 
 pub(crate) use client::ShardClient;

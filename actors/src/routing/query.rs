@@ -2,9 +2,9 @@
 
 use std::sync::Arc;
 
-use orbit_proto::engine::RunRecord;
 use orbit_raft::disk::block_in_place;
 use orbit_raft::{Environment, Group};
+use orbit_wire::engine::RunRecord;
 use workflow::command::{Run, declared};
 use workflow::decide::BlockScope;
 use workflow::state::ReadRows;

@@ -5,9 +5,9 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use opentelemetry::TraceId;
-use orbit_proto::engine::{BatchRecord, ParentOf, StartRecord};
 use orbit_raft::state_store::key;
 use orbit_raft::{Environment, Group};
+use orbit_wire::engine::{BatchRecord, ParentOf, StartRecord};
 use tokio::time::Instant;
 use workflow::command::Token;
 use workflow::event::Event;

@@ -44,7 +44,7 @@ impl<E: Environment> Router<E> {
         let _ = tokio::time::timeout(STORE_TIMEOUT, self.peers.read_index(meta, None)).await;
         let row = meta.read(|reader| reader.get(&table::registration(session))).map_err(of_storage)?;
         let Some(row) = row else { return Ok(()) };
-        let stored = wire::register_in(table::decode("registrations", &row).map_err(of_storage)?);
+        let stored = wire::decode_register(table::decode("registrations", &row).map_err(of_storage)?);
         self.dispatcher.restore_contracts(session, stored, Instant::now())
     }
 

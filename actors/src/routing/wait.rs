@@ -4,9 +4,9 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use orbit_proto::node::{self, question};
-use orbit_proto::store;
 use orbit_raft::{Environment, Group};
+use orbit_wire::node::{self, question};
+use orbit_wire::store;
 use tokio::time::Instant;
 
 use super::ShardClient;

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
-use orbit_proto::{node as wire, worker};
+use orbit_wire::{node as wire, worker};
 use workflow::command::{HeartbeatAnswer, Token};
 use workflow::definition::Definition;
 use workflow::event::{RedriveAction, TaskError, UncertainReason};
@@ -172,7 +172,7 @@ fn decode_slots(free: Option<wire::FreeSlots>) -> Option<FreeSlots> {
 }
 
 fn encode_messages(batch: &MessageBatch) -> wire::Messages {
-    let message = |(number, message): &(MessageNumber, orbit_proto::engine::Message)| wire::NumberedMessage {
+    let message = |(number, message): &(MessageNumber, orbit_wire::engine::Message)| wire::NumberedMessage {
         number: Bytes::copy_from_slice(number),
         message: Some(message.clone()),
     };
@@ -202,7 +202,7 @@ pub(crate) fn encode_response(response: Response) -> wire::AskAnswer {
         Response::Result(answer) => What::Result(worker::ResultResponse {
             accepted: answer.accepted,
             reason: answer.reason,
-            tasks: answer.tasks.unwrap_or_default().iter().map(task).collect(),
+            tasks: answer.tasks.unwrap_or_default().iter().map(encode_task).collect(),
         }),
         Response::Heartbeat(answer) => {
             What::TaskHeartbeat(worker::TaskHeartbeatResponse { accepted: answer.accepted, cancel: answer.cancel })
@@ -252,7 +252,8 @@ pub(crate) fn decode_response(answer: wire::AskAnswer) -> Result<Response> {
 // ---- workers
 
 /// Encodes a task for a worker.
-pub fn task(task: &api::Task) -> worker::Task {
+#[must_use]
+pub fn encode_task(task: &api::Task) -> worker::Task {
     worker::Task {
         token: task.token.clone(),
         execution_id: task.execution_id.clone(),
@@ -297,7 +298,8 @@ pub(crate) fn decode_task(task: worker::Task) -> Result<api::Task> {
 }
 
 /// Decodes a worker's registration.
-pub fn register_in(request: worker::RegisterRequest) -> api::Register {
+#[must_use]
+pub fn decode_register(request: worker::RegisterRequest) -> api::Register {
     let contract = |contract: worker::TaskContract| api::TaskVersion {
         task_name: contract.task_name,
         contract_version: contract.contract_version,

@@ -9,9 +9,9 @@ use std::sync::{Arc, MutexGuard, OnceLock, PoisonError, Weak};
 use std::time::Duration;
 
 use futures::future::{BoxFuture, join_all};
-use orbit_proto::node::{self, answer, question, workers};
-use orbit_proto::worker;
 use orbit_raft::{Environment, Group, NodeId};
+use orbit_wire::node::{self, answer, question, workers};
+use orbit_wire::worker;
 use tokio::sync::{Mutex, Notify};
 use tokio::time::Instant;
 use workflow::command::Token;
@@ -177,7 +177,7 @@ impl<E: Environment> WorkerDirectory<E> {
             self.broadcast(&workers::What::Holdings(node::Holdings {}), self.peers.leader_timeout()).await
         {
             match answer {
-                Some(answer) => sessions.extend(answer.sessions.into_iter().map(wire::register_in)),
+                Some(answer) => sessions.extend(answer.sessions.into_iter().map(wire::decode_register)),
                 None => unreachable.push(node.0),
             }
         }
@@ -192,7 +192,12 @@ impl<E: Environment> WorkerDirectory<E> {
     fn import_sessions(&self, from: NodeId, sessions: Vec<worker::RegisterRequest>, said: bool) -> Result<Vec<String>> {
         let mut cancel = Vec::new();
         for session in sessions {
-            cancel.extend(self.dispatcher.register_remote(from, wire::register_in(session), said, Instant::now())?);
+            cancel.extend(self.dispatcher.register_remote(
+                from,
+                wire::decode_register(session),
+                said,
+                Instant::now(),
+            )?);
         }
         Ok(cancel)
     }
@@ -411,7 +416,7 @@ impl<E: Environment> Router<E> {
                 match dispatcher.open_remote_poll(&worker_session_id, slots, now) {
                     Ok(mut poll) => {
                         let tasks = poll.next(now).await;
-                        node::WorkersAnswer { tasks: tasks.iter().map(wire::task).collect(), ..nothing }
+                        node::WorkersAnswer { tasks: tasks.iter().map(wire::encode_task).collect(), ..nothing }
                     }
                     Err(Error { code: Code::UnknownSession, .. }) => unknown(worker_session_id),
                     Err(error) => return Err(error),

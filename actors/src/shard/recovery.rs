@@ -3,11 +3,11 @@
 use std::ops::ControlFlow;
 use std::sync::Arc;
 
-use orbit_proto::engine::{HeldRow, ListRow, ReadyRow, Status};
 use orbit_raft::Environment;
 use orbit_raft::disk::KeyRange;
 use orbit_raft::failpoint::{self, Failpoint};
 use orbit_raft::state_store::read::Reader;
+use orbit_wire::engine::{HeldRow, ListRow, ReadyRow, Status};
 use ractor::ActorRef;
 use tokio::time::Instant;
 use workflow::command::Token;

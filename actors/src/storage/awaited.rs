@@ -23,9 +23,9 @@
 use std::ops::ControlFlow;
 use std::sync::Arc;
 
-use orbit_proto::engine::Message;
-use orbit_proto::engine::message::Body;
 use orbit_raft::state_store::read::Reader;
+use orbit_wire::engine::Message;
+use orbit_wire::engine::message::Body;
 use workflow::state::{Execution, ReadRows, RowKind, RunStatus, Status, Work};
 
 use super::rows::RowSubset;

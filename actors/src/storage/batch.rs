@@ -1,13 +1,13 @@
 //! Records of batch operations, and their conversion from and to API types.
 
 use bytes::Bytes;
-use orbit_proto::engine::batch_record::Action;
-use orbit_proto::engine::{
+use orbit_raft::{Environment, Group, Part};
+use orbit_wire::engine::batch_record::Action;
+use orbit_wire::engine::{
     BatchCancel, BatchDelete, BatchFilter, BatchPause, BatchRecord, BatchRedrive, BatchResume, BatchSignal,
 };
-use orbit_proto::store::precondition::Check;
-use orbit_proto::store::{Precondition, RowEquals};
-use orbit_raft::{Environment, Group, Part};
+use orbit_wire::store::precondition::Check;
+use orbit_wire::store::{Precondition, RowEquals};
 
 use super::read::parse_status;
 use super::{expiry, table};
@@ -49,7 +49,7 @@ pub(crate) fn part(id: &str, stored: Option<Bytes>, record: &BatchRecord, retent
 }
 
 pub(crate) fn state(id: &str, record: BatchRecord) -> BatchState {
-    let fault = |error: orbit_proto::engine::BatchError| BatchFault {
+    let fault = |error: orbit_wire::engine::BatchError| BatchFault {
         execution_id: error.execution_id,
         code: error.code,
         message: error.message,

@@ -9,10 +9,10 @@
 //! A hint becomes stale when an execution is redriven or its id is reused. Its value holds the subject's timestamp,
 //! which detects this.
 
-use orbit_proto::engine::ExpiryRow;
 use orbit_raft::Write;
 use orbit_raft::disk::KeyRange;
 use orbit_raft::state_store::key::ordered;
+use orbit_wire::engine::ExpiryRow;
 
 use super::table::{self, EXPIRY};
 
@@ -100,7 +100,7 @@ mod tests {
             Subject::Batch { id: "b".to_owned() },
         ];
         for wanted in subjects {
-            let Some(orbit_proto::store::write::Op::Put(put)) = hint(7, &wanted, 1).op else { panic!() };
+            let Some(orbit_wire::store::write::Op::Put(put)) = hint(7, &wanted, 1).op else { panic!() };
             assert_eq!(subject(&put.key), Some(wanted));
             assert!(due(7).contains(&put.key) && !due(6).contains(&put.key));
         }

@@ -14,10 +14,10 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use orbit_proto::engine::{ListRow, Status};
 use orbit_raft::Write;
 use orbit_raft::disk::KeyRange;
 use orbit_raft::state_store::key::ordered;
+use orbit_wire::engine::{ListRow, Status};
 use sha2::{Digest, Sha256};
 use workflow::value::Value;
 

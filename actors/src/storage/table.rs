@@ -35,10 +35,10 @@ mod meta;
 use std::sync::Arc;
 
 use bytes::Bytes;
-use orbit_proto::store::{Put, write};
 use orbit_raft::Write;
 use orbit_raft::disk::KeyRange;
 use orbit_raft::state_store::key::{Table, hashed, ordered, slot_of};
+use orbit_wire::store::{Put, write};
 use prost::Message;
 use workflow::event::Queue;
 use workflow::key::Key;
@@ -469,11 +469,11 @@ mod tests {
 
     #[test]
     fn rows_of_another_format_are_refused() {
-        let row = encode(&orbit_proto::engine::ClusterRecord { shards: 16, ..Default::default() });
-        let read: orbit_proto::engine::ClusterRecord = decode("cluster", &row).unwrap();
+        let row = encode(&orbit_wire::engine::ClusterRecord { shards: 16, ..Default::default() });
+        let read: orbit_wire::engine::ClusterRecord = decode("cluster", &row).unwrap();
         assert_eq!(read.shards, 16);
         for bad in [&b""[..], &b"\x02\x08\x10"[..], &b"\x01\x08"[..]] {
-            assert!(decode::<orbit_proto::engine::ClusterRecord>("cluster", bad).is_err());
+            assert!(decode::<orbit_wire::engine::ClusterRecord>("cluster", bad).is_err());
         }
     }
 }

@@ -5,10 +5,10 @@ use std::sync::{Arc, Mutex};
 
 use bytes::Bytes;
 use futures::StreamExt;
-use orbit_proto::node::{Question, question};
-use orbit_proto::peer::{AppendRequest, Frame, FrameBatch, FrameKind, SnapshotChunk, SnapshotReply};
 use orbit_raft::PeerAddress;
 use orbit_raft::network::{Error, GrpcTransport, Pipe, Transport};
+use orbit_wire::node::{Question, question};
+use orbit_wire::peer::{AppendRequest, Frame, FrameBatch, FrameKind, SnapshotChunk, SnapshotReply};
 use prost::Message;
 use tokio::sync::{mpsc, watch};
 

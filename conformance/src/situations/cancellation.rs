@@ -2,7 +2,7 @@
 
 use std::time::{Duration, UNIX_EPOCH};
 
-use orbit_proto::worker::Task;
+use orbit_wire::worker::Task;
 use serde_json::Value;
 use tokio::time::Instant;
 

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use orbit_proto::worker::NodeMessage;
+use orbit_wire::worker::NodeMessage;
 use serde_json::json;
 use tonic::Code;
 

@@ -1,6 +1,6 @@
 //! Session heartbeats and task heartbeats.
 
-use orbit_proto::worker::Task;
+use orbit_wire::worker::Task;
 use serde_json::json;
 
 use super::Verdict;

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use orbit_proto::worker::Task;
+use orbit_wire::worker::Task;
 use tokio::time::Instant;
 
 use super::Verdict;

@@ -3,11 +3,11 @@
 use std::time::Duration;
 
 use bytes::Bytes;
-use orbit_proto::api::orbit_service_client::OrbitServiceClient;
-use orbit_proto::api::{
+use orbit_wire::api::orbit_service_client::OrbitServiceClient;
+use orbit_wire::api::{
     ExecutionState, GetHistoryRequest, RegisterWorkflowsRequest, StartExecutionRequest, WaitExecutionRequest,
 };
-use orbit_proto::worker::worker_service_client::WorkerServiceClient;
+use orbit_wire::worker::worker_service_client::WorkerServiceClient;
 use serde_json::Value;
 use tokio::time::{Instant, sleep};
 use tonic::metadata::AsciiMetadataValue;

@@ -12,7 +12,7 @@ use std::collections::HashMap;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Mutex, PoisonError};
 
-use orbit_proto::worker::Task;
+use orbit_wire::worker::Task;
 use serde_json::Value;
 
 use super::connection::Caller;

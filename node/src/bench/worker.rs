@@ -5,7 +5,7 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
 use bytes::Bytes;
-use orbit_proto::worker::{
+use orbit_wire::worker::{
     CompleteRequest, HeartbeatRequest, NodeMessage, PollRequest, RegisterRequest, RegisterResponse,
     Result as TaskResult, Task, TaskContract, Tokens, WorkerMessage, result,
 };

@@ -16,7 +16,7 @@ pub(crate) struct Proto {
 impl Proto {
     pub(crate) fn run(&self, output: &mut Output) -> Vec<Error> {
         let mut errors = Vec::new();
-        for (name, text) in orbit_proto::PUBLIC {
+        for (name, text) in orbit_wire::PUBLIC {
             let path = self.out.join(name);
             match write(&path, text) {
                 Ok(()) => output.line(path.display()),

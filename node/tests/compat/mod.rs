@@ -296,7 +296,7 @@ async fn current_version_writes_usable_release_data() {
             fs::write(target.join("states").join(format!("{id}.json")), &state.body).unwrap();
         }
     }
-    fs::write(target.join("descriptor.binpb"), orbit_proto::DESCRIPTORS).unwrap();
+    fs::write(target.join("descriptor.binpb"), orbit_wire::DESCRIPTORS).unwrap();
     let Node { server, dir } = node;
     server.stop().await.unwrap();
     // Reopening flushes the stores' write-ahead logs into tables. A later version must read both.

@@ -1,4 +1,4 @@
-//! No release takes back what an earlier one promised: the `.proto` files against the golden list of all promises.
+//! The `.proto` files keep every message, field and method of every release.
 
 #![allow(clippy::unwrap_used, clippy::expect_used)]
 
@@ -6,11 +6,10 @@ mod promises;
 
 use std::path::Path;
 
-use orbit_proto::DESCRIPTORS;
+use orbit_wire::DESCRIPTORS;
 use promises::{Promises, broken, compatible, promises};
 use prost::Message;
 
-/// `UPDATE_GOLDEN=1` adds new promises to this version's file, so that released files stay unchanged.
 #[test]
 fn the_proto_files_keep_every_promise() {
     let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/golden");
@@ -18,24 +17,21 @@ fn the_proto_files_keep_every_promise() {
     let text: String = files.map(|file| std::fs::read_to_string(file.unwrap().path()).unwrap()).collect();
     let line = |line: &str| line.split_once('\t').map(|(name, promise)| (name.to_owned(), promise.to_owned()));
     let golden: Promises = text.lines().map(|text| line(text).unwrap()).collect();
-    let ours = promises(DESCRIPTORS);
-    assert_eq!(broken(&golden, &ours), Vec::<String>::new());
-    if std::env::var_os("UPDATE_GOLDEN").is_some() {
-        let lines: String = ours
-            .iter()
-            .filter(|(name, _)| !golden.contains_key(*name))
-            .map(|(name, promise)| format!("{name}\t{promise}\n"))
-            .collect();
-        let path = folder.join(concat!("promises-", env!("CARGO_PKG_VERSION"), ".txt"));
-        std::fs::write(&path, std::fs::read_to_string(&path).unwrap_or_default() + &lines).unwrap();
-        return;
-    }
-    let new: Vec<_> = ours.keys().filter(|name| !golden.contains_key(*name)).collect();
-    assert!(new.is_empty(), "new: UPDATE_GOLDEN=1 writes them down: {new:#?}");
+    assert_eq!(broken(&golden, &promises(DESCRIPTORS)), Vec::<String>::new());
+}
+
+/// Their Rust types come from `orbit-proto`, so a new field would be silently dropped.
+#[test]
+fn the_store_and_peer_packages_do_not_grow() {
+    let released = promises(orbit_proto::DESCRIPTORS);
+    let is_frozen = |name: &String| name.starts_with("orbit.store.") || name.starts_with("orbit.peer.");
+    let frozen: Vec<_> = promises(DESCRIPTORS).into_keys().filter(is_frozen).collect();
+    let added: Vec<_> = frozen.iter().filter(|name| !released.contains_key(*name)).collect();
+    assert!(added.is_empty() && frozen.len() > 100, "put these into engine.proto or node.proto: {added:?}");
 }
 
 #[test]
-fn the_descriptors_hold_every_file_and_no_comments() {
+fn the_descriptors_hold_every_file_and_the_comments_of_the_client_api() {
     let set = prost_types::FileDescriptorSet::decode(DESCRIPTORS).unwrap();
     let mut packages: Vec<_> = set.file.iter().map(|file| file.package()).collect();
     packages.sort_unstable();
@@ -43,7 +39,7 @@ fn the_descriptors_hold_every_file_and_no_comments() {
         packages,
         ["api", "engine", "history", "node", "peer", "store", "worker"].map(|name| format!("orbit.{name}.v1"))
     );
-    assert!(set.file.iter().all(|file| file.source_code_info.is_none()));
+    assert!(set.file.iter().all(|file| file.source_code_info.is_some() == (file.package() == "orbit.api.v1")));
 }
 
 /// The descriptors of one file.

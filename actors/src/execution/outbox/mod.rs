@@ -11,8 +11,8 @@
 
 mod outgoing;
 
-use orbit_proto::engine::message::Body;
-use orbit_proto::engine::{Message, StartChild};
+use orbit_wire::engine::message::Body;
+use orbit_wire::engine::{Message, StartChild};
 
 use crate::id::ShardId;
 use crate::storage::table::MessageNumber;

@@ -1,7 +1,7 @@
 //! Derives messages to other executions from the events of a run.
 
-use orbit_proto::engine::message::Body;
-use orbit_proto::engine::{Answer, AnswerError, Message, ParentOf, SendSignal, StartChild, StopChild, answer};
+use orbit_wire::engine::message::Body;
+use orbit_wire::engine::{Answer, AnswerError, Message, ParentOf, SendSignal, StartChild, StopChild, answer};
 use workflow::command::{Run, end_of_child, undeliverable};
 use workflow::event::{Event, Parent, Recorded, TaskError};
 use workflow::key::{self, Key};

@@ -3,9 +3,9 @@
 use std::collections::VecDeque;
 use std::ops::ControlFlow;
 
-use orbit_proto::engine::{ListRow, RunRecord, Status};
 use orbit_raft::disk::KeyRange;
 use orbit_raft::state_store::read::Reader;
+use orbit_wire::engine::{ListRow, RunRecord, Status};
 
 use super::attribute_rows;
 use super::state::status_name;

@@ -5,10 +5,10 @@ use std::ops::ControlFlow;
 use std::sync::Arc;
 
 use bytes::Bytes;
-use orbit_proto::engine::{self, RunRecord, Status as StoredStatus};
 use orbit_raft::disk::KeyRange;
 use orbit_raft::state_store::read::Reader;
 use orbit_raft::{Environment, Group};
+use orbit_wire::engine::{self, RunRecord, Status as StoredStatus};
 use workflow::definition::Definition;
 use workflow::key;
 use workflow::state::{Execution, ReadRows, RowKind, RunStatus, Status, Unit};

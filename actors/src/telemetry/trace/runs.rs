@@ -6,9 +6,9 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use opentelemetry_sdk::trace::SpanData;
-use orbit_proto::store::precondition::Check;
 use orbit_raft::state_store::key::event as event_key;
 use orbit_raft::{Environment, Group, Part};
+use orbit_wire::store::precondition::Check;
 use tokio::time::Instant;
 use workflow::event::{Event, Recorded, Seq};
 use workflow::state::Execution;

@@ -31,6 +31,7 @@ pub(super) fn json(value: &impl Serialize) -> Result<Bytes> {
     text.map(Bytes::from).map_err(|error| Error::new(Code::Internal, format!("cannot encode the response: {error}")))
 }
 
+#[allow(deprecated)]
 pub(super) use orbit_actors::wire::register_in as register;
 
 pub(super) fn registered(answer: api::Registered) -> workers::RegisterResponse {
@@ -43,6 +44,7 @@ pub(super) fn registered(answer: api::Registered) -> workers::RegisterResponse {
     }
 }
 
+#[allow(deprecated)]
 pub(super) fn task(task: api::Task) -> workers::Task {
     orbit_actors::wire::task(&task)
 }

@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
-use orbit_proto::api::payload_service_client::PayloadServiceClient;
-use orbit_proto::api::{
+use orbit_wire::api::payload_service_client::PayloadServiceClient;
+use orbit_wire::api::{
     CancelExecutionRequest, GetPayloadRequest, QueryExecutionRequest, SignalExecutionRequest, WaitExecutionRequest,
 };
 use serde::{Deserialize, Serialize, de::DeserializeOwned};

@@ -7,8 +7,8 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
-use orbit_proto::api::RegisterWorkflowsRequest;
-use orbit_proto::api::orbit_service_client::OrbitServiceClient;
+use orbit_wire::api::RegisterWorkflowsRequest;
+use orbit_wire::api::orbit_service_client::OrbitServiceClient;
 use serde::Serialize;
 use tokio::time::{Instant, sleep, timeout};
 use tonic::{Response, Status};

@@ -1,7 +1,7 @@
 //! The builder that starts an execution.
 
 use futures::future::BoxFuture;
-use orbit_proto::api::StartExecutionRequest;
+use orbit_wire::api::StartExecutionRequest;
 use tonic::metadata::MetadataMap;
 use tonic::{Extensions, Request};
 use uuid::Uuid;

@@ -5,7 +5,7 @@ use std::mem::take;
 use std::time::Duration;
 
 use futures::FutureExt;
-use orbit_proto::worker::{self as proto, Ack};
+use orbit_wire::worker::{self as proto, Ack};
 use serde_json::json;
 use tokio::runtime::Handle;
 use tokio::sync::mpsc::UnboundedSender;

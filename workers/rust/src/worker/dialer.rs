@@ -3,8 +3,8 @@
 use std::time::Duration;
 
 use futures::future::{BoxFuture, FutureExt};
-use orbit_proto::worker::worker_service_client::WorkerServiceClient;
-use orbit_proto::worker::{RegisterRequest, UnregisterRequest};
+use orbit_wire::worker::worker_service_client::WorkerServiceClient;
+use orbit_wire::worker::{RegisterRequest, UnregisterRequest};
 use tokio::time::{Instant, sleep_until, timeout};
 use tonic::Status;
 

@@ -3,7 +3,7 @@
 use std::collections::VecDeque;
 
 use bytes::Bytes;
-use orbit_proto::worker::{self as proto, CompleteRequest, FailRequest, TaskHeartbeatRequest, WorkerMessage, result};
+use orbit_wire::worker::{self as proto, CompleteRequest, FailRequest, TaskHeartbeatRequest, WorkerMessage, result};
 use prost::Message;
 
 use crate::Failure;

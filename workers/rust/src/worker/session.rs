@@ -4,7 +4,7 @@ use std::pin::pin;
 use std::time::Duration;
 
 use futures::future::{BoxFuture, OptionFuture};
-use orbit_proto::worker::{NodeMessage, RegisterRequest, TaskContract};
+use orbit_wire::worker::{NodeMessage, RegisterRequest, TaskContract};
 use tokio::runtime::Handle;
 use tokio::sync::mpsc;
 use tokio::time::{Instant, MissedTickBehavior, interval, sleep};

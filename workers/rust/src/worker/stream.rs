@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
-use orbit_proto::worker::worker_service_client::WorkerServiceClient;
-use orbit_proto::worker::{NodeMessage, RegisterRequest, RegisterResponse, Tokens, WorkerMessage};
+use orbit_wire::worker::worker_service_client::WorkerServiceClient;
+use orbit_wire::worker::{NodeMessage, RegisterRequest, RegisterResponse, Tokens, WorkerMessage};
 use tokio::sync::mpsc;
 use tokio::time::{Instant, Interval, MissedTickBehavior};
 use tokio_stream::wrappers::ReceiverStream;
