@@ -11,6 +11,7 @@ use workflow::value::{Payload, Value};
 mod batch;
 mod check;
 mod node;
+pub(crate) mod query;
 mod queue;
 mod runs;
 

@@ -3,6 +3,8 @@
 
 use orbit_raft::Environment;
 
+use crate::api::query::ExecutionQuery;
+use crate::api::{ExecutionPage, ListExecutions};
 use crate::engine::{Engine, FormatUpgrade, UpgradeMode};
 use crate::error::{Error, Result};
 use crate::health::NodeHealth;
@@ -78,5 +80,15 @@ impl<E: Environment> Engine<E> {
     #[deprecated(since = "0.5.0", note = "use `upgrade_format`")]
     pub async fn raise(&self, mode: UpgradeMode) -> Result<FormatUpgrade> {
         self.upgrade_format(mode).await
+    }
+
+    #[deprecated(since = "0.8.0", note = "use `list` with a `workflow` filter")]
+    pub async fn list_among(&self, request: ListExecutions, workflows: Option<&[String]>) -> Result<ExecutionPage> {
+        self.search(&ExecutionQuery { workflows: workflows.map(<[_]>::to_vec), ..request.into() }).await
+    }
+
+    #[deprecated(since = "0.8.0", note = "use `count` with a `workflow` filter")]
+    pub async fn count_among(&self, request: ListExecutions, workflows: Option<&[String]>) -> Result<(u64, bool)> {
+        self.count_matching(&ExecutionQuery { workflows: workflows.map(<[_]>::to_vec), ..request.into() }).await
     }
 }

@@ -1,3 +1,4 @@
 //! Items that only Orbit's own crates use. They are not covered by the compatibility promise.
 
+pub use crate::api::query::ExecutionQuery;
 pub use crate::routing::wire::{decode_register, encode_task};

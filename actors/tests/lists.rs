@@ -6,6 +6,7 @@ use std::time::Duration;
 use orbit_actors::api::{Complete, Fail, ListExecutions, Redrive, SendSignal, Task};
 use orbit_actors::engine::Settings;
 use orbit_actors::error::Code;
+use orbit_actors::internal::ExecutionQuery;
 
 use crate::support::{Node, close, complete, deploy, eventually, json, open, poll, register, settings, start, within};
 
@@ -163,6 +164,58 @@ async fn pages_neither_skip_nor_repeat_while_executions_change() {
     let distinct: BTreeSet<String> = told.iter().cloned().collect();
     assert_eq!(distinct.len(), told.len(), "told twice: {told:?}");
     assert_eq!(distinct, wanted);
+    close(node).await;
+}
+
+/// The ids on all pages of a query.
+async fn all_pages(node: &Node, mut query: ExecutionQuery) -> Vec<String> {
+    let mut ids = Vec::new();
+    loop {
+        let page = node.search(&query).await.unwrap();
+        assert!(page.executions.len() <= query.filter.limit);
+        ids.extend(page.executions.into_iter().map(|summary| summary.execution_id));
+        let Some(cursor) = page.next_cursor else { return ids };
+        query.filter.cursor = Some(cursor);
+        query.statuses.reverse();
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn several_statuses_are_paged_across_shards_in_list_order() {
+    let dir = tempfile::tempdir().unwrap();
+    let node = open(dir.path(), settings(4)).await;
+    deploy(&node, &ORDER.replace("VERSION", "1.0.0")).await;
+    deploy(&node, &QUICK.replace("RETENTION", "1h")).await;
+    for n in 0..24 {
+        let id = format!("o:{n:02}");
+        let input = format!(r#"{{"customer":"c{}"}}"#, n / 4 % 2);
+        node.start(if n % 4 == 0 { start("quick", &id, "{}") } else { start("order", &id, &input) }).await.unwrap();
+        match n % 4 {
+            0 => ended(&node, &id).await,
+            1 => drop(node.pause(&id).await.unwrap()),
+            _ => {}
+        }
+    }
+    let mut wanted = node.list(all()).await.unwrap().executions;
+    wanted.retain(|summary| summary.status != "RUNNING");
+    let wanted_ids: Vec<_> = wanted.iter().map(|summary| summary.execution_id.clone()).collect();
+    let query = |filter| ExecutionQuery { filter, statuses: vec!["PAUSED", "COMPLETED", "PAUSED"], workflows: None };
+    // `statuses` replaces `status`.
+    let paged = ListExecutions { limit: 5, status: Some("RUNNING"), ..all() };
+    assert_eq!(all_pages(&node, query(paged.clone())).await, wanted_ids);
+    assert_eq!(node.count_matching(&query(paged.clone())).await.unwrap(), (12, false));
+
+    let merged_cursor = format!("{}:{}", wanted[3].created_at_ms, wanted[3].execution_id);
+    let resumed = query(ListExecutions { cursor: Some(merged_cursor), ..paged.clone() });
+    assert_eq!(all_pages(&node, resumed).await, wanted_ids[4..]);
+
+    let scoped = ExecutionQuery { workflows: Some(vec!["order".to_owned()]), ..query(paged.clone()) };
+    assert_eq!(node.count_matching(&scoped).await.unwrap(), (6, false));
+    // The attribute index is chosen here, so the statuses are checked row by row.
+    let by_customer = ListExecutions { attributes: attributes(&[("customer", "c1")]), ..paged };
+    let mut found = all_pages(&node, query(by_customer)).await;
+    found.sort();
+    assert_eq!(found, ["o:05", "o:13", "o:21"]);
     close(node).await;
 }
 

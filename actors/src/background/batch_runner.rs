@@ -144,7 +144,7 @@ async fn save_final_counts<E: Environment>(
 /// Finds the next executions and advances the cursor.
 async fn next_chunk<E: Environment>(router: &Arc<Router<E>>, record: &mut BatchRecord) -> Result<()> {
     while record.under_way.is_empty() && !record.found_all {
-        let page = router.list(&batch::filter(record, CHUNK_SIZE), None).await?;
+        let page = router.list(&batch::filter(record, CHUNK_SIZE).into()).await?;
         record.under_way = page.executions.into_iter().map(|summary| summary.execution_id).collect();
         record.found_all = page.next_cursor.is_none();
         record.cursor = page.next_cursor;

@@ -1,4 +1,4 @@
-//! Executions: starting, finding, reading, waiting, cancelling.
+//! Starts, lists, reads, awaits, cancels and deletes executions.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -8,6 +8,7 @@ use tokio::time::Instant;
 use workflow::value::Payload;
 
 use super::Engine;
+use crate::api::query::ExecutionQuery;
 use crate::api::{
     ExecutionPage, ExecutionState, HistoryPage, ListExecutions, RunPage, RunSummary, StartExecution, Started, UnitPage,
 };
@@ -54,15 +55,13 @@ impl<E: Environment> Engine<E> {
     /// # Errors
     /// `INVALID_REQUEST` for a cursor of another list.
     pub async fn list(&self, request: ListExecutions) -> Result<ExecutionPage> {
-        self.list_among(request, None).await
+        self.search(&request.into()).await
     }
 
-    /// Like [`Engine::list`], and only of `workflows` if they are given.
-    ///
-    /// # Errors
-    /// Those of [`Engine::list`].
-    pub async fn list_among(&self, request: ListExecutions, workflows: Option<&[String]>) -> Result<ExecutionPage> {
-        self.router()?.list(&request, workflows).await
+    /// A page of the executions that match a query, newest first. Internal.
+    #[doc(hidden)]
+    pub async fn search(&self, query: &ExecutionQuery) -> Result<ExecutionPage> {
+        self.router()?.list(query).await
     }
 
     /// The number of matching executions, and whether it is only a lower bound.
@@ -70,15 +69,13 @@ impl<E: Environment> Engine<E> {
     /// # Errors
     /// Those of all reads.
     pub async fn count(&self, request: ListExecutions) -> Result<(u64, bool)> {
-        self.count_among(request, None).await
+        self.count_matching(&request.into()).await
     }
 
-    /// Like [`Engine::count`], and only of `workflows` if they are given.
-    ///
-    /// # Errors
-    /// Those of all reads.
-    pub async fn count_among(&self, request: ListExecutions, workflows: Option<&[String]>) -> Result<(u64, bool)> {
-        self.router()?.count(&request, workflows).await
+    /// The number of executions that match a query, and whether it is only a lower bound. Internal.
+    #[doc(hidden)]
+    pub async fn count_matching(&self, query: &ExecutionQuery) -> Result<(u64, bool)> {
+        self.router()?.count(query).await
     }
 
     /// Returns once this node has applied everything that was committed before the call.

@@ -6,39 +6,32 @@ use std::sync::Arc;
 use orbit_raft::{Environment, Group};
 
 use super::Router;
-use crate::api::{ExecutionPage, ListExecutions, Summary};
+use crate::api::query::ExecutionQuery;
+use crate::api::{ExecutionPage, Summary};
 use crate::error::{Code, Result};
 use crate::peer::ALL_EXECUTIONS;
 use crate::storage::read;
 use crate::storage::search_index::ListPosition;
 
 impl<E: Environment> Router<E> {
-    /// A page of executions, newest first. With `workflows`, it covers only those.
-    pub(crate) async fn list(
-        self: &Arc<Self>,
-        filter: &ListExecutions,
-        workflows: Option<&[String]>,
-    ) -> Result<ExecutionPage> {
+    /// A page of executions, newest first.
+    pub(crate) async fn list(self: &Arc<Self>, query: &ExecutionQuery) -> Result<ExecutionPage> {
         let set_aside = self.catch_up_with_set_aside().await?;
         let as_of_ms = self.groups().map(Group::now_ms).min().unwrap_or(0);
         let page = || {
-            let unindexed = self.unindexed_matches(&set_aside, filter, workflows)?;
-            read::page(self.groups(), filter, workflows, unindexed, |id| Ok(self.summary(id, &set_aside)?.0))
+            let unindexed = self.unindexed_matches(&set_aside, query)?;
+            read::page(self.groups(), query, unindexed, |id| Ok(self.summary(id, &set_aside)?.0))
         };
         let (executions, next_cursor) = self.budgets.reads.for_client(page).await?;
         Ok(ExecutionPage { executions, next_cursor, as_of_ms })
     }
 
     /// The number of matching executions, and true if that is only a lower bound.
-    pub(crate) async fn count(
-        self: &Arc<Self>,
-        filter: &ListExecutions,
-        workflows: Option<&[String]>,
-    ) -> Result<(u64, bool)> {
+    pub(crate) async fn count(self: &Arc<Self>, query: &ExecutionQuery) -> Result<(u64, bool)> {
         let set_aside = self.catch_up_with_set_aside().await?;
         let count = || {
-            let (count, at_least) = read::count(self.groups(), filter, workflows)?;
-            Ok((count + self.unindexed_matches(&set_aside, filter, workflows)?.len() as u64, at_least))
+            let (count, at_least) = read::count(self.groups(), query)?;
+            Ok((count + self.unindexed_matches(&set_aside, query)?.len() as u64, at_least))
         };
         self.budgets.reads.for_client(count).await
     }
@@ -58,13 +51,12 @@ impl<E: Environment> Router<E> {
     fn unindexed_matches(
         self: &Arc<Self>,
         set_aside: &BTreeSet<Arc<str>>,
-        filter: &ListExecutions,
-        workflows: Option<&[String]>,
+        query: &ExecutionQuery,
     ) -> Result<Vec<ListPosition>> {
         let mut matches = Vec::new();
-        for id in set_aside.iter().filter(|_| filter.attention) {
+        for id in set_aside.iter().filter(|_| query.filter.attention) {
             match self.summary(id, set_aside) {
-                Ok((summary, true)) if read::matches(filter, workflows, &summary) => {
+                Ok((summary, true)) if read::matches(query, &summary) => {
                     matches.push(ListPosition::new(summary.created_at_ms, id));
                 }
                 // Its start may never have been committed.

@@ -1,5 +1,6 @@
 //! Snapshot reads of applied state, bounded by the response size limit.
 
+mod cursor;
 mod history;
 mod inbox;
 mod list;

@@ -10,6 +10,7 @@ use orbit_wire::engine::{ListRow, RunRecord, Status};
 use super::attribute_rows;
 use super::state::status_name;
 use crate::api::ListExecutions;
+use crate::api::query::ExecutionQuery;
 use crate::error::{Error, Result};
 use crate::failure::of_storage;
 use crate::storage::search_index::{self, ListPosition, Prefix};
@@ -19,7 +20,7 @@ use crate::storage::table;
 pub(super) const SCANNED_MAX: usize = 10_000;
 /// Rows counted per candidate to find the most selective.
 const PROBED_MAX: usize = 1_000;
-/// Maximum ranges to merge. Beyond it, the whole list is scanned.
+/// Maximum ranges to merge for each status of a query. Beyond it, the whole list is scanned.
 const MERGED_MAX: usize = 64;
 /// Rows read at a time.
 const CHUNK: usize = 256;
@@ -54,21 +55,21 @@ struct Candidate {
 /// Finds matches after a position, up to the filter's limit or `rows_max` scanned rows.
 pub(super) fn find(
     reader: &Reader<'_>,
-    filter: &ListExecutions,
+    query: &ExecutionQuery,
     after: Option<&ListPosition>,
     rows_max: usize,
 ) -> Result<SearchResult> {
-    let candidate = narrowest(reader, filter, after)?;
-    let mut merged = MergedRanges::new(filter, after, &candidate.prefixes);
+    let candidate = narrowest(reader, query, after)?;
+    let mut merged = MergedRanges::new(&query.filter, after, &candidate.prefixes);
     let mut found = SearchResult { hits: Vec::new(), upto: None };
     let mut last = None;
     for looked_at in 0.. {
         let Some(place) = merged.next(reader)? else { break };
-        if looked_at >= rows_max || found.hits.len() >= filter.limit {
+        if looked_at >= rows_max || found.hits.len() >= query.filter.limit {
             found.upto = last;
             break;
         }
-        if matches_filter(reader, filter, &candidate.covers, &place)? {
+        if matches_filter(reader, query, &candidate.covers, &place)? {
             found.hits.push(place.clone());
         }
         last = Some(place);
@@ -76,8 +77,9 @@ pub(super) fn find(
     Ok(found)
 }
 
-pub(super) fn row_matches(filter: &ListExecutions, row: &ListRow) -> bool {
-    filter.status.is_none_or(|wanted| wanted == status_name(row.status()))
+fn row_matches(query: &ExecutionQuery, row: &ListRow) -> bool {
+    let filter = &query.filter;
+    query.accepts_status(status_name(row.status()))
         && filter.workflow.as_ref().is_none_or(|wanted| *wanted == row.workflow)
         && filter.version.as_ref().is_none_or(|wanted| *wanted == row.version)
         && (!filter.attention || row.attention > 0)
@@ -85,14 +87,14 @@ pub(super) fn row_matches(filter: &ListExecutions, row: &ListRow) -> bool {
 
 fn matches_filter(
     reader: &Reader<'_>,
-    filter: &ListExecutions,
+    query: &ExecutionQuery,
     covers: &Coverage,
     place: &ListPosition,
 ) -> Result<bool> {
     if *covers == Coverage::Unindexed {
-        return matches_unindexed(reader, filter, place);
+        return matches_unindexed(reader, query, place);
     }
-    for (name, text) in &filter.attributes {
+    for (name, text) in &query.filter.attributes {
         if *covers == Coverage::Attribute(name.clone()) {
             continue;
         }
@@ -104,13 +106,12 @@ fn matches_filter(
             return Ok(false);
         }
     }
-    let of_standing = filter.status.is_some() || filter.workflow.is_some() || filter.version.is_some();
-    let settled =
-        (!of_standing || *covers == Coverage::Status) && (!filter.attention || *covers == Coverage::Attention);
+    let settled = (!query.uses_status_index() || *covers == Coverage::Status)
+        && (!query.filter.attention || *covers == Coverage::Attention);
     if settled {
         return Ok(true);
     }
-    Ok(row_matches(filter, &listed(reader, place)?))
+    Ok(row_matches(query, &listed(reader, place)?))
 }
 
 fn listed(reader: &Reader<'_>, place: &ListPosition) -> Result<ListRow> {
@@ -119,9 +120,9 @@ fn listed(reader: &Reader<'_>, place: &ListPosition) -> Result<ListRow> {
     table::decode("list", &row).map_err(of_storage)
 }
 
-fn matches_unindexed(reader: &Reader<'_>, filter: &ListExecutions, place: &ListPosition) -> Result<bool> {
+fn matches_unindexed(reader: &Reader<'_>, query: &ExecutionQuery, place: &ListPosition) -> Result<bool> {
     let row = listed(reader, place)?;
-    if !row_matches(filter, &row) {
+    if !row_matches(query, &row) {
         return Ok(false);
     }
     let record = reader.get(&table::run(&place.id, row.run)).map_err(of_storage)?;
@@ -131,30 +132,30 @@ fn matches_unindexed(reader: &Reader<'_>, filter: &ListExecutions, place: &ListP
     let has = |(name, text): (&String, &String)| {
         search_index::attribute_like(name, text).iter().any(|prefix| rows.contains(&search_index::key(prefix, place)))
     };
-    Ok(filter.attributes.iter().all(has))
+    Ok(query.filter.attributes.iter().all(has))
 }
 
-fn narrowest(reader: &Reader<'_>, filter: &ListExecutions, after: Option<&ListPosition>) -> Result<Candidate> {
+fn narrowest(reader: &Reader<'_>, query: &ExecutionQuery, after: Option<&ListPosition>) -> Result<Candidate> {
     let whole = Candidate { covers: Coverage::Nothing, prefixes: vec![table::list_prefix()] };
     if reader.get(&search_index::complete_marker()).map_err(of_storage)?.is_none() {
         // Data from an older release is still being backfilled.
         return Ok(Candidate { covers: Coverage::Unindexed, ..whole });
     }
-    let attributes = filter.attributes.iter().map(|(name, text)| Candidate {
+    let attributes = query.filter.attributes.iter().map(|(name, text)| Candidate {
         covers: Coverage::Attribute(name.clone()),
         prefixes: search_index::attribute_like(name, text),
     });
     let mut candidates: Vec<Candidate> = attributes.collect();
-    if filter.attention {
+    if query.filter.attention {
         candidates.push(Candidate { covers: Coverage::Attention, prefixes: vec![search_index::attention()] });
     }
-    candidates.extend(status_candidate(reader, filter)?);
+    candidates.extend(status_candidate(reader, query)?);
     if candidates.len() <= 1 {
         return Ok(candidates.pop().unwrap_or(whole));
     }
     let mut best: Option<(usize, Candidate)> = None;
     for candidate in candidates {
-        let mut merged = MergedRanges::new(filter, after, &candidate.prefixes);
+        let mut merged = MergedRanges::new(&query.filter, after, &candidate.prefixes);
         let most = best.as_ref().map_or(PROBED_MAX, |(count, _)| *count);
         let mut count = 0;
         while count < most && merged.next(reader)?.is_some() {
@@ -168,14 +169,13 @@ fn narrowest(reader: &Reader<'_>, filter: &ListExecutions, after: Option<&ListPo
 }
 
 /// The matching status ranges. `None` without a status, workflow or version filter, or if there are too many.
-fn status_candidate(reader: &Reader<'_>, filter: &ListExecutions) -> Result<Option<Candidate>> {
-    if filter.status.is_none() && filter.workflow.is_none() && filter.version.is_none() {
+fn status_candidate(reader: &Reader<'_>, query: &ExecutionQuery) -> Result<Option<Candidate>> {
+    if !query.uses_status_index() {
         return Ok(None);
     }
     let mut prefixes = Vec::new();
-    let statuses =
-        STATUSES.into_iter().filter(|status| filter.status.is_none_or(|wanted| wanted == status_name(*status)));
-    for status in statuses {
+    let (filter, ranges_max) = (&query.filter, MERGED_MAX * query.distinct_statuses().len().max(1));
+    for status in STATUSES.into_iter().filter(|status| query.accepts_status(status_name(*status))) {
         if let (Some(workflow), Some(version)) = (&filter.workflow, &filter.version) {
             prefixes.push(search_index::by_status(status, workflow, version));
             continue;
@@ -189,7 +189,7 @@ fn status_candidate(reader: &Reader<'_>, filter: &ListExecutions) -> Result<Opti
             if filter.version.as_deref().is_none_or(|wanted| wanted == version) {
                 prefixes.push(key[..prefix].to_vec());
             }
-            if prefixes.len() > MERGED_MAX {
+            if prefixes.len() > ranges_max {
                 return Ok(None);
             }
             range.from = KeyRange::prefix(&key[..prefix]).to;
