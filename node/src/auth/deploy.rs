@@ -94,7 +94,7 @@ fn task(client: &ClientScope, task: &Task) -> Result<(), String> {
     })
 }
 
-/// Only a text that is exactly one expression keeps the type of its value.
+/// Only a string that is exactly one expression keeps the type of its value.
 fn may_be_an_object(text: &str) -> bool {
     let is_spliced = || Template::text(text).is_ok_and(|template| template.expressions().count() > 1);
     text.trim().starts_with("${") && text.trim().ends_with('}') && !is_spliced()
@@ -117,7 +117,7 @@ mod tests {
     }
 
     #[test]
-    fn every_place_of_a_step_is_checked() {
+    fn steps_are_checked_wherever_they_appear() {
         let http = |headers| format!("task: {HTTP_TASK}, input: {{url: 'https://a.example', headers: {headers}}}");
         for (work, expected) in [
             ("workflow: {name: shop-b, version: 1.0.0}".to_owned(), "allowed"),

@@ -25,26 +25,27 @@ const FETCH_TIME_MAX: Duration = Duration::from_secs(5);
 const DOCUMENT_BYTES_MAX: usize = 1 << 20;
 /// Allowed clock difference, in seconds.
 const LEEWAY: u64 = 60;
-/// Verified tokens that are cached.
+/// Capacity of the cache of verified tokens.
 const CACHED_MAX: usize = 4_096;
 
 pub(super) struct Issuer {
     url: String,
     audience: String,
     http: reqwest::Client,
-    /// Signals every attempt to refresh.
+    /// The issuer's keys. Receivers are notified after every refresh, even a failed one.
     keys: watch::Sender<Arc<Keys>>,
     refresh: Notify,
     /// Signatures are checked one at a time and off the runtime, so forged tokens cannot starve other requests.
     checking: Arc<Semaphore>,
-    /// By a hash of the address. Each has one place in the queue for `checking`, so no sender delays the others.
+    /// Locks selected by a hash of the sender's address. Each admits one request to `checking`, so no sender delays the
+    /// others.
     senders: [tokio::sync::Mutex<()>; 32],
 }
 
 #[derive(Default)]
 struct Keys {
     published: Vec<Jwk>,
-    /// By token digest.
+    /// Verified tokens by digest.
     verified: Mutex<HashMap<String, Arc<Jwt>>>,
 }
 

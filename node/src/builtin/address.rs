@@ -1,5 +1,4 @@
-//! Which addresses are out on the internet, by IANA's registries of special-purpose addresses. Everything else is
-//! inside of something: this machine, its network, its cloud.
+//! Tells public addresses from local, private and other special-purpose ones, by IANA's registries.
 
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 
@@ -16,36 +15,36 @@ const fn v6(start: [u16; 2], bits: u8) -> Ipv6Net {
 const SPECIAL_V4: [Ipv4Net; 16] = [
     v4(0, 0, 0, 0, 8),        // this network; 0.0.0.0 reaches this machine
     v4(10, 0, 0, 0, 8),       // private
-    v4(100, 64, 0, 0, 10),    // between a carrier and its customers; some clouds' metadata
+    v4(100, 64, 0, 0, 10),    // carrier-grade NAT; some clouds' metadata
     v4(127, 0, 0, 0, 8),      // loopback
     v4(169, 254, 0, 0, 16),   // link-local; most clouds' metadata
     v4(172, 16, 0, 0, 12),    // private
     v4(192, 0, 0, 0, 24),     // protocol assignments; some clouds' metadata
     v4(192, 0, 2, 0, 24),     // documentation
-    v4(192, 88, 99, 0, 24),   // relays of 6to4
+    v4(192, 88, 99, 0, 24),   // 6to4 relays
     v4(192, 168, 0, 0, 16),   // private
     v4(198, 18, 0, 0, 15),    // benchmarks
     v4(198, 51, 100, 0, 24),  // documentation
     v4(203, 0, 113, 0, 24),   // documentation
     v4(224, 0, 0, 0, 4),      // multicast
     v4(240, 0, 0, 0, 4),      // reserved, and broadcast
-    v4(168, 63, 129, 16, 32), // a public address that one cloud answers from within
+    v4(168, 63, 129, 16, 32), // in a public range, but one cloud uses it for an internal service
 ];
 
-/// All of IPv6 that is routed at all; what lies outside is loopback, link-local, unique local, multicast, mapped …
+/// Global unicast. Loopback, link-local, unique local, multicast and mapped addresses are outside it.
 const GLOBAL_V6: Ipv6Net = v6([0x2000, 0], 3);
 
 const SPECIAL_V6: [Ipv6Net; 4] = [
-    v6([0x2001, 0], 23),     // protocol assignments, among them Teredo, which has an IPv4 address inside
+    v6([0x2001, 0], 23),     // protocol assignments, including Teredo, which embeds an IPv4 address
     v6([0x2001, 0xdb8], 32), // documentation
-    v6([0x2002, 0], 16),     // 6to4, which has an IPv4 address inside
+    v6([0x2002, 0], 16),     // 6to4, which embeds an IPv4 address
     v6([0x3fff, 0], 20),     // documentation
 ];
 
-/// IPv4 as networks with IPv6 alone reach it.
+/// The prefix through which IPv6-only networks reach IPv4 addresses.
 const NAT64: Ipv6Net = Ipv6Net::new_assert(Ipv6Addr::new(0x64, 0xff9b, 0, 0, 0, 0, 0, 0), 96);
 
-/// Whether an address is out on the internet.
+/// Returns true if the address belongs to the public internet.
 pub(super) fn is_public(address: IpAddr) -> bool {
     match address.to_canonical() {
         IpAddr::V4(address) => !SPECIAL_V4.iter().any(|net| net.contains(&address)),
@@ -75,7 +74,7 @@ mod tests {
         64:ff9b::808:808 2001:4860:4860::8888 2606:4700:4700::1111 2a00:1450::1 3ffe::1";
 
     #[test]
-    fn only_what_is_out_on_the_internet_is_public() {
+    fn special_purpose_addresses_are_not_public() {
         for address in INSIDE.split(' ') {
             assert!(!is_public(address.parse().unwrap()), "{address}");
         }

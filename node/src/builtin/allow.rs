@@ -1,5 +1,5 @@
-//! What `http_task.allow` names: hosts, addresses and networks that requests may reach although they are not out on the
-//! internet, each with an optional port.
+//! The rules of `http_task.allow`: non-public hosts, addresses and networks that requests may reach, each with an
+//! optional port.
 //!
 //! ```text
 //!   billing.internal     billing.internal:8443     whatever the name resolves to, on any port or this one
@@ -19,13 +19,13 @@ use super::address::is_public;
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Rule {
     whom: Destination,
-    /// None: any.
+    /// `None` allows every port.
     port: Option<u16>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 enum Destination {
-    /// In lower case, as it is looked up, without the dot at the end.
+    /// The ASCII form, in lower case and without a trailing dot.
     Name(String),
     Net(IpNet),
 }
@@ -46,7 +46,7 @@ impl FromStr for Rule {
                 Some((whom, port)) => (whom, Some(port.strip_prefix(':').ok_or_else(wrong)?)),
                 None => return Err(wrong()),
             },
-            // More than one colon: an address of version 6, or a network of them.
+            // More than one colon means an IPv6 address or network.
             (None, Some((before, _))) if before.contains(':') => (text, None),
             (None, Some((whom, port))) => (whom, Some(port)),
             (None, None) => (text, None),
@@ -55,7 +55,7 @@ impl FromStr for Rule {
         let whom = match (whom.parse::<IpNet>(), whom.parse::<IpAddr>()) {
             (Ok(net), _) => Destination::Net(net.trunc()),
             (_, Ok(address)) => Destination::Net(IpNet::from(address.to_canonical())),
-            // As the host of a URL is read: 127.1 is an address there, and ä becomes what is looked up.
+            // Parse it like the host of a URL, where 127.1 is an address and ä is converted to Punycode.
             _ => match Host::parse(whom).map_err(|_| wrong())? {
                 Host::Domain(name) if name.contains('*') => return Err(wrong()),
                 Host::Domain(name) => Destination::Name(plain(&name).to_owned()),
@@ -71,7 +71,7 @@ impl FromStr for Rule {
 pub struct Rules(pub Vec<Rule>);
 
 impl Rules {
-    /// Whether an entry names this host or this address of it.
+    /// Returns true if a rule matches the port and either the host name or its address.
     pub(super) fn name(&self, host: &str, address: IpAddr, port: u16) -> bool {
         let address = address.to_canonical();
         let names = |whom: &Destination| match whom {
@@ -81,7 +81,7 @@ impl Rules {
         self.0.iter().any(|rule| rule.port.is_none_or(|only| only == port) && names(&rule.whom))
     }
 
-    /// Whether a request may go there.
+    /// Returns true if the address is public or a rule allows it.
     pub(super) fn permit(&self, host: &str, address: IpAddr, port: u16) -> bool {
         is_public(address) || self.name(host, address, port)
     }
@@ -101,7 +101,7 @@ mod tests {
     }
 
     #[test]
-    fn a_rule_names_a_host_an_address_or_a_network_and_perhaps_a_port() {
+    fn rule_matches_a_host_address_or_network_and_an_optional_port() {
         for (rules, host, address, port, permitted) in [
             ("10.0.0.0/8", "a.example", "10.1.2.3", 80, true),
             ("10.0.0.0/8", "a.example", "192.168.0.1", 80, false),
@@ -134,7 +134,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_no_rule_is_refused() {
+    fn malformed_rules_are_rejected() {
         for text in [
             "",
             "http://a.example",

@@ -1,5 +1,4 @@
-//! Connections: each goes to an address that was looked up for it and checked, so what a name means to somebody else,
-//! or a moment later, is of no account.
+//! Opens connections. Each one goes to an address that was resolved and checked for it, which defeats DNS rebinding.
 
 use std::fmt;
 use std::future::Future;
@@ -21,20 +20,19 @@ use super::allow::Rules;
 use super::race;
 use super::reuse::Usage;
 
-/// Most connections of a node at a time, idle ones too.
+/// Open connections per node, including idle ones.
 const CONNECTIONS_MAX: usize = 512;
-/// How long one address is tried.
+/// Connect timeout for one address.
 const CONNECT_TIME_MAX: Duration = Duration::from_secs(5);
-/// How long a connection may take to be ready for a request, however many addresses and whatever the other side does.
-/// It may go on when nobody waits for it any more.
+/// Timeout for the whole connection setup, over all addresses. Setup can outlive the request that started it.
 const READY_TIME_MAX: Duration = Duration::from_secs(20);
-/// How many names are looked up at a time. A look-up blocks a thread until the name servers answer, which are the
-/// author's as well, and also when nobody waits for it any more; the node has other work for its threads.
+/// Concurrent DNS lookups. Each blocks a thread until the name server responds, even if its request was dropped. A
+/// workflow's author may control that server, and must not be able to occupy all of the node's threads.
 const LOOKUPS_MAX: usize = 64;
-/// How many addresses of a name are tried.
+/// Addresses tried per host name.
 const ADDRESSES_MAX: usize = 8;
 
-/// Why there is no connection. No word of it is an address that the author did not write.
+/// A failure to connect. Messages never reveal a resolved address.
 #[derive(Debug, thiserror::Error)]
 pub(super) enum Error {
     #[error("{host} is not out on the internet, and http_task.allow does not name it")]
@@ -85,14 +83,14 @@ impl Connector {
         if self.is_this_machine(host, &stream, address) {
             return Err(refused(host, address.ip()));
         }
-        // Without it small requests wait for nothing; where it cannot be set they do.
+        // Nagle's algorithm delays small requests. Failing to disable it only costs time.
         let _ = stream.set_nodelay(true);
         Ok(CountedConnection { stream: TokioIo::new(stream), usage: Usage::new(), _room: room })
     }
 
     /// Each attempt holds a socket, so it counts towards the connection limit.
     async fn attempt(&self, address: SocketAddr) -> io::Result<(TcpStream, SocketAddr, OwnedSemaphorePermit)> {
-        // Never closed, so there is room sooner or later: idle connections end by themselves.
+        // The semaphore is never closed, and idle connections expire, so a permit eventually becomes free.
         let room = Arc::clone(&self.room).acquire_owned().await.map_err(|_| closed())?;
         let connected = tokio::time::timeout(CONNECT_TIME_MAX, TcpStream::connect(address)).await;
         Ok((connected.unwrap_or_else(|_| Err(io::ErrorKind::TimedOut.into()))?, address, room))
@@ -124,14 +122,14 @@ impl Connector {
         looked_up.await.map_err(|_| closed())?
     }
 
-    /// An address of this machine is as near as its loopback, also where the world reaches it.
+    /// Returns true for an address of this machine that no rule allows. Even a public one counts as loopback.
     fn is_this_machine(&self, host: &str, stream: &TcpStream, address: SocketAddr) -> bool {
         let own = stream.local_addr().is_ok_and(|own| own.ip().to_canonical() == address.ip().to_canonical());
         own && !self.rules.name(host, address.ip(), address.port())
     }
 }
 
-/// The address is for the operator, who may want to allow it, and stays in the log: an author could map the network.
+/// Only the log gets the address: an operator may want to allow it, but an author could use it to map the network.
 fn refused(host: &str, address: IpAddr) -> Error {
     tracing::warn!(host, %address, "orbit.http.request may not go there; http_task.allow does not name it");
     Error::Refused { host: host.to_owned() }
@@ -226,9 +224,9 @@ mod tests {
         Connector::new(Rules(rules.iter().map(|rule| rule.parse().unwrap()).collect()))
     }
 
-    /// Its public address is as near as its loopback: who reaches one may not reach the other by that.
+    /// Otherwise the machine's public address would be a way around the ban on loopback.
     #[tokio::test]
-    async fn an_address_of_this_machine_is_refused_whatever_it_is() {
+    async fn own_address_is_refused_unless_a_rule_allows_it() {
         let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
         let address = listener.local_addr().unwrap();
         let stream = TcpStream::connect(address).await.unwrap();
@@ -240,15 +238,15 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn of_what_a_name_resolves_to_only_what_is_permitted_is_tried() {
+    async fn resolved_addresses_are_filtered_by_the_rules() {
         let refused = connector(&[]).permitted("localhost", 80).await.unwrap_err();
         assert_eq!(
             refused.to_string(),
             "localhost is not out on the internet, and http_task.allow does not name it",
-            "the address is not told"
+            "the error must not reveal the address"
         );
         let permitted = connector(&["127.0.0.1:80"]).permitted("localhost", 80).await.unwrap();
-        assert_eq!(permitted, [SocketAddr::from(([127, 0, 0, 1], 80))], "whatever else it means");
+        assert_eq!(permitted, [SocketAddr::from(([127, 0, 0, 1], 80))], "the name's other addresses are dropped");
         assert!(connector(&["127.0.0.1:80"]).permitted("localhost", 81).await.is_err());
         assert!(connector(&["localhost:80"]).permitted("localhost", 80).await.is_ok());
     }

@@ -1,12 +1,12 @@
-//! One request and its answer, over redirects.
+//! Sends one request and reads its response, following redirects.
 //!
 //! ```text
-//!   call ─ secrets read ─ sent ─▶ 3xx with a place, at most REDIRECTS_MAX ─▶ sent there ─▶ … ─▶ answer, to its bound
+//!   call ─▶ add secrets ─▶ send ─▶ 3xx with Location, up to REDIRECTS_MAX ─▶ send again ─▶ … ─▶ size-limited response
 //! ```
 //!
-//! What was meant for one server stays with it: a redirect to another origin is followed without secrets, credentials
-//! and cookies, also when it leads back. Nothing is decompressed, so no answer is longer than what came over the line.
-//! No proxy of the environment is asked: it would look names up in our place.
+//! A redirect to another origin drops secrets, credentials and cookies, even if a later one leads back. Responses are
+//! not decompressed, so none is larger than the bytes received. Proxy variables are ignored, because a proxy would
+//! resolve names itself and bypass the address check.
 
 use std::collections::BTreeMap;
 use std::error::Error as StdError;
@@ -32,17 +32,17 @@ use super::request::{Call, check};
 use super::reuse::met_closing_connection;
 use super::secret::Secret;
 
-/// How many redirects are followed.
+/// Redirects followed per request.
 const REDIRECTS_MAX: usize = 5;
-/// How long a connection waits for its next request. Servers close idle ones, too, and the shorter wait wins.
+/// Idle timeout of a pooled connection. A server may close it earlier.
 const IDLE_TIME_MAX: Duration = Duration::from_secs(10);
-/// How many connections wait, per server.
+/// Idle connections kept per server.
 const IDLE_MAX: usize = 8;
-/// The head of an answer: how many lines, how many bytes.
+/// Limits on the number and total size of response headers.
 const HEADERS_MAX: usize = 200;
 const HEAD_BYTES_MAX: usize = 64 << 10;
 
-/// What may come over from one origin to another.
+/// Headers that a redirect to another origin drops.
 const OF_ONE_ORIGIN: [HeaderName; 3] = [header::AUTHORIZATION, header::COOKIE, header::PROXY_AUTHORIZATION];
 
 /// The final response to a request.
@@ -51,9 +51,9 @@ pub(super) struct HttpResponse {
     pub(super) status: StatusCode,
     /// Names in lower case; repeated ones are joined by a comma.
     pub(super) headers: BTreeMap<String, String>,
-    /// None: it is longer than what is kept.
+    /// `None` if the body exceeds the size limit.
     pub(super) body: Option<Vec<u8>>,
-    /// It leads on, and has led too far.
+    /// The response is a redirect, but the redirect limit is reached.
     pub(super) too_many_redirects: bool,
     /// The server may have processed an earlier request: one that was resent, or that a redirect turned into a `GET`.
     pub(super) may_be_processed: bool,
@@ -70,7 +70,7 @@ pub(super) struct HttpClient {
     bytes_max: usize,
 }
 
-/// The next request on the way.
+/// One request in a chain of redirects.
 struct Hop {
     method: Method,
     url: Url,
@@ -79,7 +79,7 @@ struct Hop {
 }
 
 impl HttpClient {
-    /// Reads the certificates that this machine trusts. Where there are none, HTTPS fails and HTTP goes on.
+    /// Loads the system's root certificates. Without any, HTTPS fails but HTTP still works.
     pub(super) fn new(rules: Rules, bytes_max: usize) -> Self {
         let connector = HttpsConnectorBuilder::new()
             .with_tls_config(tls())
@@ -204,7 +204,7 @@ impl Hop {
         Ok(request)
     }
 
-    /// The request that follows: the same again, or a GET where browsers make one of it.
+    /// The request for a redirect target. It becomes a `GET` in the same cases as in a browser.
     fn redirected(
         self,
         status: StatusCode,
@@ -238,7 +238,7 @@ impl Hop {
 fn tls() -> ClientConfig {
     let builder = ClientConfig::builder_with_provider(Arc::new(ring::default_provider()));
     let builder = builder.with_safe_default_protocol_versions();
-    // Ring has what both versions of TLS need.
+    // The ring provider supports both TLS 1.2 and 1.3.
     #[allow(clippy::expect_used)]
     let builder = builder.expect("the provider supports the default versions");
     match builder.clone().with_native_roots() {

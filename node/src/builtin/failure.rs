@@ -1,26 +1,26 @@
-//! How a request fails (L13).
+//! Failures of the HTTP task (L13).
 
 use serde_json::{Value, json};
 use workflow::event::TaskError;
 use workflow::value::Payload;
 
-/// A failure as it is reported.
+/// A failure to report to the engine.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Failure {
-    /// What is recorded.
+    /// The error for the history.
     pub error: TaskError,
-    /// It may have happened all the same, beyond what the code itself says.
+    /// The request may have taken effect, even if the error code does not imply that.
     pub unknown: bool,
 }
 
-/// Why this node does not do what was asked.
+/// The reason why this node refuses a request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Refusal {
     /// `http_task.enabled` is false.
     Disabled,
-    /// An address that is not out on the internet and that `http_task.allow` does not name.
+    /// The address is not public, and `http_task.allow` does not list it.
     Address,
-    /// A secret that is not there.
+    /// A secret is missing or unusable.
     Secret,
 }
 
@@ -39,35 +39,35 @@ impl Failure {
         Self { error, unknown: false }
     }
 
-    /// The input says what cannot be sent.
+    /// The input is not a valid request.
     pub(super) fn input(fault: impl Into<String>) -> Self {
         Self::new(TaskError::permanent("INPUT_CONTRACT_VIOLATION", fault))
     }
 
-    /// The configuration of this node does not let it be sent.
+    /// The node's configuration forbids the request.
     pub(super) fn refused(refusal: Refusal, message: impl Into<String>) -> Self {
         let details = Some(payload(&json!({ "reason": refusal.word() })));
         Self::new(TaskError { details, ..TaskError::permanent("ADAPTER_DISABLED", message) })
     }
 
-    /// No answer came.
+    /// No response arrived.
     pub(super) fn unreachable(message: impl Into<String>) -> Self {
         Self::new(TaskError::transient("HTTP_UNREACHABLE", message))
     }
 
-    /// The answer is longer than what is kept.
+    /// The response exceeds the size limit.
     pub(super) fn too_large(message: impl Into<String>) -> Self {
         Self::new(TaskError::permanent("PAYLOAD_TOO_LARGE", message))
     }
 
-    /// Something had been sent when it failed.
+    /// Marks the outcome as unknown if a request was already sent.
     pub(super) fn after(self, sent: bool) -> Self {
         Self { unknown: self.unknown || sent, ..self }
     }
 }
 
-/// Short JSON of our own.
+/// Converts a small JSON value built by this module.
 fn payload(value: &Value) -> Payload {
-    // What serde_json writes can be read.
+    // Parsing cannot fail, because serde_json writes valid JSON.
     Payload::parse(&value.to_string()).unwrap_or_default()
 }

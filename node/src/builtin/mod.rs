@@ -1,4 +1,4 @@
-//! Tasks that the node carries out itself: `orbit.http.request` (L13).
+//! Built-in tasks, which the node runs itself: `orbit.http.request` (L13).
 //!
 //! ```text
 //!   engine ──task──▶ worker ──▶ request ─ secret ─▶ exchange ─ connect (allow, address) ─▶ server
@@ -7,16 +7,15 @@
 //!
 //! Read in this order:
 //!
-//! - `worker`: the node as a worker among others, in the same process;
-//! - `request`: what a document asks for, read into what can be sent;
-//! - `secret`: secrets, read when they are sent and recorded nowhere;
-//! - `exchange`, `connect`: the request and its answer, the connections;
+//! - `worker`: the in-process worker;
+//! - `request`: validates a task's input and builds the request;
+//! - `secret`: reads secrets at send time and redacts them from responses;
+//! - `exchange`, `connect`: send the request and open connections;
 //! - `race`, `reuse`: hosts with several addresses, and pooled connections that the server closes;
-//! - [`allow`], `address`: whom a request may reach;
-//! - `response`, `surrogate`, `failure`: what the answer means.
+//! - [`allow`], `address`: the destinations that a request may reach;
+//! - `response`, `surrogate`, `failure`: turn the response into an output or a failure.
 //!
-//! Documents are written by people who may not be trusted with the network of the node. What they could try stands,
-//! with what stops it, in `docs/http-task.md`.
+//! Workflow authors are not trusted with the node's network. `docs/http-task.md` lists the threats and defences.
 
 mod address;
 pub mod allow;
@@ -44,23 +43,23 @@ use request::Call;
 use secret::{Redactor, Secrets};
 pub(crate) use worker::Worker;
 
-/// Longest body of a failed answer that is recorded: each attempt keeps one.
+/// Largest body recorded for an error response. It is small because every attempt records one.
 const ERROR_BYTES_MAX: usize = 64 << 10;
 
-/// How the adapter is set up (`http_task.*`).
+/// The `http_task.*` settings.
 #[derive(Clone, Debug)]
 pub(crate) struct Settings {
-    /// Whether it sends anything.
+    /// If false, every request is refused.
     pub(crate) enabled: bool,
-    /// Whom it may reach beside the internet.
+    /// Permitted non-public destinations.
     pub(crate) allow: Rules,
-    /// Where secrets lie, a file for each.
+    /// Directory with one file per secret.
     pub(crate) secrets_dir: Option<PathBuf>,
-    /// Longest body that becomes an output.
+    /// Largest response body that can become an output.
     pub(crate) payload_bytes_max: usize,
 }
 
-/// Carries out one task at a time for each caller.
+/// Runs HTTP tasks.
 #[derive(Clone, Debug)]
 struct Adapter {
     enabled: bool,

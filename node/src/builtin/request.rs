@@ -1,6 +1,5 @@
-//! What a document asks for, read into what can be sent (L13). Whatever an author or an input may have written is
-//! refused here if it would be more than a request: another protocol, a second request in a header, a host that the
-//! connection does not go to.
+//! Validates a task's input and builds the request (L13). The input is untrusted, so this rejects other protocols,
+//! request smuggling through headers, and a `Host` that differs from the connection's.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -17,16 +16,16 @@ use workflow::expression::text::parse_duration_ms;
 use super::failure::Failure;
 use super::secret::is_name;
 
-/// How long a request may take when neither it nor its step says so.
+/// Timeout of a request if neither its input nor its step sets one.
 const TIMEOUT: Duration = Duration::from_secs(30);
-/// … and at most.
+/// Longest timeout of a request.
 const TIMEOUT_MAX: Duration = Duration::from_secs(3_600);
 /// Longest URL.
 const URL_BYTES_MAX: usize = 8 << 10;
-/// Most headers, and their bytes in all.
+/// Limits on the number and total size of request headers.
 const HEADERS_MAX: usize = 100;
 const HEADER_BYTES_MAX: usize = 32 << 10;
-/// Most statuses in `accept`.
+/// Limit on the statuses in `accept`.
 const ACCEPT_MAX: usize = 100;
 
 const METHODS: [Method; 7] =
@@ -35,7 +34,7 @@ const METHODS: [Method; 7] =
 const IDEMPOTENCY_KEY: HeaderName = HeaderName::from_static("idempotency-key");
 const TRACEPARENT: HeaderName = HeaderName::from_static("traceparent");
 
-/// Headers that say where one message ends and the next begins, whom it is for, or what only Orbit knows.
+/// Headers that a workflow may not set: they control framing or routing, or Orbit sets them.
 const RESERVED: [&str; 13] = [
     "host",
     "content-length",
@@ -52,7 +51,7 @@ const RESERVED: [&str; 13] = [
     "traceparent",
 ];
 
-/// `input` as it is written.
+/// The task's input, before validation.
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
 struct Input<'i> {
@@ -70,23 +69,23 @@ struct Input<'i> {
     accept: Option<Vec<u16>>,
 }
 
-/// A request that can be sent, but for its secrets.
+/// A validated request. Its secrets are added when it is sent.
 #[derive(Clone, Debug)]
 pub(super) struct Call {
     pub(super) method: Method,
     pub(super) url: Url,
-    /// Without secrets.
+    /// The headers that hold no secret.
     pub(super) headers: HeaderMap,
-    /// Headers by the names of their secrets.
+    /// Headers that hold a secret, each with the secret's name.
     pub(super) secrets: Vec<(HeaderName, String)>,
     pub(super) body: Bytes,
     pub(super) timeout: Duration,
-    /// Statuses that are no failure, and redirects that are not followed.
+    /// Statuses that count as success. A redirect listed here is not followed.
     pub(super) accept: Vec<u16>,
 }
 
 impl Call {
-    /// Reads the input of a task.
+    /// Parses and validates the input of a task.
     pub(super) fn of(task: &Task) -> Result<Self, Failure> {
         let input: Input<'_> = serde_json::from_str(task.input.as_str())
             .map_err(|error| Failure::input(format!("the input of orbit.http.request: {error}")))?;
@@ -100,7 +99,7 @@ impl Call {
         headers
             .entry(header::USER_AGENT)
             .or_insert(HeaderValue::from_static(concat!("orbit/", env!("CARGO_PKG_VERSION"))));
-        // The engine ends the attempt at its own time-out; without one of its own the request has as long.
+        // The engine enforces the step's timeout, so the request needs no shorter one.
         let by_step = task.timeout_ms.map_or(TIMEOUT, |_| TIMEOUT_MAX);
         let timeout = input.timeout.map(|value| timeout(&value)).transpose()?.unwrap_or(by_step);
         let accept = input.accept.unwrap_or_default();
@@ -111,7 +110,7 @@ impl Call {
         Ok(Self { method, url, headers, secrets, body, timeout, accept })
     }
 
-    /// Whether a status ends well.
+    /// Returns true if the status counts as success.
     pub(super) fn accepts(&self, status: StatusCode) -> bool {
         status.as_u16() < 400 || self.accept.contains(&status.as_u16())
     }
@@ -146,7 +145,7 @@ fn url(text: &str, query: BTreeMap<String, Value>) -> Result<Url, Failure> {
     Ok(url)
 }
 
-/// Whether a URL may be asked at all, also one of a redirect.
+/// Validates the URL of a request or a redirect.
 pub(super) fn check(url: &Url) -> Result<Uri, String> {
     if !matches!(url.scheme(), "http" | "https") {
         return Err(format!("begins with {}:, not with http: or https:", url.scheme()));
@@ -204,7 +203,7 @@ fn headers(written: BTreeMap<String, Value>) -> Result<Headers, Failure> {
     Ok((headers, secrets))
 }
 
-/// A text as it is, everything else as JSON, each with its type unless the author names one.
+/// Encodes a string as text and any other value as JSON. Sets `content-type` unless the input has one.
 fn body(raw: Option<&RawValue>, headers: &mut HeaderMap, has_type: bool) -> Result<Bytes, Failure> {
     let (media_type, body) = match raw.map(RawValue::get) {
         None | Some("null") => return Ok(Bytes::new()),

@@ -39,7 +39,7 @@ fn url_of(url: &str) -> String {
 }
 
 #[test]
-fn a_request_is_what_the_document_says_with_the_key_of_its_unit() {
+fn request_follows_the_input_and_carries_the_idempotency_key() {
     let call = call(json!({
         "method": "post", "url": "https://a.example/x?a=1#part", "query": {"b": ["2 3", 4], "c": true, "d": null},
         "headers": {"X-One": "1", "x-two": 2, "x-none": null, "Authorization": {"secret": "stripe"}},
@@ -59,7 +59,7 @@ fn a_request_is_what_the_document_says_with_the_key_of_its_unit() {
 }
 
 #[test]
-fn a_text_is_sent_as_it_is_and_nothing_as_nothing() {
+fn string_body_is_sent_verbatim_and_null_is_empty() {
     let sent = |body: Value| {
         let call = call(json!({"method": "POST", "url": "http://a.example", "body": body}));
         (call.body, call.headers.get("content-type").map(|value| value.to_str().unwrap().to_owned()))
@@ -73,16 +73,16 @@ fn a_text_is_sent_as_it_is_and_nothing_as_nothing() {
 }
 
 #[test]
-fn a_step_with_a_timeout_has_that_and_no_other() {
+fn step_timeout_replaces_the_default_timeout() {
     let bare = json!({"method": "GET", "url": "http://a.example"});
     assert_eq!(Call::of(&task(&bare)).unwrap().timeout, TIMEOUT);
     let step = Task { timeout_ms: Some(120_000), ..task(&bare) };
-    assert!(Call::of(&step).unwrap().timeout > Duration::from_millis(120_000), "the engine ends it first");
+    assert!(Call::of(&step).unwrap().timeout > Duration::from_millis(120_000), "the step's timeout expires first");
 }
 
-/// What somebody who may write documents could try: other protocols, requests within requests, other hosts.
+/// A hostile author could try other protocols, request smuggling or a forged host.
 #[test]
-fn what_is_more_than_a_request_is_refused() {
+fn unsafe_urls_and_headers_are_rejected() {
     let get = |url: &str| json!({"method": "GET", "url": url});
     for (url, says) in [
         ("file:///etc/passwd", "begins with file:"),
@@ -140,7 +140,7 @@ fn what_is_more_than_a_request_is_refused() {
 }
 
 #[test]
-fn what_has_another_form_is_refused_with_its_field() {
+fn malformed_input_is_rejected_with_the_field_name() {
     let get = |url: &str| json!({"method": "GET", "url": url});
     for (field, value) in [
         ("timeout", json!("2h")),
@@ -161,9 +161,9 @@ fn what_has_another_form_is_refused_with_its_field() {
     }
 }
 
-/// Every spelling of an address is the address: what is checked is what is connected to.
+/// Every notation of an address is normalized, so the checked address is the one connected to.
 #[test]
-fn a_host_is_read_as_browsers_read_it() {
+fn host_is_normalized_as_in_a_browser() {
     for spelt in [
         "http://2130706433/",
         "http://0x7f000001/",

@@ -1,4 +1,4 @@
-//! What an answer means: an output, or a failure and whether another try may help (L13).
+//! Turns a response into an output, or into a retryable or permanent failure (L13).
 
 use std::collections::BTreeMap;
 use std::time::{Duration, SystemTime};
@@ -17,27 +17,27 @@ use super::request::Call;
 use super::secret::Redactor;
 use super::surrogate::replace_unpaired;
 
-/// An answer as it is recorded.
+/// A response in the form that the history records.
 #[derive(Serialize)]
 struct Record<'a> {
     status: u16,
     headers: &'a BTreeMap<String, String>,
     body: &'a RawValue,
-    /// How a body that is no text is written.
+    /// The encoding of a body that is not text.
     #[serde(skip_serializing_if = "Option::is_none")]
     encoding: Option<&'static str>,
     /// The reason why a body that is declared as JSON was not parsed.
     #[serde(skip_serializing_if = "Option::is_none")]
     json_error: Option<String>,
-    /// The body is longer than what is kept of a failure.
+    /// The body of an error response was too large to record.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     body_omitted: bool,
-    /// How long the server asked not to be asked again; the engine waits for it before the next attempt.
+    /// The server's `Retry-After` delay. The engine waits that long before the next attempt.
     #[serde(skip_serializing_if = "Option::is_none")]
     retry_after_ms: Option<u64>,
 }
 
-/// What became of a call that was answered. `now` is for a server that names a time and does not say what time it is.
+/// The task's result for a response. `now` is used if `Retry-After` is a date and the response has no `Date`.
 pub(super) fn outcome(
     answer: &HttpResponse,
     call: &Call,
@@ -76,7 +76,7 @@ fn may_have_taken_effect(answer: &HttpResponse, call: &Call) -> bool {
     !call.method.is_safe() && (answer.may_be_processed || !not_processed)
 }
 
-/// The call without what may be private in it.
+/// Describes the call for messages, without the parts of its URL that may be sensitive.
 fn short(call: &Call) -> String {
     let mut url = call.url.clone();
     url.set_query(None);
@@ -130,7 +130,7 @@ fn is_json(headers: &BTreeMap<String, String>) -> bool {
     media_type.ends_with("/json") || media_type.ends_with("+json")
 }
 
-/// `Retry-After`: seconds, or a time by the clock of the server, which `Date` tells.
+/// Parses `Retry-After`: a number of seconds, or a date relative to the server's `Date` header.
 fn retry_after_ms(headers: &BTreeMap<String, String>, now: SystemTime) -> Option<u64> {
     let text = headers.get("retry-after")?.trim();
     if text.bytes().all(|byte| byte.is_ascii_digit()) {

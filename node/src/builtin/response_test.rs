@@ -36,7 +36,7 @@ fn body(media_type: &str, bytes: &[u8]) -> Value {
 }
 
 #[test]
-fn a_body_is_json_when_it_says_so_and_is() {
+fn body_is_json_only_if_declared_and_valid() {
     let of = |body: Value| json!({"status": 200, "headers": null, "body": body});
     for media_type in ["application/json", "Application/JSON; charset=utf-8", "application/problem+json", "text/json"] {
         assert_eq!(body(media_type, br#"{"a": [1, null]}"#), of(json!({"a": [1, null]})), "{media_type}");
@@ -78,14 +78,14 @@ fn json_that_cannot_be_parsed_stays_text_and_names_the_reason() {
 }
 
 #[test]
-fn no_digit_of_a_number_is_lost() {
+fn numbers_keep_all_their_digits() {
     let answer = answer(200, &[("content-type", "application/json")], Some(b"[12345678901234567890123, 1.10]"));
     let output = outcome(&answer, &call(&[]), &Redactor::default(), SystemTime::UNIX_EPOCH).unwrap();
     assert!(output.as_str().contains("[12345678901234567890123, 1.10]"), "{}", output.as_str());
 }
 
 #[test]
-fn a_status_from_400_on_fails_unless_it_is_accepted() {
+fn error_status_fails_unless_accepted() {
     for (status, retryable) in [
         (400, false),
         (401, false),
@@ -119,18 +119,18 @@ fn a_status_from_400_on_fails_unless_it_is_accepted() {
 }
 
 #[test]
-fn a_body_that_is_too_long_fails_an_answer_that_was_good_and_is_left_out_of_one_that_was_not() {
+fn oversized_body_fails_a_success_and_is_omitted_from_an_error() {
     let Failure { error, .. } = of(&answer(200, &[], None), &[]).unwrap_err();
     assert_eq!((error.code.as_str(), error.retryable), ("PAYLOAD_TOO_LARGE", false));
     assert!(TaskError::leaves_outcome_unknown(&error.code));
     let Failure { error, .. } = of(&answer(503, &[], None), &[]).unwrap_err();
-    assert_eq!((error.code.as_str(), error.retryable), ("HTTP_ERROR", true), "the status counts");
+    assert_eq!((error.code.as_str(), error.retryable), ("HTTP_ERROR", true), "the status decides the error");
     let details: Value = serde_json::from_str(error.details.unwrap().as_str()).unwrap();
     assert_eq!(details, json!({"status": 503, "headers": {}, "body": null, "body_omitted": true}));
 }
 
 #[test]
-fn a_server_says_in_seconds_or_by_its_own_clock_when_to_come_again() {
+fn retry_after_is_seconds_or_a_date_on_the_server_clock() {
     let wait = |status, headers: &[(&str, &str)]| {
         let details = of(&answer(status, headers, Some(b"")), &[]).unwrap_err().error.details.unwrap();
         serde_json::from_str::<Value>(details.as_str()).unwrap()["retry_after_ms"].as_u64()
@@ -143,5 +143,5 @@ fn a_server_says_in_seconds_or_by_its_own_clock_when_to_come_again() {
     assert_eq!(wait(503, &[("retry-after", "99999999999999999999999")]), None);
     assert_eq!(wait(503, &[("retry-after", "soon")]), None);
     assert_eq!(wait(503, &[("retry-after", "-5")]), None);
-    assert_eq!(wait(404, &[("retry-after", "120")]), None, "it is not tried again");
+    assert_eq!(wait(404, &[("retry-after", "120")]), None, "a 404 is not retried");
 }

@@ -1,4 +1,4 @@
-//! Secrets: read when they are sent, and kept out of whatever is recorded.
+//! Reads secrets at send time, and redacts them from everything that is recorded.
 
 use std::borrow::Cow;
 use std::fmt;
@@ -13,16 +13,16 @@ use tokio::io::AsyncReadExt;
 use super::failure::{Failure, Refusal};
 use super::surrogate::replace_unpaired;
 
-/// Shorter ones could not be told from ordinary text in an answer.
+/// A shorter secret could not be told apart from ordinary text in a response.
 const BYTES_MIN: usize = 8;
-/// Longer ones no server takes in a header.
+/// Servers reject longer header values.
 const BYTES_MAX: usize = 8 << 10;
 /// Longest name.
 const NAME_BYTES_MAX: usize = 100;
-/// What stands in place of a secret that came back.
+/// Replaces a secret that a server echoes.
 const HIDDEN: &str = "[secret]";
 
-/// A secret and what it is called.
+/// The value of a secret.
 #[derive(Clone, PartialEq, Eq)]
 pub(super) struct Secret(String);
 
@@ -40,30 +40,30 @@ impl Secret {
     }
 }
 
-/// Whether a secret can be called so: the name of a file, and of no other one.
+/// Returns true for a valid secret name: a plain file name that cannot leave the secrets directory.
 pub(super) fn is_name(name: &str) -> bool {
     let fits = |byte: u8| byte.is_ascii_alphanumeric() || b"._-".contains(&byte);
     (1..=NAME_BYTES_MAX).contains(&name.len()) && !name.starts_with('.') && name.bytes().all(fits)
 }
 
-/// Where secrets are read from: a file for each.
+/// The secrets directory, with one file per secret.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Secrets(pub(super) Option<PathBuf>);
 
 impl Secrets {
-    /// A secret as it is now. A line break at the end of its file is not part of it.
+    /// Reads the current value of a secret, without a trailing line break.
     pub(super) async fn read(&self, name: &str) -> Result<Secret, Failure> {
         let refused = |what: &str| Failure::refused(Refusal::Secret, format!("the secret {name} {what}"));
         let Some(dir) = self.0.as_ref().filter(|_| is_name(name)) else {
             return Err(refused("cannot be read: this node has no http_task.secrets_dir"));
         };
-        // The reason stays in the log: it tells about the files of this machine.
+        // Only the log gets the cause, because it reveals details of the node's file system.
         let unreadable = |error: std::io::Error| {
             tracing::warn!(name, %error, "a secret that a workflow names cannot be read");
             refused("is not there; the operator puts it into http_task.secrets_dir of every node")
         };
         let path = dir.join(name);
-        // A pipe would be waited for.
+        // Reading a named pipe would block.
         if !tokio::fs::metadata(&path).await.map_err(unreadable)?.is_file() {
             return Err(refused("is no file"));
         }
@@ -80,7 +80,7 @@ impl Secrets {
     }
 }
 
-/// Finds secrets in what came back from a server.
+/// Redacts secrets from a response.
 #[derive(Debug, Default)]
 pub(super) struct Redactor(Option<AhoCorasick>);
 
@@ -92,10 +92,10 @@ impl Redactor {
         if needles.is_empty() {
             return Ok(Self(None));
         }
-        // Without regard to case: `%2F` is also written `%2f`.
+        // Ignore case, because `%2F` can also be written `%2f`.
         let finder =
             AhoCorasick::builder().match_kind(MatchKind::LeftmostLongest).ascii_case_insensitive(true).build(needles);
-        // What could not be kept out of the history is not sent.
+        // A secret that cannot be redacted must not be sent.
         let too_many = |_| Failure::refused(Refusal::Secret, "there are too many secrets in one request");
         finder.map(|finder| Self(Some(finder))).map_err(too_many)
     }
@@ -110,7 +110,7 @@ impl Redactor {
         }
     }
 
-    /// A text in which strings of JSON may be written with any escapes: each is looked at as what it means.
+    /// Redacts the JSON strings in a text. Each is unescaped first, so escapes cannot hide a secret.
     pub(super) fn strings<'t>(&self, text: &'t str) -> Cow<'t, str> {
         let Some(finder) = self.0.as_ref().filter(|_| text.contains('\\')) else { return text.into() };
         let (mut out, mut rest) = (String::new(), text);
@@ -136,7 +136,7 @@ impl Redactor {
     }
 }
 
-/// Where a string of JSON ends that begins with its quote.
+/// The end of the JSON string whose opening quote is the first byte.
 fn end_of_string(bytes: &[u8]) -> Option<usize> {
     let mut at = 1;
     while let Some(byte) = bytes.get(at) {
@@ -149,12 +149,12 @@ fn end_of_string(bytes: &[u8]) -> Option<usize> {
     None
 }
 
-/// The part of a text's base64 that does not depend on what stands before and behind it, for each of the three places
-/// at which it may begin, in both alphabets, with padding or without.
+/// The part of a text's base64 encoding that does not depend on the surrounding bytes, for each of the three alignments
+/// and both alphabets. It matches with or without padding.
 fn in_base64(text: &str) -> impl Iterator<Item = String> {
     (0..3).flat_map(move |before| {
         let bytes = [&b"\0\0"[..before], text.as_bytes()].concat();
-        // So many characters hold bits of what stands before; the last one holds bits of what follows.
+        // The first characters include bits of the preceding bytes, and the last may include bits of the next.
         let (first, partial) = (before + usize::from(before > 0), !bytes.len().is_multiple_of(3));
         [STANDARD_NO_PAD.encode(&bytes), URL_SAFE_NO_PAD.encode(&bytes)].map(|encoded| {
             let last = encoded.len() - usize::from(partial);
@@ -163,8 +163,8 @@ fn in_base64(text: &str) -> impl Iterator<Item = String> {
     })
 }
 
-/// The ways in which servers write back what they were sent: the value, or its parts (`Bearer …`, user and password),
-/// as they are, in JSON, in a URL, in base64.
+/// The forms in which a server may echo a secret: the value or its parts (`Bearer …`, user and password), each
+/// verbatim, JSON-escaped, percent-encoded or in base64.
 fn spellings(secret: &Secret) -> Vec<String> {
     let mut plain = vec![secret.0.clone()];
     plain.extend(secret.0.split_whitespace().map(str::to_owned));
@@ -206,7 +206,7 @@ mod tests {
     }
 
     #[test]
-    fn what_a_server_writes_back_of_a_secret_is_hidden() {
+    fn echoed_secrets_are_redacted() {
         let secret = "Bearer ab/cd+\"ef=gh";
         for echoed in [
             "Bearer ab/cd+\"ef=gh",
@@ -230,10 +230,9 @@ mod tests {
         assert_eq!(Redactor::new([].iter()).unwrap().text("x"), "x");
     }
 
-    /// Servers escape what they need not, and put secrets into the middle of what they encode: that they were read back
-    /// out of such spellings, and recorded, was found by an attack.
+    /// Servers escape more characters than necessary, and encode secrets as part of longer texts.
     #[test]
-    fn escapes_and_encodings_hide_no_secret() {
+    fn escaped_and_encoded_secrets_are_redacted() {
         let secret = "tok_S3cr&t/Val+ue\"9<x>";
         let redactor = Redactor::new([Secret(secret.to_owned())].iter()).unwrap();
         let strings = |text: &str| redactor.strings(text).into_owned();
@@ -253,7 +252,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_secret_is_a_file_of_its_name_and_nothing_else() {
+    async fn secret_is_read_only_from_the_file_with_its_name() {
         let dir = tempfile::tempdir().unwrap();
         let write = |name: &str, text: &[u8]| std::fs::write(dir.path().join(name), text).unwrap();
         write("good", b"Bearer 12345678\n");

@@ -35,7 +35,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn other_escapes_and_broken_ones_stay() {
+    fn other_and_malformed_escapes_are_unchanged() {
         for json in [r#""\\ud83d""#, r#""\ud83d\ude00\n\u00e9""#, r#""\ud83"#, r#""\é\ud8é3""#, "\\"] {
             assert_eq!(replace_unpaired(json), json);
         }
@@ -43,7 +43,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn a_string_reads_as_lossy_utf16(units in prop::collection::vec(0xd7f0..0xe010_u16, 0..8)) {
+        fn replacement_matches_lossy_utf16_decoding(units in prop::collection::vec(0xd7f0..0xe010_u16, 0..8)) {
             let escapes: String = units.iter().map(|unit| format!(r"\u{unit:04X}")).collect();
             let read: String = serde_json::from_str(&replace_unpaired(&format!(r#""\\{escapes}""#))).unwrap();
             prop_assert_eq!(read, format!(r"\{}", String::from_utf16_lossy(&units)));

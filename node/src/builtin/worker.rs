@@ -1,11 +1,11 @@
-//! The node as the worker `orbit` (L12): what a worker on a stream is, without a stream between.
+//! The in-process worker `orbit` (L12). It behaves like a streaming worker, but calls the engine directly.
 //!
-//! Its session is the incarnation of the node. A process that begins holds nothing, and says so: what was handed to the
-//! process before it is handed over again at once, the same attempt with the same idempotency key (L5).
+//! Its session is the node's incarnation. A new process reports that it holds no tasks, so the tasks of the previous
+//! process are redelivered at once, with the same attempt number and idempotency key (L5).
 //!
-//! - A slot is given for each request that may be under way, [`SLOTS`] in all, and again when its task has ended.
-//! - A token is listed until its result is answered; a task that is cancelled is dropped, and its connection with it,
-//!   and is listed no longer, which ends the wait for it.
+//! - The worker offers [`SLOTS`] slots, and offers each again when its task ends.
+//! - Heartbeats list a token until its result is acknowledged. A cancelled task is dropped with its connection and is
+//!   no longer listed, which ends the engine's wait for it.
 
 use std::collections::HashMap;
 use std::time::Duration;
@@ -23,15 +23,15 @@ use workflow::value::Payload;
 use super::failure::Failure;
 use super::{Adapter, Settings};
 
-/// How many requests are under way at a time. Each may hold an input, an answer and an output, a payload each.
+/// Concurrent requests. Each may hold three payloads: its input, the response and the output.
 const SLOTS: u32 = 128;
-/// How long requests under way may take when the node goes away.
+/// Time that running requests get to finish at shutdown.
 const FINISH_TIME_MAX: Duration = Duration::from_secs(5);
-/// Between two tries to report a result.
+/// Initial backoff between attempts to report a result.
 const PAUSE: Duration = Duration::from_millis(100);
 const PAUSE_MAX: Duration = Duration::from_secs(2);
 
-/// Runs until it is stopped.
+/// Handle of the running worker.
 #[derive(Debug)]
 pub(crate) struct Worker {
     stop: CancellationToken,
@@ -39,10 +39,10 @@ pub(crate) struct Worker {
 }
 
 impl Worker {
-    /// Takes its place at the engine, before anybody else can take its name.
+    /// Registers with the engine and starts the worker. Call it before another worker can register under its name.
     ///
     /// # Errors
-    /// The engine goes away.
+    /// The engine is shutting down.
     pub(crate) fn start<E: Environment>(
         engine: Engine<E>,
         incarnation: Uuid,
@@ -55,10 +55,10 @@ impl Worker {
         Ok(Self { stop, carrying })
     }
 
-    /// Takes no more tasks, and gives those under way a moment. Others carry on with what is left.
+    /// Stops taking tasks and waits briefly for the running ones. The rest are redelivered.
     pub(crate) async fn stop(self) {
         self.stop.cancel();
-        // It ends by itself; one that panicked has ended as well.
+        // A join error means that the loop panicked, so it has stopped too.
         let _ = self.carrying.await;
     }
 }
@@ -67,7 +67,7 @@ struct WorkerLoop<E: Environment> {
     engine: Engine<E>,
     incarnation: Uuid,
     adapter: Adapter,
-    /// By token.
+    /// Running tasks by token.
     held: HashMap<String, AbortHandle>,
     tasks: JoinSet<()>,
 }
@@ -83,7 +83,7 @@ impl<E: Environment> WorkerLoop<E> {
                     Some(Delivery::Task(task)) => self.take(&connection, *task),
                     Some(Delivery::Cancel(token)) => self.cancel(&connection, &[token]),
                     Some(Delivery::Drain) => taking = false,
-                    // The session was silent for too long, say because the machine slept.
+                    // The session expired, for example because the machine slept.
                     None => match self.reconnect() {
                         Some(again) => {
                             connection = again;
@@ -105,7 +105,7 @@ impl<E: Environment> WorkerLoop<E> {
         self.finish(connection).await;
     }
 
-    /// Waits for what is under way, then gives up the rest.
+    /// Waits up to `FINISH_TIME_MAX` for the running tasks, then aborts the rest.
     async fn finish(mut self, connection: Connection) {
         let until = Instant::now() + FINISH_TIME_MAX;
         while let Ok(Some(_)) = tokio::time::timeout_at(until, self.tasks.join_next()).await {}
@@ -139,7 +139,7 @@ impl<E: Environment> WorkerLoop<E> {
         self.held.retain(|_, handle| handle.id() != id);
     }
 
-    /// Drops what need not be done any more, and says that it is dropped.
+    /// Aborts cancelled tasks, and reports that with a heartbeat.
     fn cancel(&mut self, connection: &Connection, tokens: &[String]) {
         let mut dropped = false;
         for handle in tokens.iter().filter_map(|token| self.held.remove(token)) {
@@ -153,7 +153,7 @@ impl<E: Environment> WorkerLoop<E> {
 
     fn heartbeat(&mut self, connection: &Connection) {
         let tokens: Vec<_> = self.held.keys().cloned().collect();
-        // A session that is over ends its deliveries, too.
+        // An expired session also closes the delivery channel, where the loop handles it.
         let cancelled = connection.heartbeat(&tokens).unwrap_or_default();
         for handle in cancelled.iter().filter_map(|token| self.held.remove(token)) {
             handle.abort();
@@ -187,7 +187,7 @@ async fn with_heartbeats<T, F: Future<Output = ()>>(
     }
 }
 
-/// Says it until it is answered: the same result again is answered as the first time.
+/// Retries until the engine responds. Repeating a result is safe, because it gets the same response.
 async fn report<E: Environment>(engine: &Engine<E>, token: &str, result: Result<Payload, Failure>) {
     let mut pause = PAUSE;
     loop {

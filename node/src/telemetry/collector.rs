@@ -38,7 +38,7 @@ pub(super) struct Collector<T> {
 pub(super) struct Link {
     target: Target,
     runtime: Handle,
-    /// An outage has been logged, and its end has not.
+    /// An outage was logged and has not ended yet.
     reported: AtomicBool,
     log: LogThrottle,
     /// The library reports every HTTP client error as "network error", so the cause is kept here.
@@ -127,7 +127,7 @@ impl Link {
         result.is_ok()
     }
 
-    /// For the SDK's own threads, which have no Tokio runtime. A failure is already logged.
+    /// Runs an export from an SDK thread, which has no Tokio runtime. `deliver` logs any failure.
     fn deliver_blocking(&self, export: impl Future<Output = OTelSdkResult>) -> OTelSdkResult {
         self.runtime.block_on(self.deliver(export));
         Ok(())

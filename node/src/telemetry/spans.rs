@@ -1,6 +1,6 @@
 //! The bounded queue between span producers and the collector.
 //!
-//! The SDK's batch processor cannot say when a span has left, which the checkpoint of execution traces needs.
+//! The SDK's batch processor does not report when a span was exported, which the checkpoint of execution traces needs.
 
 use std::sync::Arc;
 use std::time::Duration;

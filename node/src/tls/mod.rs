@@ -28,7 +28,7 @@ pub(crate) fn client_config(roots: RootCertStore, identity: Option<&pem::Identit
     }
 }
 
-/// From the files of a CA, and of a certificate and its key.
+/// Builds a gRPC client's TLS configuration from a CA file and from certificate and key files.
 pub(crate) fn grpc_client_config<P: AsRef<Path>>(
     ca: Option<P>,
     identity: Option<(P, P)>,
