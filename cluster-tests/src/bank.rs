@@ -63,7 +63,7 @@ mod tests {
     fn completed_or_compensated_transfer_passes() {
         assert_eq!(found(&[(1, "take", -5), (2, "give", 5)], "WorkflowCompleted"), [""; 0]);
         assert_eq!(found(&[(1, "take", -5), (2, "take", -5), (3, "back", 5)], "WorkflowFailed"), [""; 0]);
-        assert_eq!(found(&[(1, "take", -5)], "StepSucceeded"), [""; 0], "it goes on");
+        assert_eq!(found(&[(1, "take", -5)], "StepSucceeded"), [""; 0], "the transfer is still running");
     }
 
     #[test]

@@ -128,7 +128,7 @@ mod tests {
         let mut late = family();
         let events = &mut late.get_mut("p").unwrap().events;
         events[2].0 = json!({"type": "StepAttemptUncertain", "step": "sub", "attempt": 1, "seq": 4});
-        assert_eq!(broken(&check(&late)), ["I23"], "nothing has closed it");
+        assert_eq!(broken(&check(&late)), ["I23"], "the step was never closed");
         let events = &mut late.get_mut("p").unwrap().events;
         events.insert(2, Event(json!({"type": "StepClosing", "step": "sub", "reason": "deadline", "seq": 3})));
         assert_eq!(check(&late), []);

@@ -107,6 +107,6 @@ mod tests {
         assert_eq!(found(&[signal((1, 2), 1), history((3, 4), &[])]), ["I20"]);
         assert_eq!(found(&[signal((1, 2), 1), signal((3, 4), 2), history((5, 6), &[2, 1])]), ["I20"]);
         assert_eq!(found(&[signal((1, 0), 1), history((2, 3), &[1]), history((4, 5), &[])]), ["I20"]);
-        assert_eq!(found(&[history((2, 3), &[7])]), ["I20"], "nobody sent it");
+        assert_eq!(found(&[history((2, 3), &[7])]), ["I20"], "signal 7 was never sent");
     }
 }

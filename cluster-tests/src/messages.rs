@@ -124,8 +124,8 @@ mod tests {
     fn signals_delivered_once_in_order_pass() {
         assert_eq!(found([GOOD; 3], &[0, 1, 2]), [""; 0]);
         assert_eq!(found([GOOD, "StepAttemptFailed", GOOD], &[0, 2]), [""; 0]);
-        assert_eq!(found([GOOD, "StepCancelled", GOOD], &[0, 2]), [""; 0], "one of which nobody knows");
-        assert_eq!(found([GOOD, "StepCancelled", GOOD], &[0, 1, 2]), [""; 0], "and it may have come");
+        assert_eq!(found([GOOD, "StepCancelled", GOOD], &[0, 2]), [""; 0], "a cancelled send may be missing");
+        assert_eq!(found([GOOD, "StepCancelled", GOOD], &[0, 1, 2]), [""; 0], "a cancelled send may have arrived");
     }
 
     #[test]

@@ -61,7 +61,7 @@ mod tests {
         assert!(broken(&check(&twice)).contains(&"I13"));
         let mut swapped = good();
         swapped.events.swap(0, 1);
-        assert!(check(&swapped).len() >= 3, "two seqs, a time, the beginning");
+        assert!(check(&swapped).len() >= 3, "two sequence numbers, a timestamp and the first event are wrong");
     }
 
     #[test]

@@ -78,7 +78,7 @@ mod tests {
     #[test]
     fn history_within_the_measured_duration_passes() {
         assert_eq!(found(5_010), [""; 0]);
-        assert_eq!(found(2_100), [""; 0], "a clock may be a little off");
+        assert_eq!(found(2_100), [""; 0], "small clock errors are tolerated");
     }
 
     #[test]

@@ -55,7 +55,7 @@ mod tests {
     #[test]
     fn signals_recorded_once_in_order_pass() {
         assert!(found(&["a", "b", "c"], &["a", "b", "c"]).is_empty());
-        assert!(found(&["a", "b", "c"], &["a", "c"]).is_empty(), "one whose answer was lost");
+        assert!(found(&["a", "b", "c"], &["a", "c"]).is_empty(), "an unacknowledged signal may be recorded");
         assert!(found(&["a"], &["a"]).is_empty());
     }
 

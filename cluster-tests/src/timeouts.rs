@@ -81,7 +81,7 @@ mod tests {
         assert_eq!(found(&task, "HEARTBEAT_TIMEOUT"), [""; 0]);
         assert_eq!(found(&task, "BUSY"), [""; 0]);
         let child = json!({"child": {"id": "x.a"}});
-        assert_eq!(found(&child, "TIMEOUT"), [""; 0], "its child ran out of time");
+        assert_eq!(found(&child, "TIMEOUT"), [""; 0], "the child timed out");
     }
 
     #[test]

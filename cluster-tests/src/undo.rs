@@ -142,7 +142,7 @@ mod tests {
             ("WorkflowFailed", "", Value::Null),
         ]);
         assert_eq!(broken(&check(&none_begun, &ALL)), ["I22"]);
-        assert_eq!(check(&none_begun, &[]), [], "nothing of it can be undone");
+        assert_eq!(check(&none_begun, &[]), [], "no step has a compensation");
     }
 
     #[test]

@@ -29,12 +29,12 @@ async fn full_disk_stops_the_node_without_data_loss() {
     for _ in 0..2 {
         world.shared.progress(150).await;
         small.fill().unwrap();
-        let ended = timeout(PATIENCE, node.child.wait()).await.expect("it neither writes nor ends").unwrap();
+        let ended = timeout(PATIENCE, node.child.wait()).await.expect("the node did not exit on a full disk").unwrap();
         assert_eq!(ended.code(), Some(EXIT_STORAGE), "{ended}, see {}", world.dir.display());
         world.gone().await;
         let said = log(&world.dir);
         let last = said.lines().rfind(|line| line.contains("storage failed, ending the process"));
-        let last = last.unwrap_or_else(|| panic!("it does not say why it ends, see {}", world.dir.display()));
+        let last = last.unwrap_or_else(|| panic!("the node did not log why it exited, see {}", world.dir.display()));
         assert!(last.to_lowercase().contains("no space left"), "{last}");
 
         // On the full disk, the node either starts and exits with the same code, or refuses to start and says why.
@@ -42,13 +42,16 @@ async fn full_disk_stops_the_node_without_data_loss() {
             Err(why) => assert!(why.to_lowercase().contains("no space left"), "{why}"),
             Ok(mut again) => {
                 world.shared.at.send_replace(vec![again.at.clone()]);
-                let ended = timeout(PATIENCE, again.child.wait()).await.expect("it neither writes nor ends").unwrap();
+                let ended =
+                    timeout(PATIENCE, again.child.wait()).await.expect("the node did not exit on a full disk").unwrap();
                 assert_eq!(ended.code(), Some(EXIT_STORAGE), "{ended}, see {}", world.dir.display());
                 world.gone().await;
             }
         }
         small.free().unwrap();
-        node = timeout(Duration::from_secs(60), world.start()).await.expect("it starts once there is room");
+        node = timeout(Duration::from_secs(60), world.start())
+            .await
+            .expect("the node did not start after space was freed");
     }
     world.shared.progress(150).await;
     world.finish().await;

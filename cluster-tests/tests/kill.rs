@@ -90,7 +90,7 @@ async fn acknowledged_writes_survive_kills() {
     }
     for ((what, least), count) in LEAST_OF_200.into_iter().zip(counted) {
         let least = (least * rounds).div_ceil(200);
-        assert!(count >= least, "{count} of {rounds} kills hit {what}, {least} are the least that says anything");
+        assert!(count >= least, "only {count} of {rounds} kills hit {what}; the test needs {least}");
     }
     world.clean_up();
 }

@@ -131,7 +131,7 @@ impl Cluster {
             if state["status"] != "RUNNING" {
                 return assert_eq!(state["status"], "COMPLETED", "{state}");
             }
-            assert!(Instant::now() < until, "{id} does not end: {state}");
+            assert!(Instant::now() < until, "{id} did not finish: {state}");
         }
     }
 
@@ -157,7 +157,7 @@ impl Cluster {
 }
 
 fn says(node: &Node, what: &str) {
-    assert!(node.log().contains(what), "its log does not say {what:?}");
+    assert!(node.log().contains(what), "the node's log lacks {what:?}");
 }
 
 fn is_disk(outcome: &Outcome) {

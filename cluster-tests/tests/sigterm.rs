@@ -16,13 +16,13 @@ async fn sigterm_under_load_loses_nothing() {
         world.shared.progress(150).await;
         let open = *world.shared.streams.borrow();
         let drained = world.shared.drained.swap(0, Ordering::SeqCst);
-        assert_eq!(drained, 0, "nobody had asked for a stop");
+        assert_eq!(drained, 0, "streams were drained without SIGTERM");
         let (ended, took) = node.terminate().await;
         println!("{open} streams open, {ended} after {took:?}");
         assert!(ended.code() == Some(0) && took < STOP_TIME_MAX, "{ended} after {took:?}, see {}", world.dir.display());
         world.gone().await;
         let drained = world.shared.drained.swap(0, Ordering::SeqCst);
-        assert!(drained >= open, "{drained} of {open} streams heard that the node goes away");
+        assert!(drained >= open, "only {drained} of {open} streams received a drain message");
         node = world.start().await;
     }
     world.finish().await;

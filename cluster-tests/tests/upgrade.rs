@@ -16,7 +16,7 @@ const ROUNDS: usize = 3;
 const PROGRESS: u64 = 150;
 
 fn binary_before() -> PathBuf {
-    std::env::var_os("ORBIT_BIN_BEFORE").expect("ORBIT_BIN_BEFORE names the program of the version before").into()
+    std::env::var_os("ORBIT_BIN_BEFORE").expect("set ORBIT_BIN_BEFORE to the previous release's binary").into()
 }
 
 fn before() -> Launch {
@@ -25,7 +25,7 @@ fn before() -> Launch {
 
 /// Restarts the node as another version, under load.
 async fn becomes(scene: &Scene<'_>, node: &Node, version: &Launch) {
-    assert_eq!(node.terminate().await.unwrap().code(), Some(0), "{} does not end well", node.name());
+    assert_eq!(node.terminate().await.unwrap().code(), Some(0), "{} did not exit cleanly", node.name());
     node.start(version).unwrap();
     node.ready().await.unwrap_or_else(|error| panic!("{error}"));
     scene.load.shared.progress(PROGRESS).await;
@@ -53,7 +53,7 @@ fn one_node_rolls_forward_and_back_then_upgrades_its_format_and_grows() {
         for round in 1..=ROUNDS {
             println!("round {round}: forward, and back");
             becomes(&scene, first, &launch()).await;
-            assert_eq!(format_of(&scene, first).await, 1, "nobody has raised it");
+            assert_eq!(format_of(&scene, first).await, 1, "the format changed without an upgrade");
             becomes(&scene, first, &before()).await;
         }
         println!("forward, for good");
@@ -67,7 +67,7 @@ fn one_node_rolls_forward_and_back_then_upgrades_its_format_and_grows() {
         assert_eq!(first.terminate().await.unwrap().code(), Some(0));
         first.start(&before()).unwrap();
         assert_ne!(first.ended().await.unwrap().code(), Some(0));
-        assert!(first.log().contains("its format is"), "it does not say why");
+        assert!(first.log().contains("its format is"), "the node did not log the reason");
         first.start(&launch()).unwrap();
         first.ready().await.unwrap_or_else(|error| panic!("{error}"));
         scene.load.shared.progress(PROGRESS).await;

@@ -17,8 +17,8 @@ fn repository() -> Result<Tree, tree::Error> {
 #[test]
 fn the_house_rules_hold() {
     let tree = repository().expect("the repository is readable");
-    let list = exceptions::Exceptions::parse(tree.text(exceptions::PATH).expect("ci/tidy.toml is there"));
-    let remaining = list.expect("ci/tidy.toml has its form").apply(tidy::findings(&tree));
+    let list = exceptions::Exceptions::parse(tree.text(exceptions::PATH).expect("ci/tidy.toml exists"));
+    let remaining = list.expect("ci/tidy.toml is valid").apply(tidy::findings(&tree));
     let lines: Vec<String> = remaining.iter().map(ToString::to_string).collect();
     assert!(lines.is_empty(), "{} findings:\n{}", lines.len(), lines.join("\n"));
 }

@@ -76,7 +76,7 @@ impl Namespace {
             Ok(Ok(result)) => result,
             Ok(Err(panic)) => resume_unwind(panic),
             // The thread ends only in `drop`, and survives a job's panic.
-            Err(_) => unreachable!("the thread of a namespace has ended (job taken: {sent})"),
+            Err(_) => unreachable!("the namespace's thread has exited (job sent: {sent})"),
         }
     }
 

@@ -19,7 +19,7 @@ impl Owner {
     #[must_use]
     pub fn current() -> Self {
         let pid = std::process::id();
-        let began = began(pid).unwrap_or_else(|| panic!("/proc/{pid}/stat does not say when this process began"));
+        let began = began(pid).unwrap_or_else(|| panic!("no start time in /proc/{pid}/stat"));
         Self { pid, began }
     }
 

@@ -190,7 +190,7 @@ impl Drop for PendingOperation {
             lock(&self.recorder.file).write_all(text.as_bytes())
         });
         if let (Err(error), false) = (written, std::thread::panicking()) {
-            panic!("an operation cannot be recorded: {error}");
+            panic!("cannot record an operation: {error}");
         }
     }
 }

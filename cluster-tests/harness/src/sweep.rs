@@ -149,8 +149,8 @@ mod tests {
         std::fs::create_dir(root.path().join("world-of-somebody-else")).unwrap();
         assert_eq!(sweep(root.path()).unwrap(), [left.as_path()]);
         assert!(!left.exists() && lives.exists() && root.path().join("world-of-somebody-else").exists());
-        assert!(orphan.wait().unwrap().code().is_none(), "it was not killed");
-        assert!(child.try_wait().unwrap().is_none(), "that of a living owner was killed");
+        assert!(orphan.wait().unwrap().code().is_none(), "the orphan was not killed");
+        assert!(child.try_wait().unwrap().is_none(), "the process of a live owner was killed");
         child.kill().unwrap();
         child.wait().unwrap();
     }

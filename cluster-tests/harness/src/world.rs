@@ -74,7 +74,7 @@ impl World {
     /// If the test panics. The world's folder is then kept.
     pub fn run<T: Send>(&self, test: impl AsyncFnOnce(&Self) -> T + Send) -> T {
         let run = || {
-            let Some(runtime) = &self.runtime else { unreachable!("only a world that is being dropped has none") };
+            let Some(runtime) = &self.runtime else { unreachable!("the runtime is only taken on drop") };
             self.clients.enter().map(|()| runtime.block_on(test(self)))
         };
         let ended = std::thread::scope(|scope| {
@@ -227,7 +227,7 @@ fn runtime(clients: &Arc<Namespace>) -> Result<Runtime, Error> {
     let place = Arc::clone(clients);
     let enter = move || {
         if let Err(error) = place.enter() {
-            panic!("a thread outside of its world would reach other nodes than it means: {error}");
+            panic!("cannot enter the world's namespace, so this thread could reach the wrong nodes: {error}");
         }
     };
     let runtime = Builder::new_multi_thread().enable_all().worker_threads(4).on_thread_start(enter).build();

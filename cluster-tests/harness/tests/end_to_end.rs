@@ -41,7 +41,7 @@ fn recorded(text: &str) -> Vec<Value> {
         let returned = line["return_ns"].as_u64();
         assert_eq!(returned.is_none(), line["outcome"] == "unknown", "{line}");
         let before = last.insert(process, (returned.unwrap_or(u64::MAX), returned.is_none()));
-        assert!(before.is_none_or(|(ended_ns, open)| !open && ended_ns <= call_ns), "two at a time: {line}");
+        assert!(before.is_none_or(|(ended_ns, open)| !open && ended_ns <= call_ns), "overlapping operations: {line}");
     }
     lines
 }
@@ -75,7 +75,7 @@ async fn histories(client: &mut Client, nodes: &[Addresses]) -> BTreeMap<String,
                 }
             }
         };
-        let state = timeout(PATIENCE, ended).await.unwrap_or_else(|_| panic!("{id} does not end"));
+        let state = timeout(PATIENCE, ended).await.unwrap_or_else(|_| panic!("{id} did not finish"));
         assert_eq!(state["status"], "COMPLETED", "{state}");
         let history = client.history(nodes, &id, PATIENCE).await.unwrap().unwrap();
         assert_eq!(orbit_cluster_tests::all(&history, &[]), []);
@@ -105,7 +105,7 @@ fn executions_survive_a_kill_and_match_the_ledger() {
         tokio::spawn(polled.poll(Arc::clone(&notebook), world.addresses()));
 
         start_all(&recorder, &notebook, &nodes).await;
-        timeout(PATIENCE, notebook.progress(5)).await.expect("nothing is acknowledged");
+        timeout(PATIENCE, notebook.progress(5)).await.expect("no request was acknowledged");
         assert_eq!(node.kill().await.unwrap().code(), None);
         // Uses a new client, because one with an open connection might send the request before it sees the reset.
         let read =
@@ -118,7 +118,7 @@ fn executions_survive_a_kill_and_match_the_ledger() {
         assert_eq!(ledger.check(&histories), []);
         assert_eq!(notebook.surprises(), [""; 0]);
         // Each execution has three steps and one retry. The kill may add redeliveries.
-        assert!(ledger.tasks.len() >= 4 * EXECUTIONS, "{} hand-overs", ledger.tasks.len());
+        assert!(ledger.tasks.len() >= 4 * EXECUTIONS, "only {} dispatches", ledger.tasks.len());
 
         // A call that times out has an unknown outcome.
         world.links().cut(CLIENTS, "n1", Cut::Silent).unwrap();
@@ -146,7 +146,7 @@ async fn at_work(client: &mut Client, node: &Addresses) {
             }
         }
     };
-    timeout(PATIENCE, both).await.expect("the workers do not come");
+    timeout(PATIENCE, both).await.expect("the workers did not connect");
 }
 
 /// Two independent nodes are enough to show which one the workers connect to.

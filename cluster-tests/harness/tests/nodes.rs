@@ -49,14 +49,14 @@ fn paused_node_responds_only_after_it_resumes() {
 fn node_is_killed_terminated_restarted_and_wiped() {
     let (world, node) = world("lives", &small());
     world.run(async |_| {
-        assert!(matches!(node.restart().await, Err(Error::State { .. })), "it was never started");
+        assert!(matches!(node.restart().await, Err(Error::State { .. })), "the node was never started");
         let launch = Launch::dev(binary().unwrap());
         node.start(&launch).unwrap();
         node.ready().await.unwrap();
         let listens = Addresses::read(&node.dir().join("disk/data")).unwrap();
         assert_eq!(listens, Addresses { peer: "127.0.0.1:7402".into(), ..node.addresses() });
-        assert!(matches!(node.start(&launch), Err(Error::State { .. })), "it runs");
-        assert!(matches!(node.wipe(), Err(Error::State { .. })), "it runs");
+        assert!(matches!(node.start(&launch), Err(Error::State { .. })), "the node is running");
+        assert!(matches!(node.wipe(), Err(Error::State { .. })), "the node is running");
 
         assert_eq!(node.kill().await.unwrap().code(), None);
         node.restart().await.unwrap();
@@ -114,10 +114,10 @@ fn tmpfs_is_filled_and_freed() {
     std::fs::write(data.join("more"), [1; 1 << 16]).unwrap();
 
     let plain = world.add_node("n2", &NodeOptions::new()).unwrap();
-    assert!(matches!(plain.disk(MountedDisk::fill), Err(Error::File { .. })), "the machine's disk");
+    assert!(matches!(plain.disk(MountedDisk::fill), Err(Error::File { .. })), "n2 has no disk of its own");
     drop(world);
     assert!(!std::fs::read_to_string("/proc/self/mountinfo").unwrap().contains(&*node.dir().to_string_lossy()));
-    assert!(matches!(node.start(&Launch::program("/bin/true")), Err(Error::State { .. })), "its world is gone");
+    assert!(matches!(node.start(&Launch::program("/bin/true")), Err(Error::State { .. })), "the world was dropped");
 }
 
 #[test]

@@ -86,7 +86,7 @@ fn faults_and_leaders_are_drawn_at_their_times() {
     };
     assert_eq!(starts_and_ends("#e9ecf1"), [(90, 181); 4], "the fault shades all four panels");
     assert_eq!(starts_and_ends("#8ec1ea"), [(0, 90)], "n1 leads");
-    assert_eq!(starts_and_ends("#1f2933"), [(90, 451)], "nobody leads");
+    assert_eq!(starts_and_ends("#1f2933"), [(90, 451)], "no leader");
     assert_eq!(starts_and_ends("#f6c177"), [(451, 900)], "n2 leads");
 }
 

@@ -65,7 +65,7 @@ async fn refused(scene: &Scene<'_>, at: usize, node_id: u64) -> String {
         Outcome::Answered { status: 200..300, output } => panic!("node {node_id} may leave: {output}"),
         Outcome::Answered { status, output } => format!("{status} {output}"),
         Outcome::Refused(why) => why,
-        Outcome::Unknown(why) => panic!("nobody knows whether node {node_id} leaves: {why}"),
+        Outcome::Unknown(why) => panic!("removing node {node_id} has an unknown outcome: {why}"),
     }
 }
 
@@ -207,7 +207,7 @@ fn changed_shard_count_is_refused_without_harm() {
             // It must exit with a code, not abort because its store is still open.
             assert_eq!(node.ended().await.unwrap().code(), Some(1), "{}", node.name());
             let why = "cluster.shards is 8, and this cluster was created with 4";
-            assert!(node.log().contains(why), "{} does not say why", node.name());
+            assert!(node.log().contains(why), "{} did not log the reason", node.name());
             node.configure(|config| config.set("cluster.shards", 4));
             node.restart().await.unwrap_or_else(|error| panic!("{error}"));
         }

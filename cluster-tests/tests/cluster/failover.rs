@@ -70,12 +70,16 @@ fn shards_of_a_killed_node_fail_over() {
         scene.whole("killed").await;
         let histories = scene.end().await;
         scene.balanced().await;
-        assert_eq!(active(&scene).await, if crowd > 0 { crowd + BENCH_WARM_UP } else { 0 }, "still sleep");
+        assert_eq!(
+            active(&scene).await,
+            if crowd > 0 { crowd + BENCH_WARM_UP } else { 0 },
+            "executions still sleeping"
+        );
         figures(seed, open + crowd, &kills, &histories);
 
         // Finished histories must not change across a restart, whichever node leads afterwards.
         for node in &scene.nodes {
-            assert_eq!(node.terminate().await.unwrap().code(), Some(0), "{} does not end well", node.name());
+            assert_eq!(node.terminate().await.unwrap().code(), Some(0), "{} did not exit cleanly", node.name());
         }
         assert_sigterm_during_startup(&scene.nodes[0]).await;
         world.start_all(&launch()).await.unwrap_or_else(|error| panic!("{error}"));
@@ -89,7 +93,7 @@ async fn assert_sigterm_during_startup(node: &Node) {
     std::fs::remove_file(&addresses).unwrap();
     node.start(&launch()).unwrap();
     until("it listens", async || addresses.exists()).await;
-    assert_eq!(node.terminate().await.unwrap().code(), Some(0), "{} does not end well alone", node.name());
+    assert_eq!(node.terminate().await.unwrap().code(), Some(0), "{} did not exit cleanly without peers", node.name());
 }
 
 /// Uses `orbit bench` to start executions that sleep for an hour, in addition to its warm-up executions.
@@ -128,7 +132,7 @@ async fn round(scene: &Scene<'_>, which: usize, open_min: u64, rng: &mut SmallRn
     let node = &scene.nodes[which];
     let led = scene.led(node).await;
     let sent_ms = now_ms();
-    assert_eq!(node.kill().await.unwrap().code(), None, "{} had ended before", node.name());
+    assert_eq!(node.kill().await.unwrap().code(), None, "{} had already exited", node.name());
     let (dead_ms, mark) = (now_ms(), scene.mark());
     scene.steps_on(&led, mark).await;
     // The other shards must make progress too.

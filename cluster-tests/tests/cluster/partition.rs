@@ -43,7 +43,7 @@ async fn disturb(scene: &Scene<'_>, name: &str, old: &Node, time: Duration, cut:
         probe.end().await;
     }
     println!("{name}: it led {led:?}, reads at it meanwhile: {reads:?}");
-    assert!(reads.current + reads.refused > 0, "nobody read at {}", old.name());
+    assert!(reads.current + reads.refused > 0, "no read was sent to {}", old.name());
     scene.whole(&name).await;
 }
 

@@ -54,7 +54,7 @@ fn tasks_in_flight_are_not_redelivered_after_all_nodes_crash() {
             caller::follow(&shared, &mut client, id).await;
         }
         let ledger = shared.ledger().clone();
-        assert_eq!(ledger.tasks.len(), TASKS, "some came twice: {:#?}", ledger.tasks);
+        assert_eq!(ledger.tasks.len(), TASKS, "tasks were redelivered: {:#?}", ledger.tasks);
         assert!(ledger.tasks.values().all(|task| task.answered == Some(true)), "{:#?}", ledger.tasks);
         workers.shutdown().await;
         scene.end().await;

@@ -129,7 +129,7 @@ impl Probe {
             if let Outcome::Answered { status, output } = client.call(node, request).await {
                 return (status, output);
             }
-            assert!(Instant::now() < deadline, "nobody answers {request:?}");
+            assert!(Instant::now() < deadline, "no node responded to {request:?}");
             self.next += 1;
             sleep(PAUSE).await;
         }

@@ -24,7 +24,7 @@ fn wiped_node_rejoins_as_a_new_member() {
         for (place, node) in scene.nodes.iter().enumerate().rev() {
             let at = (place + 1) % 3;
             let before = members(&scene, at).await;
-            let (old, _) = before.iter().find(|(_, name)| name == node.name()).expect("it is a member").clone();
+            let (old, _) = before.iter().find(|(_, name)| name == node.name()).expect("the node is a member").clone();
             scene.load.shared.progress(150).await;
             assert_eq!(node.kill().await.unwrap().code(), None);
             node.wipe().unwrap();
@@ -34,7 +34,7 @@ fn wiped_node_rejoins_as_a_new_member() {
             let both = members(&scene, at).await;
             let named: BTreeSet<_> = both.iter().filter(|(_, name)| name == node.name()).map(|(id, _)| *id).collect();
             println!("{}: {before:?}, then {both:?}", node.name());
-            assert!(named.iter().any(|id| before.iter().all(|(known, _)| known != id)), "no new number: {both:?}");
+            assert!(named.iter().any(|id| before.iter().all(|(known, _)| known != id)), "no new node id: {both:?}");
             if named.contains(&old) {
                 let body = json!({"node_id": old, "lost": true});
                 scene.ask(&scene.nodes[at], &Request::post("leave", node.name(), "/v1/cluster/leave", body), 200).await;
@@ -82,7 +82,8 @@ fn stale_copy_of_a_data_directory_is_refused() {
         assert_eq!(node.ended().await.unwrap().code(), Some(1));
 
         println!("a new node takes its place, as the message says");
-        let old = members(&scene, 0).await.into_iter().find(|(_, name)| name == node.name()).expect("it is known").0;
+        let old =
+            members(&scene, 0).await.into_iter().find(|(_, name)| name == node.name()).expect("the node is a member").0;
         node.wipe().unwrap();
         node.restart().await.unwrap_or_else(|error| panic!("{error}"));
         let leave = Request::post("leave", "", "/v1/cluster/leave", json!({"node_id": old, "lost": true}));

@@ -13,7 +13,7 @@ fn rolling_restart_fails_no_call() {
         let mut scene = Scene::busy(world, 2).await;
         for node in &scene.nodes {
             scene.load.shared.progress(150).await;
-            assert_eq!(node.terminate().await.unwrap().code(), Some(0), "{} does not end well", node.name());
+            assert_eq!(node.terminate().await.unwrap().code(), Some(0), "{} did not exit cleanly", node.name());
             scene.load.shared.progress(50).await;
             node.restart().await.unwrap_or_else(|error| panic!("{error}"));
             scene.ready().await;
@@ -30,7 +30,7 @@ fn drained_node_exits_by_itself() {
         for node in &scene.nodes {
             scene.load.shared.progress(150).await;
             scene.ask(node, &Request::post("drain", node.name(), "/v1/cluster/drain", json!({})), 202).await;
-            assert_eq!(node.ended().await.unwrap().code(), Some(0), "{} does not end well", node.name());
+            assert_eq!(node.ended().await.unwrap().code(), Some(0), "{} did not exit cleanly", node.name());
             scene.load.shared.progress(50).await;
             node.restart().await.unwrap_or_else(|error| panic!("{error}"));
             scene.ready().await;

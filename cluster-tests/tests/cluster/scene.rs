@@ -32,7 +32,7 @@ pub fn shard_of(execution_id: &str) -> u64 {
 /// An execution id with this prefix that hashes to `shard`.
 pub fn id_on(shard: u64, prefix: &str) -> String {
     let mut ids = (0..).map(|number: u64| format!("{prefix}-{number}"));
-    ids.find(|id| shard_of(id) == shard).expect("there is no last number")
+    ids.find(|id| shard_of(id) == shard).expect("the range is unbounded")
 }
 
 pub fn world(name: &str) -> World {
@@ -58,7 +58,7 @@ pub async fn until<F: Future<Output = bool>>(what: &str, mut holds: impl FnMut()
             }
         }
     };
-    timeout(PATIENCE, asked).await.unwrap_or_else(|_| panic!("not in {PATIENCE:?}: {what}"));
+    timeout(PATIENCE, asked).await.unwrap_or_else(|_| panic!("timed out after {PATIENCE:?}: {what}"));
 }
 
 /// A cluster with its clients and workers.

@@ -136,7 +136,7 @@ async fn assert_recovers(scene: &Scene<'_>, survivors: [&Node; 2], round: usize)
     until("health names one surviving leader per shard", async || agree_on_leaders(&health().await, &ids)).await;
     let mut client = RetryingClient::of(shared, 0);
     for id in started {
-        timeout(PATIENCE, caller::follow(shared, &mut client, &id)).await.expect("an execution does not end");
+        timeout(PATIENCE, caller::follow(shared, &mut client, &id)).await.expect("an execution did not finish");
     }
 }
 

@@ -78,7 +78,7 @@ impl LargeLoad {
         let mut histories = BTreeMap::new();
         for (node, id) in ledger.starts.keys().enumerate() {
             let history = timeout(PATIENCE, self.final_history(node, id)).await;
-            if let Some(history) = history.unwrap_or_else(|_| panic!("{id} is unreadable or does not end")) {
+            if let Some(history) = history.unwrap_or_else(|_| panic!("{id} is unreadable or did not finish")) {
                 histories.insert(id.clone(), history);
             }
         }

@@ -101,7 +101,7 @@ impl Load {
             let ledger = self.shared.ledger();
             let open: Vec<_> = ledger.starts.keys().filter(|id| !ledger.ends.contains_key(*id)).collect();
             let surprises = self.shared.surprises();
-            panic!("these do not end: {open:?}; surprises: {surprises:#?}; see {}", self.dir.display());
+            panic!("unfinished: {open:?}; unexpected responses: {surprises:#?}; see {}", self.dir.display());
         }
         self.workers.shutdown().await;
     }
@@ -119,7 +119,7 @@ impl Load {
             let log = std::fs::read_to_string(log).unwrap();
             wrong.extend(log.lines().filter(|line| line.contains("panicked")).map(ToOwned::to_owned));
         }
-        assert!(ledger.starts.len() > CALLERS, "too little was done: {} starts", ledger.starts.len());
+        assert!(ledger.starts.len() > CALLERS, "too little load: {} starts", ledger.starts.len());
         if !wrong.is_empty() {
             for (id, history) in histories {
                 if wrong.iter().any(|what| what.contains(id)) {

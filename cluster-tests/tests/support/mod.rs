@@ -55,7 +55,7 @@ impl World {
         self.shared.at.send_replace(Vec::new());
         let mut streams = self.shared.streams.subscribe();
         let closed = timeout(PATIENCE, streams.wait_for(|open| *open == 0)).await;
-        closed.expect("a stream does not notice that its node is gone").unwrap();
+        closed.expect("a stream stayed open after its node exited").unwrap();
     }
 
     /// Deletes the directory of a test that passed.

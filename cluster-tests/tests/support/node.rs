@@ -98,8 +98,8 @@ impl Node {
             (self, file)
         };
         let (mut node, file) = tokio::task::spawn_blocking(kill).await.unwrap();
-        let ended = timeout(START_TIME_MAX, node.child.wait()).await.expect("a killed process ends").unwrap();
-        assert!(ended.code().is_none(), "it had ended before it was killed: {ended}");
+        let ended = timeout(START_TIME_MAX, node.child.wait()).await.expect("the node survived SIGKILL").unwrap();
+        assert!(ended.code().is_none(), "the node exited before the kill: {ended}");
         phases(&file)
     }
 
@@ -108,7 +108,7 @@ impl Node {
         let asked = Instant::now();
         let id = self.child.id().unwrap().to_string();
         assert!(Command::new("kill").args(["-s", "TERM", &id]).status().await.unwrap().success());
-        let ended = timeout(START_TIME_MAX, self.child.wait()).await.expect("it does not end").unwrap();
+        let ended = timeout(START_TIME_MAX, self.child.wait()).await.expect("the node ignored SIGTERM").unwrap();
         (ended, asked.elapsed())
     }
 }

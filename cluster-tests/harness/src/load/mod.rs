@@ -80,7 +80,7 @@ impl Shared {
     /// Waits for `more` further acknowledgements.
     pub async fn progress(&self, more: u64) {
         let progressed = timeout(PATIENCE, self.notebook.progress(more)).await;
-        assert!(progressed.is_ok(), "nothing is acknowledged any more");
+        assert!(progressed.is_ok(), "the load stalled: no new request was acknowledged");
     }
 
     /// The histories of all acknowledged executions and their children.

@@ -86,10 +86,10 @@ impl RetryingClient {
             if let Some(answer) = self.once(attempt, request).await {
                 return answer;
             }
-            assert!(Instant::now() < deadline, "nobody answers {request:?}");
+            assert!(Instant::now() < deadline, "no node responded to {request:?}");
             sleep(PAUSE).await;
         }
-        unreachable!("there is no last number")
+        unreachable!("the range is unbounded")
     }
 
     /// Registers workflows.
