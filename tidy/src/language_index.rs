@@ -1,4 +1,4 @@
-//! Checks `docs/language-index.md`, which maps each sentence of the language reference to its tests.
+//! Checks `workflow/tests/language-index.md`, which maps each sentence of the language reference to its tests.
 //!
 //! Every sentence number in a comment or page, such as `L6.14`, must exist in the index. Every test that the index
 //! cites must exist too.
@@ -13,7 +13,7 @@ use saphyr::{LoadableYamlNode, Yaml};
 
 use crate::{Finding, rust_source, tree::Tree};
 
-const PATH: &str = "docs/language-index.md";
+const PATH: &str = "workflow/tests/language-index.md";
 const REFERENCE: &str = "docs/language.md";
 const RULE: &str = "language-index";
 /// The suffix of a shortened quote.

@@ -1,5 +1,5 @@
 //! Tests of the language reference: documents, expressions, scheduling, keys, events, error codes and test cases
-//! (L1–L3, L11–L13, L15). `docs/language-index.md` maps the rules to the tests.
+//! (L1–L3, L11–L13, L15). `tests/language-index.md` maps the rules to the tests.
 
 mod durations_and_names;
 mod error_codes;
