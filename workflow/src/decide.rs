@@ -1,13 +1,13 @@
-//! What follows from a state: every rule of the language (L3–L11).
+//! The decider: computes the next event from a state, by the rules of the language (L3–L11).
 //!
 //! # The walk
 //!
-//! The next event is the first one that a walk from the root finds: root closings, event handlers to start, then each
-//! block's steps in order, a `for`'s elements by index, depth first; then event handlers, end handlers, the end. After
-//! each event it is as if the walk began anew (L4). So the order of events is a function of the state alone, a batch
-//! may be cut anywhere, and two engines write the same history.
+//! The next event is the first one that a walk from the root finds. The walk visits closings of the root, event
+//! handlers to start, then each block's steps in order and a `for`'s elements by index, depth first; then running event
+//! handlers, end handlers and the end of the run. After each event, the walk logically restarts (L4). So the order of
+//! events depends only on the state, a batch may be cut anywhere, and two engines write the same history.
 //!
-//! # What it costs
+//! # Cost
 //!
 //! A full walk after each event would take time proportional to the size of the execution. Instead, a [`WorkQueue`]
 //! holds the *nodes* that may produce an event, in walk order. Each event queues the nodes that it can affect: its
@@ -20,8 +20,8 @@
 //!     └─────────────────┴── visit ◀─────┘
 //! ```
 //!
-//! A rule is a method that either returns an outcome or stops the walk with the event it found: that event travels out
-//! as the `Err` of a [`WalkResult`] through every rule around it.
+//! A rule is a method that either returns an outcome or stops the walk with an event. The event propagates through the
+//! calling rules as the `Err` of a [`WalkResult`].
 
 use crate::definition::Definition;
 use crate::event::{Event, TaskError};
@@ -62,21 +62,21 @@ pub use work_queue::{DecisionCost, WorkQueue};
 #[doc(hidden)]
 pub use crate::deprecated::{Agenda, Work};
 
-/// The version of these rules; an execution lives by the one that it began with.
+/// The version of these rules. An execution keeps the version that it started with.
 pub const RULES: u32 = 1;
 
-/// Longest payload, bytes; the same at every border.
+/// Maximum size of a payload in bytes, wherever it enters or leaves an execution.
 pub const PAYLOAD_BYTES_MAX: usize = 2 << 20;
 
-/// How long a history may grow before the run is closed with `HISTORY_LIMIT` (L12). Closing, undo and end handlers are
-/// exempt, so that a run can always be ended.
+/// Size limits of a run. A history that reaches one closes the run with `HISTORY_LIMIT` (L12). Closing, compensation
+/// and end handlers are exempt, so that a run can always end.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Limits {
-    /// Most events.
+    /// Maximum number of events.
     pub history_events_max: u64,
-    /// Most bytes, as [`Event::weight`] counts them.
+    /// Maximum size of the history in bytes, as [`Event::weight`] counts them.
     pub history_bytes_max: u64,
-    /// Longest output of a worker, bytes; at most [`PAYLOAD_BYTES_MAX`].
+    /// Maximum size of a worker's output in bytes; at most [`PAYLOAD_BYTES_MAX`].
     pub output_bytes_max: usize,
 }
 
@@ -87,14 +87,14 @@ impl Default for Limits {
 }
 
 impl Limits {
-    /// Whether a history has come to a fifth of a limit: time to tell whoever runs the node, long before it is full.
+    /// True if a history has reached a fifth of a limit, which is early enough to warn the operator.
     #[must_use]
     pub fn are_near(&self, head: &crate::state::Head) -> bool {
         head.seq >= self.history_events_max / 5 || head.history_bytes >= self.history_bytes_max / 5
     }
 }
 
-/// Most bytes of items or keys in one event; the rest follows in further events.
+/// Maximum bytes of items or keys in one event. The rest follows in further events.
 const CHUNK_BYTES_MAX: usize = 1 << 20;
 
 /// The next event, found by a rule.
@@ -104,7 +104,7 @@ pub(crate) struct Next(Box<Event>);
 /// The result of a rule: an outcome, or the event that stops the walk.
 pub(crate) type WalkResult<T = ()> = Result<T, Next>;
 
-/// How a block, step or unit ends: with an output, or with an error (none: it was cancelled or timed out).
+/// The result of a block, step or unit: an output or an error. `Err(None)` means cancelled or timed out.
 pub(crate) type Outcome = Result<Option<Payload>, Option<TaskError>>;
 
 /// Stops the walk with `event`.
@@ -127,8 +127,8 @@ impl<'a> std::ops::Deref for Walk<'a> {
     }
 }
 
-/// The event that follows from `state`, found by a walk over everything that is open: slow, and right without an
-/// queue's help. For tests, replays and for resuming a batch that was cut.
+/// The next event for `state`, found by a full walk over all open nodes. It is slow, but needs no existing queue. Used
+/// by tests, by replay and to resume a batch that was cut.
 #[must_use]
 pub fn next_event(definition: &Definition, state: &Execution, execution_id: &str, now_ms: u64) -> Option<Event> {
     let facts = Facts { definition, state, execution_id, now_ms, limits: Limits::default() };

@@ -1,4 +1,4 @@
-//! Tasks, children and signals: scheduled, tried again, dispatched again (L3, L5, L8).
+//! Scheduling, retry and redelivery of tasks, child workflows and signals (L3, L5, L8).
 
 use super::block::violation;
 use super::scope::StepScope;
@@ -11,16 +11,16 @@ use crate::key::{self, Key};
 use crate::state::{Status, Unit, Work};
 use crate::value::{Payload, Value};
 
-/// Dispatches of one attempt that may come to nothing.
+/// Maximum dispatches of one attempt without a result.
 const HAND_OVERS_MAX: u32 = 10;
 
-/// Most characters of a derived id (L8).
+/// Maximum characters of a derived child id (L8).
 const CHILD_ID_CHARS_MAX: usize = 1_000;
 
 /// Characters that an attempt may add to a derived id: `:a` and a number.
 const ATTEMPT_CHARS: usize = 12;
 
-/// What is carried out outside, by a step or by an undo.
+/// The external action of a step or a compensation.
 #[derive(Clone, Copy)]
 pub(super) enum Action<'a> {
     Task(&'a Task),
@@ -51,16 +51,16 @@ impl<'a> Action<'a> {
     }
 }
 
-/// What became of the attempts of a unit.
+/// The state of a unit's attempts.
 pub(super) enum Attempts {
-    /// Something is under way, or nothing is due.
+    /// An attempt or a retry delay is in progress, or nothing is due.
     UnderWay,
-    /// They are used up.
+    /// The last attempt failed, and no retry is allowed.
     Failed(TaskError),
 }
 
 impl Walk<'_> {
-    /// A task, child or signal as a step.
+    /// Decides a task, child workflow or signal step.
     pub(super) fn acting(&mut self, key: &Key, step: &Step) -> WalkResult {
         let Some(action) = Action::of_step(step) else { return Ok(()) };
         match self.unit(key).filter(|unit| unit.idempotency_key.is_some()) {
@@ -75,7 +75,7 @@ impl Walk<'_> {
         }
     }
 
-    /// What follows from the state of a unit that has been scheduled.
+    /// Decides the next event of a unit that has been scheduled.
     pub(super) fn attempts(
         &mut self,
         key: &Key,
@@ -84,7 +84,7 @@ impl Walk<'_> {
         retry: Option<&Retry>,
     ) -> WalkResult<Attempts> {
         match unit.status {
-            // The same attempt again; but enough is enough (L5).
+            // A lost attempt is redelivered, but only a limited number of times (L5).
             Status::Uncertain if unit.lost >= HAND_OVERS_MAX => next(StepAttemptFailed {
                 step: key.clone(),
                 attempt: unit.attempt,
@@ -109,14 +109,14 @@ impl Walk<'_> {
         }
     }
 
-    /// A child is tried again only where `retry` is written, and then whatever it ended in (L8).
+    /// Marks a child's error as retryable if its step has `retry`, unless its input violated the contract (L8).
     fn as_retried(&self, error: &TaskError, unit: &Unit, retry: Option<&Retry>) -> TaskError {
         let is_child = matches!(unit.work, Some(Work::Child(_)));
         let again = is_child && retry.is_some() && error.code != "INPUT_CONTRACT_VIOLATION";
         TaskError { retryable: error.retryable || again, ..error.clone() }
     }
 
-    /// The first StepScheduled of a unit, or why it fails before anything of it was scheduled.
+    /// The first `StepScheduled` of a unit, or the error that prevents scheduling it.
     pub(super) fn first_schedule(
         &self,
         key: &Key,
@@ -168,7 +168,7 @@ impl Walk<'_> {
         let mut input = self.payload(&task.input, scope)?;
         let name = text_of(&self.value(&task.name, scope)?)?;
         let contract = self.definition.tasks.get(&name);
-        // A chosen name must be declared (L16), which a built-in one cannot be: so no input chooses one.
+        // A computed name must be declared (L16). Built-in tasks cannot be declared, so no input can select one.
         let is_built_in = task.name.constant().is_some() && BUILT_IN_TASKS.contains(&name.as_str());
         if contract.is_none() && !is_built_in {
             return Err(TaskError::permanent("UNKNOWN_TASK", format!("{name} is not declared in tasks")));
@@ -200,13 +200,13 @@ impl Walk<'_> {
     ) -> Result<Child, TaskError> {
         let workflow = text_of(&self.value(name, scope)?)?;
         let declared = self.definition.workflows.get(&workflow);
-        // A version beside the step counts for the name that is written there, not for a chosen one.
+        // The step's own `version` applies only to a literal name, not to a computed one.
         let beside = version.filter(|_| name.constant().is_some());
         let Some(version) = declared.or(beside) else {
             return Err(TaskError::permanent("UNKNOWN_WORKFLOW", format!("{workflow} is not declared in workflows")));
         };
         let id = key::child_id(self.execution_id, key, self.state.head.run, 1);
-        // Attempts add a few characters; a chain of children that call themselves ends here at the latest (L8).
+        // Leave room for the attempt suffix. This limit also ends a child that calls itself forever (L8).
         let length = id.chars().count() + ATTEMPT_CHARS;
         if length > CHILD_ID_CHARS_MAX {
             let message = format!("the child's id would have {length} characters, {CHILD_ID_CHARS_MAX} is the most");
@@ -215,7 +215,7 @@ impl Walk<'_> {
         Ok(Child { id, workflow, version: version.to_string(), hash: None })
     }
 
-    /// A further StepScheduled: the input is left out, the key is the recorded one (L11, L12).
+    /// A later `StepScheduled`: it omits the input and reuses the recorded idempotency key (L11, L12).
     fn schedule_again(&self, key: &Key, unit: &Unit, attempt: u32, redelivery: bool) -> StepScheduled {
         let (mut queue, mut child, mut signal) = (None, None, None);
         match &unit.work {
@@ -243,7 +243,7 @@ impl Walk<'_> {
     }
 }
 
-/// A name that an expression gave.
+/// The string value of a name expression.
 fn text_of(value: &Value) -> Result<String, TaskError> {
     let no_text = || TaskError::expression(format!("a name is needed, not {}", value.to_json()));
     value.as_str().map(str::to_owned).ok_or_else(no_text)

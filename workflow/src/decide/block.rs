@@ -1,7 +1,7 @@
-//! A block: the root, a step with `steps`, a handler (L4).
+//! Blocks: the root, a step with `steps`, or a handler (L4).
 //!
-//! Its steps are nodes of their own; what is here is said before them: that it closes, or, when all of them are
-//! resolved and so say nothing any more, how it ends.
+//! The steps of a block are separate nodes, and the block is visited before them. It decides whether to close early,
+//! and how it ends once all its steps are resolved.
 
 use super::events::{closing_failed, closing_well};
 use super::{Outcome, Walk, WalkResult, next};
@@ -12,7 +12,7 @@ use crate::state::Status;
 use crate::value::Payload;
 
 impl Walk<'_> {
-    /// How the block instance at `path` ends, if it does.
+    /// The outcome of the block instance at `path`, or `None` while it is still running.
     pub(super) fn block(&mut self, path: &str) -> WalkResult<Option<Outcome>> {
         if self.state.closing(path).is_some() {
             return self.settle(path);
@@ -35,7 +35,7 @@ impl Walk<'_> {
         Ok(Some(Ok(Some(output))))
     }
 
-    /// An unhandled failure closes the block (L5), `done_when` closes it (L6): before anything else of it starts (L3).
+    /// Closes the block on an unhandled failure (L5) or on `done_when` (L6), before another of its steps starts (L3).
     fn early_end(&self, path: &str, block: &Block) -> WalkResult {
         if let Some(failed) = self.state.progress(path).and_then(|progress| progress.failed.as_ref()) {
             let error = self.unit(failed).and_then(|unit| unit.error.clone());
@@ -55,7 +55,7 @@ impl Walk<'_> {
         }
     }
 
-    /// What the block yields now.
+    /// Evaluates the block's `result` in the current state.
     pub(super) fn result(&self, path: &str, block: &Block) -> Result<Payload, TaskError> {
         let output = match &block.result {
             Some(result) => self.payload(result, &self.block_scope(path))?,
@@ -64,14 +64,14 @@ impl Walk<'_> {
         if path == ROOT { self.accept_result(output) } else { Ok(output) }
     }
 
-    /// The workflow's result is held to its contract (L5).
+    /// Validates the workflow's result against its contract (L5).
     fn accept_result(&self, output: Payload) -> Result<Payload, TaskError> {
         let Some(contract) = &self.definition.output else { return Ok(output) };
         self.accept(contract, output)
             .map_err(|faults| violation("OUTPUT_CONTRACT_VIOLATION", "the result of the workflow", &faults))
     }
 
-    /// Whether a direct step of the block has an `always` to run at its good end.
+    /// True if a direct step of the block has an `always` compensation to run when the block succeeds.
     fn has_clean_ups(&self, path: &str, block: &Block) -> bool {
         block.steps.iter().map(|step| self.definition.step(*step)).any(|step| {
             step.compensate.as_ref().is_some_and(|undo| undo.always) && self.has_clean_up(&key::join(path, &step.id))
@@ -88,10 +88,11 @@ impl Walk<'_> {
     }
 }
 
-/// The words of a violation's message that precede the list of faults.
+/// The part of a violation's message that precedes the list of faults.
 pub(crate) const BEFORE_FAULTS: &str = " breaks its contract: ";
 
-/// A payload that breaks its contract. `what` says which: a run shows the message without the step.
+/// The error for a payload that violates its contract. `what` names the payload, because a run shows the message
+/// without the step.
 pub(crate) fn violation(code: &str, what: &str, faults: &[crate::contract::ValueFault]) -> TaskError {
     if crate::contract::is_too_large(faults) {
         return TaskError::permanent("PAYLOAD_TOO_LARGE", format!("{what} is too large: {}", faults[0]));

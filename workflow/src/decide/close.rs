@@ -1,14 +1,13 @@
-//! Closing: one procedure for every block, step and the root (L6).
+//! Closing of a block, a step or the root. All use the same procedure (L6).
 //!
 //! ```text
-//! StepClosing ─▶ stop what is open ─▶ finish undos below ─▶ cancel the rest ─▶ undo ─▶ the end
-//!                (wait for children,
-//!                 signals and tasks that can be undone)
+//! StepClosing ─▶ stop open units ─▶ finish nested compensations ─▶ cancel the rest ─▶ compensate ─▶ end
 //! ```
 //!
-//! A walk looks at everything below what closes, in the order in which it came to be, after each event.
-//! [`CloseProgress`] keeps what such a look found, so that the next one only looks at what changed; it is built again
-//! from the state when it is missing.
+//! Stopping waits for child workflows, and for tasks and signals in flight that have a compensation.
+//!
+//! After each event, a full walk would examine all descendants of the closing unit in creation order. [`CloseProgress`]
+//! caches the findings, so that only changed units are examined again. It is rebuilt from the state when missing.
 
 use std::collections::{BTreeMap, HashMap, VecDeque};
 
@@ -19,28 +18,28 @@ use crate::failpoint::{self, Failpoint};
 use crate::key::{self, GRACE, Key, ROOT};
 use crate::state::{Execution, Work};
 
-/// How long in-flight work may still answer where nothing is written, ms.
+/// The default `cancel_grace`: the time that work in flight has to report a result.
 const GRACE_MS: u64 = 30_000;
 
 /// The descendants that one closing still has to handle.
 #[derive(Debug, Default)]
 pub(crate) struct CloseProgress {
-    /// Open units to look at, by their first event.
+    /// Open units to examine, by the sequence number of their first event.
     open: BTreeMap<Seq, Key>,
-    /// Units that are waited for and said nothing at the last look.
+    /// Units that the closing waits for, and that produced no event when last examined.
     waiting: BTreeMap<Seq, Key>,
     place: HashMap<Key, Seq>,
-    /// Undos below, to look at, by their first event.
+    /// Nested compensations to examine, by the sequence number of their first event.
     undos: BTreeMap<Seq, Key>,
-    /// Undos below that are under way.
+    /// Nested compensations in progress.
     undoing: BTreeMap<Seq, Key>,
-    /// Everything still open once nothing is waited for, by its first event.
+    /// Units to cancel once the waiting is over, in creation order.
     rest: Option<VecDeque<Key>>,
-    /// All that is to be undone.
+    /// All units to compensate.
     pub undo_list: Option<Vec<Key>>,
 }
 
-/// What one look at an open unit found, if no event.
+/// The result of examining an open unit that produced no event.
 enum Stop {
     Gone,
     Waiting,
@@ -63,7 +62,7 @@ impl CloseProgress {
         settling
     }
 
-    /// `key` changed: look again.
+    /// Marks unit `key` to be examined again.
     pub(super) fn touch(&mut self, key: &str) {
         if let Some(seq) = self.place.get(key)
             && let Some(key) = self.waiting.remove(seq)
@@ -72,12 +71,12 @@ impl CloseProgress {
         }
     }
 
-    /// Something that all of them depend on changed.
+    /// Marks all waiting units to be examined again.
     pub(super) fn touch_all(&mut self) {
         self.open.append(&mut self.waiting);
     }
 
-    /// The undo of `closing` changed.
+    /// Marks the compensation of `closing` to be examined again.
     pub(super) fn touch_undo(&mut self, closing: &Key) {
         let place = self.undoing.iter().find(|(_, key)| *key == closing).map(|(seq, _)| *seq);
         if let Some(seq) = place {
@@ -88,7 +87,7 @@ impl CloseProgress {
 }
 
 impl Walk<'_> {
-    /// Brings what closes at `top` towards its end; how it ends, once it has.
+    /// Advances the closing of `top`. Returns its outcome once it is complete.
     pub(super) fn settle(&mut self, top: &str) -> WalkResult<Option<Outcome>> {
         let mut settling = self.memo.settling.remove(top).unwrap_or_else(|| CloseProgress::of(&self.facts, top));
         let settled = self.settle_with(top, &mut settling);
@@ -110,8 +109,7 @@ impl Walk<'_> {
         Ok(Some(if closing.reason.is_bad() { Err(closing.error.clone()) } else { Ok(closing.output.clone()) }))
     }
 
-    /// Waiting, scheduled, retrying units and those that cannot be undone are cancelled; true while others are waited
-    /// for.
+    /// Cancels open units that are not in flight or have no compensation. Returns true while it waits for others.
     fn stop(&self, top: &str, settling: &mut CloseProgress) -> WalkResult<bool> {
         while let Some((seq, key)) = settling.open.first_key_value() {
             let (seq, key) = (*seq, key.clone());
@@ -132,7 +130,7 @@ impl Walk<'_> {
             && matches!(unit.work, Some(Work::Child(_)))
             && !failpoint::is_active(Failpoint::OrphanChild)
         {
-            // Cancelled by the runtime, and waited for: no orphan, ever.
+            // The runtime cancels the child. Waiting for it ensures that it is never orphaned.
             return Ok(Stop::Waiting);
         }
         if unit.is_in_flight() && self.compensation(key).is_some() {
@@ -146,11 +144,11 @@ impl Walk<'_> {
             let reason = UncertainReason::Stopped;
             return next(StepAttemptUncertain { step: key.clone(), attempt: unit.attempt, reason });
         }
-        // One that closes itself is resolved by its own end.
+        // The closing unit itself is resolved when its closing completes.
         if &**key == top { Ok(Stop::Gone) } else { next(StepCancelled { step: key.clone() }) }
     }
 
-    /// An undo that runs below is finished first; true while one does.
+    /// Advances nested compensations, which must finish first. Returns true while one is running.
     fn undos_below(&mut self, settling: &mut CloseProgress) -> WalkResult<bool> {
         while let Some((seq, key)) = settling.undos.first_key_value() {
             let (seq, key) = (*seq, key.clone());
@@ -180,12 +178,12 @@ impl Walk<'_> {
 }
 
 impl Facts<'_> {
-    /// The first grace of any closing around a unit that fires ends its wait (L16).
+    /// True once the grace timer of any enclosing closing has fired, which ends the wait for the unit (L16).
     fn grace_is_over(&self, key: &str) -> bool {
         key::chain(key).any(|at| self.state.closings.contains(at) && self.state.timer_fired(&format!("{GRACE}{at}")))
     }
 
-    /// `cancel_grace` of the closing block, else of the nearest block around it, else 30 s (L16).
+    /// The `cancel_grace` of the closing block or of the nearest enclosing block; 30 s by default (L16).
     fn grace_ms(&self, top: &str) -> u64 {
         let mut at = top;
         loop {

@@ -1,4 +1,4 @@
-//! What every rule looks at: the definition seen from a key, and the state.
+//! The read-only inputs of every rule, and lookups in the definition by unit key.
 
 use crate::definition::{Block, Compensate, Definition, DurationSpec, Kind, Step};
 use crate::event::TaskError;
@@ -20,16 +20,16 @@ pub struct Facts<'a> {
     pub execution_id: &'a str,
     /// The shard's time, ms.
     pub now_ms: u64,
-    /// How long the history may grow.
+    /// The size limits of the run.
     pub limits: super::Limits,
 }
 
-/// What a unit is, seen from its key.
+/// The kind of unit that a key names.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Role {
-    /// The `for` around elements.
+    /// The parent of a `for`'s elements.
     For,
-    /// The `repeat` around iterations.
+    /// The parent of a `repeat`'s iterations.
     Repeat,
     /// A block.
     Steps,
@@ -37,7 +37,7 @@ pub(crate) enum Role {
     Await,
     /// A task, child or signal.
     Acts,
-    /// A sleep, computation or failure.
+    /// A `sleep`, `compute` or `fail`, for example.
     Other,
 }
 
@@ -78,7 +78,7 @@ impl<'a> Facts<'a> {
         }
     }
 
-    /// What the unit at `key` is.
+    /// The role of the unit at `key`.
     pub(crate) fn role(&self, key: &str) -> Role {
         let Some(step) = self.step(key) else { return Role::Other };
         let segment = key::last_segment(key);
@@ -96,7 +96,7 @@ impl<'a> Facts<'a> {
         }
     }
 
-    /// The `compensate` that belongs to this very unit: to each element and iteration, not to what is around them.
+    /// The `compensate` of this unit. In a loop it belongs to each element or iteration, not to their parent.
     pub(crate) fn compensation(&self, key: &str) -> Option<&'a Compensate> {
         let compensate = self.step(key)?.compensate.as_ref()?;
         (!matches!(self.role(key), Role::For | Role::Repeat)).then_some(compensate)
@@ -107,19 +107,19 @@ impl<'a> Facts<'a> {
         self.state.units.get(key)
     }
 
-    /// Whether something at or around `key` closes.
+    /// True if `key` or one of its ancestors is closing.
     pub(crate) fn is_stopped(&self, key: &str) -> bool {
         self.state.outermost_closing(key).is_some()
     }
 
-    // ---- expressions, as the unit at `key` sees them
+    // Evaluation of expressions.
 
-    /// A condition: must be boolean.
+    /// Evaluates a condition, which must be a boolean.
     pub(crate) fn condition(&self, expression: &Expression, scope: &StepScope<'_>) -> Result<bool, TaskError> {
         expression.condition_in(scope).map_err(TaskError::expression)
     }
 
-    /// Whether `expression` holds; an error is no match: a stranger's payload must not kill an execution (L2).
+    /// True if `expression` is true. An error counts as false, so an external payload cannot fail an execution (L2).
     pub(crate) fn matches(&self, expression: &Expression, scope: &StepScope<'_>) -> bool {
         matches!(expression.evaluate_in(scope), Ok(Value::Bool(true)))
     }
@@ -141,7 +141,7 @@ impl<'a> Facts<'a> {
     }
 }
 
-/// A value as bytes, if it is not too long to be kept.
+/// Serializes a value, or fails if it exceeds the payload size limit.
 pub(crate) fn bounded(value: &Value) -> Result<Payload, TaskError> {
     let payload = Payload::from(value);
     if payload.len() > super::PAYLOAD_BYTES_MAX {
@@ -151,11 +151,11 @@ pub(crate) fn bounded(value: &Value) -> Result<Payload, TaskError> {
     Ok(payload)
 }
 
-/// A duration that an expression gave: ms, or a text such as `1h30m`.
+/// Converts the result of an expression to a duration: a number of ms, or a string such as `1h30m`.
 fn duration_of(value: &Value) -> Result<u64, TaskError> {
     let ms = match value {
         Value::Int(ms) => u64::try_from(*ms).ok(),
-        // Ms beyond a double's exact integers are centuries.
+        // The bound keeps to a double's exact integers, which cover many centuries.
         Value::Double(ms) if *ms >= 0.0 && *ms < 9e15 => Some(*ms as u64),
         Value::String(text) => crate::expression::text::parse_duration_ms(text),
         _ => None,

@@ -1,4 +1,4 @@
-//! A unit has definitely failed: retries used up, or none would help (L5).
+//! The final failure of a unit: its retries are exhausted, or the error is not retryable (L5).
 
 use std::cell::LazyCell;
 
@@ -9,13 +9,13 @@ use crate::event::{StepFailed, StepSuspended, TaskError};
 use crate::key::{self, Key};
 
 impl Walk<'_> {
-    /// What `on_failure` says of it.
+    /// Fails the unit as its `on_failure` rules prescribe.
     pub(super) fn unit_fails<T>(&mut self, key: &str, error: &TaskError) -> WalkResult<T> {
         let then = self.step(key).map_or(OnFailure::Fail, |step| self.rule(key, step, error));
         self.unit_ends_badly(key, error, then)
     }
 
-    /// An operator gave it up: `on_failure` is not asked again (L16).
+    /// Fails the unit at an operator's request, without applying `on_failure` again (L16).
     pub(super) fn unit_fails_by_hand<T>(&mut self, key: &str, error: &TaskError) -> WalkResult<T> {
         self.unit_ends_badly(key, error, OnFailure::Fail)
     }
@@ -50,13 +50,14 @@ impl Facts<'_> {
         segment.element.is_some() && segment.iteration.is_none()
     }
 
-    /// `max_failures` decides about elements (L16).
+    /// True if the `max_failures` of its `for` allows this element to fail (L16).
     fn is_tolerated(&self, key: &str) -> bool {
         let fan_out = self.unit(key::step_of(key)).and_then(|unit| unit.fan_out.as_ref());
         fan_out.is_some_and(|fan_out| fan_out.failed < fan_out.max_failures)
     }
 
-    /// A handled failure that may have happened all the same is undone, by itself, before anything goes on (L5).
+    /// True if the failed unit may have taken effect. If the failure is handled, that unit alone is compensated before
+    /// the run continues (L5).
     fn must_be_undone_first(&self, key: &str) -> bool {
         self.unit(key).is_some_and(|unit| unit.unknown)
             && self.role(key) == Role::Acts

@@ -1,5 +1,5 @@
-//! `for`: one unit per element of a list (L6). Constant cost per element: nothing here looks at all of them, but for
-//! what is asked once.
+//! `for`: one unit per element of a list (L6). The cost per element is constant: only decisions that are made once
+//! iterate over all elements.
 
 use super::events::{closing_failed, closing_well, succeeded};
 use super::position::Node;
@@ -10,14 +10,14 @@ use crate::key::{self, Key};
 use crate::state::{FanOut, Status, Unit};
 use crate::value::{Payload, Value};
 
-/// Most elements of one `for`.
+/// Maximum elements of one `for`.
 pub const ELEMENTS_MAX: usize = 100_000;
 
-/// Most elements in flight at a time.
+/// Maximum elements in flight at a time.
 const CONCURRENCY_MAX: i64 = 10_000;
 
 impl Walk<'_> {
-    /// The fan-out and what is said before its elements; the element that is to start next, if there is a free place.
+    /// Decides the `for` itself. Returns the next element to start, if the concurrency limit allows one.
     pub(super) fn for_each(&mut self, key: &Key, step: &Step, for_each: &ForEach) -> WalkResult<Option<Node>> {
         let unit = self.unit(key);
         match unit.and_then(|unit| unit.fan_out.as_ref().filter(|fan_out| unit.opened && !fan_out.more)) {
@@ -53,7 +53,7 @@ impl Walk<'_> {
         Ok(self.next_element(key, fan_out).map(|element| Node::Unit(key::element(key, element))))
     }
 
-    /// The error that the `for` closes with: the first that was not tolerated, with its index.
+    /// The error that closes the `for`: the first one that was not tolerated, with the element's index in its details.
     fn first_failure(&self, key: &str, fan_out: &FanOut) -> TaskError {
         let failed = (0..fan_out.started).filter_map(|index| {
             let unit = self.unit(&key::element(key, index))?;
@@ -81,8 +81,8 @@ impl Walk<'_> {
         (element < fan_out.total && in_flight < fan_out.concurrency()).then_some(element)
     }
 
-    /// Whether element `key` is among the first that may be in flight. Only a redrive opens more than that.
-    pub(super) fn has_a_place(&self, key: &str) -> bool {
+    /// True if element `key` is within the concurrency limit. Only a redrive opens more elements than the limit.
+    pub(super) fn is_within_concurrency(&self, key: &str) -> bool {
         let step = key::step_of(key);
         let Some(fan_out) = self.unit(step).and_then(|unit| unit.fan_out.as_ref()) else { return false };
         let concurrency = fan_out.concurrency();
@@ -96,14 +96,14 @@ impl Walk<'_> {
         self.unresolved_below(step, element, concurrency) < concurrency
     }
 
-    /// How many elements below `end` are not resolved, counted up to `enough`.
+    /// The number of unresolved elements before index `end`, counted up to `enough`.
     fn unresolved_below(&self, step: &str, end: u32, enough: u32) -> u32 {
         let open = |index: &u32| self.unit(&key::element(step, *index)).is_none_or(|unit| !unit.is_resolved());
         let count = (0..end).filter(open).take(enough as usize).count();
         u32::try_from(count).unwrap_or(u32::MAX)
     }
 
-    /// Items are recorded once; no event is over its bound, the rest goes on in further ones (L12).
+    /// The next `StepFanOut`. Each item is recorded once, and a long list is split over several events (L12).
     fn fan_out_event(&self, key: &Key, for_each: &ForEach, have: Option<usize>) -> Result<StepFanOut, TaskError> {
         let scope = self.scope(key);
         let value = for_each.each.evaluate_in(&scope).map_err(TaskError::expression)?;

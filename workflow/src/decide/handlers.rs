@@ -1,4 +1,4 @@
-//! Handlers: blocks beside the steps, one per signal, and blocks at the end (L9).
+//! Event handlers, which run alongside the steps once per signal, and end handlers (L9).
 
 use super::events::closing_badly;
 use super::{Outcome, Walk, WalkResult, next};
@@ -17,7 +17,7 @@ impl Walk<'_> {
         next(HandlerStarted { step, event: Some(signal.payload.clone()), failure: None })
     }
 
-    /// A bad end of the root closes running event handlers; a good end waits for them.
+    /// A root that fails, is cancelled or times out closes running event handlers. One that succeeds waits for them.
     pub(super) fn visit_event_handler(&mut self, handler: &str) -> WalkResult {
         if self.state.handlers.get(handler).is_none_or(|row| row.done) {
             return Ok(());
@@ -39,7 +39,7 @@ impl Walk<'_> {
         }
     }
 
-    /// `failure`, `cancel` or `timeout`, then `exit`. True when they are over.
+    /// Runs the `failure`, `cancel` or `timeout` handler, then `exit`. Returns true when they have finished.
     pub(super) fn end_handlers(&mut self, reason: CloseReason, outcome: &Outcome) -> WalkResult<bool> {
         let handlers = &self.definition.handlers;
         let by_reason = match reason {

@@ -1,4 +1,4 @@
-//! Turns the results of expressions into payloads, and holds them to their contracts.
+//! Turns the results of expressions into payloads, and validates them against their contracts.
 
 use std::slice;
 
@@ -18,9 +18,9 @@ const SOURCE_COST: u64 = 50;
 pub(crate) enum Corrections {
     #[default]
     Applied,
-    /// As 0.6.0 and 0.7.0 decided: only steps limit an expression, and rounded integers may compare as equal.
+    /// The behaviour of 0.6.0 and 0.7.0: only steps limit an expression, and rounded integers may compare as equal.
     Before080,
-    /// As before 0.6.0: in addition, integers beyond i64 are rounded, and only a workflow's input gets defaults.
+    /// The behaviour before 0.6.0: integers beyond i64 are also rounded, and only a workflow's input gets defaults.
     Omitted,
 }
 
@@ -74,7 +74,7 @@ impl Walk<'_> {
         Digits::find(slice::from_ref(&copy), &sources, Strings::Opaque).restore(&copy).unwrap_or(copy)
     }
 
-    /// Gives the integers beyond i64 that `expressions` copied into `results` their digits back.
+    /// Restores the exact digits of integers beyond i64 that `expressions` copied into `results`.
     pub(super) fn restore_digits<'e>(
         &self,
         results: &mut [Payload],
@@ -108,7 +108,7 @@ impl Walk<'_> {
         Ok(())
     }
 
-    /// The payload as its contract accepts it.
+    /// Validates the payload, and fills in the defaults of missing required properties.
     pub(super) fn accept(&self, contract: &Contract, payload: Payload) -> Result<Payload, Vec<ValueFault>> {
         let contract = self.limited(contract);
         match self.corrections {
@@ -117,7 +117,7 @@ impl Walk<'_> {
         }
     }
 
-    /// The contract with the limits of the release whose decisions are made.
+    /// The contract with the limits of the release that `corrections` selects.
     pub(super) fn limited(&self, contract: &Contract) -> Contract {
         contract.with_limits(if self.corrections == Corrections::Applied {
             Limits::CURRENT

@@ -28,7 +28,7 @@ const EVENT_HANDLERS: u64 = u64::MAX - 1;
 const END: u64 = u64::MAX;
 
 impl Node {
-    /// The node that speaks for `key`: unit, block instance, iteration, closing or timer's owner.
+    /// The node responsible for `key`, which names a unit, block instance, iteration, closing or timer owner.
     pub(crate) fn of(key: &str) -> Self {
         if key.is_empty() {
             return Self::Root;

@@ -1,4 +1,4 @@
-//! `repeat`: do-until; units `x#1`, `x#2`… (L6).
+//! `repeat`: a do-until loop whose iterations are the units `x#1`, `x#2`… (L6).
 
 use super::events::{closing_failed, opened, succeeded, timer};
 use super::{Walk, WalkResult, next};
@@ -8,11 +8,11 @@ use crate::key::Key;
 use crate::state::Status;
 use crate::value::Payload;
 
-/// Most iterations where nothing is written.
+/// The default of `repeat.max`.
 const ITERATIONS: u32 = 1_000;
 
 impl Walk<'_> {
-    /// The repeat around the iterations.
+    /// Decides the parent unit of the iterations.
     pub(super) fn repeat(&mut self, key: &Key, step: &Step, repeat: &Repeat) -> WalkResult {
         match self.unit(key).map(|unit| unit.status) {
             None | Some(Status::Redriven) => next(opened(key, 1)),
@@ -42,7 +42,7 @@ impl Walk<'_> {
         self.body(&key, step)
     }
 
-    /// After iteration `finished`: enough, too many, or a pause before the next one.
+    /// After iteration `finished`, ends the loop, fails it at its limit, or starts the delay before the next iteration.
     fn between(&self, around: &Key, finished: u32, repeat: &Repeat) -> WalkResult {
         let last = iteration_key(around, finished);
         let output = self.unit(&last).and_then(|unit| unit.output.clone()).unwrap_or_else(Payload::null);
@@ -52,7 +52,7 @@ impl Walk<'_> {
             Err(fault) => return next(closing_failed(around, fault)),
         }
         if finished >= repeat.max.unwrap_or(ITERATIONS) {
-            // These very words: histories are decided again, and those that 0.1.0 has left say them.
+            // Do not reword: histories since 0.1.0 record this message, and replay compares it.
             let error = TaskError::permanent("REPEAT_LIMIT", format!("{finished} iterations"));
             return next(closing_failed(around, error));
         }

@@ -1,4 +1,4 @@
-//! Trying again (L3).
+//! Retries (L3).
 
 use super::{Walk, WalkResult, next};
 use crate::definition::Retry;
@@ -6,13 +6,13 @@ use crate::event::{RetryScheduled, TaskError};
 use crate::key::{self, Key};
 use crate::value::{Payload, Value};
 
-/// Attempts of a task, and of anything whose `retry` leaves out their number.
+/// Default number of attempts: for a task, and for any step whose `retry` has no `max_attempts`.
 const ATTEMPTS: u32 = 3;
 const INITIAL_DELAY_MS: f64 = 1_000.0;
 const MAX_DELAY_MS: f64 = 60_000.0;
 const MULTIPLIER: f64 = 2.0;
 const JITTER: f64 = 0.1;
-/// A server that asks for more patience than this is asked again all the same.
+/// A longer `Retry-After` is capped at this.
 const RETRY_AFTER_MS_MAX: u64 = 3_600_000;
 
 impl Walk<'_> {
@@ -41,8 +41,8 @@ impl Walk<'_> {
         })
     }
 
-    /// The delay starts at `initial_delay`, is multiplied once per further attempt of the budget, cut at `max_delay`
-    /// each time, then varied; rounded down to ms.
+    /// The delay in whole ms: `initial_delay`, multiplied for each further attempt used and capped at `max_delay`, then
+    /// jittered.
     fn retry_delay(&self, key: &Key, retry: Option<&Retry>, used: u32, attempt: u32) -> Result<u64, TaskError> {
         let scope = self.scope(key.strip_prefix(key::COMPENSATE).unwrap_or(key));
         let ms = |spec: Option<&crate::definition::DurationSpec>, default: f64| match spec {
@@ -61,9 +61,8 @@ impl Walk<'_> {
     }
 }
 
-/// How long a server asked not to be asked again (L13: `Retry-After` honoured), 0 if it did not. The node that heard it
-/// put it into the details of the error, so the delay follows from the recorded event alone. No worker can give this
-/// code.
+/// The server's `Retry-After`, or 0 (L13). The node that made the request stored it in the error's details, so the
+/// delay depends only on the recorded event. Workers cannot report `HTTP_ERROR`.
 fn retry_after_ms(error: &TaskError) -> u64 {
     let details = error.details.as_ref().filter(|_| error.code == "HTTP_ERROR").map(Payload::value);
     let asked = details.as_ref().and_then(|details| details.get("retry_after_ms")).and_then(Value::as_i64);

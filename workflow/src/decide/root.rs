@@ -1,4 +1,4 @@
-//! The root: what ends a run, and its end.
+//! The root block and the end of a run.
 
 use super::events::{closing_badly, closing_failed};
 use super::position::Node;
@@ -11,11 +11,11 @@ use crate::key::ROOT;
 use crate::value::Payload;
 
 impl Walk<'_> {
-    /// Force, time-out and cancel, event handlers to start, then the root block.
+    /// Handles a forced cancel, a timeout and a cancel, then starts event handlers, then decides the root block.
     pub(super) fn visit_root(&mut self) -> WalkResult<Option<Node>> {
         let head = &self.state.head;
         if head.force {
-            // Ends now, whatever is closing (L10, L16).
+            // A forced cancel ends the run at once, even during a closing (L10, L16).
             return next(self.cancelled());
         }
         if self.state.closing(ROOT).is_none() {

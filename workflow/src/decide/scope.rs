@@ -1,4 +1,4 @@
-//! What expressions see (L2).
+//! The variables that expressions can read (L2).
 
 use std::rc::Rc;
 
@@ -18,12 +18,12 @@ mod unit;
 use reader::Reader;
 use unit::{UnitView, ViewContext};
 
-/// What the unit at a key sees. The expressions that are evaluated in one scope share its budget.
+/// The variables of one unit or block. The expressions that are evaluated in one scope share its budget.
 pub(crate) struct StepScope<'a> {
     facts: Facts<'a>,
     /// The unit, or the path of the block whose own expressions are evaluated.
     key: &'a str,
-    /// Where names of steps are looked up first.
+    /// The block in which step names are looked up first.
     block: &'a str,
     extra: Vec<(&'static str, Extra)>,
     /// The payloads behind `extra`, by their paths.
@@ -38,7 +38,7 @@ pub(super) enum Extra {
     Element(Key, u32),
 }
 
-/// What a block's own expressions see: `result` and `done_when`, and queries at the root.
+/// The scope of a block's own expressions: `result`, `done_when` and, at the root, queries.
 pub struct BlockScope<'a>(Facts<'a>);
 
 impl std::fmt::Debug for BlockScope<'_> {
@@ -48,7 +48,7 @@ impl std::fmt::Debug for BlockScope<'_> {
 }
 
 impl<'a> BlockScope<'a> {
-    /// What queries see of a run.
+    /// The scope of a run's queries.
     #[must_use]
     pub fn root(facts: Facts<'a>) -> Self {
         Self(facts)
@@ -66,7 +66,7 @@ impl Scope for BlockScope<'_> {
 }
 
 impl<'a> Walk<'a> {
-    /// What the unit at `key` sees.
+    /// The scope of the unit at `key`.
     pub(crate) fn scope<'k>(&self, key: &'k str) -> StepScope<'k>
     where
         'a: 'k,
@@ -74,12 +74,12 @@ impl<'a> Walk<'a> {
         StepScope::of_unit(self.facts, key, self.corrections)
     }
 
-    /// What the block at `path` sees: its own steps too.
+    /// The scope of the block at `path`, which includes its own steps.
     pub(crate) fn block_scope(&self, path: &'a str) -> StepScope<'a> {
         StepScope::new(self.facts, path, path, self.corrections)
     }
 
-    /// What `for.done_when` sees (L6).
+    /// The scope of `for.done_when` (L6).
     pub(super) fn elements_scope(&self, key: &'a str, fan_out: &FanOut, last: u32) -> StepScope<'a> {
         let mut scope = self
             .scope(key)
@@ -90,14 +90,14 @@ impl<'a> Walk<'a> {
         scope
     }
 
-    /// What `repeat.until` sees after an iteration (L2).
+    /// The scope of `repeat.until` after an iteration (L2).
     pub(super) fn iteration_scope(&self, iteration: &'a str, output: &Payload) -> StepScope<'a> {
         self.scope(iteration).with("output", output.value())
     }
 }
 
 impl<'a> StepScope<'a> {
-    /// What the unit at `key` sees.
+    /// The scope of the unit at `key`.
     pub(super) fn of_unit(facts: Facts<'a>, key: &'a str, corrections: Corrections) -> Self {
         Self::new(facts, key, key::parent(key), corrections)
     }
@@ -108,7 +108,7 @@ impl<'a> StepScope<'a> {
         StepScope { facts, key, block, extra: Vec::new(), extra_payloads: Vec::new(), context }
     }
 
-    /// … and a variable more.
+    /// Adds a variable.
     pub(super) fn with(mut self, name: &'static str, value: impl Into<Value>) -> Self {
         self.extra.push((name, Extra::Value(value.into())));
         self
@@ -120,12 +120,12 @@ impl<'a> StepScope<'a> {
         self
     }
 
-    /// … and `error`.
+    /// Adds the variable `error`.
     pub(super) fn with_error(self, error: &TaskError) -> Self {
         self.with("error", error_value(error)).with_payload("error.details", error.details.as_ref())
     }
 
-    /// Loop variables and what handlers see, from the innermost outwards.
+    /// Looks up a loop or handler variable, from the innermost level outwards.
     fn enclosing(&self, name: &str) -> Option<Value> {
         self.context.reader.variable(name, || key::chain(self.key).find_map(|at| self.of_level(at, name)))
     }
@@ -195,7 +195,7 @@ impl Scope for StepScope<'_> {
     }
 }
 
-/// `execution`.
+/// The variable `execution`.
 struct ExecutionView<'a> {
     facts: Facts<'a>,
 }
@@ -262,7 +262,7 @@ impl Facts<'_> {
         Some(key::join(path, name))
     }
 
-    /// Whether the block at `path` has a step of this name.
+    /// True if the block at `path` has a step of this name.
     fn has_step(&self, path: &str, name: &str) -> bool {
         let (Some(block), Some(index)) = (self.block_at(path), self.definition.by_id.get(name)) else { return false };
         block.steps.get(self.definition.step(*index).position as usize) == Some(index)
@@ -296,7 +296,7 @@ fn failure_value(failure: &crate::event::Failure) -> Value {
     Value::map(members)
 }
 
-/// What attributes see at the start: `input` and `execution` (L1).
+/// The scope in which attributes are evaluated when a run starts: `input` and `execution` (L1).
 #[derive(Debug)]
 pub struct StartScope<'a> {
     /// The input, defaults filled in.
@@ -305,11 +305,11 @@ pub struct StartScope<'a> {
     pub execution_id: &'a str,
     /// Number of the run.
     pub run: u32,
-    /// When it starts, ms.
+    /// The start time, ms.
     pub started_at_ms: u64,
-    /// The occurrence of a schedule that it stands for, ms.
+    /// The scheduled time, if a schedule started the execution, ms.
     pub scheduled_at_ms: Option<u64>,
-    /// Whose child it is.
+    /// The id of the parent execution.
     pub parent_id: Option<&'a str>,
     /// The definition.
     pub definition: &'a crate::definition::Definition,
@@ -327,7 +327,7 @@ impl Scope for StartScope<'_> {
                 ("started_at", Value::from(self.started_at_ms)),
                 ("scheduled_at", Value::from(self.scheduled_at_ms)),
                 ("parent_id", Value::from(self.parent_id)),
-                // Attributes are part of the first event: there is none before it.
+                // Attributes are part of the first event, so the history is still empty.
                 ("history_events", Value::from(0_u32)),
             ]))),
             _ => None,

@@ -1,4 +1,4 @@
-//! A step: `when` → `deadline` → `for` → `repeat` → `retry` → body, in this order whatever the body is (L1).
+//! Steps. Every kind of step applies `when` → `deadline` → `for` → `repeat` → `retry` → body, in this order (L1).
 
 use super::events::{closing_badly, closing_failed, closing_well, opened, succeeded, timer};
 use super::position::Node;
@@ -10,7 +10,7 @@ use crate::key::{self, DEADLINE, Key, ROOT};
 use crate::state::{Status, Unit};
 use crate::value::{Payload, Value};
 
-/// Carries a fault of the document or of an operator's word to where the unit fails.
+/// Unwraps a result, or fails the unit with its error.
 macro_rules! or_fail {
     ($walk:expr, $key:expr, $result:expr) => {
         match $result {
@@ -22,14 +22,14 @@ macro_rules! or_fail {
 pub(super) use or_fail;
 
 impl Walk<'_> {
-    /// A step, or an element of a `for`, if the walk gets there at all.
+    /// Visits a step or an element of a `for`, if a full walk would reach it.
     pub(super) fn visit_unit(&mut self, key: &Key) -> WalkResult<Option<Node>> {
         let Some(step) = self.step(key) else { return Ok(None) };
         if !self.is_reached(key) {
             return Ok(None);
         }
         if key::last_segment(key).element.is_some() {
-            if self.unit(key).is_none_or(|unit| !unit.is_resolved()) && self.has_a_place(key) {
+            if self.unit(key).is_none_or(|unit| !unit.is_resolved()) && self.is_within_concurrency(key) {
                 self.walk_unit(key, step)?;
             }
             return Ok(None);
@@ -39,7 +39,7 @@ impl Walk<'_> {
 
     fn walk_step(&mut self, key: &Key, step: &Step) -> WalkResult<Option<Node>> {
         let unit = self.unit(key);
-        if unit.is_some_and(Unit::is_resolved) || unit.is_none() && !self.dependencies_let_go(key, step) {
+        if unit.is_some_and(Unit::is_resolved) || unit.is_none() && !self.dependencies_satisfied(key, step) {
             return Ok(None);
         }
         let deadline = format!("{DEADLINE}{}", &**key);
@@ -64,7 +64,7 @@ impl Walk<'_> {
         }
     }
 
-    /// Whether the walk comes to `key`: everything around it is open and nothing of that closes.
+    /// True if a full walk would reach `key`: all its ancestors are open, and none is closing.
     fn is_reached(&self, key: &str) -> bool {
         if self.state.outermost_closing(key).is_some_and(|closing| closing.len() != key.len()) {
             return false;
@@ -83,14 +83,15 @@ impl Walk<'_> {
         })
     }
 
-    fn dependencies_let_go(&self, key: &str, step: &Step) -> bool {
+    fn dependencies_satisfied(&self, key: &str, step: &Step) -> bool {
         step.depends_on.iter().all(|dependency| {
             let dependency = key::join(key::parent(key), &self.definition.step(*dependency).id);
             self.unit(&dependency).is_some_and(Unit::lets_go)
         })
     }
 
-    /// An operator's word on a unit (L10), or what is left of one that closes. True: nothing else may be done to it.
+    /// Applies an operator's decision on the unit (L10), or advances its closing. Returns true if no other rule may act
+    /// on the unit.
     pub(super) fn gate(&mut self, key: &Key, step: &Step) -> WalkResult<bool> {
         let unit = self.unit(key);
         if let Some(unit) = unit.filter(|unit| unit.status == Status::Resolving) {
@@ -112,7 +113,7 @@ impl Walk<'_> {
             None => Ok(true),
             Some(Ok(output)) => {
                 let attempt = unit.map_or(1, |unit| unit.attempt);
-                // A `for` is read from its units.
+                // The output of a `for` is assembled from its elements.
                 let output = if self.is_for(key, step) { None } else { Some(output.unwrap_or_else(Payload::null)) };
                 next(succeeded(key, attempt, output))
             }
@@ -147,15 +148,15 @@ impl Walk<'_> {
             let error = TaskError::permanent("DEADLINE_EXCEEDED", format!("{key} took longer than its deadline"));
             return closing_badly(key, CloseReason::DeadlineFailed, Some(error));
         }
-        match self.so_far(key, step) {
+        match self.partial_output(key, step) {
             Ok(output) => closing_well(key, CloseReason::Deadline, output),
             Err(fault) => closing_failed(key, fault),
         }
     }
 
-    /// An element, iteration's repeat or plain step: `repeat` → `retry` → body.
+    /// Decides an element or a step without `for`: `repeat` → `retry` → body.
     pub(super) fn walk_unit(&mut self, key: &Key, step: &Step) -> WalkResult {
-        // A plain step has passed the gate already; passing it twice says the same.
+        // A step without `for` has already passed the gate. The check is idempotent.
         if self.gate(key, step)? {
             return Ok(());
         }
@@ -165,7 +166,7 @@ impl Walk<'_> {
         }
     }
 
-    /// The body itself, of a step, an element or an iteration.
+    /// Decides the body of a step, an element or an iteration.
     pub(super) fn body(&mut self, key: &Key, step: &Step) -> WalkResult {
         let unit = self.unit(key);
         if unit.is_some_and(|unit| unit.status == Status::Suspended) {
@@ -228,7 +229,7 @@ impl Walk<'_> {
         if self.state.timer_fired(key) { next(succeeded(key, 1, Some(Payload::null()))) } else { Ok(()) }
     }
 
-    /// A block as a step: opens, ends, is retried with fresh units.
+    /// Opens a block step, ends it, or retries it with fresh units.
     fn block_step(&mut self, key: &Key, step: &Step) -> WalkResult {
         let unit = match self.unit(key) {
             None => return next(opened(key, 1)),
@@ -247,7 +248,7 @@ impl Walk<'_> {
             Some(Err(error)) => {
                 let error = error.unwrap_or_else(|| TaskError::permanent("INTERNAL", "closed without a reason"));
                 if step.retry.is_some() {
-                    // A block is retried whatever its inner error says of itself (L3).
+                    // A block is retried even if the error inside it is not retryable (L3).
                     self.retry(key, &TaskError { retryable: true, ..error.clone() }, step.retry.as_ref(), false)?;
                 }
                 self.unit_fails(key, &error)
@@ -268,8 +269,8 @@ impl Walk<'_> {
         next(closing_well(ROOT, CloseReason::Continued, Some(input)))
     }
 
-    /// What a step yields that is closed by its deadline and goes on (L6).
-    fn so_far(&self, key: &Key, step: &Step) -> Result<Option<Payload>, TaskError> {
+    /// The partial output of a step that continues after its deadline (L6).
+    fn partial_output(&self, key: &Key, step: &Step) -> Result<Option<Payload>, TaskError> {
         if step.for_each.is_some() {
             return Ok(None);
         }

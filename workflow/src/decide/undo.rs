@@ -1,4 +1,4 @@
-//! Undoing what is on a closing's list: one by one, elements of one `for` side by side (L6.3).
+//! Runs the compensations of a closing: sequentially, except that elements of one `for` run concurrently (L6.3).
 
 use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
 
@@ -17,20 +17,20 @@ use crate::value::{Payload, Value};
 pub(crate) struct UndoProgress {
     left: BTreeMap<usize, Item>,
     place: HashMap<Key, usize>,
-    /// Places whose undo changed since they were looked at.
+    /// Positions whose compensation has changed since it was last examined.
     changed: BTreeSet<usize>,
-    /// The first of those that are left, as far as they lie in one lane and its concurrency goes.
+    /// The leading remaining positions that belong to one `for`, up to its concurrency.
     window: BTreeSet<usize>,
-    /// The window by element: of each the first may run.
+    /// The window, grouped by element. Only the first position of each element may run.
     elements: HashMap<Key, BTreeSet<usize>>,
-    /// Those that may run and are to be looked at.
+    /// Positions that may run and need to be examined.
     due: BTreeSet<usize>,
 }
 
 #[derive(Debug)]
 struct Item {
     key: Key,
-    /// The outermost `for` below what closes, and the element of it: what may run side by side.
+    /// The outermost `for` inside the closing, and its element. Different elements are compensated concurrently.
     lane: Option<(Key, Key)>,
 }
 
@@ -39,7 +39,7 @@ impl Item {
         self.lane.as_ref().map(|(each, _)| each)
     }
 
-    /// What must be undone in order: an element, or the thing alone.
+    /// The group that is compensated sequentially: the item's element, or the item itself.
     fn element(&self) -> &Key {
         self.lane.as_ref().map_or(&self.key, |(_, element)| element)
     }
@@ -58,7 +58,7 @@ impl UndoProgress {
         Self { left, place, changed, window, elements, due }
     }
 
-    /// The undo of `key` changed: look again, and at those that its end lets begin.
+    /// Marks the compensation of `key` to be examined again. If it has finished, its successors can start.
     pub(super) fn touch(&mut self, key: &str) {
         if let Some(place) = self.place.get(key) {
             self.changed.insert(*place);
@@ -70,7 +70,7 @@ impl UndoProgress {
         element.is_some_and(|places| places.first() == Some(&place))
     }
 
-    /// The undo at `place` is over: the next one of its element may run.
+    /// Removes the finished compensation at `place`, so that the next one of its element may run.
     fn remove(&mut self, place: usize) {
         self.due.remove(&place);
         self.window.remove(&place);
@@ -84,9 +84,9 @@ impl UndoProgress {
         }
     }
 
-    /// Moves the window on: an undo starts when all before it are done or belong to other elements of the same `for`,
-    /// up to its concurrency.
-    fn move_on(&mut self, facts: &Facts<'_>) {
+    /// Advances the window. A compensation starts when all earlier ones have finished or belong to other elements of
+    /// the same `for`, up to its concurrency.
+    fn advance_window(&mut self, facts: &Facts<'_>) {
         loop {
             let first = self.window.first().and_then(|place| self.left.get(place)).map(Item::each);
             let most = first.map_or(1, |each| each.map_or(1, |each| facts.concurrency_of(each) as usize));
@@ -109,7 +109,7 @@ impl UndoProgress {
 }
 
 impl Walk<'_> {
-    /// Writes the list of what is undone, in pieces if it is long.
+    /// Records the list of units to compensate, split over several events if it is long.
     pub(super) fn begin_undo(&self, top: &str, closing: &Closing, settling: &mut CloseProgress) -> WalkResult {
         let list = self.state.undo_lists.get(top);
         if list.is_some_and(|list| !list.more) {
@@ -133,7 +133,7 @@ impl Walk<'_> {
         next(CompensationStarted { step: Key::from(top), reason: closing.reason, steps, more })
     }
 
-    /// True when nothing of the undo of `top` is left to do.
+    /// Advances the compensations of `top`. Returns true when none is left.
     pub(super) fn undo(&mut self, top: &str) -> WalkResult<bool> {
         let state = self.facts.state;
         let Some(list) = state.undo_lists.get(top).filter(|list| !list.done) else { return Ok(true) };
@@ -152,7 +152,7 @@ impl Walk<'_> {
                 undoing.due.insert(place);
             }
         }
-        undoing.move_on(&self.facts);
+        undoing.advance_window(&self.facts);
         while let Some(place) = undoing.due.first().copied() {
             if let Some(item) = undoing.left.get(&place) {
                 self.undo_unit(&item.key)?;
@@ -193,7 +193,7 @@ impl Walk<'_> {
     }
 }
 
-/// A failed undo is recorded, or waits for an operator (L9).
+/// A failed compensation is recorded, or is suspended for an operator (L9).
 fn undo_fails(key: &Key, undone: &Key, error: TaskError, compensate: &Compensate) -> WalkResult {
     if compensate.suspend_on_failure {
         return next(StepSuspended { step: key.clone(), error });
@@ -231,10 +231,10 @@ impl Walk<'_> {
     }
 }
 
-/// The outermost `for` at or below `top` around `key`, and the element of it (L16).
+/// The outermost `for` at or below `top` that contains `key`, and the element that contains it (L16).
 fn lane(key: &str, top: &str) -> Option<(Key, Key)> {
     let element = |at: &&str| key::last_segment(at).element.is_some() && key::is_under(at, top);
-    // Outermost: the last on the way out. An element's own iterations and attempts belong to it.
+    // The chain runs outwards, so the last match is the outermost. An element includes its iterations and attempts.
     let at = key::chain(key).filter(element).last()?;
     Some((Key::from(key::step_of(at)), Key::from(key::element_of(at))))
 }

@@ -1,4 +1,4 @@
-//! What a closing undoes: whatever does not belong to its good end (L6.3).
+//! Selects the units that a closing compensates: all that are not part of a successful outcome (L6.3).
 
 use std::collections::BTreeSet;
 
@@ -7,7 +7,7 @@ use crate::key::{self, Key, ROOT};
 use crate::state::{Closing, Status, Unit};
 
 impl Facts<'_> {
-    /// Everything that the closing of `top` undoes, in order.
+    /// The units that the closing of `top` compensates, in order.
     pub(super) fn undo_list(&self, top: &str, closing: &Closing) -> Vec<Key> {
         let elsewhere = |key: &str| self.state.undos.get(key).is_some_and(|undo| &*undo.closing != top);
         let units = self.state.units.under(top).filter(|(key, unit)| {
@@ -22,7 +22,7 @@ impl Facts<'_> {
         self.undo_order(units, blocks)
     }
 
-    /// Inside a succeeded block or child with a compensation of its own: undone by that alone.
+    /// True if `key` is inside a succeeded block that has its own compensation, which replaces those inside it.
     fn is_covered(&self, key: &str, top: &str) -> bool {
         outwards(key::parent(key), top).any(|path| {
             let succeeded = self.unit(key::unit_of(path)).is_some_and(|unit| unit.status == Status::Succeeded);
@@ -30,7 +30,8 @@ impl Facts<'_> {
         })
     }
 
-    /// Bad end: everything. Good end: what was still open, what lies in something cancelled, and `always`.
+    /// An unsuccessful closing compensates everything. A successful one compensates units that were still open, units
+    /// inside a cancelled step, and direct steps with `always`.
     fn belongs_to_undo(&self, key: &str, unit: &Unit, top: &str, closing: &Closing) -> bool {
         if closing.reason.is_bad() || unit.done.is_none_or(|done| done > closing.seq) {
             return true;
@@ -47,8 +48,8 @@ impl Facts<'_> {
             .any(|at| self.unit(key::unit_of(at)).is_some_and(|unit| unit.status == Status::Cancelled))
     }
 
-    /// Block instances with a compensation that end badly here after something inside without one happened: they count
-    /// as unknown.
+    /// Block instances that have a compensation and end unsuccessfully here, after a unit inside them without a
+    /// compensation may have taken effect. Their outcome counts as unknown.
     fn own_blocks(&self, top: &str, closing: &Closing) -> BTreeSet<Key> {
         let mut blocks = BTreeSet::new();
         let bad = closing.reason.is_bad();
@@ -66,7 +67,7 @@ impl Facts<'_> {
         blocks
     }
 
-    /// Something that happened inside `block` and that nothing but the block's own compensation undoes.
+    /// True if `key` may have taken effect inside `block`, and only the block's own compensation can undo it.
     fn is_bare(&self, key: &str, unit: &Unit, block: &str) -> bool {
         key != block
             && self.role(key) == Role::Acts

@@ -1,5 +1,5 @@
-//! The order of an undo: unknown ones first, the one first scheduled last, then reverse order of success; a block's
-//! own after its inside's (L6.3).
+//! The order of compensations (L6.3). Units with an unknown outcome come first, in reverse order of scheduling. The
+//! others follow in reverse order of success. A block's own compensation comes after those inside it.
 
 use std::cmp::Reverse;
 
@@ -35,13 +35,13 @@ impl Facts<'_> {
         let mut inner_first = blocks;
         inner_first.sort_by_key(|key| Reverse(key::segments(key).count()));
         for block in inner_first {
-            move_behind_its_inside(&mut order, &block);
+            move_after_descendants(&mut order, &block);
         }
         order
     }
 }
 
-fn move_behind_its_inside(order: &mut Vec<Key>, block: &Key) {
+fn move_after_descendants(order: &mut Vec<Key>, block: &Key) {
     let Some(at) = order.iter().position(|key| key == block) else { return };
     let inside = |key: &Key| key != block && key::is_under(key, block);
     if let Some(last) = order.iter().rposition(inside).filter(|last| *last > at) {

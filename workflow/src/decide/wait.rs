@@ -1,4 +1,5 @@
-//! `await`: the oldest signal first; of several waits the one opened first, then document order (L7).
+//! `await`. The oldest signal is consumed first. Among several waits, the one opened first wins, then the first in the
+//! document (L7).
 
 use super::events::{opened, succeeded, timer};
 use super::step::or_fail;
@@ -10,7 +11,7 @@ use crate::state::{ConsumedSignal, Unit};
 use crate::value::{Payload, Value};
 
 impl Walk<'_> {
-    /// A wait for signals.
+    /// Decides an `await` step.
     pub(super) fn wait(&mut self, key: &Key, wait: &Await) -> WalkResult {
         let Some(unit) = self.unit(key) else { return next(opened(key, 1)) };
         if let Some(last) = unit.taken.last() {
@@ -44,12 +45,12 @@ impl Walk<'_> {
             let output = if wait.until.is_some() { self.taken(unit, wait) } else { Payload::null() };
             return next(succeeded(key, 1, Some(output)));
         }
-        // These very words: histories are decided again, and those that 0.1.0 has left say them.
+        // Do not reword: histories since 0.1.0 record this message, and replay compares it.
         let error = TaskError::permanent("AWAIT_TIMEOUT", format!("no {}", wait.signals.join(" or ")));
         self.unit_fails(key, &error)
     }
 
-    /// All signals that a wait took, as its output lists them.
+    /// The list of all signals that a wait has consumed, as its output.
     pub(super) fn taken(&self, unit: &Unit, wait: &Await) -> Payload {
         let items: Vec<_> = unit.taken.iter().map(|taken| self.listed(taken, wait)).collect();
         Payload::stored(&format!("[{}]", items.join(",")))

@@ -1,14 +1,14 @@
-//! Who takes which signal: the oldest signal first; of several waits the one that was opened first (L7).
+//! Matches signals to waits. The oldest signal goes first, to the earliest opened wait that accepts it (L7).
 //!
-//! Asked anew at every event, this would cost as much as there are open waits times signals. Instead each wait is asked
-//! about each signal once: what a `where` reads does not change while its wait is open (conditions that read what
-//! changes elsewhere make everything unknown after each event). What holds between two events:
+//! Matching from scratch at every event would cost open waits times signals. Instead, each wait is tested against each
+//! signal once, because the inputs of a `where` do not change while its wait is open. (If a condition does read values
+//! that change elsewhere, the index is reset after each event.) Invariants between two events:
 //!
-//! - a wait that is *pending* wants the signal noted with it and no older wait does; it is in the queue to take it;
-//! - what is older than the signal of a pending wait was refused by it, what is younger it has not been asked about;
-//! - a wait that is not pending has refused every signal that nobody took.
+//! - A *pending* wait accepts the signal stored with it, and no older wait does. It is in the work queue to consume it.
+//! - A pending wait has rejected all older signals, and has not been tested against newer ones.
+//! - A wait that is not pending has rejected every unconsumed signal.
 //!
-//! All of this is volatile and is worked out again from the state where it is missing.
+//! The index is not stored. It is rebuilt from the state when missing.
 
 use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
 
@@ -23,25 +23,25 @@ use crate::state::{Signal, Status};
 /// An index of open waits and unconsumed signals.
 #[derive(Debug, Default)]
 pub(crate) struct SignalMatcher {
-    /// The state did not come from a fixpoint: any wait may want any signal.
+    /// The state may not be at a fixpoint, so any wait may accept any signal.
     unknown: bool,
     waits: Option<Waits>,
-    /// Signals that nobody took, by name.
+    /// Unconsumed signals, by name.
     untaken: Option<BTreeMap<String, BTreeSet<Seq>>>,
-    /// How often a wait was asked about a signal.
+    /// The number of times that a wait was tested against a signal.
     asked: u64,
     corrections: Corrections,
 }
 
 #[derive(Debug, Default)]
 struct Waits {
-    /// By signal, the oldest first.
+    /// Open waits by signal name, oldest first.
     by_signal: BTreeMap<String, BTreeMap<Seq, Key>>,
-    /// When each was opened.
+    /// The sequence number at which each wait was opened.
     since: HashMap<Key, Seq>,
-    /// Those that want a signal, by when they were opened.
+    /// Waits that accept a signal, in opening order.
     pending: BTreeMap<Seq, Pending>,
-    /// Those that were asked about everything since this was built.
+    /// Waits that have scanned the unconsumed signals since this index was built.
     looked: HashSet<Key>,
 }
 
@@ -49,7 +49,7 @@ struct Waits {
 struct Pending {
     wait: Key,
     signal: Seq,
-    /// It took the signal; whether it goes on waiting will show.
+    /// The wait has consumed the signal. Its next visit decides if it keeps waiting.
     taken: bool,
 }
 
@@ -74,7 +74,7 @@ impl SignalMatcher {
         Self { corrections, ..Self::default() }
     }
 
-    /// Nothing is known any more.
+    /// Resets the index.
     pub(super) fn forget(&mut self) {
         *self = Self { unknown: true, asked: self.asked, ..Self::new(self.corrections) };
     }
@@ -83,7 +83,7 @@ impl SignalMatcher {
         self.asked
     }
 
-    /// The oldest signal of one of these names that nobody took.
+    /// The oldest unconsumed signal with one of these names.
     pub(super) fn oldest_of<'n>(&mut self, facts: &Facts<'_>, names: impl Iterator<Item = &'n String>) -> Option<Seq> {
         if facts.state.head.unconsumed_signals == 0 || facts.definition.handlers.event.is_empty() {
             return None;
@@ -92,7 +92,7 @@ impl SignalMatcher {
         names.filter_map(|name| untaken.get(name)?.first().copied()).min()
     }
 
-    /// The signal that the wait at `key` takes now.
+    /// The signal that the wait at `key` consumes next.
     pub(super) fn signal_for(&mut self, facts: &Facts<'_>, key: &Key) -> Option<Seq> {
         if self.unknown && self.waits.is_none() {
             self.unknown = false;
@@ -112,7 +112,7 @@ impl SignalMatcher {
         self.waits(facts).pending.get(&since).map(|pending| pending.signal)
     }
 
-    /// Takes note of an event; gives the waits that have something to say now.
+    /// Updates the index for an event. Returns the waits that can now consume a signal.
     pub(super) fn note(&mut self, facts: &Facts<'_>, recorded: &Recorded) -> Vec<Key> {
         if facts.definition.waits_watch_elsewhere {
             self.forget();
@@ -182,7 +182,7 @@ impl SignalMatcher {
         }
     }
 
-    /// Something closes: what pending waits inside wanted is for others.
+    /// After a `StepClosing`, releases the pending waits inside it, so that other waits can have their signals.
     fn stop(&mut self, facts: &Facts<'_>, due: &mut Vec<Key>) {
         let pending = self.waits.iter().flat_map(|waits| waits.pending.values());
         let stopped: Vec<Key> =
@@ -190,7 +190,7 @@ impl SignalMatcher {
         stopped.iter().for_each(|wait| self.release(facts, wait, due));
     }
 
-    /// The wait at `key` is one no more: what it was not asked about is for those opened later.
+    /// Removes the wait at `key`, and offers the signals that it had not rejected to the waits opened later.
     fn release(&mut self, facts: &Facts<'_>, key: &Key, due: &mut Vec<Key>) {
         let Some(wait) = facts.wait_at(key) else { return };
         let waits = self.waits(facts);
@@ -216,7 +216,7 @@ impl SignalMatcher {
         }
     }
 
-    /// Asks the waits that were opened at `since` or later about one signal; the one that wants it and is due.
+    /// Offers a signal to the waits opened at `since` or later. Returns the wait that can consume it now.
     fn offer(&mut self, facts: &Facts<'_>, seq: Seq, since: Seq) -> Option<Key> {
         let signal = facts.state.signals.get(&seq)?;
         let mut cursor = since;
@@ -233,7 +233,7 @@ impl SignalMatcher {
             let pending = self.waits(facts).pending.entry(since);
             let pending = pending.or_insert_with(|| Pending { wait: key.clone(), signal: seq, taken: false });
             if pending.taken || pending.signal < seq {
-                // It will come to it.
+                // The wait reaches this signal after its earlier one.
                 return None;
             }
             pending.signal = seq;
@@ -241,7 +241,7 @@ impl SignalMatcher {
         }
     }
 
-    /// Asks one wait about everything that nobody took, from `seq` on, and notes what it wants.
+    /// Tests one wait against the unconsumed signals from `seq` on, and stores the first that it accepts.
     fn look(&mut self, facts: &Facts<'_>, key: &Key, seq: Seq) {
         let waits = self.waits(facts);
         waits.looked.insert(key.clone());
@@ -283,7 +283,7 @@ impl SignalMatcher {
         facts.wait_at(key).is_some_and(|wait| facts.wants(key, wait, signal, self.corrections))
     }
 
-    /// Does a wait that was opened before, and has not been asked about this signal yet, want it?
+    /// True if an older wait that has not been tested against this signal yet accepts it.
     fn older_wants(&mut self, facts: &Facts<'_>, since: Seq, seq: Seq, signal: &Signal) -> bool {
         let older = self.waits(facts).pending.range(..since).filter(|(_, older)| older.signal < seq);
         let older: Vec<Key> = older.map(|(_, older)| older.wait.clone()).collect();
@@ -313,7 +313,7 @@ impl SignalMatcher {
 }
 
 impl Waits {
-    /// All that are open.
+    /// Indexes all open waits.
     fn open(facts: &Facts<'_>) -> Self {
         let mut waits = Self::default();
         for key in facts.open_units_of(|step| matches!(step.kind, Kind::Await(_))) {

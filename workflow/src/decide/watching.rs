@@ -1,4 +1,4 @@
-//! Conditions that read what changes elsewhere (L2: `done_when` implies no dependency), and whom an event concerns.
+//! Finds the units to revisit because their conditions read other steps (L2: `done_when` implies no dependency).
 
 use std::collections::BTreeSet;
 use std::ops::Bound;
@@ -17,7 +17,7 @@ pub(crate) struct WatchIndex {
 }
 
 impl WatchIndex {
-    /// Takes note of an event; gives the open units whose conditions may have changed by it.
+    /// Updates the index for an event. Returns the open units whose conditions it may have changed.
     pub(super) fn note(&mut self, facts: &Facts<'_>, event: &Event) -> Vec<Key> {
         let watchers = &facts.definition.watchers;
         if watchers.is_empty() {
@@ -49,13 +49,13 @@ impl WatchIndex {
         due
     }
 
-    /// Nothing is known any more.
+    /// Resets the index.
     pub(super) fn forget(&mut self) {
         self.open = None;
     }
 }
 
-/// The key of the unit that an event about `name` is about.
+/// The unit key in `name`, without any compensation, deadline or grace prefix.
 fn bare(name: &str) -> &str {
     let mut bare = name;
     while let Some(rest) = [COMPENSATE, DEADLINE, GRACE].iter().find_map(|prefix| bare.strip_prefix(prefix)) {
@@ -86,8 +86,9 @@ struct StepFilter<'a> {
 }
 
 impl<'a> Facts<'a> {
-    /// The keys of all open units of these steps, wherever they lie. What is open lies in what is open, so only that is
-    /// read: of a `repeat` the current iteration, not all that came before; of a `for` everything below it.
+    /// The keys of all open units of the selected steps, at any depth. An open unit has only open ancestors, so the
+    /// search descends only into open units. It reads only the current iteration of a `repeat`, but all unresolved
+    /// units of a `for`.
     pub(super) fn open_units_of(&self, is_one: impl Fn(&Step) -> bool) -> Vec<Key> {
         let mut wanted = StepFilter { ids: BTreeSet::new(), holders: BTreeSet::new() };
         let mut tops = BTreeSet::new();
@@ -112,7 +113,8 @@ impl<'a> Facts<'a> {
         found
     }
 
-    /// The paths of running handlers. Those that are done lie there in any number and are not read while none runs.
+    /// The paths of running handlers. There can be many finished handlers, so the table is not read unless one may be
+    /// running.
     fn running_handlers(&self) -> impl Iterator<Item = &'a str> + use<'a> {
         let state = self.state;
         let may_run = state.head.handlers_running > 0 || state.closing(ROOT).is_some();

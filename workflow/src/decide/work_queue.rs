@@ -26,7 +26,7 @@ pub struct WorkQueue {
 pub struct DecisionCost {
     /// Nodes that were visited.
     pub visited: u64,
-    /// How often a wait was asked about a signal.
+    /// Tests of a wait against a signal.
     pub asked: u64,
 }
 
@@ -72,7 +72,7 @@ impl WorkQueue {
         None
     }
 
-    /// Whether there is nothing left to visit.
+    /// True if there is nothing left to visit.
     #[must_use]
     pub fn is_empty(&self) -> bool {
         self.nodes.is_empty()
@@ -164,7 +164,7 @@ impl WorkQueue {
         }
     }
 
-    /// A block that has opened, and its steps.
+    /// Queues an opened block and its steps.
     fn add_block(&mut self, facts: &Facts<'_>, path: &str) {
         self.add(facts, Node::of(path));
         let is_instance = path.is_empty() || key::is_handler_path(path) || facts.role(path) == Role::Steps;
@@ -184,7 +184,7 @@ impl WorkQueue {
         }
     }
 
-    /// The closing that undoes `undone`, and everything around it.
+    /// Queues the closing that compensates `undone`, and its ancestors.
     fn add_undo(&mut self, facts: &Facts<'_>, undone: &str) {
         if let Some(undo) = facts.state.undos.get(undone) {
             self.add_around(facts, &undo.closing);

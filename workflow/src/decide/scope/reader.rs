@@ -14,11 +14,11 @@ pub(super) enum Part {
     Error,
 }
 
-/// Each value is read and paid for once, however often a loop asks for it.
+/// A cache: each value is parsed and charged to the budget once, however often a loop reads it.
 pub(super) struct Reader {
     pub budget: Budget,
     values: RefCell<HashMap<(Key, Part), Value>>,
-    /// Loop variables and what handlers see. They are too few to need paying for.
+    /// Loop and handler variables. They are few, so they are not charged to the budget.
     variables: RefCell<Vec<(String, Value)>>,
 }
 
@@ -43,7 +43,7 @@ impl Reader {
         Ok(value)
     }
 
-    /// A variable. `read` is called until it has found one.
+    /// A cached variable. `read` is called only while the variable is not in the cache.
     pub(super) fn variable(&self, name: &str, read: impl FnOnce() -> Option<Value>) -> Option<Value> {
         if let Some((_, value)) = self.variables.borrow().iter().find(|(known, _)| known == name) {
             return Some(value.clone());
@@ -53,7 +53,7 @@ impl Reader {
         Some(value)
     }
 
-    /// Pays for the value of a payload, whether or not the payload has it cached.
+    /// Charges the memory of a payload's value to the budget, even if the payload has the value cached.
     pub(super) fn pay_for(&self, payload: &Payload) -> Result<(), EvalError> {
         self.budget.memory(payload.estimated_bytes())
     }

@@ -16,7 +16,7 @@ const ELEMENT: [&str; 4] = ["index", "status", "output", "error"];
 /// Memory for the view or the output of one element, without its key and its payload.
 const ELEMENT_BYTES: usize = 128;
 
-/// An output stays cached with its payload if the whole history would fit into this at the same density.
+/// An output stays cached if the whole history, at the same ratio of memory to text, would fit in this many bytes.
 const CACHED_HISTORY_BYTES_MAX: u64 = 512 << 20;
 
 pub(super) struct UnitView<'a> {
@@ -49,7 +49,8 @@ impl<'a> UnitView<'a> {
         Ok(Operand::list(units.map(Operand::view).collect()))
     }
 
-    /// A `for` is read from its units, a running repeat shows its last finished iteration (L6, L2).
+    /// The output of a `for` is assembled from its elements. A running `repeat` shows its last finished iteration (L6,
+    /// L2).
     fn output(&self, unit: &Unit) -> Result<Value, EvalError> {
         if let (Some(fan_out), None, Role::For) = (&unit.fan_out, &unit.output, self.context.facts.role(&self.key)) {
             return if unit.status == Status::Succeeded { self.elements_output(fan_out) } else { Ok(Value::Null) };
@@ -64,7 +65,8 @@ impl<'a> UnitView<'a> {
         Ok(if self.is_worth_caching(output) { output.shared_value() } else { output.value() })
     }
 
-    /// A step is read by many, an element by few. In a long history, only what a whole fan-out reads stays in memory.
+    /// A step's output has many readers and an element's has few, so elements are never cached. In a long history, only
+    /// outputs that a whole fan-out reads are cached.
     fn is_worth_caching(&self, output: &Payload) -> bool {
         let ViewContext { facts, reading, .. } = *self.context;
         let density = (output.estimated_bytes() / output.len().max(1)) as u64;
@@ -74,7 +76,7 @@ impl<'a> UnitView<'a> {
                 || in_fan_out(reading) && !in_fan_out(&self.key))
     }
 
-    /// In item order, null where not succeeded before the closing.
+    /// The outputs in item order, with null for each element that did not succeed before the closing.
     fn elements_output(&self, fan_out: &FanOut) -> Result<Value, EvalError> {
         let ViewContext { facts, reader, .. } = &*self.context;
         reader.budget.memory(fan_out.total as usize * ELEMENT_BYTES)?;
