@@ -1,4 +1,4 @@
-//! The comment that silences warnings about something that the author means.
+//! The `# orbit: allow` comment, which suppresses the warnings of a line.
 
 use std::collections::BTreeSet;
 

@@ -1,6 +1,6 @@
-//! Everything that is checked of a document, one rule a file; all faults are found at once.
+//! Static checks of a document, one rule per file. A single pass reports all faults.
 //!
-//! Rules are tolerant: what one has reported, the others pass over in silence.
+//! Rules tolerate invalid input: each silently skips the faults that another rule reports.
 
 pub(super) mod advice;
 pub(super) mod compensations;
@@ -30,12 +30,12 @@ use super::outline::Outline;
 use crate::contract::CompileBudget;
 use crate::expression::PatternBudget;
 
-/// What the rules have found.
+/// The faults and warnings found so far.
 #[derive(Default)]
 pub(super) struct Report {
     pub(super) faults: FaultCollector,
     pub(super) warnings: Vec<Warning>,
-    /// Whether the document names the version of its normal form, as a stored one does: it counts in ms.
+    /// The document has an `ir_version`, as a stored one does. Its durations are then expected in ms.
     pub(super) is_normal_form: bool,
     /// The document's `check_formats`, if it is written.
     pub(super) checks_formats: Option<bool>,
@@ -56,7 +56,7 @@ impl Report {
         self.faults.push(Fault::new(place, path, message));
     }
 
-    /// A fault with the name that was probably meant; looking for one is spared once there is enough to mend.
+    /// Reports an unknown name with a suggestion. The search for one is skipped once the fault limit is reached.
     pub(super) fn misnamed<'a>(
         &mut self,
         place: SourcePosition,
@@ -75,7 +75,7 @@ impl Report {
         }
     }
 
-    /// Whether further warnings are not kept: nothing need be looked for. A document with faults shows none.
+    /// True if further warnings would be dropped, so rules can stop looking. A document with faults shows no warnings.
     pub(super) fn has_warned_enough(&self) -> bool {
         self.warnings.len() >= FAULTS_MAX || !self.faults.is_empty()
     }
@@ -88,7 +88,7 @@ pub(super) struct CheckedDocument<'a> {
     pub(super) ir_version: ir_version::IrVersion,
 }
 
-/// Checks one document. The result is of use only when nothing was reported.
+/// Checks one document. The result is valid only if no fault was reported.
 pub(super) fn check<'a>(document: &'a Marked, report: &mut Report) -> Option<CheckedDocument<'a>> {
     report.is_normal_form = document.get("ir_version").is_some();
     report.checks_formats = document.get("check_formats").map(|flag| flag.tree == Tree::Boolean(true));

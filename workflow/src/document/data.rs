@@ -1,4 +1,4 @@
-//! A source as plain data with places, for files beside a document that are none themselves.
+//! Reads YAML or JSON as plain data with source positions, for files other than workflow documents.
 
 use serde_json::Value as Json;
 
@@ -73,26 +73,26 @@ fn with_payloads<'a>(node: &'a Marked, path: &mut Vec<&'a str>, is_payload: fn(&
 pub(crate) struct Data(Marked);
 
 impl Data {
-    /// Reads every value of a source, by the rules of documents: scalars, sizes, depth.
+    /// Reads every value of a source, with the same rules for scalars, size and depth as a document.
     ///
     /// # Errors
-    /// Where the source is not what its notation asks for.
+    /// The source is not valid in its format.
     pub(crate) fn read(source: &str, format: Format) -> Result<Vec<Data>, Faults> {
         Ok(read(source, format, Numbers::Any)?.into_iter().map(Data).collect())
     }
 
-    /// The value without places. Each payload becomes a string that holds its JSON text, so that its numbers keep their
-    /// notation. `is_payload` gets the keys that lead to a value, without list indexes.
+    /// The value without positions. Each payload becomes a string that holds its JSON text, so that its numbers keep
+    /// their notation. `is_payload` gets the keys that lead to a value, without list indexes.
     pub(crate) fn to_json(&self, is_payload: fn(&[&str]) -> bool) -> Json {
         with_payloads(&self.0, &mut Vec::new(), is_payload)
     }
 
-    /// A fault at the place of what a JSON pointer names, or of the nearest thing around it.
+    /// A fault at the value that a JSON pointer names, or at its nearest existing ancestor.
     pub(crate) fn fault(&self, pointer: &str, message: impl Into<String>) -> Fault {
         Fault::new(self.0.place_of(pointer), pointer, message)
     }
 
-    /// A fault at the name of a member, when `pointer` names one.
+    /// A fault at the key of the member that `pointer` names, if there is one.
     pub(crate) fn fault_at_name(&self, pointer: &str, message: impl Into<String>) -> Fault {
         Fault::new(self.0.key_place_of(pointer), pointer, message)
     }

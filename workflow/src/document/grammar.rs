@@ -1,7 +1,7 @@
-//! The grammar of the document (L1): which fields there are and what each holds.
+//! The grammar of a document (L1): its fields and their shapes.
 //!
-//! One table serves three readers: [`super::check::shape`] refuses what does not fit, [`super::normal_form`] writes
-//! every value the one way in which it is stored, and the messages name what is allowed.
+//! This table has three users: [`super::check::shape`] validates against it, [`super::normal_form`] writes each value
+//! in its canonical form, and error messages list what it allows.
 
 /// A field of an object.
 pub(super) struct Field {
@@ -10,12 +10,12 @@ pub(super) struct Field {
     pub(super) required: bool,
 }
 
-/// What a value must look like.
+/// The expected form of a value.
 #[derive(Clone, Copy)]
 pub(super) enum Shape {
-    /// Any text of at most so many characters.
+    /// A string of at most this many characters.
     Text(usize),
-    /// A text of a fixed form.
+    /// A name that matches a pattern.
     Name(Form),
     /// Semantic version without build metadata.
     Version,
@@ -24,21 +24,21 @@ pub(super) enum Shape {
     Integer(i64, i64),
     /// A number in this range.
     Real(f64, f64),
-    /// `1h30m` or a number of ms; `${…}` where the flag of [`Evaluated`] allows it.
+    /// `1h30m` or a number of ms; also `${…}` if [`Evaluated`] allows it.
     Duration(Evaluated),
     /// RFC 3339, ms since 1970, or `${…}`.
     Moment,
     /// Bare CEL.
     Expression,
-    /// A text with `${…}`, or without.
+    /// A string that may contain `${…}`.
     Splice,
     /// A name of this form, or `${…}` that yields one.
     NameOrSplice(Form),
-    /// Any JSON; `${…}` in its texts.
+    /// Any JSON, whose strings may contain `${…}`.
     Template,
     /// A JSON Schema.
     Schema,
-    /// One of these words; the first is what holds when nothing is written, and is not stored.
+    /// One of these words. The first is the default, which is not stored.
     Choice(&'static [&'static str]),
     /// `on_failure`: a word or a list of rules.
     FailureRules,
@@ -48,19 +48,19 @@ pub(super) enum Shape {
     MaxFailures,
     /// An object of these fields.
     Object(&'static [Field]),
-    /// An object with any names of this form.
+    /// A map whose keys are names of this form.
     Named(Form, &'static Shape),
-    /// A list, each item once.
+    /// A list without duplicates.
     List(&'static Shape),
-    /// One, or a list of at least one.
+    /// A single value, or a non-empty list.
     OneOrList(&'static Shape),
     /// Steps of a block.
     Steps,
-    /// Allowed and not stored: what a stored normal form may carry beside itself.
+    /// Metadata that may accompany a stored normal form. It is accepted and dropped.
     Beside,
 }
 
-/// Whether a duration may be a `${…}`.
+/// `Yes` if a duration may be a `${…}`.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Evaluated {
     No,
@@ -102,8 +102,8 @@ impl Form {
         bytes.next().is_some_and(first) && bytes.all(|byte| self.letters().1(byte)) && text.len() <= self.length_max()
     }
 
-    /// What may stand first, and what after it.
-    fn letters(self) -> (Letters, Letters) {
+    /// Predicates for the first byte and for the following bytes.
+    fn letters(self) -> (BytePredicate, BytePredicate) {
         match self {
             Form::Workflow => (lower_digit, |b| lower_digit(b) || b"._-".contains(&b)),
             Form::Task => (|b| b.is_ascii_alphanumeric(), |b| b.is_ascii_alphanumeric() || b"._-".contains(&b)),
@@ -121,8 +121,8 @@ impl Form {
     }
 }
 
-/// Whether a byte may stand somewhere.
-type Letters = fn(u8) -> bool;
+/// A predicate for one byte of a name.
+type BytePredicate = fn(u8) -> bool;
 
 fn lower_digit(byte: u8) -> bool {
     byte.is_ascii_lowercase() || byte.is_ascii_digit()
@@ -166,7 +166,7 @@ pub(super) const DOCUMENT: Shape = Shape::Object(&[
 ]);
 
 const ATTRIBUTE: &[Field] = &[
-    // The empty word: a type is always written.
+    // The empty first word means that there is no default.
     must("type", Shape::Choice(&["", "string", "integer", "number", "boolean", "time"])),
     must("value", Shape::Expression),
 ];
@@ -182,7 +182,7 @@ const HANDLERS: &[Field] = &[
     may("event", Shape::Named(Form::Id, &Shape::Steps)),
 ];
 
-/// Every field that some step may have; which kind may have which is [`super::check::kinds`]'s.
+/// The fields of all kinds of steps. [`super::check::kinds`] checks which kind allows which.
 pub(super) const STEP: &[Field] = &[
     must("id", Shape::Name(Form::Id)),
     may("task", Shape::NameOrSplice(Form::Task)),
@@ -273,21 +273,21 @@ const COMPENSATE: &[Field] = &[
     may("on_failure", Shape::Choice(&["fail", "suspend"])),
 ];
 
-/// One rule of a written-out `on_failure`.
+/// One rule in the list form of `on_failure`.
 pub(super) const FAILURE_RULE: &[Field] =
     &[may("when", Shape::Expression), must("then", Shape::Choice(&["", "fail", "continue", "suspend"]))];
 
-/// Words of `on_failure`.
+/// The shorthand values of `on_failure`.
 pub(super) const ON_FAILURE: &[&str] = &["fail", "continue", "suspend"];
 
-/// Blocks in each other, the workflow's own not counted.
+/// Maximum nesting of blocks, not counting the root.
 pub(super) const DEPTH_MAX: usize = 8;
 
-/// Steps of a document in all.
+/// Maximum steps of a document, at all depths.
 pub(super) const STEPS_MAX: usize = 1_000;
 
-/// Longest duration: a hundred years of 366 days.
+/// Maximum duration: a hundred years of 366 days.
 pub(super) const DURATION_MS_MAX: u64 = 100 * 366 * 86_400_000;
 
-/// Tasks that Orbit carries out itself.
+/// Tasks that Orbit executes itself.
 pub const BUILT_IN_TASKS: [&str; 1] = ["orbit.http.request"];

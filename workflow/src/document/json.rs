@@ -1,7 +1,7 @@
-//! JSON (RFC 8259) to a marked tree.
+//! Parses JSON (RFC 8259) into a tree with source positions.
 //!
-//! A reader of its own, because places, repeated keys and exact numbers are wanted of every value. It recurses, so
-//! depth is bounded first.
+//! A custom parser is needed to keep positions and exact numbers, and to detect duplicate keys. It recurses, so it
+//! checks the depth before descending.
 
 use std::collections::HashSet;
 
@@ -24,7 +24,7 @@ pub(super) fn read(source: &str) -> Result<Marked, Fault> {
 struct Reader<'a> {
     rest: &'a str,
     place: SourcePosition,
-    /// Keys and indexes that lead to what is being read.
+    /// The keys and indexes that lead to the current value.
     path: Vec<String>,
 }
 
@@ -73,8 +73,8 @@ impl Reader<'_> {
             Some('{') => self.map(place),
             Some('[') => self.list(place),
             Some('"') => {
-                let (text, shown) = self.string()?;
-                Ok(Marked { inside: shown.then(|| place.moved(1)), ..Marked::new(Tree::Text(text), place) })
+                let (text, is_verbatim) = self.string()?;
+                Ok(Marked { inside: is_verbatim.then(|| place.moved(1)), ..Marked::new(Tree::Text(text), place) })
             }
             Some('-' | '0'..='9') => self.number(place),
             Some('a'..='z') => self.word(place),
@@ -156,18 +156,18 @@ impl Reader<'_> {
         Ok(Marked::new(Tree::Map(entries), place))
     }
 
-    /// The text, and whether the source shows it letter by letter (no escapes).
+    /// Reads a string. The flag is true if the source has it verbatim, without escapes.
     fn string(&mut self) -> Result<(String, bool), Fault> {
         self.next();
-        let (mut text, mut shown) = (String::new(), true);
+        let (mut text, mut is_verbatim) = (String::new(), true);
         loop {
             match self.peek() {
                 Some('"') => {
                     self.next();
-                    return Ok((text, shown));
+                    return Ok((text, is_verbatim));
                 }
                 Some('\\') => {
-                    shown = false;
+                    is_verbatim = false;
                     text.push(self.escape()?);
                 }
                 Some(control) if (control as u32) < 0x20 => {
@@ -198,7 +198,7 @@ impl Reader<'_> {
         Ok(plain)
     }
 
-    /// What follows `\u`: four hex digits, or two such escapes for one character beyond U+FFFF.
+    /// Reads the rest of a `\u` escape: four hex digits, or a surrogate pair for a character beyond U+FFFF.
     fn unicode(&mut self, place: SourcePosition) -> Result<char, Fault> {
         let first = self.hex(place)?;
         let code = if (0xd800..0xdc00).contains(&first) && self.rest.starts_with("\\u") {
@@ -256,7 +256,8 @@ impl Reader<'_> {
     }
 }
 
-/// Whether a number of JSON's grammar is whole; `None`: it is none.
+/// `Some(true)` for a JSON number without fraction or exponent, `Some(false)` for any other JSON number, and `None` for
+/// invalid syntax.
 pub(super) fn grammatical(written: &str) -> Option<bool> {
     let digits = written.strip_prefix('-').unwrap_or(written);
     let (mantissa, exponent) = match digits.find(['e', 'E']) {

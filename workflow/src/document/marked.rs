@@ -1,4 +1,4 @@
-//! The tree that every source is read into, YAML or JSON: JSON's values, each with its place.
+//! The tree that YAML and JSON sources are parsed into: JSON values with source positions.
 
 /// A position in the source. Lines and columns start at 1, and columns count characters.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
@@ -10,23 +10,23 @@ pub struct SourcePosition {
 }
 
 impl SourcePosition {
-    /// The place `characters` further on the same line.
+    /// The position `characters` further along the same line.
     #[must_use]
     pub fn moved(self, characters: u32) -> SourcePosition {
         SourcePosition { line: self.line, column: self.column.saturating_add(characters) }
     }
 }
 
-/// A value and where it begins.
+/// A value and its position.
 #[derive(Clone, Debug, PartialEq)]
 pub(super) struct Marked {
     pub(super) tree: Tree,
     pub(super) place: SourcePosition,
-    /// Where the first character of a text stands, when the source shows the text as it is on one line: then a place
-    /// inside the text is a place in the source.
+    /// The position of a string's first character, if the source has the string verbatim on one line. Offsets in the
+    /// string then map to source positions.
     pub(super) inside: Option<SourcePosition>,
     pub(super) notation: Notation,
-    /// The indexes of a large object's members, in the order of their keys. Rules look into it once per expression.
+    /// The indexes of a large object's members, sorted by key. Rules look up a key once per expression.
     pub(super) by_key: Box<[u32]>,
 }
 
@@ -50,7 +50,7 @@ pub(super) enum Numbers {
     Any,
 }
 
-/// JSON's values. Numbers are exact: integers up to 2^53 and doubles that are not whole; the readers refuse others.
+/// A JSON value. Numbers are exact: integers up to 2^53, and doubles with a fraction. The parsers reject others.
 #[derive(Clone, Debug, PartialEq)]
 pub(super) enum Tree {
     Null,
@@ -63,7 +63,7 @@ pub(super) enum Tree {
     Map(Vec<Entry>),
 }
 
-/// One member of an object, in the order of the source; keys are unique.
+/// One member of an object. Members are in source order, and keys are unique.
 #[derive(Clone, Debug, PartialEq)]
 pub(super) struct Entry {
     pub(super) key: String,
@@ -71,13 +71,13 @@ pub(super) struct Entry {
     pub(super) value: Marked,
 }
 
-/// The largest integer up to which all doubles that are whole are exact: what canonical JSON can carry.
+/// The largest integer that canonical JSON can carry: doubles represent all integers up to it exactly.
 pub(super) const INTEGER_MAX: i64 = 1 << 53;
 
-/// Levels of lists and objects: everything that walks a tree may recurse.
+/// Maximum nesting of lists and objects, so that code that walks a tree can recurse safely.
 pub(super) const NESTING_MAX: usize = 100;
 
-/// Members of an object that are searched one by one.
+/// Objects with at most this many members are searched linearly.
 const UNINDEXED_MEMBERS_MAX: usize = 32;
 
 impl Marked {
@@ -106,7 +106,7 @@ impl Marked {
         Some(&entries[self.by_key[found] as usize])
     }
 
-    /// The members of an object; of anything else none.
+    /// The members of an object; empty for any other value.
     pub(super) fn entries(&self) -> &[Entry] {
         match &self.tree {
             Tree::Map(entries) => entries,
@@ -114,7 +114,7 @@ impl Marked {
         }
     }
 
-    /// The items of a list; of anything else none.
+    /// The items of a list; empty for any other value.
     pub(super) fn items(&self) -> &[Marked] {
         match &self.tree {
             Tree::List(items) => items,
@@ -122,7 +122,7 @@ impl Marked {
         }
     }
 
-    /// The text, when it is one.
+    /// The string, if this is one.
     pub(super) fn text(&self) -> Option<&str> {
         match &self.tree {
             Tree::Text(text) => Some(text),
@@ -130,7 +130,7 @@ impl Marked {
         }
     }
 
-    /// What it is, for messages.
+    /// The name of the value's type, for messages.
     pub(super) fn what(&self) -> &'static str {
         match self.tree {
             Tree::Null => "null",
@@ -142,7 +142,7 @@ impl Marked {
         }
     }
 
-    /// The value without places.
+    /// The value without positions.
     pub(super) fn to_json(&self) -> serde_json::Value {
         match &self.tree {
             Tree::Null => serde_json::Value::Null,
@@ -159,7 +159,7 @@ impl Marked {
         }
     }
 
-    /// The place of the name under which `pointer` finds something; the nearest place around it when there is none.
+    /// The position of the key that `pointer` names, or else of the nearest existing value.
     pub(super) fn key_place_of(&self, pointer: &str) -> SourcePosition {
         let Some((around, name)) = pointer.rsplit_once('/') else { return self.place };
         let name = name.replace("~1", "/").replace("~0", "~");
@@ -167,7 +167,7 @@ impl Marked {
         entry.map_or_else(|| self.place_of(pointer), |entry| entry.key_place)
     }
 
-    /// The place of what a JSON pointer names below this value; the nearest one that exists.
+    /// The position of the value that `pointer` names, or of its nearest existing ancestor.
     pub(super) fn place_of(&self, pointer: &str) -> SourcePosition {
         self.at(pointer).place
     }
@@ -189,11 +189,11 @@ impl Marked {
     }
 }
 
-/// Bytes of a path beyond which nothing more is added to it.
+/// Maximum bytes of a path. A segment that would exceed it is dropped.
 const PATH_BYTES_MAX: usize = 4_000;
 
-/// `path` one member or item further, as a JSON pointer. Bounded, because every value of a source may have one: what
-/// is beyond a hostile key has the path of the nearest thing around it.
+/// Appends a member or index to a JSON pointer. The length is bounded, because every value of a source may have a path.
+/// A value under an overlong key gets the path of its parent.
 pub(crate) fn join(path: &str, segment: impl std::fmt::Display) -> String {
     let segment = segment.to_string();
     if path.len() + segment.len() > PATH_BYTES_MAX {
@@ -202,7 +202,8 @@ pub(crate) fn join(path: &str, segment: impl std::fmt::Display) -> String {
     format!("{path}/{}", segment.replace('~', "~0").replace('/', "~1"))
 }
 
-/// A number as a tree, or why it cannot be one. Whole doubles are integers, as in everything that leaves Orbit.
+/// Converts a double to a tree, or returns an error message. Whole doubles become integers, as in all of Orbit's
+/// output.
 pub(super) fn number(value: f64, written: &str) -> Result<Tree, &'static str> {
     if !value.is_finite() {
         return Err("JSON cannot represent this number");
@@ -216,7 +217,7 @@ pub(super) fn number(value: f64, written: &str) -> Result<Tree, &'static str> {
     Ok(Tree::Number(value, written.into()))
 }
 
-/// An integer as a tree, or why it cannot be one.
+/// Converts an integer to a tree, or returns an error message.
 pub(super) fn integer(value: Option<i64>) -> Result<Tree, &'static str> {
     match value {
         Some(value) if value.abs() <= INTEGER_MAX => Ok(Tree::Integer(value)),

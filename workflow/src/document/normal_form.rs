@@ -1,8 +1,8 @@
-//! The normal form (IR): the one way in which a document is stored (L1).
+//! The normal form (IR): the canonical form in which a document is stored (L1).
 //!
-//! Shorthands are written out, fixed durations are ms, `depends_on` says who waits for whom, the steps of each block
-//! stand in the order of the walk. What is not written is not filled in, so that a new default changes no old hash;
-//! words that say what holds anyway (`on_failure: fail`) are left out. Its own normal form is a normal form itself.
+//! Shorthands are expanded, fixed durations are in ms, `depends_on` lists all dependencies, and the steps of each block
+//! are in walk order. Defaults are not filled in, so that a new default changes no existing hash. Explicit defaults
+//! such as `on_failure: fail` are removed. Normalization is idempotent.
 
 use serde_json::{Map, Value as Json};
 
@@ -11,10 +11,10 @@ use super::grammar::{DOCUMENT, FAILURE_RULE, Field, STEP, Shape};
 use super::marked::{Marked, Tree, join};
 use super::text::duration_ms;
 
-/// Fields of steps that the normal form replaces: `depends_on` says it all.
+/// Step fields that are regenerated instead of copied. `depends_on` replaces `after`.
 const REPLACED: [&str; 3] = ["after", "depends_on", "steps"];
 
-/// Writes a document in which no rule has found a fault.
+/// Writes the normal form of a document without faults.
 pub(super) fn write(checked: &CheckedDocument<'_>) -> Json {
     let writer = Writer { checked };
     let Shape::Object(fields) = DOCUMENT else { return Json::Null };
@@ -35,7 +35,7 @@ pub(super) fn write(checked: &CheckedDocument<'_>) -> Json {
     Json::Object(written)
 }
 
-/// Whether `on_failure` says what holds without it.
+/// True if `on_failure` is absent or equivalent to its default.
 pub(super) fn is_default_failure(node: Option<&Marked>) -> bool {
     let Some(node) = node else { return true };
     match &node.tree {
@@ -68,7 +68,7 @@ impl Writer<'_, '_> {
         Json::Object(written)
     }
 
-    /// The block at `path`; none for what is a remark (`x-…`).
+    /// The block at `path`; `None` for an extension field (`x-…`).
     fn handler(&self, path: &str) -> Option<Json> {
         let block = self.checked.outline.blocks.iter().position(|block| block.path == path)?;
         Some(self.block(block))
@@ -101,7 +101,7 @@ impl Writer<'_, '_> {
     }
 }
 
-/// The value of a field, unless it is one that is not stored.
+/// The normalized value of a field; `None` if it is not stored.
 fn value(node: &Marked, field: &Field) -> Option<Json> {
     match (field.name, &node.tree) {
         ("result", Tree::Null) => return None,

@@ -1,6 +1,6 @@
-//! Which blocks and steps a document has, found once for all rules.
+//! An index of a document's blocks and steps, built once for all rules.
 //!
-//! Tolerant: what is not a step (reported elsewhere) is left out, what lacks an id has an empty one.
+//! It tolerates faults that the rules report: an item that is not an object is skipped, and a missing id is empty.
 
 use std::collections::HashMap;
 
@@ -11,14 +11,14 @@ pub(super) struct Outline<'a> {
     pub(super) document: &'a Marked,
     pub(super) steps: Vec<StepNode<'a>>,
     pub(super) blocks: Vec<BlockNode<'a>>,
-    /// The first step of each id.
+    /// The first step with each id.
     pub(super) by_id: HashMap<&'a str, usize>,
 }
 
 pub(super) struct StepNode<'a> {
     pub(super) node: &'a Marked,
     pub(super) path: String,
-    /// Empty when there is none.
+    /// Empty if the step has no id.
     pub(super) id: &'a str,
     /// `None` unless exactly one is written.
     pub(super) kind: Option<Kind>,
@@ -28,7 +28,7 @@ pub(super) struct StepNode<'a> {
 
 pub(super) struct BlockNode<'a> {
     pub(super) home: BlockOwner<'a>,
-    /// What holds `steps`, `result`, `done_when`; a handler has only steps, so nothing.
+    /// The object that holds `steps`, `result` and `done_when`. `None` for a handler, which is only a list of steps.
     pub(super) node: Option<&'a Marked>,
     pub(super) path: String,
     pub(super) steps: Vec<usize>,
@@ -90,7 +90,7 @@ impl Kind {
         }
     }
 
-    /// The kinds that a step names; more or less than one is a fault.
+    /// The kinds whose field a step has. A valid step has exactly one.
     pub(super) fn written(step: &Marked) -> Vec<Kind> {
         Kind::ALL.into_iter().filter(|kind| step.get(kind.field()).is_some()).collect()
     }
@@ -161,7 +161,7 @@ impl<'a> Outline<'a> {
         }
     }
 
-    /// The step called `id` that an expression standing in `block` can see, or where it is hidden.
+    /// The visibility of step `id` to an expression in `block`.
     pub(super) fn seen_from(&self, block: usize, id: &str) -> Visibility {
         let Some(&target) = self.by_id.get(id) else { return Visibility::Unknown };
         let mut at = block;
@@ -171,14 +171,14 @@ impl<'a> Outline<'a> {
             }
             at = match self.blocks[at].home {
                 BlockOwner::Step(owner) => self.steps[owner].block,
-                // Handlers see the steps of the workflow itself; it is the first block.
+                // Handlers see the steps of the root, which is block 0.
                 BlockOwner::Handler | BlockOwner::EventHandler(_) => 0,
                 BlockOwner::Root => return Visibility::Hidden(target),
             };
         }
     }
 
-    /// Ids that an expression standing in `block` can name, for suggestions.
+    /// The ids that are visible to an expression in `block`, for suggestions.
     pub(super) fn visible(&self, block: usize) -> impl Iterator<Item = &'a str> + '_ {
         self.steps
             .iter()
@@ -190,7 +190,7 @@ impl<'a> Outline<'a> {
 /// The visibility of a step from a block.
 pub(super) enum Visibility {
     Visible(usize),
-    /// It exists, inside a block or handler that is closed from here.
+    /// The step exists, but inside another block or handler.
     Hidden(usize),
     Unknown,
 }

@@ -1,4 +1,4 @@
-//! The same meaning in any notation gives the same normal form; nothing that is written makes the compiler panic.
+//! Equivalent documents have the same normal form, and no source makes the compiler panic.
 
 use proptest::prelude::*;
 use serde_json::Value as Json;
@@ -21,7 +21,7 @@ fn one(source: &str, format: Format) -> Compiled {
     compile(source, format).unwrap_or_else(|faults| panic!("{faults}\n{source}")).remove(0)
 }
 
-/// JSON with the members of every object in an order that `seed` decides.
+/// Writes JSON with the members of every object shuffled by `seed`.
 fn shuffled(json: &Json, seed: &mut u64, out: &mut String) {
     match json {
         Json::Object(members) => {
@@ -50,7 +50,7 @@ fn shuffled(json: &Json, seed: &mut u64, out: &mut String) {
     }
 }
 
-/// YAML in block style, every text in double quotes.
+/// Writes block-style YAML with every string in double quotes.
 fn block_yaml(json: &Json, indent: usize, out: &mut String) {
     let space = " ".repeat(indent);
     match json {
@@ -80,7 +80,7 @@ fn plain(source: &str) -> Vec<Json> {
 }
 
 #[test]
-fn block_style_means_the_same() {
+fn block_style_yaml_has_the_same_normal_form() {
     for source in SOURCES {
         let wanted = one(source, Format::Yaml);
         let mut text = String::new();
@@ -90,7 +90,7 @@ fn block_style_means_the_same() {
 }
 
 #[test]
-fn remarks_and_descriptions_do_not_change_the_hash() {
+fn extension_fields_and_descriptions_do_not_change_the_hash() {
     let bare = "name: a\nversion: 1.0.0\nsteps: [{id: one, sleep: 1s}]\n";
     let more =
         "description: it sleeps\nx-owner: us\nname: a\nversion: 1.0.0\nsteps: [{id: one, sleep: 1000, x-why: 1}]\n";
@@ -100,7 +100,7 @@ fn remarks_and_descriptions_do_not_change_the_hash() {
 }
 
 #[test]
-fn what_holds_anyway_is_not_stored_and_what_is_written_is_kept() {
+fn normal_form_drops_default_keywords_and_keeps_other_fields() {
     let source = "name: a\nversion: 1.0.0\ntasks: {t: {version: 1.0.0}}\nsteps:\n  - id: one\n    task: t\n    \
                   on_failure: fail\n    for: {each: \"[1]\", as: item}\n    retry: {max_attempts: 3}\n    \
                   compensate: {task: t, always: false, on_failure: fail}\n";
@@ -123,9 +123,9 @@ fn steps_stand_in_the_order_of_the_walk() {
     assert_eq!(form["steps"][2]["depends_on"], serde_json::json!(["a"]));
 }
 
-/// A block waits for what its inside names outside; undo, `done_when` and handlers wait for nobody.
+/// A block depends on the outer steps that it references. Compensations, `done_when` and handlers add no dependency.
 #[test]
-fn naming_a_step_is_waiting_for_it_but_not_everywhere() {
+fn step_reference_adds_a_dependency_except_in_compensate_done_when_and_handlers() {
     let source = "name: a\nversion: 1.0.0\ntasks: {t: {version: 1.0.0}}\ndone_when: \"steps.x.output == 1\"\nsteps:\n  \
                   - {id: x, compute: \"1\"}\n  - {id: y, compute: \"1\"}\n  \
                   - id: box\n    done_when: \"steps.y.output == 1\"\n    \
@@ -153,13 +153,13 @@ fn the_core_schema_reads_yes_and_on_as_texts() {
 }
 
 #[test]
-fn a_key_may_have_an_anchor_and_a_tag_like_any_other_text() {
+fn yaml_keys_may_have_anchors_and_tags() {
     let json = &plain("&k name: 1\n!!str 2: *k\n!!str yes: {*k : 3}\n&n 4: *n\n")[0];
     assert_eq!(*json, serde_json::json!({"name": 1, "2": "name", "yes": {"name": 3}, "4": 4}));
 }
 
 #[test]
-fn warnings_say_what_is_probably_not_meant() {
+fn unguarded_reads_of_a_nullable_output_get_warnings() {
     let source = "name: a\nversion: 1.0.0\ntasks: {t: {version: 1.0.0}}\ninput: {type: object}\nsteps:\n  \
                   - {id: x, when: \"input.a == 1\", task: t, compensate: {task: t, input: \"${output.id}\"}}\n  \
                   - {id: bad, task: t, input: \"${steps.x.output}\"}\n  \
@@ -167,18 +167,18 @@ fn warnings_say_what_is_probably_not_meant() {
                   - {id: fine, task: t, input: \"${coalesce(steps.x.output, 1)}\"}\n";
     let warnings = one(source, Format::Yaml).warnings;
     let paths: Vec<_> = warnings.iter().map(|warning| warning.path.as_str()).collect();
-    assert_eq!(paths, ["/steps/0/compensate", "/steps/1/input"], "in the order of the source");
+    assert_eq!(paths, ["/steps/0/compensate", "/steps/1/input"], "warnings must be in source order");
 }
 
-/// The warnings of a document whose declarations, and members of the root after them, are `head` and `steps`.
+/// The warnings of a document with the top-level fields `head` and the steps `steps`.
 fn warnings(head: &str, steps: &str) -> Vec<String> {
     let head = format!("name: a\nversion: 1.0.0\ntasks: {{t: {{version: 1.0.0}}}}\n{head}steps:\n{steps}");
     one(&head, Format::Yaml).warnings.iter().map(|warning| format!("{}: {}", warning.path, warning.message)).collect()
 }
 
-/// (declarations, steps, what a warning says; none: there is no warning)
+/// Each row is (declarations, steps, expected warning). An empty warning means that there is none.
 #[test]
-fn what_can_hardly_be_meant_is_warned_of() {
+fn likely_mistakes_get_warnings() {
     const INPUT: &str = "input: {type: object, properties: {expense_id: {type: string}}}\n";
     const OPEN: &str = "input: {type: object, properties: {a: {}}, additionalProperties: true}\n";
     const SKIPPED: &str = "  - {id: s, when: \"execution.run == 1\", task: t}\n";
@@ -247,7 +247,7 @@ proptest! {
     #![proptest_config(ProptestConfig::with_cases(64))]
 
     #[test]
-    fn any_order_of_keys_gives_the_same_hash(which in 0..SOURCES.len(), seed in any::<u64>()) {
+    fn key_order_does_not_change_the_hash(which in 0..SOURCES.len(), seed in any::<u64>()) {
         let wanted = one(SOURCES[which], Format::Yaml);
         let (mut seed, mut text) = (seed, String::new());
         shuffled(&plain(SOURCES[which])[0], &mut seed, &mut text);
@@ -259,7 +259,7 @@ proptest! {
     }
 
     #[test]
-    fn nothing_makes_it_panic(
+    fn compiler_does_not_panic_on_mutated_sources(
         which in 0..SOURCES.len(),
         edits in prop::collection::vec((any::<prop::sample::Index>(), 0..6usize, any::<char>()), 1..12),
     ) {
@@ -280,7 +280,7 @@ proptest! {
             }
         }
         let text: String = text.into_iter().collect();
-        // Whatever the verdict is: there is one, and every fault has a place.
+        // Compilation may succeed or fail, but it returns, and every fault has a position.
         for format in [Format::Yaml, Format::Json] {
             if let Err(faults) = compile(&text, format) {
                 prop_assert!(faults.list().iter().all(|fault| fault.line > 0 && fault.column > 0));

@@ -1,9 +1,9 @@
-//! Durations and moments as a document writes them.
+//! Durations and timestamps in a document.
 
 use super::marked::{Marked, Tree};
 use crate::expression::text;
 
-/// A fixed duration in ms; `None` when it is none.
+/// A fixed duration in ms; `None` if the node is not one.
 pub(super) fn duration_ms(node: &Marked) -> Option<u64> {
     match &node.tree {
         Tree::Integer(ms) => u64::try_from(*ms).ok(),
@@ -12,7 +12,7 @@ pub(super) fn duration_ms(node: &Marked) -> Option<u64> {
     }
 }
 
-/// Whether a text is a moment of RFC 3339.
+/// True if a text is an RFC 3339 timestamp.
 pub(super) fn is_moment(written: &str) -> bool {
     text::parse_timestamp_ms(written).is_some()
 }

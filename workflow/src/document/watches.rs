@@ -1,11 +1,11 @@
-//! Which conditions that are looked at again and again read what changes elsewhere.
+//! Finds the repeatedly evaluated conditions whose inputs other steps can change.
 
 use std::collections::BTreeSet;
 
 use crate::definition::{Definition, Kind, Step, StepIndex, Watch};
 use crate::expression::Expression;
 
-/// Fills in [`Definition::watches_elsewhere`] and what belongs to it.
+/// Fills in [`Definition::watches_elsewhere`] and the related fields.
 pub(super) fn find(definition: &mut Definition) {
     let root_ids = definition.root.steps.iter().map(|&index| definition.step(index).id.as_str());
     let watcher = Watcher { definition, root_ids: root_ids.collect() };
@@ -16,7 +16,7 @@ pub(super) fn find(definition: &mut Definition) {
         _ => false,
     });
     if waits {
-        // A signal may then be for any wait after any event.
+        // Any event may then change which wait accepts a signal.
         for (watch, step) in found.iter_mut().zip(&definition.steps) {
             watch.counts |= matches!(step.kind, Kind::Await(_));
         }
@@ -30,7 +30,7 @@ pub(super) fn find(definition: &mut Definition) {
     definition.watchers = found;
 }
 
-/// Whose steps a condition stands among.
+/// The part of the document that contains a condition.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Side {
     Root,
@@ -40,7 +40,7 @@ enum Side {
 /// The inputs of a condition that other steps can change.
 #[derive(Default)]
 struct Dependencies {
-    /// The number of events.
+    /// The condition reads the number of events.
     counts: bool,
     steps: BTreeSet<String>,
 }
@@ -94,7 +94,7 @@ impl Watcher<'_> {
 
     fn seen(&self, condition: Option<&Expression>, side: Side) -> Dependencies {
         let Some(names) = condition.map(Expression::references) else { return Dependencies::default() };
-        // `execution` as a whole shows the number of events too.
+        // The whole `execution` value includes the number of events.
         let whole = names.variables.contains_key("execution") && names.execution_fields.is_empty();
         let of_the_root = |id: &&String| side == Side::Handler && self.root_ids.contains(id.as_str());
         Dependencies {
@@ -104,7 +104,7 @@ impl Watcher<'_> {
     }
 }
 
-/// `done_when` implies no dependency: a step outside that it names may still change.
+/// The outer steps that a `done_when` references. It implies no dependency, so they may still change.
 fn names_others(done_when: Option<&Expression>, own: impl Fn(&str) -> bool) -> impl Iterator<Item = &String> {
     let names = done_when.into_iter().flat_map(|condition| condition.references().steps.keys());
     names.filter(move |id| !own(id))

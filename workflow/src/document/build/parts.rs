@@ -11,7 +11,7 @@ use crate::expression::{Expression, PatternBudget, Template};
 
 type Node = Map<String, Json>;
 
-/// What a step of any kind but `steps` does.
+/// Builds the kind of any step other than a `steps` block.
 pub(super) fn kind(node: &Node) -> Result<Kind> {
     if node.contains_key("task") {
         return Ok(Kind::Task(task(node)?));

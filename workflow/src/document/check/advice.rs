@@ -1,4 +1,4 @@
-//! What is allowed and probably not meant (L1, L9).
+//! Warnings about constructs that are valid but probably unintended (L1, L9).
 
 use super::Report;
 use super::uses::{Use, Uses};
@@ -19,7 +19,7 @@ pub(super) fn check(outline: &Outline<'_>, uses: &Uses, report: &mut Report) {
         );
         report.warn(taken.place, &taken.path, message);
     }
-    for step in outline.steps.iter().filter(|step| waits_without_end(outline, step)) {
+    for step in outline.steps.iter().filter(|step| waits_forever(outline, step)) {
         let message = "the execution no longer accepts signals here; without `timeout` this step waits until a \
                        forced cancel"
             .to_owned();
@@ -34,8 +34,8 @@ pub(super) fn check(outline: &Outline<'_>, uses: &Uses, report: &mut Report) {
     }
 }
 
-/// Whether a step in a handler of the end waits for a signal that nobody can send any more.
-fn waits_without_end(outline: &Outline<'_>, step: &StepNode<'_>) -> bool {
+/// True if a step in an end handler waits, without a time limit, for a signal that can no longer be sent.
+fn waits_forever(outline: &Outline<'_>, step: &StepNode<'_>) -> bool {
     let Some(wait) = step.node.get("await").filter(|wait| wait.get("timeout").is_none()) else { return false };
     let mut at = step;
     while at.node.get("deadline").is_none() {
@@ -48,13 +48,14 @@ fn waits_without_end(outline: &Outline<'_>, step: &StepNode<'_>) -> bool {
     false
 }
 
-/// Whether a `when` on the way from the expression outwards looks at the step, or is the same condition.
+/// True if the `when` of the expression's step, or of an enclosing step, reads the target step or has the same
+/// condition as the target.
 fn guarded(outline: &Outline<'_>, uses: &Uses, taken: &Use, when: Option<&str>) -> bool {
     let (mut block, mut by) = (taken.block, taken.by);
     loop {
         if let Some(step) = by {
             let own = outline.steps[step].node.get("when").and_then(|node| node.text());
-            // A `when` that takes the output is no guard of itself.
+            // A `when` that reads the output does not guard itself.
             let is_when = taken.path == join(&outline.steps[step].path, "when");
             if !is_when && (uses.guards.contains(&(step, taken.target)) || (own.is_some() && own == when)) {
                 return true;

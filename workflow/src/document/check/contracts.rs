@@ -1,4 +1,4 @@
-//! JSON Schemas in the document: they compile, and fetch nothing.
+//! The JSON Schemas of a document must compile, and have no external references.
 
 use serde_json::Value as Json;
 
@@ -51,7 +51,7 @@ fn check_one(node: &Marked, json: &Json, path: &str, report: &mut Report) {
     }
 }
 
-/// The text that stands as `type` at `pointer` and names none.
+/// The value at `pointer`, if it is a `type` that JSON Schema does not define.
 fn unknown_type<'a>(schema: &'a Json, pointer: &str) -> Option<&'a str> {
     let written = schema.pointer(pointer)?.as_str()?;
     (pointer.ends_with("/type") && !TYPES.contains(&written)).then_some(written)

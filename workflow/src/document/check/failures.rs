@@ -1,4 +1,4 @@
-//! `fail.code`: none of the codes that Orbit makes itself (L13).
+//! `fail.code` must not be one of Orbit's reserved error codes (L13).
 
 use super::Report;
 use crate::document::marked::join;

@@ -1,5 +1,5 @@
-//! Who waits for whom, and the order of every block (L1): again and again the first step in document order whose
-//! dependencies are placed.
+//! The dependency graph, and the topological order of each block (L1). The next step is always the first in document
+//! order whose dependencies are already ordered.
 
 use std::collections::BTreeSet;
 
@@ -9,9 +9,9 @@ use crate::document::marked::{Marked, join};
 use crate::document::outline::{BlockOwner, Kind, Outline};
 
 pub(in crate::document) struct Graph {
-    /// For each step the steps of its block that it waits for.
+    /// The dependencies of each step, within its block.
     pub(in crate::document) depends_on: Vec<BTreeSet<usize>>,
-    /// For each block its steps in order.
+    /// The ordered steps of each block.
     pub(in crate::document) order: Vec<Vec<usize>>,
 }
 
@@ -68,7 +68,8 @@ fn after(outline: &Outline<'_>, index: usize, field: &str, found: &mut BTreeSet<
     }
 }
 
-/// The two steps of one block between which naming makes an order: a block waits for what its inside names outside.
+/// The dependency that a reference creates, as (dependant, target) in the same block. A block depends on the outer
+/// steps that its inner steps reference.
 fn waits(outline: &Outline<'_>, named: &Use) -> Option<(usize, usize)> {
     let (mut block, mut by) = (named.block, named.by);
     while outline.steps[named.target].block != block {
@@ -77,7 +78,7 @@ fn waits(outline: &Outline<'_>, named: &Use) -> Option<(usize, usize)> {
                 by = Some(owner);
                 block = outline.steps[owner].block;
             }
-            // A handler names what is long over or goes its own way.
+            // A handler depends on nothing: the steps that it references have finished or run independently.
             BlockOwner::Root | BlockOwner::Handler | BlockOwner::EventHandler(_) => return None,
         }
     }
@@ -100,7 +101,7 @@ fn order(outline: &Outline<'_>, steps: &[usize], depends_on: &[BTreeSet<usize>],
     order
 }
 
-/// Follows dependencies from the first step that cannot be placed until one comes again.
+/// Reports a cycle, found by following dependencies from the first unordered step until one repeats.
 fn cycle(
     outline: &Outline<'_>,
     left: &[usize],
@@ -108,20 +109,20 @@ fn cycle(
     depends_on: &[BTreeSet<usize>],
     report: &mut Report,
 ) {
-    let mut way: Vec<usize> = vec![left[0]];
+    let mut path: Vec<usize> = vec![left[0]];
     loop {
-        let last = way[way.len() - 1];
-        // Every step that is left waits for one that is left: else it would have been placed.
+        let last = path[path.len() - 1];
+        // Every remaining step depends on another remaining step, or it would have been ordered.
         let Some(&next) = depends_on[last].iter().find(|step| waiting.contains(step)) else { return };
-        if let Some(start) = way.iter().position(|&step| step == next) {
-            way.drain(..start);
+        if let Some(start) = path.iter().position(|&step| step == next) {
+            path.drain(..start);
             break;
         }
-        way.push(next);
+        path.push(next);
     }
-    let first = (0..way.len()).min_by_key(|&at| way[at]).unwrap_or(0);
-    way.rotate_left(first);
-    let ids: Vec<&str> = way.iter().chain(way.first()).map(|&step| outline.steps[step].id).collect();
-    let step = &outline.steps[way[0]];
+    let first = (0..path.len()).min_by_key(|&at| path[at]).unwrap_or(0);
+    path.rotate_left(first);
+    let ids: Vec<&str> = path.iter().chain(path.first()).map(|&step| outline.steps[step].id).collect();
+    let step = &outline.steps[path[0]];
     report.fault(step.node.place, &step.path, format!("these steps wait for each other: {}", ids.join(" → ")));
 }

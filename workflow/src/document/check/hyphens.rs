@@ -1,6 +1,6 @@
 //! Recognizes a field name with hyphens, such as `input.order-id`, which CEL reads as a subtraction.
 
-/// Characters around an error that are searched.
+/// The number of characters searched on each side of an error.
 const REACH: usize = 200;
 
 /// The bracket form of the hyphenated field around an error, `offset` characters into a text.

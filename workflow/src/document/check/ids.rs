@@ -1,11 +1,11 @@
-//! Names: ids of steps are unique in the document, loop variables hide nothing of the language.
+//! Step ids must be unique in the document, and loop variables must not shadow built-in names.
 
 use super::{Report, scope};
 use crate::document::marked::{Marked, join};
 use crate::document::outline::Outline;
 use crate::expression::is_reserved;
 
-/// Words that CEL reads as something else even after `steps.`.
+/// CEL keywords, which cannot follow `steps.`.
 const NO_ID: [&str; 4] = ["in", "true", "false", "null"];
 
 pub(super) fn check(outline: &Outline<'_>, report: &mut Report) {
@@ -39,5 +39,5 @@ pub(super) fn check(outline: &Outline<'_>, report: &mut Report) {
     }
 }
 
-/// Attributes, queries or signals of one document.
+/// Maximum attributes, queries or signals of one document.
 const NAMES_MAX: usize = 1_000;

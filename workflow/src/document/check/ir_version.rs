@@ -1,4 +1,4 @@
-//! Which version of the normal form a document needs (L1).
+//! The version of the normal form that a document needs (L1).
 
 use super::Report;
 use crate::document::marked::{Marked, Tree};
@@ -24,7 +24,7 @@ impl IrVersion {
 
 const ALL: [IrVersion; 3] = [IrVersion::One, IrVersion::Two, IrVersion::Three];
 
-/// The version that the document needs; one written lower is a fault.
+/// Returns the version that the document needs. Declaring a lower one is a fault.
 pub(super) fn check(outline: &Outline<'_>, report: &mut Report) -> IrVersion {
     let needed = needed(outline);
     if let Some((node, text)) = outline.document.get("ir_version").and_then(|node| Some((node, node.text()?))) {
@@ -54,7 +54,7 @@ fn needed(outline: &Outline<'_>) -> IrVersion {
     IrVersion::One
 }
 
-/// What L1, L4–L9 mark with ③.
+/// True if the step uses a feature of `orbit-ir/3`. L1 and L4–L9 mark these with ③.
 fn needs_third(step: &StepNode<'_>) -> bool {
     let has = |field: &str| step.node.get(field).is_some();
     let within = |field: &str, inner: &str| step.node.get(field).is_some_and(|node| node.get(inner).is_some());

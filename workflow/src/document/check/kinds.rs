@@ -1,4 +1,4 @@
-//! Exactly one kind for each step, and only the attributes that L1's table gives it.
+//! Each step must have exactly one kind, and only the fields that the table in L1 allows for it.
 
 use super::Report;
 use crate::document::fault::Fault;

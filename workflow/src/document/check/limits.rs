@@ -1,10 +1,10 @@
-//! Bounds of a document (L4).
+//! Size limits of a document (L4).
 
 use super::Report;
 use crate::document::grammar::{DEPTH_MAX, STEPS_MAX};
 use crate::document::outline::Outline;
 
-/// Whether the document is small enough to be looked at further.
+/// Returns false if the document is too large to check further.
 pub(super) fn check(outline: &Outline<'_>, report: &mut Report) -> bool {
     if let Some(step) = outline.steps.get(STEPS_MAX) {
         let message = format!("{} steps; a document may have at most {STEPS_MAX}", outline.steps.len());

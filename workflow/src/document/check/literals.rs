@@ -1,11 +1,12 @@
-//! Texts that look as if they were meant to be evaluated, and are sent as they stand.
+//! Warnings about literals that are probably mistakes: text that looks like an expression, and durations without a
+//! unit.
 
 use super::Report;
 use crate::document::marked::{Marked, Tree};
 use crate::document::outline::{Outline, Visibility};
 use crate::expression::Expression;
 
-/// Warns of a text without `${` that stands where `${…}` would be evaluated. `block` is the one in whose sight it is.
+/// Warns about a string without `${` that looks like an expression. `block` determines the visible steps.
 pub(super) fn check(outline: &Outline<'_>, block: Option<usize>, node: &Marked, path: &str, report: &mut Report) {
     let Some(text) = node.text().filter(|_| !report.has_warned_enough()) else { return };
     if text.contains("{{") || text.contains("$(") {
@@ -17,7 +18,7 @@ pub(super) fn check(outline: &Outline<'_>, block: Option<usize>, node: &Marked, 
     }
 }
 
-/// Whether a text begins with a step in sight or a declared property of `input`.
+/// True if a text begins with a visible step or a declared property of `input`.
 fn names_something(outline: &Outline<'_>, block: Option<usize>, text: &str) -> bool {
     let name = |rest: &str| {
         let end = rest.find(|c: char| !c.is_ascii_alphanumeric() && c != '_').unwrap_or(rest.len());
@@ -33,7 +34,8 @@ fn names_something(outline: &Outline<'_>, block: Option<usize>, text: &str) -> b
     declared.is_some_and(|properties| properties.get(&property).is_some())
 }
 
-/// Fixed durations below a second that are written as bare numbers: ms are rarely meant. A normal form says ms.
+/// Warns about a bare number below 1000 as a duration, because ms are rarely intended. Not called for a normal form,
+/// which always uses ms.
 pub(super) fn duration(node: &Marked, path: &str, report: &mut Report) {
     if let Tree::Integer(ms @ 1..1_000) = node.tree {
         report.warn(node.place, path, format!("{ms} means {ms} ms; write {ms}s or {ms}ms"));

@@ -1,5 +1,6 @@
-//! Members that an expression reads and that are not there: of steps (a fault), of `input`, of the output of a block
-//! that gives none, and statuses that no step can have (warnings: `has(input.x)` and the like may be meant).
+//! Checks the members that an expression reads. An unknown member of a step is a fault. An undeclared member of
+//! `input`, a member of the output of a block without `result`, and an impossible status are only warnings, because
+//! uses such as `has(input.x)` may be intended.
 
 use super::Report;
 use super::uses::place_inside;
@@ -14,11 +15,11 @@ const STEP_MEMBERS: [&str; 7] = ["status", "output", "error", "started_at", "fin
 /// Members of an element of `units`.
 const UNIT_MEMBERS: [&str; 4] = ["index", "status", "output", "error"];
 
-/// Every status there is (L2).
+/// All step statuses (L2).
 const STATUSES: [&str; 7] = ["pending", "running", "suspended", "succeeded", "failed", "skipped", "cancelled"];
 
-/// Keywords by which a schema says more about its object than the properties it lists.
-const SAYS_MORE: [&str; 12] = [
+/// Keywords with which a schema can allow more properties than it lists.
+const EXTENDING_KEYWORDS: [&str; 12] = [
     "$ref",
     "$dynamicRef",
     "allOf",
@@ -33,11 +34,11 @@ const SAYS_MORE: [&str; 12] = [
     "unevaluatedProperties",
 ];
 
-/// The properties of `input`, when there can be no others (L1).
+/// The declared properties of `input`, if it can have no others (L1).
 pub(super) fn declared_input(document: &Marked) -> Option<&Marked> {
     let schema = document.get("input")?;
     let open = schema.get("additionalProperties").is_some_and(|more| more.tree != Tree::Boolean(false));
-    if open || SAYS_MORE.iter().any(|keyword| schema.get(keyword).is_some()) {
+    if open || EXTENDING_KEYWORDS.iter().any(|keyword| schema.get(keyword).is_some()) {
         return None;
     }
     schema.get("properties").filter(|properties| !properties.entries().is_empty())
@@ -49,7 +50,7 @@ pub(super) struct ExpressionSource<'c> {
     pub(super) node: &'c Marked,
     pub(super) start: usize,
     pub(super) path: &'c str,
-    /// The block in whose sight it stands.
+    /// The block that determines the visible steps.
     pub(super) block: Option<usize>,
 }
 
@@ -102,7 +103,7 @@ pub(super) fn check(
     }
 }
 
-/// The member that is meant; other languages' words for it come to mind as easily as a slip of the pen.
+/// Suggests a member. Names from other workflow languages are as common a mistake as typos.
 fn likely(member: &str, known: &[&'static str]) -> Option<&'static str> {
     match member {
         "result" | "results" | "value" | "data" => Some("output"),

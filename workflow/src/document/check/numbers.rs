@@ -74,7 +74,7 @@ fn data(node: &Marked, path: &str, shape: Option<&Shape<'_>>, report: &mut Repor
     }
 }
 
-/// Whether a number is written like a postcode, phone number, hash or version. `kind` is its type in the contract.
+/// True if a number is written like a postcode, phone number, hash or version. `kind` is its type in the contract.
 fn is_suspect(written: &str, path: &str, kind: Option<&str>) -> bool {
     let digits = written.strip_prefix('-').unwrap_or(written);
     let has_prefix = matches!(digits.as_bytes(), [b'+', ..] | [b'0', b'0'..=b'9' | b'x' | b'o', ..]);

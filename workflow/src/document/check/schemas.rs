@@ -73,7 +73,7 @@ const KEYWORDS: [&str; 61] = [
 /// The types of JSON Schema.
 pub(super) const TYPES: [&str; 7] = ["string", "integer", "number", "boolean", "object", "array", "null"];
 
-/// Warns of unknown members of a whole schema, and deeper inside of those that are a slip of the pen.
+/// Warns about all unknown keywords at the top level of a schema, and about likely typos at any depth.
 pub(super) fn check(schema: &Marked, path: &str, report: &mut Report) {
     for entry in schema.entries() {
         if report.has_warned_enough() {
@@ -88,10 +88,10 @@ pub(super) fn check(schema: &Marked, path: &str, report: &mut Report) {
             report.warn(entry.key_place, &join(path, key), message);
         }
     }
-    slips(schema, path, report);
+    check_subschemas(schema, path, report);
 }
 
-fn slips(schema: &Marked, path: &str, report: &mut Report) {
+fn check_subschemas(schema: &Marked, path: &str, report: &mut Report) {
     numbers::check_schema(schema, path, report);
     format(schema, path, report);
     for entry in schema.entries() {
@@ -100,18 +100,18 @@ fn slips(schema: &Marked, path: &str, report: &mut Report) {
         }
         let at = join(path, &entry.key);
         if !is_known(&entry.key) {
-            slip(entry, &at, report);
+            warn_if_typo(entry, &at, report);
             continue;
         }
         match entry.key.as_str() {
             "properties" | "patternProperties" | "$defs" | "definitions" | "dependentSchemas" => {
                 for named in entry.value.entries() {
-                    slips(&named.value, &join(&at, &named.key), report);
+                    check_subschemas(&named.value, &join(&at, &named.key), report);
                 }
             }
             "allOf" | "anyOf" | "oneOf" | "prefixItems" => {
                 for (index, part) in entry.value.items().iter().enumerate() {
-                    slips(part, &join(&at, index), report);
+                    check_subschemas(part, &join(&at, index), report);
                 }
             }
             "items"
@@ -123,7 +123,7 @@ fn slips(schema: &Marked, path: &str, report: &mut Report) {
             | "else"
             | "propertyNames"
             | "unevaluatedItems"
-            | "unevaluatedProperties" => slips(&entry.value, &at, report),
+            | "unevaluatedProperties" => check_subschemas(&entry.value, &at, report),
             _ => {}
         }
     }
@@ -146,7 +146,7 @@ fn format(schema: &Marked, path: &str, report: &mut Report) {
     report.warn(node.place, &join(path, "format"), message);
 }
 
-fn slip(entry: &Entry, path: &str, report: &mut Report) {
+fn warn_if_typo(entry: &Entry, path: &str, report: &mut Report) {
     if let Some(keyword) = nearest(&entry.key, KEYWORDS) {
         let message =
             format!("`{}` is not a JSON Schema keyword and has no effect (did you mean `{keyword}`?)", entry.key);
@@ -158,7 +158,7 @@ fn is_known(key: &str) -> bool {
     key.starts_with("x-") || key.starts_with('$') || KEYWORDS.contains(&key)
 }
 
-/// How the schema of a property is written that was given as `value`.
+/// A suggested schema for a property that was written as `value`.
 fn property(value: &Marked) -> String {
     match &value.tree {
         Tree::Text(text) if TYPES.contains(&text.as_str()) => format!("{{type: {text}}}"),

@@ -1,8 +1,8 @@
-//! Which names an expression may use, by where it stands (L2, L6, L7, L9).
+//! The variables in scope at each position of a document (L2, L6, L7, L9).
 
 use crate::expression::lint::Type;
 
-/// Names that the language gives somewhere; no loop variable may hide one.
+/// All built-in variables. A loop variable may not shadow one.
 pub(super) const LANGUAGE_NAMES: [&str; 20] = [
     "input",
     "execution",
@@ -30,14 +30,14 @@ pub(super) const LANGUAGE_NAMES: [&str; 20] = [
 pub(super) const EXECUTION_FIELDS: [&str; 8] =
     ["id", "run", "workflow", "version", "started_at", "scheduled_at", "parent_id", "history_events"];
 
-/// Names in scope beside steps, with their types.
+/// The variables in scope, other than `steps`, with their types.
 #[derive(Clone, Default)]
 pub(super) struct Variables<'a> {
     names: Vec<(&'a str, Type<'a>)>,
 }
 
 impl<'a> Variables<'a> {
-    /// Adds names of the language. Its counters are integers.
+    /// Adds built-in variables. Counters have the integer type.
     pub(super) fn with(&self, more: &[&'a str]) -> Variables<'a> {
         let is_counter = |name| matches!(name, "index" | "iteration" | "count" | "succeeded" | "failed" | "total");
         let mut names = self.names.clone();

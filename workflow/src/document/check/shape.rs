@@ -1,4 +1,4 @@
-//! Unknown and missing fields, wrong types, values out of range: everything that one place alone shows.
+//! Checks against the grammar: unknown and missing fields, wrong types and values out of range.
 
 use super::Report;
 use crate::document::fault::{FAULTS_MAX, Fault, nearest};
@@ -8,7 +8,7 @@ use crate::document::text;
 use crate::document::yaml::shortened;
 use crate::expression::is_spliced;
 
-/// Reports where `node` has not the form of `shape`.
+/// Reports every part of `node` that does not match `shape`.
 pub(in crate::document) fn check(node: &Marked, shape: &Shape, path: &str, report: &mut Report) {
     let fault = match shape {
         Shape::Object(fields) => return object(node, fields, path, report),
@@ -101,7 +101,7 @@ fn object(node: &Marked, fields: &[Field], path: &str, report: &mut Report) {
     }
 }
 
-/// Other languages' words for fields, and what they are called here. What stands before a `:` is the field.
+/// Field names from other workflow languages, and their equivalents in Orbit. The field is the text before any `:`.
 const SYNONYMS: [(&str, &str); 10] = [
     ("needs", "after"),
     ("depends_on", "after"),
@@ -139,7 +139,7 @@ fn named(node: &Marked, form: Form, inner: &Shape, path: &str, report: &mut Repo
     }
     for entry in node.entries() {
         let at = join(path, &entry.key);
-        // Names that begin with `x-` fit some of the forms: what fits is a name (L1 ignores fields, not names).
+        // An `x-` key that is a valid name is treated as one: L1 ignores `x-` fields, not `x-` names.
         if entry.key.starts_with("x-") && !form.fits(&entry.key) {
             continue;
         }
@@ -225,7 +225,7 @@ fn version(node: &Marked) -> Option<String> {
     let Some(text) = node.text() else {
         let three = match &node.tree {
             Tree::Integer(number) if *number >= 0 => format!("{number}.0.0"),
-            // `1.10` is written so, and read as 1.1.
+            // Use the source text, because `1.10` parses as 1.1.
             Tree::Number(_, written) if semver::Version::parse(&format!("{written}.0")).is_ok() => {
                 format!("{written}.0")
             }

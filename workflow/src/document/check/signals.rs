@@ -1,4 +1,4 @@
-//! Signals that are awaited or handled are declared, and not both at once (L7, L9).
+//! A signal that is awaited or handled must be declared, and cannot be both (L7, L9).
 
 use super::Report;
 use crate::document::marked::{Marked, Tree, join};

@@ -1,4 +1,4 @@
-//! Tasks and children that steps name are declared; names that begin with `orbit.` are built in.
+//! The tasks and child workflows that steps name must be declared. Names that begin with `orbit.` are built in.
 
 use super::Report;
 use crate::document::grammar::{BUILT_IN_TASKS, Form};
@@ -43,7 +43,7 @@ fn task(node: Option<&Marked>, path: &str, declared: &[&str], report: &mut Repor
     }
 }
 
-/// Nobody who carries out a built-in announces a language: the task would wait for ever.
+/// Rejects `language` on a built-in task. Its executor announces no language, so the task would wait forever.
 fn language(node: &Marked, path: &str, report: &mut Report) {
     let Some((_, name)) = fixed_name(node.get("task"), Form::Task) else { return };
     let Some(language) = node.get("language").filter(|_| BUILT_IN_TASKS.contains(&name)) else { return };
@@ -60,7 +60,7 @@ fn child(node: Option<&Marked>, path: &str, declared: &[&str], report: &mut Repo
     }
 }
 
-/// The name of a text that is no `${…}` and has the form of a name.
+/// The node's text, if it is a valid literal name rather than a `${…}`.
 fn fixed_name(node: Option<&Marked>, form: Form) -> Option<(&Marked, &str)> {
     let node = node?;
     let name = node.text().filter(|text| form.fits(text))?;

@@ -11,7 +11,7 @@ use crate::document::marked::Marked;
 use crate::document::outline::{Kind, Outline, StepNode};
 use crate::expression::lint::{Environment, Type};
 
-/// Declared names that are compared with the undeclared fields of one document.
+/// Maximum comparisons of declared names with undeclared fields in one document.
 const COMPARISONS_MAX: usize = 20_000;
 
 /// The shapes of a document's schemas, by address. Each is made once, because that may walk the whole schema.
@@ -24,7 +24,7 @@ impl<'a> Shapes<'a> {
     }
 }
 
-/// The types that contracts give, and those inferred so far.
+/// The types declared by contracts, and those inferred so far.
 pub(super) struct Types<'c, 'a> {
     outline: &'c Outline<'a>,
     /// The document, in which the schemas are found.

@@ -1,7 +1,9 @@
-//! Expressions compile, and name only what is in scope where they stand; what they name is noted for the graph.
+//! Expressions must compile and use only names that are in scope. Their step references are collected for the
+//! dependency graph.
 //!
-//! Around a body, from outside: `when` → `deadline` → `for` → `repeat` → `retry` (L1). Each sees what the layers
-//! outside it give: the loop variables begin inside `for`, `iteration` and `previous` inside `repeat`.
+//! The layers around a step's body, outermost first, are `when` → `deadline` → `for` → `repeat` → `retry` (L1). Each
+//! sees the variables of the layers outside it: loop variables inside `for`, and `iteration` and `previous` inside
+//! `repeat`.
 
 use std::collections::BTreeSet;
 
@@ -15,12 +17,12 @@ use crate::document::outline::{BlockNode, BlockOwner, Outline, Visibility};
 use crate::expression::lint::Type;
 use crate::expression::{Expression, References, Template};
 
-/// A step named by an expression.
+/// A reference from an expression to a step.
 #[derive(Clone, Debug)]
 pub(in crate::document) struct Use {
-    /// The block in whose sight the expression stands.
+    /// The block that contains the expression.
     pub(in crate::document) block: usize,
-    /// The step of that block that it belongs to; none: the block itself (`result`).
+    /// The step that contains the expression; `None` for the block's own fields, such as `result`.
     pub(in crate::document) by: Option<usize>,
     pub(in crate::document) target: usize,
     pub(in crate::document) place: SourcePosition,
@@ -28,23 +30,23 @@ pub(in crate::document) struct Use {
     pub(in crate::document) orders: Orders,
 }
 
-/// Whether naming a step means waiting for it.
+/// The effect of a step reference on the order: `Yes` creates a dependency.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(in crate::document) enum Orders {
     Yes,
-    /// Queries, `done_when`, `compensate`, handlers of what is outside.
+    /// Queries, `done_when` and `compensate`.
     No,
 }
 
-/// What expressions name, and what the advice needs to know of them.
+/// The step references of a document, and the details that the warnings in `advice` need.
 #[derive(Default)]
 pub(in crate::document) struct Uses {
     pub(in crate::document) list: Vec<Use>,
-    /// Steps whose output an expression takes without showing that it may be missing.
+    /// References that read a step's output without handling its absence.
     pub(in crate::document) unguarded: Vec<Use>,
-    /// Steps that the `when` of a step looks at, as (step, named step).
+    /// The steps that each `when` references, as (step, referenced step).
     pub(in crate::document) guards: BTreeSet<(usize, usize)>,
-    /// Steps whose undo takes `output` and not `idempotency_key`, and where it says so.
+    /// Steps whose compensation reads `output` but not `idempotency_key`, with the compensation's position and path.
     pub(in crate::document) output_only_undo: Vec<(usize, SourcePosition, String)>,
 }
 
@@ -75,7 +77,7 @@ pub(super) fn check<'a>(
 struct Checker<'c, 'a> {
     outline: &'c Outline<'a>,
     report: &'c mut Report,
-    /// The properties of `input`, when there can be no others.
+    /// The declared properties of `input`, if it can have no others.
     input: Option<&'a Marked>,
     types: Types<'c, 'a>,
     uses: Uses,
@@ -84,7 +86,7 @@ struct Checker<'c, 'a> {
 /// The location and scope of an expression.
 #[derive(Clone, Copy)]
 struct ExpressionSite<'v, 'a> {
-    /// `None`: no steps are in sight (attributes).
+    /// `None` if no steps are visible, as in attributes.
     block: Option<usize>,
     by: Option<usize>,
     orders: Orders,
@@ -92,7 +94,7 @@ struct ExpressionSite<'v, 'a> {
 }
 
 impl<'a> Checker<'_, 'a> {
-    /// Queries and attributes: `result` and `done_when` are looked at with the root block.
+    /// Checks queries and attributes. `result` and `done_when` are checked with the root block.
     fn document(&mut self, variables: &Variables<'a>) {
         let queries = ExpressionSite { block: Some(0), by: None, orders: Orders::No, variables };
         let document = self.outline.document;
@@ -211,7 +213,7 @@ impl<'a> Checker<'_, 'a> {
         }
     }
 
-    /// Looked at when something is undone: it waits for nobody, and may name its own step.
+    /// Checks a compensation. Its references create no dependencies, and may name its own step.
     fn undo(&mut self, step: usize, node: Option<&Marked>, path: &str, at: ExpressionSite<'_, 'a>) {
         let Some(node) = node else { return };
         let undoing = at.variables.with(&["unknown", "idempotency_key"]).with_type("output", self.types.output(step));
@@ -235,7 +237,7 @@ impl<'a> Checker<'_, 'a> {
         }
     }
 
-    /// Bare CEL.
+    /// Checks a bare CEL expression.
     fn expression(
         &mut self,
         node: Option<&Marked>,
@@ -258,7 +260,7 @@ impl<'a> Checker<'_, 'a> {
         }
     }
 
-    /// `${…}` in any text of a JSON value.
+    /// Checks each `${…}` in the strings of a JSON value.
     fn template(&mut self, node: Option<&Marked>, path: &str, at: ExpressionSite<'_, 'a>) -> References {
         let mut all = References::default();
         let Some(node) = node else { return all };
@@ -328,7 +330,7 @@ impl<'a> Checker<'_, 'a> {
         hyphens::bracket_form(node.text().filter(|_| self.report.faults.len() < FAULTS_MAX)?, offset)
     }
 
-    /// Names of one expression that begins `start` characters into the text of `node`.
+    /// Checks the names in one expression that begins `start` characters into the text of `node`.
     fn references(&mut self, names: &References, node: &Marked, start: usize, path: &str, at: ExpressionSite<'_, 'a>) {
         for (name, offset) in &names.variables {
             if name != "steps" && !at.variables.contains(name) {
@@ -397,7 +399,7 @@ impl<'a> Checker<'_, 'a> {
     }
 }
 
-/// What to say of `${…}` where bare CEL stands.
+/// The message for a `${…}` in a field that takes bare CEL.
 fn without_braces(path: &str) -> String {
     let field = path.rsplit('/').next().unwrap_or_default();
     let what = if path.starts_with("/queries/") { "a query".to_owned() } else { format!("`{field}`") };
@@ -411,7 +413,8 @@ fn add(all: &mut References, more: References) {
     all.guarded_steps.extend(more.guarded_steps);
 }
 
-/// The place `offset` characters into a text, or of the text as a whole when the source does not show it on one line.
+/// The source position `offset` characters into a string, or the string's own position if it is not written verbatim on
+/// one line.
 pub(super) fn place_inside(node: &Marked, offset: usize) -> SourcePosition {
     match node.inside {
         Some(first) => first.moved(u32::try_from(offset).unwrap_or(u32::MAX)),
