@@ -1,7 +1,7 @@
 //! The budget that the expressions of one template, or of one step's action, share (decision 0212).
 //!
-//! Steps do not measure everything, and their prices cannot change, because histories record where they ran out. So
-//! other work and memory have limits of their own. All counts are the same on every node.
+//! Steps do not measure everything, and their costs cannot change, because histories record where the steps ran out. So
+//! other work and memory have separate limits. All counts are the same on every node.
 
 use std::cell::Cell;
 use std::rc::Rc;
@@ -10,7 +10,7 @@ use super::EvalError;
 use super::meter::{STEP, STEPS_MAX};
 use crate::pattern::OverBudget;
 
-/// Steps of all expressions together.
+/// Maximum steps of all expressions together.
 const SHARED_STEPS_MAX: u64 = 10 * STEPS_MAX;
 
 /// Work that steps do not count, such as regular expressions. A unit is about a nanosecond.
@@ -19,10 +19,10 @@ const WORK_MAX: u64 = 500_000_000;
 /// Estimated bytes of the values that are read from JSON or built from state.
 const MEMORY_MAX_BYTES: u64 = 1 << 30;
 
-/// Releases before 0.8.0 had none of these limits. A replay of their decisions gets this many budgets.
+/// Releases before 0.8.0 had none of these limits. A replay of their decisions multiplies the limits by this.
 const EARLIER_FACTOR: u64 = 100;
 
-/// The release whose results an evaluation gives.
+/// The release whose behaviour an evaluation reproduces.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) enum Release {
     #[default]
@@ -51,7 +51,7 @@ impl Budget {
         budget
     }
 
-    /// Makes the budget full again.
+    /// Resets the budget to its limits.
     pub(crate) fn renew(&self) {
         let factor = if self.is_current() { 1 } else { EARLIER_FACTOR };
         self.0.steps.set(SHARED_STEPS_MAX * STEP * factor);
@@ -68,23 +68,23 @@ impl Budget {
         self.0.exhausted.get()
     }
 
-    /// Pays for the steps of an expression that has ended. The last one may take more than is left.
+    /// Charges the steps of a finished expression. The last expression may therefore overrun the budget.
     pub(super) fn steps(&self, cost: u64) -> Result<(), EvalError> {
         self.take(&self.0.steps, cost, || format!("more than {SHARED_STEPS_MAX} steps in all expressions together"))
     }
 
-    /// Pays for `count` items of work.
+    /// Charges `count` items of work.
     pub(crate) fn work(&self, count: usize, cost_each: u64) -> Result<(), EvalError> {
         let cost = (count as u64).saturating_mul(cost_each);
         self.take(&self.0.work, cost, || format!("more than {WORK_MAX} units of work"))
     }
 
-    /// Pays for memory before it is allocated.
+    /// Charges memory. Call it before allocating.
     pub(crate) fn memory(&self, bytes: usize) -> Result<(), EvalError> {
         self.take(&self.0.memory_bytes, bytes as u64, || "the data would take more than 1 GiB of memory".to_owned())
     }
 
-    /// Lends the remaining work to a regular expression.
+    /// Runs a regular expression operation against the remaining work.
     pub(super) fn pattern<T>(&self, run: impl FnOnce(&mut u64) -> Result<T, OverBudget>) -> Result<T, EvalError> {
         let mut work = self.0.work.get();
         let result = run(&mut work);

@@ -1,4 +1,4 @@
-//! Walks a compiled expression: one step for each node visited.
+//! The tree-walking evaluator. Each visited node costs one step.
 
 use std::collections::BTreeMap;
 use std::rc::Rc;
@@ -23,13 +23,13 @@ mod search;
 pub(super) struct Evaluator<'e, 's> {
     program: &'e Program,
     scope: &'s dyn Scope,
-    /// Free names that have been read, so that a loop does not ask the scope again and again.
+    /// Cached free variables, so that a loop asks the scope only once.
     variables: Vec<Option<Operand<'s>>>,
     /// Loop variables, outermost first.
     locals: Vec<Operand<'s>>,
     /// The slots of `cel.bind` variables whose value is an error. It is raised only if the variable is read.
     failed_locals: Vec<(usize, EvalError)>,
-    /// Patterns that were no literals; their compilation is paid for once.
+    /// Cached computed patterns, so that each compilation is charged once.
     patterns: BTreeMap<Arc<str>, Regex>,
     matcher: Matcher,
     meter: Meter,
@@ -73,7 +73,7 @@ impl<'e, 's> Evaluator<'e, 's> {
         }
     }
 
-    /// The value of a condition: a boolean and nothing else.
+    /// Evaluates a condition, which must be a boolean.
     pub(super) fn condition(&mut self, node: &Node) -> Result<bool, EvalError> {
         match self.evaluate(node)? {
             Operand::Value(Value::Bool(value)) => Ok(value),
@@ -81,7 +81,7 @@ impl<'e, 's> Evaluator<'e, 's> {
         }
     }
 
-    /// The value of a node that an operator or function needs whole.
+    /// Evaluates a node to a plain value, for an operator or function that cannot use a view.
     fn value(&mut self, node: &Node) -> Result<Value, EvalError> {
         let operand = self.evaluate(node)?;
         self.whole_value(operand)
@@ -99,7 +99,7 @@ impl<'e, 's> Evaluator<'e, 's> {
             self.meter.key(&error.message)?;
             return Err(error.clone());
         }
-        // A loop binds its variable in the place that the parser has counted.
+        // The parser assigned the slot in which the loop binds its variable.
         Ok(self.locals.get(slot).cloned().unwrap_or_else(Operand::null))
     }
 
@@ -107,7 +107,7 @@ impl<'e, 's> Evaluator<'e, 's> {
         if let Some(Some(operand)) = self.variables.get(place) {
             return Ok(operand.clone());
         }
-        // The parser has given every variable its place.
+        // The parser assigned an index to every variable.
         let name = self.program.variables.get(place).map_or("", |name| name);
         self.meter.key(name)?;
         let operand = self.scope.variable(name).ok_or_else(|| EvalError::new(format!("unknown name `{name}`")))?;
@@ -137,7 +137,7 @@ impl<'e, 's> Evaluator<'e, 's> {
                 let member = view.member(name)?;
                 match &member {
                     Operand::List(elements) => self.meter.elements(elements.len())?,
-                    // A view may have made it for this very question, as the outputs of a fan-out.
+                    // A view may have built the list for this access, as it does for the outputs of a fan-out.
                     Operand::Value(Value::List(values)) => self.meter.elements(values.len())?,
                     Operand::Value(_) | Operand::View(_) => {}
                 }
@@ -149,7 +149,7 @@ impl<'e, 's> Evaluator<'e, 's> {
         }
     }
 
-    /// Indexes of lists from 0, keys of maps; what is not there reads null.
+    /// Indexes a list from 0, or a map by key. A missing element is null.
     fn index(&mut self, of: &Node, index: &Node) -> Evaluated<'s> {
         let of = self.evaluate(of)?;
         let index = self.value(index)?;
@@ -159,7 +159,7 @@ impl<'e, 's> Evaluator<'e, 's> {
     fn element_of(&mut self, of: &Operand<'s>, index: &Value) -> Evaluated<'s> {
         let place = |index: &Value| match index {
             Value::Int(integer) => Ok(usize::try_from(*integer).ok()),
-            // A whole one beyond i64 is beyond every list.
+            // A whole double beyond i64 is out of range for every list.
             Value::Double(double) if double.is_finite() && double.fract() == 0.0 => {
                 Ok(index.as_i64().and_then(|index| usize::try_from(index).ok()))
             }
@@ -229,9 +229,9 @@ impl<'e, 's> Evaluator<'e, 's> {
         Ok(Operand::value(map))
     }
 
-    /// `&&` and `||`: the side that decides wins, also over an error on another side.
+    /// `&&` and `||`. An operand that determines the result wins, even over an error in another operand.
     fn logic(&mut self, decides: bool, sides: &[Node]) -> Evaluated<'s> {
-        // A chain of n sides is n - 1 operators, of which one has been paid for.
+        // A chain of n operands has n - 1 operators, and one has already been charged.
         self.meter.steps(sides.len().saturating_sub(2) as u64)?;
         let mut fold = Fold::new(decides);
         for side in sides {
@@ -271,7 +271,7 @@ impl<'e, 's> Evaluator<'e, 's> {
             Operand::View(_) => Operand::Value(self.whole_value(over)?),
         };
         if let Operand::Value(Value::Map(entries)) = &over {
-            // Its keys are made a list first.
+            // The keys are first copied into a list.
             self.meter.elements(entries.len())?;
         }
         let items = Items::of(&over)?;
@@ -342,7 +342,7 @@ impl<'e, 's> Evaluator<'e, 's> {
     }
 }
 
-/// What a loop runs over: the elements of a list, the keys of a map.
+/// The items of a loop: the elements of a list, or the keys of a map.
 enum Items<'s> {
     Operands(Rc<Vec<Operand<'s>>>),
     Values(Arc<Vec<Value>>),
@@ -381,7 +381,7 @@ impl<'s> Items<'s> {
     }
 }
 
-/// A chain of conditions: one that decides wins over errors, an error over those that do not decide.
+/// Folds a chain of conditions. A deciding result takes precedence over an error, and an error over any other result.
 struct Fold {
     decides: bool,
     error: Option<EvalError>,
@@ -392,7 +392,7 @@ impl Fold {
         Fold { decides, error: None }
     }
 
-    /// Whether this result decides. Running out of steps is an error that nothing wins over.
+    /// Returns true if this result decides the chain. An exhausted budget fails it at once.
     fn take(&mut self, result: Result<bool, EvalError>, meter: &Meter) -> Result<bool, EvalError> {
         match result {
             Ok(value) => Ok(value == self.decides),
@@ -413,7 +413,7 @@ fn truth<'s>(value: bool) -> Operand<'s> {
     Operand::Value(Value::Bool(value))
 }
 
-/// `a in b`: an element of a list, a key of a map; nothing is in null.
+/// `a in b`, for an element of a list or a key of a map. False if `b` is null.
 fn contains(a: &Value, b: &Value, meter: &mut Meter) -> Result<bool, EvalError> {
     match b {
         Value::List(values) => {
@@ -444,10 +444,10 @@ fn described(value: &Value) -> String {
 /// Work for checking and normalizing one byte of a result.
 const RESULT_COST_PER_BYTE: u64 = 4;
 
-/// What leaves an evaluation, and its length as JSON.
+/// Evaluates `node` to a normalized value, and returns it with its length as JSON.
 pub(super) fn result(evaluator: &mut Evaluator<'_, '_>, node: &Node) -> Result<(Value, usize), EvalError> {
     let value = evaluator.evaluate(node)?.into_value(&mut evaluator.meter)?;
-    // A value that is too big has been walked as far as the bound.
+    // An oversized value was walked up to the limit, so charge that much.
     let size = normalize::size(&value);
     let paid = evaluator.meter.budget().work(*size.as_ref().unwrap_or(&BYTES_MAX), RESULT_COST_PER_BYTE);
     let (size, ()) = (size?, paid?);

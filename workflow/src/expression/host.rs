@@ -1,4 +1,4 @@
-//! The engine's side of an evaluation.
+//! The interface between the engine and an evaluation.
 
 use super::budget::{Budget, Release};
 use super::{Expression, Operand, Scope};

@@ -1,9 +1,9 @@
-//! From a text to tokens: CEL's, with the places of each.
+//! Splits a text into CEL tokens with their offsets.
 
 use super::CompileError;
 use super::literal;
 
-/// A token and where it begins, in characters.
+/// A token and its offset in characters.
 #[derive(Clone, Debug)]
 pub(super) struct Token<'t> {
     pub kind: Kind<'t>,
@@ -12,7 +12,7 @@ pub(super) struct Token<'t> {
 
 #[derive(Clone, Debug, PartialEq)]
 pub(super) enum Kind<'t> {
-    /// An integer without its sign; whether it fits is known when the sign is.
+    /// An integer without its sign. The parser checks the range once it knows the sign.
     Integer(u64),
     /// `1u`: never negative.
     Unsigned(u64),
@@ -55,7 +55,7 @@ struct Lexer<'t> {
 }
 
 impl<'t> Lexer<'t> {
-    /// White space and comments.
+    /// Skips white space and comments.
     fn skip_blank(&mut self) {
         loop {
             let blank = self.rest.find(|c| !matches!(c, ' ' | '\t' | '\r' | '\n' | '\u{c}')).unwrap_or(self.rest.len());
@@ -146,7 +146,7 @@ impl<'t> Lexer<'t> {
     }
 }
 
-/// How long the name at the beginning is; 0 where there is none.
+/// The length of the name at the start of `text`, or 0.
 fn name_length(text: &str) -> usize {
     if text.starts_with(|c: char| c.is_ascii_digit()) {
         return 0;

@@ -19,7 +19,7 @@ mod types;
 
 pub(crate) use types::{Type, is_url, reaches_path};
 
-/// Searches for a token that may fail before the positions of an expression are given up.
+/// Maximum failed token searches in one expression. After that, positions are no longer tracked.
 const MISSES_MAX: usize = 100;
 
 /// The warning about a timestamp that becomes text.
@@ -36,7 +36,7 @@ pub(crate) trait Environment<'a> {
 
     fn step(&self, id: &str) -> Type<'a>;
 
-    /// Whether the caller reports undeclared members of `input` itself.
+    /// True if the caller reports undeclared members of `input` itself.
     fn checks_input(&self) -> bool;
 
     /// The number of declared names that may still be compared with a field. It bounds the time for one document.
@@ -45,7 +45,7 @@ pub(crate) trait Environment<'a> {
 
 /// A likely mistake.
 pub(crate) struct Finding {
-    /// Characters before it in the expression.
+    /// The offset in the expression, in characters.
     pub offset: usize,
     pub message: String,
 }
@@ -65,14 +65,14 @@ impl Expression {
         (linter.node(&self.0.program.root), linter.findings)
     }
 
-    /// Whether any of the expressions can read an integer from a string.
+    /// `Parsed` if any of the expressions can read an integer from a string.
     pub(crate) fn use_of_strings(expressions: &[&Self]) -> Strings {
         let parses = |token: &Token<'_>| matches!(token.kind, Kind::Name("json" | "int"));
         let any = expressions.iter().any(|expression| tokens(expression.text()).unwrap_or_default().iter().any(parses));
         if any { Strings::Parsed } else { Strings::Opaque }
     }
 
-    /// Whether the expression has a `+`, a `-` or a sum.
+    /// True if the expression has a `+`, a `-` or a sum.
     pub(crate) fn may_add(&self) -> bool {
         let adds = |token: &Token<'_>| matches!(token.kind, Kind::Symbol("+" | "-") | Kind::Name("sum"));
         tokens(self.text()).unwrap_or_default().iter().any(adds)
@@ -85,7 +85,7 @@ struct Linter<'e, 'a> {
     tokens: Vec<Token<'e>>,
     /// The first token that no node has claimed.
     cursor: usize,
-    /// Searches that read all remaining tokens in vain.
+    /// The number of failed searches, each of which read all remaining tokens.
     misses: usize,
     locals: Vec<Type<'a>>,
     findings: Vec<Finding>,
@@ -199,7 +199,7 @@ impl<'a> Linter<'_, 'a> {
         if declared.contains(&hyphenated.as_str()) {
             return Some(format!("{message}; `-` subtracts, so write ['{hyphenated}']"));
         }
-        // `line2` is no misspelling of `line1`.
+        // `line2` is not a misspelling of `line1`.
         fn stem(name: &str) -> &[u8] {
             &name.as_bytes()[..name.len() - name.bytes().rev().take(20).take_while(u8::is_ascii_digit).count()]
         }
@@ -344,7 +344,7 @@ impl<'a> Linter<'_, 'a> {
     }
 }
 
-/// Whether the author rounds a quotient, which makes its fraction irrelevant.
+/// `Explicit` if the author rounds a quotient, which makes its fraction irrelevant.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Rounding {
     Implicit,

@@ -1,13 +1,13 @@
-//! How CEL writes numbers and strings.
+//! The syntax of CEL's number and string literals.
 
-/// How many characters of a string literal stand before its first quote (`r`, `b`, `rb`…); none where no string
-/// begins. They are ASCII.
+/// The length of the ASCII prefix (`r`, `b`, `rb`…) before a string literal's first quote. `None` if `text` does not
+/// start with a string literal.
 pub(super) fn prefix(text: &str) -> Option<usize> {
     let length = text.bytes().take(2).take_while(|byte| matches!(byte, b'r' | b'R' | b'b' | b'B')).count();
     text[length..].starts_with(['"', '\'']).then_some(length)
 }
 
-/// The length of the string literal at the beginning, prefix and quotes included; none when it does not end.
+/// The length of the string literal at the start of `text`, with prefix and quotes. `None` if it is unterminated.
 pub(super) fn quoted_length(text: &str, prefix: usize) -> Option<usize> {
     let raw = text[..prefix].contains(['r', 'R']);
     let quote = quote(&text[prefix..]);
@@ -26,12 +26,12 @@ pub(super) fn quoted_length(text: &str, prefix: usize) -> Option<usize> {
     }
 }
 
-/// The quotes a string begins with: one or three of a kind.
+/// The opening delimiter of a string: one quote or three.
 fn quote(text: &str) -> &str {
     ["\"\"\"", "'''"].into_iter().find(|quote| text.starts_with(quote)).unwrap_or(&text[..1])
 }
 
-/// The text that a literal stands for; `quoted` is what [`quoted_length`] has measured.
+/// The value of a string literal. `quoted` is the slice that [`quoted_length`] measured.
 pub(super) fn unquote(quoted: &str, prefix: usize) -> Result<String, String> {
     let quotes = quote(&quoted[prefix..]).len();
     let inner = &quoted[prefix + quotes..quoted.len() - quotes];
@@ -50,7 +50,7 @@ pub(super) fn unquote(quoted: &str, prefix: usize) -> Result<String, String> {
     Ok(text)
 }
 
-/// The character that an escape stands for, and how long the escape is behind its backslash.
+/// Decodes the escape after a backslash. Returns the character and the escape's length without the backslash.
 fn escape(text: &str) -> Result<(char, usize), String> {
     let Some(first) = text.chars().next() else { return Err("a backslash at the end of a string".to_owned()) };
     let simple = match first {

@@ -1,17 +1,18 @@
-//! What an evaluation may cost.
+//! Counts the cost of one evaluation.
 //!
-//! A step is a node visited. Functions that walk data cost in proportion, so that nothing cheap to write is dear to
-//! run. The sums are the same on every machine: running out is part of an expression's meaning.
+//! A step is one visited node. Functions that walk data are charged in proportion, so that a short expression cannot be
+//! expensive to run. The totals are the same on every machine, because exceeding the limit is part of an expression's
+//! semantics.
 
 use super::EvalError;
 use super::budget::Budget;
 use super::ties::Ties;
 use crate::value::Value;
 
-/// Steps that one evaluation may take.
+/// Maximum steps of one evaluation.
 pub const STEPS_MAX: u64 = 1_000_000;
 
-/// Bytes that a value built by an expression may have, as JSON.
+/// Maximum size of a value that an expression builds, in bytes of JSON.
 pub const BYTES_MAX: usize = 8 << 20;
 
 // Costs in 64ths of a step, so that small walks add up exactly.
@@ -19,10 +20,10 @@ pub(super) const STEP: u64 = 64;
 const ELEMENT: u64 = 16;
 const BYTE: u64 = 1;
 
-/// A lookup compares its key with a few dozen others, which may all begin alike.
+/// A lookup compares its key with a few dozen others, which may all share a prefix.
 const KEY_BYTES_PER_WORK: usize = 2;
 
-/// Counts down what is left.
+/// The remaining steps of one evaluation.
 #[derive(Debug)]
 pub(super) struct Meter {
     left: u64,
@@ -36,7 +37,7 @@ impl Meter {
         Meter { left: STEPS_MAX * STEP, exhausted: false, budget, ties: Ties::default() }
     }
 
-    /// Pays the steps taken from the shared budget.
+    /// Charges the steps taken to the shared budget.
     pub(super) fn finish(self) -> Result<Ties, EvalError> {
         self.budget.steps(STEPS_MAX * STEP - self.left).map(|()| self.ties)
     }
@@ -46,49 +47,49 @@ impl Meter {
         &self.budget
     }
 
-    /// A key is compared with those of a map, at no cost in steps.
+    /// Charges the work of comparing a key with those of a map. It costs no steps.
     pub(super) fn key(&self, key: &str) -> Result<(), EvalError> {
         self.budget.work(key.len() / KEY_BYTES_PER_WORK, 1)
     }
 
-    /// A value was found equal to another one.
+    /// Records that a value compared equal to another.
     pub(super) fn tie(&mut self, value: &Value) -> Result<(), EvalError> {
         self.ties.note(value, &self.budget)
     }
 
-    /// A computed key was found in a map.
+    /// Records that a computed key was found in a map.
     pub(super) fn key_tie(&mut self, key: &str) -> Result<(), EvalError> {
         self.budget.work(key.len(), 1)?;
         self.ties.note_text(key, &self.budget)
     }
 
-    /// Passes on the result of arithmetic.
+    /// Records the result of arithmetic, and returns it.
     pub(super) fn computed(&mut self, result: Value) -> Value {
         self.ties.note_computed(&result);
         result
     }
 
-    /// Whether it ran out: then no `||` may swallow the error.
+    /// True if the steps or the budget have run out. `||` must not swallow that error.
     pub(super) fn is_exhausted(&self) -> bool {
         self.exhausted || self.budget.is_exhausted()
     }
 
-    /// A node is visited.
+    /// Charges one visited node.
     pub(super) fn step(&mut self) -> Result<(), EvalError> {
         self.take(STEP)
     }
 
-    /// Several steps at once.
+    /// Charges `count` steps.
     pub(super) fn steps(&mut self, count: u64) -> Result<(), EvalError> {
         self.take(count.saturating_mul(STEP))
     }
 
-    /// So many elements of lists or entries of maps are walked or made.
+    /// Charges for walking or building `count` list elements or map entries.
     pub(super) fn elements(&mut self, count: usize) -> Result<(), EvalError> {
         self.take((count as u64).saturating_mul(ELEMENT))
     }
 
-    /// So many bytes of text are walked or made.
+    /// Charges for walking or building `count` bytes of text.
     pub(super) fn bytes(&mut self, count: usize) -> Result<(), EvalError> {
         self.take((count as u64).saturating_mul(BYTE))
     }
@@ -103,7 +104,7 @@ impl Meter {
         Ok(())
     }
 
-    /// Room for a text of this length: to be asked before it is made.
+    /// Checks the size limit and charges for a text of this length. Call it before building the text.
     pub(super) fn text_of(&mut self, bytes: usize) -> Result<(), EvalError> {
         if bytes > BYTES_MAX {
             return Err(too_big());
@@ -111,8 +112,8 @@ impl Meter {
         self.bytes(bytes)
     }
 
-    /// Room for a list or map of this length, an element being a digit and a comma at least: to be asked before it
-    /// is made.
+    /// Checks the size limit and charges for a list or map of this length. An element takes at least two bytes, a digit
+    /// and a comma. Call it before building the value.
     pub(super) fn list_of(&mut self, elements: usize) -> Result<(), EvalError> {
         if elements > BYTES_MAX / 2 {
             return Err(too_big());
@@ -120,13 +121,13 @@ impl Meter {
         self.elements(elements)
     }
 
-    /// A key is looked up in a map, or inserted.
+    /// Charges for looking up or inserting a key.
     pub(super) fn map_entry(&mut self, key: &str) -> Result<(), EvalError> {
         self.step()?;
         self.bytes(key.len())
     }
 
-    /// Appends to a text that is built in pieces, after paying for the piece.
+    /// Charges for `piece`, then appends it to `text`.
     pub(super) fn append(&mut self, text: &mut String, piece: &str) -> Result<(), EvalError> {
         if text.len() + piece.len() > BYTES_MAX {
             return Err(too_big());
@@ -136,7 +137,7 @@ impl Meter {
         Ok(())
     }
 
-    /// Every node and text byte of a value is walked, `rounds` times.
+    /// Charges for walking every node and text byte of a value `rounds` times.
     pub(super) fn walk(&mut self, value: &Value, rounds: usize) -> Result<(), EvalError> {
         match value {
             Value::String(text) => self.bytes(text.len().saturating_mul(rounds))?,
@@ -160,7 +161,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn runs_out_after_a_million_steps_and_stays_out() {
+    fn meter_stays_exhausted_after_a_million_steps() {
         let mut meter = Meter::new(Budget::new(Default::default()));
         for _ in 0..STEPS_MAX {
             meter.step().unwrap();
@@ -172,7 +173,7 @@ mod tests {
     }
 
     #[test]
-    fn small_walks_add_up() {
+    fn fractional_costs_add_up() {
         let mut meter = Meter::new(Budget::new(Default::default()));
         for _ in 0..STEPS_MAX * STEP {
             meter.bytes(1).unwrap();

@@ -1,17 +1,17 @@
 //! The expressions and templates of a document: CEL, made total and pure (language L2).
 //!
-//! [`Expression`] is one bare CEL text: compiled once, evaluated against a [`Scope`]. [`Template`] is a JSON value
-//! whose texts may hold `${…}`. A scope hands out [`Operand`]s: values, or [`View`]s that make their members only
-//! when asked, so that reading `steps.a.status` does not build the state of a whole execution.
+//! [`Expression`] is one bare CEL text, compiled once and evaluated against a [`Scope`]. [`Template`] is a JSON value
+//! whose strings may contain `${…}`. A scope provides [`Operand`]s: values, or [`View`]s that build their members
+//! lazily, so that reading `steps.a.status` does not materialize the state of a whole execution.
 //!
-//! What holds:
+//! Guarantees:
 //!
-//! - evaluating is a function of expression and scope alone: no clock, no randomness, no I/O, maps in key order;
-//! - it ends after at most [`STEPS_MAX`] steps, and builds no value over [`BYTES_MAX`];
-//! - the time and memory that steps do not measure are paid from a `Budget`, which a template's expressions share;
-//! - no text, however hostile, overflows the stack or panics;
-//! - what leaves an expression is finite, normalised (a whole double within i64 is an integer) and can be stored;
-//! - an expression that a release accepts keeps its value, error message and cost, because histories record them.
+//! - Evaluation depends only on the expression and the scope: no clock, randomness or I/O, and maps are in key order.
+//! - It ends after at most [`STEPS_MAX`] steps, and builds no value over [`BYTES_MAX`].
+//! - Time and memory that steps do not measure are charged to a `Budget`, which a template's expressions share.
+//! - No text, however hostile, overflows the stack or panics.
+//! - A result is finite, normalised (a whole double within i64 is an integer) and can be stored.
+//! - An expression that a release accepts keeps its value, error message and cost, because histories record them.
 //!   Functions and syntax added in 0.6.0 are *extensions*, which a cluster accepts only from format 3 on.
 //!
 //! ```text
@@ -62,9 +62,9 @@ use node::Program;
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("{message}")]
 pub struct CompileError {
-    /// What is wrong: one sentence without its place.
+    /// A one-sentence description, without the position.
     pub message: String,
-    /// Where: characters (Unicode scalar values) before it in the text.
+    /// The offset in the text, in characters (Unicode scalar values).
     pub offset: usize,
 }
 
@@ -78,7 +78,7 @@ impl CompileError {
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("{message}")]
 pub struct EvalError {
-    /// What is wrong: one sentence.
+    /// A one-sentence description.
     pub message: String,
 }
 
@@ -104,9 +104,8 @@ impl Expression {
     ///
     /// # Errors
     ///
-    /// It is no CEL, uses what this language does not have (unknown functions, bytes, structs…), uses `steps` other
-    /// than as `steps.<id>`, or is over the bounds: [`TEXT_BYTES_MAX`],
-    /// [`NESTING_MAX`], [`LOOPS_MAX`], [`DEPTH_MAX`].
+    /// The text is not valid CEL, uses an unsupported feature (unknown functions, bytes, structs…), uses `steps` other
+    /// than as `steps.<id>`, or exceeds a limit: [`TEXT_BYTES_MAX`], [`NESTING_MAX`], [`LOOPS_MAX`] or [`DEPTH_MAX`].
     pub fn compile(text: &str) -> Result<Self, CompileError> {
         Self::compile_within(text, &mut PatternBudget::default())
     }
@@ -117,12 +116,12 @@ impl Expression {
         Ok(Expression(Arc::new(Compiled { text: text.to_owned(), program, references })))
     }
 
-    /// The text it was compiled from.
+    /// The source text.
     pub fn text(&self) -> &str {
         &self.0.text
     }
 
-    /// What it mentions.
+    /// The names that the expression references.
     pub fn references(&self) -> &References {
         &self.0.references
     }
@@ -136,8 +135,8 @@ impl Expression {
     ///
     /// # Errors
     ///
-    /// Whatever the language calls an error: wrong types, null where an operator needs a value, division by zero,
-    /// too many steps, too big a value.
+    /// An evaluation error: wrong types, null where an operator needs a value, division by zero, too many steps, or a
+    /// value that is too large.
     pub fn evaluate(&self, scope: &dyn Scope) -> Result<Value, EvalError> {
         self.evaluate_in(&Standalone::new(scope, None))
     }
@@ -150,7 +149,7 @@ impl Expression {
     ///
     /// # Errors
     ///
-    /// As [`Expression::evaluate`], and for every value that is no boolean, null included.
+    /// As [`Expression::evaluate`], or the value is not a boolean. Null is an error too.
     pub fn condition(&self, scope: &dyn Scope) -> Result<bool, EvalError> {
         self.condition_in(&Standalone::new(scope, None))
     }
@@ -166,7 +165,7 @@ impl Expression {
     ) -> Result<T, EvalError> {
         let (program, budget) = (&self.0.program, host.budget());
         let run = || {
-            // Once the shared steps have run out, even the first node is too much.
+            // Fail before the first node if the shared steps have run out.
             budget.steps(1)?;
             if program.nests_too_deep && budget.is_current() {
                 return Err(normalize::too_deep());
@@ -184,7 +183,7 @@ impl Expression {
     }
 }
 
-/// So much of a text as fits into a message.
+/// Truncates a text for a message.
 fn excerpt(text: &str) -> String {
     const CHARACTERS_MAX: usize = 120;
     match text.char_indices().nth(CHARACTERS_MAX) {

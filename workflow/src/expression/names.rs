@@ -1,4 +1,4 @@
-//! The names of an expression while it is parsed: which are free, which are loop variables, what they refer to.
+//! Name resolution during parsing: free variables, loop variables and references to steps.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -7,7 +7,7 @@ use super::node::Node;
 use super::references::References;
 use crate::value::Value;
 
-/// Words that can be no variable in CEL.
+/// CEL's reserved words.
 const RESERVED: [&str; 21] = [
     "as",
     "break",
@@ -32,7 +32,7 @@ const RESERVED: [&str; 21] = [
     "while",
 ];
 
-/// Whether a word is reserved by CEL and can be no variable, hence no loop variable.
+/// True if CEL reserves a word, so that it cannot name a variable or loop variable.
 pub fn is_reserved(word: &str) -> bool {
     RESERVED.contains(&word)
 }
@@ -41,7 +41,7 @@ pub fn is_reserved(word: &str) -> bool {
 pub(super) struct Names<'t> {
     /// Loop variables, innermost last.
     locals: Vec<&'t str>,
-    /// Free names in the order of their first mention: their places in the program.
+    /// Free variables in order of first use. The program refers to them by index.
     free: Vec<Arc<str>>,
     places: BTreeMap<&'t str, usize>,
     references: References,
@@ -52,7 +52,7 @@ impl<'t> Names<'t> {
         (self.free, self.references)
     }
 
-    /// How many loops are open.
+    /// The number of loop variables in scope.
     pub(super) fn loops(&self) -> usize {
         self.locals.len()
     }
@@ -65,7 +65,7 @@ impl<'t> Names<'t> {
         self.locals.pop();
     }
 
-    /// A name stands where a value is expected.
+    /// Resolves a name that is used as a value.
     pub(super) fn read(&mut self, name: &'t str, offset: usize) -> Node {
         if let Some(slot) = self.locals.iter().rposition(|local| *local == name) {
             return Node::Local(slot);
@@ -79,12 +79,12 @@ impl<'t> Names<'t> {
         Node::Variable(place)
     }
 
-    /// A function, method or macro is called.
+    /// Records a call of a function, method or macro.
     pub(super) fn function(&mut self, name: &str, offset: usize) {
         note(&mut self.references.functions, name, offset);
     }
 
-    /// A member is read of `of`, which begins at `offset`.
+    /// Builds and records a member access on `of`, which begins at `offset`.
     pub(super) fn member(&mut self, of: Node, name: Arc<str>, offset: usize) -> Node {
         if self.is_steps(&of) {
             note(&mut self.references.steps, &name, offset);
@@ -113,7 +113,7 @@ impl<'t> Names<'t> {
         }
     }
 
-    /// Whatever this reads of the output of a step, if it does, is looked at by something that can cope with null.
+    /// If `node` reads a step's output, records that the read tolerates null.
     pub(super) fn guard(&mut self, node: &Node) {
         let mut node = node;
         loop {
@@ -129,7 +129,7 @@ impl<'t> Names<'t> {
         }
     }
 
-    /// Two values are compared, or one is looked for among others: notes which texts a status is held against.
+    /// Records the string literals that a `status` is compared with, by `==`, `!=` or `in`.
     pub(super) fn compared(&mut self, one: &Node, other: &Node, offset: usize) {
         let Node::Member(of, name) = one else { return };
         if &**name != "status" || !(self.step(of).is_some() || self.is_unit(of)) {
@@ -143,12 +143,12 @@ impl<'t> Names<'t> {
         }
     }
 
-    /// Whether this is the variable `steps` itself.
+    /// True if `node` is the variable `steps` itself.
     pub(super) fn is_steps(&self, node: &Node) -> bool {
         self.is_free(node, "steps")
     }
 
-    /// The id of the step that this is.
+    /// The id, if `node` is `steps.<id>`.
     fn step<'n>(&self, node: &'n Node) -> Option<&'n str> {
         match node {
             Node::Member(of, name) if self.is_steps(of) => Some(name),
@@ -156,7 +156,7 @@ impl<'t> Names<'t> {
         }
     }
 
-    /// The id of the step whose output this is.
+    /// The id, if `node` is `steps.<id>.output`.
     fn output_of<'n>(&self, node: &'n Node) -> Option<&'n str> {
         match node {
             Node::Member(of, name) if &**name == "output" => self.step(of),
@@ -164,7 +164,7 @@ impl<'t> Names<'t> {
         }
     }
 
-    /// Whether this is an element of some step's `units`.
+    /// True if `node` is `steps.<id>.units[…]`.
     fn is_unit(&self, node: &Node) -> bool {
         let Node::Index(sides) = node else { return false };
         matches!(&sides[0], Node::Member(of, name) if &**name == "units" && self.step(of).is_some())

@@ -1,7 +1,7 @@
 //! An upper bound on how deep the values of an expression are nested.
 //!
-//! A result is checked when it leaves the expression. Values on the way are compared, walked and dropped by recursion,
-//! and `.map(x, [[[x]]])` in a chain can nest them tens of thousands of levels deep.
+//! Only the final result's depth is checked. Intermediate values are compared, walked and dropped recursively, and a
+//! chain of `.map(x, [[[x]]])` can nest them tens of thousands of levels deep.
 
 use super::node::Node;
 

@@ -6,31 +6,32 @@ use super::function::{Function, Search};
 use crate::pattern;
 use crate::value::Value;
 
-/// The tree, and the free names that it reads by their place in `variables`.
+/// The tree, and the free variables that it refers to by index.
 #[derive(Debug)]
 pub(super) struct Program {
     pub root: Node,
     pub variables: Vec<Arc<str>>,
     /// The first function or syntax that releases before 0.6.0 reject.
     pub extension: Option<String>,
-    /// Whether values on the way may be too deep for the stack. Stored definitions must load, so evaluation fails.
+    /// Intermediate values may be too deep for the stack. Stored definitions must still load, so evaluation fails
+    /// instead of compilation.
     pub nests_too_deep: bool,
 }
 
-/// One step of an evaluation each.
+/// A node of the tree. Evaluating one costs one step.
 #[derive(Debug)]
 pub(super) enum Node {
     Literal(Value),
-    /// A free name: its place in [`Program::variables`].
+    /// A free variable, by its index in [`Program::variables`].
     Variable(usize),
-    /// A loop variable: how many loops stand around the one that binds it.
+    /// A loop variable, by the number of loop variables bound outside it.
     Local(usize),
     Member(Box<Node>, Arc<str>),
     Has(Box<Node>, Arc<str>),
     Index(Box<[Node; 2]>),
     Not(Box<Node>),
     Negate(Box<Node>),
-    /// `&&` and `||`: the side that equals `decides` wins, also over an error on the other side.
+    /// `&&` and `||`. An operand that equals `decides` determines the result, even if another one fails.
     Logic {
         decides: bool,
         sides: Vec<Node>,
@@ -39,9 +40,9 @@ pub(super) enum Node {
     Binary(Operator, Box<[Node; 2]>),
     List(Vec<Node>),
     Map(Vec<[Node; 2]>),
-    /// A function; of a method the receiver is the first argument.
+    /// A function call. The receiver of a method is the first argument.
     Call(&'static Function, Vec<Node>),
-    /// `matches`, its pattern compiled already where it is a literal.
+    /// `matches`. A literal pattern is already compiled.
     Matches {
         text: Box<Node>,
         pattern: Pattern,
@@ -143,7 +144,7 @@ impl Pattern {
 pub(super) struct Loop {
     pub kind: LoopKind,
     pub over: Node,
-    /// Of `map` with three arguments: which elements.
+    /// The condition of a `map` with three arguments.
     pub filter: Option<Node>,
     pub body: Node,
 }

@@ -18,12 +18,12 @@ pub(super) fn with_integers(value: &Value) -> Value {
     normal(value).unwrap_or_else(|| value.clone())
 }
 
-/// The length of a value's JSON text in bytes, a little over it for doubles.
+/// The length of a value's JSON text in bytes. Doubles are slightly overestimated.
 ///
 /// # Errors
 ///
-/// It is over [`BYTES_MAX`], deeper than [`DEPTH_MAX`], or holds a double that is not finite. It stops there: a value
-/// that shares its parts may print far bigger than it is.
+/// The value exceeds [`BYTES_MAX`] or [`DEPTH_MAX`], or holds a double that is not finite. The walk stops at the limit,
+/// because a value with shared parts can print far larger than it is in memory.
 pub(super) fn size(value: &Value) -> Result<usize, EvalError> {
     let mut bytes = 0;
     measure(value, DEPTH_MAX, &mut bytes)?;
@@ -42,7 +42,7 @@ fn measure(value: &Value, depth_left: usize, bytes: &mut usize) -> Result<(), Ev
         Value::Double(double) if !double.is_finite() => return Err(EvalError::new("a number beyond a double")),
         Value::Double(double) => whole(*double).map_or(DOUBLE_LENGTH, integer_length),
         Value::String(text) => text_length(text),
-        // Brackets and commas; an empty one is its brackets.
+        // Brackets and commas. An empty container has only its two brackets.
         Value::List(values) => 1 + values.len().max(1),
         Value::Map(entries) => 1 + entries.len().max(1),
     };
@@ -71,7 +71,7 @@ fn integer_length(integer: i64) -> usize {
     digits + usize::from(integer < 0)
 }
 
-/// Quotes and escapes included.
+/// The length of a string as JSON, with quotes and escapes.
 fn text_length(text: &str) -> usize {
     let escapes = text.bytes().map(|byte| match byte {
         b'"' | b'\\' | b'\n' | b'\r' | b'\t' | 0x08 | 0x0c => 1,
@@ -81,12 +81,12 @@ fn text_length(text: &str) -> usize {
     2 + text.len() + escapes.sum::<usize>()
 }
 
-/// The value with whole doubles as integers; none when there are none.
+/// The value with whole doubles as integers; `None` if it has none.
 fn normal(value: &Value) -> Option<Value> {
     match value {
         Value::Double(double) => whole(*double).map(Value::Int),
         Value::List(values) => {
-            // Each element is looked at once: twice at each level would be without end at the innermost.
+            // Visit each element only once: two visits per level would take exponential time.
             let mut elements = values.iter().enumerate();
             let (first, changed) = elements.find_map(|(place, value)| Some((place, normal(value)?)))?;
             let mut normalised = values[..first].to_vec();
@@ -113,7 +113,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_size_is_that_of_the_json_text() {
+    fn size_equals_the_json_length() {
         for text in ["null", "[]", "{}", "[1,-20,true,false]", r#"{"a":"b\n\u0001","ä":[{}]}"#, "-9223372036854775808"]
         {
             let value = Value::from_json(text).unwrap();
@@ -122,7 +122,7 @@ mod tests {
     }
 
     #[test]
-    fn what_needs_no_change_is_shared() {
+    fn unchanged_parts_are_shared() {
         let value = Value::from_json(r#"{"a":[1,2.5],"b":[1.0,"x"]}"#).unwrap();
         let left = normalize(&value).unwrap();
         assert_eq!(left.to_json(), r#"{"a":[1,2.5],"b":[1,"x"]}"#);
@@ -134,7 +134,7 @@ mod tests {
     }
 
     #[test]
-    fn refuses_what_cannot_be_stored() {
+    fn non_finite_and_oversized_values_are_refused() {
         assert!(normalize(&Value::Double(f64::INFINITY)).is_err());
         assert!(normalize(&Value::list([Value::Double(f64::NAN)])).is_err());
         let nested = |depth: usize| (0..depth).fold(Value::Null, |inner, _| Value::list([inner]));

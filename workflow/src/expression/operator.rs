@@ -1,7 +1,7 @@
-//! What the operators do with values: one rule for numbers, exact comparisons, metered walks.
+//! Arithmetic, comparison and equality of values.
 //!
-//! Numbers are i64 while exact, else doubles: integers mix with doubles, and an integer that would overflow becomes
-//! the nearest double. A double may be infinite on the way; none leaves an expression.
+//! Integers are i64. An operation on an integer and a double gives a double, and an integer that would overflow becomes
+//! the nearest double. An intermediate double may be infinite, but a result may not.
 
 use std::cmp::Ordering;
 
@@ -10,7 +10,7 @@ use super::meter::Meter;
 use super::node::Operator;
 use crate::value::{Value, compare_mixed};
 
-/// The language's equality, paying for every element and text compared.
+/// The language's equality. Charges for every element and string compared.
 pub(super) fn equal(a: &Value, b: &Value, meter: &mut Meter) -> Result<bool, EvalError> {
     if same(a, b, meter)? { meter.tie(a).map(|()| true) } else { Ok(false) }
 }
@@ -40,7 +40,7 @@ fn same(a: &Value, b: &Value, meter: &mut Meter) -> Result<bool, EvalError> {
             if a.len() != b.len() {
                 return Ok(false);
             }
-            // Both are in key order, so equal maps agree place by place.
+            // Both maps are sorted by key, so they can be compared pairwise.
             for ((a_key, a), (b_key, b)) in a.iter().zip(b.iter()) {
                 meter.bytes(a_key.len())?;
                 if a_key != b_key || !same(a, b, meter)? {
@@ -53,8 +53,8 @@ fn same(a: &Value, b: &Value, meter: &mut Meter) -> Result<bool, EvalError> {
     }
 }
 
-/// The order of two numbers or two strings (by Unicode scalar values); none for anything else. NaN, which may exist
-/// inside an expression, is above all numbers here, so that this is a total order.
+/// Orders two numbers, or two strings by Unicode scalar values; `None` for anything else. NaN, which can be an
+/// intermediate value, sorts above all numbers, so that the order is total.
 pub(super) fn order(a: &Value, b: &Value) -> Option<Ordering> {
     match (a, b) {
         (Value::Int(a), Value::Int(b)) => Some(a.cmp(b)),
@@ -133,7 +133,7 @@ pub(super) fn arithmetic(operator: Operator, a: &Value, b: &Value) -> Result<Val
 }
 
 fn integers(operator: Operator, a: i64, b: i64) -> Value {
-    // In 128 bits nothing of two i64 overflows; `b` is not 0 where it divides.
+    // No operation on two i64 overflows i128. The caller has ruled out division by zero.
     let (a, b) = (i128::from(a), i128::from(b));
     exact(match operator {
         Operator::Add => a + b,
@@ -144,7 +144,7 @@ fn integers(operator: Operator, a: i64, b: i64) -> Value {
     })
 }
 
-/// An integer result: i64 while exact, else the nearest double.
+/// An integer result: an i64 if it fits, and otherwise the nearest double.
 pub(super) fn exact(value: i128) -> Value {
     i64::try_from(value).map_or(Value::Double(value as f64), Value::Int)
 }

@@ -1,7 +1,7 @@
 //! CEL's optionals: a value that may be absent.
 //!
-//! An optional exists only during an evaluation, as a [`View`]. Where a plain value is needed, it stands for its
-//! content, or for null if it is empty.
+//! An optional exists only during an evaluation, as a [`View`]. Where a plain value is needed, it converts to its
+//! content, or to null if it is empty.
 
 use super::EvalError;
 use super::scope::{Operand, View};

@@ -1,4 +1,4 @@
-//! From tokens to a [`Node`] tree, in one pass: CEL's grammar, with names and functions resolved on the way.
+//! A single-pass parser from tokens to a [`Node`] tree. It follows CEL's grammar, and resolves names and functions.
 //!
 //! ```text
 //! conditional  logical ( ? conditional : conditional )?          postfix  primary ( .name | .name(…) | […] )*
@@ -21,18 +21,18 @@ mod call;
 mod collection;
 mod macros;
 
-/// How long the text of one expression may be, in bytes.
+/// Maximum length of one expression in bytes.
 pub const TEXT_BYTES_MAX: usize = 64 << 10;
 
-/// How deep the parts of an expression may lie in each other; in a chain like `a + b + c` each operator counts as one
-/// level, in a chain of `&&` or `||` none does.
+/// Maximum depth of an expression's tree. In a chain like `a + b + c`, each operator adds a level. A whole chain of
+/// `&&` or `||` is a single level.
 pub const DEPTH_MAX: usize = 200;
 
-/// How many brackets, branches of `? :` and signs may be open at once: the parser recurses through all levels of
-/// precedence for each, in a debug build with kilobytes of stack.
+/// Maximum nesting of brackets, branches of `? :` and signs. For each, the parser recurses through all precedence
+/// levels, which takes kilobytes of stack in a debug build.
 pub const NESTING_MAX: usize = 64;
 
-/// How many macros may stand inside each other.
+/// Maximum nesting of macros.
 pub const LOOPS_MAX: usize = 16;
 
 /// The remaining work for compiling literal patterns. The default covers 200 MB of automata.
@@ -40,7 +40,7 @@ pub const LOOPS_MAX: usize = 16;
 pub(crate) struct PatternBudget(u64);
 
 impl PatternBudget {
-    /// For a stored definition, which must load whatever later releases refuse.
+    /// For stored definitions, which must load even if a later release would reject them.
     pub(crate) fn unlimited() -> Self {
         PatternBudget(u64::MAX)
     }
@@ -70,18 +70,18 @@ pub(super) fn parse(text: &str, patterns: &mut PatternBudget) -> Result<(Program
     Ok((Program { root, variables, extension: parser.extension, nests_too_deep }, references))
 }
 
-/// A node and how deep it is. Evaluating recurses as deep as that, so it is bounded here.
+/// A node and its depth. The depth is limited here because evaluation recurses that deep.
 struct Part {
     node: Node,
     depth: usize,
-    /// Where it begins.
+    /// The offset of its first character.
     offset: usize,
 }
 
 struct Parser<'t> {
     tokens: Vec<Token<'t>>,
     at: usize,
-    /// How many brackets, conditionals and signs are open around the current token.
+    /// The number of brackets, conditionals and signs open around the current token.
     depth: usize,
     names: Names<'t>,
     /// See [`Program::extension`].
@@ -166,7 +166,7 @@ impl<'t> Parser<'t> {
         found
     }
 
-    /// One level further in, for the parser's own recursion.
+    /// Runs `parse` one nesting level deeper, which bounds the parser's recursion.
     fn nested<T>(&mut self, parse: impl FnOnce(&mut Self) -> Parsed<T>) -> Parsed<T> {
         if self.depth == NESTING_MAX {
             let message = format!("more than {NESTING_MAX} brackets, signs and branches of `? :` open at once");
@@ -191,7 +191,7 @@ impl<'t> Parser<'t> {
         above(depth, offset, condition.offset, Node::Conditional(Box::new([condition.node, yes.node, no.node])))
     }
 
-    /// `||` over `&&`: chains become one node.
+    /// Parses a chain of `||`, or of the tighter-binding `&&`, into one node.
     fn logic(&mut self, or: bool) -> Parsed {
         let symbol = if or { "||" } else { "&&" };
         let side = |parser: &mut Self| if or { parser.logic(false) } else { parser.binary(0) };
@@ -304,12 +304,12 @@ impl<'t> Parser<'t> {
     }
 }
 
-/// A node above parts of this depth.
+/// Wraps a node whose children have this depth, and checks the depth limit.
 fn above(depth: usize, offset: usize, start: usize, node: Node) -> Parsed {
     if depth >= DEPTH_MAX { Err(too_deep(offset)) } else { Ok(Part { node, depth: depth + 1, offset: start }) }
 }
 
-/// Comparisons, sums, products.
+/// Precedence levels of binary operators: comparisons, sums and products.
 const LEVELS: usize = 3;
 
 fn operator(kind: &Kind<'_>, level: usize) -> Option<Operator> {

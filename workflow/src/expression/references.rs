@@ -1,32 +1,32 @@
-//! What an expression mentions.
+//! The names that an expression references.
 
 use std::collections::{BTreeMap, BTreeSet};
 
-/// The names in an expression, for checks at registration and for dependencies. Offsets are characters before the
-/// first mention.
+/// The names in an expression, used for checks at registration and for dependencies. Each map gives the offset of the
+/// first use, in characters.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct References {
-    /// Free names (no loop variables), `steps` and `execution` included, and where each first stands.
+    /// Free variables, including `steps` and `execution`. Loop variables are not included.
     pub variables: BTreeMap<String, usize>,
-    /// Steps named as `steps.<id>` (or `steps['<id>']`), and where each first stands.
+    /// Steps referenced as `steps.<id>` or `steps['<id>']`.
     pub steps: BTreeMap<String, usize>,
-    /// Functions, methods and macros called, and where each first stands.
+    /// Functions, methods and macros that are called.
     pub functions: BTreeMap<String, usize>,
     /// Members of `execution` that are read.
     pub execution_fields: BTreeSet<String>,
-    /// Members of `input` that are read, and where each first stands.
+    /// Members of `input` that are read.
     pub input_members: BTreeMap<String, usize>,
-    /// Members read of steps, as (step, member), and where each first stands.
+    /// Members of steps that are read, as (step, member).
     pub step_members: BTreeMap<(String, String), usize>,
-    /// Members read of elements of some step's `units`, and where each first stands.
+    /// Members of elements of a step's `units` that are read.
     pub unit_members: BTreeMap<String, usize>,
-    /// Steps of whose `output` a member is read, and where each first stands.
+    /// Steps for which a member of `output` is read.
     pub output_members: BTreeMap<String, usize>,
-    /// Texts that a `status` is compared with, and where each first stands.
+    /// Strings that a `status` is compared with.
     pub statuses: BTreeMap<String, usize>,
-    /// Steps whose `output` is read, and where each first stands.
+    /// Steps whose `output` is read.
     pub step_outputs: BTreeMap<String, usize>,
-    /// Steps that the expression shows awareness of being without output: it reads their `status` or `error`,
-    /// compares something of their output with `==`, `!=` or `in`, or gives it to `coalesce` or `has`.
+    /// Steps whose missing output the expression handles: it reads their `status` or `error`, compares part of their
+    /// output with `==`, `!=` or `in`, or passes it to `coalesce` or `has`.
     pub guarded_steps: BTreeSet<String>,
 }

@@ -1,4 +1,4 @@
-//! What an expression reads from: variables, and views of state that is not worth turning into values first.
+//! The inputs of an expression: variables, and lazy views of state that would be expensive to convert to values.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -8,9 +8,9 @@ use super::EvalError;
 use super::meter::Meter;
 use crate::value::Value;
 
-/// The variables of one evaluation. Each is asked for at most once.
+/// The variables of one evaluation. Each is looked up at most once.
 pub trait Scope {
-    /// The variable of this name, `steps` included; none makes the evaluation fail with "unknown name".
+    /// The variable with this name, including `steps`. `None` fails the evaluation with "unknown name".
     fn variable(&self, name: &str) -> Option<Operand<'_>>;
 }
 
@@ -20,9 +20,9 @@ impl Scope for BTreeMap<String, Value> {
     }
 }
 
-/// Something that looks like a map but makes its members when asked, borrowing from state that lives for `'a`.
+/// A lazy map that builds its members on access, from state borrowed for `'a`.
 ///
-/// Implemented for a struct that holds `&'a State`: its members are then values, or further views that hold the same
+/// A typical implementation is a struct that holds `&'a State`. Its members are values, or further views with the same
 /// reference.
 pub trait View<'a> {
     /// The member of this name; `Operand::null()` when there is none.
@@ -32,14 +32,14 @@ pub trait View<'a> {
     /// The member exists and cannot be read.
     fn member(&self, name: &str) -> Result<Operand<'a>, EvalError>;
 
-    /// Whether there is a member of this name, its value null or not.
+    /// True if the member exists, even if it is null.
     fn has(&self, name: &str) -> bool;
 
-    /// The whole as a value, when it is compared, stored or given to a function.
+    /// The whole view as a value, for when it is compared, stored or passed to a function.
     ///
     /// # Errors
     ///
-    /// It is no value, as `steps` itself.
+    /// The view cannot be used as a value. `steps` is an example.
     fn to_value(&self) -> Result<Value, EvalError>;
 
     /// The content, if this is one of the evaluator's own optionals. Other views keep the default.
@@ -49,7 +49,7 @@ pub trait View<'a> {
     }
 }
 
-/// What a part of an expression evaluates to.
+/// The result of a subexpression.
 #[derive(Clone)]
 pub enum Operand<'a> {
     /// A value.
@@ -76,7 +76,7 @@ impl<'a> Operand<'a> {
         Operand::View(Rc::new(view))
     }
 
-    /// A list of operands; of values alone it is a value.
+    /// A list of operands. If all are values, the list is a value too.
     pub fn list(elements: Vec<Operand<'a>>) -> Self {
         if elements.iter().any(|element| !matches!(element, Operand::Value(_))) {
             return Operand::List(Rc::new(elements));
@@ -88,11 +88,11 @@ impl<'a> Operand<'a> {
         Operand::Value(Value::list(values))
     }
 
-    /// The value it stands for; views are read whole.
+    /// Converts the operand to a value, materializing all views.
     ///
     /// # Errors
     ///
-    /// A view in it is no value.
+    /// It contains a view that cannot be used as a value.
     pub fn to_value(&self) -> Result<Value, EvalError> {
         match self {
             Operand::Value(value) => Ok(value.clone()),
@@ -103,8 +103,8 @@ impl<'a> Operand<'a> {
         }
     }
 
-    /// As [`Operand::to_value`], without a copy where it is a value already. Parts that a list shares are made anew
-    /// for each place, so each is paid for before it is made.
+    /// As [`Operand::to_value`], but does not copy a plain value. A part that a list shares is rebuilt for each
+    /// occurrence, so each one is charged before it is built.
     pub(super) fn into_value(self, meter: &mut Meter) -> Result<Value, EvalError> {
         match self {
             Operand::Value(value) => Ok(value),
@@ -123,7 +123,7 @@ impl<'a> Operand<'a> {
         }
     }
 
-    /// The value for an operator or function. Making a value of views costs about as much as it is wide.
+    /// The value for an operator or function. Materializing views is charged by the size of the result's outer levels.
     pub(super) fn into_paid_value(self, meter: &mut Meter) -> Result<Value, EvalError> {
         match self.without_optional() {
             Operand::Value(value) => Ok(value),
@@ -135,7 +135,7 @@ impl<'a> Operand<'a> {
         }
     }
 
-    /// Whether it has a member of this name, null or not.
+    /// True if the member exists, even if it is null.
     pub(super) fn has(&self, name: &str) -> bool {
         match self {
             Operand::View(view) => view.has(name),
@@ -153,7 +153,7 @@ impl<'a> Operand<'a> {
         }
     }
 
-    /// What it is, as messages name it.
+    /// The type's name in messages.
     pub(super) fn kind(&self) -> &'static str {
         match self {
             Operand::Value(value) => value.kind(),
@@ -164,7 +164,8 @@ impl<'a> Operand<'a> {
     }
 }
 
-/// Pays for the elements in the outer levels of a value, while counting them: shared parts may make billions.
+/// Charges for the elements in the outer levels of a value while counting them, because shared parts can add up to
+/// billions.
 fn pay_for_width(value: &Value, levels: usize, meter: &mut Meter) -> Result<(), EvalError> {
     meter.elements(1)?;
     match value {

@@ -1,8 +1,8 @@
-//! JSON values whose texts may hold expressions.
+//! Templates: JSON values whose strings may contain expressions.
 //!
-//! A text that is exactly one `${…}` yields the typed value; in any other text each `${…}` is spliced in: strings
-//! raw, null empty, all else as compact JSON. `$${` is a literal `${`. Braces and quotes inside are matched, not
-//! searched, so `${'}'}` and `${{'k': 1}}` are one expression each.
+//! A string that is exactly one `${…}` yields the typed value. In any other string, each `${…}` is interpolated: a
+//! string as it is, null as nothing, and anything else as compact JSON. `$${` is a literal `${`. Braces and quotes
+//! inside an expression are balanced, so `${'}'}` and `${{'k': 1}}` are one expression each.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -12,7 +12,7 @@ use super::normalize::normalize;
 use super::{CompileError, EvalError, Expression, Host, PatternBudget, Scope, Standalone, evaluate, literal};
 use crate::value::Value;
 
-/// The longest pointer. Every expression has one, so a text below longer keys gets that of a value around it.
+/// Maximum length of a pointer, because every expression stores one. Segments that would exceed it are dropped.
 const POINTER_BYTES_MAX: usize = 512;
 
 /// A compiled template. Cheap to clone; two are equal when they were compiled from equal values.
@@ -31,9 +31,9 @@ struct Compiled {
 /// An expression and its position in the template.
 #[derive(Debug)]
 struct LocatedExpression {
-    /// The text that holds it.
+    /// The JSON pointer of the string that contains it.
     pointer: Arc<str>,
-    /// Characters before it in the text.
+    /// Its offset in that string, in characters.
     offset: usize,
     expression: Expression,
 }
@@ -44,15 +44,15 @@ struct LocatedExpression {
 pub struct TemplateFault {
     /// The JSON pointer of the text inside the value; empty for the value itself.
     pub pointer: String,
-    /// What is wrong: one sentence without its place.
+    /// A one-sentence description, without the position.
     pub message: String,
-    /// Where: characters before it in the text.
+    /// The offset in the string, in characters.
     pub offset: usize,
 }
 
 #[derive(Debug)]
 enum Part {
-    /// Nothing in it is evaluated.
+    /// A part without expressions.
     Constant(Value),
     /// A text that is exactly one `${…}`.
     Typed(Expression),
@@ -115,17 +115,17 @@ impl Template {
         self.0.expressions.iter().map(|placed| (&*placed.pointer, &placed.expression))
     }
 
-    /// The expressions, each with the characters that stand before it in its text.
+    /// The expressions, each with its character offset in its string.
     pub(crate) fn offsets(&self) -> impl Iterator<Item = (usize, &Expression)> {
         self.0.expressions.iter().map(|placed| (placed.offset, &placed.expression))
     }
 
-    /// The value with every expression evaluated, normalised. Each expression has steps of its own, and all share a
-    /// larger budget.
+    /// Evaluates every expression, and returns the normalised value. Each expression has its own step limit, and all
+    /// share a larger budget.
     ///
     /// # Errors
     ///
-    /// The first error of an expression, or a result over the bounds of a value.
+    /// The first error of an expression, or the result exceeds the limits of a value.
     pub fn evaluate(&self, scope: &dyn Scope) -> Result<Value, EvalError> {
         self.evaluate_in(&Standalone::new(scope, None))
     }
@@ -138,7 +138,7 @@ impl Template {
         }
     }
 
-    /// What it was compiled from.
+    /// The value that the template was compiled from.
     pub fn source(&self) -> serde_json::Value {
         self.0.source.clone()
     }
@@ -222,7 +222,7 @@ impl Compiler {
                     None => Part::Map(parts),
                 }
             }
-            // As it would leave an expression: `2.0` is 2.
+            // Normalise it like the result of an expression: `2.0` is 2.
             other => Part::Constant(normalised(other.into())),
         }
     }
@@ -292,7 +292,7 @@ fn normalised(value: Value) -> Value {
     value.as_i64().map_or(value, Value::Int)
 }
 
-/// Whether anything in a text is evaluated: `$${` is not.
+/// True if a text contains an expression. The escape `$${` does not count.
 pub(crate) fn is_spliced(text: &str) -> bool {
     let mut rest = text;
     while let Some(dollar) = rest.find('$') {
@@ -308,7 +308,7 @@ pub(crate) fn is_spliced(text: &str) -> bool {
 
 enum RawPiece<'t> {
     Text(String),
-    /// The source between the braces, and the characters before it in the text.
+    /// The source between the braces, and its character offset in the text.
     Expression {
         source: &'t str,
         offset: usize,
@@ -318,7 +318,7 @@ enum RawPiece<'t> {
 /// A text cut into literal pieces and expressions.
 fn pieces(text: &str) -> Result<Vec<RawPiece<'_>>, CompileError> {
     let (mut pieces, mut literal_text, mut rest) = (Vec::new(), String::new(), text);
-    // Characters are counted on from the last expression, not from the beginning each time.
+    // Count characters incrementally from the previous expression, to stay linear.
     let (mut counted_bytes, mut counted) = (0, 0);
     while let Some(dollar) = rest.find('$') {
         literal_text.push_str(&rest[..dollar]);
@@ -331,7 +331,7 @@ fn pieces(text: &str) -> Result<Vec<RawPiece<'_>>, CompileError> {
             counted += text[counted_bytes..here].chars().count();
             counted_bytes = here;
             let offset = counted;
-            let Some(length) = matched(inner) else {
+            let Some(length) = expression_length(inner) else {
                 return Err(CompileError::new(offset - 2, "`${` without its `}`"));
             };
             if !literal_text.is_empty() {
@@ -351,14 +351,14 @@ fn pieces(text: &str) -> Result<Vec<RawPiece<'_>>, CompileError> {
     Ok(pieces)
 }
 
-/// How long the expression is that begins here and ends before the `}` that belongs to it.
-fn matched(text: &str) -> Option<usize> {
+/// The length of the expression at the start of `text`, up to its closing `}`.
+fn expression_length(text: &str) -> Option<usize> {
     let (mut at, mut depth) = (0, 0_usize);
     let mut in_name = false;
     loop {
         let rest = &text[at..];
         let next = rest.chars().next()?;
-        // The r of `r'\'` belongs to the string; that of `year'` would not be one.
+        // The `r` in `r'\'` is a string prefix, but the one in `year'` is not.
         let prefix = if in_name { literal::prefix(rest).filter(|length| *length == 0) } else { literal::prefix(rest) };
         if let Some(prefix) = prefix {
             at += literal::quoted_length(rest, prefix)?;

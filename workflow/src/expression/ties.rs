@@ -1,8 +1,8 @@
 //! Finds comparisons that rounding may have decided (decision 0212).
 //!
 //! An integer beyond i64 is read as the nearest double. Rounding keeps the order, so a comparison can be wrong only if
-//! it finds two such doubles equal. The evaluator notes those ties. A tie stands if only one number that the expression
-//! can read has that double. Otherwise the expression fails and names a field.
+//! it finds two such doubles equal. The evaluator records those ties. A tie is valid if only one number that the
+//! expression can read rounds to that double. Otherwise the expression fails and names a field.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write;
@@ -37,7 +37,7 @@ pub(super) struct Ties {
 }
 
 impl Ties {
-    /// Notes a value that was found equal to another one. The comparison has paid for the walk.
+    /// Records a value that compared equal to another. The comparison was already charged for the walk.
     pub(super) fn note(&mut self, value: &Value, budget: &Budget) -> Result<(), EvalError> {
         match value {
             Value::Null | Value::Bool(_) => {}
@@ -69,14 +69,14 @@ impl Ties {
         self.tied.is_empty()
     }
 
-    /// Fails if a tie may stand for two different numbers. `sources` are the payloads behind the expression's names.
+    /// Fails if a tie may hide two different numbers. `sources` are the payloads that the expression's variables read.
     pub(super) fn check(&self, expression: &Expression, sources: &[Source], budget: &Budget) -> Result<(), EvalError> {
         budget.work(sources.len() + self.tied.len(), SOURCE_COST)?;
         let (literals, strings) = (literals(expression), Expression::use_of_strings(&[expression]));
         let check = |sources: &[Source]| {
             Digits::of(&self.tied, sources.iter().chain(&literals), strings).require_unique(&self.computed)
         };
-        // Whole payloads are searched only once in their life, so they come first.
+        // Try whole payloads first, because each caches the result of its search.
         if check(sources).is_ok() {
             return Ok(());
         }

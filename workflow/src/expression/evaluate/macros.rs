@@ -146,7 +146,7 @@ impl<'s> Evaluator<'_, 's> {
         Ok(Operand::value(map))
     }
 
-    /// Checks and pays for a key that is about to be inserted.
+    /// Checks a key that is about to be inserted, and charges for it.
     fn map_key(&mut self, key: Operand<'s>) -> Result<Arc<str>, EvalError> {
         let Value::String(key) = self.whole_value(key)? else {
             return Err(EvalError::new("the key of a map is a string"));

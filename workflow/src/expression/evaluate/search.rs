@@ -48,7 +48,7 @@ impl<'s> Evaluator<'_, 's> {
         }
     }
 
-    /// Compiles a pattern once per evaluation. `cost_per_byte` is the function's price for its source.
+    /// Compiles a pattern once per evaluation. `cost_per_byte` is the charge for each byte of its source.
     fn computed_pattern(&mut self, source: Arc<str>, name: &str, cost_per_byte: usize) -> Result<Regex, EvalError> {
         self.meter.key(&source)?;
         if let Some(regex) = self.patterns.get(&source) {

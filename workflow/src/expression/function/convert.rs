@@ -1,4 +1,4 @@
-//! Functions of any values: conversions, sizes, the first that is not null.
+//! Conversions, `size` and `coalesce`.
 
 use super::{text_in, wrong};
 use crate::expression::EvalError;
@@ -32,7 +32,7 @@ pub(super) fn coalesce<'a>(arguments: Vec<Operand<'a>>, _: &mut Meter) -> Result
     Ok(found.unwrap_or_else(Operand::null))
 }
 
-/// A string as it is, `null`, all else as compact JSON.
+/// A string unchanged, and any other value as compact JSON.
 pub(super) fn string(arguments: &[Value], meter: &mut Meter) -> Result<Value, EvalError> {
     match arguments.first() {
         Some(Value::String(text)) => Ok(Value::String(text.clone())),
@@ -40,17 +40,17 @@ pub(super) fn string(arguments: &[Value], meter: &mut Meter) -> Result<Value, Ev
     }
 }
 
-/// Compact JSON, keys in order.
+/// Compact JSON with sorted keys.
 pub(super) fn to_json(arguments: &[Value], meter: &mut Meter) -> Result<Value, EvalError> {
     let value = arguments.first().unwrap_or(&Value::Null);
-    // A value that is too big has been walked as far as the bound.
+    // An oversized value was walked up to the limit, so charge that much.
     let measured = json_size(value);
     meter.bytes(*measured.as_ref().unwrap_or(&BYTES_MAX))?;
     measured?;
     Ok(Value::from(value.to_json()))
 }
 
-/// From decimal digits, or a number without its fraction.
+/// Parses decimal digits, or truncates a number.
 pub(super) fn int(arguments: &[Value], meter: &mut Meter) -> Result<Value, EvalError> {
     let value = arguments.first().unwrap_or(&Value::Null);
     match value {
@@ -72,7 +72,7 @@ pub(super) fn int(arguments: &[Value], meter: &mut Meter) -> Result<Value, EvalE
     }
 }
 
-/// A double without fraction as an integer where it fits.
+/// Converts a whole double to an integer if it fits.
 pub(super) fn integral(double: f64) -> Value {
     Value::Double(double).as_i64().map_or(Value::Double(double), Value::Int)
 }
@@ -106,10 +106,10 @@ pub(super) fn bool(arguments: &[Value], _: &mut Meter) -> Result<Value, EvalErro
     }
 }
 
-/// The value that a JSON text stands for.
+/// Parses a JSON text.
 pub(super) fn json(arguments: &[Value], meter: &mut Meter) -> Result<Value, EvalError> {
     let text = text_in(arguments, 0, "json")?;
-    // Reading costs about as much as two passes.
+    // Parsing costs about two passes over the text.
     meter.text_of(text.len())?;
     meter.bytes(text.len())?;
     meter.budget().memory(estimated_bytes(text))?;

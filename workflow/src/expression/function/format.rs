@@ -48,7 +48,7 @@ pub(super) fn format(arguments: &[Value], meter: &mut Meter) -> Result<Value, Ev
     Ok(Value::from(text))
 }
 
-/// Reads a clause behind its `%`, and returns the rest of the text.
+/// Reads the clause after a `%`, and returns it with the rest of the text.
 fn clause(text: &str) -> Result<(Clause, &str), EvalError> {
     let flag = text.chars().next().filter(|flag| matches!(flag, '-' | '0'));
     let (width, rest) = number(&text[usize::from(flag.is_some())..])?;

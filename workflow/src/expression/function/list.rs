@@ -9,7 +9,7 @@ use crate::expression::meter::Meter;
 use crate::expression::operator::{equal, exact, order};
 use crate::value::{DEPTH_MAX, Value};
 
-/// Longest list that `range` makes.
+/// Maximum length of a `range`.
 const RANGE_MAX: i64 = 1_000_000;
 
 pub(super) fn range(arguments: &[Value], meter: &mut Meter) -> Result<Value, EvalError> {
@@ -22,14 +22,14 @@ pub(super) fn range(arguments: &[Value], meter: &mut Meter) -> Result<Value, Eva
     Ok(Value::list((0..length).map(Value::Int)))
 }
 
-/// Integers add up exactly; with the first double the sum becomes one.
+/// Integers are summed exactly. From the first double on, the sum is a double.
 pub(super) fn sum(arguments: &[Value], meter: &mut Meter) -> Result<Value, EvalError> {
     let list = list_in(arguments, 0, "sum")?;
     meter.elements(list.len())?;
     let (mut integers, mut doubles) = (0_i128, None);
     for value in list {
         match (value, doubles) {
-            // A list has fewer than 2^63 elements.
+            // Cannot overflow: a list has fewer than 2^63 elements.
             (Value::Int(integer), None) => integers += i128::from(*integer),
             (Value::Int(integer), Some(sum)) => doubles = Some(sum + *integer as f64),
             (Value::Double(double), sum) => doubles = Some(sum.unwrap_or(integers as f64) + double),
@@ -39,19 +39,19 @@ pub(super) fn sum(arguments: &[Value], meter: &mut Meter) -> Result<Value, EvalE
     Ok(meter.computed(doubles.map_or_else(|| exact(integers), Value::Double)))
 }
 
-/// The least; null of an empty list.
+/// The smallest element; null for an empty list.
 pub(super) fn min(arguments: &[Value], meter: &mut Meter) -> Result<Value, EvalError> {
     let list = comparable(arguments, "min", meter)?;
     Ok(list.iter().min_by(|a, b| ordered(a, b)).cloned().unwrap_or_default())
 }
 
-/// The greatest; null of an empty list.
+/// The largest element; null for an empty list.
 pub(super) fn max(arguments: &[Value], meter: &mut Meter) -> Result<Value, EvalError> {
     let list = comparable(arguments, "max", meter)?;
     Ok(list.iter().max_by(|a, b| ordered(a, b)).cloned().unwrap_or_default())
 }
 
-/// Numbers or strings in their order; equal ones stay as they stood.
+/// A stable sort of numbers or strings.
 pub(super) fn sort(arguments: &[Value], meter: &mut Meter) -> Result<Value, EvalError> {
     let list = comparable(arguments, "sort", meter)?;
     let mut sorted = list.to_vec();
@@ -82,10 +82,10 @@ pub(in crate::expression) fn sorted_indexes(keys: &Value, meter: &mut Meter) -> 
     Ok(indexes)
 }
 
-/// The list, if all its elements are numbers or all are strings; ordering them is paid for.
+/// The list, if its elements are all numbers or all strings. Charges the cost of sorting it.
 fn comparable<'v>(arguments: &'v [Value], name: &str, meter: &mut Meter) -> Result<&'v [Value], EvalError> {
     let list = list_in(arguments, 0, name)?;
-    // Looking for the odd one costs too, and `exists` may swallow the error.
+    // Charge the type check too, because `exists` may swallow its error and repeat it.
     meter.elements(list.len())?;
     if let Some((first, rest)) = list.split_first()
         && let Some(odd) = std::iter::once(first).chain(rest).find(|value| order(first, value).is_none())
@@ -97,7 +97,7 @@ fn comparable<'v>(arguments: &'v [Value], name: &str, meter: &mut Meter) -> Resu
     Ok(list)
 }
 
-/// How often an element is compared when n are ordered.
+/// The number of comparisons per element when sorting `length` elements.
 fn rounds(length: usize) -> usize {
     length.checked_ilog2().unwrap_or(0) as usize + 1
 }
@@ -106,7 +106,7 @@ fn ordered(a: &Value, b: &Value) -> Ordering {
     order(a, b).unwrap_or(Ordering::Equal)
 }
 
-/// Lists among the elements become their elements, one level deep.
+/// Flattens nested lists by one level.
 pub(super) fn flatten(arguments: &[Value], meter: &mut Meter) -> Result<Value, EvalError> {
     let list = list_in(arguments, 0, "flatten")?;
     let length = list.iter().map(|value| value.as_list().map_or(1, <[Value]>::len)).sum();
@@ -115,7 +115,7 @@ pub(super) fn flatten(arguments: &[Value], meter: &mut Meter) -> Result<Value, E
     Ok(Value::list(list.iter().flat_map(|value| value.as_list().unwrap_or(std::slice::from_ref(value))).cloned()))
 }
 
-/// `flatten`, repeated so many times.
+/// `flatten`, repeated a given number of times.
 pub(super) fn flatten_levels(arguments: &[Value], meter: &mut Meter) -> Result<Value, EvalError> {
     list_in(arguments, 0, "flatten")?;
     let levels = usize::try_from(whole_in(arguments, 1, "flatten")?)
@@ -151,7 +151,7 @@ pub(super) fn sets(
     Ok(Value::Bool(holds))
 }
 
-/// The first of equal elements each, where it stood.
+/// Removes duplicates, keeping each first occurrence in order.
 pub(super) fn distinct(arguments: &[Value], meter: &mut Meter) -> Result<Value, EvalError> {
     let list = list_in(arguments, 0, "distinct")?;
     let rounds = rounds(list.len());
@@ -163,7 +163,7 @@ pub(super) fn distinct(arguments: &[Value], meter: &mut Meter) -> Result<Value, 
     Ok(Value::from(kept))
 }
 
-/// Any values in some order that agrees with the language's equality.
+/// A total order over all values that is consistent with the language's equality.
 pub(super) struct Ordered<'v>(&'v Value);
 
 impl Ord for Ordered<'_> {
@@ -194,7 +194,7 @@ impl PartialEq for Ordered<'_> {
 
 impl Eq for Ordered<'_> {}
 
-/// Lists of so many elements each, the last of what is left.
+/// Splits a list into chunks of a given length. The last one may be shorter.
 pub(super) fn chunk(arguments: &[Value], meter: &mut Meter) -> Result<Value, EvalError> {
     let list = list_in(arguments, 0, "chunk")?;
     let length = integer_in(arguments, 1, "chunk")?;
@@ -206,7 +206,7 @@ pub(super) fn chunk(arguments: &[Value], meter: &mut Meter) -> Result<Value, Eva
     Ok(Value::list(list.chunks(length).map(|chunk| Value::from(chunk.to_vec()))))
 }
 
-/// The elements from one place to before another; places outside the list are its ends.
+/// The elements in a half-open range. Indexes outside the list are clamped.
 pub(super) fn slice(arguments: &[Value], meter: &mut Meter) -> Result<Value, EvalError> {
     let list = list_in(arguments, 0, "slice")?;
     let place = |place: usize| -> Result<usize, EvalError> {
@@ -232,7 +232,7 @@ pub(super) fn join(arguments: &[Value], meter: &mut Meter) -> Result<Value, Eval
     Ok(Value::from(texts.join(separator)))
 }
 
-/// Where the first equal element stands, from 0; -1 where there is none.
+/// The index of the first equal element, or -1.
 pub(super) fn index_of(arguments: &[Value], meter: &mut Meter) -> Result<Value, EvalError> {
     let list = list_in(arguments, 0, "indexOf")?;
     let wanted = arguments.get(1).unwrap_or(&Value::Null);

@@ -28,7 +28,7 @@ pub(super) fn merge(arguments: &[Value], meter: &mut Meter) -> Result<Value, Eva
     Ok(Value::from(merged))
 }
 
-/// As `merge`, but two maps under the same key are merged in turn.
+/// As `merge`, but two maps under the same key are merged recursively.
 pub(super) fn merge_deep(arguments: &[Value], meter: &mut Meter) -> Result<Value, EvalError> {
     let mut merged = Map::new();
     for argument in arguments {
@@ -43,7 +43,7 @@ fn merge_into(target: &mut Map, source: &Map, depth_left: usize, meter: &mut Met
     for (key, value) in source {
         meter.map_entry(key)?;
         if let (Some(Value::Map(inner)), Value::Map(entries)) = (target.get_mut(key), value) {
-            // Paid whether or not the map is shared and must be copied: the cost must not depend on that.
+            // Always charge for a copy, because the cost must not depend on whether the map is shared.
             meter.list_of(inner.len())?;
             merge_into(Arc::make_mut(inner), entries, depth_left, meter)?;
         } else {

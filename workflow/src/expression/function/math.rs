@@ -35,7 +35,7 @@ pub(super) fn least(arguments: &[Value], meter: &mut Meter) -> Result<Value, Eva
     extreme(arguments, "math.least", Ordering::Less, meter)
 }
 
-/// The first number that no other exceeds in the direction `wanted`, among the arguments or in a single list.
+/// The greatest or least number, as `wanted` selects, among the arguments or in a single list. The first wins a tie.
 fn extreme(arguments: &[Value], name: &str, wanted: Ordering, meter: &mut Meter) -> Result<Value, EvalError> {
     let numbers = if let [Value::List(list)] = arguments { list.as_slice() } else { arguments };
     meter.elements(numbers.len())?;
@@ -87,7 +87,7 @@ pub(super) fn bit_not(arguments: &[Value], _: &mut Meter) -> Result<Value, EvalE
     Ok(Value::Int(!whole_in(arguments, 0, "math.bitNot")?))
 }
 
-/// A logical shift: zeros come in at both ends, and 64 or more bits give 0.
+/// A logical shift: it fills with zeros, and a shift by 64 or more bits gives 0.
 pub(super) fn shift(arguments: &[Value], name: &str, shift: fn(u64, u32) -> Option<u64>) -> Result<Value, EvalError> {
     let (value, bits) = (whole_in(arguments, 0, name)?, whole_in(arguments, 1, name)?);
     if bits < 0 {

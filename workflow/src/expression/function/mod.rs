@@ -1,4 +1,4 @@
-//! The functions and methods of the language: what each is called with, and what it does.
+//! The functions and methods of the expression language.
 //!
 //! `table` lists them and `lookup` resolves a call. Each other module implements one family.
 
@@ -31,7 +31,7 @@ pub(super) use table::{OPTIONAL_LIST, OPTIONAL_MAP, OPTIONAL_OF};
 /// Work for reading a duration, which may have a part for every two bytes.
 const DURATION_COST_PER_BYTE: u64 = 50;
 
-/// How a function is called.
+/// The call syntax of a function.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Style {
     /// `name(a, b)`.
@@ -40,20 +40,20 @@ pub(super) enum Style {
     Method,
 }
 
-/// A function of the language. A name that is both a function and a method stands twice.
+/// A function of the language. A name that is both a function and a method has two entries.
 #[derive(Debug)]
 pub(super) struct Function<C = Call> {
     pub name: &'static str,
     style: Style,
-    /// Fewest and most arguments, a receiver not counted.
+    /// The minimum and maximum number of arguments, not counting a receiver.
     arity: (usize, usize),
     pub call: C,
 }
 
-/// What a function does with its arguments.
+/// The implementation of a function.
 #[derive(Debug)]
 pub(super) enum Call {
-    /// It looks at views without making values of them.
+    /// Takes views without converting them to values.
     Operands(Operands),
     Values(Values),
     /// A function that accepts more arguments since 0.6.0. Histories record the errors of `original`, so `extended`

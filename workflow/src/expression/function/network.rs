@@ -12,7 +12,7 @@ use crate::value::Value;
 /// Steps for parsing and printing an address.
 const PARSE_STEPS: u64 = 2;
 
-/// IPv4-mapped addresses are rejected, because they would not compare equal to the address that they stand for.
+/// IPv4-mapped addresses are rejected, because they would not compare equal to their IPv4 address.
 fn parse_ip(text: &str) -> Option<IpAddr> {
     text.parse().ok().filter(|address: &IpAddr| address.to_canonical() == *address)
 }

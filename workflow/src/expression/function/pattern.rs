@@ -1,13 +1,13 @@
 //! The patterns of `matches` and the search functions.
 //!
-//! A search costs steps for its text, as it always has. The work that depends on the pattern is paid from the budget.
+//! A search costs steps for its text, in every release. Work that depends on the pattern is charged to the budget.
 
 use crate::expression::EvalError;
 
-/// Steps for compiling a pattern that is no literal.
+/// Steps for compiling a computed pattern.
 pub(in crate::expression) const COST_TO_COMPILE: u64 = 5_000;
 
-/// What a byte searched costs, in bytes of text copied.
+/// The cost of searching one byte, relative to copying one.
 pub(in crate::expression) const COST_PER_BYTE: usize = 16;
 
 /// The error of the function `name` for an invalid pattern.

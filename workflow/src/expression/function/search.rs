@@ -9,7 +9,7 @@ use crate::expression::meter::Meter;
 use crate::pattern::{Groups, Matcher, Pattern};
 use crate::value::Value;
 
-/// Before 0.8.0, each match paid for the rest of the text again, at one byte for this many.
+/// Before 0.8.0, each match was charged again for the rest of the text, divided by this.
 const BYTES_PER_RESCAN_COST: usize = 4;
 
 pub(in crate::expression) struct SearchArguments<'a> {

@@ -16,7 +16,7 @@ pub(super) fn base64(arguments: &[Value], meter: &mut Meter) -> Result<Value, Ev
     Ok(Value::from(STANDARD.encode(text)))
 }
 
-/// In hexadecimal digits.
+/// The digest in hexadecimal.
 pub(super) fn sha256(arguments: &[Value], meter: &mut Meter) -> Result<Value, EvalError> {
     let text = text_in(arguments, 0, "sha256")?;
     meter.steps(1)?;
@@ -24,7 +24,7 @@ pub(super) fn sha256(arguments: &[Value], meter: &mut Meter) -> Result<Value, Ev
     Ok(Value::from(format!("{:x}", Sha256::digest(text))))
 }
 
-/// In milliseconds.
+/// Parses a duration into milliseconds.
 pub(super) fn duration(arguments: &[Value], meter: &mut Meter) -> Result<Value, EvalError> {
     let text = text_in(arguments, 0, "duration")?;
     meter.bytes(text.len())?;
@@ -33,7 +33,7 @@ pub(super) fn duration(arguments: &[Value], meter: &mut Meter) -> Result<Value, 
     ms.map(Value::Int).ok_or_else(|| EvalError::new("duration() needs a text like 250ms, 1.5s or 1h30m"))
 }
 
-/// In milliseconds since 1970.
+/// Parses a timestamp into milliseconds since 1970.
 pub(super) fn timestamp(arguments: &[Value], meter: &mut Meter) -> Result<Value, EvalError> {
     let text = text_in(arguments, 0, "timestamp")?;
     meter.bytes(text.len())?;
@@ -59,7 +59,7 @@ pub(super) fn contains(arguments: &[Value], meter: &mut Meter) -> Result<Value, 
     Ok(Value::Bool(text.contains(part)))
 }
 
-/// At each separator; into characters where it is empty.
+/// Splits at each separator, or into characters if the separator is empty.
 pub(super) fn split(arguments: &[Value], meter: &mut Meter) -> Result<Value, EvalError> {
     let (text, separator) = (text_in(arguments, 0, "split")?, text_in(arguments, 1, "split")?);
     meter.bytes(text.len())?;
@@ -68,14 +68,14 @@ pub(super) fn split(arguments: &[Value], meter: &mut Meter) -> Result<Value, Eva
         return Ok(Value::list(text.chars().map(|c| Value::from(c.encode_utf8(&mut [0; 4]) as &str))));
     }
     if separator.len() > text.len() {
-        // A separator that cannot occur is not paid for, so it must not be read.
+        // The separator's length is not charged, so one that is too long to occur must not be read.
         return meter.list_of(1).map(|()| Value::list([Value::from(text)]));
     }
     meter.list_of(text.matches(separator).count() + 1)?;
     Ok(Value::list(text.split(separator).map(Value::from)))
 }
 
-/// `split` into at most so many parts; the last one is the rest of the text.
+/// `split` with a limit on the number of parts. The last part is the rest of the text.
 pub(super) fn split_at_most(arguments: &[Value], meter: &mut Meter) -> Result<Value, EvalError> {
     let (text, separator) = (text_in(arguments, 0, "split")?, text_in(arguments, 1, "split")?);
     let limit = limit_in(arguments, 2, "split")?;
@@ -104,19 +104,18 @@ pub(super) fn upper_ascii(arguments: &[Value], meter: &mut Meter) -> Result<Valu
     Ok(Value::from(text.to_ascii_uppercase()))
 }
 
-/// All of them, or up to a limit; an empty part stands before, between and behind the characters.
+/// Replaces all occurrences, or up to a limit. An empty search string matches before, between and after the characters.
 pub(super) fn replace(arguments: &[Value], meter: &mut Meter) -> Result<Value, EvalError> {
     let text = text_in(arguments, 0, "replace")?;
     let (part, by) = (text_in(arguments, 1, "replace")?, text_in(arguments, 2, "replace")?);
     let limit = limit_in(arguments, 3, "replace")?;
     meter.bytes(text.len())?;
-    // A part that cannot occur is not paid for, so it must not be read.
+    // The search string's length is not charged, so one that is too long to occur must not be read.
     let count = if part.len() > text.len() { 0 } else { text.matches(part).take(limit).count() };
     meter.text_of((text.len() - count * part.len()).saturating_add(count.saturating_mul(by.len())))?;
     Ok(Value::from(if count == 0 { text.to_owned() } else { text.replacen(part, by, count) }))
 }
 
-/// Without the white space at both ends.
 pub(super) fn trim(arguments: &[Value], meter: &mut Meter) -> Result<Value, EvalError> {
     let text = text_in(arguments, 0, "trim")?;
     meter.text_of(text.len())?;

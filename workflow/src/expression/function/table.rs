@@ -54,7 +54,7 @@ pub(super) static ORIGINAL: &[Function] = &[
     method("startsWith", 1, 1, string::starts_with),
     method("endsWith", 1, 1, string::ends_with),
     method("contains", 1, 1, string::contains),
-    // The evaluator does this one itself: it keeps the compiled patterns.
+    // A placeholder: the evaluator implements `matches` itself, because it caches compiled patterns.
     method("matches", 1, 1, string::contains),
     method("split", 1, 1, string::split),
     method("lowerAscii", 0, 0, string::lower_ascii),
@@ -149,7 +149,7 @@ pub(super) static EXTENSIONS: &[Function] = &[
     method("prefixLength", 0, 0, network::prefix_length),
 ];
 
-/// The extensions whose second argument, a receiver counted, is a regular expression.
+/// The extensions whose second argument, counting a receiver, is a regular expression.
 pub(super) static SEARCHES: &[Function<Search>] = &[
     entry("find", Style::Method, (1, 1), search::find),
     entry("findAll", Style::Method, (1, 2), search::find_all),

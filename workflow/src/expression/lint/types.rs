@@ -1,4 +1,4 @@
-//! What is known about a value before an expression runs.
+//! Static types of values, for warnings.
 
 use std::collections::BTreeMap;
 use std::rc::Rc;
@@ -8,10 +8,10 @@ use serde_json::Value as Json;
 use crate::contract::Shape;
 use crate::value::Value;
 
-/// Types inside one list or map type. A larger one is [`Type::Unknown`], which bounds both time and recursion.
+/// Maximum types inside one list or map type. A larger one is [`Type::Unknown`], which bounds both time and recursion.
 const PARTS_MAX: usize = 200;
 
-/// Values of an `enum` that are inspected.
+/// Maximum values of an `enum` that are inspected.
 const ENUM_MAX: usize = 1_000;
 
 /// The static type of a value.
@@ -124,7 +124,7 @@ impl<'a> Type<'a> {
         }
     }
 
-    /// Whether the value may contain characters that change the meaning of a URL.
+    /// True if the value may contain characters that change the meaning of a URL.
     pub(crate) fn needs_url_encoding(&self) -> bool {
         matches!(self.scalar(), Type::Data | Type::Text)
     }
@@ -159,13 +159,13 @@ impl<'a> Type<'a> {
     }
 }
 
-/// Whether a text begins like an HTTP URL.
+/// True if a text begins like an HTTP URL.
 pub(crate) fn is_url(text: &str) -> bool {
     let starts_with = |scheme: &str| text.get(..scheme.len()).is_some_and(|start| start.eq_ignore_ascii_case(scheme));
     starts_with("http://") || starts_with("https://")
 }
 
-/// Whether the beginning of a URL goes beyond its host.
+/// True if a URL prefix extends beyond its host.
 pub(crate) fn reaches_path(url: &str) -> bool {
     url.split_once("://").map_or(url, |(_, rest)| rest).contains(['/', '?', '#'])
 }

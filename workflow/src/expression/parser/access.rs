@@ -28,7 +28,7 @@ impl Parser<'_> {
         self.expect("]")?;
         let depth = of.depth.max(index.depth);
         let node = match index.node {
-            // The same, and a step may be named so.
+            // `a['b']` is the same as `a.b`, so it can also name a step.
             Node::Literal(Value::String(name)) => self.names.member(of.node, name, of.offset),
             index => Node::Index(Box::new([of.node, index])),
         };

@@ -6,7 +6,7 @@ use crate::expression::node::{Pattern, SearchCall};
 use crate::pattern::{OverBudget, Pattern as Regex};
 
 impl<'t> Parser<'t> {
-    /// The arguments of a call, behind its opening bracket.
+    /// Parses the arguments of a call, after its opening bracket.
     pub(super) fn arguments(&mut self) -> Parsed<Vec<Part>> {
         let mut parts = Vec::new();
         if self.eat(")") {
@@ -23,7 +23,7 @@ impl<'t> Parser<'t> {
         }
     }
 
-    /// `name(…)`, behind its opening bracket.
+    /// Parses `name(…)`, after its opening bracket.
     pub(super) fn function(&mut self, name: &str, offset: usize) -> Parsed {
         let mut arguments = self.arguments()?;
         self.names.function(name, offset);
@@ -44,7 +44,7 @@ impl<'t> Parser<'t> {
         self.call(name, Style::Function, arguments, offset)
     }
 
-    /// `of.name(…)`, behind its opening bracket.
+    /// Parses `of.name(…)`, after its opening bracket.
     pub(super) fn method(&mut self, name: &'t str, of: Part, offset: usize) -> Parsed {
         self.names.function(name, offset);
         if let Some(form) = self.macro_form(name) {
@@ -60,8 +60,8 @@ impl<'t> Parser<'t> {
 
     /// The name of the function, if `namespace` and the next tokens call one such as `math.abs(`.
     ///
-    /// Namespaces are not reserved. A variable named `regex` keeps `regex.replace(a, b)`, because only calls that
-    /// were invalid without the namespace refer to it.
+    /// Namespaces are not reserved. On a variable named `regex`, `regex.replace(a, b)` is still a method call: a call
+    /// refers to the namespace only if it was invalid before namespaces existed.
     pub(super) fn qualified_name(&self, namespace: &str) -> Option<String> {
         let (Kind::Symbol("."), Kind::Name(name), Kind::Symbol("(")) = (self.kind(), self.peek(1), self.peek(2)) else {
             return None;
@@ -84,7 +84,7 @@ impl<'t> Parser<'t> {
         if name == function::BIND { self.bind(offset) } else { self.function(&name, offset) }
     }
 
-    /// Counts the arguments that begin so many tokens ahead, without parsing them.
+    /// Counts the arguments that begin `ahead` tokens from here, without parsing them.
     fn count_arguments(&self, ahead: usize) -> usize {
         let (mut count, mut depth) = (0, 0_usize);
         for token in self.tokens.iter().skip(self.at + ahead) {

@@ -4,7 +4,7 @@ use super::{CompileError, Kind, LOOPS_MAX, Node, Parsed, Parser, Part, above, is
 use crate::expression::function::BIND;
 use crate::expression::node::{Loop, LoopKind, MACROS, Macro, MacroKind};
 
-/// How a macro is written.
+/// The syntax of a macro call.
 #[derive(Clone, Copy)]
 pub(super) struct Form {
     name: &'static str,
@@ -19,7 +19,7 @@ enum FormKind {
 }
 
 impl Form {
-    /// Whether a condition may precede the last argument.
+    /// True if a condition may precede the last argument.
     fn takes_filter(self) -> bool {
         use MacroKind::{TransformList, TransformMap, TransformMapEntry};
         matches!(
@@ -68,13 +68,13 @@ impl<'t> Parser<'t> {
         Some(Form { name, kind: FormKind::Extension(kind), variables })
     }
 
-    /// `over.name(…)`, behind its opening bracket.
+    /// Parses `over.name(…)`, after its opening bracket.
     pub(super) fn macro_(&mut self, form: Form, over: Part, offset: usize) -> Parsed {
         let variables = self.variables(form, offset)?;
         self.macro_body(form, &variables, over, offset)
     }
 
-    /// `cel.bind(x, value, result)`, behind its opening bracket. The value does not see `x`.
+    /// Parses `cel.bind(x, value, result)`, after its opening bracket. `x` is not in scope in the value.
     pub(super) fn bind(&mut self, offset: usize) -> Parsed {
         self.names.function(BIND, offset);
         let form = Form { name: BIND, kind: FormKind::Extension(MacroKind::Bind), variables: 1 };

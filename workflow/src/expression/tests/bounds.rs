@@ -30,7 +30,7 @@ fn deep_texts_are_refused_without_overflow() {
             "'".repeat(n),
         ] {
             assert!(Expression::compile(&text).is_err());
-            // So much of it as passes the bound of the length.
+            // Also try the longest prefix that the length limit allows.
             let half = &text[..TEXT_BYTES_MAX];
             assert!(Expression::compile(half).is_err(), "{}", &half[..20]);
         }
@@ -38,7 +38,7 @@ fn deep_texts_are_refused_without_overflow() {
 }
 
 #[test]
-fn the_deepest_texts_work() {
+fn expressions_at_the_depth_limits_evaluate() {
     on_a_small_stack(|| {
         let scope = scope(r#"{"a": {}, "x": 1}"#);
         let (n, brackets) = (DEPTH_MAX - 1, NESTING_MAX);
@@ -56,7 +56,7 @@ fn the_deepest_texts_work() {
         }
         let deeper = "1+".repeat(n + 1) + "1";
         assert!(fault(&deeper).message.contains("levels deep"));
-        // Chains of these are one node, however long.
+        // A chain of `||` is one node, however long.
         assert_eq!(evaluate(&("false||".repeat(5_000) + "true"), &scope).unwrap().to_json(), "true");
     });
 }
@@ -69,7 +69,7 @@ fn a_million_steps_at_most() {
         &[
             ("range(2000).map(x, range(600).exists(y, y < 0)).size()", "error"),
             ("range(200).map(x, range(600).exists(y, y < 0)).size()", "200"),
-            // Nothing wins over running out.
+            // `|| true` does not hide running out of steps.
             ("range(2000).all(x, !range(600).exists(y, y < 0)) || true", "error"),
             ("range(1000).exists(x, range(1000).all(y, y >= 0) && x == 999)", "error"),
             ("range(1000000).size()", "1000000"),
@@ -85,7 +85,7 @@ fn a_million_steps_at_most() {
 }
 
 #[test]
-fn no_value_over_8_mib() {
+fn values_over_8_mib_are_refused() {
     let mebibyte = "x".repeat(1 << 20);
     let scope = Variables::from([("m".to_owned(), Value::from(mebibyte))]);
     check(
@@ -111,7 +111,7 @@ fn no_value_over_8_mib() {
     );
     let doubled = "[1]".to_owned() + &".map(x, [x, x])".repeat(60);
     check(&scope, &[(&doubled, "error"), (&format!("{doubled} == {doubled}"), "error")]);
-    // Walking as far as the bound is paid for, so that it cannot be had again and again.
+    // Walking up to the size limit is charged, so it cannot be repeated indefinitely.
     check(&scope, &[(&format!("range(3).exists(i, toJson({doubled}) == '') || true"), "true")]);
     check(&scope, &[(&format!("range(100).exists(i, toJson({doubled}) == '') || true"), "error")]);
 }

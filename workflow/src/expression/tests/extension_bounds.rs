@@ -34,9 +34,9 @@ fn no_function_builds_a_text_over_8_mib() {
 
 /// Each call walks a large value, so the budget must end the loop.
 #[test]
-fn every_walk_is_paid_for() {
+fn functions_are_charged_for_the_data_they_walk() {
     let mut scope = large();
-    // Shared with every pass of the loop, but paid for in each.
+    // Every iteration shares this string, but is charged for it.
     scope.insert("pad".to_owned(), Value::from("x".repeat(7 << 20)));
     for call in [
         "s.charAt(0)",

@@ -28,7 +28,7 @@ fn math() {
                 "[math.ceil(-1.2), math.floor(-1.2), math.round(-1.5), math.round(2.5), math.trunc(1.9)]",
                 "[-1,-2,-2,3,1]",
             ),
-            // The same for an integer and a double, which JSON does not tell apart.
+            // An integer and a double give the same result, because JSON does not distinguish them.
             ("[math.round(150) / 100, math.round(150.0) / 100]", "[1.5,1.5]"),
             ("math.floor(9007199254740993)", "9007199254740993"),
             ("[math.abs(-3), math.abs(-0.5), math.sign(-8), math.sign(0.0), math.sqrt(6.25)]", "[3,0.5,-1,0,2.5]"),
@@ -319,7 +319,7 @@ fn mistakes_get_a_hint_and_a_position() {
 }
 
 #[test]
-fn references_see_through_the_new_syntax() {
+fn references_are_collected_inside_extension_syntax() {
     let text = "cel.bind(x, steps.a.output.?k, [x, execution.?history_events, input[?'n'], math.abs(y), steps.`b`])";
     let references = compile(text).references().clone();
     assert!(references.variables.keys().eq(["execution", "input", "steps", "y"]));

@@ -292,7 +292,7 @@ fn conditions_are_boolean() {
 }
 
 #[test]
-fn what_is_not_ours_is_told_where() {
+fn syntax_errors_have_a_message_and_an_offset() {
     for (text, offset, message) in [
         ("", 0, "ends where an expression is expected"),
         ("1 +", 3, "ends where an expression is expected"),
@@ -327,7 +327,7 @@ fn what_is_not_ours_is_told_where() {
 }
 
 #[test]
-fn references_are_gathered_with_their_places() {
+fn references_are_collected_with_their_offsets() {
     let text = "coalesce(steps.a.output, 1) + steps['b'].output.x + execution.id.size() + \
                 item.map(v, v + w).size() + (steps.c.status == 'failed' ? steps.c.output : w) + \
                 [1].map(steps, steps)[0]";
@@ -346,7 +346,7 @@ fn references_are_gathered_with_their_places() {
 }
 
 #[test]
-fn equal_by_text_and_printed_as_text() {
+fn expressions_compare_and_print_by_source_text() {
     assert_eq!(compile("1 + 1"), compile("1 + 1"));
     assert_ne!(compile("1 + 1"), compile("1+1"));
     assert_eq!(format!("{:?} {}", compile("1"), compile("1")), "Expression(\"1\") 1");

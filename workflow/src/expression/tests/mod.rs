@@ -1,4 +1,4 @@
-//! What the language says about expressions, a row each.
+//! Table-driven tests of the expression language.
 
 mod bounds;
 mod compatibility;

@@ -1,4 +1,4 @@
-//! Random texts: nothing panics, every evaluation ends, and doing it twice gives the same.
+//! Property tests: evaluation never panics, always terminates and is deterministic.
 
 use proptest::prelude::*;
 
@@ -81,7 +81,7 @@ const PIECES: &[&str] = &[
     ".sortBy(y, ",
 ];
 
-/// Texts that are often nearly expressions.
+/// Random token sequences that often resemble expressions.
 fn text() -> impl Strategy<Value = String> {
     prop::collection::vec(prop::sample::select(PIECES), 0..24).prop_map(|pieces| pieces.concat())
 }
@@ -106,13 +106,13 @@ fn extended() -> impl Strategy<Value = String> {
     })
 }
 
-fn evaluates_alike(text: &str) {
+fn assert_deterministic(text: &str) {
     let scope = scope(r#"{"x": 1, "m": {"k": [1, 2.5, "z"]}, "l": [3, null, {"a": "ä"}]}"#);
     if let Ok(expression) = Expression::compile(text) {
         let first = expression.evaluate(&scope);
         assert_eq!(first, expression.evaluate(&scope), "{text}");
         if let Ok(value) = first {
-            // What leaves an expression can be read again, and is the same.
+            // A result survives a round trip through JSON.
             assert_eq!(Value::from_json(&value.to_json()).unwrap().to_json(), value.to_json());
         }
     }
@@ -125,16 +125,16 @@ proptest! {
     #![proptest_config(ProptestConfig::with_cases(2_000))]
 
     #[test]
-    fn near_expressions(text in text()) {
-        evaluates_alike(&text);
+    fn random_token_sequences_evaluate_deterministically(text in text()) {
+        assert_deterministic(&text);
     }
 
     #[test]
     fn extensions_compile_and_are_marked(text in extended()) {
-        // Every form has a bracket, and no leaf but a string has one.
+        // Every form has a bracket. Among the leaves, only strings do.
         let is_form = text.contains(['(', '[', '{']) && !text.starts_with('\'');
         prop_assert_eq!(compile(&text).extension().is_some(), is_form);
-        evaluates_alike(&text);
+        assert_deterministic(&text);
     }
 
     /// An optional access differs from the plain one only by being an optional.
@@ -147,7 +147,7 @@ proptest! {
     }
 
     #[test]
-    fn any_texts(text in any::<String>()) {
-        evaluates_alike(&text);
+    fn arbitrary_strings_evaluate_deterministically(text in any::<String>()) {
+        assert_deterministic(&text);
     }
 }

@@ -1,4 +1,4 @@
-//! Templates: typed, spliced, literal; faults with their places.
+//! Tests of templates: typed values, interpolation, literals and the positions of faults.
 
 use super::*;
 use crate::expression::{Template, TemplateFault};
@@ -57,7 +57,7 @@ fn constants_are_known_at_compile_time() {
 }
 
 #[test]
-fn all_faults_come_at_once() {
+fn template_faults_are_all_reported() {
     let faults = Template::compile(&json!({"a": "ä${1 +} ${)}", "b": ["${x"], "c": "${}"})).unwrap_err();
     let fault = |pointer: &str, offset, message: &str| TemplateFault {
         pointer: pointer.to_owned(),

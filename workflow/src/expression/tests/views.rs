@@ -1,4 +1,4 @@
-//! A scope over borrowed state, with views inside views, as an execution is one.
+//! Tests of nested views over borrowed state, like those of an execution.
 
 use super::*;
 use crate::expression::{Operand, Scope, View};
@@ -15,7 +15,7 @@ struct Step {
     units: Vec<Step>,
 }
 
-/// `steps`: its members are views of steps; it is no value.
+/// The variable `steps`. Its members are views of steps, and it cannot be used as a value.
 struct Steps<'a>(&'a State);
 
 impl<'a> View<'a> for Steps<'a> {
