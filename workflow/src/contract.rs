@@ -1,7 +1,7 @@
 //! JSON Schemas (2020-12) of inputs, outputs and payloads.
 //!
-//! A contract is compiled once and shared. Nothing is ever fetched: a reference must lie inside its own schema.
-//! Integers compare exactly up to the whole of i64 and u64.
+//! A contract is compiled once and shared. Nothing is fetched: a reference must point into its own schema. Integers
+//! compare exactly over the full range of i64 and u64.
 //!
 //! Validation and defaults have a deterministic budget, so no schema or payload takes unbounded time or memory.
 //! For that, this module applies subschemas itself, and leaves single assertions to `jsonschema` (decision 0211).
@@ -45,13 +45,13 @@ pub(crate) use budget::Limits;
 pub(crate) use compile_budget::CompileBudget;
 pub(crate) use shape::Shape;
 
-/// Faults of one value that are told; the first ones are enough to find the rest.
+/// Maximum faults reported for one value.
 pub const VALUE_FAULTS_MAX: usize = 20;
 
-/// Characters of one message.
+/// Maximum characters of one message.
 const MESSAGE_MAX: usize = 300;
 
-/// Patterns of all schemas of one document.
+/// Maximum patterns in all schemas of one document.
 pub(crate) const PATTERNS_MAX: usize = schema::PATTERNS_MAX;
 
 /// Rounds of filling required properties. A default can make another property required, through `if` or
@@ -65,18 +65,18 @@ pub(crate) enum Formats {
     Checked,
 }
 
-/// Whether [`Formats::Checked`] checks a format of this name.
+/// True if [`Formats::Checked`] checks a format of this name.
 pub(crate) fn is_known_format(name: &str) -> bool {
     jsonschema::options().is_known_format(Draft::Draft202012, name)
 }
 
-/// What is wrong with a schema.
+/// An error in a schema.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("{}{message}", before(pointer))]
 pub struct ContractFault {
     /// JSON pointer into the schema.
     pub pointer: String,
-    /// For people.
+    /// A human-readable description.
     pub message: String,
 }
 
@@ -86,13 +86,13 @@ impl ContractFault {
     }
 }
 
-/// What is wrong with a value.
+/// A validation error in a value.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error, Serialize)]
 #[error("{}{message}", before(path))]
 pub struct ValueFault {
     /// JSON pointer into the value.
     pub path: String,
-    /// For people; never shows the value itself, which may be secret or long.
+    /// A human-readable description. It never includes the value, which may be secret or long.
     pub message: String,
 }
 
@@ -107,7 +107,7 @@ pub(crate) fn is_too_large(faults: &[ValueFault]) -> bool {
     faults == Vec::from(Exceeded::FilledBytes)
 }
 
-/// A place in front of a message; the value itself needs none.
+/// The prefix of a message: the pointer and a colon, or nothing for the root.
 fn before(pointer: &str) -> String {
     if pointer.is_empty() { String::new() } else { format!("{pointer}: ") }
 }
@@ -122,7 +122,7 @@ pub struct Contract {
 struct Inner {
     schema: Json,
     graph: Graph,
-    /// Whether `default` occurs at all.
+    /// The schema contains a `default`.
     has_defaults: bool,
     recursion: stack::Recursion,
 }
@@ -131,8 +131,8 @@ impl Contract {
     /// Compiles a schema.
     ///
     /// # Errors
-    /// Every place at which it is no JSON Schema 2020-12, refers outside itself or to itself without end, or has a
-    /// pattern that the engine does not take.
+    /// Each position at which the schema is not valid JSON Schema 2020-12, has an external or endlessly recursive
+    /// reference, or has an unsupported pattern.
     pub fn compile(schema: &Json) -> Result<Contract, Vec<ContractFault>> {
         Contract::compile_within(schema, Formats::Ignored, &mut CompileBudget::default())
     }
@@ -165,8 +165,8 @@ impl Contract {
         Contract { inner: Arc::clone(&self.inner), limits }
     }
 
-    /// Compiles the schema of a workflow's input: top-level properties that it does not declare are refused, unless it
-    /// says something about them or declares none (L1).
+    /// Compiles the schema of a workflow's input. Undeclared top-level properties are rejected, unless the schema has
+    /// its own rule for them or declares no properties (L1).
     ///
     /// # Errors
     /// As [`Contract::compile`].
@@ -180,7 +180,7 @@ impl Contract {
         Contract::compile_with(&schema::closed(schema), formats)
     }
 
-    /// How many patterns a schema has: each takes time and room when it is compiled.
+    /// The number of patterns in a schema. Each takes time and memory to compile.
     pub(crate) fn patterns(schema: &Json) -> usize {
         schema::patterns(schema)
     }
@@ -188,7 +188,7 @@ impl Contract {
     /// Checks a payload.
     ///
     /// # Errors
-    /// Everything that is wrong with it, up to [`VALUE_FAULTS_MAX`].
+    /// The validation errors, up to [`VALUE_FAULTS_MAX`].
     pub fn check(&self, payload: &Payload) -> Result<(), Vec<ValueFault>> {
         self.check_json(&read(payload))
     }
@@ -201,8 +201,8 @@ impl Contract {
         self.check_json(&Json::from(value))
     }
 
-    /// Fills in defaults of missing properties, at any depth. The payload stays byte for byte what it was if nothing
-    /// is missing, or if the defaults exceed a limit.
+    /// Fills in defaults of missing properties, at any depth. The payload is returned unchanged if nothing is missing,
+    /// or if the defaults exceed a limit.
     #[must_use]
     pub fn fill_defaults(&self, payload: Payload) -> Payload {
         if !self.inner.has_defaults {
@@ -215,7 +215,7 @@ impl Contract {
         }
     }
 
-    /// Fills in defaults, then checks: how every input is taken (L1).
+    /// Fills in defaults, then validates. Every workflow input passes through this (L1).
     ///
     /// # Errors
     /// As [`Contract::check`], for the filled payload; or the defaults make it too large.
@@ -226,8 +226,8 @@ impl Contract {
         Ok(if filled { self.written(&json, &payload)? } else { payload })
     }
 
-    /// Checks a payload. If it lacks required properties that have a default, those are filled in. A payload that is
-    /// valid as it is stays byte for byte what it was.
+    /// Validates a payload. If it lacks required properties that have a default, those are filled in. A payload that is
+    /// already valid is returned unchanged.
     ///
     /// # Errors
     /// As [`Contract::accept_input`].
@@ -308,7 +308,7 @@ impl Contract {
         if filled.len() > self.limits.filled_bytes {
             return Err(Exceeded::FilledBytes);
         }
-        // What serde_json wrote, it reads; the fallback keeps the promise not to panic.
+        // serde_json can parse its own output. The fallback only avoids a panic.
         Ok(Payload::parse(filled.as_str()).unwrap_or_default())
     }
 }
@@ -319,7 +319,7 @@ impl fmt::Debug for Contract {
     }
 }
 
-/// A payload is JSON that serde_json has read before (L12: kept byte for byte), so reading it again cannot fail.
+/// serde_json has already parsed every payload, and the text is unchanged (L12), so this cannot fail.
 fn read(payload: &Payload) -> Json {
     serde_json::from_str(payload.as_str()).unwrap_or(Json::Null)
 }

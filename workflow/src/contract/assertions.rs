@@ -1,6 +1,6 @@
 //! The keywords of a subschema that apply no further subschema, such as `type`, `enum`, `minimum` and `format`.
 //!
-//! The `jsonschema` crate checks them. Their cost is known in advance, so it is paid before the call.
+//! The `jsonschema` crate checks them. Their cost is known in advance, so it is charged before the call.
 
 use jsonschema::{Draft, ValidationError, Validator};
 use serde_json::{Map, Value as Json, json};
@@ -33,19 +33,19 @@ const CONTENT_KEYWORDS: [&str; 2] = ["contentEncoding", "contentMediaType"];
 
 /// `multipleOf` with a fraction computes with big numbers. Each bit of the exponents adds a step.
 const DIVISION_STEPS: usize = 20;
-/// Comparisons with the values of an `enum` that one step pays for.
+/// Comparisons with the values of an `enum` that count as one step.
 const COMPARISONS_PER_STEP: usize = 4;
 
 pub(super) struct Assertions {
     validator: Validator,
-    /// Comparing a scalar with the values of `const` and `enum`.
+    /// The cost of comparing a scalar with the values of `const` and `enum`.
     scalar_steps: usize,
-    /// Comparing an array or object with them.
+    /// The cost of comparing an array or object with them.
     container_steps: usize,
     /// An `enum` of only strings or only integers is searched, not scanned.
     is_enum_of_strings: bool,
     is_enum_of_integers: bool,
-    /// Looking up the required properties.
+    /// The cost of looking up the required properties.
     required_steps: usize,
     parses_strings: bool,
     parses_patterns: bool,

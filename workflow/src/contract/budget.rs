@@ -2,7 +2,7 @@
 
 use crate::decide::PAYLOAD_BYTES_MAX;
 
-/// Subschemas that may be applied inside each other. It bounds the stack.
+/// Maximum nesting of applied subschemas. It bounds the stack.
 pub(super) const NESTING_MAX: usize = 50_000;
 
 /// Instrumented code is about this much slower. Smaller budgets let the fuzzer's time limit find only uncounted work.
@@ -82,7 +82,7 @@ impl Budget {
         Ok(())
     }
 
-    /// Pays for comparing or copying `text`.
+    /// Charges the cost of comparing or copying `text`.
     pub(super) fn spend_on(&mut self, text: &str) -> Result<(), Exceeded> {
         self.spend(text_steps(text))
     }

@@ -12,7 +12,7 @@ fn library(schema: &Json) -> Validator {
     options.with_pattern_options(PatternOptions::regex().size_limit(1 << 20)).build(schema).unwrap()
 }
 
-/// Both reach the same verdict, and each position that the library blames is blamed too.
+/// Asserts that both reach the same verdict, and that we report every position that the library reports.
 fn compare(schema: &Json, values: impl IntoIterator<Item = Json>) -> (usize, usize) {
     let (ours, theirs) = (Contract::compile_with(schema, Formats::Checked).unwrap(), library(schema));
     let (mut valid, mut invalid) = (0, 0);
@@ -22,7 +22,7 @@ fn compare(schema: &Json, values: impl IntoIterator<Item = Json>) -> (usize, usi
         *(if faults.is_empty() { &mut valid } else { &mut invalid }) += 1;
         for error in theirs.iter_errors(&value).filter(|_| faults.len() < VALUE_FAULTS_MAX) {
             let (path, message) = (error.instance_path().as_str(), short(error.masked_with("this").to_string()));
-            // These have more helpful words in some cases.
+            // We word these messages more helpfully in some cases.
             let is_reworded = ["False schema", "None of"].iter().any(|it| message.starts_with(it));
             // Inside a cycle, the library counts the valid branches one round later.
             let is_reworded = is_reworded || ours.inner.graph.reach.has_cycles;

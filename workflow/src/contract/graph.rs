@@ -96,7 +96,7 @@ impl Keyword {
 /// The subschemas that can apply to one value.
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct Reach {
-    /// Their number. One that is reached along two paths counts twice.
+    /// The number of subschemas. One that is reached along two paths counts twice.
     pub(super) visits: u64,
     /// An upper bound of how deeply they nest.
     pub(super) chain: usize,

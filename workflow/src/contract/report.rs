@@ -15,11 +15,11 @@ use super::schema::escaped;
 use super::validate::{Flow, Instance, Stop, Validation};
 use super::{MESSAGE_MAX, VALUE_FAULTS_MAX, ValueFault, short};
 
-/// Characters of a fault's path. Property names can be as long as the payload.
+/// Maximum characters of a fault's path. Property names can be as long as the payload.
 const PATH_MAX: usize = 4_096;
-/// Further visits are not remembered, and may be repeated within the budget.
+/// Maximum visits that are remembered. Further ones may be repeated, within the budget.
 const VISITS_MAX: usize = 400_000;
-/// Storing one missing property.
+/// The cost of storing one missing property.
 const MISSING_STEPS: usize = 32;
 
 /// The position of a value in the payload.
@@ -170,7 +170,7 @@ impl Validation<'_> {
         }
     }
 
-    /// Ends a verdict, or adds to the report.
+    /// Handles a violation: stops the walk if only the verdict is needed, and otherwise adds it to the report.
     pub(super) fn violation(&mut self, instance: Instance<'_>, violation: Violation<'_>) -> Flow {
         let Some(path) = instance.path else { return Err(Stop::Invalid) };
         if let Violation::Assertions(assertions) = violation {

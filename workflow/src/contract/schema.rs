@@ -1,4 +1,4 @@
-//! What a schema says about itself: its parts, its references, whether it can be compiled.
+//! Static checks of a schema: its size, references and patterns.
 
 use std::collections::{HashMap, HashSet};
 
@@ -12,19 +12,19 @@ use crate::document::join;
 
 const DIALECT: &str = "https://json-schema.org/draft/2020-12/schema";
 
-/// Faults of one schema that are told.
+/// Maximum faults reported for one schema.
 const FAULTS_MAX: usize = 20;
 
-/// Schemas inside one schema.
+/// Maximum subschemas in one schema.
 const PARTS_MAX: usize = 10_000;
 
-/// Patterns inside one schema, and inside one document: compiling one may take milliseconds.
+/// Maximum patterns in one schema, and in one document. Compiling one may take milliseconds.
 pub(super) const PATTERNS_MAX: usize = 500;
 
-/// The longest chain of schemas about one value: how deep checking goes.
+/// Maximum length of a chain of subschemas that apply to one value. It bounds the recursion.
 const CHAIN_MAX: usize = 100;
 
-/// Schemas that checking one value may visit.
+/// Maximum subschemas that validating one value may visit.
 const VISITS_MAX: usize = 1_000;
 
 /// Keywords that hold one schema.
@@ -47,10 +47,10 @@ const ONE: [&str; 13] = [
 const LIST: [&str; 4] = ["allOf", "anyOf", "oneOf", "prefixItems"];
 /// Keywords that hold schemas by name.
 const NAMED: [&str; 5] = ["properties", "patternProperties", "$defs", "definitions", "dependentSchemas"];
-/// Keywords whose schemas speak about the same value as the schema that they stand in.
+/// Keywords whose subschemas apply to the same value as their parent schema.
 pub(super) const IN_PLACE: [&str; 8] = ["allOf", "anyOf", "oneOf", "not", "if", "then", "else", "dependentSchemas"];
 
-/// Everything that is wrong with `schema`, bounded.
+/// The errors in `schema`, up to [`FAULTS_MAX`].
 pub(super) fn faults(schema: &Json, compiled: &mut Patterns<'_>) -> Vec<ContractFault> {
     if !(schema.is_object() || schema.is_boolean()) {
         let message = "a JSON Schema is an object or a boolean".to_owned();
@@ -81,13 +81,13 @@ pub(super) fn faults(schema: &Json, compiled: &mut Patterns<'_>) -> Vec<Contract
         }
     }
     if found.is_empty() {
-        endless(schema, &mut found);
+        check_recursion(schema, &mut found);
     }
     found.truncate(FAULTS_MAX);
     found
 }
 
-/// How many patterns a schema has.
+/// The number of patterns in a schema.
 pub(super) fn patterns(schema: &Json) -> usize {
     let mut patterns = 0;
     each(schema, &mut |_, part| {
@@ -129,17 +129,17 @@ fn part_faults(
     }
 }
 
-/// How far the schemas that speak about one value reach.
+/// The extent of the subschemas that apply to one value.
 #[derive(Clone, Copy)]
 struct Reach {
     /// The longest chain of them.
     length: usize,
-    /// How many are visited when none decides early: a schema that is referred to twice counts twice.
+    /// The number of visits without short-circuiting. A subschema that is referenced twice counts twice.
     visits: usize,
 }
 
-/// Schemas that refer to themselves about the same value, or on and on: checking would never end, or take too long.
-fn endless(root: &Json, found: &mut Vec<ContractFault>) {
+/// Reports cycles and overlong chains of subschemas for one value, whose validation would never end or take too long.
+fn check_recursion(root: &Json, found: &mut Vec<ContractFault>) {
     let (mut known, references) = (HashMap::new(), References::of(root));
     each(root, &mut |pointer, part| {
         if found.is_empty()
@@ -168,7 +168,7 @@ fn reach<'a>(
     let mut next: Vec<&Json> = references.target(part).into_iter().collect();
     next.extend(in_place(part));
     for part in next {
-        // Before going deeper, so that the chain bounds the stack too.
+        // Checked before recursing, so that the limit also bounds the stack.
         if open.len() >= CHAIN_MAX {
             return Err(format!("a chain of more than {CHAIN_MAX} schemas about one value"));
         }
@@ -186,7 +186,7 @@ fn reach<'a>(
     Ok(all)
 }
 
-/// Schemas inside `part` that speak about the same value.
+/// The subschemas of `part` that apply to the same value.
 fn in_place(part: &Json) -> Vec<&Json> {
     let mut all: Vec<&Json> = Vec::new();
     for keyword in IN_PLACE {
@@ -200,7 +200,7 @@ fn in_place(part: &Json) -> Vec<&Json> {
     all
 }
 
-/// Visits `schema` and every schema inside it; what stands in `const`, `enum`, `default`, `examples` is no schema.
+/// Visits `schema` and all its subschemas. The values of `const`, `enum`, `default` and `examples` are not schemas.
 pub(super) fn each<'a>(schema: &'a Json, visit: &mut impl FnMut(&str, &'a Json)) {
     each_at(schema, "", visit);
 }
@@ -227,14 +227,14 @@ fn each_at<'a>(schema: &'a Json, pointer: &str, visit: &mut impl FnMut(&str, &'a
     }
 }
 
-/// Whether any part has a default.
+/// True if any subschema has a default.
 pub(super) fn mentions_default(schema: &Json) -> bool {
     let mut mentions = false;
     each(schema, &mut |_, part| mentions |= part.get("default").is_some());
     mentions
 }
 
-/// `schema` with undeclared top-level properties refused, where L1 says so.
+/// A copy of `schema` that rejects undeclared top-level properties, where L1 requires it.
 pub(super) fn closed(schema: &Json) -> Json {
     let (mut parts, mut seen) = (Vec::new(), HashSet::new());
     same_value(&References::of(schema), schema, &mut parts, &mut seen);
@@ -247,14 +247,14 @@ pub(super) fn closed(schema: &Json) -> Json {
         return closed;
     }
     if let Json::Object(members) = &mut closed {
-        // What other parts declare counts as declared, and only the "unevaluated" keyword sees it.
+        // Properties that subschemas declare also count, and only `unevaluatedProperties` sees those.
         let keyword = if parts.len() == 1 { "additionalProperties" } else { "unevaluatedProperties" };
         members.insert(keyword.to_owned(), Json::Bool(false));
     }
     closed
 }
 
-/// `part` and everything in it that speaks about the same value.
+/// Collects `part` and all its subschemas that apply to the same value.
 fn same_value<'a>(
     references: &References<'a>,
     part: &'a Json,

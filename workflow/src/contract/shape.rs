@@ -1,4 +1,4 @@
-//! What a schema tells about a value before there is one. Warnings use it, so it says nothing when in doubt.
+//! The static shape of a value, derived from its schema. Warnings rely on it, so it reports nothing when in doubt.
 
 use std::rc::Rc;
 
@@ -43,7 +43,7 @@ impl<'a> Shape<'a> {
         self.parts.iter().filter_map(move |part| part.get(name))
     }
 
-    /// Whether the schema has alternatives, which this shape does not describe.
+    /// True if the schema has alternatives, which this shape does not describe.
     pub(crate) fn is_conditional(&self) -> bool {
         CONDITIONAL.iter().any(|name| self.keyword(name).next().is_some())
     }
@@ -79,7 +79,7 @@ impl<'a> Shape<'a> {
         properties.map(String::as_str).chain(required)
     }
 
-    /// Whether the schema allows undeclared properties. `None` if it does not say.
+    /// `Some(true)` if the schema allows undeclared properties, and `None` if it has no rule for them.
     pub(crate) fn allows_undeclared(&self) -> Option<bool> {
         let rule = self.keyword("additionalProperties").chain(self.keyword("unevaluatedProperties")).next()?;
         Some(*rule != Json::Bool(false))

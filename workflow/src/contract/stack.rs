@@ -121,7 +121,7 @@ mod tests {
     }
 
     #[test]
-    fn the_longest_chain_checks_the_deepest_payload() {
+    fn longest_chain_validates_deepest_payload_on_a_small_stack() {
         let last = json!({"type": "object", "properties": {"a": {"$ref": "#/$defs/d0"}, "b": {"default": 1}}});
         let contracts = [
             chain(97, |next| next, last.clone()),

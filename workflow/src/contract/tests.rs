@@ -1,4 +1,4 @@
-//! Schemas are compiled without fetching, values checked without losing digits, defaults filled at any depth.
+//! Tests of schema compilation, validation and defaults.
 
 use serde_json::{Value as Json, json};
 
@@ -18,7 +18,7 @@ fn refused(schema: Json) -> (String, String) {
 }
 
 #[test]
-fn all_faults_of_a_value_are_told_and_none_shows_it() {
+fn faults_are_all_reported_without_the_value() {
     let contract = contract(json!({
         "type": "object", "required": ["id"],
         "properties": {"n": {"type": "integer"}, "s": {"type": "string", "maxLength": 3}}
@@ -51,19 +51,19 @@ fn integers_compare_exactly() {
 }
 
 #[test]
-fn nothing_is_ever_fetched() {
+fn external_references_are_refused() {
     assert_eq!(refused(json!({"properties": {"a": {"$ref": "https://example.com/a"}}})).0, "/properties/a/$ref");
     assert_eq!(refused(json!({"$ref": "other.json"})).0, "/$ref");
     assert_eq!(refused(json!({"items": {"$dynamicRef": "file:///a#x"}})).0, "/items/$dynamicRef");
-    // A property that is called so is no reference; nor is what stands in a constant.
+    // A property named `$ref` is not a reference, and neither is a `$ref` inside `const`.
     contract(json!({"properties": {"$ref": {"type": "string"}}}));
     contract(json!({"const": {"$ref": "https://example.com/a"}}));
-    // What is bundled is there.
+    // An external URI resolves if the schema bundles it.
     contract(json!({"$ref": "https://example.com/a", "$defs": {"a": {"$id": "https://example.com/a"}}}));
 }
 
 #[test]
-fn schemas_without_end_are_refused_and_recursive_values_are_not() {
+fn reference_cycles_are_refused_but_recursive_types_are_allowed() {
     for endless in [json!({"$ref": "#"}), json!({"allOf": [{"$ref": "#"}]}), json!({"not": {"$ref": "#"}})] {
         assert!(refused(endless).1.contains("itself without end"));
     }
@@ -82,7 +82,7 @@ fn patterns_do_not_backtrack_and_are_bounded() {
 }
 
 #[test]
-fn what_is_no_schema_is_refused() {
+fn invalid_schemas_are_refused() {
     assert_eq!(refused(json!([])).0, "");
     assert_eq!(refused(json!({"type": "objekt"})).0, "/type");
     assert_eq!(refused(json!({"$schema": "http://json-schema.org/draft-07/schema#"})).0, "/$schema");
@@ -115,7 +115,7 @@ fn defaults_are_filled_at_any_depth() {
 }
 
 #[test]
-fn a_payload_without_gaps_stays_byte_for_byte() {
+fn payload_without_missing_properties_is_unchanged() {
     let contract = contract(json!({"properties": {"a": {"default": 1}}}));
     let text = r#"{ "a" : 1.10, "big": 123456789012345678901234567890 }"#;
     assert_eq!(contract.fill_defaults(Payload::parse(text).unwrap()).as_str(), text);
@@ -125,7 +125,7 @@ fn a_payload_without_gaps_stays_byte_for_byte() {
 }
 
 #[test]
-fn defaults_that_hold_themselves_end() {
+fn recursive_default_is_filled_once() {
     let node = json!({"properties": {"next": {"$ref": "#/$defs/node"}}, "default": {}});
     let contract = contract(json!({"$ref": "#/$defs/node", "$defs": {"node": node}}));
     let filled = contract.fill_defaults(payload(json!({})));
@@ -133,7 +133,7 @@ fn defaults_that_hold_themselves_end() {
 }
 
 #[test]
-fn defaults_that_branch_at_every_level_end() {
+fn filling_terminates_when_the_schema_branches_at_every_level() {
     let twice = json!({"allOf": [{"$ref": "#/$defs/a"}, {"$ref": "#/$defs/a"}]});
     let part = json!({"properties": {"next": twice, "x": {"default": 1}}});
     let contract = contract(json!({"$ref": "#/$defs/a", "$defs": {"a": part}}));
@@ -143,7 +143,7 @@ fn defaults_that_branch_at_every_level_end() {
 }
 
 #[test]
-fn the_input_of_a_workflow_is_closed_unless_it_says_otherwise() {
+fn workflow_input_rejects_undeclared_properties_by_default() {
     let takes = |schema: Json, value: Json| Contract::compile_closed(&schema).unwrap().check(&payload(value)).is_ok();
     let declared = json!({"properties": {"a": {}}});
     assert!(takes(declared.clone(), json!({"a": {"anything": 1}})));
@@ -160,7 +160,7 @@ fn the_input_of_a_workflow_is_closed_unless_it_says_otherwise() {
 }
 
 #[test]
-fn a_reference_by_name_is_searched_where_it_belongs() {
+fn anchor_resolves_within_its_own_resource() {
     let schema = json!({
         "properties": {
             "a": {"$ref": "#x"},
@@ -178,7 +178,7 @@ fn a_reference_by_name_is_searched_where_it_belongs() {
 }
 
 #[test]
-fn a_message_begins_with_the_place_unless_it_is_the_whole_value() {
+fn fault_message_starts_with_the_path_except_at_the_root() {
     let contract = contract(json!({"type": "object", "properties": {"n": {"type": "integer"}}}));
     let told = |json: Json| contract.check(&payload(json)).unwrap_err()[0].to_string();
     assert_eq!(told(json!([])), "this is not of type \"object\"");

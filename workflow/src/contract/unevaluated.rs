@@ -9,7 +9,7 @@ use super::graph::{ANYTHING, Keyword, NodeId, Properties};
 use super::report::Violation;
 use super::validate::{Flow, Instance, Validation};
 
-/// Allocating the marks.
+/// The cost of allocating the marks.
 const SETUP_STEPS: usize = 8;
 /// Marks that one step sets or tests.
 const MARKS_PER_STEP: usize = 16;

@@ -21,7 +21,7 @@ const CACHED_STEPS_MIN: u64 = 32;
 const CACHE_ENTRIES_MAX: usize = 900_000;
 const CACHE_LOOKUP_STEPS: usize = 2;
 
-/// The reason for which a walk ends early.
+/// The reason that a walk ends early.
 #[derive(Clone, Copy, Debug)]
 pub(super) enum Stop {
     /// The verdict is known, or the report is full.
