@@ -1,11 +1,11 @@
-//! JSON as Orbit sees it: [`Value`], which expressions compute with, and [`Payload`], which only passes through.
+//! JSON values: [`Value`], which expressions compute with, and [`Payload`], which is passed through unparsed.
 //!
-//! A value knows JSON's kinds, with numbers split into integers (i64) and doubles. A payload is the text that an
-//! author or a worker sent, kept byte for byte, so `1.10` and integers beyond 2^53 come out as they went in; it is
-//! read into a value only when an expression asks for it.
+//! A value has JSON's types, with numbers split into integers (i64) and doubles. A payload is the text that an author
+//! or a worker sent, kept byte for byte, so `1.10` and integers beyond 2^53 are preserved. It is parsed into a value
+//! only when an expression reads it.
 //!
-//! Both refuse the same texts: what is no JSON, numbers beyond a double (`1e400`), nesting deeper than
-//! [`DEPTH_MAX`]. So a value that left an expression can always be stored and read again.
+//! Both reject the same texts: invalid JSON, numbers beyond a double (`1e400`) and nesting deeper than [`DEPTH_MAX`].
+//! So the result of an expression can always be stored and parsed again.
 
 use std::cmp::Ordering;
 use std::collections::BTreeMap;
@@ -23,13 +23,13 @@ pub(crate) use digits::{Digits, LargeDouble, Source, Strings, has_large_double, 
 pub(crate) use memory::estimated_bytes;
 pub use payload::{Payload, PayloadError};
 
-/// How deep lists and maps may lie in each other in a JSON text: serde_json's own bound.
+/// Maximum nesting of lists and maps in a JSON text. This is serde_json's own limit.
 pub const DEPTH_MAX: usize = 127;
 
-/// An owned JSON value: cheap to clone, maps in the order of their keys.
+/// An owned JSON value. It is cheap to clone, and maps are sorted by key.
 ///
-/// Equality is the language's: numbers are equal when they are the same number (`1 == 1.0`), everything else when
-/// kind and content agree (`true != 1`).
+/// Equality follows the expression language: numbers compare by value (`1 == 1.0`), and everything else by type and
+/// content (`true != 1`).
 #[derive(Clone, Debug, Default)]
 pub enum Value {
     /// JSON's null.
@@ -39,13 +39,13 @@ pub enum Value {
     Bool(bool),
     /// An integer within i64.
     Int(i64),
-    /// Any other number; finite wherever a value is stored or has left an expression.
+    /// Any other number. It is finite in stored values and in the results of expressions.
     Double(f64),
-    /// A text.
+    /// A string.
     String(Arc<str>),
     /// A list.
     List(Arc<Vec<Value>>),
-    /// A map, read in the order of its keys.
+    /// A map, sorted by key.
     Map(Arc<BTreeMap<Arc<str>, Value>>),
 }
 
@@ -54,15 +54,15 @@ impl Value {
     ///
     /// # Errors
     ///
-    /// The text is no JSON, holds a number beyond a double, or is nested deeper than [`DEPTH_MAX`].
+    /// The text is not JSON, holds a number beyond a double, or is nested deeper than [`DEPTH_MAX`].
     pub fn from_json(text: &str) -> Result<Self, PayloadError> {
         serde_json::from_str(text).map_err(|fault| PayloadError::new(&fault))
     }
 
-    /// The compact JSON text: keys in order, nothing escaped that need not be, whole doubles within i64 as integers.
-    /// A double that is not finite prints as `null`; none leaves an expression.
+    /// The compact JSON text, with sorted keys, minimal escaping, and whole doubles within i64 as integers. A double
+    /// that is not finite prints as `null`, but no expression returns one.
     pub fn to_json(&self) -> String {
-        // Writing a tree with text keys into memory cannot fail.
+        // Serializing a tree with string keys into memory cannot fail.
         serde_json::to_string(self).unwrap_or_else(|_| "null".to_owned())
     }
 
@@ -71,12 +71,12 @@ impl Value {
         Value::List(Arc::new(values.into_iter().collect()))
     }
 
-    /// A map of these entries; of two with the same key the later one stays.
+    /// A map of these entries. The last of duplicate keys wins.
     pub fn map<K: Into<Arc<str>>>(entries: impl IntoIterator<Item = (K, Value)>) -> Self {
         Value::Map(Arc::new(entries.into_iter().map(|(key, value)| (key.into(), value)).collect()))
     }
 
-    /// Whether this is null.
+    /// True if this is null.
     pub fn is_null(&self) -> bool {
         matches!(self, Value::Null)
     }
@@ -89,7 +89,7 @@ impl Value {
         }
     }
 
-    /// The integer, also of a whole double within i64.
+    /// The value as an integer, if it is one or is a whole double within i64.
     pub fn as_i64(&self) -> Option<i64> {
         match self {
             Value::Int(value) => Some(*value),
@@ -107,7 +107,7 @@ impl Value {
         }
     }
 
-    /// The text, if it is one.
+    /// The string, if it is one.
     pub fn as_str(&self) -> Option<&str> {
         match self {
             Value::String(value) => Some(value),
@@ -131,17 +131,17 @@ impl Value {
         }
     }
 
-    /// The member of this name; none when it is missing or this is no map.
+    /// The member with this name; `None` if it is missing or this is not a map.
     pub fn get(&self, name: &str) -> Option<&Value> {
         self.as_map()?.get(name)
     }
 
-    /// The element at this place, from 0; none when it is missing or this is no list.
+    /// The element at this index; `None` if it is missing or this is not a list.
     pub fn index(&self, index: usize) -> Option<&Value> {
         self.as_list()?.get(index)
     }
 
-    /// What it is, as messages name it: `null`, `boolean`, `number`, `string`, `list`, `map`.
+    /// The type's name in messages: `null`, `boolean`, `number`, `string`, `list` or `map`.
     pub fn kind(&self) -> &'static str {
         match self {
             Value::Null => "null",
@@ -154,14 +154,14 @@ impl Value {
     }
 }
 
-/// The integer that a whole double within i64 stands for.
+/// Converts a double to an integer, if it is whole and within i64.
 pub(crate) fn whole(value: f64) -> Option<i64> {
-    // 2^63 is a double, i64::MAX is none: hence the half-open range.
+    // A double can represent 2^63 but not i64::MAX, so the range is half-open.
     let within = (-9_223_372_036_854_775_808.0..9_223_372_036_854_775_808.0).contains(&value);
     (within && value.fract() == 0.0).then_some(value as i64)
 }
 
-/// How an integer compares with a double, exactly; none for NaN.
+/// Compares an integer with a double exactly; `None` for NaN.
 pub(crate) fn compare_mixed(integer: i64, double: f64) -> Option<Ordering> {
     if double.is_nan() {
         None
@@ -170,7 +170,7 @@ pub(crate) fn compare_mixed(integer: i64, double: f64) -> Option<Ordering> {
     } else if double < -9_223_372_036_854_775_808.0 {
         Some(Ordering::Greater)
     } else {
-        // Within i64 the integral part is exact; the rest decides between equal integers.
+        // Within i64 the integral part is exact, and the fraction breaks a tie.
         let floor = double.floor();
         let ordering = integer.cmp(&(floor as i64));
         Some(if ordering == Ordering::Equal && double > floor { Ordering::Less } else { ordering })
@@ -204,7 +204,7 @@ impl fmt::Display for Value {
 impl Serialize for Value {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
         if !serializer.is_human_readable() {
-            // A binary format that names no types could not read the tree back.
+            // A binary format that is not self-describing could not deserialize the tree.
             return serializer.serialize_str(&self.to_json());
         }
         match self {
@@ -371,7 +371,7 @@ impl From<&serde_json::Value> for Value {
             serde_json::Value::Bool(value) => Value::Bool(*value),
             serde_json::Value::Number(number) => match number.as_i64() {
                 Some(integer) => Value::Int(integer),
-                // Without `arbitrary_precision` every number that is no i64 has a finite double.
+                // Without `arbitrary_precision`, every number that is not an i64 has a finite double.
                 None => Value::Double(number.as_f64().unwrap_or_default()),
             },
             serde_json::Value::String(value) => Value::from(value.as_str()),

@@ -36,14 +36,14 @@ fn whole_doubles_print_as_integers() {
 }
 
 #[test]
-fn texts_are_compact_with_keys_in_order() {
+fn json_text_is_compact_with_sorted_keys() {
     let value = Value::from_json("{ \"b\": [1, null, true], \"a\": \"ä\\n\\u0001\\\"\" }").unwrap();
     assert_eq!(value.to_json(), "{\"a\":\"ä\\n\\u0001\\\"\",\"b\":[1,null,true]}");
     assert_eq!(value.to_string(), value.to_json());
 }
 
 #[test]
-fn equality_is_that_of_the_language() {
+fn equality_follows_the_expression_language() {
     let value = |text: &str| Value::from_json(text).unwrap();
     for (a, b, equal) in [
         ("1", "1.0", true),
@@ -78,7 +78,7 @@ fn mixed_comparison_is_exact() {
 }
 
 #[test]
-fn what_is_no_value_is_refused() {
+fn invalid_json_is_refused() {
     for text in ["", " ", "1 2", "{", "[1,]", "nul", "1e400", "-1e400", "NaN", "'a'", "\u{feff}1", "{1:2}", "01"] {
         assert!(Value::from_json(text).is_err(), "{text}");
         assert!(Payload::parse(text).is_err(), "{text}");
@@ -105,7 +105,7 @@ fn payloads_keep_every_byte() {
         assert_eq!(bincode::deserialize::<Payload>(&bytes).unwrap(), payload);
     }
     assert_eq!(Payload::stored("[1.10]").as_str(), "[1.10]");
-    assert!(Payload::stored("[1.10").value().is_null(), "no JSON after all");
+    assert!(Payload::stored("[1.10").value().is_null(), "invalid stored text must read as null");
     assert_eq!(Payload::parse(" \n1.10\t").unwrap().as_str(), "1.10");
     assert_eq!(Payload::parse("1.10").unwrap().value(), Value::Double(1.1));
     assert_eq!(Payload::from(Value::Double(2.0)).as_str(), "2");
@@ -123,7 +123,7 @@ fn values_survive_binary_formats() {
 }
 
 #[test]
-fn accessors_answer_for_their_kind_only() {
+fn accessors_match_only_their_own_type() {
     let value = Value::from_json("{\"a\": [1, 2.0, \"x\", true, null]}").unwrap();
     let list = value.get("a").unwrap();
     assert_eq!(list.index(0).and_then(Value::as_i64), Some(1));

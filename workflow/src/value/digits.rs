@@ -14,14 +14,14 @@ use super::{Payload, Value, whole};
 /// The numbers beyond i64 in one payload, by the printed form of their double. Signs are not included.
 pub(super) type LargeNumbers = HashMap<String, Vec<Spelling>>;
 
-/// Where a number is written in a payload.
+/// The position of a number in a payload.
 #[derive(Clone, Debug)]
 pub(super) struct Spelling {
     range: Range<usize>,
     in_string: bool,
 }
 
-/// Whether an expression can turn the digits inside a string into an integer, as `json()` and `int()` do.
+/// The use that an expression makes of strings: `json()` and `int()` can turn their digits into an integer.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Strings {
     Parsed,
@@ -74,7 +74,7 @@ fn is_integer(written: &str) -> bool {
     written.bytes().all(|byte| byte.is_ascii_digit() || byte == b'-')
 }
 
-/// Whether a text printed from a [`Value`] may hold a double beyond i64.
+/// True if a text printed from a [`Value`] may hold a double beyond i64.
 pub(crate) fn has_large_double(text: &str) -> bool {
     // Text such as Base64 often has an `e+`, and a match makes the caller load every payload that it can read.
     let is_exponent = |(at, mark): (usize, &str)| {
@@ -121,7 +121,7 @@ impl LargeDouble {
         Some(LargeDouble(if double == minimum { double } else { double.abs() }.to_bits()))
     }
 
-    /// Those that may be printed in a text. None if there is no sign of one, which is quick to see.
+    /// The large doubles that may be printed in a text. `None` if a quick scan rules them out.
     pub(crate) fn printed_in(text: &str) -> Option<impl Iterator<Item = Self>> {
         let doubles = std::iter::once(text).flat_map(printed_doubles);
         (text.len() >= "1e+19".len() && has_large_double(text))
@@ -153,7 +153,7 @@ impl Origin<'_> {
         &self.source.payload.as_str()[self.range.clone()]
     }
 
-    /// Whether this is an integer that differs from the number `printed`.
+    /// True if this is an integer that differs from the number `printed`.
     fn is_rounded_to(&self, printed: &str) -> bool {
         let mantissa = printed.split('e').next().unwrap_or_default().replace('.', "");
         is_integer(self.written()) && self.written().trim_end_matches('0') != mantissa
@@ -223,7 +223,7 @@ impl<'a> Digits<'a> {
         Digits(found)
     }
 
-    /// Checks that the results are right as they are.
+    /// Checks that the results contain no rounded integer.
     ///
     /// # Errors
     /// A message that names a field whose integer was rounded.

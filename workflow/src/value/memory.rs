@@ -10,7 +10,7 @@ const ELEMENT_BYTES: usize = 48;
 /// The header of a string, for each of its two quotes.
 const QUOTE_BYTES: usize = 16;
 
-/// An upper estimate of the bytes of a text's value. It is part of the language, so it must not follow the platform.
+/// An upper estimate of the memory of a parsed text. It is part of the language, so it must not depend on the platform.
 pub(crate) fn estimated_bytes(text: &str) -> usize {
     let (mut bytes, mut in_string, mut is_escaped) = (text.len(), false, false);
     for byte in text.bytes() {

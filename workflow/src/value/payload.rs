@@ -1,4 +1,4 @@
-//! A JSON text that only passes through.
+//! A JSON text that is passed through unchanged.
 
 use std::fmt;
 use std::hash::{Hash, Hasher};
@@ -11,7 +11,7 @@ use serde_json::value::RawValue;
 use super::Value;
 use super::digits::{LargeNumbers, large_numbers};
 
-/// A text is not exactly one JSON value that Orbit can keep.
+/// The text is not exactly one JSON value within Orbit's limits.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("not a JSON value: {0}")]
 pub struct PayloadError(String);
@@ -24,13 +24,13 @@ impl PayloadError {
 
 /// A JSON text kept byte for byte, known to be exactly one value. Cheap to clone.
 ///
-/// Two payloads are equal when their texts are; compare [`Payload::value`]s to compare what they say.
+/// Two payloads are equal if their texts are. Use [`Payload::value`] to compare their contents.
 #[derive(Clone)]
 pub struct Payload(Arc<PayloadInner>);
 
 struct PayloadInner {
     text: Box<str>,
-    /// The text read, once somebody has asked for [`Payload::shared_value`].
+    /// The parsed text, cached by [`Payload::shared_value`].
     value: OnceLock<Value>,
     estimated_bytes: OnceLock<u32>,
     /// Boxed, because few payloads are ever searched.
@@ -61,20 +61,20 @@ impl Payload {
         }))
     }
 
-    /// Keeps a text after reading it once; white space around the value goes, white space inside it stays.
+    /// Validates and keeps a text. White space around the value is trimmed, and white space inside it is preserved.
     ///
     /// # Errors
     ///
     /// As [`Value::from_json`].
     pub fn parse(text: &str) -> Result<Self, PayloadError> {
-        // Read with the very rules of `value`, so that `value` cannot fail later.
+        // Validate with the same parser as `value`, so that `value` cannot fail later.
         Value::from_json(text)?;
-        // What JSON calls white space is what may stand around the value now.
+        // After validation, only JSON's white space can surround the value.
         Ok(Payload::keep(text.trim_matches([' ', '\t', '\r', '\n'])))
     }
 
-    /// A text that was taken from a payload and kept where nothing changes it: it is not read again. One that is no
-    /// JSON after all says null.
+    /// Wraps a text that is known to be valid, such as one from storage, without parsing it. If it is invalid after
+    /// all, its value is null.
     pub fn stored(text: &str) -> Self {
         Payload::keep(text)
     }
@@ -84,41 +84,41 @@ impl Payload {
         Payload::keep("null")
     }
 
-    /// The text, as it came.
+    /// The original text.
     pub fn as_str(&self) -> &str {
         &self.0.text
     }
 
     /// The length of the text in bytes.
-    #[allow(clippy::len_without_is_empty)] // Never empty: the empty text is no JSON.
+    #[allow(clippy::len_without_is_empty)] // Never empty: an empty text is not JSON.
     pub fn len(&self) -> usize {
         self.0.text.len()
     }
 
-    /// Whether it says `null`.
+    /// True if the text is `null`.
     pub fn is_null(&self) -> bool {
         &*self.0.text == "null"
     }
 
-    /// The text, read. Costs as much as the text is long.
+    /// The parsed value. The cost is linear in the length of the text.
     pub fn value(&self) -> Value {
-        // Whoever first made this payload has read the text with the same parser: it cannot fail here.
+        // The same parser validated the text when the payload was first created, so this cannot fail.
         self.0.value.get().cloned().unwrap_or_else(|| Value::from_json(&self.0.text).unwrap_or_default())
     }
 
-    /// The text, read once for all who hold this payload: for what is asked for again and again, as an execution's
-    /// input by each element of a fan-out. Costs memory as long as the payload lives.
+    /// The parsed value, cached and shared by all clones. Use it for payloads that are read repeatedly, such as an
+    /// execution's input in a fan-out. The cache lives as long as the payload.
     pub fn shared_value(&self) -> Value {
         self.0.value.get_or_init(|| self.value()).clone()
     }
 
-    /// An upper estimate of the memory that the value takes, computed once for all who hold this payload.
+    /// An upper estimate of the memory that the value takes, cached for all clones.
     pub(crate) fn estimated_bytes(&self) -> usize {
         let estimate = || u32::try_from(super::estimated_bytes(&self.0.text)).unwrap_or(u32::MAX);
         *self.0.estimated_bytes.get_or_init(estimate) as usize
     }
 
-    /// The numbers beyond i64, searched once for all who hold this payload.
+    /// The numbers beyond i64, cached for all clones.
     pub(super) fn large_numbers(&self) -> &LargeNumbers {
         self.0.large_numbers.get_or_init(|| Box::new(large_numbers(&self.0.text)))
     }
@@ -153,7 +153,7 @@ impl fmt::Display for Payload {
 }
 
 impl From<&Value> for Payload {
-    /// The compact text. The value must be one that was read or has left an expression, so that it can be read back.
+    /// The compact text. The value must come from parsing or from an expression, so that the text can be parsed again.
     fn from(value: &Value) -> Self {
         Payload::keep(&value.to_json())
     }
@@ -168,7 +168,7 @@ impl From<Value> for Payload {
 impl Serialize for Payload {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
         if serializer.is_human_readable() {
-            // RawValue has the text copied as it is; it borrows, so nothing is allocated.
+            // RawValue copies the text verbatim. It borrows, so nothing is allocated.
             let raw: &RawValue = serde_json::from_str(&self.0.text).map_err(serde::ser::Error::custom)?;
             raw.serialize(serializer)
         } else {
