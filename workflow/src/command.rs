@@ -1,11 +1,11 @@
-//! What can come from outside, and its answers.
+//! Commands: the external inputs of a run, and their responses.
 //!
-//! A [`Run`] takes one command at a time: the command writes its own events, then the rules run to their fixpoint
-//! (L10). What follows from one command is one atomic batch, cut after the event that brings it to 1 000 events or
-//! 1 MiB ([`Batch::unfinished`]); the rest follows as the next batch before anything else is taken (L12).
+//! A [`Run`] handles one command at a time. The command writes its own events, then the rules run to their fixpoint
+//! (L10). The events of one command form one atomic batch. A batch is cut after the event that brings it to 1 000
+//! events or 1 MiB ([`Batch::unfinished`]), and the rest follows in the next batch, before any other command (L12).
 //!
-//! A refused command has written nothing. If the batch of an accepted one is not committed, the run must be dropped
-//! and built again from what is stored: its state is already ahead.
+//! A refused command writes nothing. If the batch of an accepted command is not committed, the run must be dropped and
+//! reloaded from storage, because its state already includes the batch.
 
 use std::sync::Arc;
 
@@ -50,28 +50,28 @@ pub use uncertain::Uncertain;
 #[doc(hidden)]
 pub use crate::deprecated::{Answered, OfferTaken, Turn};
 
-/// Most events of one batch.
+/// The number of events at which a batch is cut.
 pub const BATCH_EVENTS_MAX: usize = 1_000;
 
-/// Most bytes of one batch, as far as payloads count.
+/// The size at which a batch is cut, as [`Event::weight`] counts it.
 pub const BATCH_BYTES_MAX: usize = 1 << 20;
 
-/// One run, ready to take commands.
+/// One run of an execution, which handles commands.
 #[derive(Debug)]
 pub struct Run {
     definition: Arc<Definition>,
     execution_id: String,
     state: Execution,
-    /// The first result of each dispatch and its answer; a side row, no part of the fold.
+    /// The first result of each dispatch, and the response to it. These are side rows, not derived from the history.
     results: Table<FirstResult, Seq>,
-    /// What the worker last said about the attempt of a unit; a side row, no part of the fold.
+    /// The latest heartbeat details of each unit's attempt. These are side rows, not derived from the history.
     heartbeats: Table<Payload>,
     work_queue: WorkQueue,
     limits: Limits,
     input_row: state::InputRow,
 }
 
-/// Why a command was refused; nothing was written.
+/// The reason for refusing a command. Nothing was written.
 #[derive(Clone, Debug, PartialEq, thiserror::Error)]
 pub enum Refusal {
     /// The run is over.
@@ -92,21 +92,21 @@ pub enum Refusal {
     /// The document declares no such signal.
     #[error("the workflow declares no signal {name:?}; it has: {declared}")]
     UnknownSignal {
-        /// What was sent.
+        /// The name that was sent.
         name: String,
-        /// What is declared, for people.
+        /// The declared names, formatted for the message.
         declared: String,
     },
     /// The payload of a signal breaks its contract.
     #[error("the payload does not match the signal's contract: {}", listed(.0))]
     InvalidSignal(Vec<crate::contract::ValueFault>),
-    /// Too many signals wait to be taken.
+    /// Too many signals are unconsumed.
     #[error("the signal buffer is full; try again later")]
     SignalBufferFull,
-    /// Nothing that an operator could move, or not any more.
+    /// The run has nothing to redrive, or can no longer be redriven.
     #[error("nothing to redrive: {0}")]
     NotRedrivable(&'static str),
-    /// Only Orbit gives this code.
+    /// The error code is reserved for Orbit.
     #[error("{0} is a reserved error code; use another code")]
     ReservedCode(String),
 }
@@ -115,7 +115,7 @@ fn listed(faults: &[crate::contract::ValueFault]) -> String {
     faults.iter().map(ToString::to_string).collect::<Vec<_>>().join("; ")
 }
 
-/// Names for people: the first twenty, or that there is none.
+/// Formats names for a message: the first twenty, or `none`.
 #[must_use]
 pub fn declared<'a>(names: impl ExactSizeIterator<Item = &'a String>) -> String {
     const SHOWN: usize = 20;
@@ -151,9 +151,9 @@ impl Refusal {
     }
 }
 
-/// Something from outside.
+/// An external input to a run.
 pub trait Command {
-    /// What the caller is told.
+    /// The response to the caller.
     type Answer;
 
     /// Writes the command's own events.
@@ -168,7 +168,7 @@ pub trait Command {
 pub struct Batch {
     /// In order; may be empty.
     pub events: Vec<Recorded>,
-    /// The rules have not come to their fixpoint: [`Run::proceed`] gives the next batch, before anything else.
+    /// The rules have not reached their fixpoint. Call [`Run::proceed`] for the next batch before anything else.
     pub unfinished: bool,
 }
 
@@ -182,7 +182,7 @@ pub struct CommandContext<'r> {
 }
 
 impl Run {
-    /// A run of which nothing has happened yet.
+    /// A run without events.
     #[must_use]
     pub fn new(definition: Arc<Definition>, execution_id: impl Into<String>) -> Self {
         Self {
@@ -197,13 +197,13 @@ impl Run {
         }
     }
 
-    /// The same with other limits than the usual ones.
+    /// Replaces the default limits.
     #[must_use]
     pub fn with_limits(self, limits: Limits) -> Self {
         Self { limits, ..self }
     }
 
-    /// A run as it was stored. `unfinished`: its last batch was cut; [`proceed`](Self::proceed) before anything else.
+    /// Restores a run from its state. If `unfinished`, its last batch was cut: call [`proceed`](Self::proceed) first.
     #[must_use]
     pub fn stored(
         definition: Arc<Definition>,
@@ -222,7 +222,7 @@ impl Run {
         run
     }
 
-    /// A run that sleeps in `rows`; `None`: there is none. `unfinished` as for [`stored`](Self::stored).
+    /// Loads a run from `rows`, or returns `None` if there is none. See [`stored`](Self::stored) for `unfinished`.
     ///
     /// # Errors
     /// [`RowError`] when its head cannot be read.
@@ -240,7 +240,7 @@ impl Run {
         Ok(Some(run))
     }
 
-    /// What is to be stored with the batch: every row that changed since the last call, side rows included.
+    /// The rows to store with the batch: all that changed since the last call, including side rows.
     pub fn take_changes(&mut self) -> Vec<RowChange> {
         let changes = self.state.take_changes();
         self.with_side_rows(changes)
@@ -259,7 +259,7 @@ impl Run {
         all
     }
 
-    /// Takes one command at `at_ms`, the shard's time.
+    /// Handles one command at `at_ms`, the shard's time.
     ///
     /// # Errors
     /// [`Refusal`]: nothing was written.
@@ -281,7 +281,7 @@ impl Run {
         Ok(Batch { events: context.events, unfinished: true })
     }
 
-    /// Cancels a run that has [begun](Self::begin) before anything of it is decided.
+    /// Cancels a run that has [begun](Self::begin), before its first decision.
     ///
     /// # Errors
     /// [`Refusal`]: nothing was written.
@@ -291,7 +291,7 @@ impl Run {
         Ok(context.settle())
     }
 
-    /// Pauses a run that has [begun](Self::begin) before anything of it is decided.
+    /// Pauses a run that has [begun](Self::begin), before its first decision.
     ///
     /// # Errors
     /// [`Refusal`]: nothing was written.
@@ -307,7 +307,7 @@ impl Run {
     }
 
     fn context(&mut self, at_ms: u64) -> CommandContext<'_> {
-        // Time never goes back, whatever the caller says.
+        // Time is monotonic within a run, even if the caller's clock is not.
         let now_ms = at_ms.max(self.state.head.updated_at_ms);
         CommandContext { run: self, now_ms, events: Vec::new(), bytes: 0 }
     }
@@ -336,26 +336,26 @@ impl Run {
         &self.results
     }
 
-    /// Whether a first result was taken in since the last [`take_changes`](Self::take_changes). It must be stored even
-    /// if no event follows from it.
+    /// True if a first result has arrived since the last [`take_changes`](Self::take_changes). It must be stored even
+    /// if it produced no event.
     #[must_use]
     pub fn has_new_results(&self) -> bool {
         self.results.is_changed()
     }
 
-    /// Whether details of heartbeats came in since the last [`take_changes`](Self::take_changes).
+    /// True if heartbeat details have arrived since the last [`take_changes`](Self::take_changes).
     #[must_use]
     pub fn has_unwritten_details(&self) -> bool {
         self.heartbeats.is_changed()
     }
 
-    /// What the worker last said about the attempt of `unit`.
+    /// The latest heartbeat details of the attempt of `unit`.
     #[must_use]
     pub fn last_heartbeat(&self, unit: &str) -> Option<&Payload> {
         self.heartbeats.get(unit)
     }
 
-    /// Everything that rules look at, at `now_ms`.
+    /// The inputs of the rules at `now_ms`.
     #[must_use]
     pub fn facts(&self, now_ms: u64) -> Facts<'_> {
         Facts {
@@ -367,7 +367,7 @@ impl Run {
         }
     }
 
-    /// What deciding has cost since this run was made or woken.
+    /// The cost of all decisions since this run was created or loaded.
     #[must_use]
     pub fn work(&self) -> DecisionCost {
         self.work_queue.work()
@@ -396,13 +396,13 @@ impl CommandContext<'_> {
 
     pub(crate) fn emit(&mut self, event: impl Into<Event>) {
         let recorded = self.run.state.append(self.now_ms, event.into());
-        let (facts, work_queue) = self.facts_and_agenda();
+        let (facts, work_queue) = self.facts_and_queue();
         work_queue.note(&facts, &recorded);
         self.bytes += recorded.event.weight();
         self.events.push(recorded);
     }
 
-    fn facts_and_agenda(&mut self) -> (Facts<'_>, &mut WorkQueue) {
+    fn facts_and_queue(&mut self) -> (Facts<'_>, &mut WorkQueue) {
         let Run { definition, execution_id, state, work_queue, limits, .. } = &mut *self.run;
         (Facts { definition, state, execution_id, now_ms: self.now_ms, limits: *limits }, work_queue)
     }
@@ -410,7 +410,7 @@ impl CommandContext<'_> {
     /// Decides to the fixpoint, or until the batch is full.
     fn settle(mut self) -> Batch {
         while self.events.len() < BATCH_EVENTS_MAX && self.bytes < BATCH_BYTES_MAX {
-            let (facts, work_queue) = self.facts_and_agenda();
+            let (facts, work_queue) = self.facts_and_queue();
             match work_queue.next(facts) {
                 Some(event) => self.emit(event),
                 None => return Batch { events: self.events, unfinished: false },

@@ -55,8 +55,8 @@ pub fn is_active(failpoint: Failpoint) -> bool {
     *CHOSEN.get_or_init(choose) == Some(failpoint)
 }
 
-/// A decision that every budget has missed. With `ORBIT_PLANT=poison`, computing the payload `"hang"`, `"abort"` or
-/// `"panic"` does just that. `"wait:PATH"` takes until that file exists.
+/// Simulates a decision that escapes every budget. With `ORBIT_PLANT=poison`, computing the payload `"hang"`, `"abort"`
+/// or `"panic"` does just that. `"wait:PATH"` blocks until that file exists.
 #[cfg(feature = "planted")]
 pub(crate) fn poison(payload: &crate::value::Payload) {
     static IS_CHOSEN: std::sync::LazyLock<bool> =

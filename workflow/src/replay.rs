@@ -1,75 +1,74 @@
-//! Deciding a recorded history again.
+//! Replay: checks a recorded history against the rules.
 //!
-//! The rules are a function of the state alone (L4, L10), so at each place of a history they give exactly the event
-//! that stands there — or nothing, where an event came from outside: a start, a dispatch, a result, a signal, a timer.
-//! Anything else means that the history is not what these rules wrote: it was changed, or the rules were.
+//! The rules depend only on the state (L4, L10). At each position of a history they therefore produce exactly the
+//! recorded event, or nothing if a command wrote it: a start, a dispatch, a result, a signal or a timer. Any other
+//! outcome means that the history or the rules have changed.
 //!
-//! What came from outside is taken as it stands; that a worker answered something else, no replay can know.
+//! Events from commands are trusted. Replay cannot detect that a worker's result was altered.
 
 use crate::decide::{self, Corrections, Facts, Limits, RULES, WorkQueue};
 use crate::definition::Definition;
 use crate::event::{Event, Recorded, Seq};
 use crate::state::Execution;
 
-/// A history that the rules decide as it stands.
+/// The summary of a successful replay.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Replayed {
-    /// Events looked at.
+    /// The number of events checked.
     pub events: u64,
-    /// Those of them that the rules decided; the others came from outside.
+    /// The number of events that the rules decided. Commands wrote the others.
     pub decided: u64,
 }
 
-/// The first place at which the rules say something else.
+/// The first position at which the rules and the history differ.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Difference {
-    /// The place, from 1.
+    /// The sequence number, from 1.
     pub seq: Seq,
-    /// What the rules decide there; none if they wait for something from outside.
+    /// The event that the rules decide; `None` if they wait for a command.
     pub expected: Option<Event>,
-    /// What stands there; none if the history ends before.
+    /// The recorded event; `None` if the history ends earlier.
     pub recorded: Option<Event>,
 }
 
-/// Why a history was not decided to its end.
+/// The reason that a replay failed.
 #[derive(Clone, Debug, PartialEq, thiserror::Error)]
 pub enum Error {
-    /// It is none, or not from its beginning.
+    /// The history is empty, or lacks its first event.
     #[error("the history does not begin with WorkflowCreated; export it from its first event")]
     NoBeginning,
-    /// Its events are not numbered one by one.
+    /// The sequence numbers are not consecutive.
     #[error("expected event {expected}, found event {found}; export all events in order")]
     Gap {
-        /// The number that belongs there.
+        /// The expected sequence number.
         expected: Seq,
-        /// The number that stands there.
+        /// The recorded sequence number.
         found: Seq,
     },
-    /// It began under other rules.
+    /// The run started under another version of the rules.
     #[error("the history uses rules version {0}, not {RULES}; replay it with the release that wrote it")]
     Rules(u32),
-    /// It is the history of another definition.
+    /// The history belongs to another definition.
     #[error("the history belongs to definition {recorded}, not {given}; replay it with its original definition")]
     Definition {
-        /// The hash that stands in the history.
+        /// The hash recorded in the history.
         recorded: String,
         /// The hash of the definition given.
         given: String,
     },
-    /// The rules say something else.
+    /// The rules decide a different event.
     #[error("event {} differs from the replayed event", .0.seq)]
     Difference(Box<Difference>),
 }
 
-/// Decides the history of a run again, event by event, by a walk over everything that is open: so it also shows that
-/// the queue of the node that wrote it forgot nothing, and that its batches might have been cut anywhere. Of a run
-/// with many units the walk comes only now and then and a queue decides in between, so that the time stays in
-/// proportion to the history.
+/// Replays the history of a run, event by event, with a full walk over all open nodes. This also shows that the work
+/// queue that wrote the history missed nothing, and that its batches could have been cut anywhere. In a run with many
+/// units, the full walk is periodic and a work queue decides in between, so that the time stays linear in the history.
 ///
-/// Tokens may be without their random part, as the API shows them: the rules never look at it.
+/// Tokens may lack their random part, as in the API's responses. The rules never read it.
 ///
 /// # Errors
-/// The first [`Difference`]; or it is no whole history of this definition under these rules.
+/// The first [`Difference`], or the history is incomplete or belongs to another definition or rules version.
 pub fn replay(definition: &Definition, execution_id: &str, history: &[Recorded]) -> Result<Replayed, Error> {
     let Some(Event::WorkflowCreated(created)) = history.first().map(|first| &first.event) else {
         return Err(Error::NoBeginning);
@@ -89,7 +88,7 @@ pub fn replay(definition: &Definition, execution_id: &str, history: &[Recorded])
         if recorded.seq != expected {
             return Err(Error::Gap { expected, found: recorded.seq });
         }
-        // Before, what a start wrote is its own.
+        // The start command writes all events up to `WorkflowStarted`.
         if state.head.started_at_ms.is_some() {
             let decided = again.next(&state, recorded.timestamp_ms);
             let earlier = |error| {
@@ -109,7 +108,7 @@ pub fn replay(definition: &Definition, execution_id: &str, history: &[Recorded])
     }
 }
 
-/// One walk over so many units is worth as much as one event.
+/// A run gets one full walk every `units / UNITS_PER_EVENT` events.
 const UNITS_PER_EVENT: usize = 64;
 
 /// The decisions of earlier releases, newest first.
@@ -130,9 +129,9 @@ struct Replayer<'a> {
 impl<'a> Replayer<'a> {
     fn next(&mut self, state: &Execution, now_ms: u64) -> Option<Event> {
         self.since += 1;
-        let by_agenda = self.work_queue.next(self.facts(state, now_ms));
+        let by_queue = self.work_queue.next(self.facts(state, now_ms));
         if self.since * UNITS_PER_EVENT < state.units.len() {
-            return by_agenda;
+            return by_queue;
         }
         self.since = 0;
         decide::next_event(self.definition, state, self.execution_id, now_ms)
@@ -162,11 +161,11 @@ impl<'a> Replayer<'a> {
     }
 }
 
-/// Whether the rules decided this event; if not, it came from outside.
+/// True if the rules decided this event, and false if a command wrote it.
 fn follows(decided: Option<Event>, recorded: &Recorded) -> Result<bool, Error> {
     let event = &recorded.event;
     match decided {
-        // A batch may be cut, and then something from outside stands before the rest of it.
+        // A batch may be cut, and a command's event may then precede the rest of it.
         _ if is_command(event) => Ok(false),
         None if may_be_command(event) => Ok(false),
         Some(decided) if same(&decided, event) => Ok(true),
@@ -174,7 +173,7 @@ fn follows(decided: Option<Event>, recorded: &Recorded) -> Result<bool, Error> {
     }
 }
 
-/// Whether two events say the same. Payloads are kept byte for byte, and a file may have been laid out anew since.
+/// True if two events are equivalent. Payloads compare by their bytes, but an exported file may have been reformatted.
 fn same(decided: &Event, recorded: &Event) -> bool {
     let json = |event: &Event| {
         let recorded = Recorded { seq: 1, timestamp_ms: 0, event: event.clone() };

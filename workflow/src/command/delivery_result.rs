@@ -6,7 +6,8 @@ use crate::key::Key;
 use crate::state::{RunStatus, Status};
 use crate::value::{Payload, Value};
 
-/// What the parent of a run is told of its end; none if nobody is to be told (L8).
+/// The parent of a finished child run, and the result to deliver to it. `None` if the run has no parent, is still
+/// running, or continued as new (L8).
 #[must_use]
 pub fn end_of_child(run: &Run) -> Option<(Parent, Result<Payload, TaskError>)> {
     let head = &run.state().head;
@@ -23,7 +24,7 @@ pub fn end_of_child(run: &Run) -> Option<(Parent, Result<Payload, TaskError>)> {
     Some((parent, Err(TaskError { details: Some(Payload::from(details)), ..TaskError::permanent(code, message) })))
 }
 
-/// Why a signal to another execution failed: by what `receiver` refused it with (L7).
+/// The error of a signal that `receiver` refused with `code` (L7).
 #[must_use]
 pub fn undeliverable(code: &str, receiver: &str, message: &str) -> TaskError {
     let code = match code {
@@ -32,10 +33,10 @@ pub fn undeliverable(code: &str, receiver: &str, message: &str) -> TaskError {
         "OVERLOADED" => "SIGNAL_BUFFER_FULL",
         code => code,
     };
-    TaskError { retryable: code == "SIGNAL_BUFFER_FULL", ..told_by(code, receiver, message) }
+    TaskError { retryable: code == "SIGNAL_BUFFER_FULL", ..refused_by(code, receiver, message) }
 }
 
-/// Why a child did not begin: by what `child` refused it with (L8).
+/// The error of a child whose start was refused with `code` (L8).
 #[must_use]
 pub fn unstartable(code: &str, child: &str, message: &str) -> TaskError {
     let code = match code {
@@ -43,10 +44,10 @@ pub fn unstartable(code: &str, child: &str, message: &str) -> TaskError {
         "INVALID_INPUT" => "INPUT_CONTRACT_VIOLATION",
         code => code,
     };
-    told_by(code, child, message)
+    refused_by(code, child, message)
 }
 
-fn told_by(code: &str, execution: &str, message: &str) -> TaskError {
+fn refused_by(code: &str, execution: &str, message: &str) -> TaskError {
     TaskError::permanent(code, format!("execution {execution}: {message}"))
 }
 

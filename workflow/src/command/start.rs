@@ -1,4 +1,4 @@
-//! An execution begins, or goes on in a new run.
+//! Starts an execution, or its next run after `continue_as_new`.
 
 use std::collections::BTreeMap;
 
@@ -15,39 +15,39 @@ use crate::value::{Digits, Payload, Source, Strings, Value, has_large_double};
 pub struct Start {
     /// Number of the run, from 1.
     pub run: u32,
-    /// When run 1 was created, ms; from run 2 on.
+    /// Creation time of run 1, ms. Present from run 2 on.
     pub first_created_at_ms: Option<u64>,
-    /// Defaults are filled in here.
+    /// The input. The command fills in its defaults.
     pub input: Payload,
-    /// Whose child it is.
+    /// The parent, if this is a child execution.
     pub parent: Option<Parent>,
-    /// Unconsumed signals of the run before, in order.
+    /// Unconsumed signals of the previous run, in order.
     pub carried: Vec<CarriedSignal>,
-    /// The schedule that starts it, and the occurrence.
+    /// The id of the schedule that starts the execution, and the scheduled time in ms.
     pub schedule: Option<(String, u64)>,
     /// W3C trace context of the caller.
     pub traceparent: Option<String>,
-    /// 1 to 5, 1 first.
+    /// Priority from 1 (highest) to 5.
     pub priority: Option<u8>,
-    /// Shares a priority by turns.
+    /// Key for round-robin fairness within a priority.
     pub fairness_key: Option<String>,
-    /// Somebody asked to cancel while the run before closed to go on as new: nothing of this one begins.
+    /// A cancel that arrived while the previous run was closing to continue as new. No step of this run starts.
     pub cancel: Option<Cancel>,
 }
 
-/// A signal that moves on to the next run.
+/// A signal that is carried over to the next run.
 #[derive(Clone, Debug)]
 pub struct CarriedSignal {
     /// Its name.
     pub signal: String,
     /// Its payload.
     pub payload: Payload,
-    /// The sender's name for it.
+    /// The sender's deduplication id.
     pub dedup_id: Option<String>,
 }
 
 impl Start {
-    /// Run 1 with nothing but an input.
+    /// Starts run 1 with an input and no options.
     #[must_use]
     pub fn with_input(input: Payload) -> Self {
         Self {
@@ -64,8 +64,8 @@ impl Start {
         }
     }
 
-    /// The run after one that goes on as new: everything that moves on stands in its events (L10). The signals that
-    /// nobody took come along, in order; the time-out starts over.
+    /// Starts the run that follows a `continue_as_new`. Its events record everything that is carried over (L10).
+    /// Unconsumed signals keep their order, and the timeout restarts.
     #[must_use]
     pub fn next_run(ended: &Execution) -> Self {
         let head = &ended.head;
@@ -88,7 +88,7 @@ impl Start {
         }
     }
 
-    /// What attributes see.
+    /// The scope in which attributes are evaluated.
     fn scope<'a>(&'a self, context: &'a CommandContext<'_>, input: &Payload) -> StartScope<'a> {
         StartScope {
             input: input.value(),
@@ -147,7 +147,7 @@ impl Command for Start {
     }
 }
 
-/// Without a contract any object is taken (L1).
+/// Without a contract, any object is accepted as input (L1).
 fn only_objects(input: Payload) -> Result<Payload, Refusal> {
     if matches!(input.value(), Value::Map(_)) {
         return Ok(input);
@@ -155,7 +155,7 @@ fn only_objects(input: Payload) -> Result<Payload, Refusal> {
     Err(Refusal::InvalidInput(vec![ValueFault { path: String::new(), message: "an object is needed".to_owned() }]))
 }
 
-/// Evaluated once, over input and execution; null is none.
+/// Evaluates the attributes once, from `input` and `execution`. Those that are null are omitted.
 fn attributes(scope: &StartScope<'_>, input: &Payload) -> Result<BTreeMap<String, Value>, Refusal> {
     let (mut values, mut faults) = (BTreeMap::new(), Vec::new());
     let host = crate::expression::Standalone::new(scope, Some(input));
