@@ -3,7 +3,7 @@
 //! The syntax, the size limit and the matches are those of the `regex` crate. Its search cannot be interrupted and may
 //! take pattern size × text length, so this module runs the crate's automata itself and counts what it does.
 //!
-//! Work is paid from a budget. One unit is about a nanosecond in a release build. The count depends only on the
+//! Work is charged to a budget. One unit is about a nanosecond in a release build. The count depends only on the
 //! patterns and texts that one [`Matcher`] has been given, in their order, so it is the same on every node.
 
 use std::ops::Range;
@@ -23,10 +23,10 @@ const SHORT_TEXT_BYTES: usize = 256;
 /// Work after which short texts get a DFA too, because there are many of them.
 const WARM_UP_COST: u64 = 50_000;
 
-/// Starting a scan.
+/// The cost of starting a scan.
 const SCAN_COST: u64 = 50;
 
-/// The budget does not cover the work. Nothing is left of it.
+/// The work exceeds the budget, which is now empty.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct OverBudget;
 
@@ -79,7 +79,7 @@ pub(crate) struct Matcher {
 }
 
 impl Matcher {
-    /// Whether the pattern matches anywhere in the text.
+    /// True if the pattern matches anywhere in the text.
     pub(crate) fn is_match(&mut self, pattern: &Pattern, text: &str, budget: &mut u64) -> Result<bool, OverBudget> {
         Ok(self.scan(&Scan::new(pattern, Goal::AnyEnd, text, 0..text.len()), budget)?.is_some())
     }

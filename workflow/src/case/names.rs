@@ -25,7 +25,7 @@ pub(super) struct Names<'d> {
     queries: BTreeSet<&'d str>,
     workflows: BTreeSet<&'d str>,
     /// Number of unknown names found.
-    slips: Cell<usize>,
+    unknown_count: Cell<usize>,
 }
 
 /// An error message and a suggested name.
@@ -39,7 +39,7 @@ impl<'d> Names<'d> {
             signals: BTreeSet::new(),
             queries: BTreeSet::new(),
             workflows: BTreeSet::new(),
-            slips: Cell::new(0),
+            unknown_count: Cell::new(0),
         };
         for definition in definitions {
             names.tasks.extend(definition.tasks.keys().map(String::as_str));
@@ -53,8 +53,8 @@ impl<'d> Names<'d> {
 
     /// Checks case `index` of `file`. A request that is expected to be rejected may use any name.
     pub(super) fn check(&self, file: &Data, index: usize, case: &Case, faults: &mut FaultCollector) {
-        let mut at_value = |pointer: String, slip: Option<NameError>| {
-            if let Some((message, meant)) = slip {
+        let mut at_value = |pointer: String, name_error: Option<NameError>| {
+            if let Some((message, meant)) = name_error {
                 faults.push(file.fault(&pointer, message).suggest(meant));
             }
         };
@@ -63,16 +63,16 @@ impl<'d> Names<'d> {
             at_value(format!("{at}/workflow"), self.workflow(name));
         }
         for (number, start) in case.starts.iter().enumerate().filter(|(_, start)| start.refused.is_none()) {
-            let slip = start.workflow.as_ref().and_then(|name| self.workflow(name));
-            at_value(format!("{at}/starts/{number}/workflow"), slip);
+            let name_error = start.workflow.as_ref().and_then(|name| self.workflow(name));
+            at_value(format!("{at}/starts/{number}/workflow"), name_error);
         }
         for (number, signal) in case.signals.iter().enumerate().filter(|(_, signal)| signal.refused.is_none()) {
             at_value(format!("{at}/signals/{number}/name"), self.signal(&signal.name));
         }
         for (number, query) in case.queries.iter().enumerate() {
-            let slip =
+            let name_error =
                 self.unknown(&query.name, &self.queries, |name| format!("the workflow declares no query {name}"));
-            at_value(format!("{at}/queries/{number}/name"), slip);
+            at_value(format!("{at}/queries/{number}/name"), name_error);
         }
         for (number, redrive) in case.redrive.iter().enumerate().filter(|(_, redrive)| redrive.refused.is_none()) {
             for (place, step) in redrive.steps.iter().flatten().enumerate() {
@@ -90,8 +90,8 @@ impl<'d> Names<'d> {
 
     /// Checks the names that are object keys.
     fn check_members(&self, file: &Data, at: &str, case: &Case, faults: &mut FaultCollector) {
-        let mut at_name = |around: String, name: &str, slip: Option<NameError>| {
-            if let Some((message, meant)) = slip {
+        let mut at_name = |around: String, name: &str, name_error: Option<NameError>| {
+            if let Some((message, meant)) = name_error {
                 faults.push(file.fault_at_name(&join(&around, name), message).suggest(meant));
             }
         };
@@ -148,7 +148,7 @@ impl<'d> Names<'d> {
     fn line(&self, line: &str) -> Option<NameError> {
         let mut words = line.split(' ');
         let kind = words.next().unwrap_or_default();
-        let slip = if !Event::TYPES.contains(&kind) {
+        let name_error = if !Event::TYPES.contains(&kind) {
             let types = Event::TYPES.iter().copied().collect();
             (kind, self.unknown(kind, &types, |kind| format!("there is no event of the type {kind:?}")))
         } else if kind == "SignalReceived" {
@@ -160,10 +160,10 @@ impl<'d> Names<'d> {
                 _ if ABOUT_STEPS.iter().any(|begin| kind.starts_with(begin)) => Box::new(words.take(1)),
                 _ => return None,
             };
-            steps.map(|step| (step, self.step(step))).find(|(_, slip)| slip.is_some())?
+            steps.map(|step| (step, self.step(step))).find(|(_, name_error)| name_error.is_some())?
         };
-        let (word, slip) = slip;
-        let (message, meant) = slip?;
+        let (word, name_error) = name_error;
+        let (message, meant) = name_error?;
         Some((message, meant.map(|meant| line.replacen(word, &meant, 1))))
     }
 
@@ -178,8 +178,8 @@ impl<'d> Names<'d> {
         if known.contains(name) {
             return None;
         }
-        self.slips.set(self.slips.get() + 1);
-        let meant = if self.slips.get() > FAULTS_MAX { None } else { nearest(name, known.iter().copied()) };
+        self.unknown_count.set(self.unknown_count.get() + 1);
+        let meant = if self.unknown_count.get() > FAULTS_MAX { None } else { nearest(name, known.iter().copied()) };
         Some((message(name), meant.map(str::to_owned)))
     }
 }

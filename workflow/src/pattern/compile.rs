@@ -1,7 +1,7 @@
 //! Compiling a pattern within a budget.
 //!
-//! The size limit bounds only the NFA. Before that, each `\w` takes 6 KB and each `(?i)[\s\S]` takes milliseconds. So
-//! each stage is paid for before it runs, by an upper estimate from the result of the stage before.
+//! The size limit bounds only the NFA. Before that stage, each `\w` takes 6 KB and each `(?i)[\s\S]` takes
+//! milliseconds. So each stage is charged before it runs, with an upper estimate from the result of the previous stage.
 
 use regex_automata::meta;
 use regex_automata::nfa::thompson::{Compiler, Config, NFA, WhichCaptures};
@@ -12,26 +12,26 @@ use sha2::{Digest, Sha256};
 
 use super::{OverBudget, Pattern, charge};
 
-/// Bytes that an NFA may take.
+/// Maximum size of an NFA.
 const SIZE_MAX_BYTES: usize = 1 << 20;
 
-/// The same for a pattern that is a list of words, which the `regex` crate accepts at any size.
+/// Maximum size for a pattern that is a list of words, which the `regex` crate accepts at any size.
 const WORD_LIST_SIZE_MAX_BYTES: usize = 64 << 20;
 
 const PATTERN_COST: u64 = 20_000;
 const SOURCE_BYTE_COST: u64 = 1_000;
 const NFA_BYTE_COST: u64 = 20;
-/// Moving a node up by one level, when nested groups are flattened.
+/// The cost of moving a node up by one level, when nested groups are flattened.
 const NESTING_COST: u64 = 50;
-/// Loading a class such as `\w`. The price is for its memory.
+/// The cost of loading a class such as `\w`. It accounts for the memory.
 const NAMED_CLASS_COST: u64 = 50_000;
-/// Loading a class such as `\p{age=15}`, which is a union of many tables.
+/// The cost of loading a class such as `\p{age=15}`, which is a union of many tables.
 const PROPERTY_COST: u64 = 1_000_000;
-/// Sorting one range again, when two classes are merged.
+/// The cost of sorting one range again, when two classes are merged.
 const RANGE_COST: u64 = 20;
-/// Looking up the other cases of one character.
+/// The cost of case-folding one character.
 const FOLD_COST: u64 = 8;
-/// Inserting one byte of a word into a trie.
+/// The cost of inserting one byte of a word into a trie.
 const TRIE_BYTE_COST: u64 = 20;
 
 const ALL_CHARACTERS: u64 = 0x11_0000;
@@ -39,13 +39,14 @@ const WORD_CHARACTERS: u64 = 150_000;
 const FEW_CHARACTERS: u64 = 1_000;
 
 impl Pattern {
-    /// Compiles a pattern at any cost. The error says in one line what is wrong.
+    /// Compiles a pattern without a budget. The error is a one-line message.
     #[cfg(test)]
     pub(crate) fn compile(source: &str) -> Result<Pattern, String> {
         Self::compile_within(source, &mut { u64::MAX }).unwrap_or_else(|OverBudget| Err(too_big()))
     }
 
-    /// Compiles a pattern and pays for it, also if it is invalid. Memory stays below about one byte per three units.
+    /// Compiles a pattern and charges the work, even if it is invalid. Memory stays below about one byte per three
+    /// units.
     pub(crate) fn compile_within(source: &str, budget: &mut u64) -> Result<Result<Pattern, String>, OverBudget> {
         let source_cost = (source.len() as u64).saturating_mul(SOURCE_BYTE_COST);
         charge(budget, source_cost.saturating_add(PATTERN_COST))?;

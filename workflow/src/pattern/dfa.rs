@@ -1,6 +1,6 @@
-//! A lazy DFA: the steps of the NFA simulation, remembered.
+//! A lazy DFA, which caches the steps of the NFA simulation.
 //!
-//! A state is a list of threads. A transition is computed, and paid for, when a scan first takes it. The lazy DFA of
+//! A state is a list of threads. A transition is computed and charged when a scan first takes it. The lazy DFA of
 //! `regex-automata` does not report that work, and stops at a Unicode word boundary.
 
 use std::collections::{BTreeMap, HashMap};
@@ -11,7 +11,7 @@ use regex_automata::util::primitives::StateID;
 use super::nfa::{Context, Goal, Scan, Scratch};
 use super::{OverBudget, charge};
 
-/// Memory for the states of all patterns. Sizes are counted by the constants here, so no platform differs.
+/// Maximum memory for the states of all patterns. Sizes come from the constants here, so all platforms agree.
 const CACHE_BYTES_MAX: usize = 16 << 20;
 const DFA_BYTES: usize = 512;
 const STATE_BYTES: usize = 128;
@@ -20,16 +20,16 @@ const ID_BYTES: usize = 4;
 /// A scan that fills the cache continues only if it has read this many bytes per computed transition.
 const BYTES_PER_TRANSITION_MIN: usize = 10;
 
-/// Taking a known transition.
+/// The cost of taking a known transition.
 const BYTE_COST: u64 = 5;
 /// The same in a DFA with more than this many states, which no longer fits the processor's cache.
 const LARGE_DFA_BYTE_COST: u64 = 80;
 const LARGE_DFA_STATES: usize = 8_192;
-/// Computing a transition, without the simulation. Each thread before and after it is copied or hashed.
+/// The cost of computing a transition, without the simulation. Each thread before and after it is copied or hashed.
 const TRANSITION_COST: u64 = 200;
 const THREAD_COST: u64 = 3;
 
-/// Bytes that are read before they are paid for.
+/// Maximum bytes that are read before they are charged.
 const SKIPPED_BYTES_MAX: usize = 4_096;
 
 pub(super) enum Outcome {
@@ -174,7 +174,7 @@ impl Dfa {
         while let (_, Some(byte)) = scan.position(read)
             && read - from < SKIPPED_BYTES_MAX
         {
-            // An unknown transition has the bit of a match too.
+            // An unknown transition also has the match bit set.
             let transition = current.transitions.get(row + usize::from(classes.get(byte)));
             let Some(next) = transition.filter(|next| next.0 & 1 == 0).map(|next| (next.0 >> 1) as usize) else {
                 break;

@@ -9,10 +9,10 @@ use regex_automata::util::primitives::StateID;
 
 use super::{Groups, OverBudget, Pattern, charge};
 
-/// Advancing by one byte, without the states visited.
+/// The cost of advancing by one byte, without the states visited.
 const POSITION_COST: u64 = 10;
 
-/// Testing one assertion such as `\b` at one position.
+/// The cost of testing one assertion such as `\b` at one position.
 const ASSERTION_COST: u64 = 40;
 
 /// The result that a scan looks for.
@@ -106,7 +106,7 @@ impl<'a> Scan<'a> {
 
 /// The positions that a thread records.
 pub(super) trait Slots: Copy {
-    /// Visiting one state with such a thread.
+    /// The cost of visiting one state with such a thread.
     const VISIT_COST: u64;
 
     fn record(&mut self, slot: usize, at: usize);
@@ -171,7 +171,7 @@ impl<S: Slots> Scratch<S> {
 
     /// Moves all threads over `byte`. Returns the slots of a thread that matches before that byte.
     ///
-    /// The work is paid afterwards. It is bounded by the size of the NFA.
+    /// The work is charged afterwards. It is bounded by the size of the NFA.
     pub(super) fn advance(
         &mut self,
         scan: &Scan<'_>,

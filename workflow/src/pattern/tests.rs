@@ -76,7 +76,7 @@ proptest! {
 }
 
 #[test]
-fn accepts_and_rejects_what_the_regex_crate_does() {
+fn accepted_patterns_equal_those_of_the_regex_crate() {
     let list = words(10_000);
     let sized = (15..25).chain([64, 500]).map(|count| format!(r"^\w{{{count}}}$"));
     let others = ["(", "a\n(", r"\p{Nope}", r"(?-u:\xff)", "(?=a)", r"a|a\w{500}", &list].map(str::to_owned);
@@ -108,14 +108,14 @@ fn ordinary_patterns_cost_little_on_large_texts() {
 }
 
 #[test]
-fn a_search_with_many_live_threads_runs_out() {
+fn search_with_many_live_threads_exceeds_the_budget() {
     for text in [noise(b"ab", 2 << 20), "ab".repeat(1 << 20), "a".repeat(2 << 20)] {
         assert_eq!(cost("a[ab]{5000}[^ab]", &text), Err(OverBudget));
     }
 }
 
 #[test]
-fn costly_sources_run_out_before_they_are_built() {
+fn costly_patterns_exceed_the_budget_before_they_are_built() {
     let distinct: String = ('\u{10000}'..).step_by(2).take(30_000).collect();
     for source in [
         "a".repeat(2 << 20),

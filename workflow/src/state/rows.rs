@@ -168,7 +168,7 @@ fn deserialize<V: DeserializeOwned>(row: &[u8]) -> Result<V, RowError> {
     bincode::deserialize(row).map_err(|error| RowError::Damaged(error.to_string()))
 }
 
-/// Whether the input of a run has been stored in a row of its own.
+/// Tracks if the input of a run has been stored in a separate row.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum InputRow {
     Absent,
