@@ -114,7 +114,7 @@ fn normal_form_drops_default_keywords_and_keeps_other_fields() {
 }
 
 #[test]
-fn steps_stand_in_the_order_of_the_walk() {
+fn normal_form_lists_steps_in_walk_order() {
     let source = "name: a\nversion: 1.0.0\nsteps:\n  - {id: c, when: \"steps.a.status == 'failed'\", sleep: 1s}\n  \
                   - {id: b, sleep: 1s}\n  - {id: a, after: [b], sleep: 1s}\n  - {id: d, sleep: 1s}\n";
     let form: Json = serde_json::from_str(&one(source, Format::Yaml).normal_form).unwrap();
@@ -142,7 +142,7 @@ fn step_reference_adds_a_dependency_except_in_compensate_done_when_and_handlers(
 }
 
 #[test]
-fn the_core_schema_reads_yes_and_on_as_texts() {
+fn yaml_core_schema_reads_yes_and_on_as_strings() {
     let json =
         &plain("a: yes\nb: on\nc: 0x1F\nd: 1e3\ne: ~\nf: '1'\ng: 1.10\nh: 2027-01-01\ni: no\nj: 0o17\nk: -0\n")[0];
     let wanted = serde_json::json!({
@@ -227,7 +227,7 @@ fn likely_mistakes_get_warnings() {
 }
 
 #[test]
-fn a_wait_without_an_end_in_a_handler_of_the_end_is_warned_of() {
+fn await_without_timeout_in_an_end_handler_gets_a_warning() {
     let handlers = |wait: &str| {
         let head = "signals: {s: {}, u: {}}\nhandlers:\n";
         let box_of = |more: &str| format!("{{id: box{more}, steps: [{{id: w, await: {{signal: s{wait}}}}}]}}");

@@ -62,7 +62,7 @@ fn expressions_at_the_depth_limits_evaluate() {
 }
 
 #[test]
-fn a_million_steps_at_most() {
+fn evaluation_stops_after_a_million_steps() {
     let none = Variables::new();
     check(
         &none,

@@ -39,7 +39,7 @@ fn missing_members_and_indexes_read_null() {
 }
 
 #[test]
-fn has_tells_null_from_missing() {
+fn has_distinguishes_null_from_missing() {
     check(
         &sample(),
         &[
@@ -52,7 +52,7 @@ fn has_tells_null_from_missing() {
 }
 
 #[test]
-fn numbers_follow_one_rule() {
+fn arithmetic_mixes_integers_and_doubles() {
     check(
         &sample(),
         &[
@@ -124,7 +124,7 @@ fn only_some_operators_take_null() {
 }
 
 #[test]
-fn a_deciding_side_wins_over_an_error() {
+fn short_circuiting_operand_wins_over_an_error() {
     check(
         &sample(),
         &[
