@@ -136,11 +136,10 @@ mod tests {
     }
 
     fn golden_state_rows() -> Vec<Vec<u8>> {
-        let bytes = |hex: &str| (0..hex.len()).step_by(2).map(|at| u8::from_str_radix(&hex[at..at + 2], 16)).collect();
         // First results are read by the commands that need them, not through a table of the run.
         let lines = include_str!("../../workflow/tests/golden/rows.txt").lines();
         let rows = lines.filter(|line| !line.starts_with("FirstResult")).filter_map(|line| line.rsplit(' ').next());
-        rows.map(bytes).collect::<Result<_, _>>().unwrap()
+        rows.map(hex::decode).collect::<Result<_, _>>().unwrap()
     }
 
     fn frames() -> Vec<Vec<u8>> {

@@ -24,6 +24,11 @@ libfuzzer_sys::fuzz_target!(|data: &[u8]| {
         Ok(expression) => check(|| SCOPE.with(|scope| expression.evaluate(scope))),
         Err(error) => assert!(error.offset <= text.chars().count(), "{error} at {}", error.offset),
     }
+    // Filters accept every time of the language, and round down instead of to the nearest millisecond.
+    let in_filter = workflow::internal::parse_rfc3339_ms(text);
+    if let Some(ms) = workflow::expression::text::parse_timestamp_ms(text) {
+        assert!(in_filter == Some(ms) || in_filter == Some(ms - 1));
+    }
     if let Ok(template) = Template::text(text) {
         check(|| SCOPE.with(|scope| template.evaluate(scope)));
     }

@@ -1,6 +1,7 @@
 //! Golden bytes of every durable record. Released formats never change: a failure here means that old data breaks.
 
 use bytes::Bytes;
+use hex::encode as hex;
 use orbit_proto::store::{self, log_record, precondition, write};
 use prost::Message;
 use uuid::Uuid;
@@ -12,10 +13,6 @@ use crate::state_store::key::{self, Table};
 use crate::types::{GroupId, NodeId};
 
 const GROUP: GroupId = GroupId::new(0x0102).unwrap();
-
-fn hex(bytes: impl AsRef<[u8]>) -> String {
-    bytes.as_ref().iter().map(|byte| format!("{byte:02x}")).collect()
-}
 
 fn log_id() -> store::LogId {
     store::LogId { term: 3, index: 300 }

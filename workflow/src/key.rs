@@ -248,7 +248,7 @@ pub fn child_id(parent: &str, key: &str, run: u32, attempt: u32) -> String {
 #[must_use]
 pub fn idempotency_key(execution_id: &str, created_at_ms: u64, run: u32, key: &str) -> String {
     let digest = digest([execution_id, &created_at_ms.to_string(), &run.to_string(), key]);
-    digest.iter().take(16).map(|byte| format!("{byte:02x}")).collect()
+    hex::encode(&digest[..16])
 }
 
 /// Deterministic jitter for a retry delay, in [-1, 1) (L3).

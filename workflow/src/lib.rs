@@ -1,22 +1,22 @@
-//! What a workflow document means and what an execution does: everything of Orbit that is pure.
+//! Orbit's pure core: workflow documents, expressions, events and decisions.
 //!
-//! No runtime, no clock, no randomness, no input or output: time and chance come in as arguments, and what the world
-//! owes comes out as events. So the same history gives the same decisions on every node, in a test and in a replay.
+//! This crate has no runtime, clock, randomness or I/O. Time and random values are arguments, and side effects are
+//! requested through events. The same history therefore gives the same decisions on every node, in tests and in replay.
 //!
-//! Read in this order:
+//! Read the modules in this order:
 //!
-//! - [`value`]: JSON as expressions see it, and payloads kept byte for byte
+//! - [`value`]: JSON values for expressions, and payloads that are kept byte for byte
 //! - [`expression`]: the expressions and templates of a document
 //! - [`contract`]: JSON Schemas of inputs and outputs
-//! - [`definition`]: a checked document, ready to be decided on
-//! - [`document`]: from what an author writes to a definition, with every fault at its place
-//! - [`key`]: how units, timers and idempotency keys are named
-//! - [`event`]: everything that can happen to an execution
-//! - [`state`]: what a history adds up to: the fold
-//! - [`decide`]: what follows from a state: the rules of the language
-//! - [`command`]: what can come from outside, and its answers
-//! - [`replay`]: a recorded history, decided again
-//! - [`case`]: test cases of a workflow: the engine with mocked tasks and skipped time
+//! - [`definition`]: a validated, compiled workflow
+//! - [`document`]: the compiler from YAML or JSON to a definition
+//! - [`key`]: keys of units and timers, and idempotency keys
+//! - [`event`]: the events of a history
+//! - [`state`]: the state of a run, folded from its history
+//! - [`decide`]: the language rules, which derive the next events from a state
+//! - [`command`]: external commands and their results
+//! - [`replay`]: checks a recorded history by deciding it again
+//! - [`case`]: workflow tests with mocked tasks and simulated time
 
 #![warn(missing_docs)]
 
@@ -30,9 +30,12 @@ pub mod document;
 pub mod event;
 pub mod expression;
 pub mod failpoint;
+#[doc(hidden)]
+pub mod internal;
 pub mod key;
 mod pattern;
 pub mod replay;
+mod rfc3339;
 pub mod state;
 pub mod value;
 

@@ -185,8 +185,7 @@ steps:
         .rows()
         .iter()
         .map(|((kind, key), value)| {
-            let hex: String = value.iter().map(|byte| format!("{byte:02x}")).collect();
-            format!("{kind:?} {} {hex}", String::from_utf8_lossy(key).escape_debug())
+            format!("{kind:?} {} {}", String::from_utf8_lossy(key).escape_debug(), hex::encode(value))
         })
         .collect();
     let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/golden/rows.txt");

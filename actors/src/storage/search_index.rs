@@ -149,7 +149,7 @@ pub(crate) fn attribute_like(name: &str, text: &str) -> Vec<Prefix> {
         "false" => Some(Value::Bool(false)),
         _ => Value::from_json(text).ok().filter(|value| matches!(value, Value::Int(_) | Value::Double(_))),
     };
-    let time = chrono::DateTime::parse_from_rfc3339(text).ok().map(|time| Value::Int(time.timestamp_millis()));
+    let time = workflow::internal::parse_rfc3339_ms(text).map(Value::Int);
     let values = scalar.into_iter().chain(time);
     prefixes.extend(values.filter_map(|value| attribute(name, &value)));
     prefixes

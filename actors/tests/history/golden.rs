@@ -54,15 +54,6 @@ fn words() -> Vec<(String, Event)> {
     events
 }
 
-fn hex(bytes: &[u8]) -> String {
-    bytes.iter().map(|byte| format!("{byte:02x}")).collect()
-}
-
-fn unhex(text: &str) -> Vec<u8> {
-    let digits: Vec<_> = text.chars().map(|c| c.to_digit(16).unwrap() as u8).collect();
-    digits.chunks(2).map(|pair| pair[0] << 4 | pair[1]).collect()
-}
-
 #[test]
 fn every_event_encodes_as_released() {
     let path = in_repository("actors/tests/golden/history.txt");
@@ -76,13 +67,13 @@ fn every_event_encodes_as_released() {
     let shapes = shapes();
     for (name, recorded) in &shapes {
         let line = format!("{}\t{name}", recorded.event.name());
-        let ours = hex(&encode(recorded));
+        let ours = hex::encode(encode(recorded));
         if update {
             golden.entry(line.clone()).or_insert_with(|| ours.clone());
         }
         let released = golden.get(&line).unwrap_or_else(|| panic!("{line} is new: UPDATE_GOLDEN=1 writes it down"));
         assert_eq!(&ours, released, "{line}");
-        assert_eq!(&decode(recorded.seq, &unhex(released)).unwrap(), recorded, "{line}");
+        assert_eq!(&decode(recorded.seq, &hex::decode(released).unwrap()).unwrap(), recorded, "{line}");
     }
     assert_eq!(golden.len(), shapes.len(), "a released shape is not written any more");
     let types: BTreeSet<_> = golden.keys().map(|line| line.split('\t').next().unwrap()).collect();

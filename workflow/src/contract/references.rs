@@ -1,8 +1,9 @@
-//! What `$ref` points to inside one schema.
+//! Resolves `$ref` within one schema.
 
 use std::cell::{OnceCell, RefCell};
 use std::collections::HashMap;
 
+use percent_encoding::percent_decode_str;
 use serde_json::Value as Json;
 
 use super::schema::each;
@@ -10,14 +11,13 @@ use super::schema::each;
 /// Subschemas by their declared name.
 type NamedSchemas<'a> = HashMap<&'a str, &'a Json>;
 
-/// The references of one schema. Names are gathered once, when the first is asked for: a schema may refer by name as
-/// often as it likes.
+/// A resolver for one schema. It collects names on first use and caches them, because references can be many.
 pub(super) struct References<'a> {
     root: &'a Json,
     ids: OnceCell<NamedSchemas<'a>>,
-    /// By the part that they are searched in.
+    /// Keyed by the subschema that was searched for them.
     anchors: RefCell<HashMap<*const Json, NamedSchemas<'a>>>,
-    /// By the address of the reference, whose text can be long.
+    /// Keyed by the address of the reference, because its text can be long.
     targets: RefCell<HashMap<*const str, Option<&'a Json>>>,
 }
 
@@ -42,15 +42,15 @@ impl<'a> References<'a> {
         if !fragment.starts_with('/') {
             return self.anchor(base, fragment);
         }
-        base.pointer(&percent_decoded(fragment))
+        base.pointer(&String::from_utf8(percent_decode_str(fragment).collect()).unwrap_or_default())
     }
 
-    /// Whether a part calls itself so.
+    /// True if a subschema has this `$id`.
     pub(super) fn has_id(&self, id: &str) -> bool {
         self.ids().contains_key(id)
     }
 
-    /// Whether any part has a name: then what a pointer means depends on where it stands.
+    /// True if any subschema has an `$id`. A pointer's target then depends on the pointer's location.
     pub(super) fn has_ids(&self) -> bool {
         !self.ids().is_empty()
     }
@@ -70,7 +70,7 @@ impl<'a> References<'a> {
     }
 }
 
-/// The parts of `base` to which `keyword` gives a name; the first of each.
+/// The subschemas of `base` by the name that `keyword` gives them. The first of each name wins.
 fn named<'a>(base: &'a Json, keyword: &str) -> NamedSchemas<'a> {
     let mut found = HashMap::new();
     each(base, &mut |_, part| {
@@ -79,23 +79,4 @@ fn named<'a>(base: &'a Json, keyword: &str) -> NamedSchemas<'a> {
         }
     });
     found
-}
-
-fn percent_decoded(fragment: &str) -> String {
-    let mut bytes = Vec::with_capacity(fragment.len());
-    let mut rest = fragment.as_bytes();
-    while let Some((first, after)) = rest.split_first() {
-        let code = after.get(..2).and_then(|hex| std::str::from_utf8(hex).ok());
-        match code.and_then(|hex| u8::from_str_radix(hex, 16).ok()) {
-            Some(byte) if *first == b'%' => {
-                bytes.push(byte);
-                rest = &after[2..];
-            }
-            _ => {
-                bytes.push(*first);
-                rest = after;
-            }
-        }
-    }
-    String::from_utf8(bytes).unwrap_or_default()
 }

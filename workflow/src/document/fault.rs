@@ -1,4 +1,4 @@
-//! What is wrong with a document, and what is only doubtful.
+//! Errors and warnings of a document, and suggestions for misspelled names.
 
 use std::fmt;
 
@@ -6,19 +6,19 @@ use serde::Serialize;
 
 use super::marked::SourcePosition;
 
-/// Faults that are told; the rest is counted, so that a hostile document cannot make an endless answer.
+/// Maximum faults reported. Further ones are only counted, which bounds the response.
 pub const FAULTS_MAX: usize = 100;
 
-/// Faults that are kept until they are sorted: rules do not find them in the order of the source.
+/// Maximum faults kept before sorting. The rules do not find them in source order.
 const KEPT_MAX: usize = 10 * FAULTS_MAX;
 
-/// Characters of one path or message.
+/// Maximum characters of one path or message.
 pub(super) const TEXT_MAX: usize = 1_000;
 
-/// One thing that is wrong, as `details.faults` of the API shows it.
+/// One error in a document, as `details.faults` of the API shows it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct Fault {
-    /// What is wrong, for people.
+    /// A description for the author.
     pub message: String,
     /// From 1.
     pub line: u32,
@@ -61,7 +61,7 @@ impl fmt::Display for Fault {
 #[derive(Debug, Default)]
 pub(crate) struct FaultCollector {
     list: Vec<Fault>,
-    /// Further ones that are only counted.
+    /// The number of faults that did not fit.
     more: usize,
 }
 
@@ -83,12 +83,12 @@ impl FaultCollector {
         self.list.is_empty()
     }
 
-    /// How many there are to mend.
+    /// The number of faults kept.
     pub(crate) fn len(&self) -> usize {
         self.list.len()
     }
 
-    /// Whether further ones are only counted: nothing need be known about them.
+    /// True if further faults are only counted, so callers need not compute their details.
     pub(crate) fn is_full(&self) -> bool {
         self.list.len() >= KEPT_MAX
     }
@@ -100,7 +100,7 @@ impl From<Fault> for FaultCollector {
     }
 }
 
-/// A text at most [`TEXT_MAX`] characters long.
+/// Truncates a text to [`TEXT_MAX`] characters.
 fn bounded(text: String) -> String {
     match text.char_indices().nth(TEXT_MAX) {
         Some((end, _)) => format!("{}…", &text[..end]),
@@ -108,7 +108,7 @@ fn bounded(text: String) -> String {
     }
 }
 
-/// Why a source was refused: every fault in the order of the source, at least one. Displays one line per fault.
+/// The faults of a rejected source, in source order. There is at least one. Displays one line per fault.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 #[serde(transparent)]
 pub struct Faults {
@@ -159,10 +159,10 @@ impl fmt::Display for Faults {
 
 impl std::error::Error for Faults {}
 
-/// Something that is allowed and probably not meant.
+/// A construct that is valid but probably a mistake.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct Warning {
-    /// What is doubtful, for people.
+    /// A description for the author.
     pub message: String,
     /// From 1; 0 when only the definition is known, not its source.
     pub line: u32,
@@ -185,15 +185,15 @@ impl fmt::Display for Warning {
     }
 }
 
-/// Edits that a slip may have.
+/// Maximum edit distance of a suggestion.
 const EDITS_MAX: usize = 3;
 
-/// Names of a similar length that are compared with a slip.
+/// Maximum names of a similar length to compare.
 const CANDIDATES_MAX: usize = 2_000;
 
-/// The name among `known` that `written` is nearest to, when it is near enough to be a slip.
+/// The closest name in `known`, if `written` looks like a misspelling of it.
 pub(crate) fn nearest<'a>(written: &str, known: impl IntoIterator<Item = &'a str>) -> Option<&'a str> {
-    // Longer ones than any name of the language: not worth a square of time.
+    // No name of the language is this long.
     if written.len() > 128 {
         return None;
     }
@@ -210,8 +210,9 @@ pub(crate) fn nearest<'a>(written: &str, known: impl IntoIterator<Item = &'a str
         .map(|(_, name)| name)
 }
 
-/// Edits (insert, delete, replace, swap of neighbours) between two short texts, letter case ignored. Only
-/// results up to [`EDITS_MAX`] are exact, which keeps the time linear.
+/// The optimal string alignment distance, ignoring case. Only results up to [`EDITS_MAX`] are exact.
+///
+/// That bound makes it linear. `strsim::osa_distance` is quadratic, and one document can cause two million comparisons.
 fn distance(a: &str, b: &str) -> usize {
     let a: Vec<char> = a.to_lowercase().chars().collect();
     let b: Vec<char> = b.to_lowercase().chars().collect();
@@ -236,10 +237,20 @@ fn distance(a: &str, b: &str) -> usize {
 
 #[cfg(test)]
 mod tests {
-    use super::nearest;
+    use proptest::prelude::*;
+
+    use super::{EDITS_MAX, distance, nearest};
+
+    proptest! {
+        #[test]
+        fn bounded_distance_agrees_with_strsim(a in "[abä]{0,9}", b in "[abä]{0,9}") {
+            prop_assume!(a.chars().count().abs_diff(b.chars().count()) <= EDITS_MAX);
+            prop_assert_eq!(distance(&a, &b).min(EDITS_MAX + 1), strsim::osa_distance(&a, &b).min(EDITS_MAX + 1));
+        }
+    }
 
     #[test]
-    fn a_slip_is_recognised_and_a_stranger_is_not() {
+    fn only_misspellings_get_a_suggestion() {
         let known = ["compensate", "retry", "timeout", "id"];
         assert_eq!(nearest("compenstae", known), Some("compensate"));
         assert_eq!(nearest("Retry", known), Some("retry"));

@@ -1,6 +1,6 @@
-//! Durations and times as texts: shared by expressions and documents.
+//! Parses durations and times, for expressions and documents.
 
-use chrono::NaiveDate;
+use crate::rfc3339::Rfc3339;
 
 /// The milliseconds of a duration like `250ms`, `30s`, `1.5s`, `1h30m`, `7d`: one or more numbers, each with its unit
 /// (`ms`, `s`, `m`, `h`, `d`), added up exactly and rounded down. None for anything else, or beyond u64.
@@ -51,41 +51,10 @@ fn digits(text: &str) -> Option<(&str, &str)> {
 /// The milliseconds since 1970 of an RFC 3339 time like `2026-01-31T12:00:00.5Z` or `…+02:00`, rounded to the nearest
 /// (half to even). None for anything else: there is always a zone, and no second 60.
 pub fn parse_timestamp_ms(text: &str) -> Option<i64> {
-    let bytes = text.as_bytes();
-    let number = |from: usize, length: usize| -> Option<u32> {
-        let digits = bytes.get(from..from + length)?;
-        digits.iter().try_fold(0, |sum, byte| byte.is_ascii_digit().then(|| sum * 10 + u32::from(byte - b'0')))
-    };
-    let is = |at: usize, allowed: &[u8]| bytes.get(at).is_some_and(|byte| allowed.contains(byte));
-    let (year, month, day) = (number(0, 4)?, number(5, 2)?, number(8, 2)?);
-    let (hour, minute, second) = (number(11, 2)?, number(14, 2)?, number(17, 2)?);
-    let separated = is(4, b"-") && is(7, b"-") && is(10, b"Tt ") && is(13, b":") && is(16, b":");
-    if !separated || year == 0 {
-        return None;
-    }
-    // The syntax is checked here because it is part of the language; chrono's parser accepts more.
-    let local = NaiveDate::from_ymd_opt(year.try_into().ok()?, month, day)?.and_hms_opt(hour, minute, second)?;
-    let mut at = 19;
-    let mut micros = 0;
-    if is(at, b".") {
-        let (fraction, _) = digits(text.get(at + 1..)?)?;
-        micros = format!("{fraction:0<6.6}").parse::<i64>().ok()?;
-        at += 1 + fraction.len();
-    }
-    let offset_minutes = match bytes.get(at..)? {
-        b"Z" | b"z" => 0,
-        [sign @ (b'+' | b'-'), _, _, b':', _, _] => {
-            let (hours, minutes) = (number(at + 1, 2)?, number(at + 4, 2)?);
-            if hours > 23 || minutes > 59 {
-                return None;
-            }
-            i64::from(hours * 60 + minutes) * if *sign == b'+' { 1 } else { -1 }
-        }
-        _ => return None,
-    };
-    let (ms, rest) = (micros / 1_000, micros % 1_000);
-    let up = rest > 500 || rest == 500 && ms % 2 == 1;
-    Some(local.and_utc().timestamp_millis() - offset_minutes * 60_000 + ms + i64::from(up))
+    let time = Rfc3339::parse(text).filter(|time| time.year > 0 && !time.is_leap_second && text.is_ascii())?;
+    let (ms, rest) = (time.micros / 1_000, time.micros % 1_000);
+    let rounds_up = rest > 500 || rest == 500 && ms % 2 == 1;
+    Some(time.unix_seconds * 1_000 + ms + i64::from(rounds_up))
 }
 
 #[cfg(test)]
@@ -134,6 +103,8 @@ mod tests {
             ("1970-01-01T00:00:00.0015Z", Some(2)),
             ("0001-01-01T00:00:00Z", Some(-62_135_596_800_000)),
             ("9999-12-31T23:59:59Z", Some(253_402_300_799_000)),
+            ("0000-01-01T00:00:00Z", None),
+            ("2026-11-30T06:00:00\u{2212}05:30", None),
             ("2026-11-30T06:00:00", None),
             ("2026-11-30", None),
             ("2025-02-29T00:00:00Z", None),

@@ -138,7 +138,7 @@ fn scheduled_keys(driven: &Driven) -> Vec<String> {
 fn idempotency_key_hashes_execution_creation_time_run_and_unit() {
     let digest = |created_at_ms: u64, run: u32| {
         let text = format!("x\0{created_at_ms}\0{run}\0x");
-        Sha256::digest(text).iter().take(16).map(|byte| format!("{byte:02x}")).collect::<String>()
+        hex::encode(&Sha256::digest(text)[..16])
     };
     let first = Driven::start(TASK);
     assert_eq!(scheduled_keys(&first), [digest(1_000, 1)]);

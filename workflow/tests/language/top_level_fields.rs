@@ -121,7 +121,7 @@ fn hash_covers_the_canonical_normal_form_without_metadata() {
         form.as_object_mut().unwrap().remove(beside);
     }
     let canonical = serde_json_canonicalizer::to_string(&form).unwrap();
-    let digest: String = Sha256::digest(canonical).iter().map(|byte| format!("{byte:02x}")).collect();
+    let digest = hex::encode(Sha256::digest(canonical));
     assert_eq!(compiled.hash, format!("sha256:{digest}"));
     let hash_line = format!("definition_hash: {}\nsource: 1\nsource_map: {{}}\n", compiled.hash);
     let beside = format!("{hash_line}{}", body.replace("it sleeps", "it rests"));

@@ -14,7 +14,7 @@ pub(in crate::expression) const BIND: &str = "cel.bind";
 /// A resolved call.
 pub(in crate::expression) struct Resolved {
     pub callee: Callee,
-    /// Whether releases before 0.6.0 reject the call.
+    /// True if releases before 0.6.0 reject the call.
     pub is_extension: bool,
 }
 
@@ -33,11 +33,11 @@ impl<C> Function<C> {
     }
 }
 
-/// The function that a call means.
+/// Resolves a call.
 ///
 /// # Errors
 ///
-/// Why there is none, with the nearest name there is.
+/// A message that explains the mismatch, and suggests a similar name if there is one.
 pub(in crate::expression) fn find(name: &str, style: Style, arguments: usize) -> Result<Resolved, String> {
     for (table, is_extension) in [(ORIGINAL, false), (EXTENSIONS, true)] {
         if let Some(function) = table.iter().find(|function| function.accepts(name, style, arguments)) {
@@ -50,12 +50,12 @@ pub(in crate::expression) fn find(name: &str, style: Style, arguments: usize) ->
     }
 }
 
-/// Whether a function, method or macro has this name.
+/// True if a function, method or macro has this name.
 pub(in crate::expression) fn is_known(name: &str) -> bool {
     names().any(|known| known == name)
 }
 
-/// Whether a macro that is called as a method has this name.
+/// True if a macro that is called as a method has this name.
 pub(in crate::expression) fn is_macro(name: &str) -> bool {
     LoopKind::named(name).is_some() || MACROS.iter().any(|(known, _)| *known == name)
 }
@@ -108,7 +108,7 @@ fn mismatch(name: &str, style: Style, arguments: usize) -> String {
     }
 }
 
-/// The same name in a namespace, or else the name that differs in the fewest letters, if they are few.
+/// Suggests the same name in a namespace, or else the closest name within a small edit distance.
 fn nearest(name: &str) -> Option<&'static str> {
     if let Some(qualified) = names().find(|known| known.split_once('.').is_some_and(|(_, last)| last == name)) {
         return Some(qualified);
@@ -118,23 +118,14 @@ fn nearest(name: &str) -> Option<&'static str> {
     (distance <= (last.len() / 3).max(1)).then_some(near)
 }
 
-/// How many letters must be changed, added or left out, upper and lower case being the same.
-fn distance(a: &str, b: &str) -> usize {
-    let (a, b) = (a.to_ascii_lowercase(), b.to_ascii_lowercase());
-    if a.len().abs_diff(b.len()) > b.len() {
+/// The Levenshtein distance in bytes, ignoring case.
+fn distance(name: &str, known: &str) -> usize {
+    // The name may be of any length, and the comparison takes quadratic time.
+    if name.len() > 2 * known.len() {
         return usize::MAX;
     }
-    let mut row = (0..=b.len()).collect::<Vec<_>>();
-    for (i, x) in a.bytes().enumerate() {
-        let mut diagonal = i;
-        row[0] = i + 1;
-        for (j, y) in b.bytes().enumerate() {
-            let changed = diagonal + usize::from(x != y);
-            diagonal = row[j + 1];
-            row[j + 1] = changed.min(row[j] + 1).min(diagonal + 1);
-        }
-    }
-    row[b.len()]
+    let [name, known] = [name, known].map(|text| text.to_ascii_lowercase().into_bytes());
+    strsim::generic_levenshtein(&name, &known)
 }
 
 #[cfg(test)]
@@ -142,7 +133,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_wrong_call_is_told_what_is_meant() {
+    fn a_wrong_call_gets_a_suggestion() {
         for (name, style, arguments, message) in [
             ("sizee", Style::Function, 1, "unknown function `sizee`: is `size` meant?"),
             ("tojson", Style::Function, 1, "unknown function `tojson`: is `toJson` meant?"),

@@ -1,0 +1,152 @@
+//! A time in a time zone, with its calendar fields and text forms.
+//!
+//! Histories record these texts, so they must not change. Zone rules come from the IANA database compiled into the
+//! binary, never from the host.
+
+use std::sync::LazyLock;
+
+use jiff::Timestamp;
+use jiff::civil::DateTime;
+use jiff::tz::{Offset, TimeZoneDatabase};
+
+static ZONES: LazyLock<TimeZoneDatabase> = LazyLock::new(TimeZoneDatabase::bundled);
+
+/// The Gregorian calendar, with its weekdays, repeats after this many years.
+const CYCLE_YEARS: i64 = 400;
+const CYCLE_MS: i64 = 146_097 * 86_400_000;
+
+/// The specifiers of a layout, as in strftime. The list is part of the language; jiff accepts more.
+pub(super) const SPECIFIERS: [&str; 31] = [
+    "%Y", "%y", "%m", "%-m", "%B", "%b", "%d", "%-d", "%e", "%j", "%A", "%a", "%u", "%G", "%V", "%F", "%H", "%-H",
+    "%I", "%-I", "%p", "%M", "%S", "%3f", "%T", "%R", "%z", "%:z", "%Z", "%s", "%%",
+];
+
+/// A time in the years 1 to 9999 of UTC, as seen in a zone.
+pub(super) struct LocalTime {
+    unix_ms: i64,
+    offset_seconds: i32,
+    /// Such as `CEST`.
+    abbreviation: String,
+}
+
+impl LocalTime {
+    /// Returns `None` if the zone is neither an offset nor a known name.
+    pub(super) fn new(unix_ms: i64, zone: &str) -> Option<Self> {
+        let (offset_seconds, abbreviation) = fixed_zone(zone).or_else(|| named_zone(zone, unix_ms))?;
+        Some(Self { unix_ms, offset_seconds, abbreviation })
+    }
+
+    pub(super) fn calendar(&self) -> Calendar {
+        Calendar::at(self.unix_ms, self.offset_seconds)
+    }
+
+    pub(super) fn to_rfc3339(&self) -> String {
+        // RFC 3339 has no seconds in an offset, but historical zones do. Dropping them first keeps the instant exact.
+        let offset_seconds = self.offset_seconds / 60 * 60;
+        let calendar = Calendar::at(self.unix_ms, offset_seconds);
+        let layout = if calendar.time.millisecond() == 0 { "%m-%dT%T" } else { "%m-%dT%T.%3f" };
+        let offset = if offset_seconds == 0 { "Z".to_owned() } else { format_offset(offset_seconds, ":") };
+        format!("{}-{}{offset}", format_year(calendar.year()), calendar.time.strftime(layout))
+    }
+
+    /// Formats one of the [`SPECIFIERS`].
+    pub(super) fn format(&self, specifier: &str) -> String {
+        let calendar = self.calendar();
+        match specifier {
+            "%Y" => format_year(calendar.year()),
+            "%G" => format_year(calendar.years_omitted + i64::from(calendar.time.iso_week_date().year())),
+            "%F" => format!("{}-{}", format_year(calendar.year()), calendar.time.strftime("%m-%d")),
+            "%z" => format_offset(self.offset_seconds, ""),
+            "%:z" => format_offset(self.offset_seconds, ":"),
+            "%Z" => self.abbreviation.clone(),
+            "%s" => self.unix_ms.div_euclid(1_000).to_string(),
+            _ => calendar.time.strftime(specifier).to_string(),
+        }
+    }
+}
+
+/// A local date and time. East of UTC it can reach the year 10000, which jiff cannot represent.
+pub(super) struct Calendar {
+    /// Moved by whole cycles into the 400 years from 1970. Only its year differs from the real time.
+    pub(super) time: DateTime,
+    years_omitted: i64,
+}
+
+impl Calendar {
+    fn at(unix_ms: i64, offset_seconds: i32) -> Self {
+        let local_ms = unix_ms + i64::from(offset_seconds) * 1_000;
+        // The first cycle is within jiff's range.
+        let time = Timestamp::from_millisecond(local_ms.rem_euclid(CYCLE_MS)).unwrap_or_default();
+        Self { time: Offset::UTC.to_datetime(time), years_omitted: local_ms.div_euclid(CYCLE_MS) * CYCLE_YEARS }
+    }
+
+    pub(super) fn year(&self) -> i64 {
+        self.years_omitted + i64::from(self.time.year())
+    }
+}
+
+/// Four digits, or with a sign if there are more, as in ISO 8601.
+fn format_year(year: i64) -> String {
+    if year > 9_999 { format!("+{year}") } else { format!("{year:04}") }
+}
+
+/// Hours and minutes, rounded to the nearest minute.
+fn format_offset(seconds: i32, separator: &str) -> String {
+    let (sign, minutes) = (if seconds < 0 { '-' } else { '+' }, (seconds.abs() + 30) / 60);
+    format!("{sign}{:02}{separator}{:02}", minutes / 60, minutes % 60)
+}
+
+/// The offset in seconds and the name of `+02:00`, `-09:30` or `02:00`.
+fn fixed_zone(zone: &str) -> Option<(i32, String)> {
+    let (hours, minutes) = zone.strip_prefix(['+', '-']).unwrap_or(zone).split_once(':')?;
+    let number = |digits: &str, end: i32| {
+        let is_two_digits = digits.len() == 2 && digits.bytes().all(|byte| byte.is_ascii_digit());
+        digits.parse::<i32>().ok().filter(|number| is_two_digits && *number < end)
+    };
+    let seconds = number(hours, 24)? * 3_600 + number(minutes, 60)? * 60;
+    let seconds = if zone.starts_with('-') { -seconds } else { seconds };
+    Some((seconds, format_offset(seconds, ":")))
+}
+
+/// The offset in seconds and the abbreviation of an IANA zone at a time.
+fn named_zone(zone: &str, unix_ms: i64) -> Option<(i32, String)> {
+    let zone = ZONES.get(zone).ok().filter(|zone| !zone.is_unknown())?;
+    // jiff's range ends on 30 December 9999. No zone changes its offset on the day after.
+    let info = zone.to_offset_info(Timestamp::from_second(unix_ms.div_euclid(1_000)).unwrap_or(Timestamp::MAX));
+    Some((info.offset().seconds(), info.abbreviation().to_owned()))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const FIRST_MS: i64 = -62_135_596_800_000;
+    const LAST_MS: i64 = 253_402_300_799_999;
+
+    #[test]
+    fn edge_cases_keep_their_released_texts() {
+        for (unix_ms, zone, rfc3339, fields) in [
+            (-1, "-00:00", "1969-12-31T23:59:59.999Z", "1969-12-31 69 1970 01 Wed 999 +0000 +00:00 -1"),
+            (0, "02:00", "1970-01-01T02:00:00+02:00", "1970-01-01 70 1970 01 Thu 000 +0200 +02:00 0"),
+            (50, "Africa/Monrovia", "1969-12-31T23:16:00.050-00:44", "1969-12-31 69 1970 01 Wed 050 -0045 MMT 0"),
+            (
+                FIRST_MS,
+                "-00:01",
+                "0000-12-31T23:59:00-00:01",
+                "0000-12-31 00 0000 52 Sun 000 -0001 -00:01 -62135596800",
+            ),
+            (LAST_MS, "UTC", "9999-12-31T23:59:59.999Z", "9999-12-31 99 9999 52 Fri 999 +0000 UTC 253402300799"),
+            (
+                LAST_MS,
+                "Asia/Tokyo",
+                "+10000-01-01T08:59:59.999+09:00",
+                "+10000-01-01 00 9999 52 Sat 999 +0900 JST 253402300799",
+            ),
+        ] {
+            let time = LocalTime::new(unix_ms, zone).unwrap();
+            assert_eq!(time.to_rfc3339(), rfc3339);
+            let specifiers = ["%F", "%y", "%G", "%V", "%a", "%3f", "%z", "%Z", "%s"];
+            assert_eq!(specifiers.map(|specifier| time.format(specifier)).join(" "), fields);
+        }
+    }
+}
