@@ -17,8 +17,9 @@ use orbit_wire::store::precondition::Check;
 use semver::Version;
 use serde_json::json;
 use workflow::definition::{Definition, Kind, UndoAction};
-use workflow::document::{self, Compiled, Format};
+use workflow::document::{Compiled, Format};
 use workflow::expression::Template;
+use workflow::internal::{CompiledDocument, LoadedDefinition, compile_documents};
 
 use crate::api::{RegisteredWorkflow, StoredWorkflow, TaskVersion, WorkflowSummary};
 use crate::error::{Code, Error, Result};
@@ -44,17 +45,17 @@ pub(crate) struct Definitions<E: Environment> {
 /// Compiled definitions. They are immutable, so a start never rereads a cached document.
 #[derive(Debug, Default)]
 struct Cache {
-    by_hash: HashMap<String, Arc<Definition>>,
+    by_hash: HashMap<String, LoadedDefinition>,
     by_name: HashMap<(String, String), Arc<Definition>>,
 }
 
 impl Cache {
-    fn insert(&mut self, definition: Arc<Definition>) -> Arc<Definition> {
+    fn insert(&mut self, loaded: LoadedDefinition) -> Arc<Definition> {
         if self.by_hash.len() >= CACHED_MAX {
             self.by_name.clear();
-            self.by_hash.retain(|_, definition| Arc::strong_count(definition) > 1);
+            self.by_hash.retain(|_, loaded| Arc::strong_count(&loaded.definition) > 1);
         }
-        let kept = Arc::clone(self.by_hash.entry(definition.hash.clone()).or_insert(definition));
+        let kept = Arc::clone(&self.by_hash.entry(loaded.definition.hash.clone()).or_insert(loaded).definition);
         self.by_name.insert((kept.name.clone(), kept.version.to_string()), Arc::clone(&kept));
         kept
     }
@@ -177,15 +178,15 @@ impl<E: Environment> Definitions<E> {
     }
 
     fn cached(&self, hash: &str) -> Option<Arc<Definition>> {
-        self.cache().by_hash.get(hash).cloned()
+        self.cache().by_hash.get(hash).map(|loaded| Arc::clone(&loaded.definition))
     }
 
     fn compile(&self, record: &DefinitionRecord) -> Result<Arc<Definition>> {
         if let Some(known) = self.cached(&record.hash) {
             return Ok(known);
         }
-        let definition = block_in_place(|| Definition::from_normal_form(&record.normal_form)).map_err(of_storage)?;
-        Ok(self.cache().insert(Arc::new(definition)))
+        let loaded = block_in_place(|| LoadedDefinition::from_normal_form(&record.normal_form)).map_err(of_storage)?;
+        Ok(self.cache().insert(loaded))
     }
 
     fn cache(&self) -> MutexGuard<'_, Cache> {
@@ -241,7 +242,7 @@ impl<E: Environment> Definitions<E> {
         format: Format,
         warnings: impl Fn(&Definition) -> Vec<String>,
     ) -> Result<Vec<RegisteredWorkflow>> {
-        let compiled = E::spawn_blocking(move || document::compile(&source, format)).await;
+        let compiled = E::spawn_blocking(move || compile_documents(&source, format)).await;
         let compiled = compiled.ok_or_else(|| Error::new(Code::Internal, "the document could not be compiled"))?;
         let compiled = compiled.map_err(|faults| invalid(json!(faults.list()), &faults.to_string()))?;
         for _ in 0..TRIES {
@@ -254,15 +255,16 @@ impl<E: Environment> Definitions<E> {
 
     async fn register(
         &self,
-        compiled: &[Compiled],
+        compiled: &[CompiledDocument],
         warnings: &impl Fn(&Definition) -> Vec<String>,
     ) -> Result<Option<Vec<RegisteredWorkflow>>> {
         self.catch_up().await?;
         // Read after the catch-up, so that a format upgrade through any node counts at once.
         let cluster = self.meta.read(|reader| reader.get(&table::cluster())).map_err(of_storage)?;
         let (mut part, mut registered) = (Part { kind: PART_DEFINITIONS, ..Part::default() }, Vec::new());
-        for one in compiled {
-            format::check_definition(&one.definition, cluster.as_deref())?;
+        for document in compiled {
+            let one = &document.compiled;
+            format::check_definition(document, cluster.as_deref())?;
             self.check_children(&one.definition, compiled)?;
             let (name, version) = (&one.definition.name, one.definition.version.to_string());
             let known = self.record(name, &version)?;
@@ -296,12 +298,12 @@ impl<E: Environment> Definitions<E> {
     }
 
     /// Checks that every child workflow is registered or part of this deployment.
-    fn check_children(&self, definition: &Definition, together: &[Compiled]) -> Result<()> {
+    fn check_children(&self, definition: &Definition, together: &[CompiledDocument]) -> Result<()> {
         let mut missing = Vec::new();
         for (name, version) in children(definition) {
             let same =
                 |other: &Compiled| other.definition.name == name && other.definition.version.to_string() == version;
-            if !together.iter().any(same) && self.record(&name, &version)?.is_none() {
+            if !together.iter().map(|other| &other.compiled).any(same) && self.record(&name, &version)?.is_none() {
                 missing.push((name, version));
             }
         }

@@ -23,7 +23,7 @@ use orbit_wire::store::write::Op;
 use prost::Message;
 use tokio::sync::watch;
 use workflow::decide::RULES;
-use workflow::definition::Definition;
+use workflow::internal::CompiledDocument;
 
 use crate::error::{Code, Error, Result};
 use crate::failure::of_storage;
@@ -102,9 +102,10 @@ pub(crate) fn check_rules(rules: u32) -> Result<()> {
 ///
 /// # Errors
 /// `CLUSTER_FORMAT`, with the function or syntax that needs a newer format.
-pub(crate) fn check_definition(definition: &Definition, cluster: Option<&[u8]>) -> Result<()> {
+pub(crate) fn check_definition(document: &CompiledDocument, cluster: Option<&[u8]>) -> Result<()> {
+    let (definition, extras) = (&document.compiled.definition, &document.extras);
     let format = cluster.map(parse).transpose()?.as_ref().map_or(FIRST, format_of);
-    let used = definition.expression_extension().or_else(|| definition.checks_formats().then_some("`check_formats`"));
+    let used = definition.expression_extension().or(extras.check_formats.then_some("`check_formats`"));
     let Some(extension) = used.filter(|_| format < EXPRESSION_EXTENSIONS) else {
         return Ok(());
     };

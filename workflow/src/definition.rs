@@ -13,6 +13,7 @@ use crate::expression::{Expression, Template};
 use crate::value::Value;
 
 mod extensions;
+pub(crate) mod extras;
 
 /// A registered workflow document, immutable.
 #[derive(Debug)]

@@ -48,3 +48,12 @@ impl crate::command::Run {
         self.dispatch_of(token)
     }
 }
+
+impl crate::definition::Definition {
+    #[deprecated(since = "0.8.0", note = "read `check_formats` from `normal_form`")]
+    #[doc(hidden)]
+    #[must_use]
+    pub fn checks_formats(&self) -> bool {
+        serde_json::from_str(&self.normal_form).is_ok_and(|json| crate::document::extras(&json).check_formats)
+    }
+}

@@ -1,26 +1,25 @@
-//! From what an author writes to a definition: read with places, checked, put into the normal form, compiled.
+//! Compiles a YAML or JSON source to definitions.
 //!
 //! ```text
-//! source ─ yaml | json ─▶ marked tree ─ check/ (one rule a file, all faults) ─▶ normal form ─ build ─▶ Definition
+//! source ─ yaml | json ─▶ marked tree ─ check/ (one rule per file, all faults) ─▶ normal form ─ build ─▶ Definition
 //! ```
 //!
-//! What holds:
+//! Invariants:
 //!
-//! - YAML and JSON, any order of keys, any formatting: the same meaning gives the same normal form and the same hash;
-//! - the normal form of a normal form is itself;
-//! - a [`Definition`] is built from the normal form alone, so a node that has only that builds the same one;
-//! - no source, however hostile, makes this panic, recurse deeply or take long: it is at most [`SOURCE_BYTES_MAX`]
-//!   long, nested at most a hundred levels, and aliases may add at most a megabyte.
+//! - Documents with the same meaning have the same normal form and hash, whatever their notation, key order or layout.
+//! - Normalizing a normal form changes nothing.
+//! - A [`Definition`] is built from the normal form alone, so every node builds the same one.
+//! - No source causes a panic, deep recursion or a long run. A source has at most [`SOURCE_BYTES_MAX`] bytes and 100
+//!   levels of nesting, and its aliases add at most a megabyte.
 //!
-//! Places count lines and columns from 1, columns in characters; paths are JSON pointers into the document.
-
-use std::collections::BTreeSet;
+//! Lines and columns count from 1, and columns count characters. Paths are JSON pointers into the document.
 
 use crate::definition::Definition;
 
 mod allow;
 mod build;
 mod check;
+pub(crate) mod compiler;
 mod data;
 mod fault;
 mod grammar;
@@ -36,6 +35,7 @@ mod yaml;
 
 pub use crate::event::CODES as OWN_CODES;
 pub use build::NormalFormError;
+pub(crate) use build::extras;
 pub(crate) use data::Data;
 pub use data::yaml_payload;
 pub use fault::{FAULTS_MAX, Fault, Faults, Warning};
@@ -44,14 +44,14 @@ pub use grammar::BUILT_IN_TASKS;
 pub(crate) use marked::join;
 pub use registered::{Registry, registry_warnings};
 
-/// The JSON Schema (2020-12) of the document, for editors. It sees form, not meaning: names, scopes, cycles and
-/// versions are the compiler's.
+/// The JSON Schema (2020-12) of the document, for editors. It covers the structure only. The compiler checks names,
+/// scopes, cycles and versions.
 pub const JSON_SCHEMA: &str = include_str!("../../schemas/orbit-workflow.schema.json");
 
-/// Longest source, in bytes.
+/// Maximum size of a source, in bytes.
 pub const SOURCE_BYTES_MAX: usize = 2 << 20;
 
-/// What a source is written in.
+/// The notation of a source.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Format {
     /// YAML 1.2, one or several documents.
@@ -60,51 +60,30 @@ pub enum Format {
     Json,
 }
 
-/// One document that may be registered.
+/// One valid document, ready to be registered.
 #[derive(Debug)]
 pub struct Compiled {
-    /// Ready to be decided on.
+    /// The compiled definition.
     pub definition: Definition,
-    /// Canonical JSON; what is stored.
+    /// The stored form, as canonical JSON.
     pub normal_form: String,
     /// `sha256:<hex>`.
     pub hash: String,
-    /// The source as it came, with all documents that it holds.
+    /// The unchanged source, including its other documents.
     pub source: String,
-    /// What is allowed and probably not meant.
+    /// Constructs that are valid but probably mistakes.
     pub warnings: Vec<Warning>,
 }
 
-/// Each compiled document holds a copy of the whole source. This is far more than one deployment can store.
-const SOURCE_COPIES_BYTES_MAX: usize = 256 << 20;
-
-/// Compiles every document of a source, in its order.
+/// Compiles every document of a source, in source order.
 ///
 /// # Errors
 /// Every fault of every document.
 pub fn compile(source: &str, format: Format) -> Result<Vec<Compiled>, Faults> {
-    let documents = read(source, format, marked::Numbers::Canonical)?;
-    if documents.len() * source.len() > SOURCE_COPIES_BYTES_MAX {
-        let message = format!("{} documents are too many for a source of this size; split it", documents.len());
-        return Err(Fault::new(marked::SourcePosition { line: 1, column: 1 }, "", message).into());
-    }
-    let allowed = allow::lines(source);
-    let mut compiled = Vec::new();
-    let mut faults = FaultCollector::default();
-    let mut patterns = check::PatternBudgets::default();
-    for document in &documents {
-        match compile_one(document, source, &allowed, &mut patterns) {
-            Ok(one) => compiled.push(one),
-            Err(found) => faults.append(found),
-        }
-    }
-    match Faults::of(faults) {
-        Some(faults) => Err(faults),
-        None => Ok(compiled),
-    }
+    Ok(compiler::compile_documents(source, format)?.into_iter().map(|document| document.compiled).collect())
 }
 
-/// Reads a source as far as its notation goes; what its documents mean is not looked at.
+/// Parses a source into marked trees, without validating the documents.
 fn read(source: &str, format: Format, numbers: marked::Numbers) -> Result<Vec<marked::Marked>, Faults> {
     let start = marked::SourcePosition { line: 1, column: 1 };
     if source.len() > SOURCE_BYTES_MAX {
@@ -125,7 +104,7 @@ fn read(source: &str, format: Format, numbers: marked::Numbers) -> Result<Vec<ma
     Ok(documents)
 }
 
-/// Where the first NUL or other control character stands that neither notation allows.
+/// The position of the first control character that neither notation allows.
 fn control_character(source: &str) -> Option<marked::SourcePosition> {
     let is_bad = |c: char| c < ' ' && !matches!(c, '\t' | '\n' | '\r');
     let at = source.find(is_bad)?;
@@ -136,34 +115,6 @@ fn control_character(source: &str) -> Option<marked::SourcePosition> {
         line: u32::try_from(line).unwrap_or(u32::MAX),
         column: u32::try_from(column).unwrap_or(u32::MAX),
     })
-}
-
-fn compile_one(
-    document: &marked::Marked,
-    source: &str,
-    allowed: &BTreeSet<u32>,
-    patterns: &mut check::PatternBudgets,
-) -> Result<Compiled, FaultCollector> {
-    let mut report = check::Report { patterns: *patterns, ..check::Report::default() };
-    let checked = check::check(document, &mut report);
-    *patterns = report.patterns;
-    let (Some(checked), true) = (checked, report.faults.is_empty()) else { return Err(report.faults) };
-    let json = normal_form::write(&checked);
-    let hash = hash::definition_hash(&json);
-    if let Some(written) = document.get("definition_hash")
-        && written.text() != Some(&hash)
-    {
-        let message = format!("this is not the hash of the document, which is {hash}");
-        return Err(Fault::new(written.place, "/definition_hash", message).into());
-    }
-    let normal_form = hash::canonical(&json);
-    // What the checks let through can be built; should that ever fail, it is a fault of the document, not a panic.
-    let definition = Definition::from_normal_form(&normal_form)
-        .map_err(|error| Fault::new(document.place, error.path.clone(), error.message))?;
-    let mut warnings = report.warnings;
-    warnings.retain(|warning| !allowed.contains(&warning.line));
-    warnings.sort_by_key(|warning| (warning.line, warning.column));
-    Ok(Compiled { definition, normal_form, hash, source: source.to_owned(), warnings })
 }
 
 #[cfg(test)]

@@ -1,3 +1,5 @@
 //! Items that only Orbit's own crates use. They are not covered by the compatibility promise.
 
+pub use crate::definition::extras::{DefinitionExtras, LoadedDefinition};
+pub use crate::document::compiler::{CompiledDocument, compile_documents};
 pub use crate::rfc3339::parse_rfc3339_ms;

@@ -292,3 +292,16 @@ fn plain_documents_that_are_refused() -> Vec<(&'static str, String, bool)> {
     }
     rows
 }
+
+#[test]
+fn the_compiler_and_the_loader_build_the_same_companion() {
+    for (field, checks) in [("", false), ("check_formats: false", false), ("check_formats: true", true)] {
+        let source = format!("name: w\nversion: 1.0.0\n{field}\nsteps: [{{id: one, compute: '1'}}]");
+        let document = workflow::internal::compile_documents(&source, Format::Yaml).unwrap().remove(0);
+        let loaded = workflow::internal::LoadedDefinition::from_normal_form(&document.compiled.normal_form).unwrap();
+        assert_eq!((document.extras.check_formats, &loaded.extras), (checks, &document.extras));
+        #[allow(deprecated)]
+        let released = loaded.definition.checks_formats();
+        assert_eq!(released, checks);
+    }
+}

@@ -1,7 +1,7 @@
-//! From a stored normal form to a [`Definition`].
+//! Builds a [`Definition`] and its companion from a normal form.
 //!
-//! Nothing is judged again: what was once registered must always be readable, whatever later releases refuse. Only what
-//! cannot be built at all is an error.
+//! Nothing is validated again, because a registered definition must stay readable even if a later release would reject
+//! it. The only errors are structures that cannot be built.
 
 mod parts;
 
@@ -12,28 +12,29 @@ use serde_json::{Map, Value as Json};
 
 use super::hash::definition_hash;
 use crate::contract::{Contract, Formats};
+use crate::definition::extras::{DefinitionExtras, LoadedDefinition};
 use crate::definition::{Attribute, AttributeKind, Block, Definition, Handlers, Kind, Step, StepIndex, TaskContract};
 use crate::expression::Expression;
 use parts::{expression, failure_rules, for_each, repeat, retry, template, text, version};
 
-/// A text is no normal form that this release can read.
+/// The text is not a normal form that this release can read.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("not a normal form: {path}: {message}")]
 pub struct NormalFormError {
-    /// Where in the normal form, as a JSON pointer; as near as is known.
+    /// The closest known location in the normal form, as a JSON pointer.
     pub path: String,
-    /// What is wrong.
+    /// A description of the error.
     pub message: String,
 }
 
 type Result<T> = std::result::Result<T, NormalFormError>;
 
-/// An error about `what`; the path is put in front on the way out.
+/// An error without a path. Each caller prepends its segment with [`within`].
 fn wrong<T>(message: impl Into<String>) -> Result<T> {
     Err(NormalFormError { path: String::new(), message: message.into() })
 }
 
-/// Says in which member an error lies.
+/// Prepends a segment to the path of an error.
 fn within<T>(segment: &str, result: Result<T>) -> Result<T> {
     result.map_err(|error| NormalFormError { path: format!("/{segment}{}", error.path), message: error.message })
 }
@@ -42,54 +43,67 @@ impl Definition {
     /// Builds a definition from its normal form, as [`super::Compiled::normal_form`] gives it.
     ///
     /// # Errors
-    /// The text is no JSON or no normal form.
+    /// The text is not a normal form.
     pub fn from_normal_form(normal_form: &str) -> Result<Definition> {
-        let json: Json = match serde_json::from_str(normal_form) {
-            Ok(json) => json,
-            Err(error) => return wrong(error.to_string()),
-        };
-        let Json::Object(document) = &json else { return wrong("an object expected") };
-        let mut builder = Builder::default();
-        let root = builder.block(document, None)?;
-        let handlers = within("handlers", builder.handlers(document.get("handlers")))?;
-        let steps: Option<Vec<Step>> = builder.steps.into_iter().collect();
-        let Some(steps) = steps else { return wrong("a step is missing") };
-        let formats = formats(document);
-        let mut definition = Definition {
-            name: within("name", text(document, "name"))?,
-            version: within("version", version(document, "version"))?,
-            description: document.get("description").and_then(Json::as_str).map(str::to_owned),
-            hash: definition_hash(&json),
-            normal_form: Arc::from(normal_form),
-            timeout_ms: document.get("timeout").and_then(Json::as_u64),
-            retention_ms: document.get("retention").and_then(Json::as_u64),
-            input: within("input", contract(document.get("input"), formats, Contract::compile_closed_with))?,
-            output: within("output", contract(document.get("output"), formats, Contract::compile_with))?,
-            attributes: within("attributes", named(document.get("attributes"), attribute))?,
-            tasks: within("tasks", named(document.get("tasks"), |task| task_contract(task, formats)))?,
-            workflows: within("workflows", named(document.get("workflows"), |child| version(child, "version")))?,
-            signals: within("signals", signals(document.get("signals"), formats))?,
-            queries: within("queries", queries(document.get("queries")))?,
-            steps,
-            root,
-            handlers,
-            by_id: builder.by_id,
-            watches_elsewhere: false,
-            waits_watch_elsewhere: false,
-            watchers: Vec::new(),
-        };
-        super::watches::find(&mut definition);
-        Ok(definition)
-    }
-
-    /// Whether the document sets `check_formats`, which releases before 0.6.0 would ignore.
-    #[must_use]
-    pub fn checks_formats(&self) -> bool {
-        serde_json::from_str(&self.normal_form).is_ok_and(|document| formats(&document) == Formats::Checked)
+        build(normal_form).map(|(definition, _)| definition)
     }
 }
 
-/// Gathers steps; a block's own ones lie side by side, each inner block behind the block that holds it.
+impl LoadedDefinition {
+    /// Builds a definition and its companion from a stored normal form.
+    ///
+    /// # Errors
+    /// The text is not a normal form.
+    pub fn from_normal_form(normal_form: &str) -> Result<Self> {
+        build(normal_form).map(|(definition, extras)| Self { definition: Arc::new(definition), extras })
+    }
+}
+
+pub(super) fn build(normal_form: &str) -> Result<(Definition, DefinitionExtras)> {
+    let json: Json = match serde_json::from_str(normal_form) {
+        Ok(json) => json,
+        Err(error) => return wrong(error.to_string()),
+    };
+    let Json::Object(document) = &json else { return wrong("an object expected") };
+    let mut builder = Builder::default();
+    let root = builder.block(document, None)?;
+    let handlers = within("handlers", builder.handlers(document.get("handlers")))?;
+    let steps: Option<Vec<Step>> = builder.steps.into_iter().collect();
+    let Some(steps) = steps else { return wrong("a step is missing") };
+    let extras = extras(document);
+    let formats = if extras.check_formats { Formats::Checked } else { Formats::Ignored };
+    let mut definition = Definition {
+        name: within("name", text(document, "name"))?,
+        version: within("version", version(document, "version"))?,
+        description: document.get("description").and_then(Json::as_str).map(str::to_owned),
+        hash: definition_hash(&json),
+        normal_form: Arc::from(normal_form),
+        timeout_ms: document.get("timeout").and_then(Json::as_u64),
+        retention_ms: document.get("retention").and_then(Json::as_u64),
+        input: within("input", contract(document.get("input"), formats, Contract::compile_closed_with))?,
+        output: within("output", contract(document.get("output"), formats, Contract::compile_with))?,
+        attributes: within("attributes", named(document.get("attributes"), attribute))?,
+        tasks: within("tasks", named(document.get("tasks"), |task| task_contract(task, formats)))?,
+        workflows: within("workflows", named(document.get("workflows"), |child| version(child, "version")))?,
+        signals: within("signals", signals(document.get("signals"), formats))?,
+        queries: within("queries", queries(document.get("queries")))?,
+        steps,
+        root,
+        handlers,
+        by_id: builder.by_id,
+        watches_elsewhere: false,
+        waits_watch_elsewhere: false,
+        watchers: Vec::new(),
+    };
+    super::watches::find(&mut definition);
+    Ok((definition, extras))
+}
+
+pub(crate) fn extras(document: &Map<String, Json>) -> DefinitionExtras {
+    DefinitionExtras { check_formats: document.get("check_formats") == Some(&Json::Bool(true)) }
+}
+
+/// Collects the steps. Those of one block are adjacent, and those of an inner block follow its parent's.
 #[derive(Default)]
 struct Builder {
     steps: Vec<Option<Step>>,
@@ -97,7 +111,7 @@ struct Builder {
 }
 
 impl Builder {
-    /// What stands in `node` beside `steps` is the block's too.
+    /// Builds a block from `steps` and its sibling fields in `node`.
     fn block(&mut self, node: &Map<String, Json>, parent: Option<StepIndex>) -> Result<Block> {
         Ok(Block {
             steps: within("steps", self.list(node.get("steps"), parent))?,
@@ -126,7 +140,7 @@ impl Builder {
         Ok(indexes)
     }
 
-    /// Tells each step who waits for it.
+    /// Fills in the dependents of each step.
     fn link(&mut self, indexes: &[StepIndex]) {
         let mut dependents: BTreeMap<StepIndex, Vec<StepIndex>> = BTreeMap::new();
         for &index in indexes {
@@ -164,7 +178,7 @@ impl Builder {
         Ok(Step {
             id: text(node, "id")?,
             parent,
-            // At most as many as there are indexes, which fit.
+            // A position never exceeds its step index, which is a `u32`.
             position: u32::try_from(position).unwrap_or(u32::MAX),
             depends_on,
             dependents: Vec::new(),
@@ -203,10 +217,6 @@ impl Builder {
     }
 }
 
-fn formats(document: &Map<String, Json>) -> Formats {
-    if document.get("check_formats") == Some(&Json::Bool(true)) { Formats::Checked } else { Formats::Ignored }
-}
-
 fn contract(
     schema: Option<&Json>,
     formats: Formats,
@@ -219,7 +229,7 @@ fn contract(
     }
 }
 
-/// An object of objects.
+/// Reads an object whose members are objects.
 fn named<T>(node: Option<&Json>, read: impl Fn(&Map<String, Json>) -> Result<T>) -> Result<BTreeMap<String, T>> {
     let mut found = BTreeMap::new();
     for (name, node) in node.and_then(Json::as_object).into_iter().flatten() {

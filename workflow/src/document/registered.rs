@@ -1,4 +1,4 @@
-//! Warnings that need to know what else is registered (L1).
+//! Warnings that depend on other definitions and on connected workers (L1).
 
 use semver::Version;
 
@@ -7,19 +7,19 @@ use super::grammar::BUILT_IN_TASKS;
 use super::marked::{SourcePosition, join};
 use crate::definition::{Definition, Kind};
 
-/// What a server knows beside the document.
+/// A server's registered definitions and worker sessions.
 pub trait Registry {
-    /// Whether some worker session takes this version of a task now.
+    /// True if a worker session currently serves this task version.
     fn is_served(&self, task: &str, version: &Version) -> bool;
 
-    /// The definition of a child, when it is registered.
+    /// The definition of a child, if it is registered.
     fn definition(&self, name: &str, version: &Version) -> Option<std::sync::Arc<Definition>>;
 }
 
-/// Task versions without a worker, and children with compensations that are called without `compensate`: when
-/// such a child has succeeded and the parent fails later, what the child did stays done.
+/// Warns about task versions without a worker, and about children with compensations that are called without
+/// `compensate`. If the parent fails after such a child has succeeded, the child's work is not undone.
 ///
-/// The definition knows no places: line and column are 0, the path is that of the normal form.
+/// A definition has no source positions, so line and column are 0 and the path refers to the normal form.
 #[must_use]
 pub fn registry_warnings(definition: &Definition, registry: &dyn Registry) -> Vec<Warning> {
     let mut warnings = Vec::new();
