@@ -10,6 +10,7 @@ use std::ops::ControlFlow;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use orbit_raft::disk::block_in_place;
+use orbit_raft::internal::PartKind;
 use orbit_raft::{Environment, Group, Part};
 use orbit_wire::engine::{DefinitionName, DefinitionRecord};
 use orbit_wire::store::Precondition;
@@ -32,8 +33,6 @@ use crate::storage::table;
 const CACHED_MAX: usize = 1_000;
 /// Maximum attempts when registrations conflict.
 const TRIES: usize = 5;
-/// Labels the part for readers of the log. The state machine ignores it.
-const PART_DEFINITIONS: u32 = 2;
 
 /// The definitions of the cluster as this node sees them.
 pub(crate) struct Definitions<E: Environment> {
@@ -261,7 +260,7 @@ impl<E: Environment> Definitions<E> {
         self.catch_up().await?;
         // Read after the catch-up, so that a format upgrade through any node counts at once.
         let cluster = self.meta.read(|reader| reader.get(&table::cluster())).map_err(of_storage)?;
-        let (mut part, mut registered) = (Part { kind: PART_DEFINITIONS, ..Part::default() }, Vec::new());
+        let (mut part, mut registered) = (Part { kind: PartKind::Definitions.into(), ..Part::default() }, Vec::new());
         for document in compiled {
             let one = &document.compiled;
             format::check_definition(document, cluster.as_deref())?;

@@ -15,7 +15,7 @@
 //! - [`state_store`]: the state machine, with its keys, reads and snapshots;
 //! - [`format_gate`]: checks proposals and peers against the cluster format;
 //! - [`network`]: peer connections and RPCs;
-//! - [`propose`]: batches proposals into entries;
+//! - [`propose`]: batches proposals into entries; `part_kind`: the labels of their parts;
 //! - [`read_index`]: linearizable reads;
 //! - `log_retention`: snapshot and purge policy;
 //! - `heartbeat` and `runtime`: batched heartbeats and timer coalescing;
@@ -47,11 +47,14 @@ pub mod format_gate;
 pub mod group;
 mod heartbeat;
 pub mod identity;
+#[doc(hidden)]
+pub mod internal;
 mod log_reader;
 mod log_retention;
 pub mod log_store;
 pub mod network;
 pub mod node;
+mod part_kind;
 mod peer_clocks;
 pub mod phase;
 pub mod production;

@@ -8,6 +8,7 @@ use std::time::Duration;
 use futures::StreamExt;
 use futures::stream::FuturesUnordered;
 use orbit_raft::failpoint::{self, Failpoint};
+use orbit_raft::internal::PartKind;
 use orbit_raft::{Environment, Part, Write};
 use orbit_wire::engine::Message;
 
@@ -23,8 +24,6 @@ const BYTES_MAX: usize = 1 << 20;
 /// The receiver may be stuck in a decision. It deduplicates the messages that are then sent again.
 const SEND_TIMEOUT: Duration = Duration::from_secs(15);
 const RETRY_DELAY: Duration = Duration::from_millis(200);
-/// Labels the part for readers of the log. The state machine ignores it.
-const PART_DELIVERED: u32 = 4;
 
 /// Runs until the engine aborts it.
 pub(super) async fn run<E: Environment>(router: Arc<Router<E>>, source: Arc<Shard<E>>) {
@@ -138,7 +137,7 @@ impl<E: Environment> OutboxSender<E> {
         let arrived = match sent {
             Ok(()) => {
                 let writes = keys.into_iter().map(remove).collect();
-                let part = Part { kind: PART_DELIVERED, writes, ..Part::default() };
+                let part = Part { kind: PartKind::Delivered.into(), writes, ..Part::default() };
                 // If this fails, the receiver deduplicates the resent messages.
                 self.source.context.group.propose(vec![part]).await.map(drop).map_err(|error| error.to_string())
             }

@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use orbit_raft::disk::KeyRange;
+use orbit_raft::internal::PartKind;
 use orbit_raft::state_store::PartOutcome;
 use orbit_raft::state_store::read::Reader;
 use orbit_raft::{Environment, Part, Write};
@@ -36,8 +37,6 @@ const RESCAN_INTERVAL: Duration = Duration::from_secs(600);
 const COMMIT_LAG_MS: u64 = 5_000;
 /// Executions indexed at a time.
 const BACKFILL_CHUNK_SIZE: usize = 100;
-/// Labels the part for readers of the log. The state machine ignores it.
-const PART_RETENTION: u32 = 5;
 
 /// Runs until the engine aborts it.
 pub(super) async fn run<E: Environment>(shard: Arc<Shard<E>>) {
@@ -101,7 +100,7 @@ async fn expire_chunk<E: Environment>(shard: &Arc<Shard<E>>, from: &[u8], now_ms
         }
     }
     if !writes.is_empty() {
-        let part = Part { kind: PART_RETENTION, writes, ..Part::default() };
+        let part = Part { kind: PartKind::Retention.into(), writes, ..Part::default() };
         group.propose(vec![part]).await.map_err(|error| of_proposal("", &error))?;
     }
     Ok(last)
@@ -156,7 +155,7 @@ async fn backfill_indexes<E: Environment>(shard: &Arc<Shard<E>>) -> Result<()> {
         tokio::time::sleep(PAUSE).await;
     }
     let part = Part {
-        kind: PART_RETENTION,
+        kind: PartKind::Retention.into(),
         writes: vec![table::put(search_index::complete_marker(), vec![1])],
         ..Part::default()
     };
@@ -182,5 +181,5 @@ fn backfill_part(reader: &Reader<'_>, key: &Bytes, value: &Bytes, retention_ms: 
     }
     let check = Check::RowEquals(RowEquals { key: key.clone(), value: value.clone() });
     let preconditions = vec![Precondition { check: Some(check) }];
-    Ok(Part { kind: PART_RETENTION, preconditions, writes, ..Part::default() })
+    Ok(Part { kind: PartKind::Retention.into(), preconditions, writes, ..Part::default() })
 }

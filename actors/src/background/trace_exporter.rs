@@ -7,6 +7,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use opentelemetry_sdk::trace::SpanData;
+use orbit_raft::internal::PartKind;
 use orbit_raft::{Environment, Group, LogId, Part};
 use tokio::time::Instant;
 
@@ -17,8 +18,6 @@ use crate::shard::Shard;
 use crate::telemetry::trace::Tracing;
 use crate::telemetry::trace::runs::ActiveRuns;
 
-/// Kind of a checkpoint part. Its `execution_id` holds the first unexported log index, in decimal.
-const PART_TRACE_CHECKPOINT: u32 = 9;
 /// Bytes of log read at a time.
 const CHUNK_BYTES: usize = 256 << 10;
 /// Spans collected before they are exported.
@@ -65,9 +64,7 @@ async fn follow<E: Environment>(context: &Context<E>, tracing: &Tracing) -> Resu
     loop {
         // A checkpoint does not cause another one, so an idle shard writes nothing.
         if cursor.has_news && !context.is_read_only() {
-            let execution_id = cursor.next.to_string().into();
-            let checkpoint = Part { kind: PART_TRACE_CHECKPOINT, execution_id, ..Part::default() };
-            cursor.has_news = context.group.propose(vec![checkpoint]).await.is_err();
+            cursor.has_news = context.group.propose(vec![encode_checkpoint(cursor.next)]).await.is_err();
         }
         context.trace_progress.exported.send_replace(cursor.next);
         if cursor.next >= end {
@@ -113,7 +110,7 @@ impl<E: Environment> Cursor<E> {
             }
             self.next = entries.last().map_or(end, |last| last.id.index + 1);
             for part in entries.iter().flat_map(|entry| &entry.parts) {
-                self.has_news |= part.kind != PART_TRACE_CHECKPOINT;
+                self.has_news |= decode_checkpoint(part).is_none();
                 if let Err(error) = self.runs.apply(part, &mut spans) {
                     let execution = String::from_utf8_lossy(&part.execution_id);
                     tracing::warn!(%execution, %error, "cannot derive spans from a history");
@@ -139,7 +136,7 @@ fn resume_index<E: Environment>(group: &Group<E>) -> Result<u64> {
                 if entry.id.term == last.term {
                     term_start = term_start.min(entry.id.index);
                 }
-                checkpoint = entry.parts.iter().filter_map(checkpoint_index).chain(checkpoint).max();
+                checkpoint = entry.parts.iter().filter_map(decode_checkpoint).chain(checkpoint).max();
             }
         }
         end = start;
@@ -147,6 +144,29 @@ fn resume_index<E: Environment>(group: &Group<E>) -> Result<u64> {
     Ok(checkpoint.unwrap_or(term_start))
 }
 
-fn checkpoint_index(part: &Part) -> Option<u64> {
-    (part.kind == PART_TRACE_CHECKPOINT).then(|| std::str::from_utf8(&part.execution_id).ok()?.parse().ok())?
+/// A checkpoint at the first unexported log index. `Part` has no field for an index, so it is stored in `execution_id`,
+/// in decimal.
+fn encode_checkpoint(index: u64) -> Part {
+    Part { kind: PartKind::TraceCheckpoint.into(), execution_id: index.to_string().into(), ..Part::default() }
+}
+
+/// The log index of a checkpoint, or `None` for any other part.
+fn decode_checkpoint(part: &Part) -> Option<u64> {
+    if part.kind != u32::from(PartKind::TraceCheckpoint) {
+        return None;
+    }
+    std::str::from_utf8(&part.execution_id).ok()?.parse().ok()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn checkpoints_are_encoded_as_released() {
+        let released = Part { kind: 9, execution_id: "300".into(), ..Part::default() };
+        assert_eq!(encode_checkpoint(300), released);
+        assert_eq!(decode_checkpoint(&released), Some(300));
+        assert_eq!(decode_checkpoint(&Part { kind: 1, ..released }), None);
+    }
 }

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use orbit_raft::internal::PartKind;
 use orbit_raft::{Environment, Group, GroupId, Leadership, NodeId, Part, PeerAddress, RaftNode, SupportedFormats};
 use orbit_wire::engine::{ClusterRecord, NodeRecord};
 use orbit_wire::store::Precondition;
@@ -18,8 +19,6 @@ use crate::storage::table;
 const META: u16 = 0;
 /// The node that bootstraps the cluster. Node ids are never reused.
 pub(crate) const FIRST_NODE: NodeId = NodeId(1);
-/// Labels the part for readers of the log. The state machine ignores it.
-const PART_CLUSTER: u32 = 3;
 pub(crate) const SHARDS_MAX: u16 = 1_024;
 
 /// The open groups of a node.
@@ -146,7 +145,7 @@ async fn ensure_record<E: Environment>(meta: &Group<E>, settings: &Settings) -> 
     }
     let record = format::newest(u32::from(settings.shards), &settings.knows);
     let part = Part {
-        kind: PART_CLUSTER,
+        kind: PartKind::Bootstrap.into(),
         preconditions: vec![Precondition { check: Some(Check::RowAbsent(table::cluster().into())) }],
         writes: vec![table::put(table::cluster(), format::encode(&record))],
         ..Part::default()
@@ -180,7 +179,7 @@ async fn register_first_node<E: Environment>(
         rules,
     };
     let part = Part {
-        kind: PART_CLUSTER,
+        kind: PartKind::Bootstrap.into(),
         preconditions: vec![Precondition { check: Some(Check::RowAbsent(key.clone().into())) }],
         writes: vec![table::put(key, table::encode(&record))],
         ..Part::default()

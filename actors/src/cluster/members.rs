@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use bytes::Bytes;
+use orbit_raft::internal::PartKind;
 use orbit_raft::{Environment, Group, NodeId, Part, SupportedFormats};
 use orbit_wire::engine::NodeRecord;
 use orbit_wire::store::precondition::Check;
@@ -16,8 +17,6 @@ use crate::format;
 use crate::peer::PeerClient;
 use crate::storage::table;
 
-/// Labels the part for readers of the log. The state machine ignores it.
-const PART_MEMBERS: u32 = 7;
 /// Voters per shard.
 const SHARD_VOTERS: usize = 3;
 /// Voters in the metadata group.
@@ -188,7 +187,7 @@ async fn write<E: Environment>(
     record: &NodeRecord,
 ) -> Result<bool> {
     let part = Part {
-        kind: PART_MEMBERS,
+        kind: PartKind::Members.into(),
         preconditions: checks.into_iter().map(|check| Precondition { check: Some(check) }).collect(),
         writes: vec![table::put(table::node(node.0), table::encode(record))],
         ..Part::default()

@@ -1,6 +1,7 @@
 //! Upgrades the cluster format. Older versions cannot read the data afterwards.
 
 use orbit_raft::failpoint::{self, Failpoint};
+use orbit_raft::internal::PartKind;
 use orbit_raft::{Environment, NodeId, Part, SupportedFormats};
 use orbit_wire::engine::ClusterRecord;
 use orbit_wire::node::{Standing, StandingAnswer, answer, question};
@@ -14,9 +15,6 @@ use crate::error::{Code, Error, Result};
 use crate::failure::of_storage;
 use crate::format;
 use crate::storage::table;
-
-/// Labels the part for readers of the log. The state machine ignores it.
-const PART_FORMAT: u32 = 8;
 
 /// The result of a format upgrade.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -105,7 +103,7 @@ fn part(record: &ClusterRecord, nodes: &Nodes, next: &ClusterRecord) -> Part {
     let cluster = Check::RowEquals(RowEquals { key: table::cluster().into(), value: format::encode(record) });
     let checks = std::iter::once(cluster).chain(members::unchanged(nodes));
     Part {
-        kind: PART_FORMAT,
+        kind: PartKind::BarrierOrUpgrade.into(),
         preconditions: checks.map(|check| Precondition { check: Some(check) }).collect(),
         writes: vec![table::put(table::cluster(), format::encode(next))],
         ..Part::default()

@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
+use orbit_raft::internal::PartKind;
 use orbit_raft::{Environment, Part, Write};
 use orbit_wire::engine::{HeldRow, ReadyRow, RunRecord};
 use workflow::command::{Run, Token};
@@ -85,7 +86,7 @@ impl<E: Environment> ExecutionActorState<E> {
         writes: Vec<Write>,
     ) -> Part {
         Part {
-            kind: PART_EXECUTION,
+            kind: PartKind::Execution.into(),
             execution_id: bytes::Bytes::copy_from_slice(self.id.as_bytes()),
             run,
             preconditions: vec![expected.precondition()],
@@ -163,9 +164,6 @@ impl<E: Environment> ExecutionActorState<E> {
         loaded.row_failure().map_or(Ok(()), Err)
     }
 }
-
-/// Labels the part for readers of the log. The state machine ignores it.
-const PART_EXECUTION: u32 = 1;
 
 fn index_write(id: &str, run: u32, change: &Change, held: impl Fn(u64) -> HeldRow) -> Write {
     match change {

@@ -35,8 +35,6 @@ pub use report::{AffectedExecution, GroupReport, Report};
 
 type Group = orbit_raft::Group<Production>;
 
-/// Labels the part for readers of the log. The state machine ignores it.
-const PART_RECOVERY: u32 = 11;
 /// Approximate maximum bytes of repairs per log entry.
 const PART_BYTES_MAX: usize = 1 << 20;
 

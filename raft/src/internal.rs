@@ -1,0 +1,3 @@
+//! Items that only Orbit's own crates use. They are not covered by the compatibility promise.
+
+pub use crate::part_kind::PartKind;
