@@ -57,16 +57,21 @@ pub(crate) enum RpcError {
     Unknown,
 }
 
-/// Leader-only state, returned with a read index.
-#[derive(Debug, Default)]
-pub(crate) struct LeaderInfo {
-    /// The reason for which the execution is set aside. For [`ALL_EXECUTIONS`], a JSON array of the ids that are.
-    pub(crate) set_aside: Option<String>,
+/// Leader-only state to request with a read index.
+#[derive(Clone, Copy, Debug)]
+pub(crate) enum LeaderQuery<'a> {
+    /// The reason for which this execution is set aside.
+    SetAsideReason(&'a str),
+    /// The executions of the shard that are set aside.
+    SetAsideIds,
 }
 
-/// In a read index request, this stands for all executions of the shard. It is not a valid id, so a node before 0.8.0
-/// answers that nothing is set aside.
-pub(crate) const ALL_EXECUTIONS: &str = "";
+/// A remote leader's response to a [`LeaderQuery`]. It is empty if this node is the leader.
+#[derive(Debug, Default)]
+pub(crate) struct LeaderInfo {
+    pub(crate) set_aside_reason: Option<String>,
+    pub(crate) set_aside_ids: Vec<String>,
+}
 
 impl<E: Environment> PeerClient<E> {
     pub(crate) fn new(caller: Caller<E>, leader_timeout: Duration, health: ClusterHealth) -> Self {
@@ -102,7 +107,7 @@ impl<E: Environment> PeerClient<E> {
     }
 
     /// Waits until the local replica has applied every write acknowledged before this call.
-    pub(crate) async fn read_index(&self, group: &Group<E>, execution: Option<&str>) -> Result<LeaderInfo> {
+    pub(crate) async fn read_index(&self, group: &Group<E>, query: Option<LeaderQuery<'_>>) -> Result<LeaderInfo> {
         let until = Instant::now() + self.leader_timeout;
         loop {
             match group.read_index().await {
@@ -112,7 +117,7 @@ impl<E: Environment> PeerClient<E> {
                 Err(ReadError::NoQuorum) if Instant::now() >= until => return Err(of_read(&ReadError::NoQuorum)),
                 Err(ReadError::NoQuorum) => {}
             }
-            if let Some(seen) = self.read_index_of_leader(group, execution, until).await? {
+            if let Some(seen) = self.read_index_of_leader(group, query, until).await? {
                 return Ok(seen);
             }
             self.wait_for_leader(group, until).await?;
@@ -130,16 +135,23 @@ impl<E: Environment> PeerClient<E> {
     async fn read_index_of_leader(
         &self,
         group: &Group<E>,
-        execution: Option<&str>,
+        query: Option<LeaderQuery<'_>>,
         until: Instant,
     ) -> Result<Option<LeaderInfo>> {
         let Some(leader) = self.remote_leader(group) else { return Ok(None) };
-        let question = ReadIndex { group: u32::from(group.id().get()), execution_id: execution.map(str::to_owned) };
+        let mut question = ReadIndex { group: u32::from(group.id().get()), ..ReadIndex::default() };
+        match query {
+            Some(LeaderQuery::SetAsideReason(id)) => question.execution_id = Some(id.to_owned()),
+            Some(LeaderQuery::SetAsideIds) => question.list_set_aside = true,
+            None => {}
+        }
         match self.call_leader(group, leader, question::What::ReadIndex(question)).await {
             Ok(answer::What::ReadIndex(answer)) => {
                 let applied = group.wait_for(|now| now.applied.is_some_and(|id| id.index >= answer.index));
                 match tokio::time::timeout_at(until, applied).await {
-                    Ok(Some(_)) => Ok(Some(LeaderInfo { set_aside: answer.broken })),
+                    Ok(Some(_)) => {
+                        Ok(Some(LeaderInfo { set_aside_reason: answer.broken, set_aside_ids: answer.set_aside_ids }))
+                    }
                     _ => Err(of_read(&ReadError::NoQuorum)),
                 }
             }

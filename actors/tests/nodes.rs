@@ -7,7 +7,7 @@ use orbit_actors::api::{Complete, ListExecutions, Redrive, SendSignal};
 use orbit_actors::error::Code;
 
 use crate::support::nodes::{Cluster, leads};
-use crate::support::{begin, complete, deploy, json, poll, register, settings, start, within};
+use crate::support::{begin, complete, deploy, eventually, json, poll, register, settings, start, within};
 
 const CHAIN: &str = r#"
 name: chain
@@ -224,6 +224,35 @@ async fn leader_without_a_quorum_does_not_refuse_from_stale_state() {
     for refused in within(60, "refusals", futures::future::join_all(asked)).await {
         let code = refused.unwrap_err().code;
         assert!(matches!(code, Code::NoLeader | Code::OutcomeUnknown), "{code} is said from memory");
+    }
+    cluster.end().await;
+}
+
+/// Only a shard's leader knows which executions it has set aside, so the other nodes must ask it.
+#[tokio::test(flavor = "multi_thread")]
+async fn every_node_lists_the_executions_that_a_leader_has_set_aside() {
+    let mut cluster = Cluster::start(3, settings(1)).await;
+    deploy(cluster.node(1), WAITS).await;
+    for id in ["culprit", "innocent"] {
+        begin(cluster.node(1), start("waits", id, "{}")).await;
+    }
+    let verdicts =
+        serde_json::json!({"version": env!("CARGO_PKG_VERSION"), "suspects": {}, "culprits": {"culprit": u64::MAX}});
+    for number in 1..=3 {
+        let address = cluster.address(number);
+        cluster.stop(number).await;
+        std::fs::write(cluster.path(number).join("set-aside.json"), verdicts.to_string()).unwrap();
+        cluster.restart(number, &address).await;
+    }
+    for number in 1..=3 {
+        let listed = async || {
+            let filter = ListExecutions { attention: true, limit: 10, ..ListExecutions::default() };
+            let page = cluster.node(number).list(filter).await.ok()?;
+            let error = cluster.node(number).show("culprit", None).await.ok()?.internal_error;
+            (error.is_some() && !page.executions.is_empty()).then_some(page.executions)
+        };
+        let listed = eventually("the execution that is set aside", listed).await;
+        assert_eq!(listed.iter().map(|summary| &summary.execution_id).collect::<Vec<_>>(), ["culprit"]);
     }
     cluster.end().await;
 }

@@ -18,7 +18,6 @@ use super::{Engine, Inner, Running};
 use crate::error::{Code, Error, Result};
 use crate::failure::{of_proposal, of_read, of_storage, shutting_down};
 use crate::peer;
-use crate::peer::ALL_EXECUTIONS;
 use crate::shard::Shard;
 
 /// Serves requests until the engine is dropped.
@@ -94,12 +93,15 @@ impl<E: Environment> Engine<E> {
 async fn read_index<E: Environment>(running: &Running<E>, question: ReadIndex) -> Result<ReadIndexAnswer> {
     let group = group(running, question.group)?;
     let log_id = group.read_index().map_err(|error| of_read(&error)).await?;
-    let asked = question.execution_id.zip(shard_of_group(running, &group));
-    let broken = asked.and_then(|(id, shard)| match id.as_str() {
-        ALL_EXECUTIONS => serde_json::to_string(&shard.context.set_aside.ids()).ok(),
-        id => shard.context.set_aside.reason(id).map(|reason| reason.error().message),
-    });
-    Ok(ReadIndexAnswer { index: log_id.index, broken })
+    let mut answer = ReadIndexAnswer { index: log_id.index, ..ReadIndexAnswer::default() };
+    if let Some(shard) = shard_of_group(running, &group) {
+        let set_aside = &shard.context.set_aside;
+        answer.broken = question.execution_id.and_then(|id| set_aside.reason(&id)).map(|reason| reason.error().message);
+        if question.list_set_aside {
+            answer.set_aside_ids = set_aside.ids().iter().map(ToString::to_string).collect();
+        }
+    }
+    Ok(answer)
 }
 
 async fn propose<E: Environment>(running: &Running<E>, question: Propose) -> Result<ProposeAnswer> {

@@ -9,7 +9,7 @@ use super::Router;
 use crate::api::query::ExecutionQuery;
 use crate::api::{ExecutionPage, Summary};
 use crate::error::{Code, Result};
-use crate::peer::ALL_EXECUTIONS;
+use crate::peer::LeaderQuery;
 use crate::storage::read;
 use crate::storage::search_index::ListPosition;
 
@@ -69,9 +69,9 @@ impl<E: Environment> Router<E> {
 
     /// Like [`Self::catch_up`], and returns the executions that the leaders have set aside.
     async fn catch_up_with_set_aside(&self) -> Result<BTreeSet<Arc<str>>> {
-        let leaders = self.groups().map(|group| self.peers.read_index(group, Some(ALL_EXECUTIONS)));
-        let remote = futures::future::try_join_all(leaders).await?.into_iter().filter_map(|leader| leader.set_aside);
-        let remote = remote.flat_map(|json| serde_json::from_str::<Vec<Arc<str>>>(&json).unwrap_or_default());
+        let leaders = self.groups().map(|group| self.peers.read_index(group, Some(LeaderQuery::SetAsideIds)));
+        let leaders = futures::future::try_join_all(leaders).await?;
+        let remote = leaders.into_iter().flat_map(|leader| leader.set_aside_ids).map(Arc::from);
         Ok(remote.chain(self.replicas.iter().flat_map(|shard| shard.context.set_aside.ids())).collect())
     }
 

@@ -21,7 +21,7 @@ use crate::error::{Code, Result};
 use crate::failure::of_storage;
 use crate::history;
 use crate::id::ShardId;
-use crate::peer::LeaderInfo;
+use crate::peer::{LeaderInfo, LeaderQuery};
 use crate::storage::awaited::WaitingUnit;
 use crate::storage::batch;
 use crate::storage::read::{self, Page};
@@ -49,13 +49,13 @@ impl<E: Environment> ShardClient<E> {
 
     /// The state of a run, by default the newest.
     pub(crate) async fn state(&self, id: &str, run: Option<u32>) -> Result<ExecutionState> {
-        let leader = self.router.peers.read_index(self.group(), Some(id)).await?;
+        let leader = self.router.peers.read_index(self.group(), Some(LeaderQuery::SetAsideReason(id))).await?;
         self.read_local(|| self.local_state(id, run, leader)).await
     }
 
     /// The state of an execution if it has ended, or else if `deadline` has passed.
     pub(crate) async fn final_state(&self, id: &str, deadline: Instant) -> Result<Option<ExecutionState>> {
-        let leader = self.router.peers.read_index(self.group(), Some(id)).await?;
+        let leader = self.router.peers.read_index(self.group(), Some(LeaderQuery::SetAsideReason(id))).await?;
         let state = || {
             let is_final = is_over(self.group(), id)? || Instant::now() >= deadline;
             is_final.then(|| self.local_state(id, None, leader)).transpose()
@@ -69,7 +69,7 @@ impl<E: Environment> ShardClient<E> {
         let mut state = read::show(id, &stored, || read::units_total(self.group(), id, stored.run))?;
         let local = || self.local.context.set_aside.reason(id).map(|reason| reason.error().message);
         let has_ended = if run.is_none() { read::has_ended(&stored.state) } else { stored.state.is_over() };
-        if let Some(message) = leader.set_aside.or_else(local).filter(|_| !has_ended) {
+        if let Some(message) = leader.set_aside_reason.or_else(local).filter(|_| !has_ended) {
             state.summary.attention = state.summary.attention.max(1);
             state.internal_error = Some(ErrorSummary { code: Code::Internal.as_str().to_owned(), message });
         }

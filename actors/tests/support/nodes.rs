@@ -7,6 +7,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use orbit_actors::disk::{DiskProbe, DiskSpace};
+use orbit_actors::engine::Extensions;
 use orbit_actors::engine::membership::{self, JoinResponse};
 use orbit_actors::engine::{Engine, Settings};
 use orbit_actors::error::Result;
@@ -92,7 +93,10 @@ impl Member {
             tokio::select! { biased; _ = stopped => {} served = serve => served.unwrap() }
         });
         let create = create.then(|| PeerAddress(address.clone()));
-        match within(20, "the groups", Engine::open(node, settings, create)).await {
+        // The crash journal is off, unless a test has written verdicts for it.
+        let options =
+            Extensions { data_dir: path.join("set-aside.json").exists().then_some(path), ..Default::default() };
+        match within(20, "the groups", Engine::open_with(node, settings, create, options)).await {
             Ok(engine) => Ok(Self { engine, address, stop }),
             Err(error) => {
                 // The node's tasks release its databases in the background, and the test may open them again.
