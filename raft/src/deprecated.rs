@@ -1,6 +1,12 @@
-//! Former names of public items. Each is re-exported at its original path.
+//! Former names and entry points. Each is re-exported at its original path.
 
 #![allow(deprecated)]
+
+use std::sync::atomic::Ordering;
+
+use crate::network::grpc::{Connect, DEFAULT_CONNECT};
+use crate::options::NodeOptions;
+use crate::telemetry::Instruments;
 
 #[deprecated(since = "0.5.0", note = "use `FormatGate`")]
 #[doc(hidden)]
@@ -62,7 +68,35 @@ pub mod plant {
     pub use crate::failpoint::{Failpoint as Plant, NAMES, is_active as planted};
 }
 
+/// Sets the default block cache size of the state databases that this process opens from now on.
+#[deprecated(
+    since = "0.8.0",
+    note = "it affects every node of the process; the `orbit` binary sizes each node's cache"
+)]
+#[doc(hidden)]
+pub fn set_state_cache_bytes(bytes: usize) {
+    crate::disk::DEFAULT_STATE_CACHE_BYTES.store(bytes, Ordering::Relaxed);
+}
+
+impl crate::network::GrpcTransport {
+    /// Replaces plain TCP for all later connections of nodes without a connector. The first call wins.
+    #[deprecated(since = "0.8.0", note = "it affects every node of the process; implement `Transport` instead")]
+    #[doc(hidden)]
+    pub fn install_connector(connector: Box<Connect>) {
+        DEFAULT_CONNECT.get_or_init(|| connector);
+    }
+}
+
 impl<E: crate::Environment> crate::RaftNode<E> {
+    #[deprecated(since = "0.8.0", note = "use `start`")]
+    #[doc(hidden)]
+    pub async fn start_instrumented(
+        parts: crate::Parts<E>,
+        instruments: Instruments,
+    ) -> Result<Self, crate::node::Error> {
+        Self::start_with(parts, NodeOptions { instruments, ..NodeOptions::default() }).await
+    }
+
     #[deprecated(since = "0.5.0", note = "use `set_format_gate`")]
     #[doc(hidden)]
     pub fn guard_with(&self, gate: std::sync::Arc<dyn Gate>) {

@@ -26,8 +26,9 @@ use uuid::Uuid;
 use xxhash_rust::xxh3::xxh3_64;
 
 use crate::advice::REPLACE_NODE;
-use crate::disk::{Batch, Disk, RocksDisk, RocksRole, View};
+use crate::disk::{Batch, Disk, IfMissing, RocksDisk, RocksRole, View};
 use crate::log_store::key::{decode, encode};
+use crate::options::StorageOptions;
 use crate::quorum_recovery;
 use crate::state_store::key;
 use crate::types::NodeId;
@@ -166,6 +167,23 @@ pub struct Storage {
 impl Storage {
     /// Creates the data of a new node in an empty or missing directory.
     pub fn create(path: &Path, identity: Identity) -> Result<Self, Error> {
+        StorageOptions::default().create(path, identity)
+    }
+
+    /// Opens the data of a node. If `cluster` is given, the data must belong to that cluster.
+    pub fn open(path: &Path, cluster: Option<Uuid>) -> Result<Self, Error> {
+        StorageOptions::default().open(path, cluster)
+    }
+
+    /// Opens existing data, or creates it with `identity` if the directory is empty or missing.
+    pub fn open_or_create(path: &Path, identity: impl FnOnce() -> Identity) -> Result<Self, Error> {
+        StorageOptions::default().open_or_create(path, identity)
+    }
+}
+
+impl StorageOptions {
+    /// See [`Storage::create`].
+    pub fn create(self, path: &Path, identity: Identity) -> Result<Storage, Error> {
         if let Some(found) = read_identity(path)? {
             return Err(Error::Exists { path: path.to_owned(), found });
         }
@@ -179,7 +197,7 @@ impl Storage {
         let open = |name: &str, role| {
             let path = path.join(name);
             let open = || {
-                let disk = RocksDisk::create(&path, role)?;
+                let disk = RocksDisk::open_with(&path, role, IfMissing::Create, self)?;
                 let mut batch = Batch::default();
                 batch.put(key::identity(), encode(&record(&identity)));
                 disk.write(batch)?;
@@ -194,8 +212,8 @@ impl Storage {
         Ok(Storage { identity, log, state })
     }
 
-    /// Opens the data of a node. If `cluster` is given, the data must belong to that cluster.
-    pub fn open(path: &Path, cluster: Option<Uuid>) -> Result<Self, Error> {
+    /// See [`Storage::open`].
+    pub fn open(self, path: &Path, cluster: Option<Uuid>) -> Result<Storage, Error> {
         let Some(identity) = read_identity(path)? else {
             let path = path.to_owned();
             if quorum_recovery::interrupted(&path)?.is_some() {
@@ -210,7 +228,7 @@ impl Storage {
         let open = |name: &str, role| {
             let path = path.join(name);
             let failed = |source| Error::Disk { path: path.clone(), source };
-            let disk = RocksDisk::open(&path, role).map_err(failed)?;
+            let disk = RocksDisk::open_with(&path, role, IfMissing::Fail, self).map_err(failed)?;
             let row = disk.get(&key::identity()).map_err(failed)?;
             let damaged = |reason: String| Error::Damaged { path: path.clone(), reason };
             let row = row.ok_or_else(|| damaged("it has no identity record".into()))?;
@@ -225,10 +243,10 @@ impl Storage {
         Ok(Storage { identity, log: open("log", RocksRole::Log)?, state: open("state", RocksRole::State)? })
     }
 
-    /// Opens existing data, or creates it with `identity` if the directory is empty or missing.
-    pub fn open_or_create(path: &Path, identity: impl FnOnce() -> Identity) -> Result<Self, Error> {
-        match Self::open(path, None) {
-            Err(Error::Missing { .. }) => Self::create(path, identity()),
+    /// See [`Storage::open_or_create`].
+    pub fn open_or_create(self, path: &Path, identity: impl FnOnce() -> Identity) -> Result<Storage, Error> {
+        match self.open(path, None) {
+            Err(Error::Missing { .. }) => self.create(path, identity()),
             other => other,
         }
     }

@@ -21,7 +21,7 @@
 //! - `heartbeat` and `runtime`: batched heartbeats and timer coalescing;
 //! - [`group`]: the handle to one group;
 //! - [`node`]: all groups of a node;
-//! - [`settings`] and [`production`]: tuning, and the production environment;
+//! - [`settings`], `options` and [`production`]: tuning, and the production environment;
 //! - `quorum_recovery`: turns one surviving node into a cluster of its own;
 //! - `log_reader` and `telemetry`: reading the retained log; metrics and span sampling;
 //! - [`phase`]: tells crash tests which operation a kill interrupted;
@@ -54,6 +54,7 @@ mod log_retention;
 pub mod log_store;
 pub mod network;
 pub mod node;
+mod options;
 mod part_kind;
 mod peer_clocks;
 pub mod phase;

@@ -21,9 +21,10 @@ use crate::identity::Identity;
 use crate::log_retention::{LogRetention, SnapshotTransfers};
 use crate::log_store::{self, GroupLog, Inconsistent, Log, check};
 use crate::network::{
-    CallHandler, Caller, Clients, Handshake, PROTOCOL, PeerIdentities, PeerServer, Peers, StoredPeerIdentities,
-    Transport,
+    CallHandler, Caller, Clients, Handshake, NodeTransport, PROTOCOL, PeerIdentities, PeerServer, Peers,
+    StoredPeerIdentities, Transport,
 };
+use crate::options::NodeOptions;
 use crate::peer_clocks::PeerClocks;
 use crate::propose::Proposer;
 use crate::read_index::Reads;
@@ -152,17 +153,20 @@ impl<E: Environment> fmt::Debug for RaftNode<E> {
 impl<E: Environment> RaftNode<E> {
     /// Starts a node without groups.
     pub async fn start(parts: Parts<E>) -> Result<Self, Error> {
-        Self::start_instrumented(parts, Instruments::default()).await
+        Self::start_with(parts, NodeOptions::default()).await
     }
 
-    /// Starts a node that records metrics and spans.
+    /// Starts a node without groups. Internal.
     #[doc(hidden)]
-    pub async fn start_instrumented(parts: Parts<E>, instruments: Instruments) -> Result<Self, Error> {
+    pub async fn start_with(
+        parts: Parts<E>,
+        NodeOptions { instruments, connector }: NodeOptions,
+    ) -> Result<Self, Error> {
         let Parts { identity, settings, log, state, transport, clock, fatal } = parts;
         settings.consensus()?;
         // State that was applied but not synced before the restart now counts as a snapshot, so it must be durable.
         state.make_durable().await?;
-        let (log, writer) = Log::open_instrumented(log, fatal.clone(), instruments.clone());
+        let (log, writer) = Log::open_with(log, fatal.clone(), instruments.clone());
         let (ended, writer_ended) = watch::channel(());
         let run = async move {
             writer.await;
@@ -192,6 +196,7 @@ impl<E: Environment> RaftNode<E> {
             clocks: clocks.clone(),
             stale: stale.clone(),
         };
+        let transport = connector.map_or(NodeTransport::Environment(transport), NodeTransport::Connector);
         let peers = Arc::new(Peers::new(transport, handshake));
         // The server releases the peer identities, and with them the state database, when the node stops.
         let server = Arc::new(PeerServer::new(hello, state.clone(), identities, gate.clone(), clocks.clone()));

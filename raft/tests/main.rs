@@ -12,6 +12,7 @@ mod damage;
 mod heartbeats;
 mod leases_and_clocks;
 mod log_retention;
+mod node_options;
 mod one_node;
 mod process_crash;
 mod simulation;

@@ -40,10 +40,15 @@ pub use blocking::block_in_place;
 pub use error::Error;
 pub use fatal::{EXIT_STORAGE, FatalHook, end_process};
 pub use memory::{MemoryDisk, MemoryFrozen, MemoryHeld};
+pub(crate) use rocks::IfMissing;
 pub use rocks::{RocksDisk, RocksRole};
 pub use rocks_held::RocksHeld;
 pub use rocks_image::{RocksFrozen, SstFile, SstWriter};
-pub use rocks_options::set_state_cache_bytes;
+pub(crate) use rocks_options::DEFAULT_STATE_CACHE_BYTES;
+
+#[allow(deprecated)]
+#[doc(hidden)]
+pub use crate::deprecated::set_state_cache_bytes;
 
 /// The callback of a scan, called for each row until it returns `Break`.
 pub type Visit<'a> = dyn FnMut(&[u8], &[u8]) -> ControlFlow<()> + 'a;

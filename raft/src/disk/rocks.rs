@@ -18,6 +18,7 @@ use super::rocks_image::{RocksFrozen, SstFile, SstWriter};
 use super::rocks_options::{options, size_thread_pools};
 use super::rocks_read::{SnapshotView, bounded, get, read_error};
 use super::{Batch, Disk, Error, KeyRange, Op, StateDisk, View, Visit};
+use crate::options::StorageOptions;
 
 /// The purpose of a database, which selects its tuning.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -26,6 +27,13 @@ pub enum RocksRole {
     Log,
     /// Read and overwritten at random.
     State,
+}
+
+/// The action to take if a database does not exist.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum IfMissing {
+    Create,
+    Fail,
 }
 
 /// A handle to one database. Dropping the last handle closes it.
@@ -56,16 +64,22 @@ impl fmt::Debug for RocksDisk {
 impl RocksDisk {
     /// Creates a database, or opens one whose creation was interrupted.
     pub fn create(path: &Path, role: RocksRole) -> Result<Self, Error> {
-        Self::open_with(path, role, true)
+        Self::open_with(path, role, IfMissing::Create, StorageOptions::default())
     }
 
     /// Opens an existing database. A missing database is reported as damage and never recreated.
     pub fn open(path: &Path, role: RocksRole) -> Result<Self, Error> {
-        Self::open_with(path, role, false)
+        Self::open_with(path, role, IfMissing::Fail, StorageOptions::default())
     }
 
-    fn open_with(path: &Path, role: RocksRole, create: bool) -> Result<Self, Error> {
-        let mut options = options(role)?;
+    pub(crate) fn open_with(
+        path: &Path,
+        role: RocksRole,
+        if_missing: IfMissing,
+        storage: StorageOptions,
+    ) -> Result<Self, Error> {
+        let create = if_missing == IfMissing::Create;
+        let mut options = options(role, storage)?;
         options.create_if_missing(create);
         size_thread_pools()?;
         if create {
@@ -102,8 +116,9 @@ impl RocksDisk {
         &self.inner.scratch
     }
 
+    /// The options for writing table files, which use no block cache.
     pub(super) fn options(&self) -> Result<Options, Error> {
-        options(self.inner.role)
+        options(self.inner.role, StorageOptions::default())
     }
 
     fn sync_blocking(&self) -> Result<(), Error> {

@@ -5,6 +5,7 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use rocksdb::{BlockBasedOptions, Cache, DBCompressionType, Env, Options};
 
 use super::{Error, RocksRole};
+use crate::options::StorageOptions;
 
 /// Databases per node: the log and the state.
 const DATABASES: i32 = 2;
@@ -14,12 +15,8 @@ const DATABASES: i32 = 2;
 /// for these options.
 const LARGE_ROWS: &str = "block_based_table_factory={block_size_deviation=99;index_type=kBinarySearchWithFirstKey}";
 
-static STATE_CACHE_BYTES: AtomicUsize = AtomicUsize::new(64 << 20);
-
-/// Sizes the block cache of the state databases that this process opens from now on.
-pub fn set_state_cache_bytes(bytes: usize) {
-    STATE_CACHE_BYTES.store(bytes, Ordering::Relaxed);
-}
+/// The block cache size if the options have none. Only the deprecated `set_state_cache_bytes` changes it.
+pub(crate) static DEFAULT_STATE_CACHE_BYTES: AtomicUsize = AtomicUsize::new(64 << 20);
 
 /// Sizes RocksDB's process-wide thread pools. A database runs at most one flush and one compaction at a time, so with
 /// one thread per database in each pool, neither waits for the other.
@@ -30,7 +27,7 @@ pub(super) fn size_thread_pools() -> Result<(), Error> {
     Ok(())
 }
 
-pub(super) fn options(role: RocksRole) -> Result<Options, Error> {
+pub(super) fn options(role: RocksRole, storage: StorageOptions) -> Result<Options, Error> {
     let mut options = Options::default();
     options.set_paranoid_checks(true);
     options.set_track_and_verify_wals_in_manifest(true);
@@ -58,7 +55,8 @@ pub(super) fn options(role: RocksRole) -> Result<Options, Error> {
             options.set_max_write_buffer_number(4);
             options.set_compression_type(DBCompressionType::Lz4);
             table.set_bloom_filter(10.0, false);
-            table.set_block_cache(&Cache::new_lru_cache(STATE_CACHE_BYTES.load(Ordering::Relaxed)));
+            let cache_bytes = storage.state_cache_bytes.unwrap_or(DEFAULT_STATE_CACHE_BYTES.load(Ordering::Relaxed));
+            table.set_block_cache(&Cache::new_lru_cache(cache_bytes));
         }
     }
     options.set_block_based_table_factory(&table);

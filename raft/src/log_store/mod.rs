@@ -77,10 +77,10 @@ impl<D: Disk> Log<D> {
     /// Wraps a log database. The returned future is the writer, which the caller must run, preferably on its own
     /// thread. It ends when the log and all its groups are dropped, or at the first failure.
     pub fn open(disk: D, fatal: FatalHook) -> (Self, impl Future<Output = ()> + Send + 'static) {
-        Self::open_instrumented(disk, fatal, Instruments::default())
+        Self::open_with(disk, fatal, Instruments::default())
     }
 
-    pub(crate) fn open_instrumented(
+    pub(crate) fn open_with(
         disk: D,
         fatal: FatalHook,
         instruments: Instruments,

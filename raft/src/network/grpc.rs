@@ -22,21 +22,34 @@ use crate::types::PeerAddress;
 /// HTTP/2 flow control window of a stream, in bytes.
 const WINDOW: u32 = 8 << 20;
 
-type Connector =
+pub(crate) type Connect =
     dyn Fn(Endpoint, PeerAddress) -> BoxFuture<'static, Result<Channel, tonic::transport::Error>> + Send + Sync;
 
-/// Process-wide, because [`GrpcTransport`] is a public unit struct and can hold no state.
-static CONNECTOR: OnceLock<Box<Connector>> = OnceLock::new();
+/// Replaces plain TCP in [`GrpcTransport`]. Only the deprecated `install_connector` sets it.
+pub(crate) static DEFAULT_CONNECT: OnceLock<Box<Connect>> = OnceLock::new();
 
-/// Connects over gRPC. The `orbit` binary adds TLS or the cluster secret.
+/// Connects over gRPC on plain TCP. The `orbit` binary adds TLS or the cluster secret.
 #[derive(Debug, Clone, Copy, Default)]
 pub struct GrpcTransport;
 
-impl GrpcTransport {
-    /// Replaces plain TCP for all later connections of this process. The first connector stays.
-    #[doc(hidden)]
-    pub fn install_connector(connector: Box<Connector>) {
-        CONNECTOR.get_or_init(|| connector);
+/// A gRPC transport with its own way to open connections, such as TLS. The default behaves like [`GrpcTransport`].
+#[derive(Clone, Default)]
+pub struct GrpcConnector(Option<Arc<Connect>>);
+
+impl std::fmt::Debug for GrpcConnector {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.debug_struct("GrpcConnector").finish_non_exhaustive()
+    }
+}
+
+impl GrpcConnector {
+    /// `connect` opens a channel to a peer, given an endpoint with the transport's timeouts and window sizes.
+    pub fn new<F>(connect: F) -> Self
+    where
+        F: Fn(Endpoint, PeerAddress) -> BoxFuture<'static, Result<Channel, tonic::transport::Error>>,
+        F: Send + Sync + 'static,
+    {
+        Self(Some(Arc::new(connect)))
     }
 
     async fn client(&self, address: &PeerAddress) -> Result<PeerServiceClient<Channel>, Error> {
@@ -50,7 +63,7 @@ impl GrpcTransport {
             .initial_connection_window_size(2 * WINDOW)
             .http2_keep_alive_interval(KEEP_ALIVE)
             .keep_alive_timeout(KEEP_ALIVE);
-        let channel = match CONNECTOR.get() {
+        let channel = match self.0.as_deref().or_else(|| DEFAULT_CONNECT.get().map(Box::as_ref)) {
             Some(connect) => connect(endpoint, address.clone()).await,
             None => endpoint.connect().await,
         };
@@ -85,6 +98,24 @@ fn not_introduced(address: &PeerAddress, answer: &Status) -> Error {
 }
 
 impl Transport for GrpcTransport {
+    async fn connect(&self, address: &PeerAddress) -> Result<Pipe, Error> {
+        GrpcConnector::default().connect(address).await
+    }
+
+    async fn send_snapshot(
+        &self,
+        address: &PeerAddress,
+        chunks: mpsc::Receiver<SnapshotChunk>,
+    ) -> Result<SnapshotReply, Error> {
+        GrpcConnector::default().send_snapshot(address, chunks).await
+    }
+
+    async fn introduce(&self, address: &PeerAddress, question: Bytes) -> Result<Bytes, Error> {
+        GrpcConnector::default().introduce(address, question).await
+    }
+}
+
+impl Transport for GrpcConnector {
     async fn connect(&self, address: &PeerAddress) -> Result<Pipe, Error> {
         let mut client = self.client(address).await?;
         let (outgoing, frames) = mpsc::channel(PIPE_MESSAGES);

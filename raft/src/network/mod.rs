@@ -23,9 +23,10 @@ mod client;
 #[cfg(any(test, feature = "fuzz"))]
 #[doc(hidden)]
 pub mod fuzz;
-mod grpc;
+pub(crate) mod grpc;
 mod link;
 mod log_throttle;
+mod node_transport;
 mod peer_identities;
 mod peers;
 mod server;
@@ -44,8 +45,10 @@ use tokio::sync::mpsc;
 
 pub use call::{CallError, CallHandler, Caller};
 pub(crate) use client::Clients;
+pub(crate) use grpc::GrpcConnector;
 pub use grpc::{GrpcBootstrapService, GrpcPeerService, GrpcTransport};
 pub(crate) use link::Handshake;
+pub(crate) use node_transport::NodeTransport;
 pub(crate) use peer_identities::{PeerIdentities, StoredPeerIdentities};
 pub(crate) use peers::Peers;
 pub use server::PeerServer;

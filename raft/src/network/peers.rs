@@ -6,8 +6,8 @@ use std::sync::{Arc, Mutex, PoisonError};
 use orbit_proto::peer::Hello;
 use tokio::sync::watch;
 
-use super::Transport;
 use super::link::{Handshake, PeerLink};
+use super::{NodeTransport, Transport};
 use crate::consensus::Runtime;
 use crate::types::{NodeId, PeerAddress};
 
@@ -25,7 +25,7 @@ type Links = BTreeMap<(NodeId, Traffic), (watch::Sender<PeerAddress>, PeerLink)>
 
 /// The links of a node to its peers, shared by its groups.
 pub(crate) struct Peers<T> {
-    transport: Arc<T>,
+    transport: Arc<NodeTransport<T>>,
     handshake: Handshake,
     links: Mutex<Links>,
     /// Peer addresses set by the layers above. They override those in the groups' memberships.
@@ -33,11 +33,11 @@ pub(crate) struct Peers<T> {
 }
 
 impl<T: Transport> Peers<T> {
-    pub(crate) fn new(transport: T, handshake: Handshake) -> Self {
+    pub(crate) fn new(transport: NodeTransport<T>, handshake: Handshake) -> Self {
         Peers { transport: Arc::new(transport), handshake, links: Mutex::default(), addresses: Mutex::default() }
     }
 
-    pub(crate) fn transport(&self) -> &Arc<T> {
+    pub(crate) fn transport(&self) -> &Arc<NodeTransport<T>> {
         &self.transport
     }
 
@@ -59,7 +59,7 @@ impl<T: Transport> Peers<T> {
         }
         let (known, address) = watch::channel(address);
         let handshake = Handshake { hello: self.hello_to(target), ..self.handshake.clone() };
-        let link = PeerLink::start::<RT, T>(Arc::clone(&self.transport), address, handshake);
+        let link = PeerLink::start::<RT, _>(Arc::clone(&self.transport), address, handshake);
         links.insert((target, traffic), (known, link.clone()));
         link
     }

@@ -1,0 +1,20 @@
+//! Per-node options that the released structs cannot hold.
+
+use crate::network::GrpcConnector;
+use crate::telemetry::Instruments;
+
+/// Options for starting a [`RaftNode`](crate::RaftNode).
+#[derive(Debug, Default)]
+pub struct NodeOptions {
+    /// Records metrics and spans.
+    pub instruments: Instruments,
+    /// Opens this node's connections to its peers, in place of [`Parts::transport`](crate::Parts::transport).
+    pub connector: Option<GrpcConnector>,
+}
+
+/// Options for opening or creating a [`Storage`](crate::Storage).
+#[derive(Clone, Copy, Debug, Default)]
+pub struct StorageOptions {
+    /// Size of the state database's block cache. The default is 64 MiB.
+    pub state_cache_bytes: Option<usize>,
+}
