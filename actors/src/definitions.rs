@@ -9,8 +9,7 @@ use std::fmt;
 use std::ops::ControlFlow;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
-use orbit_raft::disk::block_in_place;
-use orbit_raft::internal::PartKind;
+use orbit_raft::internal::{PartKind, block_in_place};
 use orbit_raft::{Environment, Group, Part};
 use orbit_wire::engine::{DefinitionName, DefinitionRecord};
 use orbit_wire::store::Precondition;

@@ -1,16 +1,22 @@
-//! Former names of public items. Enums and tuple structs are re-exported: a type alias lacks their constructors.
+//! Former names and entry points. Enums and tuple structs are re-exported: a type alias lacks their constructors.
 #![allow(missing_docs)]
 
-use orbit_raft::Environment;
+use orbit_raft::{Environment, PeerAddress, RaftNode};
 
 use crate::api::query::ExecutionQuery;
-use crate::api::{ExecutionPage, ListExecutions};
+use crate::api::{ExecutionPage, ListExecutions, RunSummary};
+use crate::engine::open::EngineOptions;
 use crate::engine::{Engine, FormatUpgrade, UpgradeMode};
 use crate::error::{Error, Result};
 use crate::health::NodeHealth;
+use crate::settings::Settings;
+use crate::telemetry::Tracing;
 
 #[deprecated(since = "0.5.0", note = "use `RandomSource`")]
 pub use crate::random::RandomSource as Dice;
+
+#[deprecated(since = "0.8.0", note = "use `internal::EngineOptions`")]
+pub type Extensions = EngineOptions;
 
 #[deprecated(since = "0.5.0", note = "use `health::NodeHealth`")]
 pub mod condition {
@@ -90,5 +96,20 @@ impl<E: Environment> Engine<E> {
     #[deprecated(since = "0.8.0", note = "use `count` with a `workflow` filter")]
     pub async fn count_among(&self, request: ListExecutions, workflows: Option<&[String]>) -> Result<(u64, bool)> {
         self.count_matching(&ExecutionQuery { workflows: workflows.map(<[_]>::to_vec), ..request.into() }).await
+    }
+
+    #[deprecated(since = "0.8.0", note = "use `runs_page`")]
+    pub async fn runs(&self, id: &str) -> Result<Vec<RunSummary>> {
+        Ok(self.shard(id)?.runs(id, 0, usize::MAX).await?.runs)
+    }
+
+    #[deprecated(since = "0.8.0", note = "use `open`")]
+    pub async fn open_traced(
+        node: RaftNode<E>,
+        settings: Settings,
+        create: Option<PeerAddress>,
+        tracing: Option<Tracing>,
+    ) -> Result<Self> {
+        Self::open_with(node, settings, create, EngineOptions { tracing, ..EngineOptions::default() }).await
     }
 }

@@ -1,4 +1,6 @@
 //! Items that only Orbit's own crates use. They are not covered by the compatibility promise.
 
 pub use crate::api::query::ExecutionQuery;
+pub use crate::cluster::availability::Outage;
+pub use crate::engine::open::EngineOptions;
 pub use crate::routing::wire::{decode_register, encode_task};

@@ -68,7 +68,7 @@ async fn due_timers_start_only_as_the_budget_allows_while_the_node_serves_reques
     }
     // An execution is loaded when its timer starts. Each poll also sends a request to both nodes.
     let in_memory = async || {
-        futures::future::join_all(nodes.map(|node| node.runs("0"))).await;
+        futures::future::join_all(nodes.map(|node| node.runs_page("0", 1, usize::MAX))).await;
         nodes[0].awake_executions().max(nodes[1].awake_executions())
     };
     eventually("eviction", async || (in_memory().await <= WATCHERS).then_some(())).await;

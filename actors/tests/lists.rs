@@ -407,10 +407,12 @@ async fn old_runs_of_a_running_execution_expire() {
     let of_round = |n: &str| ListExecutions { attributes: attributes(&[("round", n)]), ..all() };
     assert_eq!(ids(&node, of_round("1")).await, ["e"]);
     // The list is ordered by creation time, so it shows that of the first run.
-    let (listed, runs) = (node.list(of_round("1")).await.unwrap(), node.runs("e").await.unwrap());
+    let (listed, runs) =
+        (node.list(of_round("1")).await.unwrap(), node.runs_page("e", 1, usize::MAX).await.unwrap().runs);
     assert_eq!(listed.executions[0].created_at_ms, runs[0].created_at_ms);
     assert_eq!(ids(&node, of_round("0")).await, [""; 0]);
-    let runs = async || node.runs("e").await.unwrap().iter().map(|run| run.run).collect::<Vec<_>>();
+    let runs =
+        async || node.runs_page("e", 1, usize::MAX).await.unwrap().runs.iter().map(|run| run.run).collect::<Vec<_>>();
     eventually("the removal of a run", async || (runs().await == [2]).then_some(())).await;
     assert_eq!(node.history("e", Some(1), 1, 10).await.unwrap_err().code, Code::NotFound);
     assert_eq!(node.show("e", None).await.unwrap().summary.status, "RUNNING");

@@ -175,7 +175,7 @@ async fn execution_that_never_waits_can_be_cancelled() {
     node.cancel("a", "enough", false).await.unwrap();
     let state = within(20, "the end", node.wait("a", Duration::from_secs(18))).await.unwrap();
     assert_eq!(state.summary.status, "CANCELLED");
-    assert_eq!(node.runs("a").await.unwrap().len() as u32, state.summary.run);
+    assert_eq!(node.runs_page("a", 1, usize::MAX).await.unwrap().runs.len() as u32, state.summary.run);
     let last = events(&node, "a").await;
     let cancelled =
         "WorkflowStarted, CancelRequested, StepClosing (workflow) cancelled, WorkflowCancelled compensation=none";

@@ -95,7 +95,8 @@ async fn callers_follow_an_execution_through_continue_as_new() {
         first.get_or_insert(task);
     }
     assert_eq!(end(&node, "a").await, "COMPLETED");
-    let runs: Vec<_> = node.runs("a").await.unwrap().into_iter().map(|run| (run.run, run.status)).collect();
+    let runs: Vec<_> =
+        node.runs_page("a", 1, usize::MAX).await.unwrap().runs.into_iter().map(|run| (run.run, run.status)).collect();
     assert_eq!(runs, [(1, "CONTINUED"), (2, "CONTINUED"), (3, "COMPLETED")]);
     // A repeated result for a finished run gets its original response.
     complete(&node, &first.unwrap(), "{}").await;
@@ -122,7 +123,9 @@ steps:
     deploy(&node, hurry).await;
     node.start(start("hurry", "a", r#"{"left": 1000}"#)).await.unwrap();
     assert_eq!(end(&node, "a").await, "COMPLETED");
-    assert_eq!(node.runs("a").await.unwrap().len(), 1_001);
+    #[allow(deprecated)]
+    let unpaged = node.runs("a").await.unwrap();
+    assert_eq!(unpaged.len(), 1_001);
     for (from, first, count, next) in
         [(0, Some(1), 600, Some(601)), (601, Some(601), 401, None), (1_002, None, 0, None)]
     {

@@ -7,7 +7,7 @@ use std::sync::{Arc, Once, Weak};
 use std::thread;
 use std::time::Duration;
 
-use orbit_raft::disk::block_in_place;
+use orbit_raft::internal::block_in_place;
 use tokio::runtime::{Handle, RuntimeFlavor, worker_index};
 
 /// Well below the timeout of a Raft heartbeat.

@@ -24,8 +24,7 @@ const STALL_TIME: Duration = Duration::from_secs(10);
 /// The voter sets of each group. All sets of a group need a majority; there are two during joint consensus.
 pub(super) type Voters = BTreeMap<GroupId, Vec<BTreeSet<NodeId>>>;
 
-/// The groups of which a node reaches no quorum. Internal.
-#[doc(hidden)]
+/// The groups of which a node reaches no quorum.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Outage {

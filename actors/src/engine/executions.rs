@@ -10,7 +10,7 @@ use workflow::value::Payload;
 use super::Engine;
 use crate::api::query::ExecutionQuery;
 use crate::api::{
-    ExecutionPage, ExecutionState, HistoryPage, ListExecutions, RunPage, RunSummary, StartExecution, Started, UnitPage,
+    ExecutionPage, ExecutionState, HistoryPage, ListExecutions, RunPage, StartExecution, Started, UnitPage,
 };
 use crate::error::Result;
 use crate::execution::request::Start;
@@ -125,14 +125,6 @@ impl<E: Environment> Engine<E> {
     /// `NOT_FOUND`.
     pub async fn history(&self, id: &str, run: Option<u32>, from: u64, limit: usize) -> Result<HistoryPage> {
         self.shard(id)?.history(id, run, from, limit).await
-    }
-
-    /// All runs of an execution, oldest first.
-    ///
-    /// # Errors
-    /// `NOT_FOUND`.
-    pub async fn runs(&self, id: &str) -> Result<Vec<RunSummary>> {
-        Ok(self.shard(id)?.runs(id, 0, usize::MAX).await?.runs)
     }
 
     /// Up to `limit` runs starting at run `from`, within the response size limit.

@@ -29,7 +29,7 @@ mod cluster;
 mod commands;
 mod definitions;
 mod executions;
-mod open;
+pub(crate) mod open;
 mod ownership;
 mod peer_server;
 mod status;
@@ -37,16 +37,12 @@ mod telemetry;
 mod warnings;
 mod workers;
 
-#[doc(hidden)]
-pub use crate::cluster::availability::Outage;
 pub use crate::cluster::upgrade::{FormatUpgrade, UpgradeMode};
 #[doc(hidden)]
 #[allow(deprecated)]
-pub use crate::deprecated::raise;
+pub use crate::deprecated::{Extensions, raise};
 pub use crate::dispatch::Connection;
 pub use crate::settings::Settings;
-#[doc(hidden)]
-pub use open::Extensions;
 
 /// Calls of a node that is not a member of a cluster yet.
 pub mod membership {
@@ -168,7 +164,7 @@ impl<E: Environment> Engine<E> {
     }
 
     /// The shard of an execution or batch, after validating its id.
-    fn shard(&self, id: &str) -> Result<ShardClient<E>> {
+    pub(crate) fn shard(&self, id: &str) -> Result<ShardClient<E>> {
         let router = &self.running()?.router;
         router.budgets.background.note_request();
         Ok(router.shard(&valid_id(id.to_owned())?))

@@ -30,10 +30,9 @@ use crate::telemetry::{Telemetry, Tracing, backlog};
 /// Maximum ready tasks in memory, per queue and shard.
 const WINDOW_MAX: usize = 1_000;
 
-/// Options that the `orbit` binary adds to the settings. Internal.
-#[doc(hidden)]
+/// Options that the `orbit` binary adds to the settings.
 #[derive(Debug, Default)]
-pub struct Extensions {
+pub struct EngineOptions {
     /// Exports execution traces.
     pub tracing: Option<Tracing>,
     /// Size of the cache of executions, over all shards. It replaces [`Settings::alive_bytes_max`].
@@ -49,27 +48,16 @@ impl<E: Environment> Engine<E> {
     /// # Errors
     /// The groups do not open, or there is no cluster.
     pub async fn open(node: RaftNode<E>, settings: Settings, create: Option<PeerAddress>) -> Result<Self> {
-        Self::open_with(node, settings, create, Extensions::default()).await
+        Self::open_with(node, settings, create, EngineOptions::default()).await
     }
 
-    #[doc(hidden)]
-    #[deprecated(since = "0.8.0", note = "use `open_with`")]
-    pub async fn open_traced(
-        node: RaftNode<E>,
-        settings: Settings,
-        create: Option<PeerAddress>,
-        tracing: Option<Tracing>,
-    ) -> Result<Self> {
-        Self::open_with(node, settings, create, Extensions { tracing, ..Extensions::default() }).await
-    }
-
-    /// Like [`Engine::open`], with extensions. Internal.
+    /// Like [`Engine::open`], with options. Internal.
     #[doc(hidden)]
     pub async fn open_with(
         node: RaftNode<E>,
         mut settings: Settings,
         create: Option<PeerAddress>,
-        Extensions { tracing, cache_bytes, data_dir }: Extensions,
+        EngineOptions { tracing, cache_bytes, data_dir }: EngineOptions,
     ) -> Result<Self> {
         let telemetry = Arc::new(Telemetry::new(node.instruments().clone(), tracing));
         let (identity, stale) = (*node.identity(), node.stale());

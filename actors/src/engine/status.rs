@@ -5,8 +5,9 @@ use std::sync::Arc;
 
 use orbit_raft::{Environment, GroupStatus, Identity, Leadership};
 
-use super::{Engine, Outage};
+use super::Engine;
 use crate::api::ShardHealth;
+use crate::cluster::availability::Outage;
 use crate::consistency;
 use crate::error::Result;
 use crate::failure::of_storage;

@@ -7,7 +7,7 @@
 use std::sync::Arc;
 
 use orbit_raft::Environment;
-use orbit_raft::disk::block_in_place;
+use orbit_raft::internal::block_in_place;
 use tokio::time::Instant;
 use workflow::command::Cancel;
 use workflow::definition::Definition;

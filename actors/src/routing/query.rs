@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use orbit_raft::disk::block_in_place;
+use orbit_raft::internal::block_in_place;
 use orbit_raft::{Environment, Group};
 use orbit_wire::engine::RunRecord;
 use workflow::command::{Run, declared};

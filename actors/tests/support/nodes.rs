@@ -7,10 +7,10 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use orbit_actors::disk::{DiskProbe, DiskSpace};
-use orbit_actors::engine::Extensions;
 use orbit_actors::engine::membership::{self, JoinResponse};
 use orbit_actors::engine::{Engine, Settings};
 use orbit_actors::error::Result;
+use orbit_actors::internal::EngineOptions;
 use orbit_raft::disk::{Disk, FatalHook};
 use orbit_raft::network::{GrpcPeerService, GrpcTransport};
 use orbit_raft::{Identity, NodeId, Parts, PeerAddress, RaftNode, Storage};
@@ -95,7 +95,7 @@ impl Member {
         let create = create.then(|| PeerAddress(address.clone()));
         // The crash journal is off, unless a test has written verdicts for it.
         let options =
-            Extensions { data_dir: path.join("set-aside.json").exists().then_some(path), ..Default::default() };
+            EngineOptions { data_dir: path.join("set-aside.json").exists().then_some(path), ..Default::default() };
         match within(20, "the groups", Engine::open_with(node, settings, create, options)).await {
             Ok(engine) => Ok(Self { engine, address, stop }),
             Err(error) => {

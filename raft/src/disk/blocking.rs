@@ -5,8 +5,6 @@ use tokio::runtime::{Handle, RuntimeFlavor, worker_index};
 use super::Error;
 
 /// Runs slow work on the calling thread. If that is one of the runtime's workers, another thread takes over its tasks.
-/// Internal.
-#[doc(hidden)]
 pub fn block_in_place<R>(job: impl FnOnce() -> R) -> R {
     // Tokio panics on a current-thread runtime, and in a `LocalSet`, which does not run on a worker.
     let is_multi_thread = || Handle::try_current().is_ok_and(|it| it.runtime_flavor() == RuntimeFlavor::MultiThread);

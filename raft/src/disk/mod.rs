@@ -13,7 +13,7 @@
 //! An *image* is the body of a Raft snapshot: all rows of a key range, serialized.
 
 mod batch;
-mod blocking;
+pub(crate) mod blocking;
 mod error;
 mod fatal;
 mod memory;
@@ -35,8 +35,6 @@ use bytes::Bytes;
 use futures::future::BoxFuture;
 
 pub use batch::{Batch, KeyRange, Op};
-#[doc(hidden)]
-pub use blocking::block_in_place;
 pub use error::Error;
 pub use fatal::{EXIT_STORAGE, FatalHook, end_process};
 pub use memory::{MemoryDisk, MemoryFrozen, MemoryHeld};
