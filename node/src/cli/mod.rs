@@ -37,68 +37,18 @@ use std::process::ExitCode;
 
 use clap::{CommandFactory as _, FromArgMatches as _, Parser, Subcommand};
 
-mod admin;
-mod batch;
-mod bench;
-mod bulk;
-mod cancel;
-mod check;
-mod cluster;
-mod completion;
-mod confirm;
-mod conformance;
-mod credentials;
-mod delete;
-mod deploy;
-mod dev;
-mod event;
-mod event_details;
-mod filter;
-mod follow;
-mod help;
-mod history;
-mod json;
-mod junit;
-mod leave;
-mod list;
-mod log_level;
-mod man;
-mod moves;
-mod nodes;
-mod order;
-mod pause;
-mod pre_stop;
-mod print;
-mod probe;
-mod proto;
-mod query;
-mod queues;
-mod recover;
-mod redrive;
-mod remote;
-mod replay;
+mod args;
+mod commands;
+mod output;
 mod runtime;
-mod server;
-mod show;
 mod shutdown;
-mod signal;
-mod source;
-mod start;
-mod suggestion;
-mod syntax;
-mod table;
-mod targets;
-mod test;
-mod time;
-mod version;
-mod watch;
-mod worker;
-mod workers;
-mod workflows;
 
 use crate::client;
-use print::Output;
-use remote::RemoteCommand as _;
+use args::remote::RemoteCommand as _;
+use args::{help, source, syntax};
+use commands::tool::completion;
+use commands::worker::conformance;
+use output::Output;
 
 /// Durable workflows that must finish, whatever fails.
 #[derive(Debug, Parser)]
@@ -111,51 +61,51 @@ struct Arguments {
 
 #[derive(Debug, Subcommand)]
 enum Command {
-    Check(check::Check),
-    Dev(dev::Dev),
-    Server(server::Server),
-    Init(cluster::Init),
-    Join(cluster::Join),
-    Leave(leave::Leave),
-    Drain(cluster::Drain),
-    Cluster(cluster::Cluster),
-    Admin(admin::Admin),
-    Probe(probe::Probe),
-    PreStop(pre_stop::PreStop),
-    Token(credentials::Token),
-    Tls(credentials::Tls),
-    Test(test::Test),
+    Check(commands::workflow::check::Check),
+    Dev(commands::node::dev::Dev),
+    Server(commands::node::server::Server),
+    Init(commands::cluster::list::Init),
+    Join(commands::cluster::list::Join),
+    Leave(commands::cluster::leave::Leave),
+    Drain(commands::cluster::list::Drain),
+    Cluster(commands::cluster::list::Cluster),
+    Admin(commands::admin::check::Admin),
+    Probe(commands::node::probe::Probe),
+    PreStop(commands::node::pre_stop::PreStop),
+    Token(commands::credentials::token::Token),
+    Tls(commands::credentials::token::Tls),
+    Test(commands::workflow::test::Test),
     #[command(visible_alias = "apply")]
-    Deploy(deploy::Deploy),
-    Workflows(workflows::Workflows),
-    Start(start::Start),
+    Deploy(commands::workflow::deploy::Deploy),
+    Workflows(commands::workflow::list::Workflows),
+    Start(commands::execution::start::Start),
     #[command(alias = "ls")]
-    List(list::List),
+    List(commands::execution::list::List),
     #[command(visible_alias = "describe", alias = "view")]
-    Show(show::Show),
+    Show(commands::execution::show::Show),
     #[command(visible_alias = "logs")]
-    History(history::History),
-    Watch(watch::Watch),
-    Signal(signal::Signal),
-    Query(query::Query),
-    Cancel(cancel::Cancel),
-    Pause(pause::Pause),
-    Resume(pause::Resume),
-    Redrive(redrive::Redrive),
-    Delete(delete::Delete),
-    Batch(batch::Batch),
-    Replay(replay::Replay),
-    Workers(workers::Workers),
-    Worker(worker::Worker),
-    Queues(queues::Queues),
+    History(commands::execution::history::History),
+    Watch(commands::execution::watch::Watch),
+    Signal(commands::execution::signal::Signal),
+    Query(commands::execution::query::Query),
+    Cancel(commands::execution::cancel::Cancel),
+    Pause(commands::execution::pause::Pause),
+    Resume(commands::execution::pause::Resume),
+    Redrive(commands::execution::redrive::Redrive),
+    Delete(commands::execution::delete::Delete),
+    Batch(commands::execution::batch::Batch),
+    Replay(commands::execution::replay::Replay),
+    Workers(commands::worker::list::Workers),
+    Worker(commands::worker::exec::Worker),
+    Queues(commands::worker::queues::Queues),
     /// Test a worker against a scripted node.
     Conformance(orbit_conformance::Args),
-    Bench(bench::Bench),
-    Proto(proto::Proto),
-    Man(man::Man),
+    Bench(commands::tool::bench::Bench),
+    Proto(commands::tool::proto::Proto),
+    Man(commands::tool::man::Man),
     #[command(visible_alias = "completions")]
-    Completion(completion::Completion),
-    Version(version::Version),
+    Completion(commands::tool::completion::Completion),
+    Version(commands::tool::version::Version),
 }
 
 impl Command {

@@ -1,0 +1,81 @@
+//! Parses the value of `--filter`.
+
+use super::suggestion;
+use crate::cli::output::time;
+
+/// Filter keys. Any name may follow `attr.`.
+const KEYS: [&str; 6] = ["status", "workflow", "version", "since", "until", "attention"];
+
+/// The `KEY=VALUE` conditions of one `--filter`.
+#[derive(Clone, Debug)]
+pub(crate) struct Conditions(pub(crate) Vec<(String, String)>);
+
+/// Splits a filter at its commas. In the value of an attribute, a comma is literal unless `NAME=` follows it, and `,,`
+/// is always a literal comma.
+pub(crate) fn parse(text: &str) -> Result<Conditions, String> {
+    let (mut conditions, mut current, mut rest) = (Vec::new(), String::new(), text);
+    while let Some((before, after)) = rest.split_once(',') {
+        current.push_str(before);
+        rest = after;
+        if current.trim_start().starts_with("attr.") && !starts_condition(after) {
+            current.push(',');
+            rest = after.strip_prefix(',').unwrap_or(after);
+        } else {
+            conditions.push(condition(&std::mem::take(&mut current))?);
+        }
+    }
+    conditions.push(condition(&(current + rest))?);
+    Ok(Conditions(conditions))
+}
+
+/// Unknown keys count too, so that a misspelt one is reported instead of becoming part of a value.
+fn starts_condition(text: &str) -> bool {
+    let is_key = |key: &str| !key.is_empty() && key.chars().all(|c| c.is_ascii_alphanumeric() || "_.-".contains(c));
+    text.split_once('=').is_some_and(|(key, _)| is_key(key.trim()))
+}
+
+fn condition(text: &str) -> Result<(String, String), String> {
+    let Some((key, value)) = text.trim_start().split_once('=') else {
+        return Err("expected KEY=VALUE, for example status=running,attr.customer=c1".to_owned());
+    };
+    let is_attribute = key.strip_prefix("attr.").is_some_and(|name| !name.is_empty());
+    if !is_attribute && !KEYS.contains(&key) {
+        let (meant, keys) = (suggestion::did_you_mean(key, KEYS), KEYS.join(", "));
+        return Err(format!(
+            "unknown key {key:?}{meant}; valid keys are {keys} and attr.NAME; write ,, for a comma in a value"
+        ));
+    }
+    let value = if matches!(key, "since" | "until") { time::moment(value)? } else { value.to_owned() };
+    Ok((key.to_owned(), value))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::parse;
+
+    fn parsed(text: &str) -> Vec<String> {
+        parse(text).expect(text).0.iter().map(|(key, value)| format!("{key}: {value}")).collect()
+    }
+
+    #[test]
+    fn a_filter_names_known_keys_only() {
+        assert_eq!(parsed("status=running,attr.customer=a=b"), ["status: running", "attr.customer: a=b"]);
+        assert_eq!(parsed("since=2026-01-31T12:00:00Z"), ["since: 2026-01-31T12:00:00Z"]);
+        assert_eq!(parsed("until=24h")[0].len(), "until: ".len() + 13, "a moment by the clock here");
+        for misspelt in ["statsu=running", "attr.customer=c1,statsu=running", "attr.customer=c1, statsu=running"] {
+            assert!(parse(misspelt).is_err_and(|said| said.contains("did you mean `status`?")), "{misspelt}");
+        }
+        for bad in ["", "status", "limit=5", "cursor=a", "attr.=1", "=x", "status=running,failed", "status=running,"] {
+            assert!(parse(bad).is_err(), "{bad}");
+        }
+    }
+
+    #[test]
+    fn the_value_of_an_attribute_may_contain_commas() {
+        assert_eq!(parsed("attr.customer=Smith, John"), ["attr.customer: Smith, John"]);
+        assert_eq!(parsed("attr.n=1,2,3, status=failed"), ["attr.n: 1,2,3", "status: failed"]);
+        assert_eq!(parsed("attr.dn=CN=a,,OU=b,,status=c"), ["attr.dn: CN=a,OU=b,status=c"]);
+        assert_eq!(parsed("attr.a=x,,,attr.b=,,,,"), ["attr.a: x,", "attr.b: ,,"]);
+        assert_eq!(parsed(r"attr.dir=C:\,status=failed"), [r"attr.dir: C:\", "status: failed"]);
+    }
+}

@@ -1,0 +1,158 @@
+//! The top-level help, the examples of the main commands, and tips for wrong guesses.
+
+use std::ffi::OsString;
+use std::fmt::Write as _;
+
+use clap::Command;
+use clap::error::{ContextKind, ContextValue, ErrorKind};
+
+/// Headings of the top-level help, and their commands. A command that is not listed appears under the last heading.
+const GROUPS: [(&str, &str); 7] = [
+    ("Workflows", "check test deploy workflows"),
+    ("Start and inspect executions", "start list show history watch query replay"),
+    ("Control executions", "cancel redrive signal pause resume delete batch"),
+    ("Workers", "worker workers queues conformance"),
+    ("Nodes", "dev server cluster init join leave drain admin probe pre-stop"),
+    ("Credentials", "token tls"),
+    ("Other commands", ""),
+];
+
+pub(crate) const OVERVIEW: &str = "\
+Examples:
+  orbit dev                          # run a local node
+  orbit deploy order.yaml            # register a workflow
+  orbit start order --input '{}'     # start an execution and print its id
+  orbit list --status running        # find unfinished executions
+  orbit list --attention             # find those stuck on a suspended step
+  orbit show ID                      # see what one is waiting for
+  orbit queues                       # find tasks that have no worker
+  orbit cancel ID                    # cancel an execution
+
+Global options go before or after the command. ORBIT_ADDRESS and ORBIT_TOKEN set the node and the token for all \
+commands. `orbit COMMAND --help` describes a command.";
+
+pub(crate) const DEPLOY: &str = "\
+Examples:
+  orbit deploy order.yaml
+  orbit deploy workflows/*.yaml
+
+Next, start an execution with `orbit start NAME`.";
+
+pub(crate) const START: &str = "\
+Examples:
+  orbit start order --input '{\"items\": 2}' --wait
+  orbit start order --id order-17 --input @order.json
+
+`orbit workflows` lists the names. Follow an execution with `orbit show ID` or `orbit watch ID`.";
+
+pub(crate) const LIST: &str = "\
+Examples:
+  orbit list --status running --until 1h  # unfinished after an hour
+  orbit list --attention                  # stuck on a suspended step
+  orbit list --status failed,timed_out --since 24h
+
+`orbit show ID` shows what an execution is waiting for, and `orbit cancel ID` cancels it.";
+
+pub(crate) const SHOW: &str = "\
+If an execution is stuck, look at the status of its steps (units):
+  SCHEDULED   needs a free worker; see `orbit queues`
+  DISPATCHED  is with a worker; see `orbit workers`
+  RETRY_WAIT  failed and will be retried
+  WAITING     sleeps, or needs `orbit signal ID NAME`
+  SUSPENDED   failed and needs `orbit redrive ID`
+
+To give up, run `orbit cancel ID`.";
+
+pub(crate) const CANCEL: &str = "\
+Examples:
+  orbit cancel order-17 --reason 'customer left'
+  orbit cancel order-18 order-19
+  orbit cancel --filter workflow=order,attention=true
+
+The execution stays RUNNING until workers have run its compensations. --force skips them and ends it at once.";
+
+/// The hint for a search that suggests that the user is looking for stuck executions.
+pub(crate) const STUCK: &str = "\
+to find stuck executions, use `orbit list --attention` (suspended steps), `orbit queues` (tasks without a worker) or \
+`orbit list --status running --until 1h` (old ones)";
+
+/// Replaces the flat list of commands by groups. Clap renders each group, so it wraps like the rest.
+pub(crate) fn with_overview(definition: Command) -> Command {
+    let style = definition.get_styles().get_header();
+    let is_listed = |name: &str| GROUPS.iter().any(|(_, names)| names.split(' ').any(|listed| listed == name));
+    let mut template = "{about-with-newline}\n{usage-heading} {usage}\n".to_owned();
+    for (heading, names) in GROUPS {
+        let commands: Vec<_> = match names {
+            "" => definition.get_subcommands().filter(|command| !is_listed(command.get_name())).collect(),
+            names => names.split(' ').filter_map(|name| definition.find_subcommand(name)).collect(),
+        };
+        let mut group = Command::new("").subcommands(commands.into_iter().map(summary)).disable_help_subcommand(true);
+        group = group.help_template("{subcommands}");
+        // Writing to a string does not fail.
+        let _ = write!(template, "\n{style}{heading}:{style:#}\n{}", group.render_help().ansi());
+    }
+    let _ = write!(template, "\n{style}Global options:{style:#}\n{{options}}{{after-help}}");
+    // One list, in the short form: the long one would push the commands off the screen.
+    let definition = definition.mut_args(|option| option.help_heading(None).hide_possible_values(true));
+    definition.help_template(template).mut_arg("output", |option| option.help("Output format: table, json or yaml"))
+}
+
+/// A command with only what a list of commands shows.
+fn summary(command: &Command) -> Command {
+    let aliases = command.get_visible_aliases().map(str::to_owned);
+    let about = command.get_about().cloned().unwrap_or_default();
+    Command::new(command.get_name().to_owned()).about(about).visible_aliases(aliases)
+}
+
+/// Adds a tip to the error for a command or option that other tools have.
+pub(crate) fn with_tip(mut error: clap::Error, line: &[OsString]) -> clap::Error {
+    let word = error.get(ContextKind::InvalidSubcommand).or_else(|| error.get(ContextKind::InvalidArg));
+    let is_unknown = matches!(error.kind(), ErrorKind::InvalidSubcommand | ErrorKind::UnknownArgument);
+    // The tips for commands apply only to the top level.
+    let applies = |word: &String| word.starts_with('-') || line.get(1).is_some_and(|command| command == word.as_str());
+    let command = line.get(1).and_then(|command| command.to_str()).unwrap_or_default();
+    let word = word.filter(|_| is_unknown).map(ToString::to_string).filter(applies);
+    if let Some(tip) = word.and_then(|word| tip(command, &word)) {
+        error.remove(ContextKind::SuggestedSubcommand);
+        error.remove(ContextKind::SuggestedArg);
+        error.insert(ContextKind::Suggested, ContextValue::StyledStrs(vec![tip.into()]));
+    }
+    error
+}
+
+fn tip(command: &str, word: &str) -> Option<&'static str> {
+    Some(match word {
+        "get" => "`orbit get` takes executions, workflows, workers, queues, nodes or an execution id",
+        "create" | "run" | "submit" | "register" | "workflow" => {
+            "`orbit deploy FILE` registers a workflow, `orbit workflows` lists them, and `orbit start NAME` starts one"
+        }
+        "status" | "inspect" | "ps" | "execution" | "executions" | "runs" => {
+            "`orbit list` lists executions, and `orbit show ID` shows one"
+        }
+        "stop" | "kill" | "terminate" | "abort" => "`orbit cancel ID` cancels an execution",
+        "retry" | "rerun" | "restart" => "`orbit redrive ID` continues a failed or suspended execution",
+        "events" | "log" => "`orbit history ID` shows the events of an execution",
+        "validate" | "lint" => "`orbit check FILE` validates a workflow",
+        "nodes" | "cluster-info" => "`orbit cluster` lists the nodes",
+        "config" | "login" | "auth" | "--server" | "--context" | "--host" | "--url" => {
+            "choose the node with --address or ORBIT_ADDRESS, and authenticate with --token or ORBIT_TOKEN"
+        }
+        "--json" | "--yaml" | "--format" => "use `-o json` or `-o yaml`",
+        "--stuck" | "stuck" => STUCK,
+        "-f" | "--file" | "--filename" if command == "start" => {
+            "register a workflow file with `orbit deploy FILE`, then start it by name with `--input JSON` or \
+             `--input @FILE`"
+        }
+        "--dry-run" if matches!(command, "deploy" | "apply") => "`orbit check FILE` validates without deploying",
+        "-f" | "--filename" if command == "delete" => "`orbit delete` takes execution ids; workflows cannot be deleted",
+        "-L" => "use `--limit`",
+        "-f" if command == "cancel" => "`--force` cancels without running compensations",
+        "--all" if matches!(command, "cancel" | "pause" | "resume" | "delete" | "redrive") => {
+            "`--filter` selects many executions, for example `--filter workflow=order`"
+        }
+        "--watch" | "-w" => "`orbit watch ID` follows an execution",
+        "--selector" | "-l" => "`orbit list --attr NAME=VALUE` filters by attribute",
+        "--namespace" | "-n" | "--all-namespaces" | "-A" => "Orbit has no namespaces",
+        _ => return None,
+    })
+}

@@ -1,0 +1,4 @@
+//! `orbit admin` and its subcommands.
+
+pub(crate) mod check;
+pub(crate) mod log_level;

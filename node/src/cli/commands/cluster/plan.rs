@@ -1,0 +1,177 @@
+//! `orbit cluster plan` and `transfer`: replica and leadership moves.
+
+use orbit_actors::api::{HeldLeadership, Transferred};
+use serde::Deserialize;
+use serde_json::json;
+use workflow::case;
+
+use crate::cli::Error;
+use crate::cli::args::remote::{Remote, RemoteCommand, duration};
+use crate::cli::output::{Output, OutputFormat, table};
+use crate::client::{self, Call, Client, Idempotency, Response};
+
+/// Show pending replica and leadership moves. Each shard applies its moves automatically, one at a time.
+#[derive(Debug, clap::Args)]
+pub(crate) struct Plan {
+    /// Show the plan as if this node had left the cluster.
+    #[arg(long, value_name = "N")]
+    without: Option<u64>,
+    #[command(flatten)]
+    remote: Remote,
+}
+
+/// Transfer the leadership of a shard to one of its voters.
+#[derive(Debug, clap::Args)]
+#[command(group(clap::ArgGroup::new("what").required(true).args(["shard", "above"])))]
+pub(crate) struct Transfer {
+    /// Shard number.
+    #[arg(long, value_name = "S")]
+    shard: Option<u16>,
+    /// Instead of a shard, transfer the metadata group, which stores workflows and cluster membership.
+    #[arg(long)]
+    above: bool,
+    /// Id of the new leader, as shown by `orbit cluster`.
+    #[arg(long, value_name = "N")]
+    to: u64,
+    /// Time to keep the leadership there, at most a week; ends early if the node stops or becomes unhealthy.
+    #[arg(long, default_value = "1h", value_parser = duration, value_name = "DURATION")]
+    hold: std::time::Duration,
+    #[command(flatten)]
+    remote: Remote,
+}
+
+/// Pending moves and pinned leaderships.
+#[derive(Debug, Default, Deserialize)]
+pub(crate) struct PlanResponse {
+    without: Option<u64>,
+    refused: Option<String>,
+    pub(crate) moves: Vec<Move>,
+    held: Vec<HeldLeadership>,
+}
+
+/// A move of a shard.
+#[derive(Debug, Deserialize)]
+pub(crate) struct Move {
+    pub(crate) shard: Option<u16>,
+    pub(crate) kind: String,
+    pub(crate) nodes: Vec<u64>,
+    entries_missing: Option<u64>,
+    percent: Option<u32>,
+    pub(crate) waits_for: Option<String>,
+}
+
+/// Display name of a shard.
+pub(crate) fn shard_label(shard: Option<u16>) -> String {
+    shard.map_or_else(|| "the group above the shards".to_owned(), |shard| format!("shard {shard}"))
+}
+
+impl Move {
+    fn nodes(&self) -> String {
+        self.nodes.iter().map(u64::to_string).collect::<Vec<_>>().join(", ")
+    }
+
+    fn action(&self) -> &str {
+        match self.kind.as_str() {
+            "learn" => "learns",
+            "catch_up" => "catches up",
+            "vote" => "votes",
+            "stop_voting" => "stops voting",
+            "remove" => "is removed",
+            "lead" => "leads",
+            "finish_change" => "vote, which is half done",
+            other => other,
+        }
+    }
+
+    fn progress(&self) -> String {
+        let percent = self.percent.map_or_else(String::new, |percent| format!(", {percent} %"));
+        self.entries_missing.map_or_else(String::new, |missing| format!("{missing} entries missing{percent}"))
+    }
+
+    /// One-line description.
+    pub(crate) fn describe(&self) -> String {
+        let (some, behind) = (if self.nodes.len() == 1 { "node" } else { "nodes" }, |text: String, before: &str| {
+            if text.is_empty() { text } else { format!("{before}{text}") }
+        });
+        let waits = self.waits_for.clone().unwrap_or_default();
+        let (progress, waits) = (behind(self.progress(), ": "), behind(waits, "; waits: "));
+        format!("{}: {some} {} {}{progress}{waits}", shard_label(self.shard), self.nodes(), self.action())
+    }
+}
+
+impl PlanResponse {
+    /// Leaderships that are held, a line each.
+    fn held(&self) -> impl Iterator<Item = String> {
+        self.held.iter().map(|held| {
+            // To the second, as far as there is one.
+            let rest_ms = if held.remaining_ms < 1000 { 0 } else { held.remaining_ms % 1000 };
+            let time = case::duration(held.remaining_ms - rest_ms);
+            format!("node {} keeps the leadership of {} for {time}", held.node, shard_label(held.shard))
+        })
+    }
+
+    fn print(&self, output: &mut Output) {
+        if let Some(node) = self.without {
+            output.line(format_args!("without node {node}:"));
+        }
+        let row = |planned: &Move| {
+            let shard = planned.shard.map_or_else(|| "above".to_owned(), |shard| shard.to_string());
+            let waits = planned.waits_for.clone().unwrap_or_default();
+            vec![shard, planned.nodes(), planned.action().to_owned(), planned.progress(), waits]
+        };
+        let head = ["SHARD", "NODE", "MOVE", "PROGRESS", "WAITS FOR"];
+        table::print(output, &head, self.moves.iter().map(row).collect(), "nothing to do");
+        self.held().for_each(|line| output.line(line));
+    }
+}
+
+/// Requests the plan, optionally as if a node had left.
+pub(crate) fn call(without: Option<u64>, lost: bool) -> Call {
+    Call::get(["v1", "cluster", "plan"]).query("without", without).query("lost", lost.then_some(true))
+}
+
+/// Shows a plan, and fails if it says that the node may not leave.
+pub(crate) fn show(remote: &Remote, answer: &Response, output: &mut Output) -> Result<(), Error> {
+    let planned: PlanResponse = answer.read()?;
+    match (&planned.refused, remote.output) {
+        (None, OutputFormat::Table) => planned.print(output),
+        (Some(_), OutputFormat::Table) => {}
+        (_, form) => remote.show_text(form, &answer.text, output),
+    }
+    planned.refused.map_or(Ok(()), |reason| Err(Error::MayNotLeave { reason }))
+}
+
+impl RemoteCommand for Plan {
+    fn remote(&self) -> &Remote {
+        &self.remote
+    }
+
+    async fn execute(&self, client: &Client, output: &mut Output) -> Result<(), Error> {
+        // It is shown also for a node that does not answer: whether it is lost is told when it leaves.
+        let answer = client.send(&call(self.without, self.without.is_some())).await?;
+        show(&self.remote, &answer, output)
+    }
+}
+
+impl RemoteCommand for Transfer {
+    fn remote(&self) -> &Remote {
+        &self.remote
+    }
+
+    async fn execute(&self, client: &Client, output: &mut Output) -> Result<(), Error> {
+        let hold_ms = u64::try_from(self.hold.as_millis()).unwrap_or(u64::MAX);
+        let mut body = json!({ "to": self.to, "hold_ms": hold_ms });
+        if let Some(shard) = self.shard {
+            body["shard"] = shard.into();
+        }
+        let call = Call::post(["v1", "cluster", "transfer"], Idempotency::Idempotent).json(&body);
+        let next = || "check with `orbit cluster plan`; retrying is safe".to_owned();
+        let answer =
+            client.send(&call).await.map_err(|error: client::Error| Error::from(error).with_next_step(next))?;
+        self.remote.show(&answer, output, |output, given: Transferred| {
+            let (what, time) = (shard_label(given.shard), case::duration(given.hold_ms));
+            let from = if given.from == given.to { String::new() } else { format!(" (before: node {})", given.from) };
+            output.line(format_args!("node {} leads {what}{from}, and keeps it for {time}", given.to));
+        })
+    }
+}

@@ -1,0 +1,3 @@
+//! Commands that create credentials. They need no node.
+
+pub(crate) mod token;

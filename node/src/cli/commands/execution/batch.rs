@@ -1,0 +1,37 @@
+//! `orbit batch ID`: how far an action on many executions is.
+
+use super::bulk;
+use crate::cli::Error;
+use crate::cli::args::remote::{self, Remote, RemoteCommand};
+use crate::cli::output::Output;
+use crate::client::responses::Batch as State;
+use crate::client::{Call, Client, Idempotency};
+
+/// Show the progress of a batch (an action on many executions), or stop it.
+#[derive(Debug, clap::Args)]
+pub(crate) struct Batch {
+    /// Batch id.
+    #[arg(value_parser = remote::execution_id)]
+    id: String,
+    /// Stop the batch; actions already applied are not reverted.
+    #[arg(long)]
+    stop: bool,
+    #[command(flatten)]
+    remote: Remote,
+}
+
+impl RemoteCommand for Batch {
+    fn remote(&self) -> &Remote {
+        &self.remote
+    }
+
+    async fn execute(&self, client: &Client, output: &mut Output) -> Result<(), Error> {
+        let call = match self.stop {
+            true => Call::post(["v1", "batches", &self.id, "stop"], Idempotency::Idempotent),
+            false => Call::get(["v1", "batches", &self.id]),
+        };
+        let next = || format!("check with `orbit batch {}`; retrying is safe", self.id);
+        let answer = client.send(&call).await.map_err(|error| Error::from(error).with_next_step(next))?;
+        self.remote.show(&answer, output, |output, state: State| bulk::print(output, &state))
+    }
+}

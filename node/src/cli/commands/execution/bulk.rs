@@ -1,0 +1,257 @@
+//! Bulk actions on all executions that match a filter.
+//!
+//! The command previews the matches and asks for confirmation. The node then runs a batch, which continues if the
+//! command exits.
+
+use std::collections::BTreeMap;
+use std::io::{self, IsTerminal, Write};
+use std::time::Duration;
+
+use serde::Serialize;
+use tokio::time::{Instant, sleep};
+use workflow::value::Payload;
+
+use crate::cli::args::filter;
+use crate::cli::args::remote::Remote;
+use crate::cli::output::{Output, OutputFormat, table};
+use crate::cli::{Error, counted};
+use crate::client::responses::{Batch, BatchStarted, ExecutionPage, Summary};
+use crate::client::{self, Call, Client, Idempotency, Response};
+use crate::escape::escape;
+
+/// Number of executions in a preview, and of errors in a result.
+const SHOWN: usize = 5;
+/// Initial and later polling interval.
+const LOOK: (Duration, Duration) = (Duration::from_millis(50), Duration::from_secs(1));
+/// Interval between progress lines when stderr is not a terminal.
+const TELL: Duration = Duration::from_secs(5);
+
+/// Options that select many executions instead of one.
+#[derive(Debug, clap::Args)]
+#[command(next_help_heading = "Batch options")]
+pub(crate) struct BulkOptions {
+    /// Act on all matching executions. Keys: status, workflow, version, since, until, attention and attr.NAME; times as
+    /// in `list`. In an attribute's value, write `,,` for a comma that is followed by `NAME=`.
+    #[arg(long, value_name = "KEY=VALUE,…", value_parser = filter::parse)]
+    filter: Vec<filter::Conditions>,
+    /// Do not ask for confirmation.
+    #[arg(short, long, requires = "filter")]
+    yes: bool,
+    /// Print the batch id and do not wait for the batch to finish.
+    #[arg(long, requires = "filter")]
+    no_wait: bool,
+}
+
+/// Request body that starts a batch.
+#[derive(Serialize)]
+struct Request<'a> {
+    filter: BTreeMap<&'a str, &'a str>,
+    #[serde(flatten)]
+    action: &'a BulkAction<'a>,
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    dry_run: bool,
+}
+
+/// The action applied to each execution.
+#[derive(Debug, Default, Serialize)]
+pub(crate) struct BulkAction<'a> {
+    pub(crate) action: &'static str,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) reason: Option<&'a str>,
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) force: bool,
+    #[serde(skip_serializing_if = "<[String]>::is_empty")]
+    pub(crate) steps: &'a [String],
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) redrive_action: Option<super::redrive::Action>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) output: Option<Payload>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) signal: Option<&'a str>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) payload: Option<Payload>,
+}
+
+impl BulkOptions {
+    /// True if a filter was given.
+    pub(crate) fn is_given(&self) -> bool {
+        !self.filter.is_empty()
+    }
+
+    fn conditions(&self) -> impl Iterator<Item = &(String, String)> {
+        self.filter.iter().flat_map(|conditions| &conditions.0)
+    }
+
+    /// The execution id, or `None` for a bulk action.
+    pub(crate) fn single_id<'a>(&self, id: Option<&'a String>) -> Result<Option<&'a str>, Error> {
+        match id {
+            Some(_) if self.is_given() => Err(Error::Usage("specify either an execution id or --filter".to_owned())),
+            Some(_) if self.yes || self.no_wait => Err(Error::Usage("--yes and --no-wait require --filter".to_owned())),
+            id => Ok(id.map(String::as_str)),
+        }
+    }
+
+    /// Previews the matches, asks for confirmation and runs the batch.
+    pub(crate) async fn act(
+        &self,
+        remote: &Remote,
+        client: &Client,
+        output: &mut Output,
+        action: &BulkAction<'_>,
+    ) -> Result<(), Error> {
+        let mut filter = BTreeMap::new();
+        for (key, value) in self.conditions() {
+            if filter.insert(key.as_str(), value.as_str()).is_some() {
+                return Err(Error::Usage(format!("duplicate filter key {key}; conditions are combined with AND")));
+            }
+        }
+        let mut request = Request { filter, action, dry_run: true };
+        // Counting may be repeated.
+        let counted = client.send(&batch(&request, Idempotency::Idempotent)).await?;
+        let found: BatchStarted = counted.read()?;
+        if found.total == 0 {
+            match remote.output {
+                OutputFormat::Table => output.line("no execution fits"),
+                form => remote.show_text(form, &counted.text, output),
+            }
+            return Ok(());
+        }
+        self.preview(client, output, &found).await?;
+        self.confirm(action, &found)?;
+        request.dry_run = false;
+        let next = || "check progress with `orbit list` and the same filter".to_owned();
+        let started = client.send(&batch(&request, Idempotency::NotIdempotent)).await;
+        let started = started.map_err(|error| Error::from(error).with_next_step(next))?;
+        let BatchStarted { batch_id, .. } = started.read()?;
+        let missing = || client::Error::NotUnderstood { why: "the batch id is missing".to_owned() };
+        let id = batch_id.ok_or_else(missing)?;
+        if self.no_wait {
+            match remote.output {
+                OutputFormat::Table => output.line(id),
+                form => remote.show_text(form, &started.text, output),
+            }
+            return Ok(());
+        }
+        output.note(format_args!("batch {id} continues if you stop this command; `orbit batch {id}` shows progress"));
+        let done = follow(client, &id).await?;
+        let Batch { failed, total, .. } = done.read()?;
+        remote.show(&done, output, |output, state| print(output, &state))?;
+        if failed > 0 { Err(Error::BatchFailed { id, failed, total }) } else { Ok(()) }
+    }
+
+    /// Prints the number of matches and the first few.
+    async fn preview(&self, client: &Client, output: &mut Output, found: &BatchStarted) -> Result<(), Error> {
+        let mut call = Call::get(["v1", "executions"]).query("limit", Some(SHOWN));
+        for (key, value) in self.conditions() {
+            call = call.query(key.clone(), Some(value));
+        }
+        let page: ExecutionPage = client.send(&call).await?.read()?;
+        let mut rows = Vec::new();
+        for execution in page.executions.iter().take(SHOWN) {
+            let Summary { execution_id, workflow, version, status, .. } = serde_json::from_str(execution.get())
+                .map_err(|error| client::Error::NotUnderstood { why: error.to_string() })?;
+            rows.push(vec![execution_id, format!("{workflow} {version}"), status]);
+        }
+        let more = found.total.saturating_sub(rows.len() as u64);
+        for line in table::lines(&["ID", "WORKFLOW", "STATUS"], rows) {
+            output.note(line);
+        }
+        if more > 0 {
+            output.note(format_args!("and {}{more} more", if found.at_least { "at least " } else { "" }));
+        }
+        Ok(())
+    }
+
+    /// Requires confirmation at a terminal, or `--yes`.
+    fn confirm(&self, action: &BulkAction<'_>, found: &BatchStarted) -> Result<(), Error> {
+        if self.yes { Ok(()) } else { crate::cli::output::confirm::ask(question(action, found)) }
+    }
+}
+
+/// `Cancel 120 executions?`
+fn question(action: &BulkAction<'_>, found: &BatchStarted) -> String {
+    let name = action.action;
+    let verb = name[..1].to_uppercase() + &name[1..];
+    let with = match (action.force, action.signal) {
+        (true, _) => ", without undoing anything".to_owned(),
+        (false, Some(signal)) => format!(" with {signal}"),
+        (false, None) => String::new(),
+    };
+    let at_least = if found.at_least { "at least " } else { "" };
+    let count = usize::try_from(found.total).unwrap_or(usize::MAX);
+    format!("{verb} {at_least}{}{with}?", counted(count, "execution"))
+}
+
+fn batch(request: &Request<'_>, idempotency: Idempotency) -> Call {
+    Call::post(["v1", "executions:batch"], idempotency).json(request)
+}
+
+/// Waits for a batch to finish and prints its progress to stderr.
+async fn follow(client: &Client, id: &str) -> Result<Response, Error> {
+    let in_place = io::stderr().is_terminal();
+    let (mut pause, mut told) = (LOOK.0, Instant::now());
+    loop {
+        let answer = client.send(&Call::get(["v1", "batches", id])).await?;
+        let state: Batch = answer.read()?;
+        let is_done = state.status == "DONE";
+        // When stderr is closed there is nobody to tell.
+        if in_place {
+            let _ = write!(io::stderr(), "\r{}{}", escape(&progress(&state)), if is_done { "\n" } else { "" });
+        } else if !is_done && told.elapsed() >= TELL {
+            let _ = writeln!(io::stderr(), "{}", escape(&progress(&state)));
+            told = Instant::now();
+        }
+        if is_done {
+            return Ok(answer);
+        }
+        sleep(pause).await;
+        pause = (pause * 2).min(LOOK.1);
+    }
+}
+
+/// `cancel: 50 of 120, 2 failed`
+fn progress(state: &Batch) -> String {
+    let Batch { action, done, failed, total, .. } = state;
+    let more = if state.at_least { " or more" } else { "" };
+    let failures = if *failed > 0 { format!(", {failed} failed") } else { String::new() };
+    format!("{action}: {} of {total}{more}{failures}", done + failed)
+}
+
+/// Prints the progress or result of a batch.
+pub(crate) fn print(output: &mut Output, state: &Batch) {
+    let Batch { action, done, failed, errors, .. } = state;
+    let how = match (state.status.as_str(), state.stopped) {
+        ("DONE", true) => ", stopped",
+        ("DONE", false) => "",
+        _ => ", goes on",
+    };
+    let total = if state.at_least { format!("at least {}", state.total) } else { state.total.to_string() };
+    output.line(format_args!("{action}: {done} done, {failed} failed, of {total}{how}"));
+    for error in errors.iter().take(SHOWN) {
+        output.line(format_args!("  {} {}: {}", error.execution_id, error.code, error.message));
+    }
+    let more = failed.saturating_sub(errors.len().min(SHOWN) as u64);
+    if more > 0 {
+        output.line(format_args!("  and {more} more; with --output json the first hundred are named"));
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::{BatchStarted, BulkAction, question};
+
+    #[test]
+    fn a_question_says_what_is_done_to_how_many() {
+        let found = |total, at_least| BatchStarted { batch_id: None, total, at_least };
+        let of = |action| BulkAction { action, ..BulkAction::default() };
+        assert_eq!(question(&of("cancel"), &found(120, false)), "Cancel 120 executions?");
+        assert_eq!(question(&of("delete"), &found(1, false)), "Delete 1 execution?");
+        let force = BulkAction { force: true, ..of("cancel") };
+        assert_eq!(
+            question(&force, &found(20_000, true)),
+            "Cancel at least 20000 executions, without undoing anything?"
+        );
+        let signal = BulkAction { signal: Some("tell"), ..of("signal") };
+        assert_eq!(question(&signal, &found(2, false)), "Signal 2 executions with tell?");
+    }
+}

@@ -1,0 +1,188 @@
+//! `orbit list`: finds executions, newest first.
+
+mod merge;
+
+use serde::Serialize;
+use serde_json::value::RawValue;
+
+use crate::cli::Error;
+use crate::cli::args::help;
+use crate::cli::args::remote::{Remote, RemoteCommand};
+use crate::cli::output::{Output, OutputFormat, table, time};
+use crate::client::responses::{ExecutionPage, Summary};
+use crate::client::{self, Call, Client, Response};
+
+/// List executions, newest first.
+#[derive(Debug, clap::Args)]
+#[command(after_help = help::LIST)]
+pub(crate) struct List {
+    /// Filter by status: running, paused, completed, failed, cancelled, timed_out or continued. Repeat it, or use
+    /// commas, to match any of several.
+    #[arg(long, value_delimiter = ',')]
+    status: Vec<String>,
+    /// Filter by workflow name.
+    #[arg(long, value_name = "NAME")]
+    workflow: Option<String>,
+    /// Filter by workflow version.
+    #[arg(long)]
+    version: Option<String>,
+    /// Only executions created at or after this time: RFC 3339, milliseconds since 1970, or an age (`1h`).
+    #[arg(long, value_name = "TIME", value_parser = time::moment)]
+    since: Option<String>,
+    /// Only executions created before this time.
+    #[arg(long, value_name = "TIME", value_parser = time::moment)]
+    until: Option<String>,
+    /// Only executions with a suspended step, which waits for an operator to redrive or cancel it.
+    #[arg(long)]
+    attention: bool,
+    /// Filter by attribute value; if repeated, all must match.
+    #[arg(long = "attr", value_name = "NAME=VALUE", value_parser = attribute)]
+    attributes: Vec<(String, String)>,
+    /// Page size.
+    #[arg(long, value_parser = clap::value_parser!(u32).range(1..))]
+    limit: Option<u32>,
+    /// Cursor returned with the previous page.
+    #[arg(long)]
+    cursor: Option<String>,
+    /// Fetch all pages.
+    #[arg(long)]
+    all: bool,
+    #[command(flatten)]
+    remote: Remote,
+}
+
+/// Execution statuses, the unfinished ones first.
+pub(crate) const STATUSES: [&str; 7] =
+    ["running", "paused", "completed", "failed", "cancelled", "timed_out", "continued"];
+
+/// Words that users try as a status when they look for stuck executions.
+const STUCK_STATUSES: [&str; 7] = ["stuck", "blocked", "pending", "queued", "scheduled", "suspended", "waiting"];
+
+/// A page when all are wanted: the largest that there is.
+const LIMIT_OF_ALL: u32 = 1_000;
+
+/// Several pages as one.
+#[derive(Serialize)]
+struct Joined {
+    executions: Vec<Box<RawValue>>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    next_cursor: Option<String>,
+    as_of_ms: u64,
+}
+
+impl List {
+    /// The request for a page, without its cursor.
+    fn call(&self, status: Option<&String>, until: Option<&String>) -> Call {
+        let mut call = Call::get(["v1", "executions"])
+            .query("status", status)
+            .query("workflow", self.workflow.as_ref())
+            .query("version", self.version.as_ref())
+            .query("since", self.since.as_ref())
+            .query("until", until)
+            .query("attention", self.attention.then_some("true"))
+            .query("limit", self.limit.or(self.all.then_some(LIMIT_OF_ALL)));
+        for (name, value) in &self.attributes {
+            call = call.query(format!("attr.{name}"), Some(value));
+        }
+        call
+    }
+
+    async fn page(&self, client: &Client, cursor: Option<&String>) -> Result<Response, client::Error> {
+        let call = self.call(self.status.first(), self.until.as_ref());
+        client.send(&call.query("cursor", cursor)).await
+    }
+
+    fn show(&self, page: ExecutionPage, output: &mut Output) -> Result<(), Error> {
+        if self.remote.output == OutputFormat::Table {
+            let is_empty = page.executions.is_empty() && page.next_cursor.is_none();
+            print(page, output)?;
+            if self.attention && is_empty {
+                output.note("tip: --attention finds only failed steps; `orbit queues` finds tasks that have no worker");
+            }
+            return Ok(());
+        }
+        let joined = Joined { executions: page.executions, next_cursor: page.next_cursor, as_of_ms: page.as_of_ms };
+        let text = serde_json::to_string(&joined).map_err(|error| Error::System(error.to_string()))?;
+        self.remote.show_text(self.remote.output, &text, output);
+        Ok(())
+    }
+}
+
+impl RemoteCommand for List {
+    fn remote(&self) -> &Remote {
+        &self.remote
+    }
+
+    async fn execute(&self, client: &Client, output: &mut Output) -> Result<(), Error> {
+        let listed = self.list(client, output).await;
+        let is_guess = |status: &String| STUCK_STATUSES.iter().any(|guess| status.eq_ignore_ascii_case(guess));
+        if self.status.iter().any(is_guess) {
+            return listed.map_err(|error| error.with_hint("INVALID_REQUEST", help::STUCK));
+        }
+        listed
+    }
+}
+
+impl List {
+    async fn list(&self, client: &Client, output: &mut Output) -> Result<(), Error> {
+        if self.status.len() > 1 {
+            return self.show(merge::page(self, client).await?, output);
+        }
+        let answer = self.page(client, self.cursor.as_ref()).await?;
+        if !self.all {
+            match self.remote.output {
+                OutputFormat::Table => self.show(answer.read()?, output)?,
+                form => self.remote.show_text(form, &answer.text, output),
+            }
+            return Ok(());
+        }
+        let mut page: ExecutionPage = answer.read()?;
+        while let Some(cursor) = page.next_cursor.take() {
+            let next: ExecutionPage = self.page(client, Some(&cursor)).await?.read()?;
+            page.executions.extend(next.executions);
+            page.next_cursor = next.next_cursor;
+        }
+        self.show(page, output)
+    }
+}
+
+/// `NAME=VALUE`.
+fn attribute(text: &str) -> Result<(String, String), String> {
+    let pair = text.split_once('=').filter(|(name, _)| !name.is_empty());
+    let (name, value) = pair.ok_or("expected NAME=VALUE, for example customer=c1")?;
+    Ok((name.to_owned(), value.to_owned()))
+}
+
+/// `customer=c1 total=12`, as far as a cell goes.
+fn attributes(summary: &Summary) -> String {
+    let shown = summary.attributes.iter().map(|(name, value)| {
+        let text = serde_json::from_str::<String>(value.get()).unwrap_or_else(|_| value.get().to_owned());
+        format!("{name}={text}")
+    });
+    shown.collect::<Vec<_>>().join(" ")
+}
+
+fn print(page: ExecutionPage, output: &mut Output) -> Result<(), Error> {
+    let mut rows = Vec::new();
+    for execution in &page.executions {
+        let summary: Summary = serde_json::from_str(execution.get())
+            .map_err(|error| client::Error::NotUnderstood { why: error.to_string() })?;
+        let attributes = attributes(&summary);
+        rows.push(vec![
+            summary.execution_id,
+            format!("{} {}", summary.workflow, summary.version),
+            summary.status,
+            time::seconds(summary.created_at_ms),
+            summary.finished_at_ms.map(time::seconds).unwrap_or_default(),
+            if summary.attention == 0 { String::new() } else { summary.attention.to_string() },
+            attributes,
+            summary.error.map(|error| error.code).unwrap_or_default(),
+        ]);
+    }
+    let headings = ["ID", "WORKFLOW", "STATUS", "CREATED", "FINISHED", "ATTENTION", "ATTRIBUTES", "ERROR"];
+    table::print(output, &headings, rows, "no execution fits");
+    if let Some(cursor) = page.next_cursor {
+        output.note(format_args!("more: --cursor {cursor}, or --all"));
+    }
+    Ok(())
+}

@@ -1,0 +1,127 @@
+//! `orbit signal ID NAME [PAYLOAD]`: gives an execution a signal, and starts it first if asked to.
+
+use serde::Serialize;
+use workflow::value::Payload;
+
+use super::bulk::{BulkAction, BulkOptions};
+use super::start;
+use crate::cli::Error;
+use crate::cli::args::remote::{self, Remote, RemoteCommand};
+use crate::cli::output::Output;
+use crate::client::responses::Signalled;
+use crate::client::{Call, Client, Idempotency};
+
+/// Send a signal to an execution.
+#[derive(Debug, clap::Args)]
+#[command(override_usage = "orbit signal [OPTIONS] <ID> <NAME> [JSON]\n       \
+                            orbit signal [OPTIONS] --filter <KEY=VALUE,…> <NAME> [JSON]")]
+pub(crate) struct Signal {
+    /// Execution id (omit with --filter), signal name and payload. The payload is JSON, @FILE, or @- for stdin; it
+    /// defaults to {}.
+    #[arg(value_name = "ID NAME JSON", required = true, num_args = 1..=3)]
+    words: Vec<String>,
+    /// Deduplication id: signals sent with the same id are delivered once.
+    #[arg(long, value_name = "ID", conflicts_with = "filter")]
+    dedup_id: Option<String>,
+    /// If the execution does not exist, start it with this workflow, atomically with the signal.
+    #[arg(long, value_name = "WORKFLOW", conflicts_with = "filter")]
+    start_workflow: Option<String>,
+    /// Workflow version; defaults to the latest.
+    #[arg(long, value_name = "VERSION", requires = "start_workflow")]
+    start_version: Option<String>,
+    /// Workflow input: JSON, @FILE, or @- for stdin.
+    #[arg(long, value_name = "JSON", requires = "start_workflow")]
+    start_input: Option<String>,
+    #[command(flatten)]
+    remote: Remote,
+    #[command(flatten)]
+    bulk: BulkOptions,
+}
+
+#[derive(Serialize)]
+struct WithStart<'a> {
+    workflow: &'a str,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    version: Option<&'a str>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    input: Option<Payload>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    payload: Option<Payload>,
+    dedup_id: &'a str,
+}
+
+impl RemoteCommand for Signal {
+    fn remote(&self) -> &Remote {
+        &self.remote
+    }
+
+    async fn execute(&self, client: &Client, output: &mut Output) -> Result<(), Error> {
+        if self.bulk.is_given() {
+            let (name, payload) = self.parse_arguments(&self.words)?;
+            let action = BulkAction { action: "signal", signal: Some(name), payload, ..BulkAction::default() };
+            return self.bulk.act(&self.remote, client, output, &action).await;
+        }
+        // With a name of our own the call may be repeated, whatever became of the one before.
+        let dedup_id = self.dedup_id.clone().unwrap_or_else(|| uuid::Uuid::now_v7().to_string());
+        let answer = match client.send(&self.call(&dedup_id)?).await {
+            Ok(answer) => answer,
+            Err(error) => {
+                let error = match &self.start_workflow {
+                    Some(workflow) => start::explain(error, workflow, client).await,
+                    None => error,
+                };
+                return Err(
+                    Error::from(error).with_next_step(|| format!("retrying with --dedup-id {dedup_id} is safe"))
+                );
+            }
+        };
+        self.remote.show(&answer, output, |output, signalled: Signalled| {
+            let Signalled { execution_id, run, signal, seq, created, .. } = signalled;
+            let started = if created == Some(true) { " started," } else { "" };
+            let run = if run > 1 { format!(" of run {run}") } else { String::new() };
+            output.line(format_args!("{execution_id}{started} has {signal} as event {seq}{run}"));
+        })
+    }
+}
+
+impl Signal {
+    /// `NAME [JSON]`.
+    fn parse_arguments<'a>(&self, words: &'a [String]) -> Result<(&'a str, Option<Payload>), Error> {
+        let (name, payload) = match words {
+            [name] => (name, None),
+            [name, payload] => (name, Some(remote::payload(payload)?)),
+            _ => return Err(self.usage_error()),
+        };
+        remote::name(name).map_err(Error::Usage)?;
+        Ok((name, payload))
+    }
+
+    fn usage_error(&self) -> Error {
+        let said = if self.bulk.is_given() { "NAME [JSON] with --filter" } else { "ID NAME [JSON]" };
+        Error::Usage(format!("expected {said}"))
+    }
+
+    fn call(&self, dedup_id: &str) -> Result<Call, Error> {
+        let [id, said @ ..] = self.words.as_slice() else { return Err(self.usage_error()) };
+        self.bulk.single_id(Some(id))?;
+        let id = remote::execution_id(id).map_err(Error::Usage)?;
+        let (name, payload) = self.parse_arguments(said)?;
+        let Some(workflow) = &self.start_workflow else {
+            let call = Call::post(["v1", "executions", &id, "signals", name], Idempotency::Idempotent);
+            let call = call.query("dedup_id", Some(dedup_id));
+            return Ok(match payload {
+                Some(payload) => call.json(&payload),
+                None => call,
+            });
+        };
+        let request = WithStart {
+            workflow,
+            version: self.start_version.as_deref(),
+            input: self.start_input.as_deref().map(remote::payload).transpose()?,
+            payload,
+            dedup_id,
+        };
+        let name = format!("{name}:start");
+        Ok(Call::post(["v1", "executions", &id, "signals", &name], Idempotency::Idempotent).json(&request))
+    }
+}

@@ -1,0 +1,128 @@
+//! `orbit start NAME`: starts an execution, and waits for its end if asked to.
+
+use serde::Serialize;
+use workflow::value::Payload;
+
+use super::follow;
+use crate::cli::Error;
+use crate::cli::args::remote::{self, Remote, RemoteCommand, payload};
+use crate::cli::args::{help, suggestion};
+use crate::cli::output::{Output, OutputFormat};
+use crate::client::responses::{Started, State, Workflows};
+use crate::client::{self, Call, Client, Idempotency};
+
+/// Start an execution of a workflow.
+#[derive(Debug, clap::Args)]
+#[command(after_help = help::START)]
+pub(crate) struct Start {
+    /// Workflow name.
+    #[arg(value_parser = remote::name)]
+    name: String,
+    /// Workflow version; defaults to the latest.
+    #[arg(long)]
+    version: Option<String>,
+    /// Workflow input: JSON, @FILE, or @- for stdin.
+    #[arg(long, value_name = "JSON")]
+    input: Option<String>,
+    /// Execution id; repeated starts with the same id, workflow and input create one execution.
+    #[arg(long, value_parser = remote::execution_id)]
+    id: Option<String>,
+    /// Wait for the execution to finish; exit with code 1 unless it is COMPLETED.
+    #[arg(long)]
+    wait: bool,
+    /// Print the id and nothing else.
+    #[arg(short, long, conflicts_with = "output")]
+    quiet: bool,
+    /// Fairness key: within a priority, tasks are dispatched round-robin across keys.
+    #[arg(long, value_name = "KEY")]
+    fairness_key: Option<String>,
+    /// Priority, from 1 (highest) to 5.
+    #[arg(long, value_parser = clap::value_parser!(u8).range(1..=5))]
+    priority: Option<u8>,
+    #[command(flatten)]
+    remote: Remote,
+}
+
+#[derive(Serialize)]
+struct Request<'a> {
+    workflow: &'a str,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    version: Option<&'a str>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    input: Option<Payload>,
+    execution_id: &'a str,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    fairness_key: Option<&'a str>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    priority: Option<u8>,
+}
+
+impl RemoteCommand for Start {
+    fn remote(&self) -> &Remote {
+        &self.remote
+    }
+
+    async fn execute(&self, client: &Client, output: &mut Output) -> Result<(), Error> {
+        let input = self.input.as_deref().map(payload).transpose()?;
+        // With an id of our own the call may be repeated, whatever became of the one before.
+        let id = self.id.clone().unwrap_or_else(|| uuid::Uuid::now_v7().to_string());
+        let request = Request {
+            workflow: &self.name,
+            version: self.version.as_deref(),
+            input,
+            execution_id: &id,
+            fairness_key: self.fairness_key.as_deref(),
+            priority: self.priority,
+        };
+        let call = Call::post(["v1", "executions"], Idempotency::Idempotent).json(&request);
+        let answer = match client.send(&call).await {
+            Ok(answer) => answer,
+            Err(error) => {
+                let error = Error::from(explain(error, &self.name, client).await).about(&id);
+                let hint = "pass the input with --input JSON or --input @FILE";
+                return Err(if self.input.is_none() { error.with_hint("INVALID_INPUT", hint) } else { error });
+            }
+        };
+        if !self.wait {
+            return self.remote.show(&answer, output, |output, started: Started| output.line(self.describe(&started)));
+        }
+        let started: Started = answer.read()?;
+        if self.remote.output == OutputFormat::Table {
+            output.line(self.describe(&started));
+            output.flush();
+        }
+        let answer = follow::wait(client, &started.execution_id).await?;
+        let state: State = answer.read()?;
+        match self.remote.output {
+            OutputFormat::Table if self.quiet => {}
+            OutputFormat::Table => follow::print_end(&state, output),
+            form => self.remote.show_text(form, &answer.text, output),
+        }
+        follow::require_completed(&state)
+    }
+}
+
+impl Start {
+    fn describe(&self, started: &Started) -> String {
+        let Started { execution_id, run, created } = started;
+        match created {
+            _ if self.quiet => execution_id.clone(),
+            true => format!("{execution_id} started"),
+            false => format!("{execution_id} is there already, run {run}"),
+        }
+    }
+}
+
+/// Of a name that nobody has registered also the one that was probably meant.
+pub(crate) async fn explain(error: client::Error, workflow: &str, client: &Client) -> client::Error {
+    let client::Error::Refused(mut refusal) = error else { return error };
+    if refusal.code == "WORKFLOW_NOT_FOUND"
+        // Whoever may start may not always list; then the refusal says all there is to say.
+        && let Ok(answer) = client.once(&Call::get(["v1", "workflows"])).await
+        && let Ok(Workflows { workflows }) = answer.read()
+    {
+        let known = workflows.iter().map(|workflow| workflow.name.as_str()).filter(|name| *name != workflow);
+        refusal.message += &suggestion::did_you_mean(workflow, known);
+    }
+    client::Error::Refused(refusal)
+}

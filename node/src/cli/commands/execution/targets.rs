@@ -1,0 +1,79 @@
+//! The executions that a command acts on: those with the given ids, or those that match a filter.
+
+use super::bulk::{BulkAction, BulkOptions};
+use crate::cli::args::remote::{self, Remote};
+use crate::cli::args::syntax;
+use crate::cli::output::{Output, OutputFormat};
+use crate::cli::{Error, counted};
+use crate::client::{self, Client};
+
+/// Execution ids, or a filter.
+#[derive(Debug, clap::Args)]
+pub(crate) struct Targets {
+    /// Execution ids.
+    #[arg(id = "id", value_name = "ID", value_parser = remote::execution_id, required_unless_present = "filter")]
+    ids: Vec<String>,
+    #[command(flatten)]
+    bulk: BulkOptions,
+}
+
+impl Targets {
+    /// Starts a batch of `action` for a filter, or calls `one` for each id.
+    ///
+    /// An error about one id does not stop the others. Any other error does, because each further id would get it too.
+    pub(crate) async fn act(
+        &self,
+        remote: &Remote,
+        client: &Client,
+        output: &mut Output,
+        action: &BulkAction<'_>,
+        one: impl AsyncFn(&str, &mut Output) -> Result<(), Error>,
+    ) -> Result<(), Error> {
+        if self.bulk.single_id(self.ids.first())?.is_none() {
+            return self.bulk.act(remote, client, output, action).await;
+        }
+        self.refuse_a_kind_of_object()?;
+        let mut errors = Vec::new();
+        for (index, id) in self.ids.iter().enumerate() {
+            if self.ids.len() > 1 && remote.output == OutputFormat::Yaml {
+                output.line("---");
+            }
+            let Err(error) = one(id, output).await else { continue };
+            let may_continue = concerns_one_execution(&error);
+            remote.show_refusal(&error, output);
+            let error = if self.ids.len() > 1 { naming(id, error) } else { error };
+            errors.push(error.with_id_hint());
+            let rest = &self.ids[index + 1..];
+            if !may_continue && let Some(next) = rest.first() {
+                output.note(format_args!("skipped {}, starting at {next}", counted(rest.len(), "execution")));
+                break;
+            }
+        }
+        if errors.is_empty() { Ok(()) } else { Err(Error::Several(errors)) }
+    }
+
+    /// `orbit delete workflow order` must not delete the execution with the id `order`.
+    fn refuse_a_kind_of_object(&self) -> Result<(), Error> {
+        match &self.ids[..] {
+            [first, _, ..] if first == "batch" || syntax::list_command(first).is_some() => Err(Error::Usage(format!(
+                "expected execution ids or --filter, not a kind of object; if `{first}` is an id, pass it alone"
+            ))),
+            _ => Ok(()),
+        }
+    }
+}
+
+fn concerns_one_execution(error: &Error) -> bool {
+    let Error::Client(error @ client::Error::Refused(refusal)) = error else { return false };
+    !error.is_transient() && refusal.code != "UNAUTHENTICATED"
+}
+
+/// Adds the id to a refusal. `NOT_FOUND` already has it.
+fn naming(id: &str, mut error: Error) -> Error {
+    if let Error::Client(client::Error::Refused(refusal)) = &mut error
+        && refusal.code != "NOT_FOUND"
+    {
+        refusal.message = format!("{id}: {}", refusal.message);
+    }
+    error
+}

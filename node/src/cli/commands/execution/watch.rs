@@ -1,0 +1,120 @@
+//! `orbit watch ID`: what happens to an execution, as it happens, until it is over.
+
+use std::time::Duration;
+
+use tokio::time::sleep;
+use workflow::case;
+
+use super::{follow, history};
+use crate::cli::Error;
+use crate::cli::args::remote::{self, Remote, RemoteCommand};
+use crate::cli::output::event::{End, Line};
+use crate::cli::output::{Output, OutputFormat, table};
+use crate::client::Client;
+use crate::client::responses::State;
+
+/// Pauses between two looks at a history: the first after something happened, then twice as long each time.
+const PAUSE_FIRST: Duration = Duration::from_millis(100);
+/// The longest pause; the end is told by the node at once.
+const PAUSE_LONGEST: Duration = Duration::from_secs(1);
+/// Longest reason that is shown beside an event.
+const WHY_MAX: usize = 300;
+
+/// Follow the events of an execution until it finishes; exits with code 1 if it does not complete.
+#[derive(Debug, clap::Args)]
+pub(crate) struct Watch {
+    /// Execution id.
+    #[arg(value_parser = remote::execution_id)]
+    pub(crate) id: String,
+    /// First run to show; defaults to the latest.
+    #[arg(long)]
+    pub(crate) run: Option<u32>,
+    #[command(flatten)]
+    pub(crate) remote: Remote,
+}
+
+/// Position of a watcher in the history.
+struct Cursor {
+    run: Option<u32>,
+    next: u64,
+    began_ms: Option<u64>,
+}
+
+impl RemoteCommand for Watch {
+    fn remote(&self) -> &Remote {
+        &self.remote
+    }
+
+    async fn execute(&self, client: &Client, output: &mut Output) -> Result<(), Error> {
+        let mut cursor = Cursor { run: self.run, next: 1, began_ms: None };
+        let mut pause = PAUSE_FIRST;
+        let mut waiting = Box::pin(follow::wait_once(client, &self.id));
+        loop {
+            let before = (cursor.run, cursor.next);
+            if self.poll(client, &mut cursor, output).await? {
+                break;
+            }
+            // `| head` has seen enough.
+            if output.is_closed() {
+                return Ok(());
+            }
+            pause = if (cursor.run, cursor.next) == before { (pause * 2).min(PAUSE_LONGEST) } else { PAUSE_FIRST };
+            tokio::select! {
+                () = sleep(pause) => {}
+                state = &mut waiting => {
+                    // Over, or still running after a while: the history tells. A run that ended without that being
+                    // in the history yet is looked at again after the usual pause.
+                    state?;
+                    sleep(PAUSE_FIRST).await;
+                    waiting.set(follow::wait_once(client, &self.id));
+                }
+            }
+        }
+        let state: State = follow::wait(client, &self.id).await?.read()?;
+        if self.remote.output == OutputFormat::Table {
+            follow::print_end(&state, output);
+        }
+        follow::require_completed(&state)
+    }
+}
+
+impl Watch {
+    /// Prints new events. Returns true once the execution has finished.
+    async fn poll(&self, client: &Client, cursor: &mut Cursor, output: &mut Output) -> Result<bool, Error> {
+        loop {
+            let page = history::page(client, &self.id, cursor.run, cursor.next).await?;
+            cursor.run = Some(page.run);
+            let mut end = None;
+            for event in &page.events {
+                let line = Line::read(event)?;
+                cursor.next = line.seq + 1;
+                end = line.end;
+                self.print(&line, event.get(), cursor, output);
+            }
+            output.flush();
+            match end {
+                Some(End::Over) => return Ok(true),
+                Some(End::Continued(run)) => (cursor.run, cursor.next) = (Some(run), 1),
+                None if page.next.is_some() => {}
+                None => return Ok(false),
+            }
+        }
+    }
+
+    fn print(&self, line: &Line, event: &str, cursor: &mut Cursor, output: &mut Output) {
+        match self.remote.output {
+            OutputFormat::Table => {
+                let began_ms = *cursor.began_ms.get_or_insert(line.timestamp_ms);
+                let after = case::duration(line.timestamp_ms.saturating_sub(began_ms));
+                let gap = if line.why.is_empty() { "" } else { "  " };
+                let why = table::cut(&line.why, WHY_MAX);
+                output.line(format_args!("{:>12}  {}{gap}{why}", format!("+{after}"), line.text));
+            }
+            OutputFormat::Json => output.data(event),
+            OutputFormat::Yaml => {
+                output.line("---");
+                self.remote.show_text(OutputFormat::Yaml, event, output);
+            }
+        }
+    }
+}

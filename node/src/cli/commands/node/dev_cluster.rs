@@ -1,0 +1,239 @@
+//! `orbit dev --nodes N`: a cluster on one machine, for trying out. Each node is a process of its own, so that killing
+//! one is as on many machines; one that ends by itself is started again.
+
+use std::io::Write as _;
+use std::net::{SocketAddr, TcpListener};
+use std::path::{Path, PathBuf};
+use std::process::Stdio;
+use std::time::Duration;
+
+use futures::future::join_all;
+use tokio::io::{AsyncBufReadExt, BufReader};
+use tokio::process::{Child, Command};
+use tokio::sync::watch;
+use tokio_util::sync::CancellationToken;
+
+use super::dev::finish_banner;
+use crate::cli::Error;
+use crate::cli::output::Output;
+use crate::cli::shutdown::Signals;
+use crate::client::{Call, Client, Credentials, Idempotency};
+use crate::config::{Config, Flags};
+use crate::server::{self, deferred_log};
+
+/// From one node to the next.
+const PORTS_APART: u16 = 10;
+/// A node that ended by itself is started again after this.
+const AGAIN_AFTER: Duration = Duration::from_secs(2);
+/// How long the first node may take to make a cluster.
+const INIT_WAIT: Duration = Duration::from_secs(30);
+
+/// The nodes of a cluster on one machine.
+pub(crate) struct DevCluster {
+    program: PathBuf,
+    data_dir: PathBuf,
+    all: Vec<Node>,
+}
+
+/// One of them.
+struct Node {
+    name: String,
+    http: SocketAddr,
+    /// Each listen address, with the first part of its configuration key.
+    listeners: Vec<(&'static str, SocketAddr)>,
+    arguments: Vec<String>,
+}
+
+impl DevCluster {
+    pub(crate) fn new(
+        config: &Config,
+        file: Option<&Path>,
+        flags: &Flags,
+        insecure_listen: bool,
+        count: u16,
+    ) -> Result<Self, Error> {
+        let program = std::env::current_exe().map_err(Error::Runtime)?;
+        let nodes = (0..count).map(|number| Node::new(config, file, flags, insecure_listen, (number, count)));
+        let cluster = Self { program, data_dir: config.data_dir.clone(), all: nodes.collect::<Result<_, _>>()? };
+        cluster.check_ports()?;
+        Ok(cluster)
+    }
+
+    /// Fails if a node could not listen, because it would then be restarted for ever.
+    fn check_ports(&self) -> Result<(), Error> {
+        let listeners = self.all.iter().flat_map(|node| node.listeners.iter().map(|(key, at)| (&node.name, *key, *at)));
+        let listeners: Vec<_> = listeners.collect();
+        for (index, (node, key, address)) in listeners.iter().enumerate() {
+            if let Some((other_node, other_key, _)) = listeners[..index].iter().find(|other| overlap(other.2, *address))
+            {
+                return Err(Error::Usage(format!(
+                    "{other_key}.listen of {other_node} and {key}.listen of {node} would both use port {}; each node \
+                     adds {PORTS_APART} to the ports of the previous one, so choose ports that do not overlap",
+                    address.port()
+                )));
+            }
+        }
+        for (_, key, address) in listeners {
+            TcpListener::bind(address).map_err(|source| server::Error::Listen { key, address, source })?;
+        }
+        Ok(())
+    }
+
+    /// Runs them until somebody wants them to stop.
+    pub(crate) async fn run(self, output: &mut Output) -> Result<(), Error> {
+        let mut signals = Signals::listen(false).map_err(Error::Runtime)?;
+        let stop = CancellationToken::new();
+        let (process, pids) = watch::channel(vec![0; self.all.len()]);
+        let running =
+            self.all.iter().enumerate().map(|(place, node)| node.supervise(&self.program, place, &process, &stop));
+        let running = join_all(running);
+        tokio::pin!(running);
+        let made = tokio::select! {
+            made = self.all[0].init() => Some(made),
+            _ = &mut running => None,
+            () = signals.stop() => None,
+        };
+        if matches!(made, Some(Ok(()))) {
+            self.print_banner(output, &pids.borrow());
+            tokio::select! { _ = &mut running => {} () = signals.stop() => {} }
+        }
+        deferred_log::release();
+        tracing::info!("stopping all nodes");
+        stop.cancel();
+        running.await;
+        made.unwrap_or(Ok(()))
+    }
+
+    fn print_banner(&self, output: &mut Output, pids: &[u32]) {
+        output.line(format_args!(
+            "Orbit runs with {} nodes, their data in {}",
+            self.all.len(),
+            self.data_dir.display()
+        ));
+        for (node, pid) in self.all.iter().zip(pids) {
+            output.line(format_args!("  {}  http://{}  process {pid}", node.name, node.http));
+        }
+        output.line("Any of them answers anything. Kill one (kill -9): the others go on. Ctrl-C stops them all.");
+        finish_banner("http", self.all[0].http, output);
+    }
+}
+
+impl Node {
+    fn new(
+        config: &Config,
+        file: Option<&Path>,
+        flags: &Flags,
+        insecure_listen: bool,
+        (number, count): (u16, u16),
+    ) -> Result<Self, Error> {
+        let name = format!("orbit-{}", number + 1);
+        let ports = [
+            ("http", config.http_listen),
+            ("grpc", config.grpc_listen),
+            ("peer", config.peer_listen),
+            ("health", config.health_listen),
+        ];
+        let listeners = ports.into_iter().map(|(key, address)| Ok((key, at(address, number)?)));
+        let listeners = listeners.collect::<Result<Vec<_>, Error>>()?;
+        let mut arguments = vec!["server".to_owned(), "--until-stdin-ends".to_owned()];
+        arguments.extend(file.map(|file| format!("--config={}", file.display())));
+        arguments.extend(insecure_listen.then(|| "--insecure-listen".to_owned()));
+        arguments.extend(flags.arguments());
+        arguments.extend(
+            ["--http-task-enabled=true".to_owned()].into_iter().filter(|_| config.http_task_enabled == Some(true)),
+        );
+        arguments.push(format!("--node-name={name}"));
+        arguments.push(format!("--data-dir={}", config.data_dir.join(&name).display()));
+        arguments.extend(listeners.iter().map(|(key, address)| format!("--{key}-listen={address}")));
+        let seeds = (0..count).map(|other| Ok(at(config.peer_listen, other)?.to_string()));
+        arguments.push(format!("--cluster-seeds={}", seeds.collect::<Result<Vec<_>, Error>>()?.join(",")));
+        // The last word on a key counts, so what is said once for all nodes gives way.
+        let arguments = keep_last_flags(arguments);
+        Ok(Self { name, http: at(config.http_listen, number)?, listeners, arguments })
+    }
+
+    /// Runs the node and restarts it until shutdown.
+    async fn supervise(&self, program: &Path, place: usize, pids: &watch::Sender<Vec<u32>>, stop: &CancellationToken) {
+        while !stop.is_cancelled() {
+            match self.spawn(program) {
+                Ok(mut child) => {
+                    pids.send_modify(|pids| pids[place] = child.id().unwrap_or(0));
+                    self.wait_for_exit(&mut child, stop).await;
+                }
+                Err(error) => tracing::error!(node = self.name, %error, "failed to start a node"),
+            }
+            tokio::select! { () = tokio::time::sleep(AGAIN_AFTER) => {} () = stop.cancelled() => {} }
+        }
+    }
+
+    fn spawn(&self, program: &Path) -> std::io::Result<Child> {
+        let mut command = Command::new(program);
+        command.args(&self.arguments).stdin(Stdio::piped()).stdout(Stdio::null()).stderr(Stdio::piped());
+        // A Ctrl-C is for the process that keeps them all, which then stops them.
+        command.process_group(0).kill_on_drop(true).spawn()
+    }
+
+    async fn wait_for_exit(&self, child: &mut Child, stop: &CancellationToken) {
+        let log = child.stderr.take().map(BufReader::new);
+        // Waiting for a child would close it.
+        let mut input = child.stdin.take();
+        let told = async {
+            let Some(log) = log else { return };
+            let mut lines = log.lines();
+            while let Ok(Some(line)) = lines.next_line().await {
+                // A closed stderr must not stop the nodes.
+                let _ = deferred_log::Writer.write_all(format!("{} {line}\n", self.name).as_bytes());
+            }
+        };
+        let ended = async {
+            tokio::select! {
+                ended = child.wait() => match ended {
+                    Ok(status) => {
+                        // The node's own log says why.
+                        deferred_log::release();
+                        tracing::warn!(node = self.name, %status, "a node exited; restarting it");
+                    }
+                    Err(error) => tracing::warn!(node = self.name, %error, "failed to wait for a node process"),
+                },
+                () = stop.cancelled() => {
+                    // Its input ends, and so does the node.
+                    drop(input.take());
+                    let _ = child.wait().await;
+                }
+            }
+        };
+        tokio::join!(told, ended);
+    }
+
+    /// Makes a cluster of it, unless it belongs to one.
+    async fn init(&self) -> Result<(), Error> {
+        let client = Client::new(&format!("http://{}", self.http), &Credentials::default(), INIT_WAIT)?;
+        let call = Call::post(["v1", "cluster", "init"], Idempotency::Idempotent).json(&serde_json::json!({}));
+        client.send(&call).await?;
+        Ok(())
+    }
+}
+
+fn at(address: SocketAddr, number: u16) -> Result<SocketAddr, Error> {
+    let port = address.port().checked_add(number * PORTS_APART).filter(|_| address.port() != 0);
+    let port = port.ok_or_else(|| {
+        Error::Usage("--nodes requires fixed ports, so that restarted nodes can find each other".to_owned())
+    })?;
+    Ok(SocketAddr::new(address.ip(), port))
+}
+
+/// True if two listeners cannot both be bound.
+fn overlap(one: SocketAddr, other: SocketAddr) -> bool {
+    // `::` also covers the IPv4 addresses.
+    let covers = |any: SocketAddr, other: SocketAddr| any.ip().is_unspecified() && (any.is_ipv6() || other.is_ipv4());
+    one.port() == other.port() && (one.ip() == other.ip() || covers(one, other) || covers(other, one))
+}
+
+/// Keeps the last value of each repeated flag.
+fn keep_last_flags(arguments: Vec<String>) -> Vec<String> {
+    let flag = |argument: &String| argument.split_once('=').map(|(flag, _)| flag.to_owned());
+    let flags: Vec<_> = arguments.iter().map(flag).collect();
+    let later = |place: usize| flags[place].is_some() && flags[place + 1..].contains(&flags[place]);
+    let kept = (0..arguments.len()).filter(|place| !later(*place)).map(|place| arguments[place].clone());
+    kept.collect()
+}

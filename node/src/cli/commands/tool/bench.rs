@@ -1,0 +1,214 @@
+//! `orbit bench`: measures a node.
+
+use std::path::PathBuf;
+use std::time::Duration;
+
+use crate::bench::{self, DeliveryMode, ExternalTarget, Options, Percentiles, Report, Shape, Workload};
+use crate::cli::Error;
+use crate::cli::args::remote::{block_on, duration};
+use crate::cli::output::{Output, OutputFormat};
+use crate::client::Credentials;
+
+/// Benchmark a running node, or a temporary node or cluster (one process per node).
+///
+/// Each caller starts an execution, waits for it to finish, then starts the next. A worker completes every task
+/// immediately. Latency is measured from the start request to the response that reports the execution as finished.
+/// Exits with code 1 if anything failed or nothing was synced to disk.
+#[derive(Debug, clap::Args)]
+pub(crate) struct Bench {
+    /// Number of concurrent executions.
+    #[arg(long, default_value_t = 64, value_parser = clap::value_parser!(u32).range(1..=10_000))]
+    callers: u32,
+    /// Maximum number of concurrent tasks in the worker.
+    #[arg(long, default_value_t = 256, value_parser = clap::value_parser!(u32).range(1..=10_000))]
+    slots: u32,
+    /// Poll for tasks instead of receiving them over a stream.
+    #[arg(long)]
+    poll: bool,
+    /// Run this many tasks in sequence per execution; the default workload is a chain of 5.
+    #[arg(long, value_name = "TASKS", value_parser = clap::value_parser!(u32).range(1..=1_000))]
+    chain: Option<u32>,
+    /// Run this many tasks in parallel per execution.
+    #[arg(long, value_name = "TASKS", conflicts_with = "chain")]
+    #[arg(value_parser = clap::value_parser!(u32).range(1..=100_000))]
+    fan_out: Option<u32>,
+    /// Size of the execution input, and of each task's input and output; by default they are empty.
+    #[arg(long, value_name = "BYTES", conflicts_with_all = ["sleepers", "timers"])]
+    #[arg(value_parser = clap::value_parser!(u32).range(16..=2_097_152))]
+    payload_bytes: Option<u32>,
+    /// Measure the memory used by this many executions that sleep for an hour.
+    #[arg(long, value_name = "EXECUTIONS", conflicts_with_all = ["chain", "fan_out"])]
+    #[arg(value_parser = clap::value_parser!(u32).range(1..))]
+    sleepers: Option<u32>,
+    /// Measure the firing delay of this many timers; with --chain or --fan-out, also their effect on that workload.
+    #[arg(long, value_name = "TIMERS", conflicts_with = "sleepers")]
+    #[arg(value_parser = clap::value_parser!(u32).range(1..))]
+    timers: Option<u32>,
+    /// Time window in which all timers are due.
+    #[arg(long, default_value = "10s", value_parser = duration, value_name = "DURATION", requires = "timers")]
+    within: Duration,
+    /// Duration of the measurement.
+    #[arg(long, default_value = "10s", value_parser = duration, value_name = "DURATION")]
+    time: Duration,
+    /// Warm-up time before the measurement.
+    #[arg(long, default_value = "3s", value_parser = duration, value_name = "DURATION")]
+    warm_up: Duration,
+    /// Number of nodes to start; a comma-separated list measures and compares several cluster sizes.
+    #[arg(long, value_name = "COUNT", default_value = "1", value_delimiter = ',', conflicts_with = "address")]
+    #[arg(value_parser = clap::value_parser!(u16).range(1..=9))]
+    nodes: Vec<u16>,
+    /// Number of shards in the started cluster; defaults to 16.
+    #[arg(long, value_name = "COUNT", conflicts_with = "address")]
+    #[arg(value_parser = clap::value_parser!(u16).range(1..=256))]
+    shards: Option<u16>,
+    /// Node settings to compare, separated by commas: plain, tls, traces or traces=RATIO.
+    #[arg(long, value_name = "VARIANT", default_value = "plain", value_delimiter = ',', conflicts_with = "address")]
+    variants: Vec<bench::Variant>,
+    /// Number of rounds; each round measures every cluster size once.
+    #[arg(long, value_name = "COUNT", default_value_t = 1, value_parser = clap::value_parser!(u16).range(1..=100))]
+    rounds: u16,
+    /// Address of a running node to measure; by default a temporary node is started.
+    #[arg(long, value_name = "URL")]
+    address: Option<String>,
+    /// The gRPC address of that node; defaults to the same host and the port that the node reports.
+    #[arg(long, value_name = "HOST:PORT", requires = "address")]
+    grpc_address: Option<String>,
+    /// Process id of that node, used to read kernel counters.
+    #[arg(long, value_name = "PID", requires = "address")]
+    server_pid: Option<u32>,
+    #[command(flatten)]
+    credentials: Credentials,
+    /// Directory for the temporary data of started nodes; defaults to the system's temporary directory.
+    #[arg(long, value_name = "DIR", conflicts_with = "address")]
+    data_dir: Option<PathBuf>,
+    /// Output format.
+    #[arg(short, long, value_enum, default_value_t = OutputFormat::Table)]
+    output: OutputFormat,
+}
+
+impl Bench {
+    pub(crate) fn run(&self, output: &mut Output) -> Vec<Error> {
+        let mut reports = Vec::new();
+        let sizes = (0..self.rounds).flat_map(|_| &self.nodes);
+        for (nodes, variant) in sizes.flat_map(|nodes| self.variants.iter().map(move |variant| (nodes, variant))) {
+            let report = match block_on(bench::run(&self.options(*variant), *nodes)) {
+                Ok(Ok(report)) => report,
+                Ok(Err(error)) => return vec![error.into()],
+                Err(error) => return vec![error],
+            };
+            if self.output == OutputFormat::Table {
+                print(&report, output);
+                if let Some(first) = reports.first() {
+                    compare(first, &report, output);
+                }
+                output.line("");
+                output.flush();
+            }
+            reports.push(report);
+        }
+        match (self.output, &reports[..]) {
+            (OutputFormat::Table, _) => {}
+            (form, [report]) => output.value(form, report),
+            (form, reports) => output.value(form, &reports),
+        }
+        reports.iter().filter_map(Report::fault).map(Error::Bench).collect()
+    }
+
+    fn options(&self, variant: bench::Variant) -> Options {
+        let shape = self.fan_out.map(Shape::FanOut).or(self.chain.map(Shape::Chain));
+        let what = match (self.sleepers, self.timers, shape) {
+            (Some(count), ..) => Workload::Sleepers(count),
+            (None, Some(count), None) => Workload::Timers { count, within: self.within },
+            (None, Some(count), Some(shape)) => Workload::Storm { shape, count, within: self.within },
+            (None, None, shape) => Workload::Throughput(shape.unwrap_or(Shape::Chain(5))),
+        };
+        let node = self.address.clone().map(|address| ExternalTarget {
+            address,
+            grpc_address: self.grpc_address.clone(),
+            credentials: self.credentials.clone(),
+            pid: self.server_pid,
+        });
+        Options {
+            what,
+            variant,
+            callers: self.callers,
+            slots: self.slots,
+            payload_bytes: self.payload_bytes,
+            delivery: if self.poll { DeliveryMode::Poll } else { DeliveryMode::Stream },
+            time: self.time,
+            warm_up: self.warm_up,
+            node,
+            shards: self.shards,
+            data_dir: self.data_dir.clone(),
+        }
+    }
+}
+
+fn print(report: &Report, output: &mut Output) {
+    let mut row = |name: &str, text: String| output.line(format_args!("{name:<22}{text}"));
+    row("measured", report.what.clone());
+    row("time", format!("{:.1} s", Duration::from_millis(report.time_ms).as_secs_f64()));
+    row("executions", format!("{}, {:.1} per second", report.executions, report.executions_per_s));
+    if let Some(tasks) = report.tasks_per_s {
+        row("tasks", format!("{tasks:.1} per second"));
+    }
+    let spreads = [
+        ("execution", &report.execution_ms),
+        ("before the timers", &report.execution_before_ms),
+        ("ready to worker", &report.ready_to_worker_ms),
+        ("timer late", &report.timer_late_ms),
+    ];
+    for (name, spread) in spreads {
+        if let Some(Percentiles { count, p50, p90, p99, max }) = spread {
+            row(name, format!("p50 {p50:.2} ms, p90 {p90:.2}, p99 {p99:.2}, max {max:.2} (of {count})"));
+        }
+    }
+    row("commits", format!("{}, {:.2} per execution", report.commits, report.commits_per_execution));
+    row(
+        "syncs",
+        match (report.syncs, report.syncs_per_execution) {
+            (Some(syncs), Some(each)) => {
+                format!("{syncs}, {each:.2} per execution, counted by {}", report.syncs_counted_by)
+            }
+            _ => "not counted".to_owned(),
+        },
+    );
+    if let Some(bytes) = report.written_bytes_per_execution {
+        row("written", format!("{bytes:.0} bytes per execution"));
+    }
+    if let (Some(empty), Some(full), Some(each)) =
+        (report.rss_empty_bytes, report.rss_bytes, report.rss_bytes_per_execution)
+    {
+        row("memory", format!("{empty} bytes empty, {full} full, {each:.0} per execution"));
+    }
+    if let Some(each) = report.cpu_ms_per_execution {
+        row("processor", format!("{each:.3} ms per execution"));
+    }
+    row("busy answers", report.busy.to_string());
+    if let Some(changes) = report.leader_changes {
+        row("leader changes", changes.to_string());
+    }
+    row("failures", report.failures.to_string());
+    let nodes = match &report.server_pids[..] {
+        [] => "unknown".to_owned(),
+        pids => pids.iter().map(u32::to_string).collect::<Vec<_>>().join(" "),
+    };
+    row("processes", format!("node {nodes}, load {}, on {} cores", report.load_pid, report.cores));
+    row("build", format!("{} {}, node {}", report.build_profile, report.commit, report.server_version));
+}
+
+/// What a report is beside the first of its run.
+fn compare(first: &Report, report: &Report, output: &mut Output) {
+    let median = |report: &Report| report.execution_ms.as_ref().map(|spread| spread.p50);
+    let ratios = [
+        ("executions", Some(report.executions_per_s).zip(Some(first.executions_per_s))),
+        ("p50", median(report).zip(median(first))),
+        ("processor", report.cpu_ms_per_execution.zip(first.cpu_ms_per_execution)),
+        ("written", report.written_bytes_per_execution.zip(first.written_bytes_per_execution)),
+    ];
+    let ratios = ratios.iter().filter_map(|(name, figures)| {
+        let (this, first) = figures.filter(|(_, first)| *first > 0.0)?;
+        Some(format!("{name} {:.2}", this / first))
+    });
+    output.line(format_args!("{:<22}{}", "times the first", ratios.collect::<Vec<_>>().join(", ")));
+}

@@ -1,0 +1,122 @@
+//! Candidates for argument values: files, statuses, and names and ids from the node.
+
+use std::ffi::{OsStr, OsString};
+use std::time::Duration;
+
+use clap::builder::Resettable;
+use clap::{Arg, Args as _, Command, FromArgMatches as _, ValueHint};
+use clap_complete::CompletionCandidate;
+use clap_complete::engine::{ArgValueCandidates, ArgValueCompleter, PathCompleter, ValueCompleter};
+use futures::future::try_join_all;
+
+use crate::cli::args::remote::{self, Remote};
+use crate::cli::commands::execution::list::STATUSES;
+use crate::client::responses::{ExecutionPage, Summary, Workflows};
+use crate::client::{self, Call, Client};
+
+/// Time limit for all requests of one completion.
+const TIMEOUT: Duration = Duration::from_secs(1);
+/// Number of executions fetched per status, newest first.
+const EXECUTIONS_MAX: u32 = 1_000;
+
+/// Objects to fetch from the node.
+#[derive(Clone, Copy)]
+enum Source {
+    Workflows,
+    /// Executions with one of these statuses. `None` matches all.
+    Executions(&'static [Option<&'static str>]),
+}
+
+/// Attaches completers to the commands' arguments. `globals` are the global options typed so far.
+pub(super) fn attach(definition: Command, globals: &[OsString]) -> Command {
+    definition.mut_subcommands(|command| {
+        let name = command.get_name().to_owned();
+        // Of a name and its visible aliases, clap offers only the alphabetically first. Hide the aliases.
+        let aliases: Vec<_> = command.get_all_aliases().map(str::to_owned).collect();
+        let command = command.alias(Resettable::Reset).aliases(aliases);
+        attach(command.mut_args(|argument| with_completer(&name, argument, globals)), globals)
+    })
+}
+
+fn with_completer(command: &str, argument: Arg, globals: &[OsString]) -> Arg {
+    let value_name = argument.get_value_names().and_then(<[_]>::first).map_or("", |name| name.as_str());
+    let source = match (command, argument.get_id().as_str(), value_name) {
+        ("start", "name", _) | (_, "workflow" | "start_workflow", _) => Source::Workflows,
+        ("cancel", "id", _) | ("signal", "words", _) => Source::Executions(&[Some("running"), Some("paused")]),
+        ("pause", "id", _) => Source::Executions(&[Some("running")]),
+        ("resume", "id", _) => Source::Executions(&[Some("paused")]),
+        // A stuck execution may be older than the newest page of all.
+        ("show" | "history" | "watch" | "query" | "redrive" | "delete", "id", _) | ("replay", "what", _) => {
+            Source::Executions(&[Some("running"), Some("failed"), None])
+        }
+        (_, "status", _) => return argument.add(ArgValueCandidates::new(statuses)),
+        (_, _, "JSON") => return argument.add(ArgValueCompleter::new(payload_files)),
+        // Configuration keys, many of which are paths, and commands to run.
+        (_, _, "VALUE" | "CMD" | "COMMAND") => return argument.value_hint(ValueHint::AnyPath),
+        _ => return argument,
+    };
+    // Only the first word of `signal` is an id.
+    let argument = if command == "signal" { argument.num_args(1) } else { argument };
+    argument.add(ArgValueCompleter::new(FromNode { source, globals: globals.to_vec(), files: command == "replay" }))
+}
+
+fn statuses() -> Vec<CompletionCandidate> {
+    STATUSES.map(CompletionCandidate::new).into()
+}
+
+/// Completes `@FILE`.
+fn payload_files(word: &OsStr) -> Vec<CompletionCandidate> {
+    let Some(path) = word.to_str().and_then(|word| word.strip_prefix('@')) else { return Vec::new() };
+    PathCompleter::file().complete(path.as_ref()).into_iter().map(|file| file.add_prefix("@")).collect()
+}
+
+/// Completes from the node that the command would use.
+struct FromNode {
+    source: Source,
+    globals: Vec<OsString>,
+    /// Also offer files.
+    files: bool,
+}
+
+impl ValueCompleter for FromNode {
+    fn complete(&self, word: &OsStr) -> Vec<CompletionCandidate> {
+        let Some(prefix) = word.to_str().filter(|word| !word.starts_with('-')) else { return Vec::new() };
+        let mut names = self.fetch().unwrap_or_default();
+        // The shell inserts a candidate into the command line, so it must have no special characters.
+        names.retain(|(name, _)| name.starts_with(prefix) && remote::execution_id(name).is_ok());
+        names.sort();
+        names.dedup_by(|one, other| one.0 == other.0);
+        let names = names.into_iter().map(|(name, help)| CompletionCandidate::new(name).help(help.map(Into::into)));
+        names.chain(if self.files { PathCompleter::file().complete(word) } else { Vec::new() }).collect()
+    }
+}
+
+impl FromNode {
+    /// Names with their descriptions, or `None` after any failure.
+    fn fetch(&self) -> Option<Vec<(String, Option<String>)>> {
+        let parser = Remote::augment_args(Command::new("").no_binary_name(true));
+        let remote = Remote::from_arg_matches(&parser.try_get_matches_from(&self.globals).ok()?).ok()?;
+        let client = remote.client_without_retries().ok()?;
+        let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().ok()?;
+        let names = runtime.block_on(async { tokio::time::timeout(TIMEOUT, self.source.fetch(&client)).await });
+        // A DNS lookup that hangs must not delay the exit.
+        runtime.shutdown_background();
+        names.ok()?.ok()
+    }
+}
+
+impl Source {
+    async fn fetch(self, client: &Client) -> Result<Vec<(String, Option<String>)>, client::Error> {
+        let Self::Executions(statuses) = self else {
+            let Workflows { workflows } = client.send(&Call::get(["v1", "workflows"])).await?.read()?;
+            return Ok(workflows.into_iter().map(|workflow| (workflow.name, workflow.description)).collect());
+        };
+        let page = async |status: &Option<&str>| {
+            let call = Call::get(["v1", "executions"]).query("status", *status).query("limit", Some(EXECUTIONS_MAX));
+            client.send(&call).await?.read::<ExecutionPage>()
+        };
+        let executions = try_join_all(statuses.iter().map(page)).await?.into_iter().flat_map(|page| page.executions);
+        let summaries = executions.filter_map(|execution| serde_json::from_str::<Summary>(execution.get()).ok());
+        Ok(summaries.map(|one| (one.execution_id, Some(format!("{} {}", one.workflow, one.status)))).collect())
+    }
+}

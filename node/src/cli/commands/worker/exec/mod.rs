@@ -1,0 +1,194 @@
+//! `orbit worker exec`: a worker without code, which runs a command for each task.
+//!
+//! - [`tasks`]: the task versions to serve
+//! - [`session`]: registration and heartbeats
+//! - [`in_flight`]: unacknowledged tasks
+//! - [`work`]: polls for tasks, runs them and reports results
+//! - [`process`]: one run of the command
+//!
+//! Heartbeats list a token until its result is acknowledged. Results are retried and the session can resume on any
+//! node, so a lost response or node loses no work.
+
+use std::ffi::OsString;
+use std::path::Path;
+use std::sync::Arc;
+use std::time::Duration;
+
+use tokio::sync::mpsc;
+use tokio::time::timeout;
+use tokio_util::sync::CancellationToken;
+
+use crate::cli::Error;
+use crate::cli::args::remote::{self, Remote, RemoteCommand};
+use crate::cli::output::Output;
+use crate::cli::shutdown::Signals;
+use crate::client::Client;
+
+mod in_flight;
+mod init;
+mod process;
+mod session;
+mod tasks;
+mod work;
+
+use in_flight::InFlightTasks;
+use session::Session;
+use tasks::TaskSelection;
+use work::TaskRunner;
+
+/// Lines that may wait to be printed.
+const LINES_MAX: usize = 256;
+
+/// Run a worker.
+#[derive(Debug, clap::Args)]
+pub(crate) struct Worker {
+    #[command(subcommand)]
+    kind: Kind,
+}
+
+#[derive(Debug, clap::Subcommand)]
+enum Kind {
+    Exec(Exec),
+}
+
+impl Worker {
+    pub(crate) fn run(&self, output: &mut Output) -> Vec<Error> {
+        let Kind::Exec(exec) = &self.kind;
+        if std::process::id() != 1 {
+            return exec.run(output);
+        }
+        match remote::block_on(init::supervise()) {
+            Ok(Ok(code)) => std::process::exit(code),
+            Ok(Err(error)) => vec![Error::Runtime(error)],
+            Err(error) => vec![error],
+        }
+    }
+}
+
+/// Run a command for each task, passing JSON input on stdin and reading JSON output from stdout.
+///
+/// Empty stdout means null. A non-zero exit code n fails the task with the code EXIT_n and the end of stderr as the
+/// message. ORBIT_EXECUTION_ID, ORBIT_UNIT, ORBIT_ATTEMPT, ORBIT_REDELIVERY and ORBIT_IDEMPOTENCY_KEY are set in the
+/// command's environment. If the task is cancelled, the command gets SIGTERM, then SIGKILL after the grace period.
+#[derive(Debug, clap::Args)]
+pub(crate) struct Exec {
+    /// Task to serve, as NAME or NAME@VERSION; NAME alone serves every version that a workflow uses. May be repeated.
+    #[arg(long = "task", required = true, value_name = "NAME[@VERSION]")]
+    tasks: Vec<String>,
+    /// Maximum number of concurrent commands.
+    #[arg(long, default_value_t = 1, value_parser = clap::value_parser!(u32).range(1..=1_000))]
+    slots: u32,
+    /// Worker id, which should be stable across restarts; defaults to the host name and process id.
+    #[arg(long, value_name = "ID")]
+    worker_id: Option<String>,
+    /// Language that the worker reports when it registers.
+    #[arg(long, default_value = "shell")]
+    runtime: String,
+    /// Exit codes that fail the task without a retry.
+    #[arg(long, value_delimiter = ',', value_name = "CODE")]
+    fatal: Vec<i32>,
+    /// Time allowed for running commands to finish after Ctrl-C.
+    #[arg(long, default_value = "30s", value_parser = remote::duration, value_name = "DURATION")]
+    drain: Duration,
+    /// Time allowed for a command to exit after SIGTERM.
+    #[arg(long, default_value = "10s", value_parser = remote::duration, value_name = "DURATION")]
+    grace: Duration,
+    #[command(flatten)]
+    remote: Remote,
+    /// The command and its arguments.
+    #[arg(last = true, required = true, value_name = "CMD")]
+    command: Vec<OsString>,
+}
+
+/// Prints status lines. Drops a line if the buffer is full.
+#[derive(Clone)]
+struct Logger(mpsc::Sender<String>);
+
+impl Logger {
+    fn line(&self, text: impl ToString) {
+        let _ = self.0.try_send(text.to_string());
+    }
+}
+
+impl RemoteCommand for Exec {
+    fn remote(&self) -> &Remote {
+        &self.remote
+    }
+
+    async fn execute(&self, client: &Client, output: &mut Output) -> Result<(), Error> {
+        if !is_executable(&self.command[0]) {
+            return Err(Error::NoCommand(self.command[0].to_string_lossy().into_owned()));
+        }
+        let (log, mut lines) = mpsc::channel(LINES_MAX);
+        let working = self.work(client, Logger(log));
+        tokio::pin!(working);
+        loop {
+            tokio::select! {
+                Some(line) = lines.recv() => {
+                    output.line(line);
+                    output.flush();
+                }
+                done = &mut working => {
+                    while let Ok(line) = lines.try_recv() {
+                        output.line(line);
+                    }
+                    return done;
+                }
+            }
+        }
+    }
+}
+
+impl Exec {
+    async fn work(&self, client: &Client, log: Logger) -> Result<(), Error> {
+        let mut signals = Signals::listen(false).map_err(|error| Error::System(error.to_string()))?;
+        let wanted = TaskSelection::parse(&self.tasks)?;
+        let in_flight = Arc::new(InFlightTasks::default());
+        let worker_id = self.worker_id.clone().unwrap_or_else(default_worker_id);
+        let identity = session::Identity { worker_id, runtime: self.runtime.clone(), slots: self.slots };
+        let session = tokio::select! {
+            session = Session::open(client.clone(), identity, wanted, Arc::clone(&in_flight), log.clone()) => session?,
+            () = signals.stop() => return Ok(()),
+        };
+        let session = Arc::new(session);
+        let work = TaskRunner::new(self, client.clone(), Arc::clone(&session), Arc::clone(&in_flight), log.clone());
+        let no_more = CancellationToken::new();
+        let mut taking = tokio::spawn(work.clone().take(no_more.clone()));
+        let alive = tokio::spawn(Arc::clone(&session).send_heartbeats());
+        tokio::select! {
+            () = signals.stop() => {}
+            // Only a fault of its own ends it.
+            ended = &mut taking => return Err(Error::System(format!("the worker stopped: {ended:?}"))),
+        }
+        log.line("stopping: no more tasks are taken, running ones may finish; Ctrl-C again stops them");
+        no_more.cancel();
+        let _ = taking.await;
+        tokio::select! {
+            _ = timeout(self.drain, work.idle()) => {}
+            () = signals.stop() => {}
+        }
+        in_flight.cancel_all();
+        // What is left is being killed; its tasks go to others as soon as the session ends.
+        let _ = timeout(self.grace + Duration::from_secs(2), work.idle()).await;
+        alive.abort();
+        session.close().await;
+        Ok(())
+    }
+}
+
+/// Checked at startup, because a missing command would fail every task.
+fn is_executable(command: &OsString) -> bool {
+    let path = Path::new(command);
+    if path.components().count() > 1 {
+        return path.is_file();
+    }
+    let folders = std::env::var_os("PATH").unwrap_or_default();
+    std::env::split_paths(&folders).any(|folder| folder.join(path).is_file())
+}
+
+/// A name that no other worker has at the same time.
+fn default_worker_id() -> String {
+    let host = std::fs::read_to_string("/proc/sys/kernel/hostname").unwrap_or_default();
+    let host = if host.trim().is_empty() { "worker" } else { host.trim() };
+    format!("{host}-{}", std::process::id())
+}

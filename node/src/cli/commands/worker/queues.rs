@@ -1,0 +1,83 @@
+//! `orbit queues`, and the note about tasks that have no worker.
+
+use std::time::Duration;
+
+use orbit_actors::api::{self, QueueSummary};
+
+use crate::cli::Error;
+use crate::cli::args::remote::{Remote, RemoteCommand};
+use crate::cli::output::{Output, table};
+use crate::client::responses::{State, Workflows};
+use crate::client::{Call, Client};
+
+/// The time that a command waits for the data of a note.
+const NOTE_TIMEOUT: Duration = Duration::from_secs(2);
+
+/// Show each task's backlog, workers and free slots across the cluster.
+#[derive(Debug, clap::Args)]
+pub(crate) struct Queues {
+    #[command(flatten)]
+    remote: Remote,
+}
+
+impl RemoteCommand for Queues {
+    fn remote(&self) -> &Remote {
+        &self.remote
+    }
+
+    async fn execute(&self, client: &Client, output: &mut Output) -> Result<(), Error> {
+        self.remote.show(&client.send(&Call::get(["v1", "queues"])).await?, output, print)
+    }
+}
+
+/// If the execution waits for a worker, names the queued tasks that have none and that its workflow uses, in any
+/// version.
+///
+/// The note is optional, so errors are ignored: the caller may lack the permission, or a node may be slow.
+pub(crate) async fn note_missing_workers(client: &Client, state: &State, output: &mut Output) {
+    if state.status != "RUNNING" || !state.units.values().any(|unit| unit.status == "SCHEDULED") {
+        return;
+    }
+    output.flush();
+    let Ok(Some(tasks)) = tokio::time::timeout(NOTE_TIMEOUT, tasks_without_workers(client, state)).await else {
+        return;
+    };
+    for task in tasks {
+        output.note(format_args!("tip: no worker is connected for the task {task}; `orbit queues` shows its backlog"));
+    }
+}
+
+async fn tasks_without_workers(client: &Client, state: &State) -> Option<Vec<String>> {
+    let api::Queues { mut queues, unreachable_nodes, .. } =
+        client.once(&Call::get(["v1", "queues"])).await.ok()?.read().ok()?;
+    queues.retain(|queue| queue.backlog > 0 && queue.workers == 0 && queue.contract_version.is_some());
+    // The workers of an unreachable node are not counted.
+    if queues.is_empty() || !unreachable_nodes.is_empty() {
+        return None;
+    }
+    let Workflows { workflows } = client.once(&Call::get(["v1", "workflows"])).await.ok()?.read().ok()?;
+    let workflow = workflows.iter().find(|known| known.name == state.workflow && known.version == state.version)?;
+    queues.retain(|queue| workflow.tasks.contains(&queue.task_name));
+    let describe = |queue: QueueSummary| format!("{} {}", queue.task_name, queue.contract_version.unwrap_or_default());
+    Some(queues.into_iter().map(describe).collect())
+}
+
+fn print(output: &mut Output, response: api::Queues) {
+    let headings = ["TASK", "VERSION", "LANGUAGE", "BACKLOG", "OLDEST", "WORKERS", "FREE SLOTS"];
+    table::print(output, &headings, response.queues.into_iter().map(row).collect(), "no queued tasks and no workers");
+    for node in response.unreachable_nodes {
+        output.note(format!("node {node} did not respond, so its workers are not counted"));
+    }
+}
+
+fn row(queue: QueueSummary) -> Vec<String> {
+    vec![
+        queue.task_name,
+        queue.contract_version.unwrap_or_else(|| "-".to_owned()),
+        queue.language.unwrap_or_else(|| "any".to_owned()),
+        format!("{}{}", queue.backlog, if queue.at_least { "+" } else { "" }),
+        if queue.backlog == 0 { "-".to_owned() } else { format!("{}s", queue.oldest_age_ms / 1_000) },
+        queue.workers.to_string(),
+        queue.free_slots.to_string(),
+    ]
+}

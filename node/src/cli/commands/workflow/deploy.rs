@@ -1,0 +1,183 @@
+//! `orbit deploy F…`: registers workflows, children first.
+
+use std::path::PathBuf;
+use std::sync::Arc;
+
+use serde::Serialize;
+use serde_json::value::RawValue;
+use workflow::definition::Definition;
+use workflow::document::{Format, Warning, registry_warnings};
+
+use super::check::{LocalDefinitions, print_warning};
+use super::order::children_first;
+use crate::cli::args::remote::{Remote, RemoteCommand};
+use crate::cli::args::{help, source};
+use crate::cli::output::{Output, OutputFormat};
+use crate::cli::{Error, counted};
+use crate::client::responses::RegisteredWorkflow;
+use crate::client::{self, Call, Client, Idempotency, Response};
+
+/// Register workflows, children first. Each file is registered atomically; test case files are skipped.
+#[derive(Debug, clap::Args)]
+#[command(after_help = help::DEPLOY)]
+pub(crate) struct Deploy {
+    #[command(flatten)]
+    files: source::Files,
+    /// Register nothing if `orbit check` has warnings for these files.
+    #[arg(long)]
+    deny_warnings: bool,
+    #[command(flatten)]
+    remote: Remote,
+}
+
+/// A file without faults.
+struct File {
+    name: String,
+    path: PathBuf,
+    documents: Vec<(Arc<Definition>, Vec<Warning>)>,
+}
+
+/// What became of several documents.
+#[derive(Serialize)]
+struct Registered {
+    workflows: Vec<Box<RawValue>>,
+}
+
+impl RemoteCommand for Deploy {
+    fn remote(&self) -> &Remote {
+        &self.remote
+    }
+
+    async fn execute(&self, client: &Client, output: &mut Output) -> Result<(), Error> {
+        let files = self.compile(output)?;
+        if self.deny_warnings {
+            deny_warnings(&files, output)?;
+        }
+        let files = children_first(files, |file| file.documents.iter().map(|(definition, _)| &**definition).collect());
+        let mut answers = Vec::new();
+        for file in &files {
+            let answer = self.register(file, client, output).await?;
+            if self.remote.output == OutputFormat::Table {
+                print(file, &answer, output)?;
+            }
+            answers.push(answer);
+        }
+        match (self.remote.output, answers.as_slice()) {
+            (OutputFormat::Table, _) => {}
+            (form, [answer]) => self.remote.show_text(form, &answer.text, output),
+            (form, answers) => {
+                let mut workflows = Vec::new();
+                for answer in answers {
+                    workflows.extend(documents(answer)?);
+                }
+                let text = serde_json::to_string(&Registered { workflows });
+                let text = text.map_err(|error| Error::System(error.to_string()))?;
+                self.remote.show_text(form, &text, output);
+            }
+        }
+        Ok(())
+    }
+}
+
+impl Deploy {
+    /// Nothing is registered while anything has a fault.
+    fn compile(&self, output: &mut Output) -> Result<Vec<File>, Error> {
+        let (mut files, mut faults, mut faulty) = (Vec::new(), 0, 0);
+        for path in self.files.paths() {
+            let name = path.display().to_string();
+            // `deploy *.yaml` means the documents among them.
+            if source::is_cases(path) {
+                output.note(format_args!("{name}: skipped, test cases are not deployed"));
+                continue;
+            }
+            match source::compile(path)? {
+                Ok(compiled) => {
+                    let documents = compiled.into_iter().map(|one| (Arc::new(one.definition), one.warnings));
+                    files.push(File { name, path: path.clone(), documents: documents.collect() });
+                }
+                Err(found) => {
+                    (faults, faulty) = (faults + found.list().len(), faulty + 1);
+                    for fault in found.list() {
+                        output.line(format_args!("{name}:{fault}"));
+                    }
+                }
+            }
+        }
+        if faults > 0 {
+            return Err(Error::Faults { faults: counted(faults, "fault"), files: counted(faulty, "file") });
+        }
+        if files.is_empty() {
+            return Err(Error::OnlyCases);
+        }
+        Ok(files)
+    }
+
+    async fn register(&self, file: &File, client: &Client, output: &mut Output) -> Result<Response, Error> {
+        let text = match source::read(&file.path)? {
+            Ok(text) => text,
+            Err(fault) => return Err(Error::Json { from: file.name.clone(), why: fault.to_string() }),
+        };
+        let json = source::format(&file.path) == Some(Format::Json);
+        let media_type = if json { "application/json" } else { "application/yaml" };
+        // Definitions are immutable: registering the same one again changes nothing.
+        let call = Call::post(["v1", "workflows"], Idempotency::Idempotent).body(media_type, text);
+        let answered = client.send(&call).await;
+        if let Err(client::Error::Refused(refusal)) = &answered
+            && self.remote.output == OutputFormat::Table
+        {
+            for fault in refusal.faults() {
+                output.line(fault.shown(&file.name));
+            }
+        }
+        answered.map_err(|error| match error {
+            // Its faults are shown with the name of the file.
+            client::Error::Refused(mut refusal) if self.remote.output == OutputFormat::Table => {
+                refusal.message = format!("{}: {}", file.name, refusal.message);
+                refusal.details = serde_json::Value::Null;
+                client::Error::Refused(refusal).into()
+            }
+            other => other.into(),
+        })
+    }
+}
+
+/// Fails if the files have warnings. Those that depend on the cluster, such as a task without a worker, do not count.
+fn deny_warnings(files: &[File], output: &mut Output) -> Result<(), Error> {
+    let documents = || files.iter().flat_map(|file| file.documents.iter().map(move |document| (&file.name, document)));
+    let known = LocalDefinitions(documents().map(|(_, (definition, _))| Arc::clone(definition)).collect());
+    let mut count = 0;
+    for (file, (definition, warnings)) in documents() {
+        for warning in warnings.iter().chain(&registry_warnings(definition, &known)) {
+            print_warning(file, warning, output);
+            count += 1;
+        }
+    }
+    if count == 0 { Ok(()) } else { Err(Error::Warnings(counted(count, "warning"))) }
+}
+
+/// What a node says of each document of a source.
+fn documents(answer: &Response) -> Result<Vec<Box<RawValue>>, client::Error> {
+    #[derive(serde::Deserialize)]
+    struct Several {
+        workflows: Vec<Box<RawValue>>,
+    }
+    match answer.read::<Several>() {
+        Ok(several) => Ok(several.workflows),
+        Err(_) => Ok(vec![answer.read()?]),
+    }
+}
+
+fn print(file: &File, answer: &Response, output: &mut Output) -> Result<(), Error> {
+    for document in documents(answer)? {
+        let read = serde_json::from_str(document.get());
+        let registered: RegisteredWorkflow =
+            read.map_err(|error| client::Error::NotUnderstood { why: error.to_string() })?;
+        let RegisteredWorkflow { name, version, definition_hash, created, warnings } = registered;
+        let what = if created { "registered" } else { "was there already" };
+        output.line(format_args!("{}: {name} {version} {definition_hash} {what}", file.name));
+        for warning in warnings {
+            output.line(format_args!("{}: warning: {warning}", file.name));
+        }
+    }
+    Ok(())
+}

@@ -1,0 +1,35 @@
+//! `orbit workflows`: what is deployed.
+
+use crate::cli::Error;
+use crate::cli::args::remote::{Remote, RemoteCommand};
+use crate::cli::output::{Output, table};
+use crate::client::responses::{WorkflowSummary, Workflows as Response};
+use crate::client::{Call, Client};
+
+/// List deployed workflows and the tasks they use.
+#[derive(Debug, clap::Args)]
+pub(crate) struct Workflows {
+    #[command(flatten)]
+    remote: Remote,
+}
+
+impl RemoteCommand for Workflows {
+    fn remote(&self) -> &Remote {
+        &self.remote
+    }
+
+    async fn execute(&self, client: &Client, output: &mut Output) -> Result<(), Error> {
+        let answer = client.send(&Call::get(["v1", "workflows"])).await?;
+        self.remote.show(&answer, output, print)
+    }
+}
+
+fn print(output: &mut Output, answer: Response) {
+    let row = |workflow: WorkflowSummary| {
+        let WorkflowSummary { name, version, description, tasks, .. } = workflow;
+        vec![name, version, description.unwrap_or_default(), tasks.join(" ")]
+    };
+    let rows = answer.workflows.into_iter().map(row).collect();
+    let headings = ["WORKFLOW", "VERSION", "DESCRIPTION", "TASKS"];
+    table::print(output, &headings, rows, "no workflow is deployed yet; `orbit deploy FILE` does that");
+}

@@ -1,0 +1,18 @@
+//! Confirmation of destructive commands.
+
+use std::io::{self, IsTerminal, Write};
+
+use crate::cli::Error;
+use crate::escape::escape;
+
+/// Asks a yes-or-no question at the terminal. Fails unless the answer is yes.
+pub(crate) fn ask(question: String) -> Result<(), Error> {
+    if !io::stdin().is_terminal() {
+        return Err(Error::NotConfirmed(question));
+    }
+    let mut answer = String::new();
+    let asked = write!(io::stderr(), "{} [y/N] ", escape(&question)).and_then(|()| io::stdin().read_line(&mut answer));
+    asked.map_err(|error| Error::System(error.to_string()))?;
+    let agreed = ["y", "yes"].contains(&answer.trim().to_lowercase().as_str());
+    if agreed { Ok(()) } else { Err(Error::Declined) }
+}

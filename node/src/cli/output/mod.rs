@@ -1,0 +1,116 @@
+//! Everything that is printed: results to stdout, errors to stderr.
+//!
+//! Text for people is always [escaped](crate::escape). Data for programs is escaped only on a terminal.
+//!
+//! A reader that has seen enough (`| head -1`) closes the pipe: the rest is not printed, and the exit code is what it
+//! would have been.
+
+pub(crate) mod confirm;
+pub(crate) mod event;
+pub(crate) mod event_details;
+pub(crate) mod json;
+pub(crate) mod table;
+pub(crate) mod time;
+
+use std::fmt::Display;
+use std::io::{self, BufWriter, ErrorKind, IsTerminal, StdoutLock, Write};
+
+use clap::ValueEnum;
+use serde::Serialize;
+
+use crate::escape::{escape, escape_keeping_layout};
+
+/// Output format.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
+pub(crate) enum OutputFormat {
+    /// Human-readable text.
+    #[value(alias = "wide")]
+    Table,
+    /// One JSON value.
+    Json,
+    /// The same value as YAML.
+    Yaml,
+}
+
+/// Where results go.
+pub(crate) struct Output {
+    out: BufWriter<StdoutLock<'static>>,
+    is_terminal: bool,
+    result: io::Result<()>,
+}
+
+impl Output {
+    pub(crate) fn new() -> Self {
+        Self { out: BufWriter::new(io::stdout().lock()), is_terminal: io::stdout().is_terminal(), result: Ok(()) }
+    }
+
+    /// Exactly one line of text.
+    pub(crate) fn line(&mut self, text: impl Display) {
+        self.write(&escape(&text.to_string()));
+    }
+
+    /// A label and a JSON value, which stays valid and keeps its own line breaks.
+    pub(crate) fn labelled_json(&mut self, label: impl Display, json: &str) {
+        self.write(&format!("{} {}", escape(&label.to_string()), escape_keeping_layout(json)));
+    }
+
+    /// JSON, YAML or other text for programs. A pipe or file gets it byte for byte.
+    pub(crate) fn data(&mut self, text: &str) {
+        if self.is_terminal { self.write(&escape_keeping_layout(text)) } else { self.write(text) }
+    }
+
+    fn write(&mut self, text: &str) {
+        if self.result.is_ok() {
+            self.result = writeln!(self.out, "{text}");
+        }
+    }
+
+    /// Shows what has been printed so far to one who is watching.
+    pub(crate) fn flush(&mut self) {
+        if self.result.is_ok() {
+            self.result = self.out.flush();
+        }
+    }
+
+    /// Whether nobody reads what is printed any more.
+    pub(crate) fn is_closed(&self) -> bool {
+        self.result.is_err()
+    }
+
+    /// A value as JSON or YAML.
+    pub(crate) fn value(&mut self, form: OutputFormat, value: &impl Serialize) {
+        let text = match form {
+            OutputFormat::Yaml => serde_saphyr::to_string(value).map_err(io::Error::other),
+            OutputFormat::Json | OutputFormat::Table => serde_json::to_string_pretty(value).map_err(io::Error::other),
+        };
+        match text {
+            Ok(text) => self.data(text.trim_end()),
+            Err(error) if self.result.is_ok() => self.result = Err(error),
+            Err(_) => {}
+        }
+    }
+
+    /// One sentence to stderr, after what has been printed so far.
+    pub(crate) fn error(&mut self, error: &impl Display) {
+        self.note(format_args!("error: {error}"));
+    }
+
+    /// Something beside the result, to stderr: programs that read the result do not meet it there.
+    pub(crate) fn note(&mut self, text: impl Display) {
+        self.flush();
+        // When stderr is closed as well there is nobody to tell.
+        let _ = writeln!(io::stderr(), "{}", escape(&text.to_string()));
+    }
+
+    /// Prints what is left.
+    ///
+    /// # Errors
+    /// The results could not be printed, for another reason than that nobody reads them.
+    pub(crate) fn finish(mut self) -> io::Result<()> {
+        let flushed = self.out.flush();
+        match self.result.and(flushed) {
+            Err(error) if error.kind() == ErrorKind::BrokenPipe => Ok(()),
+            result => result,
+        }
+    }
+}
