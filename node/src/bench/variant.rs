@@ -9,7 +9,6 @@ use tokio::net::TcpListener;
 use tokio::task::JoinSet;
 
 use super::Error;
-use crate::auth::to_hex;
 use crate::client::Credentials;
 use crate::util::random_bytes;
 
@@ -71,7 +70,7 @@ impl Variant {
             }
             Self::Tls => {
                 crate::tls::dev::create(dir, &[], &[]).map_err(|error| Error::Node(error.to_string()))?;
-                let token = to_hex(&random_bytes()?);
+                let token = hex::encode(random_bytes()?);
                 setup.variables = vec![
                     ("ORBIT_TLS_CA", dir.join("ca.pem").into()),
                     ("ORBIT_TLS_CERT", dir.join("node.pem").into()),

@@ -1,7 +1,6 @@
 //! Parses the value of `--filter`.
 
-use super::suggestion;
-use crate::cli::output::time;
+use super::{suggestion, values};
 
 /// Filter keys. Any name may follow `attr.`.
 const KEYS: [&str; 6] = ["status", "workflow", "version", "since", "until", "attention"];
@@ -45,7 +44,7 @@ fn condition(text: &str) -> Result<(String, String), String> {
             "unknown key {key:?}{meant}; valid keys are {keys} and attr.NAME; write ,, for a comma in a value"
         ));
     }
-    let value = if matches!(key, "since" | "until") { time::moment(value)? } else { value.to_owned() };
+    let value = if matches!(key, "since" | "until") { values::moment(value)? } else { value.to_owned() };
     Ok((key.to_owned(), value))
 }
 

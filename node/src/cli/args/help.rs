@@ -6,17 +6,6 @@ use std::fmt::Write as _;
 use clap::Command;
 use clap::error::{ContextKind, ContextValue, ErrorKind};
 
-/// Headings of the top-level help, and their commands. A command that is not listed appears under the last heading.
-const GROUPS: [(&str, &str); 7] = [
-    ("Workflows", "check test deploy workflows"),
-    ("Start and inspect executions", "start list show history watch query replay"),
-    ("Control executions", "cancel redrive signal pause resume delete batch"),
-    ("Workers", "worker workers queues conformance"),
-    ("Nodes", "dev server cluster init join leave drain admin probe pre-stop"),
-    ("Credentials", "token tls"),
-    ("Other commands", ""),
-];
-
 pub(crate) const OVERVIEW: &str = "\
 Examples:
   orbit dev                          # run a local node
@@ -77,16 +66,12 @@ to find stuck executions, use `orbit list --attention` (suspended steps), `orbit
 `orbit list --status running --until 1h` (old ones)";
 
 /// Replaces the flat list of commands by groups. Clap renders each group, so it wraps like the rest.
-pub(crate) fn with_overview(definition: Command) -> Command {
+pub(crate) fn with_overview(definition: Command, groups: &[(&str, usize)]) -> Command {
     let style = definition.get_styles().get_header();
-    let is_listed = |name: &str| GROUPS.iter().any(|(_, names)| names.split(' ').any(|listed| listed == name));
     let mut template = "{about-with-newline}\n{usage-heading} {usage}\n".to_owned();
-    for (heading, names) in GROUPS {
-        let commands: Vec<_> = match names {
-            "" => definition.get_subcommands().filter(|command| !is_listed(command.get_name())).collect(),
-            names => names.split(' ').filter_map(|name| definition.find_subcommand(name)).collect(),
-        };
-        let mut group = Command::new("").subcommands(commands.into_iter().map(summary)).disable_help_subcommand(true);
+    let mut summaries = definition.get_subcommands().map(summary).collect::<Vec<_>>().into_iter();
+    for (heading, count) in groups {
+        let mut group = Command::new("").subcommands(summaries.by_ref().take(*count)).disable_help_subcommand(true);
         group = group.help_template("{subcommands}");
         // Writing to a string does not fail.
         let _ = write!(template, "\n{style}{heading}:{style:#}\n{}", group.render_help().ansi());

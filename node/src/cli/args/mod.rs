@@ -6,3 +6,4 @@ pub(crate) mod remote;
 pub(crate) mod source;
 pub(crate) mod suggestion;
 pub(crate) mod syntax;
+pub(crate) mod values;

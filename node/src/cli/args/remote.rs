@@ -1,14 +1,9 @@
 //! Options and helpers of commands that call a node.
 
 use std::future::Future;
-use std::io::Read;
 use std::time::Duration;
 
-use workflow::document::{Format, yaml_payload};
-use workflow::expression::text::parse_duration_ms;
-use workflow::value::Payload;
-
-use super::source;
+use super::values::duration;
 use crate::cli::Error;
 use crate::cli::output::json::Json;
 use crate::cli::output::{Output, OutputFormat};
@@ -110,57 +105,4 @@ pub(crate) trait RemoteCommand {
 pub(crate) fn block_on<F: Future>(future: F) -> Result<F::Output, Error> {
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
     Ok(runtime.map_err(|error| Error::System(error.to_string()))?.block_on(future))
-}
-
-/// A duration of the command line: `250ms`, `30s`, `1h30m`, or 0.
-pub(crate) fn duration(text: &str) -> Result<Duration, String> {
-    match parse_duration_ms(text) {
-        Some(ms) => Ok(Duration::from_millis(ms)),
-        None if text == "0" => Ok(Duration::ZERO),
-        None => Err("expected a duration like 250ms, 30s or 1h30m".to_owned()),
-    }
-}
-
-/// An id of an execution. What could not be one never becomes a path.
-pub(crate) fn execution_id(text: &str) -> Result<String, String> {
-    let allowed = |byte: u8| byte.is_ascii_alphanumeric() || b"-_.:".contains(&byte);
-    // Those of children, which Orbit makes, are longer than those that callers may give.
-    if (1..=1_000).contains(&text.len()) && text.bytes().all(allowed) && text.bytes().any(|byte| byte != b'.') {
-        Ok(text.to_owned())
-    } else {
-        Err("an id must have 1 to 200 characters (1 000 for a child) of A-Z a-z 0-9 - _ . : and not only dots"
-            .to_owned())
-    }
-}
-
-/// A name that is to be part of a path.
-pub(crate) fn name(text: &str) -> Result<String, String> {
-    if text.is_empty() || text.bytes().all(|byte| byte == b'.') {
-        return Err("a name must not be empty or consist only of dots".to_owned());
-    }
-    Ok(text.to_owned())
-}
-
-/// A payload from the command line: JSON, `@FILE`, or `@-` for stdin. JSON is kept byte for byte. A file with a YAML
-/// extension is converted.
-pub(crate) fn payload(given: &str) -> Result<Payload, Error> {
-    let (text, from) = match given.strip_prefix('@') {
-        Some("-") => {
-            let mut bytes = Vec::new();
-            let read = std::io::stdin().read_to_end(&mut bytes);
-            read.map_err(|error| Error::Json { from: "stdin".to_owned(), why: error.to_string() })?;
-            (source::decode(&bytes), "stdin")
-        }
-        Some(file) => (source::read(file.as_ref())?, file),
-        None => (source::decode(given.as_bytes()), "the command line"),
-    };
-    let invalid = |why: String| Error::Json { from: from.to_owned(), why };
-    let text = text.map_err(|fault| invalid(fault.to_string()))?;
-    match Payload::parse(text.trim()) {
-        Ok(payload) => Ok(payload),
-        Err(_) if source::format(from.as_ref()) == Some(Format::Yaml) => {
-            yaml_payload(&text).map_err(|faults| invalid(faults.to_string()))
-        }
-        Err(error) => Err(invalid(error.to_string())),
-    }
 }

@@ -1,10 +1,108 @@
 //! The commands, by resource.
+//!
+//! A command is a struct that derives `clap::Args` and has a method `run`. One that calls a node gets that method by
+//! implementing [`RemoteCommand`](super::args::remote::RemoteCommand).
 
-pub(crate) mod admin;
-pub(crate) mod cluster;
-pub(crate) mod credentials;
-pub(crate) mod execution;
-pub(crate) mod node;
-pub(crate) mod tool;
-pub(crate) mod worker;
-pub(crate) mod workflow;
+mod admin;
+mod cluster;
+mod credentials;
+mod execution;
+mod node;
+pub(super) mod tool;
+mod worker;
+mod workflow;
+
+use super::Error;
+use super::args::remote::RemoteCommand as _;
+use super::output::Output;
+
+/// Declares the enum `Command`, and its method `run`, which calls that of the variant.
+macro_rules! subcommands {
+    ($($(#[$attribute:meta])* $name:ident($arguments:ty),)*) => {
+        #[derive(Debug, clap::Subcommand)]
+        pub(crate) enum Command {
+            $($(#[$attribute])* $name($arguments),)*
+        }
+
+        impl Command {
+            pub(crate) fn run(&self, output: &mut Output) -> Vec<Error> {
+                match self {
+                    $(Self::$name(command) => command.run(output),)*
+                }
+            }
+        }
+    };
+}
+use subcommands;
+
+/// Declares the top-level commands under their headings in `orbit --help`.
+macro_rules! commands {
+    ($($heading:literal { $($(#[$attribute:meta])* $name:ident($arguments:ty),)* })*) => {
+        subcommands! { $($($(#[$attribute])* $name($arguments),)*)* }
+
+        /// Each heading with the number of its commands, in the order of [`Command`].
+        pub(super) const GROUPS: &[(&str, usize)] = &[$(($heading, [$(stringify!($name)),*].len())),*];
+    };
+}
+
+commands! {
+    "Workflows" {
+        Check(workflow::check::Check),
+        Test(workflow::test::Test),
+        #[command(visible_alias = "apply")]
+        Deploy(workflow::deploy::Deploy),
+        Workflows(workflow::list::Workflows),
+    }
+    "Start and inspect executions" {
+        Start(execution::start::Start),
+        #[command(alias = "ls")]
+        List(execution::list::List),
+        #[command(visible_alias = "describe", alias = "view")]
+        Show(execution::show::Show),
+        #[command(visible_alias = "logs")]
+        History(execution::history::History),
+        Watch(execution::watch::Watch),
+        Query(execution::query::Query),
+        Replay(execution::replay::Replay),
+    }
+    "Control executions" {
+        Cancel(execution::cancel::Cancel),
+        Redrive(execution::redrive::Redrive),
+        Signal(execution::signal::Signal),
+        Pause(execution::pause::Pause),
+        Resume(execution::resume::Resume),
+        Delete(execution::delete::Delete),
+        Batch(execution::batch::Batch),
+    }
+    "Workers" {
+        Worker(worker::exec::Worker),
+        Workers(worker::list::Workers),
+        Queues(worker::queues::Queues),
+        /// Test a worker against a scripted node.
+        Conformance(worker::conformance::Conformance),
+    }
+    "Nodes" {
+        Dev(node::dev::Dev),
+        Server(node::server::Server),
+        Cluster(cluster::Cluster),
+        Init(cluster::init::Init),
+        Join(cluster::join::Join),
+        Leave(cluster::leave::Leave),
+        Drain(cluster::drain::Drain),
+        Admin(admin::Admin),
+        Probe(node::probe::Probe),
+        PreStop(node::pre_stop::PreStop),
+    }
+    "Credentials" {
+        Token(credentials::token::Token),
+        Tls(credentials::tls::Tls),
+    }
+    "Other commands" {
+        Bench(tool::bench::Bench),
+        Proto(tool::proto::Proto),
+        Man(tool::man::Man),
+        #[command(visible_alias = "completions")]
+        Completion(tool::completion::Completion),
+        Version(tool::version::Version),
+    }
+}

@@ -114,3 +114,8 @@ impl Output {
         }
     }
 }
+
+/// A count with its noun: `1 fault`, `2 faults`.
+pub(crate) fn counted(count: usize, noun: &str) -> String {
+    format!("{count} {noun}{}", if count == 1 { "" } else { "s" })
+}

@@ -1,20 +1,7 @@
-//! Times as people read and write them.
+//! Formats times.
 
-use chrono::{DateTime, Datelike};
-use workflow::expression::text::parse_duration_ms;
-
-use crate::util::unix_time;
-
-/// A moment of the command line: how long ago, or what a node reads.
-#[allow(clippy::unnecessary_wraps, reason = "the form of a parser of arguments; the node says what is no time")]
-pub(crate) fn moment(text: &str) -> Result<String, String> {
-    let now_ms = u64::try_from(unix_time().as_millis()).unwrap_or(u64::MAX);
-    Ok(ago(text, now_ms).map_or_else(|| text.to_owned(), |ms| ms.to_string()))
-}
-
-fn ago(text: &str, now_ms: u64) -> Option<u64> {
-    parse_duration_ms(text).map(|ms| now_ms.saturating_sub(ms))
-}
+use jiff::Timestamp;
+use jiff::tz::Offset;
 
 /// Formats a Unix time in milliseconds as `2026-01-31 12:00:00Z`.
 pub(crate) fn seconds(ms: u64) -> String {
@@ -27,25 +14,16 @@ pub(crate) fn milliseconds(ms: u64) -> String {
 }
 
 fn format_utc(ms: u64, after_year: &str) -> String {
-    // A timer may be due after the last year that chrono supports. The calendar repeats every 400 years.
+    // A timer may be due after the last year that jiff supports. The calendar repeats every 400 years.
     const CYCLE_MS: u64 = 146_097 * 86_400_000;
-    let time = DateTime::UNIX_EPOCH + std::time::Duration::from_millis(ms % CYCLE_MS);
+    let time = Offset::UTC.to_datetime(Timestamp::UNIX_EPOCH + std::time::Duration::from_millis(ms % CYCLE_MS));
     let year = u64::from(time.year().unsigned_abs()) + ms / CYCLE_MS * 400;
-    format!("{year}-{}", time.format(after_year))
+    format!("{year}-{}", time.strftime(after_year))
 }
 
 #[cfg(test)]
 mod tests {
-    use super::{ago, milliseconds, moment, seconds};
-
-    #[test]
-    fn what_is_no_duration_is_left_to_the_node() {
-        assert_eq!(ago("1h30m", 5_400_001), Some(1));
-        assert_eq!(ago("1d", 5), Some(0));
-        for text in ["1769860800123", "0", "2026-01-31T12:00:00Z", "yesterday", ""] {
-            assert_eq!(moment(text).as_deref(), Ok(text));
-        }
-    }
+    use super::{milliseconds, seconds};
 
     #[test]
     fn moments_read_as_on_a_calendar() {

@@ -1,31 +1,18 @@
 //! `orbit admin check`: whether what the cluster stores is what it must be.
 
-use clap::Subcommand;
 use orbit_actors::api::ReplicaCheck;
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 
-use crate::cli::args::remote::{Remote, RemoteCommand, duration};
-use crate::cli::output::{Output, OutputFormat, table};
-use crate::cli::{Error, counted};
+use crate::cli::Error;
+use crate::cli::args::remote::{Remote, RemoteCommand};
+use crate::cli::args::values::duration;
+use crate::cli::output::{Output, OutputFormat, counted, table};
 use crate::client::{Call, Client, Idempotency};
-
-/// Check stored data, or change the log level.
-#[derive(Debug, clap::Args)]
-pub(crate) struct Admin {
-    #[command(subcommand)]
-    command: Command,
-}
-
-#[derive(Debug, Subcommand)]
-enum Command {
-    Check(Check),
-    LogLevel(super::log_level::LogLevel),
-}
 
 /// Check the stored data of a running cluster for consistency. Changes nothing.
 #[derive(Debug, clap::Args)]
-struct Check {
+pub(crate) struct Check {
     /// Only this shard.
     #[arg(long, value_name = "N")]
     shard: Option<u16>,
@@ -34,15 +21,6 @@ struct Check {
     timeout: std::time::Duration,
     #[command(flatten)]
     remote: Remote,
-}
-
-impl Admin {
-    pub(crate) fn run(&self, output: &mut Output) -> Vec<Error> {
-        match &self.command {
-            Command::Check(check) => check.run(output),
-            Command::LogLevel(level) => level.run(output),
-        }
-    }
 }
 
 #[derive(Debug, Default, Serialize, Deserialize)]

@@ -8,9 +8,10 @@ use serde_json::json;
 use tokio::time::{Instant, sleep};
 
 use super::{list, plan};
-use crate::cli::args::remote::{Remote, RemoteCommand, duration};
-use crate::cli::output::Output;
-use crate::cli::{Error, counted};
+use crate::cli::Error;
+use crate::cli::args::remote::{Remote, RemoteCommand};
+use crate::cli::args::values::duration;
+use crate::cli::output::{Output, counted};
 use crate::client::{Call, Client, Idempotency};
 use crate::escape::escape;
 
@@ -67,7 +68,7 @@ impl RemoteCommand for Leave {
                 }
                 answered => {
                     progress.end();
-                    self.remote.show(&answered?, output, list::list)?;
+                    self.remote.show(&answered?, output, list::print)?;
                     // Another node may run in its place by now, with the same name and directory.
                     let then = if self.lost {
                         "it takes no part any more, whatever becomes of it"

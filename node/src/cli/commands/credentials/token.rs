@@ -1,11 +1,10 @@
-//! `orbit token` and `orbit tls`: create credentials and test certificates. They need no node.
+//! `orbit token`: creates and hashes bearer tokens.
 
 use std::io::Read;
-use std::path::PathBuf;
 
 use clap::Subcommand;
 
-use crate::auth::{to_hex, token_digest};
+use crate::auth::token_digest;
 use crate::cli::Error;
 use crate::cli::output::Output;
 use crate::config::parse_secrets;
@@ -32,7 +31,7 @@ impl Token {
     pub(crate) fn run(&self, output: &mut Output) -> Vec<Error> {
         let line = match self.command {
             TokenCommand::New => random_bytes()
-                .map(|bytes| format!("orbit_{}", to_hex(&bytes)))
+                .map(|bytes| format!("orbit_{}", hex::encode(bytes)))
                 .map_err(|e| Error::System(e.to_string())),
             TokenCommand::Hash => hash().map_err(|why| Error::Usage(format!("stdin: {why}"))),
         };
@@ -47,60 +46,4 @@ fn hash() -> Result<String, String> {
         [token] if (length as u64) < INPUT_BYTES_MAX => Ok(token_digest(token)),
         _ => Err(format!("expected one token of less than {INPUT_BYTES_MAX} bytes")),
     }
-}
-
-/// Create certificates for tests.
-#[derive(Debug, clap::Args)]
-pub(crate) struct Tls {
-    #[command(subcommand)]
-    command: TlsCommand,
-}
-
-#[derive(Debug, Subcommand)]
-enum TlsCommand {
-    /// Create a test CA, one certificate for all nodes, and client certificates. Existing files are kept.
-    Dev {
-        /// Output directory.
-        #[arg(default_value = "tls")]
-        dir: PathBuf,
-        /// Host name or IP address at which clients reach a node, in addition to localhost. May be repeated.
-        #[arg(long = "host", value_name = "HOST", value_delimiter = ',', value_parser = host)]
-        hosts: Vec<String>,
-        /// Name of a client certificate. May be repeated.
-        #[arg(long = "client", value_name = "NAME", value_delimiter = ',', value_parser = client)]
-        clients: Vec<String>,
-    },
-}
-
-impl Tls {
-    pub(crate) fn run(&self, output: &mut Output) -> Vec<Error> {
-        let TlsCommand::Dev { dir, hosts, clients } = &self.command;
-        let files = match crate::tls::dev::create(dir, hosts, clients) {
-            Ok(files) => files,
-            Err(error) => return vec![Error::Output { file: dir.display().to_string(), error: error.to_string() }],
-        };
-        for (file, is_new) in files {
-            let state = if is_new { "created" } else { "unchanged; delete it to issue it again" };
-            output.line(format_args!("{}: {state}", file.display()));
-        }
-        Vec::new()
-    }
-}
-
-fn host(text: &str) -> Result<String, &'static str> {
-    let name = rustls::pki_types::ServerName::try_from(text.strip_prefix("*.").unwrap_or(text));
-    name.map(|_| text.to_owned()).map_err(|_| "expected a host name or IP address, without scheme and port")
-}
-
-/// The name is also a file name.
-fn client(text: &str) -> Result<String, &'static str> {
-    if !(1..=64).contains(&text.len())
-        || !text.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"-_.".contains(&byte))
-    {
-        return Err("expected 1 to 64 characters of A-Z a-z 0-9 - _ .");
-    }
-    if ["ca", "node"].contains(&text) || text.ends_with("-key") {
-        return Err("ca, node and names that end in -key are reserved");
-    }
-    Ok(text.to_owned())
 }

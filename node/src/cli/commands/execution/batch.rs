@@ -2,7 +2,8 @@
 
 use super::bulk;
 use crate::cli::Error;
-use crate::cli::args::remote::{self, Remote, RemoteCommand};
+use crate::cli::args::remote::{Remote, RemoteCommand};
+use crate::cli::args::values;
 use crate::cli::output::Output;
 use crate::client::responses::Batch as State;
 use crate::client::{Call, Client, Idempotency};
@@ -11,7 +12,7 @@ use crate::client::{Call, Client, Idempotency};
 #[derive(Debug, clap::Args)]
 pub(crate) struct Batch {
     /// Batch id.
-    #[arg(value_parser = remote::execution_id)]
+    #[arg(value_parser = values::execution_id)]
     id: String,
     /// Stop the batch; actions already applied are not reverted.
     #[arg(long)]

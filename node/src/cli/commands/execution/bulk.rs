@@ -11,10 +11,10 @@ use serde::Serialize;
 use tokio::time::{Instant, sleep};
 use workflow::value::Payload;
 
+use crate::cli::Error;
 use crate::cli::args::filter;
 use crate::cli::args::remote::Remote;
-use crate::cli::output::{Output, OutputFormat, table};
-use crate::cli::{Error, counted};
+use crate::cli::output::{Output, OutputFormat, counted, table};
 use crate::client::responses::{Batch, BatchStarted, ExecutionPage, Summary};
 use crate::client::{self, Call, Client, Idempotency, Response};
 use crate::escape::escape;

@@ -5,7 +5,8 @@ use serde_json::value::RawValue;
 
 use super::watch::Watch;
 use crate::cli::Error;
-use crate::cli::args::remote::{self, Remote, RemoteCommand};
+use crate::cli::args::remote::{Remote, RemoteCommand};
+use crate::cli::args::values;
 use crate::cli::output::event::{Line, values};
 use crate::cli::output::{Output, OutputFormat, table, time};
 use crate::client::responses::{HistoryPage, State};
@@ -15,7 +16,7 @@ use crate::client::{Call, Client};
 #[derive(Debug, clap::Args)]
 pub(crate) struct History {
     /// Execution id.
-    #[arg(value_parser = remote::execution_id)]
+    #[arg(value_parser = values::execution_id)]
     id: String,
     /// Run number; defaults to the latest.
     #[arg(long)]

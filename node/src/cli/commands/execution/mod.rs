@@ -1,18 +1,19 @@
 //! Commands that start, inspect and control executions.
 
 pub(crate) mod batch;
-pub(crate) mod bulk;
+mod bulk;
 pub(crate) mod cancel;
 pub(crate) mod delete;
-pub(crate) mod follow;
+mod follow;
 pub(crate) mod history;
 pub(crate) mod list;
 pub(crate) mod pause;
 pub(crate) mod query;
 pub(crate) mod redrive;
 pub(crate) mod replay;
+pub(crate) mod resume;
 pub(crate) mod show;
 pub(crate) mod signal;
 pub(crate) mod start;
-pub(crate) mod targets;
+mod targets;
 pub(crate) mod watch;

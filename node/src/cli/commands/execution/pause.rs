@@ -1,4 +1,4 @@
-//! `orbit pause ID…` and `orbit resume ID…`.
+//! `orbit pause ID…`.
 
 use super::bulk::BulkAction;
 use super::targets::Targets;
@@ -11,15 +11,6 @@ use crate::client::{Call, Client, Idempotency, Response};
 /// Pause an execution: it makes no progress and dispatches no tasks until it is resumed.
 #[derive(Debug, clap::Args)]
 pub(crate) struct Pause {
-    #[command(flatten)]
-    remote: Remote,
-    #[command(flatten)]
-    targets: Targets,
-}
-
-/// Resume a paused execution.
-#[derive(Debug, clap::Args)]
-pub(crate) struct Resume {
     #[command(flatten)]
     remote: Remote,
     #[command(flatten)]
@@ -43,25 +34,8 @@ impl RemoteCommand for Pause {
     }
 }
 
-impl RemoteCommand for Resume {
-    fn remote(&self) -> &Remote {
-        &self.remote
-    }
-
-    async fn execute(&self, client: &Client, output: &mut Output) -> Result<(), Error> {
-        let action = BulkAction { action: "resume", ..BulkAction::default() };
-        let one = async |id: &str, output: &mut Output| {
-            let answer = send(client, id, "resume").await?;
-            self.remote.show(&answer, output, |output, State { execution_id, status, .. }: State| {
-                output.line(format_args!("{execution_id} {status}"));
-            })
-        };
-        self.targets.act(&self.remote, client, output, &action, one).await
-    }
-}
-
-/// Both requests are idempotent.
-async fn send(client: &Client, id: &str, what: &str) -> Result<Response, Error> {
+/// Sends `pause` or `resume`. Both are idempotent.
+pub(super) async fn send(client: &Client, id: &str, what: &str) -> Result<Response, Error> {
     let call = Call::post(["v1", "executions", id, what], Idempotency::Idempotent);
     let next = || format!("check with `orbit show {id}`; retrying is safe");
     client.send(&call).await.map_err(|error| Error::from(error).with_next_step(next))

@@ -6,7 +6,8 @@ use tokio::time::Instant;
 use workflow::case;
 
 use crate::cli::Error;
-use crate::cli::args::remote::{self, Remote, RemoteCommand};
+use crate::cli::args::remote::{Remote, RemoteCommand};
+use crate::cli::args::values;
 use crate::cli::output::Output;
 use crate::client::responses::QueryAnswer;
 use crate::client::{Call, Client};
@@ -18,13 +19,13 @@ const WAIT: Duration = Duration::from_secs(60);
 #[derive(Debug, clap::Args)]
 pub(crate) struct Query {
     /// Execution id.
-    #[arg(value_parser = remote::execution_id)]
+    #[arg(value_parser = values::execution_id)]
     id: String,
     /// Query name.
-    #[arg(value_parser = remote::name)]
+    #[arg(value_parser = values::name)]
     name: String,
     /// Wait up to this long for a non-null result; exit with code 1 if it is still null.
-    #[arg(long, value_name = "DURATION", value_parser = remote::duration)]
+    #[arg(long, value_name = "DURATION", value_parser = values::duration)]
     wait: Option<Duration>,
     #[command(flatten)]
     remote: Remote,

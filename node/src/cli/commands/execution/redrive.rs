@@ -6,8 +6,9 @@ use workflow::value::Payload;
 
 use super::bulk::{BulkAction, BulkOptions};
 use crate::cli::Error;
-use crate::cli::args::remote::{self, Remote, RemoteCommand};
-use crate::cli::output::Output;
+use crate::cli::args::remote::{Remote, RemoteCommand};
+use crate::cli::args::values;
+use crate::cli::output::{Output, counted};
 use crate::client::responses::State;
 use crate::client::{Call, Client, Idempotency};
 
@@ -15,7 +16,7 @@ use crate::client::{Call, Client, Idempotency};
 #[derive(Debug, clap::Args)]
 pub(crate) struct Redrive {
     /// Execution id.
-    #[arg(value_parser = remote::execution_id, required_unless_present = "filter")]
+    #[arg(value_parser = values::execution_id, required_unless_present = "filter")]
     id: Option<String>,
     /// Key of a unit to redrive; may be repeated. Defaults to all failed, cancelled and suspended units.
     #[arg(long = "step", value_name = "KEY")]
@@ -59,7 +60,7 @@ impl RemoteCommand for Redrive {
     }
 
     async fn execute(&self, client: &Client, output: &mut Output) -> Result<(), Error> {
-        let value = self.value.as_deref().map(remote::payload).transpose()?;
+        let value = self.value.as_deref().map(values::payload).transpose()?;
         let Some(id) = self.bulk.single_id(self.id.as_ref())? else {
             let action = BulkAction {
                 action: "redrive",
@@ -79,10 +80,9 @@ impl RemoteCommand for Redrive {
             let State { execution_id, status, attention, .. } = &state;
             let open = match attention {
                 0 => String::new(),
-                count => format!(
-                    ", {} suspended; `orbit show {execution_id}` names them",
-                    crate::cli::counted(*count as usize, "unit")
-                ),
+                count => {
+                    format!(", {} suspended; `orbit show {execution_id}` names them", counted(*count as usize, "unit"))
+                }
             };
             let goes_on = if state.is_over() || *attention > 0 {
                 String::new()

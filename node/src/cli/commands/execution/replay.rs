@@ -10,9 +10,9 @@ use workflow::replay::{self, Difference, Replayed};
 
 use super::history::{self, HistoryExport};
 use crate::cli::Error;
-use crate::cli::args::remote::{self, Remote, block_on};
-use crate::cli::args::source;
-use crate::cli::output::{Output, OutputFormat};
+use crate::cli::args::remote::{Remote, block_on};
+use crate::cli::args::{source, values};
+use crate::cli::output::{Output, OutputFormat, counted};
 use crate::client::Client;
 
 /// Replay a recorded history and report the first difference.
@@ -51,7 +51,7 @@ impl Replay {
         let replayed = if Path::new(&self.what).is_file() {
             self.read().and_then(|whole| self.replay(&whole, output))
         } else {
-            remote::execution_id(&self.what)
+            values::execution_id(&self.what)
                 .map_err(|_| Error::Source(source::Error::Missing(self.what.clone().into())))
                 .and_then(|_| Ok(self.remote.client()?))
                 .and_then(|client| block_on(self.fetch(&client)).and_then(|fetched| fetched))
@@ -106,7 +106,7 @@ impl Replay {
         match self.remote.output {
             OutputFormat::Table => output.line(format_args!(
                 "{execution_id} run {run}: the same, {} of which {decided} were decided again",
-                crate::cli::counted(events as usize, "event")
+                counted(events as usize, "event")
             )),
             form => {
                 let report = Report { events: Some(events), decided: Some(decided), ..report(whole, true) };

@@ -7,11 +7,11 @@ use serde_json::value::RawValue;
 use workflow::case;
 
 use crate::cli::Error;
-use crate::cli::args::help;
-use crate::cli::args::remote::{self, Remote, RemoteCommand};
+use crate::cli::args::remote::{Remote, RemoteCommand};
+use crate::cli::args::{help, values};
 use crate::cli::commands::worker::queues;
 use crate::cli::output::json::members;
-use crate::cli::output::{Output, OutputFormat, table, time};
+use crate::cli::output::{Output, OutputFormat, counted, table, time};
 use crate::client::responses::{ErrorSummary, State, Unit, UnitPage};
 use crate::client::{self, Call, Client};
 
@@ -20,7 +20,7 @@ use crate::client::{self, Call, Client};
 #[command(after_help = help::SHOW)]
 pub(crate) struct Show {
     /// Execution id.
-    #[arg(value_parser = remote::execution_id)]
+    #[arg(value_parser = values::execution_id)]
     id: String,
     /// Run number; defaults to the latest.
     #[arg(long)]
@@ -144,7 +144,7 @@ fn print(output: &mut Output, state: State) {
         output.line(format_args!("attention {message}"));
     } else if state.attention > 0 {
         let (wait, them) = if state.attention == 1 { ("waits", "it") } else { ("wait", "them") };
-        let units = crate::cli::counted(state.attention as usize, "unit");
+        let units = counted(state.attention as usize, "unit");
         let moves = format!("`orbit redrive {}` moves {them}", state.execution_id);
         output.line(format_args!("attention {units} {wait} for somebody to decide; {moves}"));
     }

@@ -6,7 +6,8 @@ use workflow::value::Payload;
 use super::bulk::{BulkAction, BulkOptions};
 use super::start;
 use crate::cli::Error;
-use crate::cli::args::remote::{self, Remote, RemoteCommand};
+use crate::cli::args::remote::{Remote, RemoteCommand};
+use crate::cli::args::values;
 use crate::cli::output::Output;
 use crate::client::responses::Signalled;
 use crate::client::{Call, Client, Idempotency};
@@ -89,10 +90,10 @@ impl Signal {
     fn parse_arguments<'a>(&self, words: &'a [String]) -> Result<(&'a str, Option<Payload>), Error> {
         let (name, payload) = match words {
             [name] => (name, None),
-            [name, payload] => (name, Some(remote::payload(payload)?)),
+            [name, payload] => (name, Some(values::payload(payload)?)),
             _ => return Err(self.usage_error()),
         };
-        remote::name(name).map_err(Error::Usage)?;
+        values::name(name).map_err(Error::Usage)?;
         Ok((name, payload))
     }
 
@@ -104,7 +105,7 @@ impl Signal {
     fn call(&self, dedup_id: &str) -> Result<Call, Error> {
         let [id, said @ ..] = self.words.as_slice() else { return Err(self.usage_error()) };
         self.bulk.single_id(Some(id))?;
-        let id = remote::execution_id(id).map_err(Error::Usage)?;
+        let id = values::execution_id(id).map_err(Error::Usage)?;
         let (name, payload) = self.parse_arguments(said)?;
         let Some(workflow) = &self.start_workflow else {
             let call = Call::post(["v1", "executions", &id, "signals", name], Idempotency::Idempotent);
@@ -117,7 +118,7 @@ impl Signal {
         let request = WithStart {
             workflow,
             version: self.start_version.as_deref(),
-            input: self.start_input.as_deref().map(remote::payload).transpose()?,
+            input: self.start_input.as_deref().map(values::payload).transpose()?,
             payload,
             dedup_id,
         };

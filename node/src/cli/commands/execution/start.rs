@@ -5,8 +5,9 @@ use workflow::value::Payload;
 
 use super::follow;
 use crate::cli::Error;
-use crate::cli::args::remote::{self, Remote, RemoteCommand, payload};
-use crate::cli::args::{help, suggestion};
+use crate::cli::args::remote::{Remote, RemoteCommand};
+use crate::cli::args::values::payload;
+use crate::cli::args::{help, suggestion, values};
 use crate::cli::output::{Output, OutputFormat};
 use crate::client::responses::{Started, State, Workflows};
 use crate::client::{self, Call, Client, Idempotency};
@@ -16,7 +17,7 @@ use crate::client::{self, Call, Client, Idempotency};
 #[command(after_help = help::START)]
 pub(crate) struct Start {
     /// Workflow name.
-    #[arg(value_parser = remote::name)]
+    #[arg(value_parser = values::name)]
     name: String,
     /// Workflow version; defaults to the latest.
     #[arg(long)]
@@ -25,7 +26,7 @@ pub(crate) struct Start {
     #[arg(long, value_name = "JSON")]
     input: Option<String>,
     /// Execution id; repeated starts with the same id, workflow and input create one execution.
-    #[arg(long, value_parser = remote::execution_id)]
+    #[arg(long, value_parser = values::execution_id)]
     id: Option<String>,
     /// Wait for the execution to finish; exit with code 1 unless it is COMPLETED.
     #[arg(long)]
@@ -78,7 +79,7 @@ impl RemoteCommand for Start {
         let answer = match client.send(&call).await {
             Ok(answer) => answer,
             Err(error) => {
-                let error = Error::from(explain(error, &self.name, client).await).about(&id);
+                let error = Error::from(explain(error, &self.name, client).await).with_execution_id(&id);
                 let hint = "pass the input with --input JSON or --input @FILE";
                 return Err(if self.input.is_none() { error.with_hint("INVALID_INPUT", hint) } else { error });
             }

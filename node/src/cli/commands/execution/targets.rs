@@ -1,17 +1,17 @@
 //! The executions that a command acts on: those with the given ids, or those that match a filter.
 
 use super::bulk::{BulkAction, BulkOptions};
-use crate::cli::args::remote::{self, Remote};
-use crate::cli::args::syntax;
-use crate::cli::output::{Output, OutputFormat};
-use crate::cli::{Error, counted};
+use crate::cli::Error;
+use crate::cli::args::remote::Remote;
+use crate::cli::args::{syntax, values};
+use crate::cli::output::{Output, OutputFormat, counted};
 use crate::client::{self, Client};
 
 /// Execution ids, or a filter.
 #[derive(Debug, clap::Args)]
 pub(crate) struct Targets {
     /// Execution ids.
-    #[arg(id = "id", value_name = "ID", value_parser = remote::execution_id, required_unless_present = "filter")]
+    #[arg(id = "id", value_name = "ID", value_parser = values::execution_id, required_unless_present = "filter")]
     ids: Vec<String>,
     #[command(flatten)]
     bulk: BulkOptions,

@@ -7,7 +7,8 @@ use workflow::case;
 
 use super::{follow, history};
 use crate::cli::Error;
-use crate::cli::args::remote::{self, Remote, RemoteCommand};
+use crate::cli::args::remote::{Remote, RemoteCommand};
+use crate::cli::args::values;
 use crate::cli::output::event::{End, Line};
 use crate::cli::output::{Output, OutputFormat, table};
 use crate::client::Client;
@@ -24,7 +25,7 @@ const WHY_MAX: usize = 300;
 #[derive(Debug, clap::Args)]
 pub(crate) struct Watch {
     /// Execution id.
-    #[arg(value_parser = remote::execution_id)]
+    #[arg(value_parser = values::execution_id)]
     pub(crate) id: String,
     /// First run to show; defaults to the latest.
     #[arg(long)]

@@ -1,7 +1,7 @@
 //! Commands that run or probe one node.
 
 pub(crate) mod dev;
-pub(crate) mod dev_cluster;
+mod dev_cluster;
 pub(crate) mod pre_stop;
 pub(crate) mod probe;
 pub(crate) mod server;

@@ -3,7 +3,9 @@
 use std::time::Duration;
 
 use crate::cli::Error;
-use crate::cli::args::remote::{block_on, duration};
+use crate::cli::args::remote::block_on;
+use crate::cli::args::values::duration;
+use crate::cli::output::Output;
 
 /// Wait while load balancers stop sending new connections. The SIGTERM that follows drains the node.
 #[derive(Debug, clap::Args)]
@@ -14,7 +16,7 @@ pub(crate) struct PreStop {
 }
 
 impl PreStop {
-    pub(crate) fn run(&self) -> Vec<Error> {
+    pub(crate) fn run(&self, _output: &mut Output) -> Vec<Error> {
         block_on(async { tokio::time::sleep(self.wait).await }).err().into_iter().collect()
     }
 }

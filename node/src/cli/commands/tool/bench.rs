@@ -5,7 +5,8 @@ use std::time::Duration;
 
 use crate::bench::{self, DeliveryMode, ExternalTarget, Options, Percentiles, Report, Shape, Workload};
 use crate::cli::Error;
-use crate::cli::args::remote::{block_on, duration};
+use crate::cli::args::remote::block_on;
+use crate::cli::args::values::duration;
 use crate::cli::output::{Output, OutputFormat};
 use crate::client::Credentials;
 

@@ -2,6 +2,7 @@
 
 use std::path::PathBuf;
 
+use crate::cli::output::Output;
 use crate::cli::{Error, definition};
 
 /// Write a manual page for each command.
@@ -12,7 +13,7 @@ pub(crate) struct Man {
 }
 
 impl Man {
-    pub(crate) fn run(&self) -> Vec<Error> {
+    pub(crate) fn run(&self, _output: &mut Output) -> Vec<Error> {
         let written =
             std::fs::create_dir_all(&self.dir).and_then(|()| clap_mangen::generate_to(definition(), &self.dir));
         let failed =

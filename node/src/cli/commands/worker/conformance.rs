@@ -4,7 +4,25 @@ use std::io::{self, Write};
 
 use crate::cli::Error;
 use crate::cli::args::remote::block_on;
+use crate::cli::output::Output;
 use crate::escape::escape_keeping_layout;
+
+#[derive(Debug, clap::Args)]
+pub(crate) struct Conformance {
+    #[command(flatten)]
+    args: orbit_conformance::Args,
+}
+
+impl Conformance {
+    pub(crate) fn run(&self, _output: &mut Output) -> Vec<Error> {
+        match block_on(orbit_conformance::run(self.args.clone(), &mut EscapedStdout)) {
+            Ok(Ok(true)) => Vec::new(),
+            Ok(Ok(false)) => vec![Error::NotConformant],
+            Ok(Err(error)) => vec![Error::Usage(error.to_string())],
+            Err(error) => vec![error],
+        }
+    }
+}
 
 /// Escapes the report, which quotes the worker's messages and log.
 struct EscapedStdout;
@@ -18,13 +36,5 @@ impl Write for EscapedStdout {
 
     fn flush(&mut self) -> io::Result<()> {
         io::stdout().flush()
-    }
-}
-
-pub(crate) fn run(args: &orbit_conformance::Args) -> Result<(), Error> {
-    match block_on(orbit_conformance::run(args.clone(), &mut EscapedStdout))? {
-        Ok(true) => Ok(()),
-        Ok(false) => Err(Error::NotConformant),
-        Err(error) => Err(Error::Usage(error.to_string())),
     }
 }

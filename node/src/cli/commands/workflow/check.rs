@@ -9,9 +9,9 @@ use workflow::definition::Definition;
 use workflow::document::{self, Fault, Faults, Registry, Warning};
 
 use super::order::children_first;
+use crate::cli::Error;
 use crate::cli::args::source;
-use crate::cli::output::{Output, OutputFormat};
-use crate::cli::{Error, counted};
+use crate::cli::output::{Output, OutputFormat, counted};
 
 /// Validate workflow documents and test case files, and show every error with its location.
 #[derive(Debug, clap::Args)]

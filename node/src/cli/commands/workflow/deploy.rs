@@ -10,10 +10,10 @@ use workflow::document::{Format, Warning, registry_warnings};
 
 use super::check::{LocalDefinitions, print_warning};
 use super::order::children_first;
+use crate::cli::Error;
 use crate::cli::args::remote::{Remote, RemoteCommand};
 use crate::cli::args::{help, source};
-use crate::cli::output::{Output, OutputFormat};
-use crate::cli::{Error, counted};
+use crate::cli::output::{Output, OutputFormat, counted};
 use crate::client::responses::RegisteredWorkflow;
 use crate::client::{self, Call, Client, Idempotency, Response};
 

@@ -2,7 +2,7 @@
 
 pub(crate) mod check;
 pub(crate) mod deploy;
-pub(crate) mod junit;
+mod junit;
 pub(crate) mod list;
-pub(crate) mod order;
+mod order;
 pub(crate) mod test;

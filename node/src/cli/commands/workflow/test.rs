@@ -8,9 +8,9 @@ use workflow::definition::Definition;
 use workflow::document::Fault;
 
 use super::junit;
+use crate::cli::Error;
 use crate::cli::args::source::{self, Pair};
-use crate::cli::output::Output;
-use crate::cli::{Error, counted};
+use crate::cli::output::{Output, counted};
 
 /// Run workflow test cases with mocked tasks and simulated time.
 #[derive(Debug, clap::Args)]

@@ -6,8 +6,8 @@ use serde::Serialize;
 use serde_json::value::RawValue;
 
 use crate::cli::Error;
-use crate::cli::args::help;
 use crate::cli::args::remote::{Remote, RemoteCommand};
+use crate::cli::args::{help, values};
 use crate::cli::output::{Output, OutputFormat, table, time};
 use crate::client::responses::{ExecutionPage, Summary};
 use crate::client::{self, Call, Client, Response};
@@ -27,10 +27,10 @@ pub(crate) struct List {
     #[arg(long)]
     version: Option<String>,
     /// Only executions created at or after this time: RFC 3339, milliseconds since 1970, or an age (`1h`).
-    #[arg(long, value_name = "TIME", value_parser = time::moment)]
+    #[arg(long, value_name = "TIME", value_parser = values::moment)]
     since: Option<String>,
     /// Only executions created before this time.
-    #[arg(long, value_name = "TIME", value_parser = time::moment)]
+    #[arg(long, value_name = "TIME", value_parser = values::moment)]
     until: Option<String>,
     /// Only executions with a suspended step, which waits for an operator to redrive or cancel it.
     #[arg(long)]

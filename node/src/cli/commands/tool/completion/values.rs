@@ -9,7 +9,8 @@ use clap_complete::CompletionCandidate;
 use clap_complete::engine::{ArgValueCandidates, ArgValueCompleter, PathCompleter, ValueCompleter};
 use futures::future::try_join_all;
 
-use crate::cli::args::remote::{self, Remote};
+use crate::cli::args::remote::Remote;
+use crate::cli::args::values::execution_id;
 use crate::cli::commands::execution::list::STATUSES;
 use crate::client::responses::{ExecutionPage, Summary, Workflows};
 use crate::client::{self, Call, Client};
@@ -83,7 +84,7 @@ impl ValueCompleter for FromNode {
         let Some(prefix) = word.to_str().filter(|word| !word.starts_with('-')) else { return Vec::new() };
         let mut names = self.fetch().unwrap_or_default();
         // The shell inserts a candidate into the command line, so it must have no special characters.
-        names.retain(|(name, _)| name.starts_with(prefix) && remote::execution_id(name).is_ok());
+        names.retain(|(name, _)| name.starts_with(prefix) && execution_id(name).is_ok());
         names.sort();
         names.dedup_by(|one, other| one.0 == other.0);
         let names = names.into_iter().map(|(name, help)| CompletionCandidate::new(name).help(help.map(Into::into)));

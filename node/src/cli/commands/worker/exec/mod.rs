@@ -19,7 +19,8 @@ use tokio::time::timeout;
 use tokio_util::sync::CancellationToken;
 
 use crate::cli::Error;
-use crate::cli::args::remote::{self, Remote, RemoteCommand};
+use crate::cli::args::remote::{Remote, RemoteCommand, block_on};
+use crate::cli::args::values;
 use crate::cli::output::Output;
 use crate::cli::shutdown::Signals;
 use crate::client::Client;
@@ -57,7 +58,7 @@ impl Worker {
         if std::process::id() != 1 {
             return exec.run(output);
         }
-        match remote::block_on(init::supervise()) {
+        match block_on(init::supervise()) {
             Ok(Ok(code)) => std::process::exit(code),
             Ok(Err(error)) => vec![Error::Runtime(error)],
             Err(error) => vec![error],
@@ -88,10 +89,10 @@ pub(crate) struct Exec {
     #[arg(long, value_delimiter = ',', value_name = "CODE")]
     fatal: Vec<i32>,
     /// Time allowed for running commands to finish after Ctrl-C.
-    #[arg(long, default_value = "30s", value_parser = remote::duration, value_name = "DURATION")]
+    #[arg(long, default_value = "30s", value_parser = values::duration, value_name = "DURATION")]
     drain: Duration,
     /// Time allowed for a command to exit after SIGTERM.
-    #[arg(long, default_value = "10s", value_parser = remote::duration, value_name = "DURATION")]
+    #[arg(long, default_value = "10s", value_parser = values::duration, value_name = "DURATION")]
     grace: Duration,
     #[command(flatten)]
     remote: Remote,

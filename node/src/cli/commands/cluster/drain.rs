@@ -1,0 +1,29 @@
+//! `orbit drain`: shuts a node down gracefully.
+
+use serde_json::json;
+
+use crate::cli::Error;
+use crate::cli::args::remote::{Remote, RemoteCommand};
+use crate::cli::output::Output;
+use crate::client::{Call, Client, Idempotency};
+
+/// Shut down the target node gracefully: transfer leadership, finish in-flight work and exit.
+#[derive(Debug, clap::Args)]
+pub(crate) struct Drain {
+    #[command(flatten)]
+    remote: Remote,
+}
+
+impl RemoteCommand for Drain {
+    fn remote(&self) -> &Remote {
+        &self.remote
+    }
+
+    async fn execute(&self, client: &Client, output: &mut Output) -> Result<(), Error> {
+        let call = Call::post(["v1", "cluster", "drain"], Idempotency::Idempotent).json(&json!({}));
+        let answer = client.first_node_only().send(&call).await?;
+        self.remote.show(&answer, output, |output, _: serde_json::Value| {
+            output.line("it gives its leaderships away, finishes what it has, and ends");
+        })
+    }
+}

@@ -1,0 +1,43 @@
+//! `orbit init`: bootstraps a cluster.
+
+use serde::Deserialize;
+use serde_json::json;
+
+use crate::cli::Error;
+use crate::cli::args::remote::{Remote, RemoteCommand};
+use crate::cli::output::Output;
+use crate::client::{Call, Client, Idempotency};
+
+/// Create a cluster on the target node, unless it already belongs to one.
+#[derive(Debug, clap::Args)]
+pub(crate) struct Init {
+    #[command(flatten)]
+    remote: Remote,
+}
+
+#[derive(Debug, Deserialize)]
+struct InitResponse {
+    cluster: String,
+    node_id: u64,
+    #[serde(default)]
+    silent_seeds: Vec<String>,
+}
+
+impl RemoteCommand for Init {
+    fn remote(&self) -> &Remote {
+        &self.remote
+    }
+
+    async fn execute(&self, client: &Client, output: &mut Output) -> Result<(), Error> {
+        let call = Call::post(["v1", "cluster", "init"], Idempotency::Idempotent).json(&json!({}));
+        let answer = client.first_node_only().send(&call).await?;
+        self.remote.show(&answer, output, |output, founded: InitResponse| {
+            output.line(format_args!("node {} of cluster {}", founded.node_id, founded.cluster));
+            for seed in founded.silent_seeds {
+                output.note(format!(
+                    "{seed} did not respond; if it already belongs to a cluster, the two clusters will stay separate"
+                ));
+            }
+        })
+    }
+}

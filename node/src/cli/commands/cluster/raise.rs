@@ -1,0 +1,48 @@
+//! `orbit cluster raise`: upgrades the cluster format.
+
+use serde::Deserialize;
+use serde_json::json;
+
+use crate::cli::Error;
+use crate::cli::args::remote::{Remote, RemoteCommand};
+use crate::cli::output::Output;
+use crate::client::{Call, Client, Idempotency};
+
+/// Upgrade the cluster format to the newest that the target node supports. Older versions can no longer open the data
+/// afterwards.
+#[derive(Debug, clap::Args)]
+pub(crate) struct Raise {
+    /// Check whether the upgrade is possible, without applying it.
+    #[arg(long)]
+    dry_run: bool,
+    #[command(flatten)]
+    remote: Remote,
+}
+
+#[derive(Debug, Deserialize)]
+struct FormatUpgrade {
+    from: u32,
+    to: u32,
+    raised: bool,
+}
+
+impl RemoteCommand for Raise {
+    fn remote(&self) -> &Remote {
+        &self.remote
+    }
+
+    async fn execute(&self, client: &Client, output: &mut Output) -> Result<(), Error> {
+        let body = json!({ "dry_run": self.dry_run });
+        let call = Call::post(["v1", "cluster", "raise"], Idempotency::Idempotent).json(&body);
+        let answer = client.send(&call).await?;
+        self.remote.show(&answer, output, |output, FormatUpgrade { from, to, raised }: FormatUpgrade| {
+            output.line(match (from == to, raised) {
+                (true, _) => format!("the cluster has format {to} already, the newest that this node knows"),
+                (false, true) => {
+                    format!("the cluster has format {to} now; versions that know {from} only cannot go on")
+                }
+                (false, false) => format!("the format would be raised from {from} to {to}: every node knows it"),
+            });
+        })
+    }
+}

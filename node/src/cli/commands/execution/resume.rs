@@ -1,0 +1,36 @@
+//! `orbit resume ID…`.
+
+use super::bulk::BulkAction;
+use super::pause::send;
+use super::targets::Targets;
+use crate::cli::Error;
+use crate::cli::args::remote::{Remote, RemoteCommand};
+use crate::cli::output::Output;
+use crate::client::Client;
+use crate::client::responses::State;
+
+/// Resume a paused execution.
+#[derive(Debug, clap::Args)]
+pub(crate) struct Resume {
+    #[command(flatten)]
+    remote: Remote,
+    #[command(flatten)]
+    targets: Targets,
+}
+
+impl RemoteCommand for Resume {
+    fn remote(&self) -> &Remote {
+        &self.remote
+    }
+
+    async fn execute(&self, client: &Client, output: &mut Output) -> Result<(), Error> {
+        let action = BulkAction { action: "resume", ..BulkAction::default() };
+        let one = async |id: &str, output: &mut Output| {
+            let answer = send(client, id, "resume").await?;
+            self.remote.show(&answer, output, |output, State { execution_id, status, .. }: State| {
+                output.line(format_args!("{execution_id} {status}"));
+            })
+        };
+        self.targets.act(&self.remote, client, output, &action, one).await
+    }
+}

@@ -1,0 +1,152 @@
+//! Errors of commands, and their exit codes.
+
+use super::args::source;
+use crate::client;
+
+/// Exit status. The highest one wins if there are several errors.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum ExitStatus {
+    Done = 0,
+    Failed = 1,
+    WrongUsage = 2,
+    Unknown = 3,
+}
+
+/// Why a command could not do its work: one sentence with a code and what to do.
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum Error {
+    #[error(transparent)]
+    Source(#[from] source::Error),
+    #[error("INVALID_IR: {faults} in {files}; correct them and try again")]
+    Faults { faults: String, files: String },
+    #[error("WARNINGS_DENIED: {0}; fix each, or add the comment `# orbit: allow` to its line")]
+    Warnings(String),
+    #[error(transparent)]
+    Client(#[from] client::Error),
+    #[error("NOT_COMPLETED: {id} ended as {status}{why}; `orbit history {id}` shows what happened")]
+    NotCompleted { id: String, status: String, why: String },
+    #[error("OUTCOME_UNKNOWN: {message}; the request may have been applied: {next}")]
+    OutcomeUnknown { message: String, next: String },
+    #[error("STILL_NULL: {query} of {id} was still null after {waited}; wait longer, or check `orbit show {id}`")]
+    StillNull { query: String, id: String, waited: String },
+    #[error("TOO_LARGE: {query} of {id} exceeds the 3 MiB response limit; declare a query that returns less")]
+    TooLarge { query: String, id: String },
+    #[error("INVALID_USAGE: {0}; see `--help`")]
+    Usage(String),
+    #[error("NOT_CONFIRMED: {0} Nothing was done: there is no terminal to prompt on; pass --yes to confirm")]
+    NotConfirmed(String),
+    #[error("NOT_CONFIRMED: nothing was done")]
+    Declined,
+    #[error("BATCH_FAILED: {failed} of {total} failed; `orbit batch {id}` lists them")]
+    BatchFailed { id: String, failed: u64, total: u64 },
+    #[error("FINDINGS: {findings}: the stored data is inconsistent; see the advice printed with each rule")]
+    Findings { findings: String },
+    #[error("NO_HISTORY: {file} is not a history file: {why}; export one with `orbit history ID --output json`")]
+    NoHistory { file: String, why: String },
+    #[error("NOT_REPLAYED: {0}")]
+    NotReplayed(workflow::replay::Error),
+    #[error(
+        "DIFFERENT: event {seq} of {id} differs on replay; the history was modified, or this version behaves \
+         differently"
+    )]
+    Different { id: String, seq: u64 },
+    #[error("INVALID_JSON: invalid value from {from}: {why}; pass JSON, @FILE, or @- for stdin")]
+    Json { from: String, why: String },
+    #[error("NO_DOCUMENT: only test case files were given, which are for `orbit test`; pass the workflow documents")]
+    OnlyCases,
+    #[error(
+        "INVALID_TASK: invalid task {0:?}; expected NAME, or NAME@VERSION with a version like 1.0.0; a name has 1 to \
+         100 characters of A-Z a-z 0-9 . _ - and begins with a letter or digit"
+    )]
+    Task(String),
+    #[error("COMMAND_NOT_FOUND: {0} was not found or is not executable; check its path")]
+    NoCommand(String),
+    #[error(transparent)]
+    NotMeasured(#[from] crate::bench::Error),
+    #[error("BENCH_FAILED: {0}")]
+    Bench(String),
+    #[error("SYSTEM_ERROR: {0}; check system resources and try again")]
+    System(String),
+    #[error("NO_CASES: {0}")]
+    NoCases(String),
+    #[error("CASES_FAILED: the worker failed a situation; `--only` repeats it")]
+    NotConformant,
+    #[error("CASES_FAILED: {failed} of {cases} failed; `-v` shows what happened in them")]
+    CasesFailed { failed: usize, cases: String },
+    #[error("OUTPUT_FAILED: {file} could not be written: {error}; choose a writable location")]
+    Output { file: String, error: String },
+    #[error("INVALID_CONFIG: {0}")]
+    Config(#[from] crate::config::Error),
+    #[error(transparent)]
+    Server(#[from] crate::server::Error),
+    #[error("INVALID_REQUEST: {reason}; nothing was changed")]
+    MayNotLeave { reason: String },
+    #[error("NOT_RECOVERED: {0}")]
+    Recovery(#[from] orbit_actors::recovery::RecoveryError),
+    #[error("NOT_READY: the node reports: {0}")]
+    NotReady(String),
+    #[error("RUNTIME: cannot set up threads or signal handlers: {0}; check the process's resource limits")]
+    Runtime(std::io::Error),
+    /// The errors of a command that continued after the first. Each is reported separately.
+    #[error("{}", .0.iter().map(ToString::to_string).collect::<Vec<_>>().join("; "))]
+    Several(Vec<Self>),
+}
+
+impl Error {
+    pub(super) fn exit_status(&self) -> ExitStatus {
+        match self {
+            Self::Source(error) if error.is_usage() => ExitStatus::WrongUsage,
+            Self::NoCases(_)
+            | Self::OnlyCases
+            | Self::Json { .. }
+            | Self::Task(_)
+            | Self::NoCommand(_)
+            | Self::Usage(_)
+            | Self::NotConfirmed(_)
+            | Self::NoHistory { .. } => ExitStatus::WrongUsage,
+            Self::OutcomeUnknown { .. } => ExitStatus::Unknown,
+            Self::Client(client::Error::Address { .. } | client::Error::Credentials(_)) | Self::Config(_) => {
+                ExitStatus::WrongUsage
+            }
+            Self::Client(error) | Self::NotMeasured(crate::bench::Error::Client(error)) if error.is_unknown() => {
+                ExitStatus::Unknown
+            }
+            _ => ExitStatus::Failed,
+        }
+    }
+
+    /// If nobody knows what came of a call: that it was about this execution.
+    pub(super) fn with_execution_id(self, id: &str) -> Self {
+        match self {
+            Self::Client(client::Error::OutcomeUnknown { message, execution_id: None }) => {
+                Self::Client(client::Error::OutcomeUnknown { message, execution_id: Some(id.to_owned()) })
+            }
+            other => other,
+        }
+    }
+
+    /// Appends a hint to the message of a refusal with this code.
+    pub(super) fn with_hint(mut self, code: &str, hint: &str) -> Self {
+        if let Self::Client(client::Error::Refused(refusal)) = &mut self
+            && refusal.code == code
+        {
+            refusal.message = format!("{}; {hint}", refusal.message);
+        }
+        self
+    }
+
+    /// Other tools accept the prefix of an id.
+    pub(super) fn with_id_hint(self) -> Self {
+        self.with_hint("NOT_FOUND", "`orbit list` shows the ids, and a prefix is not enough")
+    }
+
+    /// Replaces the default advice of an unknown outcome.
+    pub(super) fn with_next_step(self, next: impl FnOnce() -> String) -> Self {
+        match self {
+            Self::Client(client::Error::OutcomeUnknown { message, .. }) => {
+                Self::OutcomeUnknown { message, next: next() }
+            }
+            other => other,
+        }
+    }
+}
