@@ -246,23 +246,17 @@ fn all_pages(list: impl Fn(&str) -> Value) -> Vec<String> {
 }
 
 #[test]
-fn a_merged_list_survives_empty_pages_and_equal_times() {
+fn several_statuses_are_sent_in_one_request() {
     let server = Fake::new(|seen| {
-        let (status, ids, next_cursor) = match (seen.path.contains("running"), seen.path.contains("cursor")) {
-            (true, false) => ("RUNNING", vec![], Some("more")),
-            (true, true) => ("RUNNING", vec!["a", "c", "d"], None),
-            // `c` failed between the requests.
-            (false, false) => ("FAILED", vec!["b", "c"], Some("more")),
-            (false, true) => ("FAILED", vec!["e"], None),
-        };
-        let execution =
-            |id| json!({"execution_id": id, "workflow": "w", "version": "1", "status": status, "created_at_ms": 5});
-        let executions: Vec<_> = ids.into_iter().map(execution).collect();
-        ok(&json!({"executions": executions, "next_cursor": next_cursor}).to_string())
+        if seen.path.contains("cursor") {
+            return refusal(400, "INVALID_REQUEST", "invalid cursor");
+        }
+        ok(&json!({"executions": []}).to_string())
     });
-    for limit in 1..=6 {
-        let list =
-            |cursor: &str| against(&server, &format!("list -o json --status failed,running --limit {limit} {cursor}"));
-        assert_eq!(all_pages(|cursor| serde_json::from_str(&list(cursor).0).unwrap()), ["a", "b", "c", "d", "e"]);
-    }
+    against(&server, "list --status failed");
+    against(&server, "list --status failed,paused --status running");
+    let paths: Vec<_> = server.seen().into_iter().map(|seen| seen.path).collect();
+    assert_eq!(paths, ["/v1/executions?status=failed", "/v1/executions?statuses=failed%2Cpaused%2Crunning"]);
+    assert_eq!(against(&server, "list --status failed --cursor 00").2, 1);
+    assert_eq!(against(&server, "list --status failed,paused --cursor 00").2, 2);
 }

@@ -1,7 +1,5 @@
 //! `orbit list`: finds executions, newest first.
 
-mod merge;
-
 use serde::Serialize;
 use serde_json::value::RawValue;
 
@@ -71,25 +69,31 @@ struct Joined {
 }
 
 impl List {
-    /// The request for a page, without its cursor.
-    fn call(&self, status: Option<&String>, until: Option<&String>) -> Call {
+    async fn page(&self, client: &Client, cursor: Option<&String>) -> Result<Response, Error> {
+        let statuses = || self.status.iter().map(|status| status.trim()).collect::<Vec<_>>().join(",");
+        let has_several = self.status.len() > 1;
+        // Older nodes know only `status`.
         let mut call = Call::get(["v1", "executions"])
-            .query("status", status)
+            .query("status", self.status.first().filter(|_| !has_several))
+            .query("statuses", has_several.then(statuses))
             .query("workflow", self.workflow.as_ref())
             .query("version", self.version.as_ref())
             .query("since", self.since.as_ref())
-            .query("until", until)
+            .query("until", self.until.as_ref())
             .query("attention", self.attention.then_some("true"))
             .query("limit", self.limit.or(self.all.then_some(LIMIT_OF_ALL)));
         for (name, value) in &self.attributes {
             call = call.query(format!("attr.{name}"), Some(value));
         }
-        call
-    }
-
-    async fn page(&self, client: &Client, cursor: Option<&String>) -> Result<Response, client::Error> {
-        let call = self.call(self.status.first(), self.until.as_ref());
-        client.send(&call.query("cursor", cursor)).await
+        client.send(&call.query("cursor", cursor)).await.map_err(|error| match error {
+            // With several statuses, the released exit code of an invalid cursor is that of a usage error.
+            client::Error::Refused(refusal)
+                if has_several && refusal.code == "INVALID_REQUEST" && refusal.message.contains("cursor") =>
+            {
+                Error::Usage(refusal.message)
+            }
+            other => other.into(),
+        })
     }
 
     fn show(&self, page: ExecutionPage, output: &mut Output) -> Result<(), Error> {
@@ -125,9 +129,6 @@ impl RemoteCommand for List {
 
 impl List {
     async fn list(&self, client: &Client, output: &mut Output) -> Result<(), Error> {
-        if self.status.len() > 1 {
-            return self.show(merge::page(self, client).await?, output);
-        }
         let answer = self.page(client, self.cursor.as_ref()).await?;
         if !self.all {
             match self.remote.output {
