@@ -1,33 +1,53 @@
 //! A node, and the command line around it.
 //!
-//! ```text
-//!   cli ──▶ config ──▶ server ──▶ gateway (HTTP, gRPC) ──▶ engine ◀── builtin
-//! ```
+//! The modules are layers. Each imports only from those listed after it:
 //!
-//! Read in this order:
+//! - [`cli`]: the commands
+//! - `bench`: measures a node from outside; `client`: the HTTP client of the commands
+//! - [`server`]: start-up, listeners and shutdown
+//! - `api`: the operations, with one file per resource, and their registry
+//! - `http`, `grpc`: serve operations on each protocol
+//! - `access`: admits and audits requests
+//! - `operation`: the description of an operation
+//! - `auth`: credentials and rights
+//! - `connection`: accepted connections and their handshakes
+//! - `telemetry`: metrics, spans and OTLP export; `log`: the log
+//! - `tls`: certificates; `reload`: watches their files
+//! - [`config`]: settings
+//! - [`builtin`]: tasks that the node runs itself
+//! - `error`, `parse_error`, `health`, `protocol`, `signals`, `encoding`, `escape`, `util`: shared types and helpers
 //!
-//! - [`cli`]: the command line, one subcommand a file;
-//! - [`config`]: what can be set, and where from;
-//! - [`server`]: how a node starts, listens and stops;
-//! - [`gateway`]: what clients and workers talk to;
-//! - `auth` and `tls`: credentials and certificates;
-//! - `telemetry`: OTLP export;
-//! - [`builtin`]: tasks that the node carries out itself;
-//! - `client`: the other side of it, for commands;
-//! - `escape`: makes text safe to print on a terminal;
-//! - `bench`: measures a node from outside.
+//! `deprecated` keeps released names working. No other module uses it.
 
+#![warn(unreachable_pub)]
+
+mod access;
+mod api;
 mod auth;
 mod bench;
 pub mod builtin;
 pub mod cli;
 mod client;
 pub mod config;
+mod connection;
 mod deprecated;
 mod encoding;
+mod error;
 mod escape;
-pub mod gateway;
+mod grpc;
+mod health;
+mod http;
+mod log;
+mod operation;
+mod parse_error;
+mod protocol;
+mod reload;
 pub mod server;
+mod signals;
 mod telemetry;
 mod tls;
 mod util;
+
+#[allow(deprecated)]
+#[doc(hidden)]
+pub use deprecated::gateway;

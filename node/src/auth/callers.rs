@@ -8,9 +8,8 @@ use serde::Deserialize;
 use serde_json::Value;
 use subtle::ConstantTimeEq;
 
-use super::principal::{CLIENT_ACTIONS, ClientScope, Patterns, Principal, Role, WorkerScope, matches};
+use super::principal::{CLIENT_RIGHTS, ClientScope, Patterns, Principal, Right, Role, WorkerScope, matches};
 use crate::config::SecurityOptions;
-use crate::gateway::caller::Action;
 use crate::util::read_text;
 
 /// Digits of a digest by which it is looked up. The whole digest is then compared in constant time.
@@ -18,12 +17,7 @@ const PREFIX: usize = 16;
 
 /// SHA-256 in lower-case hexadecimal digits.
 pub(crate) fn token_digest(token: &str) -> String {
-    to_hex(ring::digest::digest(&ring::digest::SHA256, token.as_bytes()).as_ref())
-}
-
-pub(crate) fn to_hex(bytes: &[u8]) -> String {
-    let digits = bytes.iter().flat_map(|byte| [byte >> 4, byte & 15]);
-    digits.filter_map(|digit| char::from_digit(digit.into(), 16)).collect()
+    hex::encode(ring::digest::digest(&ring::digest::SHA256, token.as_bytes()))
 }
 
 #[derive(Default, Deserialize)]
@@ -77,7 +71,7 @@ impl Entry {
                 runtime: self.runtime.take(),
             }),
         };
-        if !names_tasks && role.allows(Action::Deploy) && matches!(&role, Role::Client(c) if !c.workflows.is_all()) {
+        if !names_tasks && role.allows(Right::Deploy) && matches!(&role, Role::Client(c) if !c.workflows.is_all()) {
             tracing::warn!(client = self.id, "this client may deploy workflows that use any task; set its `tasks`");
         }
         let left = [
@@ -92,21 +86,21 @@ impl Entry {
     }
 }
 
-fn actions(names: &[String]) -> Result<Vec<Action>, String> {
+fn actions(names: &[String]) -> Result<Vec<Right>, String> {
     let mut actions = Vec::new();
     for name in names.iter().map(|name| name.to_lowercase()) {
-        match CLIENT_ACTIONS.iter().find(|(known, _)| *known == name) {
+        match CLIENT_RIGHTS.iter().find(|(known, _)| *known == name) {
             Some((_, action)) => actions.push(*action),
             // `inspect` is not limited to the client's workflows, so it must be named.
             None if name == "*" => {
-                actions.extend(CLIENT_ACTIONS.iter().map(|row| row.1).filter(|a| *a != Action::Inspect))
+                actions.extend(CLIENT_RIGHTS.iter().map(|row| row.1).filter(|a| *a != Right::Inspect))
             }
             // Reserved.
             None if name == "schedule" => {}
             None => {
                 return Err(format!(
                     "{name:?} is not an action; use {} or *",
-                    CLIENT_ACTIONS.map(|row| row.0).join(", ")
+                    CLIENT_RIGHTS.iter().map(|row| row.0).collect::<Vec<_>>().join(", ")
                 ));
             }
         }

@@ -1,18 +1,17 @@
 //! Authentication: from the credential of a request to a principal.
 //!
-//! - `principal`: roles, and what each may do
+//! - `principal`: roles and their rights
 //! - `callers`: the callers file and the built-in tokens
 //! - `oidc`: JWTs of an OpenID Connect issuer
 //! - `quota`: rate and connection limits per caller
 //! - [`deploy`]: limits on the documents that a client deploys
 //!
-//! `gateway::permission` maps operations to actions, and `gateway::access` enforces all of it.
+//! Each operation's `Spec` names the right that it needs, and `access` enforces it.
 
 use std::sync::Arc;
 use std::time::Duration;
 
 use http::HeaderMap;
-use orbit_actors::error::{Code, Error, Result};
 use tokio::sync::watch;
 
 mod callers;
@@ -21,12 +20,13 @@ mod oidc;
 mod principal;
 mod quota;
 
-pub(crate) use callers::{to_hex, token_digest};
-pub(crate) use principal::{CLIENT_ACTIONS, ClientScope, Principal, Role, WorkerScope};
+pub(crate) use callers::token_digest;
+pub(crate) use principal::{CLIENT_RIGHTS, ClientScope, Principal, Right, Role, WorkerScope};
 
 use crate::config::SecurityOptions;
-use crate::server::connection::Connection;
-use crate::server::reload::{Reloader, Watched};
+use crate::connection::Connection;
+use crate::error::{Code, Error, Result};
+use crate::reload::{Reloader, Watched};
 use crate::tls::Certificates;
 use crate::util::{LogThrottle, unix_seconds};
 use callers::Callers;

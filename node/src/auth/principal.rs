@@ -4,21 +4,39 @@ use std::num::NonZeroU32;
 
 use serde::Deserialize;
 
-use crate::gateway::caller::Action;
+/// A permission to call a group of operations. The callers file calls it an action.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Right {
+    Start,
+    Read,
+    List,
+    Signal,
+    Query,
+    Cancel,
+    Pause,
+    Redrive,
+    Delete,
+    Deploy,
+    Inspect,
+    /// Only workers have it.
+    Work,
+    /// Only admins have it.
+    Administer,
+}
 
-/// The actions that a client can be granted.
-pub(crate) const CLIENT_ACTIONS: [(&str, Action); 11] = [
-    ("start", Action::Start),
-    ("read", Action::Read),
-    ("list", Action::List),
-    ("signal", Action::Signal),
-    ("query", Action::Query),
-    ("cancel", Action::Cancel),
-    ("pause", Action::Pause),
-    ("redrive", Action::Redrive),
-    ("delete", Action::Delete),
-    ("deploy", Action::Deploy),
-    ("inspect", Action::Inspect),
+/// The rights that a client can be granted, by their names in the callers file.
+pub(crate) const CLIENT_RIGHTS: &[(&str, Right)] = &[
+    ("start", Right::Start),
+    ("read", Right::Read),
+    ("list", Right::List),
+    ("signal", Right::Signal),
+    ("query", Right::Query),
+    ("cancel", Right::Cancel),
+    ("pause", Right::Pause),
+    ("redrive", Right::Redrive),
+    ("delete", Right::Delete),
+    ("deploy", Right::Deploy),
+    ("inspect", Right::Inspect),
 ];
 
 #[derive(Debug, PartialEq, Eq)]
@@ -44,7 +62,7 @@ pub(crate) enum Role {
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) struct ClientScope {
     pub(crate) workflows: Patterns,
-    pub(super) actions: Vec<Action>,
+    pub(super) actions: Vec<Right>,
     /// Tasks that its documents may use.
     pub(super) tasks: Patterns,
     /// HTTP-task secrets that its documents may use.
@@ -61,11 +79,11 @@ pub(crate) struct WorkerScope {
 }
 
 impl Role {
-    pub(crate) fn allows(&self, action: Action) -> bool {
+    pub(crate) fn allows(&self, right: Right) -> bool {
         match self {
             Self::Admin => true,
-            Self::Client(client) => client.actions.contains(&action),
-            Self::AnyWorker | Self::Worker(_) => action == Action::Work,
+            Self::Client(client) => client.actions.contains(&right),
+            Self::AnyWorker | Self::Worker(_) => right == Right::Work,
         }
     }
 }

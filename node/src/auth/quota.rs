@@ -5,10 +5,10 @@ use std::num::NonZeroU32;
 use std::sync::{Arc, Mutex, PoisonError};
 
 use governor::{DefaultDirectRateLimiter, Quota, RateLimiter};
-use orbit_actors::error::{Code, Error, Result};
 
 use super::Principal;
-use crate::server::connection::Connection;
+use crate::connection::Connection;
+use crate::error::{Code, Error, Result};
 
 #[derive(Default)]
 pub(super) struct Quotas(Mutex<HashMap<String, Usage>>);

@@ -2,6 +2,7 @@
 
 use super::args::source;
 use crate::client;
+use crate::server::process::Failure;
 
 /// Exit status. The highest one wins if there are several errors.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -90,6 +91,16 @@ pub(crate) enum Error {
     /// The errors of a command that continued after the first. Each is reported separately.
     #[error("{}", .0.iter().map(ToString::to_string).collect::<Vec<_>>().join("; "))]
     Several(Vec<Self>),
+}
+
+impl From<Failure> for Error {
+    fn from(failure: Failure) -> Self {
+        match failure {
+            Failure::Config(error) => Self::Config(error),
+            Failure::Server(error) => Self::Server(error),
+            Failure::Runtime(error) => Self::Runtime(error),
+        }
+    }
 }
 
 impl Error {

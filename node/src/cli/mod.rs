@@ -14,8 +14,6 @@ mod args;
 mod commands;
 mod error;
 mod output;
-mod runtime;
-mod shutdown;
 
 use args::{help, syntax};
 use commands::Command;

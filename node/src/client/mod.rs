@@ -15,8 +15,7 @@ use reqwest::Url;
 use serde::de::DeserializeOwned;
 use tokio::time::Instant;
 
-use crate::gateway::WARNING_HEADER;
-use crate::server::GRPC_PORT_HEADER;
+use crate::protocol::{GRPC_PORT_HEADER, WARNING_HEADER};
 
 mod backoff;
 mod call;

@@ -4,13 +4,13 @@ use std::path::Path;
 
 use toml::{Table, Value};
 
-use super::{Config, Error, Key, Kind, Options, find, nearest, nearest_table, option_keys};
+use super::{Error, Key, Kind, NodeConfig, keys, nearest, nearest_table};
 
 /// Longest file that is read, in bytes.
 const FILE_BYTES_MAX: u64 = 1 << 20;
 
-/// Puts what a file says into the configuration.
-pub(super) fn read(path: &Path, config: &mut Config, options: &mut Options) -> Result<(), Error> {
+/// Applies the settings in a file.
+pub(super) fn read(path: &Path, config: &mut NodeConfig) -> Result<(), Error> {
     let shown = path.display().to_string();
     let failed = |source| Error::Read { path: shown.clone(), source };
     if std::fs::metadata(path).map_err(failed)?.len() > FILE_BYTES_MAX {
@@ -24,21 +24,20 @@ pub(super) fn read(path: &Path, config: &mut Config, options: &mut Options) -> R
         let hint = hint.map(|_| "; strings must be quoted").unwrap_or_default();
         Error::NotToml { path: shown.clone(), reason: format!("{place}{}{hint}", error.message()) }
     })?;
-    set_all(&table, "", &shown, config, options)
+    set_all(&table, "", &shown, config)
 }
 
-/// An address without quotes is taken for a strange number, and so it is said.
+/// TOML reports an unquoted address as an invalid number, which needs a hint.
 fn lacks_quotes(line: &str) -> bool {
     line.split_once('=').is_some_and(|(_, value)| !value.trim_start().starts_with(['"', '\'', '[', '{']))
 }
 
-fn set_all(table: &Table, prefix: &str, place: &str, config: &mut Config, options: &mut Options) -> Result<(), Error> {
+fn set_all(table: &Table, prefix: &str, place: &str, config: &mut NodeConfig) -> Result<(), Error> {
     for (name, value) in table {
         let name = if prefix.is_empty() { name.clone() } else { format!("{prefix}.{name}") };
-        match (find(&name), option_keys().find(|key| key.name == name), value) {
-            (Some(key), ..) => set(key, value, place, config)?,
-            (_, Some(key), _) => set(key, value, place, options)?,
-            (.., Value::Table(inner)) if is_table(&name) => set_all(inner, &name, place, config, options)?,
+        match (keys().find(|key| key.name == name), value) {
+            (Some(key), _) => set(key, value, place, config)?,
+            (_, Value::Table(inner)) if is_table(&name) => set_all(inner, &name, place, config)?,
             _ => {
                 let suggestion = if value.is_table() { nearest_table(&name) } else { nearest(&name) };
                 return Err(Error::UnknownKey { place: place.to_owned(), name, suggestion });
@@ -48,22 +47,22 @@ fn set_all(table: &Table, prefix: &str, place: &str, config: &mut Config, option
     Ok(())
 }
 
-fn set<T>(key: &Key<T>, value: &Value, place: &str, target: &mut T) -> Result<(), Error> {
+fn set(key: &Key<NodeConfig>, value: &Value, place: &str, config: &mut NodeConfig) -> Result<(), Error> {
     let text = match value {
         Value::Float(ratio) if key.name.ends_with("ratio") => Ok(ratio.to_string()),
         Value::String(ratio) if key.name.ends_with("ratio") => Ok(ratio.clone()),
         _ => text(value, key.kind),
     };
-    let set = text.and_then(|text| (key.set)(target, &text));
+    let set = text.and_then(|text| (key.set)(config, &text));
     set.map_err(|reason| Error::Value { place: format!("{place}: {}", key.name), reason })
 }
 
-/// Whether keys begin with this.
+/// True if `name` is the first part of some keys.
 fn is_table(name: &str) -> bool {
     super::names().any(|key| key.strip_prefix(name).is_some_and(|rest| rest.starts_with('.')))
 }
 
-/// The value as it would stand in the environment.
+/// Converts a value to the text form that variables and flags have.
 fn text(value: &Value, kind: Kind) -> Result<String, String> {
     let expected = match kind {
         Kind::Text => "a string",

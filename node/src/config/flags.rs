@@ -5,14 +5,14 @@ use std::collections::BTreeMap;
 use clap::error::ErrorKind;
 use clap::{Arg, ArgMatches, Args, Command, FromArgMatches};
 
-use super::{KEYS, Key, option_keys};
+use super::{Key, NodeConfig, keys};
 
-/// What was said by flags, by key.
+/// The values of the flags that were given, by key.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Flags(BTreeMap<&'static str, String>);
 
 impl Flags {
-    /// What was said of a key.
+    /// The value given for a key.
     #[must_use]
     pub fn get(&self, key: &Key) -> Option<&str> {
         self.named(key.name)
@@ -22,29 +22,12 @@ impl Flags {
         self.0.get(name).map(String::as_str)
     }
 
-    /// Everything that was said, as arguments of a command.
+    /// The flags as command-line arguments.
     pub(crate) fn arguments(&self) -> impl Iterator<Item = String> {
         self.0.iter().map(|(name, text)| format!("--{}={text}", name.replace(['.', '_'], "-")))
     }
 
-    fn read<T: Default + 'static>(
-        &mut self,
-        keys: impl IntoIterator<Item = &'static Key<T>>,
-        matches: &ArgMatches,
-    ) -> Result<(), clap::Error> {
-        for key in keys {
-            if let Some(text) = matches.get_one::<String>(key.name) {
-                let said = (key.set)(&mut T::default(), text);
-                said.map_err(|reason| {
-                    clap::Error::raw(ErrorKind::ValueValidation, format!("--{}: {reason}\n", key.flag()))
-                })?;
-                self.0.insert(key.name, text.clone());
-            }
-        }
-        Ok(())
-    }
-
-    /// Says something of a key.
+    /// Sets the value of a key.
     #[must_use]
     pub fn with(mut self, name: &'static str, value: impl Into<String>) -> Self {
         self.0.insert(name, value.into());
@@ -60,14 +43,21 @@ impl FromArgMatches for Flags {
     }
 
     fn update_from_arg_matches(&mut self, matches: &ArgMatches) -> Result<(), clap::Error> {
-        self.read(KEYS, matches)?;
-        self.read(option_keys(), matches)
+        for key in keys() {
+            if let Some(text) = matches.get_one::<String>(key.name) {
+                let invalid =
+                    |reason| clap::Error::raw(ErrorKind::ValueValidation, format!("--{}: {reason}\n", key.flag()));
+                (key.set)(&mut NodeConfig::default(), text).map_err(invalid)?;
+                self.0.insert(key.name, text.clone());
+            }
+        }
+        Ok(())
     }
 }
 
 impl Args for Flags {
     fn augment_args(command: Command) -> Command {
-        command.args(KEYS.iter().map(argument)).args(option_keys().map(argument))
+        command.args(keys().map(argument))
     }
 
     fn augment_args_for_update(command: Command) -> Command {
@@ -75,7 +65,7 @@ impl Args for Flags {
     }
 }
 
-fn argument<T>(key: &Key<T>) -> Arg {
+fn argument(key: &Key<NodeConfig>) -> Arg {
     let mut help = format!("{} [env: {}]", key.help, key.variable());
     if !key.default.is_empty() {
         help = format!("{help} [default: {}]", key.default);

@@ -1,4 +1,4 @@
-//! The table of keys: what a configuration file, the environment and the flags are made from.
+//! Keys, the table of the general ones, and parsers of their values.
 
 use std::net::SocketAddr;
 use std::path::PathBuf;
@@ -6,10 +6,10 @@ use std::time::Duration;
 
 use workflow::expression::text::parse_duration_ms;
 
-use super::{Config, LogFormat};
+use super::{Config, LogFormat, NodeConfig};
 use crate::builtin::allow::Rules;
 
-/// What a value looks like in TOML.
+/// The type of a value in TOML.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Kind {
     /// A string.
@@ -22,17 +22,17 @@ pub enum Kind {
     Switch,
 }
 
-/// One thing that can be set.
+/// One setting.
 pub struct Key<T = Config> {
     /// As in TOML: `http.listen`.
     pub name: &'static str,
-    /// What its value looks like.
+    /// The type of its value.
     pub kind: Kind,
-    /// What holds when nothing is said.
+    /// The default value as text, or empty.
     pub default: &'static str,
-    /// What it does.
+    /// The description in `--help`.
     pub help: &'static str,
-    /// Puts a value into the configuration, or says what is wrong with it.
+    /// Parses a value into the configuration, or describes the problem.
     pub set: fn(&mut T, &str) -> Result<(), String>,
 }
 
@@ -43,27 +43,20 @@ impl<T> std::fmt::Debug for Key<T> {
 }
 
 impl<T> Key<T> {
-    /// `ORBIT_HTTP_LISTEN`.
+    /// The environment variable, such as `ORBIT_HTTP_LISTEN`.
     #[must_use]
     pub fn variable(&self) -> String {
         format!("ORBIT_{}", self.name.replace('.', "_").to_uppercase())
     }
 
-    /// `http-listen`.
+    /// The flag, such as `http-listen`.
     #[must_use]
     pub fn flag(&self) -> String {
         self.name.replace(['.', '_'], "-")
     }
 }
 
-/// The key with this name.
-#[must_use]
-pub fn find(name: &str) -> Option<&'static Key> {
-    KEYS.iter().find(|key| key.name == name)
-}
-
-/// Every key.
-pub const KEYS: &[Key] = &[
+pub(super) const GENERAL_KEYS: &[Key<NodeConfig>] = &[
     Key {
         name: "data_dir",
         kind: Kind::Text,
@@ -266,7 +259,27 @@ pub const KEYS: &[Key] = &[
         help: "Retention period of finished runs, unless their workflow sets one",
         set: |config, text| retention(text).map(|time| config.retention = time),
     },
+    Key {
+        name: "limits.memory_bytes",
+        kind: Kind::Number,
+        default: "",
+        help: "Memory available to the node; the block cache and the cache of executions each get an eighth",
+        set: |config, text| number(text, 256 << 20, 1 << 44).map(|bytes| config.cache_bytes = Some(bytes as usize / 8)),
+    },
+    Key {
+        name: "cluster.init_needs_all_seeds",
+        kind: Kind::Switch,
+        default: "false",
+        help: "Refuse orbit init while a seed is unreachable, because it may belong to a cluster",
+        set: |config, text| switch(text).map(|on| config.init_needs_all_seeds = on == Some(true)),
+    },
 ];
+
+/// An empty value unsets the key.
+pub(super) fn optional<T: From<String>>(field: &mut Option<T>, text: &str) -> Result<(), String> {
+    *field = Some(text.trim()).filter(|text| !text.is_empty()).map(|text| text.to_owned().into());
+    Ok(())
+}
 
 fn path(text: &str) -> Result<PathBuf, String> {
     if text.is_empty() { Err("a directory is expected".to_owned()) } else { Ok(PathBuf::from(text)) }
@@ -291,7 +304,7 @@ fn address(text: &str) -> Result<SocketAddr, String> {
     text.parse().map_err(|_| format!("{text:?} is not a valid address; use address:port, such as 127.0.0.1:7400"))
 }
 
-/// A name or address with a port; nothing is none.
+/// A `host:port`. Empty text unsets it.
 fn advertised(text: &str) -> Result<Option<String>, String> {
     if text.is_empty() { Ok(None) } else { host_and_port(text).map(Some) }
 }
@@ -307,7 +320,7 @@ fn host_and_port(text: &str) -> Result<String, String> {
     if named { Ok(text.to_owned()) } else { Err(wrong()) }
 }
 
-/// Names for people: short and printable.
+/// A short, printable name.
 fn name(text: &str) -> Result<String, String> {
     let fits = |c: char| !c.is_control() && !c.is_whitespace();
     match text.chars().count() {
@@ -330,7 +343,7 @@ fn names(text: &str) -> Result<Vec<String>, String> {
     .collect()
 }
 
-/// Nothing is neither.
+/// Empty text unsets it.
 pub(super) fn switch(text: &str) -> Result<Option<bool>, String> {
     match text {
         "" => Ok(None),
@@ -352,7 +365,7 @@ pub(super) fn number(text: &str, min: u64, max: u64) -> Result<u64, String> {
     }
 }
 
-/// At least a second: what is over must be there for whoever waits for it.
+/// At least a second, so that a caller who waits for an execution can still read its result.
 fn retention(text: &str) -> Result<Duration, String> {
     match parse_duration_ms(text) {
         Some(ms) if ms >= 1_000 => Ok(Duration::from_millis(ms)),

@@ -1,23 +1,25 @@
-//! What can be set, and where from: flag before environment before file before default.
+//! Settings. A flag overrides the environment, which overrides the file, which overrides the default.
 //!
-//! The file, the environment and the flags are read through two tables: [`KEYS`] fills [`Config`], and `option_keys`
-//! fills `Options`. New keys belong in the second.
+//! - `key`, `security`, `otlp`: the keys, from which flags, variables and the file's syntax derive
+//! - `file`, `flags`: read those sources
+//! - `embedded`: [`Config`], the subset for a node inside another program
 
 use std::collections::BTreeMap;
 use std::net::{Ipv4Addr, SocketAddr};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
+mod embedded;
 mod file;
 mod flags;
 mod key;
-mod options;
+mod otlp;
 mod security;
 
+pub use embedded::{Config, KEYS, find};
 pub use flags::Flags;
-pub use key::{KEYS, Key, Kind, find};
-use options::option_keys;
-pub(crate) use options::{Options, Otlp, ratio};
+pub use key::{Key, Kind};
+pub(crate) use otlp::{Otlp, ratio};
 pub(crate) use security::{SecurityOptions, parse_secrets};
 
 use orbit_actors::disk::DiskLimits;
@@ -28,52 +30,56 @@ use crate::builtin::allow::Rules;
 #[doc(hidden)]
 pub use crate::deprecated::doubtful;
 
-/// How the log is written.
+/// The format of the log.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum LogFormat {
-    /// For people.
+    /// Lines for people.
     Text,
-    /// One JSON object a line.
+    /// One JSON object per line.
     Json,
 }
 
-/// Everything that is set, each as its key in [`KEYS`] says.
-#[derive(Clone, Debug, PartialEq, Eq)]
-#[allow(missing_docs)]
-pub struct Config {
-    pub data_dir: PathBuf,
-    pub log_format: LogFormat,
-    pub log_level: String,
-    pub http_listen: SocketAddr,
-    pub http_names: Vec<String>,
-    pub grpc_listen: SocketAddr,
-    pub peer_listen: SocketAddr,
-    /// None: where it listens.
-    pub peer_advertise: Option<String>,
-    pub health_listen: SocketAddr,
-    pub node_name: String,
-    pub cluster_name: String,
-    pub seeds: Vec<String>,
-    pub shards: u16,
-    /// Whether that number was set, and is not the default.
-    pub shards_set: bool,
-    pub payload_bytes_max: usize,
-    pub request_bytes_max: usize,
-    pub connections_max: usize,
-    pub alive_max: usize,
-    pub in_flight_max: usize,
-    pub disk_limits: DiskLimits,
-    pub heartbeat_interval: Duration,
-    pub session_timeout: Duration,
-    /// None: by the command that starts the node.
-    pub http_task_enabled: Option<bool>,
-    pub http_task_allow: Rules,
-    pub http_task_secrets_dir: Option<PathBuf>,
-    pub batch_rate: u32,
-    pub retention: Duration,
+/// All settings of a node. Their keys describe them.
+#[derive(Clone, Debug, PartialEq)]
+pub(crate) struct NodeConfig {
+    pub(crate) data_dir: PathBuf,
+    pub(crate) log_format: LogFormat,
+    pub(crate) log_level: String,
+    pub(crate) http_listen: SocketAddr,
+    pub(crate) http_names: Vec<String>,
+    pub(crate) grpc_listen: SocketAddr,
+    pub(crate) peer_listen: SocketAddr,
+    /// Defaults to the listen address.
+    pub(crate) peer_advertise: Option<String>,
+    pub(crate) health_listen: SocketAddr,
+    pub(crate) node_name: String,
+    pub(crate) cluster_name: String,
+    pub(crate) seeds: Vec<String>,
+    pub(crate) shards: u16,
+    /// True if `cluster.shards` was set explicitly.
+    pub(crate) shards_set: bool,
+    pub(crate) payload_bytes_max: usize,
+    pub(crate) request_bytes_max: usize,
+    pub(crate) connections_max: usize,
+    pub(crate) alive_max: usize,
+    pub(crate) in_flight_max: usize,
+    pub(crate) disk_limits: DiskLimits,
+    pub(crate) heartbeat_interval: Duration,
+    pub(crate) session_timeout: Duration,
+    /// The default depends on the command that starts the node.
+    pub(crate) http_task_enabled: Option<bool>,
+    pub(crate) http_task_allow: Rules,
+    pub(crate) http_task_secrets_dir: Option<PathBuf>,
+    pub(crate) batch_rate: u32,
+    pub(crate) retention: Duration,
+    /// Size of the block cache, and of the cache of executions.
+    pub(crate) cache_bytes: Option<usize>,
+    pub(crate) init_needs_all_seeds: bool,
+    pub(crate) security: SecurityOptions,
+    pub(crate) otlp: Otlp,
 }
 
-/// Why a configuration is not taken.
+/// An invalid configuration.
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
     /// The file cannot be read.
@@ -81,15 +87,15 @@ pub enum Error {
     Read {
         /// The file.
         path: String,
-        /// Why.
+        /// The cause.
         source: std::io::Error,
     },
-    /// The file is no TOML.
+    /// The file is not TOML.
     #[error("the configuration {path} is not valid TOML: {reason}")]
     NotToml {
         /// The file.
         path: String,
-        /// Where and why.
+        /// The position and the problem.
         reason: String,
     },
     /// There is no such key.
@@ -100,37 +106,37 @@ pub enum Error {
     UnknownKey {
         /// The file.
         place: String,
-        /// What was written.
+        /// The unknown name.
         name: String,
-        /// What was probably meant.
+        /// A similar name.
         suggestion: Option<&'static str>,
     },
     /// A value does not fit its key.
     #[error("{place}: {reason}")]
     Value {
-        /// The key as it was written where.
+        /// The flag, the variable, or the file and key.
         place: String,
-        /// What is wrong.
+        /// The problem.
         reason: String,
     },
-    /// Values do not fit each other.
+    /// Values conflict with each other.
     #[error("{0}")]
     Together(String),
 }
 
-impl Default for Config {
+impl Default for NodeConfig {
     fn default() -> Self {
-        let nowhere = SocketAddr::from((Ipv4Addr::LOCALHOST, 0));
+        let unset = SocketAddr::from((Ipv4Addr::LOCALHOST, 0));
         let mut config = Self {
             data_dir: PathBuf::new(),
             log_format: LogFormat::Text,
             log_level: String::new(),
-            http_listen: nowhere,
+            http_listen: unset,
             http_names: Vec::new(),
-            grpc_listen: nowhere,
-            peer_listen: nowhere,
+            grpc_listen: unset,
+            peer_listen: unset,
             peer_advertise: None,
-            health_listen: nowhere,
+            health_listen: unset,
             node_name: String::new(),
             cluster_name: String::new(),
             seeds: Vec::new(),
@@ -149,39 +155,41 @@ impl Default for Config {
             http_task_secrets_dir: None,
             batch_rate: 0,
             retention: Duration::ZERO,
+            cache_bytes: None,
+            init_needs_all_seeds: false,
+            security: SecurityOptions::default(),
+            otlp: Otlp::default(),
         };
-        for key in KEYS {
+        for key in keys().filter(|key| !key.default.is_empty()) {
             let set = (key.set)(&mut config, key.default);
-            debug_assert!(set.is_ok(), "the default of {} is not taken", key.name);
+            debug_assert!(set.is_ok(), "the default of {} is invalid", key.name);
         }
         config.shards_set = false;
         config
     }
 }
 
-impl Config {
-    /// Puts together what a file, the environment and the flags say.
-    ///
-    /// # Errors
-    /// Something in one of them is not taken.
-    pub fn load(file: Option<&Path>, environment: &BTreeMap<String, String>, flags: &Flags) -> Result<Self, Error> {
-        match Self::load_with_options(file, environment, flags)? {
-            (config, options) if options == Options::default() => Ok(config),
-            _ => Err(Error::Together("telemetry and security settings need the orbit binary".to_owned())),
-        }
-    }
-
-    pub(crate) fn load_with_options(
+impl NodeConfig {
+    /// Combines a file, the environment and the flags.
+    pub(crate) fn load(
         file: Option<&Path>,
         environment: &BTreeMap<String, String>,
         flags: &Flags,
-    ) -> Result<(Self, Options), Error> {
-        let (mut config, mut options) = (Self::default(), Options::default());
+    ) -> Result<Self, Error> {
+        let mut config = Self::default();
         if let Some(path) = file {
-            file::read(path, &mut config, &mut options)?;
+            file::read(path, &mut config)?;
         }
-        apply_overrides(KEYS, &mut config, environment, flags)?;
-        apply_overrides(option_keys(), &mut options, environment, flags)?;
+        for key in keys() {
+            let variable = key.variable();
+            if let Some(text) = environment.get(&variable) {
+                (key.set)(&mut config, text).map_err(|reason| Error::Value { place: variable, reason })?;
+            }
+            if let Some(text) = flags.named(key.name) {
+                let invalid = |reason| Error::Value { place: format!("--{}", key.flag()), reason };
+                (key.set)(&mut config, text).map_err(invalid)?;
+            }
+        }
         if config.heartbeat_interval * 2 > config.session_timeout {
             return Err(Error::Together(
                 "limits.session_timeout_ms is less than twice limits.heartbeat_interval_ms; \
@@ -196,38 +204,39 @@ impl Config {
                  limits.disk_read_only_percent {read_only_percent}; each must be at least the one before it"
             )));
         }
-        Ok((config, options))
+        Ok(config)
+    }
+
+    /// The URL scheme of the HTTP and gRPC ports.
+    pub(crate) fn scheme(&self) -> &'static str {
+        if self.security.tls_cert.is_some() { "https" } else { "http" }
     }
 }
 
-fn apply_overrides<T: 'static>(
-    keys: impl IntoIterator<Item = &'static Key<T>>,
-    target: &mut T,
-    environment: &BTreeMap<String, String>,
-    flags: &Flags,
-) -> Result<(), Error> {
-    for key in keys {
-        let variable = key.variable();
-        if let Some(text) = environment.get(&variable) {
-            (key.set)(target, text).map_err(|reason| Error::Value { place: variable, reason })?;
-        }
-        if let Some(text) = flags.named(key.name) {
-            (key.set)(target, text).map_err(|reason| Error::Value { place: format!("--{}", key.flag()), reason })?;
-        }
-    }
-    Ok(())
+fn keys() -> impl Iterator<Item = &'static Key<NodeConfig>> {
+    key::GENERAL_KEYS.iter().chain(security::SECURITY_KEYS).chain(otlp::OTLP_KEYS)
 }
 
-/// The names of all keys.
 fn names() -> impl Iterator<Item = &'static str> {
-    KEYS.iter().map(|key| key.name).chain(option_keys().map(|key| key.name))
+    keys().map(|key| key.name)
+}
+
+/// The variables of this process that can be settings.
+pub(crate) fn environment() -> BTreeMap<String, String> {
+    let text = |(name, value): (std::ffi::OsString, std::ffi::OsString)| {
+        Some((name.into_string().ok()?, value.into_string().ok()?))
+    };
+    std::env::vars_os()
+        .filter_map(text)
+        .filter(|(name, _)| name.starts_with("ORBIT_") || name.starts_with("OTEL_"))
+        .collect()
 }
 
 /// Environment variables that look like misspelled keys, each with the correct name. Other `ORBIT_` variables may
 /// belong to clients, workers or the platform.
 #[must_use]
 pub fn misspelled_variables(environment: &BTreeMap<String, String>) -> Vec<(String, String)> {
-    let known: Vec<String> = KEYS.iter().map(Key::variable).chain(option_keys().map(Key::variable)).collect();
+    let known: Vec<String> = keys().map(Key::variable).collect();
     let ours = environment.keys().filter(|name| name.starts_with("ORBIT_") && !known.contains(name));
     ours.filter_map(|name| {
         let near = known.iter().find(|known| strsim::osa_distance(name, known) <= 2)?;
@@ -236,17 +245,17 @@ pub fn misspelled_variables(environment: &BTreeMap<String, String>) -> Vec<(Stri
     .collect()
 }
 
-/// The key whose name is nearest to what was written.
+/// Suggests a key for an unknown name.
 fn nearest(written: &str) -> Option<&'static str> {
-    let far = |name: &str| strsim::osa_distance(&written.to_lowercase(), name);
-    let near = names().map(|name| (far(name), name)).min()?;
-    // The last part alone is often right and in the wrong table.
+    let distance = |name: &str| strsim::osa_distance(&written.to_lowercase(), name);
+    let near = names().map(|name| (distance(name), name)).min()?;
+    // Often the key is right, but in the wrong table.
     let last = written.rsplit('.').next().unwrap_or(written);
     let same_last = names().find(|name| name.rsplit('.').next() == Some(last));
     if near.0 <= written.len().div_ceil(4).clamp(2, 5) { Some(near.1) } else { same_last }
 }
 
-/// The table that was probably meant.
+/// Suggests a table for an unknown name.
 fn nearest_table(written: &str) -> Option<&'static str> {
     let tables = names().filter_map(|name| Some(name.rsplit_once('.')?.0));
     let near = tables.map(|table| (strsim::osa_distance(&written.to_lowercase(), table), table)).min()?;

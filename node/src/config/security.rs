@@ -3,9 +3,8 @@
 use std::fmt;
 use std::path::PathBuf;
 
-use super::key::{number, switch};
-use super::options::{Options, optional};
-use super::{Key, Kind};
+use super::key::{number, optional, switch};
+use super::{Key, Kind, NodeConfig};
 use crate::util::read_text;
 
 const SECRET_CHARS_MIN: usize = 16;
@@ -80,7 +79,7 @@ impl Secret {
         self.value.is_some() || self.file.is_some()
     }
 
-    /// None if it is not set. Otherwise at least one.
+    /// The secrets. There is at least one if the setting is present.
     pub(crate) fn values(&self, key: &str) -> Result<Vec<String>, String> {
         match (&self.value, &self.file) {
             (None, None) => Ok(Vec::new()),
@@ -114,152 +113,152 @@ fn required<T: From<String>>(field: &mut Option<T>, text: &str) -> Result<(), St
     }
 }
 
-pub(super) const SECURITY_KEYS: &[Key<Options>] = &[
+pub(super) const SECURITY_KEYS: &[Key<NodeConfig>] = &[
     Key {
         name: "auth.admin_token",
         kind: Kind::Text,
         default: "",
         help: "Token with full access; prefer auth.admin_token_file",
-        set: |options, text| required(&mut options.security.admin_token.value, text),
+        set: |config, text| required(&mut config.security.admin_token.value, text),
     },
     Key {
         name: "auth.admin_token_file",
         kind: Kind::Text,
         default: "",
         help: "File of admin tokens, one per line",
-        set: |options, text| required(&mut options.security.admin_token.file, text),
+        set: |config, text| required(&mut config.security.admin_token.file, text),
     },
     Key {
         name: "auth.worker_token",
         kind: Kind::Text,
         default: "",
         help: "Token that all workers may share; prefer auth.worker_token_file",
-        set: |options, text| required(&mut options.security.worker_token.value, text),
+        set: |config, text| required(&mut config.security.worker_token.value, text),
     },
     Key {
         name: "auth.worker_token_file",
         kind: Kind::Text,
         default: "",
         help: "File of shared worker tokens, one per line",
-        set: |options, text| required(&mut options.security.worker_token.file, text),
+        set: |config, text| required(&mut config.security.worker_token.file, text),
     },
     Key {
         name: "auth.workers_file",
         kind: Kind::Text,
         default: "",
         help: "Another name for auth.callers_file",
-        set: |options, text| required(&mut options.security.callers_file, text),
+        set: |config, text| required(&mut config.security.callers_file, text),
     },
     Key {
         name: "auth.callers_file",
         kind: Kind::Text,
         default: "",
         help: "TOML file of admins, clients and worker identities",
-        set: |options, text| required(&mut options.security.callers_file, text),
+        set: |config, text| required(&mut config.security.callers_file, text),
     },
     Key {
         name: "auth.client_ca",
         kind: Kind::Text,
         default: "",
         help: "CA certificates (PEM file) that sign client certificates",
-        set: |options, text| required(&mut options.security.client_ca, text),
+        set: |config, text| required(&mut config.security.client_ca, text),
     },
     Key {
         name: "auth.oidc_issuer",
         kind: Kind::Text,
         default: "",
         help: "URL of an OpenID Connect issuer whose JWTs are accepted",
-        set: |options, text| required(&mut options.security.oidc_issuer, text),
+        set: |config, text| required(&mut config.security.oidc_issuer, text),
     },
     Key {
         name: "auth.oidc_audience",
         kind: Kind::Text,
         default: "",
         help: "Audience that a JWT must name",
-        set: |options, text| required(&mut options.security.oidc_audience, text),
+        set: |config, text| required(&mut config.security.oidc_audience, text),
     },
     Key {
         name: "auth.oidc_ca",
         kind: Kind::Text,
         default: "",
         help: "CA certificates (PEM file) of the issuer; defaults to the system's",
-        set: |options, text| required(&mut options.security.oidc_ca, text),
+        set: |config, text| required(&mut config.security.oidc_ca, text),
     },
     Key {
         name: "auth.optional",
         kind: Kind::Switch,
         default: "false",
         help: "During a migration, also give full access to callers and nodes without a credential",
-        set: |options, text| switch(text).map(|on| options.security.auth_optional = on == Some(true)),
+        set: |config, text| switch(text).map(|on| config.security.auth_optional = on == Some(true)),
     },
     Key {
         name: "cluster.secret",
         kind: Kind::Text,
         default: "",
         help: "Shared secret that authenticates nodes without TLS; prefer cluster.secret_file",
-        set: |options, text| required(&mut options.security.cluster_secret.value, text),
+        set: |config, text| required(&mut config.security.cluster_secret.value, text),
     },
     Key {
         name: "cluster.secret_file",
         kind: Kind::Text,
         default: "",
         help: "File of cluster secrets, one per line; the first is used and all are accepted",
-        set: |options, text| required(&mut options.security.cluster_secret.file, text),
+        set: |config, text| required(&mut config.security.cluster_secret.file, text),
     },
     Key {
         name: "tls.cert",
         kind: Kind::Text,
         default: "",
         help: "Certificate chain (PEM file) of this node; turns on TLS for HTTP, gRPC and peers",
-        set: |options, text| required(&mut options.security.tls_cert, text),
+        set: |config, text| required(&mut config.security.tls_cert, text),
     },
     Key {
         name: "tls.key",
         kind: Kind::Text,
         default: "",
         help: "Private key (PEM file) of tls.cert",
-        set: |options, text| required(&mut options.security.tls_key, text),
+        set: |config, text| required(&mut config.security.tls_key, text),
     },
     Key {
         name: "tls.ca",
         kind: Kind::Text,
         default: "",
         help: "CA certificates (PEM file) that sign the certificates of nodes",
-        set: |options, text| required(&mut options.security.tls_ca, text),
+        set: |config, text| required(&mut config.security.tls_ca, text),
     },
     Key {
         name: "tls.peer_name",
         kind: Kind::Text,
         default: "",
         help: "DNS name that every node certificate carries; defaults to node.orbit.internal",
-        set: |options, text| required(&mut options.security.tls_peer_name, text),
+        set: |config, text| required(&mut config.security.tls_peer_name, text),
     },
     Key {
         name: "tls.optional",
         kind: Kind::Switch,
         default: "false",
         help: "During a migration, also accept and make connections without TLS",
-        set: |options, text| switch(text).map(|on| options.security.tls_optional = on == Some(true)),
+        set: |config, text| switch(text).map(|on| config.security.tls_optional = on == Some(true)),
     },
     Key {
         name: "audit.file",
         kind: Kind::Text,
         default: "",
         help: "File to which every requested change is appended as a JSON line",
-        set: |options, text| required(&mut options.security.audit_file, text),
+        set: |config, text| required(&mut config.security.audit_file, text),
     },
     Key {
         name: "limits.caller_rate",
         kind: Kind::Number,
         default: "0",
         help: "Requests per second that each client or worker may send to this node; 0 is no limit",
-        set: |options, text| number(text, 0, 1 << 24).map(|max| options.security.caller_rate = max as u32),
+        set: |config, text| number(text, 0, 1 << 24).map(|max| config.security.caller_rate = max as u32),
     },
     Key {
         name: "limits.caller_connections",
         kind: Kind::Number,
         default: "0",
         help: "Connections that each client or worker may open to this node; 0 is no limit",
-        set: |options, text| number(text, 0, 1 << 24).map(|max| options.security.caller_connections = max as u32),
+        set: |config, text| number(text, 0, 1 << 24).map(|max| config.security.caller_connections = max as u32),
     },
 ];

@@ -13,7 +13,7 @@ fn environment(pairs: &[(&str, &str)]) -> BTreeMap<String, String> {
 }
 
 #[test]
-fn every_default_is_taken_by_its_own_key() {
+fn every_key_accepts_its_default() {
     for key in KEYS {
         assert_eq!((key.set)(&mut Config::default(), key.default), Ok(()), "{}", key.name);
     }
@@ -62,7 +62,7 @@ fn every_key_can_be_set_in_all_three_places() {
 }
 
 #[test]
-fn an_unknown_key_is_refused_with_the_one_that_was_meant() {
+fn an_unknown_key_is_refused_with_a_suggestion() {
     let cases = [
         ("[http]\nlisen = \"127.0.0.1:1\"", "there is no key `http.lisen`; did you mean `http.listen`?"),
         ("[cluster]\nshard = 3", "there is no key `cluster.shard`; did you mean `cluster.shards`?"),
@@ -101,8 +101,21 @@ fn a_value_of_another_type_or_range_is_refused_with_its_place() {
 }
 
 #[test]
-fn only_slips_are_doubtful_in_the_environment() {
+fn only_near_misses_count_as_misspelled_variables() {
     let variables = environment(&[("ORBIT_HTTP_LISTN", "x"), ("ORBIT_TOKEN", "x"), ("ORBIT_PORT_7400_TCP", "x")]);
     let found = misspelled_variables(&variables);
     assert_eq!(found, [("ORBIT_HTTP_LISTN".to_owned(), "ORBIT_HTTP_LISTEN".to_owned())]);
+}
+
+#[test]
+fn an_embedded_node_has_only_the_keys_of_its_config() {
+    let mut config = Config { batch_rate: 7, ..Config::default() };
+    (find("cluster.shards").unwrap().set)(&mut config, "3").unwrap();
+    assert_eq!((config.shards, config.shards_set, config.batch_rate), (3, true, 7));
+    for (key, value) in [("auth.optional", "true"), ("otlp.payloads", "true"), ("cluster.init_needs_all_seeds", "true")]
+    {
+        let flags = Flags::default().with(key, value);
+        assert!(NodeConfig::load(None, &BTreeMap::new(), &flags).is_ok() && find(key).is_none(), "{key}");
+        assert!(Config::load(None, &BTreeMap::new(), &flags).is_err(), "{key}");
+    }
 }

@@ -1,4 +1,4 @@
-//! Where a node really listens, and the file that says so.
+//! The listen addresses of a node, and the file `addresses.json`, which has the ports that were actually bound.
 
 use std::io::{self, ErrorKind};
 use std::net::SocketAddr;
@@ -11,10 +11,12 @@ use axum::response::Response;
 use serde::Serialize;
 use tokio::net::TcpListener;
 
-use super::{Error, Exposure, Security};
-use crate::config::Config;
+use super::security::Security;
+use super::{Error, Exposure};
+use crate::config::NodeConfig;
+use crate::protocol::GRPC_PORT_HEADER;
 
-/// Where a node listens.
+/// The bound addresses of a node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 pub struct Addresses {
     /// The HTTP API.
@@ -38,9 +40,6 @@ pub(super) struct Listeners {
 
 const FILE: &str = "addresses.json";
 
-/// Header of health responses that names the node's gRPC port.
-pub(crate) const GRPC_PORT_HEADER: &str = "x-orbit-grpc-port";
-
 /// Adds [`GRPC_PORT_HEADER`], so that a client needs only the HTTP address.
 pub(super) fn advertise_grpc_port(router: Router, port: u16) -> Router {
     router.layer(map_response(move |uri: Uri, mut response: Response| async move {
@@ -52,14 +51,19 @@ pub(super) fn advertise_grpc_port(router: Router, port: u16) -> Router {
 }
 
 /// Refuses an address other than loopback unless it needs a credential, or the exposure allows it.
-pub(super) fn check(config: &Config, security: &Security, exposure: Exposure, peers: Exposure) -> Result<(), Error> {
-    let reached = [
+pub(super) fn check(
+    config: &NodeConfig,
+    security: &Security,
+    exposure: Exposure,
+    peers: Exposure,
+) -> Result<(), Error> {
+    let listeners = [
         ("http", config.http_listen, exposure, &security.api),
         ("grpc", config.grpc_listen, exposure, &security.api),
         ("health", config.health_listen, exposure, &security.api),
         ("peer", config.peer_listen, peers, &security.peer),
     ];
-    for (key, address, exposure, handshake) in reached {
+    for (key, address, exposure, handshake) in listeners {
         if address.ip().to_canonical().is_loopback() {
             continue;
         }
@@ -78,8 +82,8 @@ pub(super) fn check(config: &Config, security: &Security, exposure: Exposure, pe
     Ok(())
 }
 
-/// Where other nodes reach this one; refused where that is no address.
-pub(super) fn advertised(config: &Config, peer: SocketAddr) -> Result<String, Error> {
+/// The address at which other nodes reach this one. A wildcard address is refused.
+pub(super) fn advertised(config: &NodeConfig, peer: SocketAddr) -> Result<String, Error> {
     match &config.peer_advertise {
         Some(address) => match address.parse::<SocketAddr>() {
             Ok(address) if address.ip().is_unspecified() => Err(Error::NotAdvertised { address }),
@@ -91,8 +95,8 @@ pub(super) fn advertised(config: &Config, peer: SocketAddr) -> Result<String, Er
 }
 
 impl Listeners {
-    /// Removes the file of the last life and listens.
-    pub(super) async fn bind(config: &Config) -> Result<Self, Error> {
+    /// Removes the address file of the previous start, and binds all ports.
+    pub(super) async fn bind(config: &NodeConfig) -> Result<Self, Error> {
         let file = config.data_dir.join(FILE);
         let failed = |source| Error::File { path: file.clone(), source };
         match std::fs::remove_file(&file) {
@@ -112,8 +116,7 @@ impl Listeners {
         Ok(Self { http, grpc, peer, health, addresses })
     }
 
-    /// Writes the file of this life.
-    pub(super) fn announce(&self, config: &Config) -> Result<(), Error> {
+    pub(super) fn write_addresses(&self, config: &NodeConfig) -> Result<(), Error> {
         let path = config.data_dir.join(FILE);
         write(&path, &self.addresses).map_err(|source| Error::File { path, source })
     }
@@ -123,7 +126,7 @@ async fn bind(key: &'static str, address: SocketAddr) -> Result<TcpListener, Err
     TcpListener::bind(address).await.map_err(|source| Error::Listen { key, address, source })
 }
 
-/// As a whole or not at all.
+/// Writes the file atomically.
 fn write(file: &Path, addresses: &Addresses) -> io::Result<()> {
     let new = file.with_extension("json.new");
     std::fs::write(&new, serde_json::to_vec_pretty(addresses)?)?;

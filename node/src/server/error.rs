@@ -3,24 +3,24 @@
 use std::net::SocketAddr;
 use std::path::PathBuf;
 
-use crate::gateway::grpc;
+use crate::grpc;
 
-/// A node does not start. One sentence that says what to do.
+/// A failure to start a node. Its message says what to do.
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
     /// The data cannot be used.
     #[error("DATA_NOT_OPENED: {0}")]
     Data(#[from] orbit_raft::identity::Error),
-    /// The replication does not start.
+    /// The Raft node does not start.
     #[error("NODE_NOT_STARTED: {0}")]
     Node(#[from] orbit_raft::node::Error),
     /// The engine does not start.
     #[error("NODE_NOT_STARTED: {0}")]
     Engine(#[from] orbit_actors::error::Error),
-    /// Something that is built in is wrong.
+    /// The built-in protobuf descriptors are invalid.
     #[error("INTERNAL: {0}")]
     Descriptors(#[from] grpc::DescriptorError),
-    /// An address is one that others reach.
+    /// A listener without authentication has a non-loopback address.
     #[error(
         "NOT_LOOPBACK: {key}.listen is {address}, which is not a loopback address, and there is no authentication; \
          listen on 127.0.0.1, or {}",
@@ -36,7 +36,7 @@ pub enum Error {
         /// The address.
         address: SocketAddr,
     },
-    /// Other nodes would not know where this one is.
+    /// The peer address is a wildcard, and none is advertised.
     #[error(
         "NOT_ADVERTISED: other nodes cannot reach this one at {address}; set peer.advertise to a host:port that they \
          can reach"
@@ -55,7 +55,7 @@ pub enum Error {
         key: &'static str,
         /// The address.
         address: SocketAddr,
-        /// Why.
+        /// The cause.
         source: std::io::Error,
     },
     /// A file in the data directory cannot be written.
@@ -63,7 +63,7 @@ pub enum Error {
     File {
         /// The file.
         path: PathBuf,
-        /// Why.
+        /// The cause.
         source: std::io::Error,
     },
 }

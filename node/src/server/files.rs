@@ -1,14 +1,14 @@
-//! File handles: each connection takes one, and a store that runs out of them ends the process.
+//! The limit of open files. Each connection uses one, and the process exits if the store runs out of them.
 
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 
-/// How many listeners share what is left.
+/// Number of listeners, which share the unreserved files.
 const LISTENERS: u64 = 4;
-/// Kept back for the store, which holds up to 512 for each of its two databases, for its snapshots and for the peers.
-const KEPT_BACK: u64 = 2_048;
+/// Files reserved for the two databases (up to 512 each), snapshots and peer connections.
+const RESERVED: u64 = 2_048;
 
-/// Raises the limit of this process as far as it may by itself.
-pub(crate) fn raise_limit() {
+/// Raises the soft limit of this process to the hard limit.
+pub(super) fn raise_limit() {
     let Rlimit { current, maximum } = getrlimit(Resource::Nofile);
     if current != maximum
         && let Err(error) = setrlimit(Resource::Nofile, Rlimit { current: maximum, maximum })
@@ -17,7 +17,7 @@ pub(crate) fn raise_limit() {
     }
 }
 
-/// How many connections a listener may hold of the `wanted` ones, so that enough files are left for the store.
+/// Lowers the connection limit of a listener, if necessary, to leave enough files for the store.
 pub(super) fn connections(wanted: usize) -> usize {
     let Some(files) = getrlimit(Resource::Nofile).current else { return wanted };
     let most = connections_max(files);
@@ -33,7 +33,7 @@ pub(super) fn connections(wanted: usize) -> usize {
 }
 
 fn connections_max(files: u64) -> usize {
-    let left = files.saturating_sub(KEPT_BACK).max(files / 4);
+    let left = files.saturating_sub(RESERVED).max(files / 4);
     usize::try_from(left / LISTENERS).unwrap_or(usize::MAX).max(1)
 }
 
@@ -42,7 +42,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_store_keeps_most_of_few_files() {
+    fn a_low_limit_leaves_most_files_to_the_store() {
         assert_eq!([64, 1_024, 4_096, 1 << 20].map(connections_max), [4, 64, 512, 261_632]);
     }
 }

@@ -10,17 +10,17 @@ use axum::response::{IntoResponse, Response};
 use axum::routing::get;
 use axum::{Extension, Router};
 use orbit_actors::engine::Engine;
-use orbit_actors::error::{Code, Error};
 use orbit_raft::Environment;
 
-use crate::gateway::Service;
-use crate::gateway::counters::METRICS_MEDIA_TYPE;
-use crate::gateway::http::error_response;
+use crate::api::Service;
+use crate::error::{Code, Error};
+use crate::http::response::error_response;
+use crate::telemetry::counters::METRICS_MEDIA_TYPE;
 
 /// Time that a readiness probe waits for the node to catch up.
 const CATCH_UP_TIME_MAX: Duration = Duration::from_millis(900);
 
-/// The service of a node, once it is there.
+/// The service of a node, once it has started.
 pub(super) type ServiceCell<E> = Arc<OnceLock<Service<E>>>;
 
 /// Remembers that the node has caught up since its start. Clones share the state.
@@ -49,7 +49,6 @@ impl CaughtUp {
     }
 }
 
-/// The four routes.
 pub(super) fn router<E: Environment>(service: ServiceCell<E>, caught_up: CaughtUp) -> Router {
     Router::new()
         .route("/livez", get(|| async { "ok\n" }))
@@ -65,8 +64,8 @@ pub(super) fn router<E: Environment>(service: ServiceCell<E>, caught_up: CaughtU
         .with_state(service)
 }
 
-fn probe_response(yes: bool, otherwise: impl IntoResponse) -> Response {
-    if yes { "ok\n".into_response() } else { (StatusCode::SERVICE_UNAVAILABLE, otherwise).into_response() }
+fn probe_response(is_ok: bool, otherwise: impl IntoResponse) -> Response {
+    if is_ok { "ok\n".into_response() } else { (StatusCode::SERVICE_UNAVAILABLE, otherwise).into_response() }
 }
 
 async fn started<E: Environment>(State(service): State<ServiceCell<E>>) -> Response {

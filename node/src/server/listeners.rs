@@ -16,13 +16,14 @@ use tokio_util::sync::CancellationToken;
 use tower::ServiceExt;
 
 use super::addresses::{Addresses, Listeners};
-use super::handshake::Handshake;
+use super::files;
 use super::health::{self, CaughtUp, ServiceCell};
+use super::security::Security;
 use super::serve::{ListenerKind, serve};
-use super::{Security, files};
-use crate::config::Config;
-use crate::gateway::http::error_response;
-use orbit_actors::error::{Code, Error};
+use crate::config::NodeConfig;
+use crate::connection::handshake::Handshake;
+use crate::error::{Code, Error};
+use crate::http::response::error_response;
 
 /// A listener's accept loop.
 pub(super) struct RunningListener {
@@ -45,7 +46,7 @@ impl RunningListener {
 
     pub(super) async fn stop(self) {
         self.stop.cancel();
-        // It ends by itself; one that panicked has ended as well.
+        // A task that panicked has stopped too.
         let _ = self.served.await;
     }
 }
@@ -100,24 +101,24 @@ pub(super) struct RunningListeners {
 }
 
 impl RunningListeners {
-    pub(super) fn start(listeners: Listeners, config: &Config, security: &Security) -> Self {
+    pub(super) fn start(listeners: Listeners, config: &NodeConfig, security: &Security) -> Self {
         let Listeners { http, grpc, peer, health, addresses } = listeners;
         let (service_cell, caught_up) = (Arc::new(OnceLock::new()), CaughtUp::default());
-        let most = files::connections(config.connections_max);
+        let limit = files::connections(config.connections_max);
         let probes = Arc::new(Handshake { is_guarded: security.api.is_guarded, ..Handshake::default() });
         let health = RunningListener::start(
             health,
             health::router(Arc::clone(&service_cell), caught_up.clone()),
             ListenerKind::Http,
             &probes,
-            most,
+            limit,
         );
         let (http_switch, router) = RouterSwitch::new();
-        let http = RunningListener::start(http, router, ListenerKind::Http, &security.api, most);
+        let http = RunningListener::start(http, router, ListenerKind::Http, &security.api, limit);
         let (grpc_switch, router) = RouterSwitch::new();
-        let grpc = RunningListener::start(grpc, router, ListenerKind::Grpc, &security.api, most);
+        let grpc = RunningListener::start(grpc, router, ListenerKind::Grpc, &security.api, limit);
         let (peer_switch, router) = RouterSwitch::new();
-        let peer = RunningListener::start(peer, router, ListenerKind::Peer, &security.peer, most);
+        let peer = RunningListener::start(peer, router, ListenerKind::Peer, &security.peer, limit);
         Self { addresses, service_cell, caught_up, http, http_switch, grpc, grpc_switch, peer, peer_switch, health }
     }
 

@@ -3,27 +3,30 @@
 use std::sync::Arc;
 
 use opentelemetry::metrics::Meter;
+use orbit_raft::internal::GrpcConnector;
 
-use super::challenge::Secrets;
-use super::handshake::Handshake;
-use super::reload::{Reloader, Watched};
+use crate::access::AccessControl;
+use crate::access::audit::AuditLog;
 use crate::auth::Authenticator;
 use crate::config::SecurityOptions;
-use crate::gateway::access::AccessControl;
-use crate::gateway::audit::AuditLog;
+use crate::connection::challenge::Secrets;
+use crate::connection::handshake::Handshake;
+use crate::reload::{Reloader, Watched};
 use crate::tls::{self, Certificates};
 
 /// The default is a node without TLS and credentials.
 #[derive(Clone, Default)]
-pub(crate) struct Security {
+pub(super) struct Security {
     pub(super) api: Arc<Handshake>,
     pub(super) peer: Arc<Handshake>,
+    /// Opens connections to peers.
+    pub(super) connector: GrpcConnector,
     pub(super) access: Arc<AccessControl>,
 }
 
 impl Security {
-    /// Reads all files and starts watching them. Call it once per process.
-    pub(crate) fn start(options: &SecurityOptions, meter: &Meter) -> Result<Self, String> {
+    /// Reads all files and starts watching them.
+    pub(super) fn start(options: &SecurityOptions, meter: &Meter) -> Result<Self, String> {
         options.validate()?;
         let mut reloader = Reloader::default();
         let tls = certificates(options, &mut reloader)?;
@@ -37,9 +40,8 @@ impl Security {
         let refuses_plain = requires_tls || (secrets.is_some() && !options.auth_optional);
         let peer = Handshake { is_peer: true, tls: tls.clone(), secrets, ..Handshake::default() };
         let peer = Arc::new(Handshake { refuses_plain, is_guarded: refuses_plain, ..peer });
-        if peer.tls.is_some() || peer.secrets.is_some() {
-            Arc::clone(&peer).use_for_dialing();
-        }
+        let is_secured = peer.tls.is_some() || peer.secrets.is_some();
+        let connector = if is_secured { Arc::clone(&peer).connector() } else { GrpcConnector::default() };
 
         let authenticator = Authenticator::new(options, tls.clone(), &mut reloader)?;
         let is_guarded = authenticator.as_ref().is_some_and(Authenticator::is_required);
@@ -51,7 +53,7 @@ impl Security {
             }
         }
         tokio::spawn(reloader.run());
-        Ok(Self { api, peer, access: Arc::new(AccessControl { authenticator, audit }) })
+        Ok(Self { api, peer, connector, access: Arc::new(AccessControl { authenticator, audit }) })
     }
 }
 

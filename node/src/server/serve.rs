@@ -1,4 +1,4 @@
-//! Connections: how many, for how long, and how they end.
+//! The accept loop of a listener, with its connection limit, timeouts and graceful shutdown.
 
 use std::collections::VecDeque;
 use std::io;
@@ -17,9 +17,9 @@ use tokio::task::JoinSet;
 use tokio_util::sync::CancellationToken;
 use tower::Layer;
 
-use super::connection::Connection;
-use super::handshake::{Handshake, Stream};
-use crate::gateway::shutdown::REQUEST_GRACE;
+use crate::access::REQUEST_GRACE;
+use crate::connection::Connection;
+use crate::connection::handshake::{Handshake, Stream};
 
 /// Time for a new connection to finish its handshake and begin its first request.
 const BEGIN_TIME_MAX: Duration = Duration::from_secs(15);
@@ -28,22 +28,22 @@ const BEGIN_TIME_MAX: Duration = Duration::from_secs(15);
 const IDLE_TIME_MAX: Duration = Duration::from_secs(75);
 /// Longest head of an HTTP/1 request where a credential is needed. HTTP/2 allows 16 KiB.
 const HEAD_BYTES_MAX: usize = 64 << 10;
-/// How often an idle HTTP/2 connection is asked whether anybody is there, and how long an answer may take.
+/// Interval and timeout of HTTP/2 keep-alive pings.
 const KEEP_ALIVE: Duration = Duration::from_secs(10);
-/// How many calls one HTTP/2 connection carries at a time.
+/// Limit of concurrent streams per HTTP/2 connection.
 const STREAMS_MAX: u32 = 1_024;
-/// How much may be under way to us on a call and on a connection, in bytes.
+/// HTTP/2 receive window of a stream, in bytes. That of a connection is twice as large.
 const WINDOW: u32 = 1 << 20;
 const PEER_WINDOW: u32 = 8 << 20;
-/// How long a connection may take to finish its requests at the end.
+/// Time for a connection to finish its requests at shutdown.
 const DRAIN_TIME_MAX: Duration = REQUEST_GRACE.saturating_add(Duration::from_secs(1));
-/// How long to wait when no connection can be taken, say because all file handles are in use.
+/// Pause after a failed `accept`, for example if no file descriptor is free.
 const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
 
 /// The protocol that a listener serves.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum ListenerKind {
-    /// HTTP/1.1, and HTTP/2 to those who know.
+    /// HTTP/1.1 and HTTP/2.
     Http,
     /// gRPC.
     Grpc,
@@ -69,10 +69,10 @@ fn builder(kind: ListenerKind, handshake: &Handshake) -> Builder<TokioExecutor> 
     if kind == ListenerKind::Http { builder } else { builder.http2_only() }
 }
 
-/// How a connection of HTTP/2 begins.
+/// The first bytes of an HTTP/2 connection.
 const PREFACE: &[u8] = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n";
 
-/// Reads what a connection begins with, until it is clear whether that is HTTP/2; nothing below sets a time for that.
+/// Reads until it is clear whether the connection is HTTP/2. hyper has no timeout for this step.
 async fn begin(stream: impl Stream) -> io::Result<impl Stream> {
     let (mut reader, writer) = tokio::io::split(stream);
     let mut first = Vec::with_capacity(PREFACE.len());
@@ -93,7 +93,7 @@ fn evict_anonymous(recent: &mut VecDeque<Weak<Connection>>, keep: usize) {
     }
 }
 
-/// Serves until `stop`, then lets what is under way finish.
+/// Serves until `stop`, then lets requests in flight finish.
 pub(super) async fn serve(
     listener: TcpListener,
     router: Router,
@@ -105,21 +105,21 @@ pub(super) async fn serve(
     let builder = builder(kind, &handshake);
     let mut recent = VecDeque::new();
     let graceful = GracefulShutdown::new();
-    let room = Arc::new(Semaphore::new(connections_max));
+    let permits = Arc::new(Semaphore::new(connections_max));
     let mut connections = JoinSet::new();
     loop {
         let accepted = async {
-            // Never closed, so there is a place sooner or later.
-            let place = Arc::clone(&room).acquire_owned().await.ok()?;
-            Some((listener.accept().await, place))
+            // The semaphore is never closed.
+            let permit = Arc::clone(&permits).acquire_owned().await.ok()?;
+            Some((listener.accept().await, permit))
         };
         let accepted = tokio::select! {
             () = stop.cancelled() => break,
             Some(_) = connections.join_next() => continue,
             accepted = accepted => accepted,
         };
-        let (stream, connection, place) = match accepted {
-            Some((Ok((stream, remote)), place)) => (stream, Arc::new(Connection::new(remote)), place),
+        let (stream, connection, permit) = match accepted {
+            Some((Ok((stream, remote)), permit)) => (stream, Arc::new(Connection::new(remote)), permit),
             Some((Err(error), _)) => {
                 tracing::warn!(%error, "failed to accept a connection");
                 tokio::time::sleep(ACCEPT_PAUSE).await;
@@ -127,19 +127,19 @@ pub(super) async fn serve(
             }
             None => break,
         };
-        // Without it small answers wait for nothing; where it cannot be set they do.
+        // Nagle's algorithm would delay small responses. A failure costs only latency.
         let _ = stream.set_nodelay(true);
         if handshake.is_guarded {
             recent.push_back(Arc::downgrade(&connection));
-            evict_anonymous(&mut recent, if room.available_permits() == 0 { 1 } else { connections_max / 2 });
+            evict_anonymous(&mut recent, if permits.available_permits() == 0 { 1 } else { connections_max / 2 });
         }
         let service = TowerToHyperService::new(axum::Extension(Arc::clone(&connection)).layer(router.clone()));
         let (builder, handshake, watcher, stop) =
             (builder.clone(), handshake.clone(), graceful.watcher(), stop.clone());
         connections.spawn(connection.evicted.clone().run_until_cancelled_owned(async move {
-            let _place = place;
+            let _permit = permit;
             let begun = async { begin(handshake.accept(stream, &connection).await?).await.ok() };
-            // A silent client would hold its place for ever.
+            // A silent client would hold its permit forever.
             let begun = stop.run_until_cancelled(tokio::time::timeout(BEGIN_TIME_MAX, begun)).await;
             let Some(Ok(Some(stream))) = begun else { return };
             let served = watcher.watch(builder.serve_connection(TokioIo::new(stream), service).into_owned());

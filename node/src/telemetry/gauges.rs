@@ -7,7 +7,7 @@ use opentelemetry::metrics::Meter;
 use orbit_actors::api::ShardHealth;
 use orbit_actors::disk::DiskLevel;
 
-use crate::gateway::service::Health;
+use crate::health::Health;
 
 /// Name, description and value.
 type Metric<Of, Value> = (&'static str, &'static str, fn(&Of) -> Value);

@@ -1,9 +1,10 @@
-//! OTLP export of traces, metrics and logs.
+//! Metrics and request spans, and OTLP export of traces, metrics and logs.
 //!
 //! - `settings`: combines the `otlp.*` keys with the standard `OTEL_*` variables
 //! - `collector`: connects to a collector, and reports failures once
 //! - `spans`: the bounded queue of spans
-//! - [`gauges`]: node health and storage size as metrics
+//! - [`counters`], [`gauges`]: metrics of requests, node health and storage size
+//! - [`request_span`]: spans of requests
 //!
 //! Exporters run on a thread of their own. No telemetry problem stops the node: it is logged, and the signal is lost.
 
@@ -26,13 +27,15 @@ use tracing_subscriber::Layer;
 use tracing_subscriber::filter::filter_fn;
 
 mod collector;
+pub(crate) mod counters;
 pub(crate) mod gauges;
+pub(crate) mod request_span;
 mod settings;
 mod spans;
 
-use crate::config::{Config, Otlp};
-use crate::gateway::counters::Counters;
-use crate::server::log::{self, ExtraLayer};
+use crate::config::NodeConfig;
+use crate::log::{self, ExtraLayer};
+use counters::Counters;
 use settings::Settings;
 use spans::SpanQueue;
 
@@ -67,8 +70,8 @@ impl Drop for Exporters {
 }
 
 /// Starts the log of this process and the configured exporters.
-pub(crate) fn start(config: &Config, otlp: &Otlp, environment: &BTreeMap<String, String>) -> (Telemetry, Exporters) {
-    let mut settings = Settings::resolve(otlp, environment);
+pub(crate) fn start(config: &NodeConfig, environment: &BTreeMap<String, String>) -> (Telemetry, Exporters) {
+    let mut settings = Settings::resolve(&config.otlp, environment);
     let (mut exporters, mut layers) = (Exporters::default(), Vec::new());
     let mut telemetry = None;
     if settings.targets().next().is_some() {
@@ -83,7 +86,7 @@ pub(crate) fn start(config: &Config, otlp: &Otlp, environment: &BTreeMap<String,
             Err(error) => drop(settings.problems.insert(error.to_string())),
         }
     }
-    log::start_with(config, layers);
+    log::start(config, layers);
     for problem in &settings.problems {
         tracing::warn!("ignoring an invalid OTLP setting: {problem}");
     }
@@ -133,7 +136,7 @@ fn connect(
 }
 
 /// Later sources override earlier ones.
-fn resource(config: &Config, environment: &BTreeMap<String, String>) -> Resource {
+fn resource(config: &NodeConfig, environment: &BTreeMap<String, String>) -> Resource {
     let named = environment.get("OTEL_SERVICE_NAME").filter(|name| !name.is_empty());
     Resource::builder_empty()
         .with_detector(Box::new(TelemetryResourceDetector))

@@ -19,7 +19,7 @@ use x509_parser::parse_x509_certificate;
 
 use super::pem::{self, Identity};
 use crate::config::SecurityOptions;
-use crate::server::reload::Watched;
+use crate::reload::Watched;
 use crate::util::unix_seconds;
 
 const DAY: u64 = 86_400;

@@ -16,10 +16,11 @@ use tokio_util::sync::CancellationToken;
 use super::dev::finish_banner;
 use crate::cli::Error;
 use crate::cli::output::Output;
-use crate::cli::shutdown::Signals;
 use crate::client::{Call, Client, Credentials, Idempotency};
-use crate::config::{Config, Flags};
-use crate::server::{self, deferred_log};
+use crate::config::{Flags, NodeConfig};
+use crate::log::deferred;
+use crate::server;
+use crate::signals::Signals;
 
 /// From one node to the next.
 const PORTS_APART: u16 = 10;
@@ -46,7 +47,7 @@ struct Node {
 
 impl DevCluster {
     pub(crate) fn new(
-        config: &Config,
+        config: &NodeConfig,
         file: Option<&Path>,
         flags: &Flags,
         insecure_listen: bool,
@@ -97,7 +98,7 @@ impl DevCluster {
             self.print_banner(output, &pids.borrow());
             tokio::select! { _ = &mut running => {} () = signals.stop() => {} }
         }
-        deferred_log::release();
+        deferred::release();
         tracing::info!("stopping all nodes");
         stop.cancel();
         running.await;
@@ -120,7 +121,7 @@ impl DevCluster {
 
 impl Node {
     fn new(
-        config: &Config,
+        config: &NodeConfig,
         file: Option<&Path>,
         flags: &Flags,
         insecure_listen: bool,
@@ -182,7 +183,7 @@ impl Node {
             let mut lines = log.lines();
             while let Ok(Some(line)) = lines.next_line().await {
                 // A closed stderr must not stop the nodes.
-                let _ = deferred_log::Writer.write_all(format!("{} {line}\n", self.name).as_bytes());
+                let _ = deferred::Writer.write_all(format!("{} {line}\n", self.name).as_bytes());
             }
         };
         let ended = async {
@@ -190,7 +191,7 @@ impl Node {
                 ended = child.wait() => match ended {
                     Ok(status) => {
                         // The node's own log says why.
-                        deferred_log::release();
+                        deferred::release();
                         tracing::warn!(node = self.name, %status, "a node exited; restarting it");
                     }
                     Err(error) => tracing::warn!(node = self.name, %error, "failed to wait for a node process"),

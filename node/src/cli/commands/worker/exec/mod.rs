@@ -22,8 +22,8 @@ use crate::cli::Error;
 use crate::cli::args::remote::{Remote, RemoteCommand, block_on};
 use crate::cli::args::values;
 use crate::cli::output::Output;
-use crate::cli::shutdown::Signals;
 use crate::client::Client;
+use crate::signals::Signals;
 
 mod in_flight;
 mod init;

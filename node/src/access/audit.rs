@@ -1,0 +1,138 @@
+//! The audit log: one record per requested change, written once its outcome is known.
+
+use std::fs::File;
+use std::io::{self, Write};
+use std::net::SocketAddr;
+use std::os::unix::fs::OpenOptionsExt;
+use std::path::Path;
+use std::sync::{Arc, Mutex, PoisonError};
+
+use jiff::Timestamp;
+use serde::Serialize;
+use serde_json::{Value, json};
+
+use crate::config::SecurityOptions;
+use crate::operation::Spec;
+use crate::reload::Reloader;
+use crate::util::unix_time;
+
+/// Irreversible and bulk changes, which always go to the node's log.
+const ALWAYS_LOGGED: [&str; 8] =
+    ["force-cancel", "delete", "batch-start", "batch-stop", "leave", "transfer", "raise", "drain"];
+/// Longer values are cut. The longest valid id has 1,000 bytes.
+const VALUE_BYTES_MAX: usize = 4_096;
+
+/// A requested change. It never holds a payload.
+#[derive(Debug, Default, Serialize)]
+pub(crate) struct Change {
+    pub(crate) action: &'static str,
+    pub(crate) execution_id: Option<String>,
+    pub(crate) workflow: Option<String>,
+    pub(crate) signal: Option<String>,
+    pub(crate) batch_id: Option<String>,
+    /// The action that a batch applies to each execution.
+    pub(crate) of_each: Option<&'static str>,
+    pub(crate) group: Option<String>,
+    /// A name, or the number of a transfer's target.
+    pub(crate) node: Value,
+    pub(crate) log_level: Option<String>,
+    /// Set if the request was refused before its target was known.
+    pub(crate) path: Option<String>,
+}
+
+impl Change {
+    pub(crate) fn of(spec: &Spec) -> Self {
+        Self { action: spec.audit.unwrap_or(spec.id), ..Self::default() }
+    }
+
+    pub(crate) fn of_execution(spec: &Spec, id: &str) -> Self {
+        Self { execution_id: Some(id.to_owned()), ..Self::of(spec) }
+    }
+
+    pub(crate) fn of_node(spec: &Spec, node: impl Into<Value>) -> Self {
+        Self { node: node.into(), ..Self::of(spec) }
+    }
+}
+
+pub(super) struct Origin<'a> {
+    pub(super) caller: &'a str,
+    pub(super) subject: Option<&'a str>,
+    pub(super) from: Option<SocketAddr>,
+}
+
+#[derive(Default)]
+pub(crate) struct AuditLog {
+    file: Option<Arc<Mutex<File>>>,
+    /// Without a file, every change goes to the node's log.
+    logs_all: bool,
+}
+
+fn append_to(path: &Path) -> io::Result<File> {
+    File::options().create(true).append(true).mode(0o600).open(path)
+}
+
+impl AuditLog {
+    pub(crate) fn open(options: &SecurityOptions, reloader: &mut Reloader) -> Result<Self, String> {
+        let Some(path) = options.audit_file.clone() else {
+            return Ok(Self { file: None, logs_all: options.has_credentials() });
+        };
+        let file = append_to(&path).map_err(|error| format!("audit.file: cannot open {}: {error}", path.display()))?;
+        let file = Arc::new(Mutex::new(file));
+        let current = Arc::clone(&file);
+        // Reopening follows log rotation. If it fails, the old file stays in use.
+        reloader.poll(move || {
+            if let Ok(reopened) = append_to(&path) {
+                *current.lock().unwrap_or_else(PoisonError::into_inner) = reopened;
+            }
+        });
+        Ok(Self { file: Some(file), logs_all: false })
+    }
+
+    pub(super) fn write(&self, origin: &Origin<'_>, change: &Change, outcome: &str) {
+        if self.logs_all || ALWAYS_LOGGED.contains(&change.action) {
+            log(origin, change, outcome);
+        }
+        let Some(file) = &self.file else { return };
+        let record = json_line(origin, change, outcome);
+        if let Err(error) = file.lock().unwrap_or_else(PoisonError::into_inner).write_all(record.as_bytes()) {
+            tracing::error!(%error, record, "cannot write to audit.file");
+        }
+    }
+}
+
+fn cut(text: &str) -> &str {
+    &text[..text.floor_char_boundary(VALUE_BYTES_MAX)]
+}
+
+fn json_line(origin: &Origin<'_>, change: &Change, outcome: &str) -> String {
+    let time = format!("{:.3}", Timestamp::from_millisecond(unix_time().as_millis() as i64).unwrap_or_default());
+    let Origin { caller, subject, from } = origin;
+    let parts =
+        [json!({"time": time, "caller": caller, "subject": subject, "from": from, "outcome": outcome}), json!(change)];
+    let fields = parts.iter().filter_map(Value::as_object).flatten().filter(|(_, value)| !value.is_null());
+    let fields =
+        fields.map(|(name, value)| (name, value.as_str().map_or_else(|| value.clone(), |text| cut(text).into())));
+    format!("{}\n", Value::from_iter(fields))
+}
+
+fn log(origin: &Origin<'_>, change: &Change, outcome: &str) {
+    let (number, name) = (change.node.as_u64(), change.node.as_str());
+    let node: &dyn tracing::Value = if number.is_some() { &number } else { &name };
+    tracing::info!(
+        target: "orbit::audit",
+        action = change.action,
+        of_each = change.of_each,
+        execution_id = change.execution_id.as_deref().map(cut),
+        workflow = change.workflow.as_deref().map(cut),
+        signal = change.signal.as_deref().map(cut),
+        batch_id = change.batch_id.as_deref().map(cut),
+        group = change.group,
+        node,
+        log_level = change.log_level.as_deref().map(cut),
+        path = change.path.as_deref().map(cut),
+        caller = %origin.caller,
+        outcome,
+        subject = origin.subject,
+        from = origin.from.map(display),
+    );
+}

@@ -1,0 +1,180 @@
+//! Access control of one request: authentication, the operation's permission, revocation and the audit record.
+
+use std::fmt;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+
+use axum::body::Body;
+use axum::extract::Request;
+use axum::response::Response;
+use futures::{TryStreamExt, stream};
+use http::HeaderMap;
+use tracing::Instrument;
+
+use super::Handler;
+use super::audit::{AuditLog, Change, Origin};
+use crate::auth::{Authenticator, CLIENT_RIGHTS, ClientScope, Login, Right, Role, WorkerScope};
+use crate::connection::Connection;
+use crate::error::{Code, Error, Result};
+use crate::operation::{Permission, Spec};
+
+/// The default lets everyone do everything.
+#[derive(Default)]
+pub(crate) struct AccessControl {
+    pub(crate) authenticator: Option<Authenticator>,
+    pub(crate) audit: AuditLog,
+}
+
+/// The caller of one request. The default has full access.
+#[derive(Default)]
+pub(crate) struct Access {
+    control: Arc<AccessControl>,
+    connection: Option<Arc<Connection>>,
+    login: Option<Login>,
+    /// The caller's W3C trace context.
+    pub(crate) traceparent: Option<String>,
+    /// The request has its audit record, or needs none.
+    audited: AtomicBool,
+}
+
+impl fmt::Debug for Access {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(self.name())
+    }
+}
+
+impl AccessControl {
+    /// Runs a request if its caller has the operation's permission.
+    pub(super) async fn serve(
+        self: &Arc<Self>,
+        spec: &'static Spec,
+        mut request: Request,
+        handler: Handler,
+    ) -> Result<Response> {
+        let connection = request.extensions().get::<Arc<Connection>>().cloned();
+        let login = match self.authenticator.as_ref().filter(|_| spec.permission != Permission::Public) {
+            Some(authenticator) => {
+                let unknown =
+                    || Error::new(Code::Internal, "the request did not come from one of the node's listeners");
+                authenticator.login(request.headers(), connection.as_ref().ok_or_else(unknown)?).await?
+            }
+            None => None,
+        };
+        let (control, traceparent) = (Arc::clone(self), traceparent(request.headers()));
+        let access = Arc::new(Access { control, connection, login, traceparent, audited: false.into() });
+        let allowed = if let Permission::Needs(right) = spec.permission { access.require(right) } else { Ok(()) };
+        if spec.audit.is_none() {
+            allowed?;
+            return tokio::select! {
+                biased;
+                response = handler(Arc::clone(&access), request) => Ok(response),
+                error = access.revoked() => Err(error),
+            };
+        }
+        if access.login.is_some() {
+            request = request.map(|body| until_revoked(body, Arc::clone(&access)));
+        }
+        // A change runs in its own task, so it reaches the audit log even if the caller disconnects.
+        let change = async move {
+            let uri = request.uri().clone();
+            let result = match allowed {
+                Ok(()) => Ok(handler(Arc::clone(&access), request).await),
+                Err(error) => Err(error),
+            };
+            if !access.audited.load(Ordering::Relaxed) {
+                let code = result.as_ref().map_or_else(|error| Some(error.code), |ok| ok.extensions().get().copied());
+                access.record(&Change { path: Some(uri.path().to_owned()), ..Change::of(spec) }, code);
+            }
+            result
+        };
+        let aborted = |_| Error::new(Code::Internal, "the request handler failed; see the node's log");
+        tokio::spawn(change.in_current_span()).await.map_err(aborted)?
+    }
+}
+
+/// The `traceparent` header, unless it is malformed.
+fn traceparent(headers: &HeaderMap) -> Option<String> {
+    let text = headers.get("traceparent")?.to_str().ok()?;
+    (text.len() == 55 && text.bytes().all(|byte| byte.is_ascii_hexdigit() || byte == b'-')).then(|| text.to_owned())
+}
+
+/// Fails a body that is still arriving when its credential is revoked.
+fn until_revoked(body: Body, access: Arc<Access>) -> Body {
+    Body::from_stream(stream::try_unfold((body.into_data_stream(), access), |(mut body, access)| async {
+        let data = tokio::select! {
+            biased;
+            error = access.revoked() => return Err(axum::Error::new(error)),
+            data = body.try_next() => data?,
+        };
+        Ok(data.map(|data| (data, (body, access))))
+    }))
+}
+
+impl Access {
+    fn name(&self) -> &str {
+        self.login.as_ref().map_or("open", |login| &login.principal.name)
+    }
+
+    fn role(&self) -> &Role {
+        self.login.as_ref().map_or(&Role::Admin, |login| &login.principal.role)
+    }
+
+    pub(crate) fn client(&self) -> Option<&ClientScope> {
+        if let Role::Client(client) = self.role() { Some(client) } else { None }
+    }
+
+    pub(crate) fn worker(&self) -> Option<&WorkerScope> {
+        if let Role::Worker(worker) = self.role() { Some(worker) } else { None }
+    }
+
+    pub(crate) fn forbidden(&self, what: impl fmt::Display) -> Error {
+        Error::new(Code::Forbidden, format!("{} may not {what}", self.name()))
+    }
+
+    pub(crate) fn allows(&self, right: Right) -> bool {
+        self.role().allows(right)
+    }
+
+    pub(crate) fn require(&self, right: Right) -> Result<()> {
+        match CLIENT_RIGHTS.iter().find(|(_, known)| *known == right) {
+            _ if self.allows(right) => Ok(()),
+            Some((name, _)) => Err(self.forbidden(format_args!("use the action `{name}`"))),
+            None if right == Right::Work => Err(self.forbidden("act as a worker")),
+            None => Err(self.forbidden("administer the cluster")),
+        }
+    }
+
+    /// Resolves once the credential no longer grants this access. A streamed response must end then.
+    pub(crate) async fn revoked(&self) -> Error {
+        match (&self.control.authenticator, &self.login, &self.connection) {
+            (Some(authenticator), Some(login), Some(connection)) => {
+                Box::pin(authenticator.revoked(login, connection)).await
+            }
+            _ => std::future::pending().await,
+        }
+    }
+
+    /// Writes the request's audit record, and passes its result on. If a handler does not call this, the record has
+    /// the request's path in place of its target.
+    pub(crate) fn audit<T>(&self, change: &Change, result: Result<T, impl Into<Error>>) -> Result<T> {
+        let result = result.map_err(Into::into);
+        self.record(change, result.as_ref().err().map(|error| error.code));
+        result
+    }
+
+    /// For dry runs, which change nothing.
+    pub(crate) fn skip_audit(&self) {
+        self.audited.store(true, Ordering::Relaxed);
+    }
+
+    /// Writes an audit record of a change that succeeded, or failed with this code.
+    pub(crate) fn record(&self, change: &Change, error: Option<Code>) {
+        self.audited.store(true, Ordering::Relaxed);
+        let origin = Origin {
+            caller: self.name(),
+            subject: self.login.as_ref().and_then(|login| login.subject.as_deref()),
+            from: self.connection.as_ref().map(|connection| connection.remote),
+        };
+        self.control.audit.write(&origin, change, error.map_or("DONE", Code::as_str));
+    }
+}

@@ -1,0 +1,72 @@
+//! Admission of a request, the same for HTTP and gRPC.
+//!
+//! ```text
+//!   request ──▶ host check ──▶ credential ──▶ permission ──▶ handler ──▶ audit record
+//! ```
+//!
+//! - [`host_check`]: refuses requests that a web page made a browser send
+//! - `control`: authentication, the operation's permission and revocation
+//! - [`audit`]: the audit log
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use axum::extract::Request;
+use axum::response::Response;
+use futures::future::BoxFuture;
+use tokio::sync::watch;
+
+pub(crate) mod audit;
+mod control;
+pub(crate) mod host_check;
+
+pub(crate) use control::{Access, AccessControl};
+
+use crate::auth::Right;
+use crate::error::{Code, Error, Result};
+use crate::health::{self, Lifecycle};
+use crate::operation::{Permission, Spec};
+use crate::telemetry::counters::Counters;
+use host_check::Names;
+
+/// Time that requests get once the node is closing. It must be shorter than the listeners' drain timeout.
+pub(crate) const REQUEST_GRACE: Duration = Duration::from_secs(4);
+
+/// Serves an admitted request. A response to a failed request has its [`Code`] as an extension.
+pub(crate) type Handler = Box<dyn FnOnce(Arc<Access>, Request) -> BoxFuture<'static, Response> + Send>;
+
+/// The state that both protocols need to admit and record requests.
+pub(crate) struct Gateway {
+    /// The accepted host names. `None` accepts all.
+    pub(crate) names: Option<Names>,
+    pub(crate) control: Arc<AccessControl>,
+    pub(crate) counters: Arc<Counters>,
+    pub(crate) lifecycle: watch::Receiver<Lifecycle>,
+    pub(crate) request_bytes_max: usize,
+}
+
+impl Gateway {
+    /// Runs `handler` if the request may call the operation.
+    pub(crate) async fn admit(&self, spec: &'static Spec, request: Request, handler: Handler) -> Result<Response> {
+        if let Some(names) = &self.names {
+            host_check::check(names, request.uri(), request.headers())?;
+        }
+        tokio::select! {
+            biased;
+            response = self.control.serve(spec, request, handler) => response,
+            error = self.shutdown_error(spec) => Err(error),
+        }
+    }
+
+    /// Fails a request shortly before a stopping node closes its connections. Without a quorum, the request would
+    /// wait for a leader for longer than the node waits for the request.
+    async fn shutdown_error(&self, spec: &Spec) -> Error {
+        health::closing(self.lifecycle.clone()).await;
+        tokio::time::sleep(REQUEST_GRACE).await;
+        if spec.audit.is_some() || spec.permission == Permission::Needs(Right::Work) {
+            Error::new(Code::OutcomeUnknown, "this node shut down before the outcome of the request was known")
+        } else {
+            Error::new(Code::NoLeader, "this node is shutting down; try another node")
+        }
+    }
+}

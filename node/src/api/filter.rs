@@ -1,0 +1,329 @@
+//! The filter of a list, a count or a batch.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::fmt;
+
+use orbit_actors::api::{ListExecutions, StatusWord};
+use orbit_actors::internal::ExecutionQuery;
+use orbit_wire::api as pb;
+use serde::de::{self, Deserialize, Deserializer, MapAccess, SeqAccess, Visitor};
+use workflow::internal::parse_rfc3339_ms;
+
+use crate::error::{Error, Result};
+use crate::http::Number;
+
+/// The keys of a filter over HTTP.
+const NAMES: [&str; 11] = [
+    "status",
+    "statuses",
+    "workflow",
+    "version",
+    "since",
+    "until",
+    "attention",
+    "limit",
+    "cursor",
+    "attr",
+    "attr.NAME",
+];
+
+/// A filter over HTTP, with its values still as text.
+#[derive(Debug, Default)]
+pub(super) struct Filter {
+    status: Option<String>,
+    /// Separated by commas.
+    statuses: Option<String>,
+    workflow: Option<String>,
+    version: Option<String>,
+    since: Option<String>,
+    until: Option<String>,
+    attention: Option<String>,
+    attributes: BTreeMap<String, String>,
+    pub(super) limit: Option<Number>,
+    pub(super) cursor: Option<String>,
+}
+
+impl Filter {
+    fn add_attribute<E: de::Error>(&mut self, name: &str, value: String) -> Result<(), E> {
+        match self.attributes.insert(name.to_owned(), value) {
+            None => Ok(()),
+            Some(_) => Err(E::custom(format_args!("duplicate field `attr.{name}`"))),
+        }
+    }
+
+    pub(super) fn query(self) -> Result<ExecutionQuery> {
+        let attention = match self.attention.as_deref() {
+            None | Some("false") => false,
+            Some("true") => true,
+            Some(other) => return Err(Error::invalid(format!("`attention` is {other:?}; expected true or false"))),
+        };
+        let filter = pb::ExecutionFilter {
+            status: self.status,
+            workflow: self.workflow,
+            version: self.version,
+            since_ms: self.since.as_deref().map(|text| time_ms("since", text)).transpose()?,
+            until_ms: self.until.as_deref().map(|text| time_ms("until", text)).transpose()?,
+            attention,
+            attributes: self.attributes,
+        };
+        let statuses = self.statuses.iter().flat_map(|list| list.split(',')).map(|status| status.trim().to_owned());
+        let mut query = from_message(filter, &statuses.collect::<Vec<_>>())?;
+        query.filter.cursor = self.cursor;
+        Ok(query)
+    }
+}
+
+/// Converts a filter over gRPC.
+pub(super) fn from_message(filter: pb::ExecutionFilter, statuses: &[String]) -> Result<ExecutionQuery> {
+    let pb::ExecutionFilter { status, workflow, version, since_ms, until_ms, attention, attributes } = filter;
+    if status.is_some() && !statuses.is_empty() {
+        return Err(Error::invalid("`status` and `statuses` cannot be combined; put all of them into `statuses`"));
+    }
+    let status = status.map(|text| parse_status("`status` is", &text)).transpose()?;
+    let statuses = statuses.iter().map(|text| parse_status("`statuses` has", text)).collect::<Result<_>>()?;
+    let filter =
+        ListExecutions { status, workflow, version, since_ms, until_ms, attention, attributes, ..Default::default() };
+    Ok(ExecutionQuery { filter, statuses, workflows: None })
+}
+
+const STATUSES: [StatusWord; 7] = ["RUNNING", "PAUSED", "COMPLETED", "FAILED", "CANCELLED", "TIMED_OUT", "CONTINUED"];
+
+/// Ignores letter case. `subject` begins the error message.
+fn parse_status(subject: &str, text: &str) -> Result<StatusWord> {
+    let known = STATUSES.into_iter().find(|known| known.eq_ignore_ascii_case(text));
+    known.ok_or_else(|| Error::invalid(format!("{subject} {text:?}; expected one of {}", STATUSES.join(", "))))
+}
+
+/// Parses milliseconds since 1970, or RFC 3339.
+fn time_ms(field: &str, text: &str) -> Result<u64> {
+    if !text.is_empty() && text.bytes().all(|byte| byte.is_ascii_digit()) {
+        return Ok(text.parse().unwrap_or(u64::MAX));
+    }
+    let time_ms = parse_rfc3339_ms(text).ok_or_else(|| {
+        Error::invalid(format!("`{field}` is {text:?}; expected ms since 1970, or a time such as 2026-01-31T12:00:00Z"))
+    })?;
+    Ok(u64::try_from(time_ms).unwrap_or(0))
+}
+
+/// A derived implementation cannot both refuse unknown keys and accept any `attr.NAME`.
+impl<'de> Deserialize<'de> for Filter {
+    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
+        deserializer.deserialize_map(Reader)
+    }
+}
+
+struct Reader;
+
+impl<'de> Visitor<'de> for Reader {
+    type Value = Filter;
+
+    fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("an object of filters")
+    }
+
+    fn visit_map<A: MapAccess<'de>>(self, mut members: A) -> Result<Filter, A::Error> {
+        let (mut filter, mut seen) = (Filter::default(), BTreeSet::new());
+        while let Some(name) = members.next_key::<String>()? {
+            if name != "attr" && !seen.insert(name.clone()) {
+                return Err(de::Error::custom(format_args!("duplicate field `{name}`")));
+            }
+            let mut optional = || members.next_value::<Option<Scalar>>().map(|value| value.map(|Scalar(text)| text));
+            match name.as_str() {
+                "status" => filter.status = optional()?,
+                "statuses" => filter.statuses = optional()?,
+                "workflow" => filter.workflow = optional()?,
+                "version" => filter.version = optional()?,
+                "since" => filter.since = optional()?,
+                "until" => filter.until = optional()?,
+                "attention" => filter.attention = optional()?,
+                "cursor" => filter.cursor = optional()?,
+                "limit" => filter.limit = members.next_value()?,
+                "attr" => {
+                    for (name, value) in members.next_value::<Option<Pairs>>()?.into_iter().flat_map(|pairs| pairs.0) {
+                        filter.add_attribute(&name, value)?;
+                    }
+                }
+                other => {
+                    let name = other.strip_prefix("attr.").ok_or_else(|| de::Error::unknown_field(other, &NAMES))?;
+                    // Null is refused: no typed client leaves this key unset, and dropping it would widen a batch.
+                    filter.add_attribute(name, members.next_value::<Scalar>()?.0)?;
+                }
+            }
+        }
+        Ok(filter)
+    }
+}
+
+/// The value of `attr`: `NAME:VALUE`, or a list of those.
+struct Pairs(Vec<(String, String)>);
+
+impl<'de> Deserialize<'de> for Pairs {
+    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
+        deserializer.deserialize_any(PairsReader)
+    }
+}
+
+struct PairsReader;
+
+impl<'de> Visitor<'de> for PairsReader {
+    type Value = Pairs;
+
+    fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("one or more strings of the form NAME:VALUE")
+    }
+
+    fn visit_str<E: de::Error>(self, text: &str) -> Result<Pairs, E> {
+        let (name, value) = text.split_once(':').ok_or_else(|| E::invalid_value(de::Unexpected::Str(text), &self))?;
+        Ok(Pairs(vec![(name.to_owned(), value.to_owned())]))
+    }
+
+    fn visit_seq<A: SeqAccess<'de>>(self, mut items: A) -> Result<Pairs, A::Error> {
+        let mut pairs = Vec::new();
+        while let Some(text) = items.next_element::<String>()? {
+            pairs.extend(PairsReader.visit_str::<A::Error>(&text)?.0);
+        }
+        // A list that came out empty by mistake must not widen a batch.
+        if pairs.is_empty() {
+            return Err(de::Error::invalid_value(de::Unexpected::Other("an empty list"), &self));
+        }
+        Ok(Pairs(pairs))
+    }
+}
+
+/// A JSON string, number or boolean, as the text that it would have in a query string.
+struct Scalar(String);
+
+impl<'de> Deserialize<'de> for Scalar {
+    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
+        deserializer.deserialize_any(ScalarReader)
+    }
+}
+
+struct ScalarReader;
+
+impl Visitor<'_> for ScalarReader {
+    type Value = Scalar;
+
+    fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("a string, a number, true or false")
+    }
+
+    fn visit_str<E>(self, text: &str) -> Result<Scalar, E> {
+        Ok(Scalar(text.to_owned()))
+    }
+
+    fn visit_bool<E>(self, value: bool) -> Result<Scalar, E> {
+        Ok(Scalar(value.to_string()))
+    }
+
+    fn visit_u64<E>(self, number: u64) -> Result<Scalar, E> {
+        Ok(Scalar(number.to_string()))
+    }
+
+    fn visit_i64<E>(self, number: i64) -> Result<Scalar, E> {
+        Ok(Scalar(number.to_string()))
+    }
+
+    fn visit_f64<E>(self, number: f64) -> Result<Scalar, E> {
+        // `Debug` keeps an exponent and a trailing `.0`.
+        Ok(Scalar(format!("{number:?}")))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::error::Code;
+    use crate::http::read_query as read;
+
+    fn filter(query: &str) -> Result<ListExecutions> {
+        read::<Filter>(&format!("/v1/executions?{query}").parse().unwrap())?.query().map(|query| query.filter)
+    }
+
+    #[test]
+    fn filters_are_read() {
+        let times = "since=5&until=1970-01-01T00:00:01Z";
+        let query = format!("status=running&workflow=w&version=1.0.0&{times}&attention=true&attr.who=a+b&attr.n=");
+        let all = filter(&query);
+        let expected = ListExecutions {
+            status: Some("RUNNING"),
+            workflow: Some("w".into()),
+            version: Some("1.0.0".into()),
+            since_ms: Some(5),
+            until_ms: Some(1_000),
+            attention: true,
+            attributes: [("who".into(), "a b".into()), ("n".into(), "".into())].into(),
+            ..ListExecutions::default()
+        };
+        assert_eq!(all, Ok(expected));
+        let page = read::<Filter>(&"/x?limit=99999999999999999999999&cursor=c".parse().unwrap()).unwrap();
+        assert_eq!((page.limit, page.cursor.as_deref()), (Some(Number(u64::MAX)), Some("c")));
+    }
+
+    proptest::proptest! {
+        #[test]
+        fn all_spellings_of_an_attribute_filter_agree(
+            attributes in proptest::collection::btree_map("[a-z_]{1,4}", "[a-z:&=+%, é]{0,8}", 1..5)
+        ) {
+            let encode = |pairs: Vec<(String, String)>| serde_urlencoded::to_string(pairs).unwrap();
+            let pairs: Vec<_> = attributes.iter().map(|(name, value)| format!("{name}:{value}")).collect();
+            let dotted = attributes.iter().map(|(name, value)| (format!("attr.{name}"), value.clone())).collect();
+            let repeated = pairs.iter().map(|pair| ("attr".to_owned(), pair.clone())).collect();
+            let body = serde_json::json!({"attr": pairs}).to_string();
+            let expected = Ok(ListExecutions { attributes, ..ListExecutions::default() });
+            assert_eq!(filter(&encode(dotted)), expected);
+            assert_eq!(filter(&encode(repeated)), expected);
+            assert_eq!(serde_json::from_str::<Filter>(&body).unwrap().query().map(|query| query.filter), expected);
+        }
+    }
+
+    #[test]
+    fn invalid_filters_are_refused_by_name() {
+        for (query, name) in [
+            ("status=asleep", "status"),
+            ("statuses=running,asleep", "`statuses` has \"asleep\""),
+            ("statuses=", "statuses"),
+            ("statuses=running&status=paused", "cannot be combined"),
+            ("since=yesterday", "since"),
+            ("until=", "until"),
+            ("attention=yes", "attention"),
+            ("limit=-1", "limit"),
+            ("limit=1.5", "limit"),
+            ("limit=", "limit"),
+            ("colour=red", "colour"),
+            ("status=RUNNING&status=FAILED", "status"),
+            ("attr.a=1&attr.b=1&attr.a=2", "`attr.a`"),
+            ("attr=1", "NAME:VALUE"),
+            ("attr=a:1&attr=a:2", "`attr.a`"),
+            ("attr=a:1&attr.a=1", "`attr.a`"),
+        ] {
+            let error = filter(query).unwrap_err();
+            assert!(error.code == Code::InvalidRequest && error.message.contains(name), "{query}: {error}");
+        }
+    }
+
+    #[test]
+    fn a_json_filter_may_have_numbers_and_booleans() {
+        let read = |text: &str| serde_json::from_str::<Filter>(text);
+        let filter = read(r#"{"since": 5, "attention": true, "attr.n": -7, "attr.x": 1.5, "attr.w": "a"}"#).unwrap();
+        let attributes = [("n", "-7"), ("w", "a"), ("x", "1.5")].map(|(name, value)| (name.into(), value.into()));
+        let expected = ListExecutions {
+            since_ms: Some(5),
+            attention: true,
+            attributes: attributes.into(),
+            ..ListExecutions::default()
+        };
+        assert_eq!(filter.query().unwrap().filter, expected);
+        for (text, said) in [
+            (r#"{"attr.a": null}"#, "a string, a number"),
+            (r#"{"attr": []}"#, "an empty list"),
+            (r#"{"status": null, "status": "running"}"#, "`status`"),
+            (r#"{"attr.a": [1]}"#, "a string, a number"),
+            (r#"{"attr.a": 1, "attr.a": 1}"#, "`attr.a`"),
+            (r#"["status"]"#, "an object of filters"),
+        ] {
+            let error = read(text).unwrap_err().to_string();
+            assert!(error.contains(said), "{text}: {error}");
+        }
+    }
+}

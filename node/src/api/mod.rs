@@ -1,0 +1,30 @@
+//! The operations of the API.
+//!
+//! ```text
+//!   HTTP ──┐
+//!          ├──▶ access: host, credential, permission ──▶ handler: validation, scope, audit ──▶ engine
+//!   gRPC ──┘
+//! ```
+//!
+//! - [`resources`]: the operations, with one file per resource
+//! - `registry`: collects them, and builds both routers
+//! - `openapi`: describes them
+//! - [`service`]: the node as a handler sees it; `scope`: limits a caller to its workflows or tasks
+//! - `validate`, `filter`, `state`, `task_failure`: requests and responses that several operations share
+//! - `worker_stream`: the `Work` stream
+
+mod filter;
+#[cfg(test)]
+mod manual;
+mod openapi;
+mod registry;
+pub(crate) mod resources;
+mod scope;
+pub(crate) mod service;
+mod state;
+mod task_failure;
+mod validate;
+mod worker_stream;
+
+pub(crate) use registry::Registry;
+pub(crate) use service::Service;

@@ -1,0 +1,150 @@
+//! OpenAPI schemas of protobuf messages, in the JSON form of [`transcode`].
+//!
+//! Descriptions are the comments in the `.proto` file. A request field is required if its comment says `Required.`
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use prost_reflect::{FieldDescriptor, FileDescriptor, Kind, MessageDescriptor};
+use serde_json::{Map, Value, json};
+
+use super::{json_content, reference};
+use crate::api::registry::Shape;
+use crate::error::{Code, Error, Result};
+use crate::http::transcode;
+use crate::operation::Spec;
+
+/// A message has a schema for each side, because unset fields are null in requests and absent in responses.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Side {
+    Request,
+    Response,
+}
+
+/// Collects the schemas that operations refer to.
+pub(super) struct Schemas {
+    /// The names in `components.json`.
+    taken: BTreeSet<String>,
+    derived: BTreeMap<String, Value>,
+}
+
+impl Schemas {
+    pub(super) fn new(components: &Value) -> Self {
+        Self {
+            taken: components.as_object().into_iter().flat_map(Map::keys).cloned().collect(),
+            derived: BTreeMap::new(),
+        }
+    }
+
+    pub(super) fn into_derived(self) -> BTreeMap<String, Value> {
+        self.derived
+    }
+
+    /// The parameters, the body and the successful response of an operation.
+    pub(super) fn operation(
+        &mut self,
+        spec: &Spec,
+        shape: &Shape,
+        request: &MessageDescriptor,
+        response: &MessageDescriptor,
+    ) -> Result<Value> {
+        let content = json_content(&self.define(response, response.fields().collect(), Side::Response)?);
+        let mut operation = json!({"responses": {"200": {"description": "Done", "content": content}}});
+        let (mut parameters, mut fields) = (Vec::new(), request.fields().collect::<Vec<_>>());
+        for name in spec.path_parameters() {
+            let missing = || Error::new(Code::Internal, format!("{} has no field for {{{name}}}", request.name()));
+            let field = transcode::path_field(request, name).ok_or_else(missing)?;
+            parameters.push(self.parameter(name, "path", &field)?);
+            fields.retain(|other| *other != field);
+        }
+        if shape.body_kind.is_some() {
+            let required = fields.iter().any(is_required);
+            let content = json_content(&self.define(request, fields, Side::Request)?);
+            operation["requestBody"] = json!({"required": required, "content": content});
+        } else {
+            for field in &fields {
+                if matches!(field.kind(), Kind::Message(_)) {
+                    return Err(unsupported(field));
+                }
+                parameters.push(self.parameter(field.name(), "query", field)?);
+            }
+        }
+        if !parameters.is_empty() {
+            operation["parameters"] = parameters.into();
+        }
+        Ok(operation)
+    }
+
+    fn parameter(&mut self, name: &str, location: &str, field: &FieldDescriptor) -> Result<Value> {
+        let (schema, required) = (self.field(field, Side::Request)?, location == "path" || is_required(field));
+        let description = comment(&field.parent_file(), field.path());
+        Ok(json!({"name": name, "in": location, "required": required, "description": description, "schema": schema}))
+    }
+
+    /// Adds the schema of a message with these fields, and returns its name.
+    fn define(&mut self, message: &MessageDescriptor, fields: Vec<FieldDescriptor>, side: Side) -> Result<String> {
+        let suffix = if side == Side::Request && !message.name().ends_with("Request") { "Input" } else { "" };
+        let name = format!("{}{suffix}", message.name());
+        let name = if self.taken.contains(&name) { format!("{name}Message") } else { name };
+        if self.derived.contains_key(&name) {
+            return Ok(name);
+        }
+        // A message may contain itself.
+        self.derived.insert(name.clone(), Value::Null);
+        let mut schema = json!({"type": "object", "properties": {}});
+        let mut required = Vec::new();
+        for field in &fields {
+            let mut property = self.field(field, side)?;
+            property["description"] = comment(&field.parent_file(), field.path()).into();
+            match side {
+                Side::Request if is_required(field) => required.push(field.name()),
+                Side::Request if property.get("type").is_some() => property["type"] = json!([property["type"], "null"]),
+                Side::Response if !transcode::is_optional(field) => required.push(field.name()),
+                _ => {}
+            }
+            schema["properties"][field.name()] = property;
+        }
+        if !required.is_empty() {
+            schema["required"] = required.into();
+        }
+        if side == Side::Request {
+            schema["additionalProperties"] = false.into();
+        }
+        self.derived.insert(name.clone(), schema);
+        Ok(name)
+    }
+
+    fn field(&mut self, field: &FieldDescriptor, side: Side) -> Result<Value> {
+        let item = match field.kind() {
+            Kind::Message(entry) if field.is_map() && entry.map_entry_key_field().kind() == Kind::String => {
+                let value = self.field(&entry.map_entry_value_field(), side)?;
+                return Ok(json!({"type": "object", "additionalProperties": value}));
+            }
+            Kind::Message(message) if !field.is_map() => {
+                reference(&self.define(&message, message.fields().collect(), side)?)
+            }
+            Kind::String => json!({"type": "string"}),
+            Kind::Bool => json!({"type": "boolean"}),
+            Kind::Uint32 | Kind::Uint64 => json!({"type": "integer", "format": "int64", "minimum": 0}),
+            Kind::Int64 | Kind::Sint64 => json!({"type": "integer", "format": "int64"}),
+            Kind::Double => json!({"type": "number", "format": "double"}),
+            Kind::Bytes => reference("Json"),
+            _ => return Err(unsupported(field)),
+        };
+        Ok(if field.is_list() { json!({"type": "array", "items": item}) } else { item })
+    }
+}
+
+fn unsupported(field: &FieldDescriptor) -> Error {
+    Error::new(Code::Internal, format!("the type of {} has no HTTP form here", field.full_name()))
+}
+
+fn is_required(field: &FieldDescriptor) -> bool {
+    comment(&field.parent_file(), field.path()).contains("Required.")
+}
+
+/// The comment above a declaration, on one line.
+fn comment(file: &FileDescriptor, path: &[i32]) -> String {
+    let mut locations = file.file_descriptor_proto().source_code_info.iter().flat_map(|info| &info.location);
+    let text = locations.find(|location| location.path == path).map_or("", |location| location.leading_comments());
+    text.split_whitespace().collect::<Vec<_>>().join(" ")
+}

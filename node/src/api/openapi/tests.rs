@@ -1,0 +1,59 @@
+use orbit_raft::Production;
+use orbit_wire::api as pb;
+
+use super::*;
+use crate::api::{Registry, resources};
+
+/// Lists the parts of `old` that `new` lacks or changes. Prose may change, and lists may grow at their end.
+fn differences(path: &str, old: &Value, new: &Value, found: &mut Vec<String>) {
+    match (old, new) {
+        (Value::Object(old), Value::Object(_)) => {
+            let is_prose = |key: &str, value: &Value| ["description", "summary"].contains(&key) && value.is_string();
+            for (key, value) in old.iter().filter(|(key, value)| !is_prose(key, value)) {
+                differences(&format!("{path}/{key}"), value, &new[key], found);
+            }
+        }
+        (Value::Array(old), Value::Array(_)) if !path.ends_with("/required") => {
+            for (index, value) in old.iter().enumerate() {
+                differences(&format!("{path}/{index}"), value, &new[index], found);
+            }
+        }
+        _ if old != new => found.push(format!("{path}: was {old}, is {new}")),
+        _ => {}
+    }
+}
+
+#[test]
+fn the_document_only_adds_to_the_released_one() {
+    let released = flate2::read::GzDecoder::new(&include_bytes!("../../../tests/golden/openapi-0.7.0.json.gz")[..]);
+    let released: Value = serde_json::from_reader(released).unwrap();
+    assert_eq!(released["components"]["schemas"].as_object().unwrap().len(), 75);
+    let mut found = Vec::new();
+    differences("", &released, &document(resources::all::<Production>().shapes()).unwrap(), &mut found);
+    assert!(found.is_empty(), "{found:#?}");
+}
+
+#[test]
+fn parameters_and_schemas_derive_from_the_messages() {
+    const ANY: Spec = Spec::unknown(Permission::Public);
+    let mut registry = Registry::<()>::new();
+    let runs = &Spec { http: "GET /e/{id}/runs", grpc: &["/orbit.api.v1.OrbitService/ListRuns"], ..ANY };
+    registry.add(runs, |(), _: pb::ListRunsRequest| async { Ok(pb::ListRunsResponse::default()) });
+    let batch = &Spec { http: "POST /b/{action}", grpc: &["/orbit.api.v1.OrbitService/StartBatch"], ..ANY };
+    registry.add(batch, |(), _: pb::StartBatchRequest| async { Ok(pb::StartBatchResponse::default()) });
+    let stop = &Spec { http: "POST /b/{id}/stop", grpc: &["/orbit.api.v1.OrbitService/StopBatch"], ..ANY };
+    registry.add(stop, |(), _: pb::StopBatchRequest| async { Ok(pb::Batch::default()) });
+    let document = document(registry.shapes()).unwrap();
+
+    let parameters = document["paths"]["/e/{id}/runs"]["get"]["parameters"].as_array().unwrap();
+    let parameters: Value = parameters.iter().map(|p| json!([p["name"], p["in"], p["required"]])).collect();
+    assert_eq!(parameters, json!([["id", "path", true], ["from", "query", false], ["limit", "query", false]]));
+    let schemas = &document["components"]["schemas"];
+    assert_eq!(schemas["ListRunsResponse"]["required"], json!(["runs"]));
+    let request = &schemas["StartBatchRequest"];
+    assert_eq!((&request["required"], &request["properties"]["action"]), (&json!(["filter"]), &Value::Null));
+    assert_eq!(request["properties"]["steps"]["type"], json!(["array", "null"]));
+    assert_eq!(request["properties"]["dry_run"]["description"], "If true, only counts the matching executions.");
+    assert_eq!(schemas["ExecutionFilterInput"]["properties"]["attributes"]["additionalProperties"]["type"], "string");
+    assert!(schemas["BatchMessage"].is_object(), "the released `Batch` keeps its name");
+}

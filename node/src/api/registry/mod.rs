@@ -1,0 +1,224 @@
+//! The registry of operations: each one's [`Spec`], its handlers and the shape of its HTTP form.
+
+use std::sync::Arc;
+
+use axum::Router;
+use axum::extract::Request;
+use axum::response::Response;
+use futures::FutureExt;
+use futures::future::{BoxFuture, ready};
+use prost::Name;
+use prost_reflect::{DynamicMessage, MessageDescriptor};
+use tonic::{Status, Streaming};
+
+use crate::access::{Access, Gateway};
+use crate::error::{Code, Error, Result};
+use crate::grpc::{self, Replies};
+use crate::http::{self, BodyKind, Call, response, transcode};
+use crate::operation::Spec;
+
+type HttpHandler<S> = Arc<dyn Fn(S, Call) -> BoxFuture<'static, Result<Response>> + Send + Sync>;
+/// The number is the size limit of a request message.
+type GrpcHandler<S> = Arc<dyn Fn(S, Request, usize) -> BoxFuture<'static, Response> + Send + Sync>;
+type Descriptor = fn() -> Result<MessageDescriptor>;
+
+/// The operations that a node serves. `S` is the state that handlers get.
+pub(crate) struct Registry<S>(Vec<Entry<S>>);
+
+/// One operation.
+pub(crate) struct Entry<S> {
+    spec: &'static Spec,
+    shape: Shape,
+    http: HttpHandler<S>,
+    /// The handler of each method in [`Spec::grpc`], in that order.
+    grpc: Vec<GrpcHandler<S>>,
+}
+
+/// The HTTP form of an operation. Names refer to `openapi/components.json`.
+#[derive(Default)]
+pub(super) struct Shape {
+    /// The request and response messages, if everything else derives from them.
+    pub(super) messages: Option<(Descriptor, Descriptor)>,
+    pub(super) body_kind: Option<BodyKind>,
+    pub(super) body: Option<Body>,
+    pub(super) parameters: &'static [&'static str],
+    pub(super) responses: Vec<(u16, Content)>,
+}
+
+/// A request body, with the name of its schema.
+#[derive(Clone, Copy)]
+pub(super) enum Body {
+    Required(&'static str),
+    /// An absent body is read as `{}`.
+    Optional(&'static str),
+    /// A workflow document.
+    Document,
+}
+
+/// A response body, with the name of its schema.
+#[derive(Clone, Copy)]
+pub(super) enum Content {
+    Json(&'static str),
+    Text,
+    JsonOrText(&'static str),
+    /// No body, and the meaning of that.
+    None(&'static str),
+}
+
+impl<S: Clone + Send + Sync + 'static> Registry<S> {
+    pub(super) fn new() -> Self {
+        Self(Vec::new())
+    }
+
+    /// Adds an operation with one handler for both protocols. Its HTTP form and its OpenAPI schemas derive from the
+    /// messages, as [`transcode`] describes.
+    pub(super) fn add<Req, Resp, Fut>(&mut self, spec: &'static Spec, handler: fn(S, Req) -> Fut) -> &mut Entry<S>
+    where
+        Req: Name + Default + 'static,
+        Resp: Name + 'static,
+        Fut: Future<Output = Result<Resp>> + Send + 'static,
+    {
+        let http = move |state, call| async move {
+            let mismatch = |error| Error::new(Code::Internal, format!("a message and its descriptor differ: {error}"));
+            let request = transcode::request(&call, grpc::descriptor::<Req>()?).await?;
+            let encoded = handler(state, request.transcode_to().map_err(mismatch)?).await?.encode_to_vec();
+            let message = DynamicMessage::decode(grpc::descriptor::<Resp>()?, encoded.as_slice()).map_err(mismatch)?;
+            response::ok(&transcode::Json(&message))
+        };
+        let entry = self.add_http(spec, http);
+        entry.shape.messages = Some((grpc::descriptor::<Req>, grpc::descriptor::<Resp>));
+        entry.shape.body_kind = (!["GET", "DELETE"].contains(&spec.method())).then_some(BodyKind::Json);
+        entry.grpc(handler)
+    }
+
+    /// Adds an operation whose HTTP handler encodes its own response, which can be a stream or a file. Describe that
+    /// form and add the gRPC handlers through the entry.
+    pub(super) fn add_http<Fut>(
+        &mut self,
+        spec: &'static Spec,
+        handler: impl Fn(S, Call) -> Fut + Send + Sync + 'static,
+    ) -> &mut Entry<S>
+    where
+        Fut: Future<Output = Result<Response>> + Send + 'static,
+    {
+        let (index, http) = (self.0.len(), Arc::new(move |state, call| handler(state, call).boxed()));
+        self.0.push(Entry { spec, shape: Shape::default(), http, grpc: Vec::new() });
+        &mut self.0[index]
+    }
+
+    /// Adds those operations of `specs` that the registry lacks. They fail with `error`, once the caller is admitted.
+    pub(super) fn refuse_others(&mut self, specs: impl Iterator<Item = &'static Spec>, error: fn() -> Error) {
+        for spec in specs {
+            if self.specs().all(|known| known.id != spec.id) {
+                let entry = self.add_http(spec, move |_, _| ready(Err(error())));
+                for _ in spec.grpc {
+                    entry.grpc_service(move |_, _| ready(grpc::error_response(&error())));
+                }
+            }
+        }
+    }
+
+    pub(super) fn specs(&self) -> impl Iterator<Item = &'static Spec> {
+        self.0.iter().map(|entry| entry.spec)
+    }
+
+    pub(super) fn shapes(&self) -> impl Iterator<Item = (&'static Spec, &Shape)> {
+        self.0.iter().map(|entry| (entry.spec, &entry.shape))
+    }
+
+    /// The HTTP and gRPC routers. `state` gives the state for the caller of a request.
+    pub(crate) fn into_routers(
+        self,
+        gateway: Gateway,
+        state: impl Fn(Arc<Access>) -> S + Clone + Send + Sync + 'static,
+    ) -> (Router, Router) {
+        let (mut routes, mut methods, bytes_max) = (Vec::new(), Vec::new(), gateway.request_bytes_max);
+        for Entry { spec, shape, http, grpc } in self.0 {
+            for (path, handler) in spec.grpc.iter().zip(grpc) {
+                let state = state.clone();
+                let handler = Arc::new(move |access, request| handler(state(access), request, bytes_max));
+                methods.push(grpc::Method { spec, path, handler });
+            }
+            let state = state.clone();
+            let handler = Arc::new(move |access, call| http(state(access), call));
+            routes.push(http::Route { spec, body: shape.body_kind.unwrap_or(BodyKind::None), handler });
+        }
+        let gateway = Arc::new(gateway);
+        (http::router(routes, &gateway), grpc::router(methods, &gateway))
+    }
+}
+
+impl<S: Clone + Send + Sync + 'static> Entry<S> {
+    /// The path, query and header parameters, in that order.
+    pub(super) fn parameters(&mut self, names: &'static [&'static str]) -> &mut Self {
+        self.shape.parameters = names;
+        self
+    }
+
+    pub(super) fn body(&mut self, body: Body) -> &mut Self {
+        self.shape.body_kind = Some(if matches!(body, Body::Document) { BodyKind::Document } else { BodyKind::Json });
+        self.shape.body = Some(body);
+        self
+    }
+
+    /// Reads the body as JSON whatever its `content-type` is.
+    pub(super) fn any_media_type(&mut self) -> &mut Self {
+        self.shape.body_kind = Some(BodyKind::AnyMediaType);
+        self
+    }
+
+    pub(super) fn returns(&mut self, statuses: &[u16], content: Content) -> &mut Self {
+        self.shape.responses.extend(statuses.iter().map(|status| (*status, content)));
+        self
+    }
+
+    /// Serves the next method of [`Spec::grpc`], which is unary.
+    pub(super) fn grpc<Req, Resp, Fut>(&mut self, handler: fn(S, Req) -> Fut) -> &mut Self
+    where
+        Req: Name + Default + 'static,
+        Resp: Name + 'static,
+        Fut: Future<Output = Result<Resp>> + Send + 'static,
+    {
+        self.check_messages::<Req, Resp>();
+        self.grpc.push(Arc::new(move |state: S, request, bytes_max| {
+            grpc::unary(request, bytes_max, move |message| handler(state.clone(), message)).boxed()
+        }));
+        self
+    }
+
+    /// Serves the next method of [`Spec::grpc`], which is a bidirectional stream.
+    pub(super) fn grpc_stream<Req, Resp, Fut>(&mut self, handler: fn(S, Streaming<Req>) -> Fut) -> &mut Self
+    where
+        Req: Name + Default + 'static,
+        Resp: Name + 'static,
+        Fut: Future<Output = Result<Replies<Resp>, Status>> + Send + 'static,
+    {
+        self.check_messages::<Req, Resp>();
+        self.grpc.push(Arc::new(move |state: S, request, bytes_max| {
+            grpc::streaming(request, bytes_max, move |messages| handler(state.clone(), messages)).boxed()
+        }));
+        self
+    }
+
+    /// Serves the next method of [`Spec::grpc`] with a service that decodes the call itself.
+    pub(super) fn grpc_service<Fut>(&mut self, service: impl Fn(S, Request) -> Fut + Send + Sync + 'static) -> &mut Self
+    where
+        Fut: Future<Output = Response> + Send + 'static,
+    {
+        self.grpc.push(Arc::new(move |state, request, _| service(state, request).boxed()));
+        self
+    }
+
+    /// The generated server traits would check this at compile time. Here, any test that starts a node does.
+    fn check_messages<Req: Name, Resp: Name>(&self) {
+        debug_assert_eq!(
+            self.spec.grpc.get(self.grpc.len()).and_then(|path| grpc::messages_of(path)),
+            Some((Req::full_name(), Resp::full_name())),
+            "the gRPC handler of `{}` does not fit its method in the .proto file",
+            self.spec.id
+        );
+    }
+}
+
+#[cfg(test)]
+mod tests;

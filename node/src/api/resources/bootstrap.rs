@@ -1,0 +1,121 @@
+//! Creating and joining a cluster. A node without data serves only these two operations.
+
+use axum::response::Response;
+use orbit_raft::{Environment, Identity, Production};
+use orbit_wire::api as pb;
+use serde_json::json;
+use tokio::sync::{mpsc, oneshot};
+
+use crate::api::registry::Body::Optional;
+use crate::api::registry::Content::Json;
+use crate::api::{Registry, Service};
+use crate::auth::Right;
+use crate::error::{Code, Error, Result};
+use crate::http::{Call, Empty, response};
+use crate::operation::{Permission, Spec};
+
+const INIT: Spec = Spec {
+    id: "init",
+    summary: "Create a cluster on this node, unless it belongs to one",
+    http: "POST /v1/cluster/init",
+    grpc: &["/orbit.api.v1.OrbitService/InitCluster"],
+    permission: Permission::Needs(Right::Administer),
+    audit: Some("init"),
+    errors: &[Code::ClusterExists],
+};
+
+const JOIN: Spec = Spec {
+    id: "joinCluster",
+    summary: "Tell a node without data to join a cluster",
+    http: "POST /v1/cluster/join",
+    grpc: &["/orbit.api.v1.OrbitService/JoinCluster"],
+    permission: Permission::Needs(Right::Administer),
+    audit: Some("join"),
+    errors: &[Code::ClusterExists],
+};
+
+/// The operations on a node that belongs to a cluster. A caller cannot know which kind of node it asks.
+pub(super) fn register<E: Environment>(registry: &mut Registry<Service<E>>) {
+    registry
+        .add_http(&INIT, init_member_http)
+        .body(Optional("NoBody"))
+        .returns(&[200], Json("Founded"))
+        .grpc(init_member);
+    registry.add(&JOIN, join_member).any_media_type();
+}
+
+/// All operations of a node without data.
+pub(crate) fn without_data() -> Registry<Commands> {
+    let mut registry = Registry::new();
+    registry
+        .add_http(&INIT, |commands, _| async { init_response(init(commands, pb::InitClusterRequest {}).await?) })
+        .grpc(init);
+    registry.add(&JOIN, join).any_media_type();
+    registry.refuse_others(super::all::<Production>().specs(), || {
+        let message = "this node belongs to no cluster yet; create one with `orbit init`, or set seeds to join one";
+        Error::new(Code::NoLeader, message)
+    });
+    registry
+}
+
+/// An operator's request to a node without data.
+pub(crate) enum Command {
+    /// Create a cluster.
+    Init(InitReply),
+    /// Join through these seeds.
+    Join(Vec<String>),
+}
+
+pub(crate) type Commands = mpsc::Sender<Command>;
+
+/// Receives the node's identity, and the seeds that were unreachable.
+pub(crate) type InitReply = oneshot::Sender<Result<(Identity, Vec<String>)>>;
+
+fn unavailable<T>(_: T) -> Error {
+    Error::new(Code::NoLeader, "this node is shutting down or joining a cluster; retry the request")
+}
+
+async fn init(commands: Commands, _: pb::InitClusterRequest) -> Result<pb::InitClusterResponse> {
+    let (reply, result) = oneshot::channel();
+    commands.send(Command::Init(reply)).await.map_err(unavailable)?;
+    result.await.map_err(unavailable)?.map(|(identity, silent_seeds)| init_message(identity, silent_seeds))
+}
+
+async fn init_member<E: Environment>(
+    service: Service<E>,
+    _: pb::InitClusterRequest,
+) -> Result<pb::InitClusterResponse> {
+    Ok(init_message(service.engine().identity(), Vec::new()))
+}
+
+async fn init_member_http<E: Environment>(service: Service<E>, call: Call) -> Result<Response> {
+    let (Empty {}, Empty {}) = (call.query()?, call.json().await?);
+    init_response(init_member(service, pb::InitClusterRequest {}).await?)
+}
+
+fn init_message(identity: Identity, silent_seeds: Vec<String>) -> pb::InitClusterResponse {
+    pb::InitClusterResponse { cluster: identity.cluster.to_string(), node_id: identity.node.0, silent_seeds }
+}
+
+fn init_response(message: pb::InitClusterResponse) -> Result<Response> {
+    let mut body = json!({"cluster": message.cluster, "node_id": message.node_id});
+    if !message.silent_seeds.is_empty() {
+        body["silent_seeds"] = message.silent_seeds.into();
+    }
+    response::ok(&body)
+}
+
+async fn join(
+    commands: Commands,
+    pb::JoinClusterRequest { seeds }: pb::JoinClusterRequest,
+) -> Result<pb::JoinClusterResponse> {
+    if seeds.is_empty() {
+        return Err(Error::invalid("`seeds` is empty; list the peer address (host:port) of at least one node"));
+    }
+    commands.send(Command::Join(seeds.clone())).await.map_err(unavailable)?;
+    Ok(pb::JoinClusterResponse { seeds })
+}
+
+async fn join_member<E: Environment>(_: Service<E>, _: pb::JoinClusterRequest) -> Result<pb::JoinClusterResponse> {
+    Err(Error::new(Code::ClusterExists, "this node belongs to a cluster already; `orbit cluster` shows it"))
+}

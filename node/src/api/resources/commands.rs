@@ -1,0 +1,247 @@
+//! Commands on one execution: cancel, pause, resume, redrive and delete.
+
+use axum::response::Response;
+use orbit_actors::api::{ExecutionState, Redrive};
+use orbit_raft::Environment;
+use orbit_wire::api as pb;
+use serde::Deserialize;
+use workflow::value::Payload;
+
+use crate::access::audit::Change;
+use crate::api::registry::Body::Optional;
+use crate::api::registry::Content::{self, Json};
+use crate::api::{Registry, Service, state, validate};
+use crate::auth::Right;
+use crate::error::{Code, Result};
+use crate::grpc;
+use crate::http::json::Input;
+use crate::http::{Call, Empty, response};
+use crate::operation::{Permission, Spec};
+
+/// The audit action of a cancel with `force`.
+pub(super) const FORCE_CANCEL: &str = "force-cancel";
+
+const CANCEL: Spec = Spec {
+    id: "cancel",
+    summary: "Cancel an execution and run its compensations",
+    http: "POST /v1/executions/{id}/cancel",
+    grpc: &["/orbit.api.v1.OrbitService/CancelExecution"],
+    permission: Permission::Needs(Right::Cancel),
+    audit: Some("cancel"),
+    errors: &[Code::NotFound, Code::ExecutionFinished],
+};
+
+const PAUSE: Spec = Spec {
+    id: "pause",
+    summary: "Pause an execution",
+    http: "POST /v1/executions/{id}/pause",
+    grpc: &["/orbit.api.v1.OrbitService/PauseExecution"],
+    permission: Permission::Needs(Right::Pause),
+    audit: Some("pause"),
+    errors: &[Code::NotFound, Code::ExecutionFinished],
+};
+
+const RESUME: Spec = Spec {
+    id: "resume",
+    summary: "Resume a paused execution",
+    http: "POST /v1/executions/{id}/resume",
+    grpc: &["/orbit.api.v1.OrbitService/ResumeExecution"],
+    permission: Permission::Needs(Right::Pause),
+    audit: Some("resume"),
+    errors: &[Code::NotFound],
+};
+
+const REDRIVE: Spec = Spec {
+    id: "redrive",
+    summary: "Redrive a failed execution or suspended units",
+    http: "POST /v1/executions/{id}/redrive",
+    grpc: &["/orbit.api.v1.OrbitService/RedriveExecution"],
+    permission: Permission::Needs(Right::Redrive),
+    audit: Some("redrive"),
+    errors: &[Code::NotFound, Code::NotRedrivable],
+};
+
+const DELETE: Spec = Spec {
+    id: "delete",
+    summary: "Delete a finished execution with all its runs",
+    http: "DELETE /v1/executions/{id}",
+    grpc: &["/orbit.api.v1.OrbitService/DeleteExecution"],
+    permission: Permission::Needs(Right::Delete),
+    audit: Some("delete"),
+    errors: &[Code::NotFound, Code::ExecutionRunning],
+};
+
+pub(super) fn register<E: Environment>(registry: &mut Registry<Service<E>>) {
+    let (id, state) = (&["id"], Json("State"));
+    registry
+        .add_http(&CANCEL, cancel_http)
+        .parameters(id)
+        .body(Optional("CancelBody"))
+        .returns(&[200], state)
+        .grpc(cancel_grpc);
+    registry
+        .add_http(&PAUSE, pause_http)
+        .parameters(id)
+        .body(Optional("NoBody"))
+        .returns(&[200], state)
+        .grpc(pause_grpc);
+    registry
+        .add_http(&RESUME, resume_http)
+        .parameters(id)
+        .body(Optional("NoBody"))
+        .returns(&[200], state)
+        .grpc(resume_grpc);
+    registry
+        .add_http(&REDRIVE, redrive_http)
+        .parameters(id)
+        .body(Optional("RedriveBody"))
+        .returns(&[200], state)
+        .grpc(redrive_grpc);
+    registry.add_http(&DELETE, delete_http).parameters(id).returns(&[204], Content::None("Deleted")).grpc(delete_grpc);
+}
+
+/// Runs a command if the caller may access the execution, and audits it.
+async fn audited<E: Environment, T>(
+    service: &Service<E>,
+    change: Change,
+    command: impl Future<Output = Result<T>>,
+) -> Result<T> {
+    let result = match service.check_execution(change.execution_id.as_deref().unwrap_or_default()).await {
+        Ok(()) => command.await,
+        Err(error) => Err(error),
+    };
+    service.access().audit(&change, result)
+}
+
+pub(crate) async fn cancel<E: Environment>(
+    service: &Service<E>,
+    id: &str,
+    reason: &str,
+    force: bool,
+) -> Result<ExecutionState> {
+    let change = Change::of_execution(&CANCEL, id);
+    let change = if force { Change { action: FORCE_CANCEL, ..change } } else { change };
+    let cancel = async {
+        validate::text("reason", reason)?;
+        Ok(service.redacted(service.engine().cancel(id, reason, force).await?))
+    };
+    audited(service, change, cancel).await
+}
+
+async fn cancel_http<E: Environment>(service: Service<E>, call: Call) -> Result<Response> {
+    #[derive(Deserialize)]
+    #[serde(deny_unknown_fields)]
+    struct Body {
+        reason: Option<String>,
+        force: Option<bool>,
+    }
+    let (Empty {}, Body { reason, force }) = (call.query()?, call.json().await?);
+    let (reason, force) = (reason.unwrap_or_default(), force.unwrap_or_default());
+    state::response(&service, cancel(&service, call.path("id"), &reason, force).await?)
+}
+
+async fn cancel_grpc<E: Environment>(
+    service: Service<E>,
+    request: pb::CancelExecutionRequest,
+) -> Result<pb::ExecutionState> {
+    state::message(&service, cancel(&service, &request.execution_id, &request.reason, request.force).await?)
+}
+
+pub(crate) async fn pause<E: Environment>(service: &Service<E>, id: &str) -> Result<ExecutionState> {
+    let pause = async { Ok(service.redacted(service.engine().pause(id).await?)) };
+    audited(service, Change::of_execution(&PAUSE, id), pause).await
+}
+
+async fn pause_http<E: Environment>(service: Service<E>, call: Call) -> Result<Response> {
+    let (Empty {}, Empty {}) = (call.query()?, call.json().await?);
+    state::response(&service, pause(&service, call.path("id")).await?)
+}
+
+async fn pause_grpc<E: Environment>(
+    service: Service<E>,
+    request: pb::PauseExecutionRequest,
+) -> Result<pb::ExecutionState> {
+    state::message(&service, pause(&service, &request.execution_id).await?)
+}
+
+pub(crate) async fn resume<E: Environment>(service: &Service<E>, id: &str) -> Result<ExecutionState> {
+    let resume = async { Ok(service.redacted(service.engine().resume(id).await?)) };
+    audited(service, Change::of_execution(&RESUME, id), resume).await
+}
+
+async fn resume_http<E: Environment>(service: Service<E>, call: Call) -> Result<Response> {
+    let (Empty {}, Empty {}) = (call.query()?, call.json().await?);
+    state::response(&service, resume(&service, call.path("id")).await?)
+}
+
+async fn resume_grpc<E: Environment>(
+    service: Service<E>,
+    request: pb::ResumeExecutionRequest,
+) -> Result<pb::ExecutionState> {
+    state::message(&service, resume(&service, &request.execution_id).await?)
+}
+
+pub(crate) async fn redrive<E: Environment>(service: &Service<E>, request: Redrive) -> Result<ExecutionState> {
+    let change = Change::of_execution(&REDRIVE, &request.execution_id);
+    let redrive = async {
+        check_redrive(service, request.steps.as_deref(), request.output.as_ref())?;
+        Ok(service.redacted(service.engine().redrive(request).await?))
+    };
+    audited(service, change, redrive).await
+}
+
+pub(super) fn check_redrive<E: Environment>(
+    service: &Service<E>,
+    steps: Option<&[String]>,
+    output: Option<&Payload>,
+) -> Result<()> {
+    steps.map_or(Ok(()), validate::steps)?;
+    output.map_or(Ok(()), |output| service.check_payload("output", output))
+}
+
+async fn redrive_http<E: Environment>(service: Service<E>, call: Call) -> Result<Response> {
+    #[derive(Deserialize)]
+    #[serde(deny_unknown_fields)]
+    struct Body {
+        steps: Option<Vec<String>>,
+        action: Option<String>,
+        // Null is also the default output.
+        output: Option<Input>,
+    }
+    let (Empty {}, Body { steps, action, output }) = (call.query()?, call.json().await?);
+    let output = output.map(|Input(output)| output);
+    let request = Redrive { execution_id: call.path("id").to_owned(), steps, action, output };
+    state::response(&service, redrive(&service, request).await?)
+}
+
+async fn redrive_grpc<E: Environment>(
+    service: Service<E>,
+    request: pb::RedriveExecutionRequest,
+) -> Result<pb::ExecutionState> {
+    let convert = |request: pb::RedriveExecutionRequest| {
+        Ok(Redrive {
+            output: request.output.as_ref().map(|output| grpc::payload("output", output, "null")).transpose()?,
+            execution_id: request.execution_id,
+            // A list cannot be absent in a message.
+            steps: Some(request.steps).filter(|steps| !steps.is_empty()),
+            action: request.action,
+        })
+    };
+    state::message(&service, redrive(&service, grpc::within_budget(request, convert).await?).await?)
+}
+
+pub(crate) async fn delete<E: Environment>(service: &Service<E>, id: &str) -> Result<()> {
+    audited(service, Change::of_execution(&DELETE, id), async { Ok(service.engine().delete(id).await?) }).await
+}
+
+async fn delete_http<E: Environment>(service: Service<E>, call: Call) -> Result<Response> {
+    let Empty {} = call.query()?;
+    delete(&service, call.path("id")).await.map(|()| response::empty())
+}
+
+async fn delete_grpc<E: Environment>(
+    service: Service<E>,
+    request: pb::DeleteExecutionRequest,
+) -> Result<pb::DeleteExecutionResponse> {
+    delete(&service, &request.execution_id).await.map(|()| pb::DeleteExecutionResponse {})
+}

@@ -1,0 +1,269 @@
+//! Starting and finding executions, and reading their state.
+
+use axum::http::StatusCode;
+use axum::response::Response;
+use orbit_actors::api::{ExecutionPage, ExecutionState, StartExecution, Started};
+use orbit_actors::internal::ExecutionQuery;
+use orbit_raft::Environment;
+use orbit_wire::api as pb;
+use serde::Deserialize;
+use serde_json::json;
+
+use super::runs::RunQuery;
+use crate::access::audit::Change;
+use crate::api::filter::{self, Filter};
+use crate::api::registry::Body::Required;
+use crate::api::registry::Content::Json;
+use crate::api::validate::{self, Bounds};
+use crate::api::{Registry, Service, state};
+use crate::auth::Right;
+use crate::error::{Code, Error, Result};
+use crate::grpc;
+use crate::http::json::Input;
+use crate::http::{Call, Empty, Number, response};
+use crate::operation::{Permission, Spec};
+
+const PAGE_SIZE: Bounds = Bounds { default: 50, max: 1_000 };
+const WAIT_MS: Bounds = Bounds { default: 30_000, max: 300_000 };
+const LOWEST_PRIORITY: u32 = 5;
+
+const START: Spec = Spec {
+    id: "start",
+    summary: "Start an execution",
+    http: "POST /v1/executions",
+    grpc: &["/orbit.api.v1.OrbitService/StartExecution"],
+    permission: Permission::Needs(Right::Start),
+    audit: Some("start"),
+    errors: &[Code::InvalidExecutionId, Code::InvalidInput, Code::WorkflowNotFound, Code::ExecutionExists],
+};
+
+const LIST: Spec = Spec {
+    id: "list",
+    summary: "List executions, newest first",
+    http: "GET /v1/executions",
+    grpc: &["/orbit.api.v1.OrbitService/ListExecutions"],
+    permission: Permission::Needs(Right::List),
+    audit: None,
+    errors: &[],
+};
+
+const COUNT: Spec = Spec {
+    id: "count",
+    summary: "Count executions",
+    http: "GET /v1/executions:count",
+    grpc: &["/orbit.api.v1.OrbitService/CountExecutions"],
+    permission: Permission::Needs(Right::List),
+    audit: None,
+    errors: &[],
+};
+
+const SHOW: Spec = Spec {
+    id: "show",
+    summary: "Get the state of an execution",
+    http: "GET /v1/executions/{id}",
+    grpc: &["/orbit.api.v1.OrbitService/GetExecution"],
+    permission: Permission::Needs(Right::Read),
+    audit: None,
+    errors: &[Code::NotFound],
+};
+
+const WAIT: Spec = Spec {
+    id: "wait",
+    summary: "Get the state once the execution finishes or the wait times out",
+    http: "GET /v1/executions/{id}/wait",
+    grpc: &["/orbit.api.v1.OrbitService/WaitExecution"],
+    permission: Permission::Needs(Right::Read),
+    audit: None,
+    errors: &[Code::NotFound],
+};
+
+pub(super) fn register<E: Environment>(registry: &mut Registry<Service<E>>) {
+    // Generated clients take parameters by position, so new ones go last.
+    let count = &["status", "of_workflow", "of_version", "since", "until", "attention", "attributes", "statuses"];
+    let list = &[
+        "status",
+        "of_workflow",
+        "of_version",
+        "since",
+        "until",
+        "attention",
+        "attributes",
+        "limit",
+        "cursor",
+        "statuses",
+    ];
+    registry
+        .add_http(&START, start_http)
+        .parameters(&["traceparent"])
+        .body(Required("StartBody"))
+        .returns(&[200, 201], Json("Started"))
+        .grpc(start_grpc);
+    registry.add_http(&LIST, list_http).parameters(list).returns(&[200], Json("Executions")).grpc(list_grpc);
+    registry.add_http(&COUNT, count_http).parameters(count).returns(&[200], Json("Counted")).grpc(count_grpc);
+    registry.add_http(&SHOW, show_http).parameters(&["id", "run"]).returns(&[200], Json("State")).grpc(show_grpc);
+    registry
+        .add_http(&WAIT, wait_http)
+        .parameters(&["id", "timeout_ms"])
+        .returns(&[200], Json("State"))
+        .grpc(wait_grpc);
+}
+
+pub(crate) async fn start<E: Environment>(service: &Service<E>, request: StartExecution) -> Result<Started> {
+    let (workflow, requested_id) = (Some(request.workflow.clone()), request.execution_id.clone());
+    let started = match check_start(service, &request) {
+        Ok(()) => service.engine().start(request).await.map_err(Error::from),
+        Err(error) => Err(error),
+    };
+    let execution_id = started.as_ref().map_or(requested_id, |started| Some(started.execution_id.clone()));
+    service.access().audit(&Change { execution_id, workflow, ..Change::of(&START) }, started)
+}
+
+pub(super) fn check_start<E: Environment>(service: &Service<E>, request: &StartExecution) -> Result<()> {
+    validate::start(request)?;
+    service.check_workflow(&request.workflow)?;
+    service.check_payload("input", &request.input)
+}
+
+async fn start_http<E: Environment>(service: Service<E>, call: Call) -> Result<Response> {
+    #[derive(Deserialize)]
+    #[serde(deny_unknown_fields)]
+    struct Body {
+        workflow: String,
+        version: Option<String>,
+        #[serde(default)]
+        input: Input,
+        execution_id: Option<String>,
+        fairness_key: Option<String>,
+        priority: Option<Number>,
+    }
+    let Empty {} = call.query()?;
+    let body: Body = call.json().await?;
+    let request = StartExecution {
+        workflow: body.workflow,
+        version: body.version,
+        input: body.input.0,
+        execution_id: body.execution_id,
+        fairness_key: body.fairness_key,
+        priority: body.priority.map(|priority| priority.small().min(LOWEST_PRIORITY) as u8),
+        traceparent: service.access().traceparent.clone(),
+    };
+    let started = start(&service, request).await?;
+    response::json(if started.created { StatusCode::CREATED } else { StatusCode::OK }, &started)
+}
+
+async fn start_grpc<E: Environment>(
+    service: Service<E>,
+    request: pb::StartExecutionRequest,
+) -> Result<pb::StartExecutionResponse> {
+    let request = StartExecution {
+        workflow: request.workflow,
+        version: request.version,
+        input: grpc::within_budget(request.input, |input| grpc::payload("input", &input, "{}")).await?,
+        execution_id: request.execution_id,
+        fairness_key: request.fairness_key,
+        priority: request.priority.map(|priority| priority.min(LOWEST_PRIORITY) as u8),
+        traceparent: service.access().traceparent.clone(),
+    };
+    let Started { execution_id, run, created } = start(&service, request).await?;
+    Ok(pb::StartExecutionResponse { execution_id, run, created })
+}
+
+pub(crate) async fn list<E: Environment>(
+    service: &Service<E>,
+    mut query: ExecutionQuery,
+    limit: Option<u64>,
+) -> Result<ExecutionPage> {
+    query.filter.limit = PAGE_SIZE.count("limit", limit)? as usize;
+    validate::filter(&query.filter)?;
+    query.workflows = service.visible_workflows().await?;
+    Ok(service.engine().search(&query).await?)
+}
+
+async fn list_http<E: Environment>(service: Service<E>, call: Call) -> Result<Response> {
+    let filter: Filter = call.query()?;
+    let limit = filter.limit.map(|limit| limit.0);
+    response::ok(&list(&service, filter.query()?, limit).await?)
+}
+
+async fn list_grpc<E: Environment>(
+    service: Service<E>,
+    request: pb::ListExecutionsRequest,
+) -> Result<pb::ListExecutionsResponse> {
+    let pb::ListExecutionsRequest { status, workflow, version, since_ms, until_ms, attention, attributes, .. } =
+        request;
+    let filter = pb::ExecutionFilter { status, workflow, version, since_ms, until_ms, attention, attributes };
+    let mut query = filter::from_message(filter, &request.statuses)?;
+    query.filter.cursor = request.cursor;
+    let page = list(&service, query, request.limit.map(u64::from)).await?;
+    let executions = page.executions.iter().map(state::summary).collect::<Result<_>>()?;
+    Ok(pb::ListExecutionsResponse { executions, next_cursor: page.next_cursor, as_of_ms: page.as_of_ms })
+}
+
+/// The number of matches, and true if it is only a lower bound.
+pub(crate) async fn count<E: Environment>(service: &Service<E>, mut query: ExecutionQuery) -> Result<(u64, bool)> {
+    validate::filter(&query.filter)?;
+    query.workflows = service.visible_workflows().await?;
+    Ok(service.engine().count_matching(&query).await?)
+}
+
+async fn count_http<E: Environment>(service: Service<E>, call: Call) -> Result<Response> {
+    let filter: Filter = call.query()?;
+    if filter.limit.is_some() || filter.cursor.is_some() {
+        return Err(Error::invalid("a count is not paginated; remove `limit` and `cursor`"));
+    }
+    let (count, at_least) = count(&service, filter.query()?).await?;
+    response::ok(&if at_least { json!({"count": count, "at_least": true}) } else { json!({"count": count}) })
+}
+
+async fn count_grpc<E: Environment>(
+    service: Service<E>,
+    request: pb::CountExecutionsRequest,
+) -> Result<pb::CountExecutionsResponse> {
+    let query = filter::from_message(request.filter.unwrap_or_default(), &request.statuses)?;
+    count(&service, query).await.map(|(count, at_least)| pb::CountExecutionsResponse { count, at_least })
+}
+
+pub(crate) async fn show<E: Environment>(service: &Service<E>, id: &str, run: Option<u32>) -> Result<ExecutionState> {
+    service.check_execution(id).await?;
+    Ok(service.engine().show(id, run).await?)
+}
+
+async fn show_http<E: Environment>(service: Service<E>, call: Call) -> Result<Response> {
+    state::response(&service, show(&service, call.path("id"), RunQuery::read(&call)?).await?)
+}
+
+async fn show_grpc<E: Environment>(
+    service: Service<E>,
+    request: pb::GetExecutionRequest,
+) -> Result<pb::ExecutionState> {
+    state::message(&service, show(&service, &request.execution_id, request.run).await?)
+}
+
+pub(crate) async fn wait<E: Environment>(
+    service: &Service<E>,
+    id: &str,
+    timeout_ms: Option<u64>,
+) -> Result<ExecutionState> {
+    service.check_execution(id).await?;
+    Ok(tokio::select! {
+        state = service.engine().wait(id, WAIT_MS.duration(timeout_ms)) => state?,
+        () = service.closing() => service.engine().show(id, None).await?,
+    })
+}
+
+async fn wait_http<E: Environment>(service: Service<E>, call: Call) -> Result<Response> {
+    #[derive(Deserialize)]
+    #[serde(deny_unknown_fields)]
+    struct Query {
+        timeout_ms: Option<Number>,
+    }
+    let Query { timeout_ms } = call.query()?;
+    state::response(&service, wait(&service, call.path("id"), timeout_ms.map(|time| time.0)).await?)
+}
+
+async fn wait_grpc<E: Environment>(
+    service: Service<E>,
+    request: pb::WaitExecutionRequest,
+) -> Result<pb::ExecutionState> {
+    state::message(&service, wait(&service, &request.execution_id, request.timeout_ms).await?)
+}

@@ -1,0 +1,41 @@
+//! The operations, with one file per resource. Each file has their specs, a `register` function and their handlers.
+//!
+//! A new operation has one handler for both protocols; [`queues`] is a short example. The HTTP and gRPC forms of most
+//! older operations differ, so those have a function for each protocol around a shared one.
+
+use orbit_raft::Environment;
+
+use super::{Registry, Service};
+
+pub(crate) mod batches;
+pub(crate) mod bootstrap;
+pub(crate) mod check;
+pub(crate) mod cluster;
+pub(crate) mod commands;
+pub(crate) mod executions;
+pub(crate) mod node;
+mod queues;
+pub(crate) mod runs;
+pub(crate) mod signals;
+pub(crate) mod tasks;
+pub(crate) mod workers;
+pub(crate) mod workflows;
+
+/// All operations of a node that belongs to a cluster.
+pub(crate) fn all<E: Environment>() -> Registry<Service<E>> {
+    let mut registry = Registry::new();
+    node::register(&mut registry);
+    workflows::register(&mut registry);
+    executions::register(&mut registry);
+    runs::register(&mut registry);
+    commands::register(&mut registry);
+    signals::register(&mut registry);
+    batches::register(&mut registry);
+    bootstrap::register(&mut registry);
+    cluster::register(&mut registry);
+    check::register(&mut registry);
+    workers::register(&mut registry);
+    tasks::register(&mut registry);
+    queues::register(&mut registry);
+    registry
+}

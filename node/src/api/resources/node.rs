@@ -1,0 +1,152 @@
+//! The serving node: its health, metrics, API description, log level and shutdown.
+
+use axum::http::StatusCode;
+use axum::response::Response;
+use orbit_raft::Environment;
+use orbit_wire::api as pb;
+use serde::Serialize;
+
+use crate::access::audit::Change;
+use crate::api::registry::Body::Optional;
+use crate::api::registry::Content::{Json, Text};
+use crate::api::{Registry, Service, openapi};
+use crate::auth::Right;
+use crate::error::Result;
+use crate::health::Health;
+use crate::http::{Call, Empty, response};
+use crate::operation::{Permission, Spec};
+use crate::telemetry::counters::METRICS_MEDIA_TYPE;
+use crate::{grpc, log};
+
+const HEALTH: Spec = Spec {
+    id: "health",
+    summary: "Get the node's health",
+    http: "GET /v1/health",
+    grpc: &["/grpc.health.v1.Health/Check", "/grpc.health.v1.Health/Watch"],
+    permission: Permission::Public,
+    audit: None,
+    errors: &[],
+};
+
+const METRICS: Spec = Spec {
+    id: "metrics",
+    summary: "Get Prometheus metrics",
+    http: "GET /v1/metrics",
+    grpc: &["/orbit.api.v1.OrbitService/GetMetrics"],
+    permission: Permission::Needs(Right::Inspect),
+    audit: None,
+    errors: &[],
+};
+
+const DESCRIBE: Spec = Spec {
+    id: "openApi",
+    summary: "Get this OpenAPI document",
+    http: "GET /v1/openapi.json",
+    grpc: &[
+        "/grpc.reflection.v1.ServerReflection/ServerReflectionInfo",
+        "/grpc.reflection.v1alpha.ServerReflection/ServerReflectionInfo",
+    ],
+    permission: Permission::Authenticated,
+    audit: None,
+    errors: &[],
+};
+
+const DRAIN: Spec = Spec {
+    id: "drain",
+    summary: "Transfer leadership, finish in-flight work and shut down",
+    http: "POST /v1/cluster/drain",
+    grpc: &["/orbit.api.v1.OrbitService/DrainNode"],
+    permission: Permission::Needs(Right::Administer),
+    audit: Some("drain"),
+    errors: &[],
+};
+
+const SET_LOG_LEVEL: Spec = Spec {
+    id: "setLogLevel",
+    summary: "Change or get the node's log level",
+    http: "POST /v1/admin/log-level",
+    grpc: &["/orbit.api.v1.OrbitService/SetLogLevel"],
+    permission: Permission::Needs(Right::Administer),
+    audit: Some("log-level"),
+    errors: &[],
+};
+
+pub(super) fn register<E: Environment>(registry: &mut Registry<Service<E>>) {
+    let health = |service: Service<E>, request| service.node().grpc_health.clone().serve(request);
+    let reflection = |_, request| grpc::reflection(request);
+    registry
+        .add_http(&HEALTH, health_http)
+        .returns(&[200, 503], Json("Health"))
+        .grpc_service(health)
+        .grpc_service(health);
+    registry.add_http(&METRICS, metrics_http).returns(&[200], Text).grpc(metrics_grpc);
+    registry
+        .add_http(&DESCRIBE, describe_http)
+        .returns(&[200], Json("Document"))
+        .grpc_service(reflection)
+        .grpc_service(reflection);
+    registry.add_http(&DRAIN, drain_http).body(Optional("NoBody")).returns(&[202], Json("NoBody")).grpc(drain_grpc);
+    registry.add(&SET_LOG_LEVEL, set_log_level);
+}
+
+async fn health_http<E: Environment>(service: Service<E>, call: Call) -> Result<Response> {
+    #[derive(Serialize)]
+    struct Body {
+        #[serde(flatten)]
+        health: Health,
+        /// The groups without a quorum and the nodes that they lack, while this node serves the others.
+        #[serde(skip_serializing_if = "Option::is_none")]
+        degraded: Option<String>,
+        #[serde(skip_serializing_if = "Vec::is_empty")]
+        unavailable_shards: Vec<u16>,
+    }
+    let Empty {} = call.query()?;
+    let health = service.health();
+    let status = if health.is_ok() { StatusCode::OK } else { StatusCode::SERVICE_UNAVAILABLE };
+    let outage = service.engine().outage();
+    let degraded = outage.as_ref().filter(|_| health.is_ok()).map(ToString::to_string);
+    let unavailable_shards = outage.map(|outage| outage.shards).unwrap_or_default();
+    response::json(status, &Body { health, degraded, unavailable_shards })
+}
+
+async fn metrics_http<E: Environment>(service: Service<E>, call: Call) -> Result<Response> {
+    let Empty {} = call.query()?;
+    Ok(response::raw(StatusCode::OK, METRICS_MEDIA_TYPE, service.scrape().await?))
+}
+
+async fn metrics_grpc<E: Environment>(service: Service<E>, _: pb::GetMetricsRequest) -> Result<pb::GetMetricsResponse> {
+    Ok(pb::GetMetricsResponse { text: service.scrape().await? })
+}
+
+async fn describe_http<E: Environment>(_: Service<E>, call: Call) -> Result<Response> {
+    let Empty {} = call.query()?;
+    response::ok(&openapi::document(super::all::<E>().shapes())?)
+}
+
+pub(crate) fn drain<E: Environment>(service: &Service<E>) {
+    service.access().record(&Change::of_node(&DRAIN, service.node().name.as_str()), None);
+    service.node().drain.send_replace(true);
+}
+
+async fn drain_http<E: Environment>(service: Service<E>, call: Call) -> Result<Response> {
+    let (Empty {}, Empty {}) = (call.query()?, call.json().await?);
+    drain(&service);
+    response::json(StatusCode::ACCEPTED, &serde_json::json!({}))
+}
+
+async fn drain_grpc<E: Environment>(service: Service<E>, _: pb::DrainNodeRequest) -> Result<pb::DrainNodeResponse> {
+    drain(&service);
+    Ok(pb::DrainNodeResponse {})
+}
+
+async fn set_log_level<E: Environment>(
+    service: Service<E>,
+    request: pb::SetLogLevelRequest,
+) -> Result<pb::SetLogLevelResponse> {
+    let result = log::level(request.level.as_deref()).map(|level| pb::SetLogLevelResponse { level });
+    if request.level.is_none() {
+        service.access().skip_audit();
+        return result;
+    }
+    service.access().audit(&Change { log_level: request.level, ..Change::of(&SET_LOG_LEVEL) }, result)
+}

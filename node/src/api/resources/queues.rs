@@ -1,0 +1,43 @@
+//! Task queues.
+
+use orbit_actors::api::QueueSummary;
+use orbit_raft::Environment;
+use orbit_wire::api as pb;
+
+use crate::api::{Registry, Service};
+use crate::auth::Right;
+use crate::error::Result;
+use crate::operation::{Permission, Spec};
+
+const LIST: Spec = Spec {
+    id: "listQueues",
+    summary: "List the task queues that have a backlog or a worker",
+    http: "GET /v1/queues",
+    grpc: &["/orbit.api.v1.OrbitService/ListQueues"],
+    permission: Permission::Needs(Right::Inspect),
+    audit: None,
+    errors: &[],
+};
+
+pub(super) fn register<E: Environment>(registry: &mut Registry<Service<E>>) {
+    registry.add(&LIST, list);
+}
+
+async fn list<E: Environment>(service: Service<E>, _: pb::ListQueuesRequest) -> Result<pb::ListQueuesResponse> {
+    let found = service.engine().queues().await?;
+    let queues = found.queues.into_iter().map(queue_message).collect();
+    Ok(pb::ListQueuesResponse { queues, unreachable_nodes: found.unreachable_nodes })
+}
+
+fn queue_message(queue: QueueSummary) -> pb::QueueSummary {
+    pb::QueueSummary {
+        task_name: queue.task_name,
+        contract_version: queue.contract_version,
+        language: queue.language,
+        backlog: queue.backlog,
+        at_least: queue.at_least,
+        oldest_age_ms: queue.oldest_age_ms,
+        workers: queue.workers,
+        free_slots: queue.free_slots,
+    }
+}

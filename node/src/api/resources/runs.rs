@@ -1,0 +1,249 @@
+//! The runs of an execution, and their units, payloads and histories.
+
+use axum::http::StatusCode;
+use axum::response::Response;
+use bytes::Bytes;
+use orbit_actors::api::{HistoryPage, RunPage, RunSummary, UnitPage};
+use orbit_raft::Environment;
+use orbit_wire::api as pb;
+use serde::Deserialize;
+use workflow::value::Payload;
+
+use crate::api::registry::Content::Json;
+use crate::api::validate::{self, Bounds};
+use crate::api::{Registry, Service};
+use crate::auth::Right;
+use crate::error::{Code, Result};
+use crate::grpc;
+use crate::http::{Call, Number, response};
+use crate::operation::{Permission, Spec};
+
+const EVENTS_PER_PAGE: Bounds = Bounds { default: 1_000, max: 10_000 };
+const RUNS_PER_PAGE: Bounds = Bounds { default: RunPage::RUNS_MAX as u64, max: RunPage::RUNS_MAX as u64 };
+
+const UNITS: Spec = Spec {
+    id: "units",
+    summary: "List the units of an execution",
+    http: "GET /v1/executions/{id}/units",
+    grpc: &["/orbit.api.v1.OrbitService/ListUnits"],
+    permission: Permission::Needs(Right::Read),
+    audit: None,
+    errors: &[Code::NotFound],
+};
+
+const INPUT: Spec = Spec {
+    id: "input",
+    summary: "Get the input of an execution",
+    http: "GET /v1/executions/{id}/input",
+    grpc: &["/orbit.api.v1.PayloadService/GetInput"],
+    permission: Permission::Needs(Right::Read),
+    audit: None,
+    errors: &[Code::NotFound],
+};
+
+const OUTPUT: Spec = Spec {
+    id: "output",
+    summary: "Get the output of an execution",
+    http: "GET /v1/executions/{id}/output",
+    grpc: &["/orbit.api.v1.PayloadService/GetOutput"],
+    permission: Permission::Needs(Right::Read),
+    audit: None,
+    errors: &[Code::NotFound],
+};
+
+const HISTORY: Spec = Spec {
+    id: "history",
+    summary: "Get the history of an execution",
+    http: "GET /v1/executions/{id}/history",
+    grpc: &["/orbit.api.v1.OrbitService/GetHistory"],
+    permission: Permission::Needs(Right::Read),
+    audit: None,
+    errors: &[Code::NotFound],
+};
+
+const RUNS: Spec = Spec {
+    id: "runs",
+    summary: "List the runs of an execution",
+    http: "GET /v1/executions/{id}/runs",
+    grpc: &["/orbit.api.v1.OrbitService/ListRuns"],
+    permission: Permission::Needs(Right::Read),
+    audit: None,
+    errors: &[Code::NotFound],
+};
+
+pub(super) fn register<E: Environment>(registry: &mut Registry<Service<E>>) {
+    registry
+        .add_http(&UNITS, units_http)
+        .parameters(&["id", "run", "prefix", "cursor"])
+        .returns(&[200], Json("Units"))
+        .grpc(units_grpc);
+    registry.add_http(&INPUT, input_http).parameters(&["id", "run"]).returns(&[200], Json("Json")).grpc(input_grpc);
+    registry.add_http(&OUTPUT, output_http).parameters(&["id", "run"]).returns(&[200], Json("Json")).grpc(output_grpc);
+    registry
+        .add_http(&HISTORY, history_http)
+        .parameters(&["id", "run", "from", "events"])
+        .returns(&[200], Json("History"))
+        .grpc(history_grpc);
+    registry
+        .add_http(&RUNS, runs_http)
+        .parameters(&["id", "from_run", "runs"])
+        .returns(&[200], Json("Runs"))
+        .grpc(runs_grpc);
+}
+
+/// A query string that can only select a run.
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(super) struct RunQuery {
+    run: Option<Number>,
+}
+
+impl RunQuery {
+    pub(super) fn read(call: &Call) -> Result<Option<u32>> {
+        Ok(call.query::<Self>()?.run.map(Number::small))
+    }
+}
+
+pub(crate) async fn units<E: Environment>(
+    service: &Service<E>,
+    id: &str,
+    run: Option<u32>,
+    prefix: &str,
+    cursor: Option<&str>,
+) -> Result<UnitPage> {
+    service.check_execution(id).await?;
+    validate::text("prefix", prefix)?;
+    if let Some(cursor) = cursor {
+        validate::opaque("cursor", cursor)?;
+    }
+    Ok(service.engine().units(id, run, prefix, cursor).await?)
+}
+
+async fn units_http<E: Environment>(service: Service<E>, call: Call) -> Result<Response> {
+    #[derive(Deserialize)]
+    #[serde(deny_unknown_fields)]
+    struct Query {
+        run: Option<Number>,
+        #[serde(default)]
+        prefix: String,
+        cursor: Option<String>,
+    }
+    let Query { run, prefix, cursor } = call.query()?;
+    response::ok(&units(&service, call.path("id"), run.map(Number::small), &prefix, cursor.as_deref()).await?)
+}
+
+async fn units_grpc<E: Environment>(
+    service: Service<E>,
+    request: pb::ListUnitsRequest,
+) -> Result<pb::ListUnitsResponse> {
+    let page = units(&service, &request.execution_id, request.run, &request.prefix, request.cursor.as_deref()).await?;
+    Ok(pb::ListUnitsResponse { units: grpc::json(&page.units)?, next_cursor: page.next_cursor })
+}
+
+pub(crate) async fn input<E: Environment>(service: &Service<E>, id: &str, run: Option<u32>) -> Result<Payload> {
+    service.check_execution(id).await?;
+    Ok(service.engine().input(id, run).await?)
+}
+
+async fn input_http<E: Environment>(service: Service<E>, call: Call) -> Result<Response> {
+    input(&service, call.path("id"), RunQuery::read(&call)?).await.map(payload_response)
+}
+
+async fn input_grpc<E: Environment>(
+    service: Service<E>,
+    request: pb::GetPayloadRequest,
+) -> Result<pb::GetPayloadResponse> {
+    input(&service, &request.execution_id, request.run).await.map(payload_message)
+}
+
+pub(crate) async fn output<E: Environment>(service: &Service<E>, id: &str, run: Option<u32>) -> Result<Payload> {
+    service.check_execution(id).await?;
+    Ok(service.engine().output(id, run).await?)
+}
+
+async fn output_http<E: Environment>(service: Service<E>, call: Call) -> Result<Response> {
+    output(&service, call.path("id"), RunQuery::read(&call)?).await.map(payload_response)
+}
+
+async fn output_grpc<E: Environment>(
+    service: Service<E>,
+    request: pb::GetPayloadRequest,
+) -> Result<pb::GetPayloadResponse> {
+    output(&service, &request.execution_id, request.run).await.map(payload_message)
+}
+
+fn payload_response(payload: Payload) -> Response {
+    response::raw(StatusCode::OK, "application/json", payload.as_str().to_owned())
+}
+
+fn payload_message(payload: Payload) -> pb::GetPayloadResponse {
+    pb::GetPayloadResponse { payload: Bytes::copy_from_slice(payload.as_str().as_bytes()) }
+}
+
+pub(crate) async fn history<E: Environment>(
+    service: &Service<E>,
+    id: &str,
+    run: Option<u32>,
+    from: Option<u64>,
+    limit: Option<u64>,
+) -> Result<HistoryPage> {
+    service.check_execution(id).await?;
+    let limit = EVENTS_PER_PAGE.count("limit", limit)?;
+    Ok(service.engine().history(id, run, from.unwrap_or(1).max(1), limit as usize).await?)
+}
+
+async fn history_http<E: Environment>(service: Service<E>, call: Call) -> Result<Response> {
+    #[derive(Deserialize)]
+    #[serde(deny_unknown_fields)]
+    struct Query {
+        run: Option<Number>,
+        from: Option<Number>,
+        limit: Option<Number>,
+    }
+    let Query { run, from, limit } = call.query()?;
+    let (run, from, limit) = (run.map(Number::small), from.map(|n| n.0), limit.map(|n| n.0));
+    response::ok(&history(&service, call.path("id"), run, from, limit).await?)
+}
+
+async fn history_grpc<E: Environment>(
+    service: Service<E>,
+    request: pb::GetHistoryRequest,
+) -> Result<pb::GetHistoryResponse> {
+    let page =
+        history(&service, &request.execution_id, request.run, request.from, request.limit.map(u64::from)).await?;
+    let events = page.events.iter().map(grpc::json).collect::<Result<_>>()?;
+    Ok(pb::GetHistoryResponse { execution_id: page.execution_id, run: page.run, events, next: page.next })
+}
+
+pub(crate) async fn runs<E: Environment>(
+    service: &Service<E>,
+    id: &str,
+    from: Option<u32>,
+    limit: Option<u64>,
+) -> Result<RunPage> {
+    service.check_execution(id).await?;
+    let limit = RUNS_PER_PAGE.count("limit", limit)?;
+    Ok(service.engine().runs_page(id, from.unwrap_or(1), limit as usize).await?)
+}
+
+async fn runs_http<E: Environment>(service: Service<E>, call: Call) -> Result<Response> {
+    #[derive(Deserialize)]
+    #[serde(deny_unknown_fields)]
+    struct Query {
+        from: Option<Number>,
+        limit: Option<Number>,
+    }
+    let Query { from, limit } = call.query()?;
+    response::ok(&runs(&service, call.path("id"), from.map(Number::small), limit.map(|n| n.0)).await?)
+}
+
+async fn runs_grpc<E: Environment>(service: Service<E>, request: pb::ListRunsRequest) -> Result<pb::ListRunsResponse> {
+    let page = runs(&service, &request.execution_id, request.from, request.limit.map(u64::from)).await?;
+    let message = |RunSummary { run, status, created_at_ms, finished_at_ms }| pb::RunSummary {
+        run,
+        status: status.to_owned(),
+        created_at_ms,
+        finished_at_ms,
+    };
+    Ok(pb::ListRunsResponse { runs: page.runs.into_iter().map(message).collect(), next: page.next })
+}

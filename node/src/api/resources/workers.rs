@@ -1,0 +1,237 @@
+//! Worker sessions. Requests of workers may have unknown fields, because a worker can be newer than the node.
+
+use axum::http::HeaderValue;
+use axum::response::Response;
+use orbit_actors::api::{Alive, Register, Registered, TaskVersion, WorkerSummary};
+use orbit_actors::engine::Connection;
+use orbit_actors::internal::decode_register;
+use orbit_raft::Environment;
+use orbit_wire::{api, worker as pb};
+use serde::Deserialize;
+use serde_json::json;
+
+use crate::api::registry::Body::Required;
+use crate::api::registry::Content::Json;
+use crate::api::{Registry, Service, validate};
+use crate::auth::Right;
+use crate::error::{Code, Error, Result};
+use crate::http::{Call, Empty, Number, response};
+use crate::operation::{Permission, Spec};
+use crate::protocol::WARNING_HEADER;
+
+const DISK_FULL: &str = "DISK_FULL: some or all shards dispatch no tasks and accept no results, because the disks of \
+                         most replicas are nearly full; free up space";
+
+const LIST: Spec = Spec {
+    id: "workers",
+    summary: "List workers recently seen by this node",
+    http: "GET /v1/workers",
+    grpc: &["/orbit.api.v1.OrbitService/ListWorkers"],
+    permission: Permission::Needs(Right::Inspect),
+    audit: None,
+    errors: &[],
+};
+
+const REGISTER: Spec = Spec {
+    id: "register",
+    summary: "Register a worker, or resume its session",
+    http: "POST /v1/workers/register",
+    grpc: &["/orbit.worker.v1.WorkerService/Register"],
+    permission: Permission::Needs(Right::Work),
+    audit: None,
+    errors: &[Code::ReservedTask],
+};
+
+const HEARTBEAT: Spec = Spec {
+    id: "heartbeat",
+    summary: "Send a worker heartbeat with the tokens it holds",
+    http: "POST /v1/workers/heartbeat",
+    grpc: &["/orbit.worker.v1.WorkerService/Heartbeat"],
+    permission: Permission::Needs(Right::Work),
+    audit: None,
+    errors: &[Code::UnknownSession],
+};
+
+const UNREGISTER: Spec = Spec {
+    id: "unregister",
+    summary: "End a session",
+    http: "POST /v1/workers/unregister",
+    grpc: &["/orbit.worker.v1.WorkerService/Unregister"],
+    permission: Permission::Needs(Right::Work),
+    audit: None,
+    errors: &[],
+};
+
+pub(super) fn register<E: Environment>(registry: &mut Registry<Service<E>>) {
+    registry.add_http(&LIST, list_http).returns(&[200], Json("Workers")).grpc(list_grpc);
+    registry
+        .add_http(&REGISTER, open_http)
+        .body(Required("RegisterRequest"))
+        .returns(&[200], Json("RegisterResponse"))
+        .grpc(open_grpc);
+    registry
+        .add_http(&HEARTBEAT, heartbeat_http)
+        .body(Required("HeartbeatRequest"))
+        .returns(&[200], Json("HeartbeatResponse"))
+        .grpc(heartbeat_grpc);
+    registry
+        .add_http(&UNREGISTER, close_http)
+        .body(Required("UnregisterRequest"))
+        .returns(&[200], Json("UnregisterResponse"))
+        .grpc(close_grpc);
+}
+
+/// The reason why ready tasks may not be dispatched, for workers to log.
+pub(crate) fn warning<E: Environment>(service: &Service<E>) -> Option<&'static str> {
+    service.engine().has_read_only_shards().then_some(DISK_FULL)
+}
+
+pub(super) fn with_warning<E: Environment>(service: &Service<E>, mut response: Response) -> Response {
+    if let Some(warning) = warning(service) {
+        response.headers_mut().insert(WARNING_HEADER, HeaderValue::from_static(warning));
+    }
+    response
+}
+
+async fn list_http<E: Environment>(service: Service<E>, call: Call) -> Result<Response> {
+    let Empty {} = call.query()?;
+    response::ok(&json!({"workers": service.engine().workers().await?}))
+}
+
+async fn list_grpc<E: Environment>(
+    service: Service<E>,
+    _: api::ListWorkersRequest,
+) -> Result<api::ListWorkersResponse> {
+    let contract = |TaskVersion { task_name, contract_version }| api::WorkerContract { task_name, contract_version };
+    let message = |worker: WorkerSummary| api::WorkerSummary {
+        worker_id: worker.worker_id,
+        runtime: worker.runtime,
+        sdk: worker.sdk,
+        contracts: worker.contracts.into_iter().map(contract).collect(),
+        online: worker.online,
+        sessions: worker.sessions,
+        in_flight: worker.in_flight,
+        last_seen_ms: worker.last_seen_ms,
+    };
+    Ok(api::ListWorkersResponse { workers: service.engine().workers().await?.into_iter().map(message).collect() })
+}
+
+/// Opens or resumes a session that polls.
+pub(crate) async fn open<E: Environment>(service: &Service<E>, request: Register) -> Result<Registered> {
+    validate::register(&request)?;
+    Ok(service.engine().register(service.scoped_registration(request)?).await?)
+}
+
+/// Opens or resumes a session on a stream.
+pub(crate) async fn connect<E: Environment>(service: &Service<E>, request: Register) -> Result<Connection> {
+    validate::register(&request)?;
+    Ok(service.engine().connect(service.scoped_registration(request)?).await?)
+}
+
+async fn open_http<E: Environment>(service: Service<E>, call: Call) -> Result<Response> {
+    #[derive(Deserialize)]
+    struct Contract {
+        task_name: String,
+        contract_version: String,
+    }
+    #[derive(Deserialize)]
+    struct Body {
+        worker_id: String,
+        runtime: String,
+        sdk: Option<String>,
+        contracts: Option<Vec<Contract>>,
+        slots: Option<Number>,
+        tokens: Option<Vec<String>>,
+        worker_session_id: Option<String>,
+    }
+    let Empty {} = call.query()?;
+    let body: Body = call.json().await?;
+    let contract = |Contract { task_name, contract_version }| TaskVersion { task_name, contract_version };
+    let request = Register {
+        worker_id: body.worker_id,
+        runtime: body.runtime,
+        sdk: body.sdk,
+        contracts: body.contracts.into_iter().flatten().map(contract).collect(),
+        slots: body.slots.map(Number::small),
+        tokens: body.tokens.unwrap_or_default(),
+        worker_session_id: body.worker_session_id,
+    };
+    let mut body = json!(open(&service, request).await?);
+    body["max_message_bytes"] = service.limits().request_bytes_max.into();
+    body["max_payload_bytes"] = service.limits().payload_bytes_max.into();
+    response::ok(&body)
+}
+
+async fn open_grpc<E: Environment>(service: Service<E>, request: pb::RegisterRequest) -> Result<pb::RegisterResponse> {
+    Ok(welcome(&service, open(&service, decode_register(request)).await?))
+}
+
+pub(crate) fn welcome<E: Environment>(service: &Service<E>, session: Registered) -> pb::RegisterResponse {
+    pb::RegisterResponse {
+        accepted: session.accepted,
+        worker_session_id: session.worker_session_id,
+        heartbeat_interval_ms: session.heartbeat_interval_ms,
+        session_timeout_ms: session.session_timeout_ms,
+        warnings: session.warnings,
+        max_message_bytes: service.limits().request_bytes_max as u64,
+        max_payload_bytes: service.limits().payload_bytes_max as u64,
+    }
+}
+
+pub(crate) async fn heartbeat<E: Environment>(
+    service: &Service<E>,
+    session: &str,
+    tokens: Option<&[String]>,
+) -> Result<Alive> {
+    validate::opaque("worker_session_id", session)?;
+    validate::tokens(tokens.unwrap_or_default())?;
+    service.check_session(session)?;
+    Ok(service.engine().heartbeat(session, tokens).await?)
+}
+
+async fn heartbeat_http<E: Environment>(service: Service<E>, call: Call) -> Result<Response> {
+    #[derive(Deserialize)]
+    struct Body {
+        worker_session_id: String,
+        tokens: Option<Vec<String>>,
+    }
+    let (Empty {}, Body { worker_session_id, tokens }) = (call.query()?, call.json_now()?);
+    let alive = heartbeat(&service, &worker_session_id, tokens.as_deref()).await?;
+    Ok(with_warning(&service, response::ok(&alive)?))
+}
+
+async fn heartbeat_grpc<E: Environment>(
+    service: Service<E>,
+    request: pb::HeartbeatRequest,
+) -> Result<pb::HeartbeatResponse> {
+    let tokens = request.tokens.as_ref().map(|list| list.tokens.as_slice());
+    let Alive { accepted, cancel } = heartbeat(&service, &request.worker_session_id, tokens).await?;
+    Ok(pb::HeartbeatResponse { accepted, cancel, warning: warning(&service).map(str::to_owned) })
+}
+
+pub(crate) async fn close<E: Environment>(service: &Service<E>, session: &str) -> Result<()> {
+    validate::opaque("worker_session_id", session)?;
+    match service.check_session(session) {
+        Ok(()) => Ok(service.engine().unregister(session).await?),
+        // An unknown session is already closed.
+        Err(Error { code: Code::UnknownSession, .. }) => Ok(()),
+        Err(error) => Err(error),
+    }
+}
+
+async fn close_http<E: Environment>(service: Service<E>, call: Call) -> Result<Response> {
+    #[derive(Deserialize)]
+    struct Body {
+        worker_session_id: String,
+    }
+    let (Empty {}, Body { worker_session_id }) = (call.query()?, call.json().await?);
+    close(&service, &worker_session_id).await?;
+    response::ok(&json!({"accepted": true}))
+}
+
+async fn close_grpc<E: Environment>(
+    service: Service<E>,
+    request: pb::UnregisterRequest,
+) -> Result<pb::UnregisterResponse> {
+    close(&service, &request.worker_session_id).await.map(|()| pb::UnregisterResponse { accepted: true })
+}

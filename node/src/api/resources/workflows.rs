@@ -1,0 +1,194 @@
+//! Workflow definitions.
+
+use axum::http::StatusCode;
+use axum::response::Response;
+use orbit_actors::api::{RegisteredWorkflow, StoredWorkflow, WorkflowSummary};
+use orbit_raft::Environment;
+use orbit_wire::api as pb;
+use serde::Deserialize;
+use serde_json::json;
+use workflow::document::Format;
+
+use crate::access::audit::Change;
+use crate::api::registry::Body;
+use crate::api::registry::Content::{Json, JsonOrText};
+use crate::api::{Registry, Service, validate};
+use crate::auth::Right;
+use crate::error::{Code, Error, Result};
+use crate::http::{Call, Empty, response};
+use crate::operation::{Permission, Spec};
+
+const DEPLOY: Spec = Spec {
+    id: "deploy",
+    summary: "Register workflows atomically",
+    http: "POST /v1/workflows",
+    grpc: &["/orbit.api.v1.OrbitService/RegisterWorkflows"],
+    permission: Permission::Needs(Right::Deploy),
+    audit: Some("deploy"),
+    errors: &[Code::InvalidIr, Code::ChildNotRegistered, Code::DefinitionConflict, Code::ClusterFormat],
+};
+
+const LIST: Spec = Spec {
+    id: "workflows",
+    summary: "List workflows",
+    http: "GET /v1/workflows",
+    grpc: &["/orbit.api.v1.OrbitService/ListWorkflows"],
+    permission: Permission::Needs(Right::List),
+    audit: None,
+    errors: &[],
+};
+
+const GET_LATEST: Spec = Spec {
+    id: "latestWorkflow",
+    summary: "Get the latest version of a workflow",
+    http: "GET /v1/workflows/{name}",
+    grpc: &["/orbit.api.v1.OrbitService/GetWorkflow"],
+    permission: Permission::Needs(Right::Read),
+    audit: None,
+    errors: &[Code::WorkflowNotFound],
+};
+
+const GET: Spec = Spec {
+    id: "workflow",
+    summary: "Get a version of a workflow",
+    http: "GET /v1/workflows/{name}/{version}",
+    grpc: &["/orbit.api.v1.OrbitService/GetWorkflow"],
+    permission: Permission::Needs(Right::Read),
+    audit: None,
+    errors: &[Code::WorkflowNotFound],
+};
+
+pub(super) fn register<E: Environment>(registry: &mut Registry<Service<E>>) {
+    registry
+        .add_http(&DEPLOY, deploy_http)
+        .parameters(&["list_form"])
+        .body(Body::Document)
+        .returns(&[200, 201], Json("RegisteredWorkflows"))
+        .grpc(deploy_grpc);
+    registry.add_http(&LIST, list_http).returns(&[200], Json("Workflows")).grpc(list_grpc);
+    for (spec, parameters) in [(&GET_LATEST, &["name", "form"][..]), (&GET, &["name", "version", "form"])] {
+        registry.add_http(spec, get_http).parameters(parameters).returns(&[200], JsonOrText("Document")).grpc(get_grpc);
+    }
+}
+
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+struct FormQuery {
+    form: Option<String>,
+}
+
+pub(crate) async fn deploy<E: Environment>(
+    service: &Service<E>,
+    source: &str,
+    format: Format,
+) -> Result<Vec<RegisteredWorkflow>> {
+    service.check_documents(source, format).await?;
+    let registered = service.engine().deploy(source, format).await?;
+    for workflow in &registered {
+        let workflow = Some(format!("{} {}", workflow.name, workflow.version));
+        service.access().record(&Change { workflow, ..Change::of(&DEPLOY) }, None);
+    }
+    Ok(registered)
+}
+
+async fn deploy_http<E: Environment>(service: Service<E>, call: Call) -> Result<Response> {
+    let is_list = match call.query::<FormQuery>()?.form.as_deref() {
+        None => false,
+        Some("list") => true,
+        Some(other) => return Err(Error::invalid(format!("`form` is {other:?}; expected `list`"))),
+    };
+    let (source, format) = call.source()?;
+    let registered = deploy(&service, &source, format).await?;
+    let status = if registered.iter().any(|workflow| workflow.created) { StatusCode::CREATED } else { StatusCode::OK };
+    match registered.as_slice() {
+        [one] if !is_list => response::json(status, one),
+        several => response::json(status, &json!({"workflows": several})),
+    }
+}
+
+async fn deploy_grpc<E: Environment>(
+    service: Service<E>,
+    request: pb::RegisterWorkflowsRequest,
+) -> Result<pb::RegisterWorkflowsResponse> {
+    let format = match request.format.as_str() {
+        "yaml" => Format::Yaml,
+        "json" => Format::Json,
+        other => return Err(Error::invalid(format!("`format` is {other:?}; expected `yaml` or `json`"))),
+    };
+    let message = |RegisteredWorkflow { name, version, definition_hash, created, warnings }| pb::RegisteredWorkflow {
+        name,
+        version,
+        definition_hash,
+        created,
+        warnings,
+    };
+    let workflows = deploy(&service, &request.source, format).await?.into_iter().map(message).collect();
+    Ok(pb::RegisterWorkflowsResponse { workflows })
+}
+
+pub(crate) async fn list<E: Environment>(service: &Service<E>) -> Result<Vec<WorkflowSummary>> {
+    let mut workflows = service.engine().workflows().await?;
+    workflows.retain(|workflow| service.sees(&workflow.name));
+    Ok(workflows)
+}
+
+async fn list_http<E: Environment>(service: Service<E>, call: Call) -> Result<Response> {
+    let Empty {} = call.query()?;
+    response::ok(&json!({"workflows": list(&service).await?}))
+}
+
+async fn list_grpc<E: Environment>(
+    service: Service<E>,
+    _: pb::ListWorkflowsRequest,
+) -> Result<pb::ListWorkflowsResponse> {
+    let message = |WorkflowSummary { name, version, description, definition_hash, steps, tasks }| pb::WorkflowSummary {
+        name,
+        version,
+        description,
+        definition_hash,
+        steps,
+        tasks,
+    };
+    Ok(pb::ListWorkflowsResponse { workflows: list(&service).await?.into_iter().map(message).collect() })
+}
+
+pub(crate) async fn get<E: Environment>(
+    service: &Service<E>,
+    name: &str,
+    version: Option<&str>,
+) -> Result<StoredWorkflow> {
+    validate::name("name", name)?;
+    if let Some(version) = version {
+        validate::name("version", version)?;
+    }
+    service.check_workflow(name)?;
+    Ok(service.with_visible_source(service.engine().workflow(name, version).await?).await)
+}
+
+async fn get_http<E: Environment>(service: Service<E>, call: Call) -> Result<Response> {
+    let is_source = match call.query::<FormQuery>()?.form.as_deref() {
+        None | Some("ir") => false,
+        Some("source") => true,
+        Some(other) => return Err(Error::invalid(format!("`form` is {other:?}; expected `ir` or `source`"))),
+    };
+    let version = Some(call.path("version")).filter(|version| !version.is_empty());
+    let stored = get(&service, call.path("name"), version).await?;
+    Ok(if is_source {
+        response::raw(StatusCode::OK, "text/plain; charset=utf-8", stored.source)
+    } else {
+        response::raw(StatusCode::OK, "application/json", stored.normal_form)
+    })
+}
+
+async fn get_grpc<E: Environment>(
+    service: Service<E>,
+    request: pb::GetWorkflowRequest,
+) -> Result<pb::GetWorkflowResponse> {
+    let stored = get(&service, &request.name, request.version.as_deref()).await?;
+    Ok(pb::GetWorkflowResponse {
+        name: stored.name,
+        version: stored.version,
+        definition_hash: stored.definition_hash,
+        document: if request.source { stored.source } else { stored.normal_form },
+    })
+}

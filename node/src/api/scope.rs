@@ -1,0 +1,135 @@
+//! Limits a client to its workflows, and a worker identity to its tasks, sessions and task tokens.
+
+use orbit_actors::api::{ExecutionState, Register, StoredWorkflow, TaskVersion};
+use orbit_raft::Environment;
+use workflow::document::{self, Format};
+
+use super::Service;
+use crate::auth::{self, Right, WorkerScope, token_digest};
+use crate::error::{Code, Error, Result};
+
+impl<E: Environment> Service<E> {
+    pub(super) fn sees_all_workflows(&self) -> bool {
+        self.access().client().is_none_or(|client| client.workflows.is_all())
+    }
+
+    pub(super) fn sees(&self, workflow: &str) -> bool {
+        self.access().client().is_none_or(|client| client.workflows.matches(workflow))
+    }
+
+    pub(super) fn check_workflow(&self, name: &str) -> Result<()> {
+        if self.sees(name) { Ok(()) } else { Err(self.access().forbidden(format_args!("access the workflow {name}"))) }
+    }
+
+    pub(crate) async fn check_execution(&self, id: &str) -> Result<()> {
+        super::validate::known_id(id)?;
+        if self.sees_all_workflows() || self.sees(&self.engine().workflow_of(id).await?) {
+            return Ok(());
+        }
+        Err(self.access().forbidden(format_args!("access the execution {id}")))
+    }
+
+    /// A batch runs on after its request, so its own filter must be within the scope.
+    pub(super) fn check_batch_filter(&self, workflow: Option<&str>) -> Result<()> {
+        if self.sees_all_workflows() || workflow.is_some_and(|name| self.sees(name)) {
+            return Ok(());
+        }
+        Err(self.access().forbidden("access a batch unless its filter names one of the caller's workflows"))
+    }
+
+    /// The workflows that lists and counts cover. `None` is all.
+    pub(super) async fn visible_workflows(&self) -> Result<Option<Vec<String>>> {
+        if self.sees_all_workflows() {
+            return Ok(None);
+        }
+        let mut names: Vec<_> = self.engine().workflows().await?.into_iter().map(|workflow| workflow.name).collect();
+        names.dedup();
+        names.retain(|name| self.sees(name));
+        Ok(Some(names))
+    }
+
+    /// Commands return the execution's state. Its data is left out for callers that may not read it.
+    pub(super) fn redacted(&self, mut state: ExecutionState) -> ExecutionState {
+        if !self.access().allows(Right::Read) {
+            (state.input, state.output, state.error, state.units, state.internal_error) = Default::default();
+            (state.summary.attributes, state.summary.error) = Default::default();
+        }
+        state
+    }
+
+    /// A source holds all documents that were deployed together. If one is out of scope, the normal form replaces it.
+    pub(super) async fn with_visible_source(&self, mut stored: StoredWorkflow) -> StoredWorkflow {
+        if !self.sees_all_workflows() {
+            let source = stored.source.clone();
+            let compiled = E::spawn_blocking(move || document::compile(&source, Format::Yaml).ok()).await.flatten();
+            if !compiled.is_some_and(|all| all.iter().all(|one| self.sees(&one.definition.name))) {
+                stored.source.clone_from(&stored.normal_form);
+            }
+        }
+        stored
+    }
+
+    pub(super) async fn check_documents(&self, source: &str, format: Format) -> Result<()> {
+        let Some(client) = self.access().client() else { return Ok(()) };
+        let source = source.to_owned();
+        let compiled = E::spawn_blocking(move || document::compile(&source, format)).await;
+        let compiled = compiled.ok_or_else(|| Error::new(Code::Internal, "the document could not be compiled"))?;
+        // The engine refuses a source that does not compile, and lists its errors.
+        let checked = compiled.iter().flatten().try_for_each(|one| auth::deploy::check(client, &one.definition));
+        checked.map_err(|what| self.access().forbidden(what))
+    }
+
+    /// Checks a registration, and gives an identity a session id that no other worker can have.
+    pub(super) fn scoped_registration(&self, mut request: Register) -> Result<Register> {
+        let Some(worker) = self.access().worker() else { return Ok(request) };
+        if request.worker_id != worker.id {
+            return Err(self.access().forbidden(format_args!("use a worker id other than {}", worker.id)));
+        }
+        check_work(worker, &request.runtime, &request.contracts).map_err(|what| self.access().forbidden(what))?;
+        // This node may not know the owner of a resumed session, so the id itself names it.
+        let suffix = format!("-{}", &token_digest(&worker.id)[..16]);
+        let is_own = |id: &String| id.ends_with(&suffix) || self.check_session(id).is_ok();
+        let session = request.worker_session_id.take().filter(is_own);
+        request.worker_session_id = Some(session.unwrap_or_else(|| format!("{}{suffix}", uuid::Uuid::now_v7())));
+        Ok(request)
+    }
+
+    pub(super) fn check_session(&self, id: &str) -> Result<()> {
+        let Some(worker) = self.access().worker() else { return Ok(()) };
+        match self.engine().registration(id)? {
+            Some(session) if session.worker_id != worker.id => {
+                Err(self.access().forbidden("use another worker's session"))
+            }
+            Some(session) if check_work(worker, &session.runtime, &session.contracts).is_ok() => Ok(()),
+            // A session from before the permissions were narrowed must register again, too.
+            _ => Err(Error::new(Code::UnknownSession, "this node does not know the session; register again")),
+        }
+    }
+
+    /// The session that may receive further tasks with a result. The result counts even if the session is unknown.
+    pub(super) fn session_for_result(&self, session: Option<String>) -> Result<Option<String>> {
+        let Some(id) = session else { return Ok(None) };
+        super::validate::opaque("worker_session_id", &id)?;
+        match self.check_session(&id) {
+            Err(Error { code: Code::UnknownSession, .. }) => Ok(None),
+            checked => checked.map(|()| Some(id)),
+        }
+    }
+
+    pub(super) async fn check_task(&self, token: &str) -> Result<()> {
+        super::validate::opaque("token", token)?;
+        let Some(worker) = self.access().worker() else { return Ok(()) };
+        match self.engine().worker_of(token).await? {
+            Some(owner) if owner != worker.id => Err(self.access().forbidden("report on another worker's task")),
+            _ => Ok(()),
+        }
+    }
+}
+
+fn check_work(worker: &WorkerScope, runtime: &str, contracts: &[TaskVersion]) -> Result<(), String> {
+    if let Some(granted) = worker.runtime.as_ref().filter(|granted| *granted != runtime) {
+        return Err(format!("use a runtime other than {granted}"));
+    }
+    let foreign = contracts.iter().find(|contract| !worker.tasks.matches(&contract.task_name));
+    foreign.map_or(Ok(()), |contract| Err(format!("serve the task {}", contract.task_name)))
+}

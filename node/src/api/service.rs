@@ -1,0 +1,146 @@
+//! The node as a handler sees it.
+
+use std::sync::Arc;
+
+use axum::Router;
+use orbit_actors::api::NodeCondition;
+use orbit_actors::engine::Engine;
+use orbit_raft::Environment;
+use tokio::sync::watch;
+use workflow::value::Payload;
+
+use super::{resources, validate};
+use crate::access::host_check::Names;
+use crate::access::{Access, AccessControl, Gateway};
+use crate::error::{Code, Error, Result};
+use crate::grpc::health::HealthPublisher;
+use crate::health::{self, Health, Lifecycle};
+use crate::protocol::API_VERSION;
+use crate::telemetry::counters::Counters;
+
+/// Size limits that the API enforces.
+#[derive(Clone, Copy, Debug)]
+pub struct Limits {
+    /// The largest input, output or details value.
+    pub payload_bytes_max: usize,
+    /// The largest request.
+    pub request_bytes_max: usize,
+}
+
+/// The state that all requests share.
+#[derive(Debug)]
+pub(crate) struct Node<E: Environment> {
+    pub(crate) engine: Engine<E>,
+    pub(crate) limits: Limits,
+    pub(crate) name: String,
+    pub(crate) lifecycle: watch::Receiver<Lifecycle>,
+    /// Set to request a graceful shutdown.
+    pub(crate) drain: watch::Sender<bool>,
+    pub(crate) counters: Arc<Counters>,
+    pub(crate) grpc_health: HealthPublisher,
+}
+
+/// A handle to a node, which acts for one caller. Clones are cheap.
+///
+/// A new handle has full access. The routers bind one to the caller of each request.
+#[derive(Debug)]
+pub struct Service<E: Environment> {
+    node: Arc<Node<E>>,
+    access: Arc<Access>,
+}
+
+impl<E: Environment> Clone for Service<E> {
+    fn clone(&self) -> Self {
+        Self { node: Arc::clone(&self.node), access: Arc::clone(&self.access) }
+    }
+}
+
+impl<E: Environment> Service<E> {
+    pub(crate) fn of(node: Node<E>) -> Self {
+        let node = Arc::new(node);
+        let weak = Arc::downgrade(&node);
+        node.counters.observe(move || Some(Self { node: weak.upgrade()?, access: Arc::default() }.health()));
+        Self { node, access: Arc::default() }
+    }
+
+    /// The HTTP and gRPC routers of all operations.
+    pub(crate) fn routers(&self, names: Names, control: Arc<AccessControl>) -> (Router, Router) {
+        let node = Arc::clone(&self.node);
+        let gateway = Gateway {
+            names: Some(names),
+            control,
+            counters: Arc::clone(&node.counters),
+            lifecycle: node.lifecycle.clone(),
+            request_bytes_max: node.limits.request_bytes_max,
+        };
+        resources::all().into_routers(gateway, move |access| Self { node: Arc::clone(&node), access })
+    }
+
+    pub(crate) fn node(&self) -> &Node<E> {
+        &self.node
+    }
+
+    pub(crate) fn engine(&self) -> &Engine<E> {
+        &self.node.engine
+    }
+
+    pub(super) fn access(&self) -> &Access {
+        &self.access
+    }
+
+    /// The size limits of requests.
+    pub fn limits(&self) -> Limits {
+        self.node.limits
+    }
+
+    /// The node's metrics.
+    pub fn counters(&self) -> &Counters {
+        &self.node.counters
+    }
+
+    /// Waits until the node closes its connections.
+    pub(super) async fn closing(&self) {
+        health::closing(self.node.lifecycle.clone()).await;
+    }
+
+    pub(super) fn check_payload(&self, field: &str, payload: &Payload) -> Result<()> {
+        validate::payload(field, payload, self.node.limits.payload_bytes_max)
+    }
+
+    /// The node's health.
+    pub fn health(&self) -> Health {
+        let engine = self.engine();
+        let reason = engine.cut_off();
+        let status = match *self.node.lifecycle.borrow() {
+            Lifecycle::Draining | Lifecycle::Closing => "draining",
+            Lifecycle::Started if reason.is_some() => "cut_off",
+            Lifecycle::Started if *engine.ready().borrow() => "ok",
+            _ => "starting",
+        };
+        let condition = engine.health();
+        Health {
+            status,
+            reason,
+            api_version: API_VERSION,
+            runtime_version: env!("CARGO_PKG_VERSION"),
+            ir_versions: ["orbit-ir/1", "orbit-ir/2", "orbit-ir/3"],
+            active_executions: engine.active_executions(),
+            worker_sessions: engine.worker_sessions(),
+            broken_executions: engine.broken_executions() as u64,
+            awake_executions: engine.awake_executions(),
+            removed_runs: engine.removed_runs(),
+            long_histories: engine.long_histories(),
+            disk_available_bytes: condition.disk_available_bytes,
+            node: self.node.name.clone(),
+            condition: NodeCondition::from(condition),
+            shards: engine.shards(),
+        }
+    }
+
+    /// The metrics as Prometheus text. They are collected on a thread that may block, one scrape at a time.
+    pub(crate) async fn scrape(&self) -> Result<String> {
+        let (service, lock) = (self.clone(), Arc::clone(&self.counters().scraping).lock_owned().await);
+        let text = E::spawn_blocking(move || (service.counters().text(&service.health()), lock).0).await;
+        text.ok_or_else(|| Error::new(Code::Internal, "collecting the metrics failed"))
+    }
+}

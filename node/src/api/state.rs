@@ -1,0 +1,67 @@
+//! The state of an execution as an HTTP response and as a gRPC message.
+
+use axum::response::Response;
+use orbit_actors::api::{ExecutionState, Summary};
+use orbit_raft::Environment;
+use orbit_wire::api as pb;
+use serde::Serialize;
+
+use super::Service;
+use crate::auth::Right;
+use crate::error::Result;
+use crate::grpc;
+use crate::http::response;
+
+/// Longest error message in a summary, in characters.
+const MESSAGE_CHARS_MAX: usize = 1_000;
+
+#[derive(Serialize)]
+struct TracedState {
+    #[serde(flatten)]
+    state: ExecutionState,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    trace_id: Option<String>,
+}
+
+impl TracedState {
+    fn new<E: Environment>(service: &Service<E>, state: ExecutionState) -> Self {
+        let trace_id = || service.engine().trace_id(&state.summary.execution_id, state.summary.run);
+        Self { trace_id: service.access().allows(Right::Read).then(trace_id).flatten(), state }
+    }
+}
+
+pub(super) fn response<E: Environment>(service: &Service<E>, state: ExecutionState) -> Result<Response> {
+    response::ok(&TracedState::new(service, state))
+}
+
+pub(super) fn message<E: Environment>(service: &Service<E>, state: ExecutionState) -> Result<pb::ExecutionState> {
+    let traced = TracedState::new(service, state);
+    // A state has the full error in place of the summary's.
+    let error = traced.state.error.as_ref().map(|error| pb::Error {
+        code: error.code.clone(),
+        message: error.message.chars().take(MESSAGE_CHARS_MAX).collect(),
+    });
+    Ok(pb::ExecutionState {
+        summary: Some(pb::ExecutionSummary { error, ..summary(&traced.state.summary)? }),
+        state: grpc::json(&traced)?,
+        trace_id: traced.trace_id,
+    })
+}
+
+pub(super) fn summary(summary: &Summary) -> Result<pb::ExecutionSummary> {
+    let error = summary.error.as_ref();
+    Ok(pb::ExecutionSummary {
+        execution_id: summary.execution_id.clone(),
+        run: summary.run,
+        workflow: summary.workflow.clone(),
+        version: summary.version.clone(),
+        definition_hash: summary.definition_hash.clone(),
+        status: summary.status.to_owned(),
+        attention: summary.attention,
+        created_at_ms: summary.created_at_ms,
+        updated_at_ms: summary.updated_at_ms,
+        finished_at_ms: summary.finished_at_ms,
+        attributes: grpc::json(&summary.attributes)?,
+        error: error.map(|error| pb::Error { code: error.code.clone(), message: error.message.clone() }),
+    })
+}

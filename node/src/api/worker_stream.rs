@@ -1,0 +1,371 @@
+//! The `Work` stream, which carries the whole worker protocol over one call.
+//!
+//! ```text
+//!   worker ──▶ slots ─ receipts ─ details ─ results ─────▶ engine        in this order within a message
+//!   worker ◀── tasks ─ cancels ─ acks ─ drain ◀──────────── engine        batched if ready at the same time
+//! ```
+//!
+//! Up to [`IN_FLIGHT_MAX`] results and heartbeats are processed concurrently. At that limit no message is read, which
+//! slows down a worker that sends faster than the cluster commits. A worker that does not read for [`UNREAD_MAX`] is
+//! disconnected.
+//!
+//! If the connection breaks, tasks without a receipt are requeued at once. Results that have arrived are still
+//! committed. The worker gets no acknowledgement for them, and resends them to another node.
+
+use std::collections::{HashMap, VecDeque};
+use std::sync::{Arc, Weak};
+use std::time::Duration;
+
+use futures::future::BoxFuture;
+use futures::stream::FuturesUnordered;
+use futures::{FutureExt, StreamExt};
+use orbit_actors::api::{Delivery, Task};
+use orbit_actors::engine::Connection;
+use orbit_actors::internal::{decode_register, encode_task};
+use orbit_raft::Environment;
+use orbit_wire::worker::{
+    Ack, NodeMessage, Result as WorkerResult, TaskHeartbeatRequest, WorkerMessage, result::Result as Outcome,
+};
+use prost::Message;
+use tokio::sync::mpsc;
+use tokio_stream::wrappers::ReceiverStream;
+use tonic::{Status, Streaming};
+
+use super::Service;
+use super::resources::{tasks, workers};
+use crate::error::{Code, Error};
+use crate::grpc::{self, Replies, from_transport, payload, status};
+
+/// Timeout for a worker's first message.
+const HELLO_TIME_MAX: Duration = Duration::from_secs(10);
+/// Time for which a worker may leave messages unread.
+const UNREAD_MAX: Duration = Duration::from_secs(30);
+/// Limit of results and heartbeats in flight.
+const IN_FLIGHT_MAX: usize = 1_024;
+/// Limit of messages that wait to be sent.
+const MESSAGES_WAITING_MAX: usize = 4;
+/// Limit of deliveries and replies per message.
+const BATCH_MAX: usize = 256;
+/// Approximate limit of task bytes per message. Clients refuse more than 4 MiB.
+const MESSAGE_BYTES_MAX: usize = 3 << 20;
+/// Estimated size of a task without its payloads.
+const TASK_BYTES: usize = 1 << 10;
+
+type ReplySender = mpsc::Sender<Result<NodeMessage, Status>>;
+
+/// Reply to a result or heartbeat.
+enum Reply {
+    Ack(Ack),
+    Cancel(Vec<String>),
+    /// Sent even without tokens to cancel, so that proxies and the worker see a live stream.
+    Heartbeat(Vec<String>),
+    /// The session is over.
+    Lost(Error),
+}
+
+/// Reads the hello, and serves the stream in a task of its own.
+pub(super) async fn open<E: Environment>(
+    service: Service<E>,
+    mut incoming: Streaming<WorkerMessage>,
+) -> Result<Replies<NodeMessage>, Status> {
+    let invalid = |message: &str| status(&Error::invalid(message));
+    let first = tokio::time::timeout(HELLO_TIME_MAX, incoming.message()).await;
+    let first = first.map_err(|_| invalid("no hello received; a stream must begin with one"))?;
+    let mut first = first.map_err(|cause| from_transport(&cause))?.unwrap_or_default();
+    let Some(hello) = first.hello.take() else {
+        return Err(invalid("the first message of a stream must have a hello"));
+    };
+    let connection = workers::connect(&service, decode_register(hello)).await.map_err(|error| status(&error))?;
+    let (mut welcome, last_warning) =
+        (workers::welcome(&service, connection.session.clone()), workers::warning(&service));
+    welcome.warnings.extend(last_warning.map(str::to_owned));
+    let (replies, receiver) = mpsc::channel(MESSAGES_WAITING_MAX);
+    let mut response = Replies::new(ReceiverStream::new(receiver).boxed());
+    // SDKs up to 0.7.0 read the limits here.
+    response.metadata_mut().insert("orbit-max-message-bytes", welcome.max_message_bytes.into());
+    response.metadata_mut().insert("orbit-max-payload-bytes", welcome.max_payload_bytes.into());
+    // The channel is still empty.
+    let _ = replies.try_send(Ok(NodeMessage { welcome: Some(welcome), ..NodeMessage::default() }));
+    let (queued, details, in_flight) = Default::default();
+    let stream = WorkerStream { service, connection, replies, queued, details, in_flight, last_warning };
+    tokio::spawn(stream.serve(first, incoming));
+    Ok(response)
+}
+
+/// A part of a message that is handled asynchronously.
+enum Work {
+    /// A failure comes with any task heartbeat that is still in flight, whose details it must not overtake.
+    Result(WorkerResult, Option<Arc<TaskHeartbeatRequest>>),
+    Heartbeat(Vec<String>),
+    TaskHeartbeat(Arc<TaskHeartbeatRequest>),
+}
+
+struct WorkerStream<E: Environment> {
+    service: Service<E>,
+    connection: Connection,
+    replies: ReplySender,
+    /// Parts of the last message that have not been started.
+    queued: VecDeque<Work>,
+    /// The newest unfinished task heartbeat with details, by token.
+    details: HashMap<String, Weak<TaskHeartbeatRequest>>,
+    in_flight: FuturesUnordered<BoxFuture<'static, Reply>>,
+    /// The node's warning at the time of the last reply.
+    last_warning: Option<&'static str>,
+}
+
+/// Reason for closing a stream.
+enum CloseReason {
+    /// The worker closed its side. Pending replies are still sent.
+    Finished,
+    /// The worker is disconnected.
+    Gone,
+    /// An error that is sent to the worker.
+    Refused(Status),
+}
+
+impl<E: Environment> WorkerStream<E> {
+    async fn serve(mut self, first: WorkerMessage, mut incoming: Streaming<WorkerMessage>) {
+        let end = match self.take(first) {
+            Err(end) => end,
+            Ok(()) => {
+                let service = self.service.clone();
+                tokio::select! {
+                    biased;
+                    error = service.access().revoked() => CloseReason::Refused(status(&error)),
+                    end = self.run(&mut incoming) => end,
+                }
+            }
+        };
+        let Self { connection, replies, mut queued, mut in_flight, service, .. } = self;
+        // This requeues the tasks that have no receipt.
+        drop(connection);
+        drop(incoming);
+        if let CloseReason::Refused(status) = end {
+            let _ = tokio::time::timeout(UNREAD_MAX, replies.send(Err(status))).await;
+        }
+        // Results that have arrived are committed even if the worker is gone.
+        loop {
+            while in_flight.len() < IN_FLIGHT_MAX
+                && let Some(work) = queued.pop_front()
+            {
+                if matches!(work, Work::Result(..)) {
+                    in_flight.push(process(service.clone(), String::new(), work));
+                }
+            }
+            let Some(reply) = in_flight.next().await else { return };
+            if let Ok(Some(message)) = collect(&mut in_flight, reply) {
+                let _ = tokio::time::timeout(UNREAD_MAX, replies.send(Ok(message))).await;
+            }
+        }
+    }
+
+    async fn run(&mut self, incoming: &mut Streaming<WorkerMessage>) -> CloseReason {
+        let mut deliveries = Vec::new();
+        loop {
+            self.begin();
+            let reads = self.queued.is_empty() && self.in_flight.len() < IN_FLIGHT_MAX;
+            tokio::select! {
+                () = self.replies.closed() => return CloseReason::Gone,
+                Some(reply) = self.in_flight.next() => {
+                    let mut message = match collect(&mut self.in_flight, reply) {
+                        Ok(Some(message)) => message,
+                        Ok(None) => continue,
+                        Err(error) => return CloseReason::Refused(status(&error)),
+                    };
+                    message.warning = self.new_warning();
+                    if let Err(end) = self.send(message).await { return end }
+                }
+                count = self.connection.deliveries.recv_many(&mut deliveries, BATCH_MAX) => {
+                    if count == 0 {
+                        let message = "the session has ended on this node; reconnect";
+                        return CloseReason::Refused(status(&Error::new(Code::UnknownSession, message)));
+                    }
+                    for message in bundle(deliveries.drain(..)) {
+                        if let Err(end) = self.send(message).await { return end }
+                    }
+                }
+                message = incoming.message(), if reads => match message {
+                    Ok(Some(message)) => if let Err(end) = self.take(message) { return end },
+                    Ok(None) => return CloseReason::Finished,
+                    Err(cause) => return CloseReason::Refused(from_transport(&cause)),
+                }
+            }
+        }
+    }
+
+    /// Applies the slots and receipts of a message, and queues the rest in order.
+    fn take(&mut self, message: WorkerMessage) -> Result<(), CloseReason> {
+        if message.hello.is_some() {
+            let error = Error::new(Code::InvalidRequest, "only the first message of a stream may have a hello");
+            return Err(CloseReason::Refused(status(&error)));
+        }
+        if message.slots > 0 {
+            self.connection.offer_slots(message.slots);
+        }
+        if !message.receipts.is_empty() {
+            self.connection.received(&message.receipts);
+        }
+        self.details.retain(|_, heartbeat| heartbeat.strong_count() > 0);
+        for heartbeat in message.task_heartbeats.into_iter().map(Arc::new) {
+            if heartbeat.details.is_some() {
+                self.details.insert(heartbeat.token.clone(), Arc::downgrade(&heartbeat));
+            }
+            self.queued.push_back(Work::TaskHeartbeat(heartbeat));
+        }
+        for result in message.results {
+            let details = match &result.result {
+                Some(Outcome::Fail(fail)) => self.details.get(&fail.token).and_then(Weak::upgrade),
+                _ => None,
+            };
+            self.queued.push_back(Work::Result(result, details));
+        }
+        self.queued.extend(message.heartbeat.map(|heartbeat| Work::Heartbeat(heartbeat.tokens)));
+        Ok(())
+    }
+
+    /// The node's warning, unless the worker has already had it.
+    fn new_warning(&mut self) -> Option<String> {
+        let before = std::mem::replace(&mut self.last_warning, workers::warning(&self.service));
+        self.last_warning.filter(|warning| Some(*warning) != before).map(str::to_owned)
+    }
+
+    /// Starts queued work up to the limit.
+    fn begin(&mut self) {
+        while self.in_flight.len() < IN_FLIGHT_MAX
+            && let Some(work) = self.queued.pop_front()
+        {
+            let session = self.connection.session.worker_session_id.clone();
+            self.in_flight.push(process(self.service.clone(), session, work));
+        }
+    }
+
+    async fn send(&mut self, message: NodeMessage) -> Result<(), CloseReason> {
+        match tokio::time::timeout(UNREAD_MAX, self.replies.send(Ok(message))).await {
+            Ok(Ok(())) => Ok(()),
+            Ok(Err(_)) | Err(_) => Err(CloseReason::Gone),
+        }
+    }
+}
+
+/// Combines a reply with all others that are ready.
+fn collect(
+    in_flight: &mut FuturesUnordered<BoxFuture<'static, Reply>>,
+    first: Reply,
+) -> Result<Option<NodeMessage>, Error> {
+    let (mut message, mut has_heartbeat) = (NodeMessage::default(), false);
+    let mut next = Some(first);
+    while let Some(reply) = next {
+        match reply {
+            Reply::Ack(ack) => message.acks.push(ack),
+            Reply::Cancel(tokens) => message.cancel.extend(tokens),
+            Reply::Heartbeat(tokens) => {
+                message.cancel.extend(tokens);
+                has_heartbeat = true;
+            }
+            Reply::Lost(error) => return Err(error),
+        }
+        let full = message.acks.len() + message.cancel.len() >= BATCH_MAX;
+        next = if full { None } else { in_flight.next().now_or_never().flatten() };
+    }
+    Ok((has_heartbeat || message != NodeMessage::default()).then_some(message))
+}
+
+fn process<E: Environment>(service: Service<E>, session: String, work: Work) -> BoxFuture<'static, Reply> {
+    match work {
+        Work::Result(result, details) => async move {
+            if let Some(heartbeat) = details {
+                task_heartbeat(&service, &heartbeat).await;
+            }
+            Reply::Ack(result_of(&service, result).await)
+        }
+        .boxed(),
+        Work::Heartbeat(tokens) => async move {
+            match workers::heartbeat(&service, &session, Some(&tokens)).await {
+                Ok(alive) => Reply::Heartbeat(alive.cancel),
+                Err(error) if error.code == Code::UnknownSession => Reply::Lost(error),
+                // The worker sends another one soon.
+                Err(_) => Reply::Heartbeat(Vec::new()),
+            }
+        }
+        .boxed(),
+        Work::TaskHeartbeat(heartbeat) => async move { task_heartbeat(&service, &heartbeat).await }.boxed(),
+    }
+}
+
+async fn task_heartbeat<E: Environment>(service: &Service<E>, heartbeat: &TaskHeartbeatRequest) -> Reply {
+    // Invalid details are dropped, but the heartbeat still counts.
+    let details = heartbeat.details.as_ref().and_then(|details| payload("details", details, "null").ok());
+    let details = details.filter(|details| details.len() <= service.limits().payload_bytes_max);
+    match tasks::heartbeat(service, &heartbeat.token, details).await {
+        Ok(alive) if alive.cancel || !alive.accepted => Reply::Cancel(vec![heartbeat.token.clone()]),
+        _ => Reply::Cancel(Vec::new()),
+    }
+}
+
+/// Converts a result within the node's budget for parsing. A stream is not polled while its worker does not read, so a
+/// wait for the budget moves to a task of its own. Otherwise it would hold up other requests.
+async fn convert_result<M: Message + 'static, T: Send + 'static>(
+    result: M,
+    convert: fn(M) -> Result<T, Error>,
+) -> Result<T, Error> {
+    let mut converted = grpc::within_budget(result, convert).boxed();
+    match (&mut converted).now_or_never() {
+        Some(converted) => converted,
+        None => tokio::spawn(converted).await.map_err(|_| Error::new(Code::Internal, "parsing the result failed"))?,
+    }
+}
+
+async fn result_of<E: Environment>(service: &Service<E>, result: WorkerResult) -> Ack {
+    let (token, answer) = match result.result {
+        Some(Outcome::Complete(complete)) => {
+            let token = complete.token.clone();
+            let answer = match convert_result(complete, tasks::decode_complete).await {
+                Ok(request) => tasks::complete(service, request).await,
+                Err(error) => Err(error),
+            };
+            (token, answer)
+        }
+        Some(Outcome::Fail(fail)) => {
+            let token = fail.token.clone();
+            let answer = match convert_result(fail, tasks::decode_fail).await {
+                Ok(request) => tasks::fail(service, request).await,
+                Err(error) => Err(error),
+            };
+            (token, answer)
+        }
+        None => (String::new(), Err(Error::new(Code::InvalidRequest, "a result must be a completion or a failure"))),
+    };
+    match answer {
+        Ok(answer) => Ack { token, accepted: answer.accepted, reason: answer.reason, error_code: None },
+        Err(error) => {
+            let code = error.code.as_str().to_owned();
+            Ack { token, accepted: false, reason: Some(error.message), error_code: Some(code) }
+        }
+    }
+}
+
+/// Deliveries as messages, each small enough for any client.
+fn bundle(deliveries: impl Iterator<Item = Delivery>) -> Vec<NodeMessage> {
+    let (mut messages, mut message, mut bytes) = (Vec::new(), NodeMessage::default(), 0);
+    for delivery in deliveries {
+        match delivery {
+            Delivery::Task(task) => {
+                let size = size_of_task(&task);
+                if bytes > 0 && bytes + size > MESSAGE_BYTES_MAX {
+                    messages.push(std::mem::take(&mut message));
+                    bytes = 0;
+                }
+                bytes += size;
+                message.tasks.push(encode_task(&task));
+            }
+            Delivery::Cancel(token) => message.cancel.push(token),
+            Delivery::Drain => message.drain = true,
+        }
+    }
+    messages.push(message);
+    messages
+}
+
+fn size_of_task(task: &Task) -> usize {
+    TASK_BYTES + task.input.len() + task.last_heartbeat_details.as_ref().map_or(0, workflow::value::Payload::len)
+}

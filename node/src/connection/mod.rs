@@ -1,0 +1,75 @@
+//! Accepted connections and their handshakes.
+//!
+//! - [`handshake`]: secures a connection with TLS or the cluster secret
+//! - [`challenge`]: the proof of the cluster secret
+
+use std::net::SocketAddr;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, Mutex, OnceLock, PoisonError, Weak};
+
+use rustls::pki_types::CertificateDer;
+use tokio_util::sync::CancellationToken;
+
+pub(crate) mod challenge;
+pub(crate) mod handshake;
+
+use crate::tls::{Certificates, ClientCertificate};
+
+/// The state of an accepted connection. Each of its requests carries it as an extension.
+pub(crate) struct Connection {
+    pub(crate) remote: SocketAddr,
+    /// The client's certificates, set by the handshake.
+    chain: OnceLock<Vec<CertificateDer<'static>>>,
+    /// A peer's proof of the cluster secret, set by the handshake.
+    proof: OnceLock<challenge::Proof>,
+    pub(crate) evicted: CancellationToken,
+    authenticated: AtomicBool,
+    /// Valid until the node's certificates are reloaded.
+    verified: Mutex<Option<(Weak<Certificates>, Arc<ClientCertificate>)>>,
+    /// The connection counters of the callers that used it.
+    counters: Mutex<Vec<Arc<()>>>,
+}
+
+impl Connection {
+    pub(crate) fn new(remote: SocketAddr) -> Self {
+        let (chain, proof, evicted, authenticated, verified, counters) = Default::default();
+        Self { remote, chain, proof, evicted, authenticated, verified, counters }
+    }
+
+    pub(crate) fn mark_authenticated(&self) {
+        self.authenticated.store(true, Ordering::Relaxed);
+    }
+
+    /// Returns true if it was anonymous.
+    pub(crate) fn evict_if_anonymous(&self) -> bool {
+        if !self.authenticated.load(Ordering::Relaxed) {
+            self.evicted.cancel();
+        }
+        self.evicted.is_cancelled()
+    }
+
+    pub(crate) fn has_certificate(&self) -> bool {
+        self.chain.get().is_some_and(|chain| !chain.is_empty())
+    }
+
+    pub(crate) fn verified_certificate(&self, current: &Arc<Certificates>) -> Result<Arc<ClientCertificate>, String> {
+        let mut verified = self.verified.lock().unwrap_or_else(PoisonError::into_inner);
+        if let Some((_, certificate)) = verified.as_ref().filter(|(with, _)| with.as_ptr() == Arc::as_ptr(current)) {
+            return Ok(Arc::clone(certificate));
+        }
+        let certificate = Arc::new(current.verify_client(self.chain.get().map_or(&[], Vec::as_slice))?);
+        *verified = Some((Arc::downgrade(current), Arc::clone(&certificate)));
+        Ok(certificate)
+    }
+
+    /// Holds a clone of `counter` until the connection closes. Returns false if `max` other connections hold one.
+    pub(crate) fn count_towards(&self, counter: &Arc<()>, max: usize) -> bool {
+        let mut counters = self.counters.lock().unwrap_or_else(PoisonError::into_inner);
+        if counters.iter().any(|held| Arc::ptr_eq(held, counter)) {
+            return true;
+        }
+        let has_room = Arc::strong_count(counter) <= max;
+        counters.extend(has_room.then(|| Arc::clone(counter)));
+        has_room
+    }
+}

@@ -1,0 +1,142 @@
+//! The released methods of `Service`. Each forwards to the function that its operation's handlers share.
+
+use std::sync::Arc;
+
+use orbit_actors::api::{
+    Alive, BatchStarted, BatchState, CheckReport, ClusterPlan, Complete, ExecutionPage, ExecutionState, Fail,
+    HistoryPage, ListExecutions, QueryAnswer, Redrive, Register, Registered, RegisteredWorkflow, ResultAnswer,
+    RunSummary, SendSignal, Signalled, StartBatch, StartExecution, Started, StoredWorkflow, Task, TaskAlive,
+    Transferred, UnitPage, WorkerSummary, WorkflowSummary,
+};
+use orbit_actors::engine::{Connection, Engine, FormatUpgrade, UpgradeMode};
+use orbit_actors::error::Result;
+use orbit_actors::internal::ExecutionQuery;
+use orbit_raft::{Environment, Identity};
+use tokio::sync::watch;
+use workflow::document::Format;
+use workflow::value::Payload;
+
+use super::gateway::caller::Caller;
+use super::released_error;
+use crate::api::resources::cluster::ClusterState;
+use crate::api::resources::{
+    batches, check, cluster, commands, executions, node, runs, signals, tasks, workers, workflows,
+};
+use crate::api::service::{Limits, Node, Service};
+use crate::grpc::health::HealthPublisher;
+use crate::health::Lifecycle;
+use crate::telemetry::counters::Counters;
+
+/// The arguments of `Service::new`.
+#[derive(Debug)]
+pub struct Parts<E: Environment> {
+    pub engine: Engine<E>,
+    pub limits: Limits,
+    pub node: String,
+    pub standing: watch::Receiver<Lifecycle>,
+    pub drain: watch::Sender<bool>,
+    pub counters: Arc<Counters>,
+}
+
+fn query(filter: ListExecutions) -> ExecutionQuery {
+    ExecutionQuery { filter, ..ExecutionQuery::default() }
+}
+
+/// Declares methods with a `Caller` argument, each from a function with the same other arguments.
+macro_rules! forward {
+    ($($name:ident($($argument:ident: $type:ty),*) -> $output:ty = $function:path;)+) => {$(
+        #[deprecated(since = "0.8.0", note = "use the API or the SDK")]
+        pub async fn $name(&self, _: Caller, $($argument: $type),*) -> Result<$output> {
+            $function(self, $($argument),*).await.map_err(released_error)
+        }
+    )+};
+}
+
+#[doc(hidden)]
+impl<E: Environment> Service<E> {
+    #[deprecated(since = "0.8.0", note = "use `Server`")]
+    #[must_use]
+    pub fn new(Parts { engine, limits, node, standing, drain, counters }: Parts<E>) -> Self {
+        let grpc_health = HealthPublisher::new();
+        Self::of(Node { engine, limits, name: node, lifecycle: standing, drain, counters, grpc_health })
+    }
+
+    forward! {
+        deploy(source: &str, format: Format) -> Vec<RegisteredWorkflow> = workflows::deploy;
+        workflows() -> Vec<WorkflowSummary> = workflows::list;
+        workflow(name: &str, version: Option<&str>) -> StoredWorkflow = workflows::get;
+        start(request: StartExecution) -> Started = executions::start;
+        show(id: &str, run: Option<u32>) -> ExecutionState = executions::show;
+        wait(id: &str, timeout_ms: Option<u64>) -> ExecutionState = executions::wait;
+        units(id: &str, run: Option<u32>, prefix: &str, cursor: Option<&str>) -> UnitPage = runs::units;
+        input(id: &str, run: Option<u32>) -> Payload = runs::input;
+        output(id: &str, run: Option<u32>) -> Payload = runs::output;
+        history(id: &str, run: Option<u32>, from: Option<u64>, limit: Option<u64>) -> HistoryPage = runs::history;
+        signal(request: SendSignal) -> Signalled = signals::signal;
+        query(id: &str, query: &str, wait_ms: Option<u64>) -> QueryAnswer = signals::query;
+        cancel(id: &str, reason: &str, force: bool) -> ExecutionState = commands::cancel;
+        pause(id: &str) -> ExecutionState = commands::pause;
+        resume(id: &str) -> ExecutionState = commands::resume;
+        redrive(request: Redrive) -> ExecutionState = commands::redrive;
+        delete(id: &str) -> () = commands::delete;
+        start_batch(request: StartBatch) -> BatchStarted = batches::start;
+        batch(id: &str) -> BatchState = batches::get;
+        stop_batch(id: &str) -> BatchState = batches::stop;
+        cluster() -> ClusterState = cluster::get;
+        leave(node: u64, lost: bool) -> () = cluster::leave;
+        transfer(shard: Option<u32>, to: u64, hold_ms: Option<u64>) -> Transferred = cluster::transfer;
+        upgrade_format(mode: UpgradeMode) -> FormatUpgrade = cluster::upgrade;
+        raise(mode: UpgradeMode) -> FormatUpgrade = cluster::upgrade;
+        check(shard: Option<u32>) -> CheckReport = check::check;
+        register(request: Register) -> Registered = workers::open;
+        connect(request: Register) -> Connection = workers::connect;
+        heartbeat(session: &str, tokens: Option<&[String]>) -> Alive = workers::heartbeat;
+        unregister(session: &str) -> () = workers::close;
+        poll(session: &str, max_tasks: Option<u64>, wait_ms: Option<u64>) -> Vec<Task> = tasks::poll;
+        complete(request: Complete) -> ResultAnswer = tasks::complete;
+        fail(request: Fail) -> ResultAnswer = tasks::fail;
+        task_heartbeat(token: &str, details: Option<Payload>) -> TaskAlive = tasks::heartbeat;
+    }
+
+    #[deprecated(since = "0.8.0", note = "use the API or the SDK")]
+    pub async fn list(&self, _: Caller, request: ListExecutions, limit: Option<u64>) -> Result<ExecutionPage> {
+        executions::list(self, query(request), limit).await.map_err(released_error)
+    }
+
+    #[deprecated(since = "0.8.0", note = "use the API or the SDK")]
+    pub async fn count(&self, _: Caller, request: ListExecutions) -> Result<(u64, bool)> {
+        executions::count(self, query(request)).await.map_err(released_error)
+    }
+
+    #[deprecated(since = "0.8.0", note = "use the API or the SDK")]
+    pub async fn runs(&self, _: Caller, id: &str) -> Result<Vec<RunSummary>> {
+        self.check_execution(id).await.map_err(released_error)?;
+        self.engine().runs(id).await
+    }
+
+    #[deprecated(since = "0.8.0", note = "use the API or the SDK")]
+    pub async fn plan(&self, _: Caller, without: Option<u64>, lost: bool) -> Result<ClusterPlan> {
+        self.engine().plan(without, lost).await
+    }
+
+    #[deprecated(since = "0.8.0", note = "use the API or the SDK")]
+    pub async fn workers(&self, _: Caller) -> Result<Vec<WorkerSummary>> {
+        self.engine().workers().await
+    }
+
+    #[deprecated(since = "0.8.0", note = "use the API or the SDK")]
+    pub fn identity(&self, _: Caller) -> Result<Identity> {
+        Ok(self.engine().identity())
+    }
+
+    #[deprecated(since = "0.8.0", note = "use the API or the SDK")]
+    pub fn metrics(&self, _: Caller) -> Result<String> {
+        Ok(self.counters().text(&self.health()))
+    }
+
+    #[deprecated(since = "0.8.0", note = "use the API or the SDK")]
+    pub fn drain(&self, _: Caller) -> Result<()> {
+        node::drain(self);
+        Ok(())
+    }
+}

@@ -1,0 +1,75 @@
+//! Decodes and encodes messages, and the JSON payloads in them.
+
+use axum::body::Body;
+use axum::extract::Request;
+use axum::response::Response;
+use bytes::Bytes;
+use futures::TryFutureExt;
+use futures::stream::BoxStream;
+use orbit_actors::parse_within_budget;
+use prost::Message;
+use serde::Serialize;
+use tonic::server::Grpc;
+use tonic::{Status, Streaming};
+use tonic_prost::ProstCodec;
+use tower::service_fn;
+use workflow::value::Payload;
+
+use super::error::status;
+use crate::error::{Code, Error, Result};
+use crate::{encoding, parse_error};
+
+/// The response of a streaming method.
+pub(crate) type Replies<T> = tonic::Response<BoxStream<'static, Result<T, Status>>>;
+
+/// Serves a call of a unary method.
+pub(crate) async fn unary<Req, Resp, Fut>(
+    request: Request,
+    bytes_max: usize,
+    handler: impl Fn(Req) -> Fut + Send,
+) -> Response
+where
+    Req: Message + Default + 'static,
+    Resp: Message + 'static,
+    Fut: Future<Output = Result<Resp>> + Send,
+{
+    let service = service_fn(move |request: tonic::Request<Req>| {
+        handler(request.into_inner()).map_ok(tonic::Response::new).map_err(|error| status(&error))
+    });
+    let mut grpc = Grpc::new(ProstCodec::<Resp, Req>::default()).max_decoding_message_size(bytes_max);
+    grpc.unary(service, request).await.map(Body::new)
+}
+
+/// Serves a call of a bidirectional streaming method.
+pub(crate) async fn streaming<Req, Resp, Fut>(
+    request: Request,
+    bytes_max: usize,
+    handler: impl Fn(Streaming<Req>) -> Fut + Send,
+) -> Response
+where
+    Req: Message + Default + 'static,
+    Resp: Message + 'static,
+    Fut: Future<Output = Result<Replies<Resp>, Status>> + Send,
+{
+    let service = service_fn(move |request: tonic::Request<Streaming<Req>>| handler(request.into_inner()));
+    let mut grpc = Grpc::new(ProstCodec::<Resp, Req>::default()).max_decoding_message_size(bytes_max);
+    grpc.streaming(service, request).await.map(Body::new)
+}
+
+/// Converts a message that can hold large payloads, within the node's budget for parsing.
+pub(crate) async fn within_budget<M: Message, T>(message: M, convert: impl FnOnce(M) -> Result<T>) -> Result<T> {
+    parse_within_budget(message.encoded_len(), || convert(message)).await
+}
+
+/// Parses the JSON in a `bytes` field. An empty field means `default`.
+pub(crate) fn payload(field: &str, bytes: &Bytes, default: &str) -> Result<Payload> {
+    let invalid = |reason: String| Error::invalid(format!("`{field}` is not valid JSON: {reason}"));
+    let text = encoding::decode(bytes).map_err(|error| invalid(error.to_string()))?;
+    Payload::parse(if text.is_empty() { default } else { &text }).map_err(|error| invalid(parse_error::of_json(&error)))
+}
+
+/// Encodes a value as JSON, for a `bytes` field.
+pub(crate) fn json(value: &impl Serialize) -> Result<Bytes> {
+    let text = serde_json::to_vec(value);
+    text.map(Bytes::from).map_err(|error| Error::new(Code::Internal, format!("cannot encode the response: {error}")))
+}

@@ -1,0 +1,22 @@
+//! Serves operations over HTTP.
+//!
+//! - `router`: routing, and the steps that every request passes
+//! - `call`, [`json`], `query`, `number`: request parsing
+//! - [`transcode`]: protobuf messages as JSON
+//! - [`response`], `compression`: response encoding
+
+mod call;
+mod compression;
+pub(crate) mod json;
+mod number;
+mod query;
+pub(crate) mod response;
+mod router;
+pub(crate) mod transcode;
+
+pub(crate) use call::{BodyKind, Call};
+pub(crate) use number::Number;
+pub(crate) use query::Empty;
+#[cfg(test)]
+pub(crate) use query::read as read_query;
+pub(crate) use router::{Route, router};

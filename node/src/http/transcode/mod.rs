@@ -1,0 +1,210 @@
+//! Protobuf messages as HTTP requests and JSON responses, so that one handler serves both protocols.
+//!
+//! This is not the canonical JSON mapping of protobuf, which renames fields, quotes 64-bit integers and encodes bytes
+//! as base64. It follows the conventions of Orbit's HTTP API:
+//!
+//! - A path parameter fills the field with its name, or else the first whose name ends with it (`execution_id` for
+//!   `{id}`). The other fields come from the body if the route has one, and else from the query string.
+//! - Unknown and duplicate fields are refused. `null` is the same as an absent field, except in a payload.
+//! - A `bytes` field is a payload: any JSON, passed on byte for byte.
+//! - Unsigned integers saturate.
+//! - A response omits unset `optional` fields, unset messages and empty payloads, and has all other fields.
+
+use std::collections::{BTreeMap, HashMap, HashSet};
+use std::fmt;
+
+use bytes::Bytes;
+use prost_reflect::{DynamicMessage, FieldDescriptor, Kind, MapKey, MessageDescriptor, ReflectMessage, Value};
+use serde::de::{self, Deserialize, Deserializer, MapAccess, Visitor};
+use serde::ser::{self, Serialize, Serializer};
+use serde_json::value::RawValue;
+
+use super::json::{self, Input};
+use super::{BodyKind, Call, Empty, Number};
+use crate::error::{Error, Result};
+use crate::parse_error;
+
+/// The field that a path parameter fills.
+pub(crate) fn path_field(message: &MessageDescriptor, parameter: &str) -> Option<FieldDescriptor> {
+    let has_suffix = |field: &FieldDescriptor| field.name().strip_suffix(parameter).is_some_and(|s| s.ends_with('_'));
+    message.get_field_by_name(parameter).or_else(|| message.fields().find(has_suffix))
+}
+
+/// Builds the request message from the path, and from the body or the query string.
+pub(crate) async fn request(call: &Call, descriptor: MessageDescriptor) -> Result<DynamicMessage> {
+    let mut message = DynamicMessage::new(descriptor.clone());
+    let mut fields: Vec<_> = descriptor.fields().collect();
+    for (name, text) in call.path_parameters() {
+        if let Some(field) = path_field(&descriptor, name) {
+            message.set_field(&field, from_text(&field.kind(), text, name)?);
+            fields.retain(|other| *other != field);
+        }
+    }
+    if call.body_kind() == BodyKind::None {
+        read_query(&mut message, &fields, call.query()?)?;
+    } else {
+        let Empty {} = call.query()?;
+        call.parse_text(|text| read_object(&mut message, &fields, json::object(text.as_bytes())?, "")).await?;
+    }
+    Ok(message)
+}
+
+fn read_query(message: &mut DynamicMessage, fields: &[FieldDescriptor], pairs: Vec<(String, String)>) -> Result<()> {
+    let mut seen = HashSet::new();
+    for (name, text) in &pairs {
+        let field = find("query parameter", fields, name)?;
+        let value = from_text(&field.kind(), text, name)?;
+        if !field.is_list() && !seen.insert(name) {
+            return Err(Error::invalid(format!("`{name}` is given twice")));
+        }
+        match message.get_field_mut(field) {
+            Value::List(items) => items.push(value),
+            _ => message.try_set_field(field, value).map_err(|_| unsupported(name))?,
+        }
+    }
+    Ok(())
+}
+
+/// Reads a path or query parameter.
+fn from_text(kind: &Kind, text: &str, name: &str) -> Result<Value> {
+    match kind {
+        Kind::String => Ok(Value::String(text.to_owned())),
+        _ if serde_json::from_str::<&RawValue>(text).is_ok() => from_json(kind, text, name),
+        // Quoting it yields the usual message about a value of the wrong type.
+        _ => from_json(kind, &serde_json::Value::from(text).to_string(), name),
+    }
+}
+
+fn read_object(message: &mut DynamicMessage, fields: &[FieldDescriptor], members: Members, path: &str) -> Result<()> {
+    for (name, json) in members.0 {
+        let (field, json) = (find("field", fields, &name)?, json.get());
+        let path = if path.is_empty() { name } else { format!("{path}.{name}") };
+        let kind = field.kind();
+        let value = match &kind {
+            _ if json == "null" && (kind != Kind::Bytes || field.is_list()) => continue,
+            Kind::Message(entry) if field.is_map() => {
+                let (kind, Members(members)) = (entry.map_entry_value_field().kind(), parse(json, &path)?);
+                let entry = |(key, json): (String, Box<RawValue>)| {
+                    let value = from_json(&kind, json.get(), &format!("{path}.{key}"))?;
+                    Ok((MapKey::String(key), value))
+                };
+                Value::Map(members.into_iter().map(entry).collect::<Result<HashMap<_, _>>>()?)
+            }
+            _ if field.is_list() => {
+                let item =
+                    |(index, json): (usize, &RawValue)| from_json(&kind, json.get(), &format!("{path}[{index}]"));
+                Value::List(
+                    parse::<Vec<&RawValue>>(json, &path)?.into_iter().enumerate().map(item).collect::<Result<_>>()?,
+                )
+            }
+            _ => from_json(&kind, json, &path)?,
+        };
+        if let Some(other) = field.containing_oneof().and_then(|oneof| oneof.fields().find(|f| message.has_field(f))) {
+            return Err(Error::invalid(format!("`{path}` cannot be combined with `{}`", other.name())));
+        }
+        message.try_set_field(field, value).map_err(|_| unsupported(&path))?;
+    }
+    Ok(())
+}
+
+/// Reads one value, or one item of a list or map.
+fn from_json(kind: &Kind, json: &str, path: &str) -> Result<Value> {
+    Ok(match kind {
+        Kind::String => Value::String(parse(json, path)?),
+        Kind::Bool => Value::Bool(parse(json, path)?),
+        Kind::Uint32 => Value::U32(parse::<Number>(json, path)?.small()),
+        Kind::Uint64 => Value::U64(parse::<Number>(json, path)?.0),
+        Kind::Int64 | Kind::Sint64 => Value::I64(parse(json, path)?),
+        Kind::Double => Value::F64(parse(json, path)?),
+        Kind::Bytes => Value::Bytes(Bytes::from(parse::<Input>(json, path)?.0.as_str().to_owned())),
+        Kind::Message(descriptor) => {
+            let mut message = DynamicMessage::new(descriptor.clone());
+            read_object(&mut message, &descriptor.fields().collect::<Vec<_>>(), parse(json, path)?, path)?;
+            Value::Message(message)
+        }
+        _ => return Err(unsupported(path)),
+    })
+}
+
+fn unsupported(path: &str) -> Error {
+    Error::invalid(format!("`{path}` cannot be set this way; use gRPC"))
+}
+
+fn find<'a>(noun: &str, fields: &'a [FieldDescriptor], name: &str) -> Result<&'a FieldDescriptor> {
+    let unknown = || Error::invalid(parse_error::unknown(noun, name, fields.iter().map(FieldDescriptor::name)));
+    fields.iter().find(|field| field.name() == name).ok_or_else(unknown)
+}
+
+fn parse<'a, T: Deserialize<'a>>(json: &'a str, path: &str) -> Result<T> {
+    serde_json::from_str(json).map_err(|error| Error::invalid(parse_error::of_body(path, &error)))
+}
+
+/// The members of a JSON object, with unparsed values.
+struct Members(BTreeMap<String, Box<RawValue>>);
+
+impl<'de> Deserialize<'de> for Members {
+    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
+        deserializer.deserialize_map(Self(BTreeMap::new()))
+    }
+}
+
+impl<'de> Visitor<'de> for Members {
+    type Value = Self;
+
+    fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("an object")
+    }
+
+    fn visit_map<A: MapAccess<'de>>(mut self, mut members: A) -> Result<Self, A::Error> {
+        while let Some((name, json)) = members.next_entry::<String, _>()? {
+            if self.0.contains_key(&name) {
+                return Err(de::Error::custom(format_args!("duplicate field `{name}`")));
+            }
+            self.0.insert(name, json);
+        }
+        Ok(self)
+    }
+}
+
+/// Serializes a response message, or a value in one.
+pub(crate) struct Json<'a, T>(pub(crate) &'a T);
+
+/// True if a response can lack the field.
+pub(crate) fn is_optional(field: &FieldDescriptor) -> bool {
+    field.supports_presence() || (field.kind() == Kind::Bytes && !field.is_list())
+}
+
+impl Serialize for Json<'_, DynamicMessage> {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        let fields = self.0.descriptor().fields().collect::<Vec<_>>();
+        let present = fields.iter().filter(|field| !is_optional(field) || self.0.has_field(field));
+        let values: Vec<_> = present.map(|field| (field.name(), self.0.get_field(field))).collect();
+        serializer.collect_map(values.iter().map(|(name, value)| (name, Json(&**value))))
+    }
+}
+
+impl Serialize for Json<'_, Value> {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        match self.0 {
+            Value::String(text) => text.serialize(serializer),
+            Value::Bool(flag) => flag.serialize(serializer),
+            Value::U32(number) => number.serialize(serializer),
+            Value::U64(number) => number.serialize(serializer),
+            Value::I64(number) => number.serialize(serializer),
+            Value::F64(number) => number.serialize(serializer),
+            Value::Bytes(json) => {
+                serde_json::from_slice::<&RawValue>(json).map_err(ser::Error::custom)?.serialize(serializer)
+            }
+            Value::Message(message) => Json(message).serialize(serializer),
+            Value::List(items) => serializer.collect_seq(items.iter().map(Json)),
+            Value::Map(entries) => {
+                let sorted: BTreeMap<_, _> = entries.iter().map(|(key, value)| (key.as_str(), Json(value))).collect();
+                sorted.serialize(serializer)
+            }
+            Value::I32(_) | Value::F32(_) | Value::EnumNumber(_) => Err(ser::Error::custom("unsupported field type")),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests;

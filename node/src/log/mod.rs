@@ -1,0 +1,76 @@
+//! The log on stderr, as text or JSON. Its level can be changed at run time.
+
+use std::io;
+use std::sync::{Mutex, OnceLock, PoisonError};
+
+use orbit_raft::telemetry::SPAN_TARGET;
+use tracing::Level;
+use tracing_subscriber::filter::{LevelFilter, filter_fn};
+use tracing_subscriber::fmt::writer::MakeWriterExt;
+use tracing_subscriber::layer::{Layered, SubscriberExt};
+use tracing_subscriber::util::SubscriberInitExt;
+use tracing_subscriber::{EnvFilter, Layer, Registry, reload};
+
+pub(crate) mod deferred;
+mod fields;
+
+use crate::config::{LogFormat, NodeConfig};
+use crate::error::{Code, Error, Result};
+use deferred::Writer;
+use fields::EscapedFields;
+
+/// A further consumer of log records or spans.
+pub(crate) type ExtraLayer = Box<dyn Layer<Layered<reload::Layer<EnvFilter, Registry>, Registry>> + Send + Sync>;
+
+const LEVEL_BYTES_MAX: usize = 1_024;
+
+/// The active filter and its text.
+static FILTER: OnceLock<(reload::Handle<EnvFilter, Registry>, Mutex<String>)> = OnceLock::new();
+
+/// Starts the log of this process, unless it has one.
+pub(crate) fn start(config: &NodeConfig, mut layers: Vec<ExtraLayer>) {
+    // Validated when the configuration was read.
+    let (filter, handle) = reload::Layer::new(filter(&config.log_level).unwrap_or_else(|| EnvFilter::new("info")));
+    // An error ends the deferral, because the process may exit right after it.
+    let errors = || {
+        deferred::release();
+        io::stderr()
+    };
+    let stderr = tracing_subscriber::fmt::layer().with_writer(errors.with_max_level(Level::ERROR).or_else(|| Writer));
+    let stderr = match config.log_format {
+        LogFormat::Text => {
+            stderr.fmt_fields(EscapedFields).with_ansi(io::IsTerminal::is_terminal(&io::stderr())).boxed()
+        }
+        LogFormat::Json => stderr.json().flatten_event(true).boxed(),
+    };
+    layers.push(stderr.with_filter(filter_fn(|record| record.target() != SPAN_TARGET)).boxed());
+    if Registry::default().with(filter).with(layers).try_init().is_ok() {
+        FILTER.get_or_init(|| (handle, Mutex::new(config.log_level.clone())));
+    }
+}
+
+/// Sets the level if one is given, and returns the level in force.
+pub(crate) fn level(new: Option<&str>) -> Result<String> {
+    let foreign = || Error::new(Code::InvalidRequest, "the program that embeds this node controls the log");
+    let (handle, level) = FILTER.get().ok_or_else(foreign)?;
+    let mut level = level.lock().unwrap_or_else(PoisonError::into_inner);
+    if let Some(new) = new {
+        // A misspelled level would be taken as a target, and silence everything else.
+        let is_plain = |part: &str| part.contains('=') || (!part.is_empty() && part.parse::<LevelFilter>().is_ok());
+        let filter = (new.len() <= LEVEL_BYTES_MAX && new.split(',').all(is_plain)).then(|| filter(new)).flatten();
+        let message = "`level` must be error, warn, info, debug or trace, or a filter such as info,orbit_raft=debug";
+        handle.reload(filter.ok_or_else(|| Error::new(Code::InvalidRequest, message))?).map_err(|_| foreign())?;
+        new.clone_into(&mut level);
+    }
+    Ok(level.clone())
+}
+
+/// Libraries that are quiet unless the level names them. openraft logs every election and missed heartbeat, and errors
+/// during a clean shutdown. OpenTelemetry logs every failed export, and the response bodies of the collector.
+const QUIET: [(&str, &str); 2] =
+    [("openraft", ",openraft=error,openraft::raft::raft_inner=off"), ("opentelemetry", ",opentelemetry=off")];
+
+fn filter(level: &str) -> Option<EnvFilter> {
+    let quiet: String = QUIET.iter().filter(|(name, _)| !level.contains(name)).map(|(_, quiet)| *quiet).collect();
+    format!("{level}{quiet},{SPAN_TARGET}=debug").parse().ok()
+}

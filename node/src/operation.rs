@@ -1,0 +1,49 @@
+//! The description of an API operation. Routing, access control, the audit log and the documentation all read it.
+
+use crate::auth::Right;
+use crate::error::Code;
+
+/// One operation, on both protocols.
+#[derive(Debug)]
+pub(crate) struct Spec {
+    /// The OpenAPI `operationId`. Generated clients name a method after it, so it never changes.
+    pub(crate) id: &'static str,
+    pub(crate) summary: &'static str,
+    /// Method and path, such as `POST /v1/executions/{id}/pause`. The last parameter may have a suffix like `:start`.
+    pub(crate) http: &'static str,
+    /// Paths of the gRPC methods.
+    pub(crate) grpc: &'static [&'static str],
+    pub(crate) permission: Permission,
+    /// The action in the audit log, if the operation changes something.
+    pub(crate) audit: Option<&'static str>,
+    /// Error codes besides those that any request can get.
+    pub(crate) errors: &'static [Code],
+}
+
+/// The callers that may use an operation. It is checked before the request's body is read.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Permission {
+    Public,
+    Authenticated,
+    Needs(Right),
+}
+
+impl Spec {
+    /// Stands in for the operation of a request that matches none.
+    pub(crate) const fn unknown(permission: Permission) -> Self {
+        Self { id: "", summary: "", http: "", grpc: &[], permission, audit: None, errors: &[] }
+    }
+
+    pub(crate) fn method(&self) -> &'static str {
+        self.http.split_once(' ').map_or("", |(method, _)| method)
+    }
+
+    pub(crate) fn path(&self) -> &'static str {
+        self.http.split_once(' ').map_or("", |(_, path)| path)
+    }
+
+    /// The names of the path's parameters.
+    pub(crate) fn path_parameters(&self) -> impl Iterator<Item = &'static str> {
+        self.path().split('{').skip(1).filter_map(|rest| rest.split_once('}')).map(|(name, _)| name)
+    }
+}

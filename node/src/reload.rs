@@ -1,0 +1,119 @@
+//! Reloads credentials and certificates when their files change.
+//!
+//! Contents are polled, which also sees Kubernetes swap a symlink. A change must be the same in two polls, so that a
+//! half-written file, or a certificate without its new key, is not loaded.
+
+use std::hash::{DefaultHasher, Hash, Hasher};
+use std::path::PathBuf;
+use std::sync::Arc;
+use std::time::Duration;
+
+use tokio::sync::watch;
+
+use crate::util::read_text;
+
+const POLL: Duration = Duration::from_millis(500);
+/// Polls between attempts to load files that were refused. A new certificate may not be valid yet.
+const RETRY_POLLS: u32 = 20;
+
+/// The last valid value of some files.
+pub(crate) struct Watched<T>(watch::Receiver<Arc<T>>);
+
+impl<T> Clone for Watched<T> {
+    fn clone(&self) -> Self {
+        Self(self.0.clone())
+    }
+}
+
+impl<T> Watched<T> {
+    pub(crate) fn get(&self) -> Arc<T> {
+        Arc::clone(&self.0.borrow())
+    }
+
+    /// Checks each reloaded value until a check fails.
+    pub(crate) async fn first_error<E>(mut self, check: impl Fn(&T) -> Result<(), E>) -> E {
+        loop {
+            self.changed().await;
+            if let Err(error) = check(&self.get()) {
+                return error;
+            }
+        }
+    }
+
+    pub(crate) async fn changed(&mut self) {
+        if self.0.changed().await.is_err() {
+            std::future::pending::<()>().await;
+        }
+    }
+}
+
+#[derive(Default)]
+pub(crate) struct Reloader {
+    polls: Vec<Box<dyn FnMut() + Send>>,
+    changes: watch::Sender<()>,
+}
+
+impl Reloader {
+    /// Signals every successful reload.
+    pub(crate) fn changes(&self) -> watch::Sender<()> {
+        self.changes.clone()
+    }
+
+    /// Loads a value now, and again whenever one of the files changes.
+    pub(crate) fn watch<T: Send + Sync + 'static>(
+        &mut self,
+        what: &'static str,
+        files: &[&Option<PathBuf>],
+        load: impl Fn() -> Result<T, String> + Send + 'static,
+    ) -> Result<Watched<T>, String> {
+        let files: Vec<_> = files.iter().copied().flatten().cloned().collect();
+        let mut loaded = fingerprint(&files);
+        let (sender, receiver) = watch::channel(Arc::new(load()?));
+        let (changes, mut previous, mut unchanged_polls) = (self.changes(), loaded, 0_u32);
+        self.poll(move || {
+            let now = fingerprint(&files);
+            unchanged_polls =
+                if std::mem::replace(&mut previous, now) == now { unchanged_polls.wrapping_add(1) } else { 0 };
+            if now == loaded || unchanged_polls % RETRY_POLLS != 1 {
+                return;
+            }
+            match load() {
+                _ if fingerprint(&files) != now => {}
+                Ok(value) => {
+                    loaded = now;
+                    sender.send_replace(Arc::new(value));
+                    changes.send_replace(());
+                    tracing::info!("reloaded the {what}");
+                }
+                Err(error) if unchanged_polls == 1 => {
+                    tracing::error!(error, "cannot reload the {what}; keeping the old ones")
+                }
+                Err(_) => {}
+            }
+        });
+        Ok(Watched(receiver))
+    }
+
+    /// Runs a blocking job at every poll.
+    pub(crate) fn poll(&mut self, job: impl FnMut() + Send + 'static) {
+        self.polls.push(Box::new(job));
+    }
+
+    pub(crate) async fn run(self) {
+        let mut polls = self.polls;
+        while !polls.is_empty() {
+            tokio::time::sleep(POLL).await;
+            let polled = tokio::task::spawn_blocking(move || {
+                polls.iter_mut().for_each(|poll| poll());
+                polls
+            });
+            polls = polled.await.unwrap_or_default();
+        }
+    }
+}
+
+fn fingerprint(files: &[PathBuf]) -> u64 {
+    let mut hasher = DefaultHasher::new();
+    files.iter().for_each(|file| read_text(file).hash(&mut hasher));
+    hasher.finish()
+}

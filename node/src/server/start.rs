@@ -1,0 +1,228 @@
+//! Start-up of a node: its data, listeners, Raft node, engine and API.
+
+use futures::FutureExt;
+use futures::future::join;
+use orbit_actors::engine::{self, Engine};
+use orbit_actors::format;
+use orbit_actors::internal::EngineOptions;
+use orbit_raft::clock::SystemClock;
+use orbit_raft::disk::FatalHook;
+use orbit_raft::identity::count_start;
+use orbit_raft::internal::{NodeOptions, StorageOptions};
+use orbit_raft::network::{GrpcPeerService, GrpcTransport};
+use orbit_raft::{Identity, NodeId, Parts, PeerAddress, Production, RaftNode, Storage};
+use tokio::sync::watch;
+use tonic::service::Routes;
+use uuid::Uuid;
+
+use super::addresses::{self, Listeners};
+use super::bootstrap::{Bootstrap, BootstrapOutcome};
+use super::listeners::RunningListeners;
+use super::security::Security;
+use super::{Error, Exposure, Server, disk};
+use crate::access::host_check::Names;
+use crate::api::service::{Limits, Node, Service};
+use crate::builtin::{self, Worker};
+use crate::config::NodeConfig;
+use crate::grpc::health::HealthPublisher;
+use crate::health::Lifecycle;
+use crate::telemetry::{Telemetry, gauges};
+
+/// Everything that a node needs to start.
+pub(super) struct Startup<'a> {
+    pub(super) config: &'a NodeConfig,
+    pub(super) exposure: Exposure,
+    pub(super) telemetry: Telemetry,
+    pub(super) security: Security,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum StartMode {
+    /// Belongs to a cluster.
+    Member,
+    /// Creates a cluster unless its data has one.
+    Standalone,
+    /// Creates a cluster for `orbit init`.
+    Init,
+}
+
+impl<'a> Startup<'a> {
+    /// For a node inside another program: it has no credentials, TLS or OTLP export.
+    pub(super) fn embedded(config: &'a NodeConfig, exposure: Exposure) -> Self {
+        Self { config, exposure, telemetry: Telemetry::default(), security: Security::default() }
+    }
+
+    /// See [`Server::start_alone`].
+    pub(super) async fn standalone(self) -> Result<Server, Error> {
+        let config = self.config;
+        // No other node needs the peer port.
+        addresses::check(config, &self.security, self.exposure, Exposure::Loopback)?;
+        let new = || Identity { cluster: Uuid::now_v7(), node: NodeId(1), incarnation: Uuid::now_v7() };
+        // Without data, bind first, so that a failure leaves none behind. With data, open it first: binding removes
+        // the address file, which may belong to a node that is still running.
+        let early = if config.data_dir.exists() { None } else { Some(Listeners::bind(config).await?) };
+        let storage = self.storage().open_or_create(&config.data_dir, new)?;
+        let listeners = match early {
+            Some(listeners) => listeners,
+            None => Listeners::bind(config).await?,
+        };
+        let listeners = self.listen(listeners)?;
+        self.start(storage, listeners, StartMode::Standalone).await
+    }
+
+    /// See [`Server::start_member`].
+    pub(super) async fn member(self, stop: watch::Receiver<bool>) -> Result<Option<Server>, Error> {
+        let config = self.config;
+        addresses::check(config, &self.security, self.exposure, self.exposure)?;
+        addresses::advertised(config, config.peer_listen)?;
+        match self.storage().open(&config.data_dir, None) {
+            Ok(storage) => {
+                let listeners = self.listen(Listeners::bind(config).await?)?;
+                return self.start(storage, listeners, StartMode::Member).await.map(Some);
+            }
+            Err(orbit_raft::identity::Error::Missing { .. }) => {}
+            Err(error) => return Err(error.into()),
+        }
+        let listeners = Listeners::bind(config).await?;
+        let address = PeerAddress(addresses::advertised(config, listeners.addresses.peer)?);
+        let file = |source| Error::File { path: config.data_dir.clone(), source };
+        let mut bootstrap = Bootstrap::new(config, address, self.security.connector.clone()).map_err(file)?;
+        let listeners = self.listen(listeners)?;
+        let (http, grpc) = bootstrap.api_routers(names(config), &self.security.access);
+        listeners.peer_switch.set(bootstrap.peer_router());
+        listeners.http_switch.set(http);
+        listeners.grpc_switch.set(grpc);
+        let (identity, mode) = match bootstrap.run(stop).await {
+            Some(BootstrapOutcome::Created(identity)) => (identity, StartMode::Init),
+            Some(BootstrapOutcome::Joined(identity)) => (identity, StartMode::Member),
+            None => {
+                listeners.stop().await;
+                return Ok(None);
+            }
+        };
+        let storage = self.storage().create(&config.data_dir, identity)?;
+        let server = self.start(storage, listeners, mode).await?;
+        bootstrap.confirm_init(identity);
+        Ok(Some(server))
+    }
+
+    fn storage(&self) -> StorageOptions {
+        StorageOptions { state_cache_bytes: self.config.cache_bytes }
+    }
+
+    fn listen(&self, listeners: Listeners) -> Result<RunningListeners, Error> {
+        listeners.write_addresses(self.config)?;
+        Ok(RunningListeners::start(listeners, self.config, &self.security))
+    }
+
+    /// Starts the engine and the built-in worker, and then serves the API.
+    async fn start(self, storage: Storage, listeners: RunningListeners, mode: StartMode) -> Result<Server, Error> {
+        let (config, incarnation) = (self.config, storage.identity.incarnation);
+        let engine = self.open_engine(storage, &listeners, mode).await?;
+        let built_in = Worker::start(engine.clone(), incarnation, http_task(config))?;
+        let lifecycle = watch::Sender::new(Lifecycle::Started);
+        let service = Service::of(Node {
+            engine: engine.clone(),
+            limits: Limits { payload_bytes_max: config.payload_bytes_max, request_bytes_max: config.request_bytes_max },
+            name: config.node_name.clone(),
+            lifecycle: lifecycle.subscribe(),
+            drain: watch::Sender::new(false),
+            counters: self.telemetry.counters,
+            grpc_health: HealthPublisher::new(),
+        });
+        let (http, grpc) = service.routers(names(config), self.security.access);
+        listeners.http_switch.set(addresses::advertise_grpc_port(http, listeners.addresses.grpc.port()));
+        listeners.grpc_switch.set(grpc);
+        let publish = publish_readiness(engine.ready(), service.node().grpc_health.clone());
+        let readiness = tokio::spawn(join(listeners.caught_up.clone().watch(engine), publish).map(drop));
+        // Only this line sets the cell.
+        let _ = listeners.service_cell.set(service.clone());
+        let (addresses, data_dir) = (listeners.addresses, config.data_dir.clone());
+        Ok(Server { addresses, service, built_in, lifecycle, readiness, listeners, data_dir })
+    }
+
+    /// Starts the Raft node, serves the peer port, and opens the shards.
+    async fn open_engine(
+        &self,
+        storage: Storage,
+        listeners: &RunningListeners,
+        mode: StartMode,
+    ) -> Result<Engine<Production>, Error> {
+        let (config, instruments) = (self.config, self.telemetry.counters.instruments().clone());
+        let start = count_start(&config.data_dir)?;
+        gauges::observe_storage(instruments.meter(), config.data_dir.clone());
+        let parts = Parts {
+            identity: storage.identity,
+            settings: orbit_raft::phase::tuned(orbit_raft::Settings {
+                knows: format::knows(),
+                start,
+                ..Default::default()
+            }),
+            log: storage.log,
+            state: storage.state,
+            transport: GrpcTransport,
+            clock: SystemClock,
+            fatal: FatalHook::exit(),
+        };
+        let options = NodeOptions { instruments, connector: Some(self.security.connector.clone()) };
+        let node = RaftNode::<Production>::start_with(parts, options).await?;
+        let peer_router = Routes::new(GrpcPeerService::service(node.peer_server())).prepare().into_axum_router();
+        // Until the engine is open, only the bootstrap routes can tell a second `init` that a cluster is being created.
+        if mode != StartMode::Init {
+            listeners.peer_switch.set(peer_router.clone());
+        }
+        let address = PeerAddress(addresses::advertised(config, listeners.addresses.peer)?);
+        let create = (mode != StartMode::Member).then(|| address.clone());
+        let (tracing, data_dir) = (self.telemetry.tracing.clone(), Some(config.data_dir.clone()));
+        let options = EngineOptions { tracing, cache_bytes: config.cache_bytes, data_dir };
+        let engine = Engine::open_with(node, engine_settings(config, address), create, options).await?;
+        listeners.peer_switch.set(peer_router);
+        Ok(engine)
+    }
+}
+
+fn engine_settings(config: &NodeConfig, address: PeerAddress) -> engine::Settings {
+    engine::Settings {
+        shards: config.shards,
+        shards_are_asked_for: config.shards_set,
+        address: Some(address),
+        heartbeat_interval: config.heartbeat_interval,
+        session_timeout: config.session_timeout,
+        alive_max: config.alive_max,
+        in_flight_max: config.in_flight_max,
+        output_bytes_max: config.payload_bytes_max,
+        retention: config.retention,
+        batch_rate: config.batch_rate,
+        disk: disk::probe(&config.data_dir),
+        disk_limits: config.disk_limits,
+        node_name: config.node_name.clone(),
+        ..engine::Settings::default()
+    }
+}
+
+fn http_task(config: &NodeConfig) -> builtin::Settings {
+    builtin::Settings {
+        enabled: config.http_task_enabled.unwrap_or(false),
+        allow: config.http_task_allow.clone(),
+        secrets_dir: config.http_task_secrets_dir.clone(),
+        payload_bytes_max: config.payload_bytes_max,
+    }
+}
+
+/// The configured host names, and the listen addresses unless they are wildcards.
+fn names(config: &NodeConfig) -> Names {
+    let listened = [config.http_listen, config.grpc_listen].into_iter().map(|address| address.ip());
+    let listened = listened.filter(|address| !address.is_unspecified()).map(|address| address.to_string());
+    Names::new(config.http_names.iter().cloned().chain(listened).collect())
+}
+
+/// Publishes readiness to the gRPC health service.
+async fn publish_readiness(mut ready: watch::Receiver<bool>, health: HealthPublisher) {
+    loop {
+        let now = *ready.borrow_and_update();
+        health.set(now).await;
+        if ready.changed().await.is_err() {
+            return;
+        }
+    }
+}

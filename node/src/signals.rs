@@ -1,0 +1,36 @@
+//! Shutdown requests: SIGINT, SIGTERM or the end of standard input.
+
+use tokio::io::Stdin;
+use tokio::signal::unix::{Signal, SignalKind, signal};
+
+/// Listens for shutdown requests.
+pub(crate) struct Signals {
+    interrupt: Signal,
+    terminate: Signal,
+    /// Standard input, if its end requests a shutdown.
+    input: Option<Stdin>,
+}
+
+impl Signals {
+    pub(crate) fn listen(until_stdin_ends: bool) -> std::io::Result<Self> {
+        let input = until_stdin_ends.then(tokio::io::stdin);
+        Ok(Self { interrupt: signal(SignalKind::interrupt())?, terminate: signal(SignalKind::terminate())?, input })
+    }
+
+    /// Waits for the next shutdown request.
+    pub(crate) async fn stop(&mut self) {
+        let ends = async {
+            match &mut self.input {
+                // The input itself is discarded.
+                Some(input) => drop(tokio::io::copy(input, &mut tokio::io::sink()).await),
+                None => std::future::pending().await,
+            }
+        };
+        tokio::select! {
+            _ = self.interrupt.recv() => {}
+            _ = self.terminate.recv() => {}
+            // Report the end only once: a second request would abort the graceful shutdown.
+            () = ends => self.input = None,
+        }
+    }
+}
