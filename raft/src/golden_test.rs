@@ -146,3 +146,22 @@ fn identity_file_encoding_is_stable() {
     assert_eq!(&file[..expected.len()], expected);
     assert_eq!(file.len(), expected.len() + 16);
 }
+
+#[test]
+fn part_kinds_keep_their_numbers() {
+    use crate::part_kind::PartKind::*;
+    let kinds = [
+        Execution,
+        Definitions,
+        Bootstrap,
+        Delivered,
+        Retention,
+        Batch,
+        Members,
+        BarrierOrUpgrade,
+        TraceCheckpoint,
+        Registration,
+        Recovery,
+    ];
+    assert_eq!(kinds.map(u32::from), [1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11]);
+}

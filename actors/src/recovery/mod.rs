@@ -16,6 +16,7 @@ use std::path::{Path, PathBuf};
 
 use orbit_raft::clock::SystemClock;
 use orbit_raft::disk::FatalHook;
+use orbit_raft::internal::PartKind;
 use orbit_raft::network::GrpcTransport;
 use orbit_raft::quorum_recovery::StagedCopy;
 use orbit_raft::{
@@ -159,7 +160,7 @@ async fn remove_other_nodes(meta: &Group, me: NodeId) -> Result<(PeerAddress, Ve
 async fn commit(group: &Group, writes: Vec<Write>) -> Result<()> {
     let mut writes = writes.into_iter().peekable();
     while writes.peek().is_some() {
-        let (mut part, mut bytes) = (Part { kind: PART_RECOVERY, ..Part::default() }, 0);
+        let (mut part, mut bytes) = (Part { kind: PartKind::Recovery.into(), ..Part::default() }, 0);
         while let Some(write) = writes.next_if(|_| bytes < PART_BYTES_MAX) {
             bytes += write.encoded_len();
             part.writes.push(write);

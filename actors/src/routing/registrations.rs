@@ -8,6 +8,7 @@ use std::ops::ControlFlow;
 use std::time::Duration;
 
 use orbit_raft::disk::KeyRange;
+use orbit_raft::internal::PartKind;
 use orbit_raft::{Environment, Part, Write};
 use tokio::time::Instant;
 
@@ -17,8 +18,6 @@ use crate::error::Result;
 use crate::failure::of_storage;
 use crate::storage::table;
 
-/// Identifies these parts to readers of the log.
-const PART_REGISTRATION: u32 = 10;
 /// A registration succeeds after this time, even if it is not stored yet.
 const STORE_TIMEOUT: Duration = Duration::from_millis(500);
 /// Keeps one deletion below the size limit of a log entry.
@@ -68,7 +67,7 @@ impl<E: Environment> Router<E> {
     }
 
     async fn write_registrations(&self, writes: Vec<Write>) -> Result<()> {
-        let part = Part { kind: PART_REGISTRATION, writes, ..Part::default() };
+        let part = Part { kind: PartKind::Registration.into(), writes, ..Part::default() };
         self.peers.propose(self.definitions.meta(), "", vec![part]).await.map(drop)
     }
 }

@@ -1,6 +1,7 @@
 //! Records of batch operations, and their conversion from and to API types.
 
 use bytes::Bytes;
+use orbit_raft::internal::PartKind;
 use orbit_raft::{Environment, Group, Part};
 use orbit_wire::engine::batch_record::Action;
 use orbit_wire::engine::{
@@ -14,9 +15,6 @@ use super::{expiry, table};
 use crate::api::{BatchAction, BatchFault, BatchState, ListExecutions};
 use crate::error::{Code, Error, Result};
 use crate::failure::of_storage;
-
-/// Labels the part for readers of the log. The state machine ignores it.
-const PART_BATCH: u32 = 6;
 
 /// A batch as stored, for a conditional write, and decoded.
 pub(crate) fn read<E: Environment>(group: &Group<E>, id: &str) -> Result<(Bytes, BatchRecord)> {
@@ -45,7 +43,12 @@ pub(crate) fn part(id: &str, stored: Option<Bytes>, record: &BatchRecord, retent
         let subject = expiry::Subject::Batch { id: id.to_owned() };
         writes.push(expiry::hint(finished_at_ms.saturating_add(retention_ms), &subject, finished_at_ms));
     }
-    Part { kind: PART_BATCH, preconditions: vec![Precondition { check: Some(check) }], writes, ..Part::default() }
+    Part {
+        kind: PartKind::Batch.into(),
+        preconditions: vec![Precondition { check: Some(check) }],
+        writes,
+        ..Part::default()
+    }
 }
 
 pub(crate) fn state(id: &str, record: BatchRecord) -> BatchState {

@@ -22,10 +22,9 @@ use uuid::Uuid;
 use super::Error;
 use super::read::Reader;
 use crate::disk::{HeldRows, StateDisk};
+use crate::part_kind::PartKind;
 use crate::types::{GroupId, LogId};
 
-/// The part kind of a barrier. It is for log readers; the state machine ignores it.
-const PART_BARRIER: u32 = 8;
 /// Maximum concurrent watches per group. Each may hold a database snapshot.
 const WATCHED_MAX: usize = 4;
 
@@ -51,7 +50,7 @@ impl LogBarrier {
 
     /// The part to propose. It carries the name in `execution_id` and writes nothing.
     pub fn part(&self) -> store::Part {
-        store::Part { kind: PART_BARRIER, execution_id: self.0.clone(), ..store::Part::default() }
+        store::Part { kind: PartKind::BarrierOrUpgrade.into(), execution_id: self.0.clone(), ..store::Part::default() }
     }
 }
 
