@@ -19,7 +19,7 @@
 //! - `storage`: keys, rows, indexes and queries; [`history`]: the encoding of events
 //! - `settings`, [`mod@format`], `failure`, [`api`], [`health`], [`disk`], `id`, `random`, [`error`]: shared types
 
-#![warn(missing_docs)]
+#![warn(missing_docs, unreachable_pub)]
 
 pub mod api;
 mod background;

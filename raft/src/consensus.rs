@@ -21,11 +21,11 @@ pub trait Runtime: openraft::AsyncRuntime + Send + Sync {}
 impl<T: openraft::AsyncRuntime + Send + Sync> Runtime for T {}
 
 /// The openraft type configuration for one runtime.
-pub struct Types<RT>(PhantomData<fn() -> RT>);
+pub(crate) struct Types<RT>(PhantomData<fn() -> RT>);
 
 /// The application data of a log entry: an encoded `Entry`, opaque to openraft.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Proposal(pub Bytes);
+pub(crate) struct Proposal(pub Bytes);
 
 impl fmt::Display for Proposal {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -35,7 +35,7 @@ impl fmt::Display for Proposal {
 
 /// The result of applying an entry, returned to its proposer.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub struct Reply {
+pub(crate) struct Reply {
     pub time_ms: u64,
     pub outcomes: Vec<PartOutcome>,
 }

@@ -33,7 +33,7 @@
 //!   purged ≤ snapshot ≤ applied ≤ committed ≤ written          saved ≤ written
 //! ```
 
-#![warn(missing_docs)]
+#![warn(missing_docs, unreachable_pub)]
 #![cfg_attr(test, allow(clippy::unwrap_used, clippy::expect_used))]
 
 mod advice;

@@ -18,7 +18,7 @@
 //! - [`replay`]: checks a recorded history by deciding it again
 //! - [`case`]: workflow tests with mocked tasks and simulated time
 
-#![warn(missing_docs)]
+#![warn(missing_docs, unreachable_pub)]
 
 pub mod case;
 pub mod command;

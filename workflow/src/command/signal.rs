@@ -6,7 +6,7 @@ use crate::key::ROOT;
 use crate::value::Payload;
 
 /// Maximum number of unconsumed signals.
-pub const SIGNALS_MAX: u64 = 10_000;
+pub(crate) const SIGNALS_MAX: u64 = 10_000;
 
 /// Sends a signal to the run.
 #[derive(Debug)]

@@ -11,7 +11,7 @@ use crate::state::{FanOut, Status, Unit};
 use crate::value::{Payload, Value};
 
 /// Maximum elements of one `for`.
-pub const ELEMENTS_MAX: usize = 100_000;
+pub(crate) const ELEMENTS_MAX: usize = 100_000;
 
 /// Maximum elements in flight at a time.
 const CONCURRENCY_MAX: i64 = 10_000;

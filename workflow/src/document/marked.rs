@@ -2,7 +2,7 @@
 
 /// A position in the source. Lines and columns start at 1, and columns count characters.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
-pub struct SourcePosition {
+pub(crate) struct SourcePosition {
     /// From 1.
     pub line: u32,
     /// From 1, in characters.
@@ -12,7 +12,7 @@ pub struct SourcePosition {
 impl SourcePosition {
     /// The position `characters` further along the same line.
     #[must_use]
-    pub fn moved(self, characters: u32) -> SourcePosition {
+    pub(crate) fn moved(self, characters: u32) -> SourcePosition {
         SourcePosition { line: self.line, column: self.column.saturating_add(characters) }
     }
 }

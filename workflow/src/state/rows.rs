@@ -119,7 +119,7 @@ pub trait ReadRows: std::fmt::Debug + Send + Sync {
 }
 
 /// A key that can be stored as bytes.
-pub trait RowKey: Sized {
+pub(crate) trait RowKey: Sized {
     /// Encodes the key.
     fn to_bytes(&self) -> Vec<u8>;
 
