@@ -1,7 +1,7 @@
 # The targets call the scripts in scripts/ and ci/. A fresh machine needs nothing but rustup: `make demo`, `make test`.
 SHELL := bash
 .DEFAULT_GOAL := help
-.PHONY: help demo traces test quick check fix bench chaos long package clean
+.PHONY: help demo traces test quick check fix generate bench chaos long package clean
 
 help: ## list the targets
 	@grep -hE '^[a-z]+:.*## ' $(MAKEFILE_LIST) | sed -E 's/^([a-z]+):.*## /\1\t/' | expand -t 8
@@ -24,6 +24,9 @@ check: ## format, lints, dependencies and house rules only
 
 fix: ## format, and repair what clippy can repair
 	@scripts/fix
+
+generate: ## rewrite the permission and error tables of the manual, and the protobuf code of the SDKs
+	@scripts/generate
 
 bench: ## measure (criterion); BENCH=name for one
 	@scripts/bench $(BENCH)

@@ -14,10 +14,10 @@
 //! - `telemetry`: metrics, spans and OTLP export; `log`: the log
 //! - `tls`: certificates; `reload`: watches their files
 //! - [`config`]: settings
-//! - [`builtin`]: tasks that the node runs itself
+//! - [`builtin`] has the tasks that the node runs itself
 //! - `error`, `parse_error`, `health`, `protocol`, `signals`, `encoding`, `escape`, `util`: shared types and helpers
 //!
-//! `deprecated` keeps released names working. No other module uses it.
+//! `deprecated` keeps released names working, and `internal` serves the simulator. No other module uses them.
 
 #![warn(unreachable_pub)]
 
@@ -37,6 +37,8 @@ mod escape;
 mod grpc;
 mod health;
 mod http;
+#[doc(hidden)]
+pub mod internal;
 mod log;
 mod operation;
 mod parse_error;

@@ -4,8 +4,8 @@ use std::fs::File;
 use std::path::PathBuf;
 use std::process::{Command, Stdio};
 
-use orbit_proto::worker::worker_service_client::WorkerServiceClient;
-use orbit_proto::worker::{NodeMessage, PollRequest, RegisterRequest, TaskContract, Tokens, WorkerMessage};
+use orbit_wire::worker::worker_service_client::WorkerServiceClient;
+use orbit_wire::worker::{NodeMessage, PollRequest, RegisterRequest, TaskContract, Tokens, WorkerMessage};
 use serde_json::json;
 use tokio::sync::mpsc;
 use tokio_stream::wrappers::ReceiverStream;
@@ -88,22 +88,20 @@ struct Stream {
 }
 
 impl Stream {
-    async fn open(client: &mut WorkerServiceClient<Channel>, accept_warnings: &str) -> Self {
+    async fn open(client: &mut WorkerServiceClient<Channel>) -> Self {
         let contracts = vec![TaskContract { task_name: "work".into(), contract_version: "1.0.0".into() }];
         let hello = RegisterRequest { worker_id: "w".into(), runtime: "rust".into(), contracts, ..Default::default() };
         let (sender, outgoing) = mpsc::channel(1);
         sender.send(WorkerMessage { hello: Some(hello), ..Default::default() }).await.unwrap();
-        let mut request = tonic::Request::new(ReceiverStream::new(outgoing));
-        request.metadata_mut().insert("orbit-accept-warnings", accept_warnings.parse().unwrap());
-        let mut messages = client.work(request).await.unwrap().into_inner();
+        let mut messages = client.work(ReceiverStream::new(outgoing)).await.unwrap().into_inner();
         let welcome = messages.message().await.unwrap().unwrap().welcome.unwrap();
         Self { sender, messages, session: welcome.worker_session_id, welcome_warnings: welcome.warnings }
     }
 
-    /// The reasons of the acks in the answer to a heartbeat.
-    async fn heartbeat(&mut self) -> Vec<String> {
+    /// The warning in the reply to a heartbeat.
+    async fn heartbeat(&mut self) -> Option<String> {
         self.sender.send(WorkerMessage { heartbeat: Some(Tokens::default()), ..Default::default() }).await.unwrap();
-        self.messages.message().await.unwrap().unwrap().acks.into_iter().filter_map(|ack| ack.reason).collect()
+        self.messages.message().await.unwrap().unwrap().warning
     }
 }
 
@@ -111,20 +109,19 @@ impl Stream {
 async fn polls_and_streams_carry_the_warning() {
     let Some(disk) = SmallDisk::start() else { return };
     let mut client = WorkerServiceClient::connect(format!("http://{}", disk.node.grpc)).await.unwrap();
-    let (mut asked, mut other) = (Stream::open(&mut client, "true").await, Stream::open(&mut client, "false").await);
-    let body = json!({"worker_session_id": other.session, "wait_ms": 0}).to_string();
+    let mut stream = Stream::open(&mut client).await;
+    let body = json!({"worker_session_id": stream.session, "wait_ms": 0}).to_string();
     let poll = || Ask::new("POST", "/v1/workers/poll").json(&body).send(disk.node.http);
     assert_eq!(poll().headers.get("orbit-warning"), None);
-    assert!(asked.heartbeat().await.is_empty());
+    assert_eq!(stream.heartbeat().await, None);
 
     disk.fill();
     let response = poll();
     let warning = &response.headers["orbit-warning"];
     assert!(response.status == 204 && warning.starts_with("DISK_FULL: "), "{response:?}");
-    let request = PollRequest { worker_session_id: other.session.clone(), wait_ms: Some(0), max_tasks: None };
-    assert_eq!(client.poll(request).await.unwrap().metadata().get("orbit-warning").unwrap(), warning.as_str());
-    assert_eq!(asked.heartbeat().await, [warning.as_str()]);
-    assert!(asked.heartbeat().await.is_empty(), "it is sent once");
-    assert!(other.heartbeat().await.is_empty(), "this stream did not ask");
-    assert!(Stream::open(&mut client, "false").await.welcome_warnings.contains(warning));
+    let request = PollRequest { worker_session_id: stream.session.clone(), wait_ms: Some(0), max_tasks: None };
+    assert_eq!(client.poll(request).await.unwrap().into_inner().warning.as_ref(), Some(warning));
+    assert_eq!(stream.heartbeat().await.as_ref(), Some(warning));
+    assert_eq!(stream.heartbeat().await, None, "it is sent once");
+    assert!(Stream::open(&mut client).await.welcome_warnings.contains(warning));
 }

@@ -32,6 +32,7 @@ mod contract;
 mod dev;
 mod dev_cluster;
 mod full_disk;
+mod grpc_methods;
 mod grpc_standards;
 mod http_conventions;
 mod http_task;

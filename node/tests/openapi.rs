@@ -2,16 +2,18 @@
 //! request body accepts the documented fields.
 
 use std::collections::BTreeSet;
+use std::net::SocketAddr;
 
 use jsonschema::{Draft, Validator};
 use orbit_actors::engine::membership;
-use orbit_node::gateway::http::route::{BodyKind, ROUTES};
 use orbit_raft::PeerAddress;
 use orbit_raft::network::GrpcTransport;
 use prost::Message;
 use serde_json::{Value, json};
 use uuid::Uuid;
 
+use crate::process::NodeProcess;
+use crate::support::routes::{BodyKind, resolve, routes};
 use crate::support::{Answer, Ask, Node};
 
 const DOCUMENT: &str = "name: order
@@ -27,6 +29,8 @@ steps:
 /// A node, its OpenAPI document, and the documented success responses seen so far.
 struct Held {
     node: Node,
+    /// The address that requests go to.
+    http: SocketAddr,
     document: Value,
     seen: BTreeSet<(String, String)>,
 }
@@ -49,7 +53,7 @@ impl Held {
     async fn new() -> Self {
         let node = Node::start().await;
         let document = node.ask(Ask::new("GET", "/v1/openapi.json")).await.json();
-        Self { node, document, seen: BTreeSet::new() }
+        Self { http: node.http(), node, document, seen: BTreeSet::new() }
     }
 
     fn validator(&self, shape: &Value) -> Validator {
@@ -63,7 +67,7 @@ impl Held {
     async fn ask(&mut self, method: &str, path: &str, target: &str, body: Option<Value>) -> Answer {
         let ask = Ask::new(method, target);
         let ask = body.as_ref().map_or(ask.clone(), |body| ask.json(&body.to_string()));
-        let answer = self.node.ask(ask).await;
+        let answer = tokio::task::block_in_place(|| ask.send(self.http));
         let described = self.document["paths"][path][method.to_lowercase()].clone();
         let responses = described["responses"].as_object().unwrap();
         let status = answer.status.to_string();
@@ -116,6 +120,7 @@ async fn responses_match_their_documented_schemas() {
     commands(&mut held).await;
     many(&mut held).await;
     nodes(&mut held).await;
+    process(&mut held).await;
     let paths = held.document["paths"].as_object().unwrap();
     let mut all = BTreeSet::new();
     for (path, methods) in paths {
@@ -124,7 +129,7 @@ async fn responses_match_their_documented_schemas() {
             all.extend(statuses.map(|status| (format!("{} {path}", method.to_uppercase()), status.clone())));
         }
     }
-    assert_eq!(held.seen, all, "each success that stands there was seen");
+    assert_eq!(held.seen, all, "every documented success was seen");
     held.node.server.stop().await.unwrap();
 }
 
@@ -153,6 +158,17 @@ async fn nodes(held: &mut Held) {
     assert_eq!(left["nodes"].as_array().unwrap().len(), 1, "{left}");
     held.post("/v1/cluster/raise", json!({"dry_run": true})).await;
     held.post("/v1/cluster/drain", json!({})).await;
+}
+
+/// The operations that a node inside a test cannot complete.
+async fn process(held: &mut Held) {
+    let (first, mut second) = (NodeProcess::dev(""), NodeProcess::new());
+    second.start("server", "");
+    second.wait_for_log("no data yet");
+    held.http = first.http;
+    held.post("/v1/admin/log-level", json!({"level": "warn"})).await;
+    held.http = second.http;
+    held.post("/v1/cluster/join", json!({"seeds": ["127.0.0.1:1"]})).await;
 }
 
 async fn workflows(held: &mut Held) {
@@ -187,6 +203,7 @@ async fn tasks(held: &mut Held) {
     let tokens = json!([first["tasks"][0]["token"], second["tasks"][0]["token"]]);
     held.post("/v1/workers/heartbeat", json!({"worker_session_id": session, "tokens": tokens})).await;
     held.get("/v1/workers", "/v1/workers").await;
+    held.get("/v1/queues", "/v1/queues").await;
     held.post("/v1/tasks/heartbeat", json!({"token": tokens[0], "details": {"at": 1}})).await;
     let fail = json!({"token": tokens[0], "error_code": "NO_MONEY", "error_message": "later", "retryable": true,
         "unknown": false, "details": [1]});
@@ -283,9 +300,8 @@ async fn many(held: &mut Held) {
 async fn documented_routes_parameters_and_fields_match_the_node() {
     let held = Held::new().await;
     let paths = held.document["paths"].as_object().unwrap();
-    assert_eq!(paths.values().map(|methods| methods.as_object().unwrap().len()).sum::<usize>(), ROUTES.len());
     let set = prost_types::FileDescriptorSet::decode(orbit_wire::DESCRIPTORS).unwrap();
-    for route in ROUTES {
+    for route in routes(&held.document) {
         let what = format!("{} {}", route.method, route.path);
         let described = &paths[route.path][route.method.to_lowercase()];
         let target = route.path.replace(['{', '}'], "");
@@ -325,10 +341,6 @@ async fn documented_routes_parameters_and_fields_match_the_node() {
         }
     }
     held.node.server.stop().await.unwrap();
-}
-
-pub fn resolve<'a>(document: &'a Value, value: &'a Value) -> &'a Value {
-    value["$ref"].as_str().map_or(value, |target| document.pointer(target.trim_start_matches('#')).unwrap())
 }
 
 fn text(value: &Value) -> String {

@@ -1,9 +1,8 @@
 //! The OpenAPI document suits client generators, and a node treats requests as its schemas say.
 
-use orbit_node::gateway::http::route::{BodyKind, Operation, ROUTES, Route};
 use serde_json::{Value, json};
 
-use crate::openapi::resolve;
+use crate::support::routes::{BodyKind, Route, resolve, routes};
 use crate::support::{Ask, Node};
 
 async fn start() -> (Node, Value) {
@@ -37,8 +36,8 @@ async fn the_document_avoids_what_breaks_generators() {
     assert_eq!(document["servers"][0]["url"], "http://127.0.0.1:7400");
     assert_eq!(document["components"]["securitySchemes"]["bearer"]["scheme"], "bearer");
     assert_eq!(document["security"], json!([{"bearer": []}, {}]));
-    for route in ROUTES {
-        let (operation, is_public) = (described(&document, route), route.operation == Operation::Health);
+    for route in routes(&document) {
+        let (operation, is_public) = (described(&document, route), route.id == "health");
         assert_eq!(operation["security"] == json!([]), is_public, "{}", route.path);
         assert_eq!(operation["responses"]["401"].is_null(), is_public, "{}", route.path);
     }
@@ -49,7 +48,7 @@ async fn the_document_avoids_what_breaks_generators() {
 
 /// The routes that take an object with fields, each with its schema.
 fn bodies(document: &Value) -> impl Iterator<Item = (&'static Route, &Value)> {
-    let routes = ROUTES.iter().filter(|route| matches!(route.takes, BodyKind::Json | BodyKind::WorkerJson));
+    let routes = routes(document).iter().filter(|route| matches!(route.takes, BodyKind::Json | BodyKind::WorkerJson));
     let schema = |route| &described(document, route)["requestBody"]["content"]["application/json"]["schema"];
     let bodies = routes.map(move |route| (route, resolve(document, schema(route))));
     bodies.filter(|(_, schema)| schema["properties"] != json!({}))
@@ -118,14 +117,14 @@ async fn the_documented_lengths_and_patterns_are_enforced() {
             }
             for (value, is_valid) in cases {
                 let mut body = minimal(&document, schema);
-                if route.operation == Operation::StartBatch {
+                if route.id == "startBatch" {
                     body["action"] = json!(match name.as_str() {
                         "steps" => "redrive",
                         "signal" => "signal",
                         _ => "cancel",
                     });
                 }
-                if route.operation == Operation::Poll {
+                if route.id == "poll" {
                     body["wait_ms"] = json!(0);
                 }
                 body[name] = value;

@@ -14,10 +14,7 @@ use orbit_actors::engine::{Engine, Settings};
 use orbit_actors::format;
 use orbit_cluster_tests::replica::Replica;
 use orbit_harness::Addresses;
-use orbit_node::gateway::counters::Counters;
-use orbit_node::gateway::guard::Names;
-use orbit_node::gateway::service::{Limits, Parts as ServiceParts};
-use orbit_node::gateway::{Lifecycle, Service, grpc, http};
+use orbit_node::internal::{Lifecycle, Limits, routers};
 use orbit_raft::disk::{FatalHook, MemoryDisk};
 use orbit_raft::identity::Start;
 use orbit_raft::network::serve_stream;
@@ -226,20 +223,11 @@ impl Machine {
         };
         let engine = Engine::open(raft, settings, bootstraps.then_some(address)).await?;
         *lock(&self.engine) = Some(engine.clone());
-        let (standing, heard) = watch::channel(Lifecycle::Started);
-        let service = Service::new(ServiceParts {
-            engine: engine.clone(),
-            limits: LIMITS,
-            node: self.name.clone(),
-            standing: heard,
-            drain: watch::Sender::new(false),
-            counters: Arc::new(Counters::default()),
-        });
-        let names = Names::new(vec![self.name.clone()]);
-        let (calls, _serving) = grpc::router(service.clone(), names.clone())?;
+        let lifecycle = watch::Sender::new(Lifecycle::Started);
+        let (http, grpc) = routers(engine.clone(), &self.name, LIMITS, lifecycle.subscribe());
         let closing = CancellationToken::new();
-        let served = [(HTTP, http::router(service, names)), (GRPC, calls)]
-            .map(|(port, router)| tokio::spawn(serve(port, router, closing.clone())));
+        let served =
+            [(HTTP, http), (GRPC, grpc)].map(|(port, router)| tokio::spawn(serve(port, router, closing.clone())));
         tokio::select! {
             () = self.stop.notified() => {}
             error = engine.must_stop() => {
@@ -249,10 +237,10 @@ impl Machine {
                 std::future::pending::<()>().await;
             }
         }
-        standing.send_replace(Lifecycle::Draining);
+        lifecycle.send_replace(Lifecycle::Draining);
         engine.give_leaderships_away(TRANSFER_TIME_MAX).await;
         engine.drain();
-        standing.send_replace(Lifecycle::Closing);
+        lifecycle.send_replace(Lifecycle::Closing);
         closing.cancel();
         // Streams that do not finish in time are cut.
         let _ = timeout(DRAIN_TIME_MAX, futures::future::join_all(served)).await;

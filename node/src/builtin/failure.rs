@@ -6,11 +6,11 @@ use workflow::value::Payload;
 
 /// A failure to report to the engine.
 #[derive(Clone, Debug, PartialEq)]
-pub struct Failure {
+pub(super) struct Failure {
     /// The error for the history.
-    pub error: TaskError,
+    pub(super) error: TaskError,
     /// The request may have taken effect, even if the error code does not imply that.
-    pub unknown: bool,
+    pub(super) unknown: bool,
 }
 
 /// The reason why this node refuses a request.

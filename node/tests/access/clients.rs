@@ -1,12 +1,12 @@
 //! Client scopes: a client can access only its own workflows.
 
-use orbit_node::gateway::http::route::ROUTES;
 use orbit_proto::api::GetExecutionRequest;
 use orbit_proto::api::orbit_service_client::OrbitServiceClient;
 use serde_json::{Value, json};
 
 use super::{call, channel, document, entry, get, grpc, secured, start};
 use crate::process::NodeProcess;
+use crate::support::routes::routes;
 
 /// Executions `e0` to `e8`. Every third belongs to `bank`.
 fn with_executions() -> NodeProcess {
@@ -21,7 +21,10 @@ fn with_executions() -> NodeProcess {
 #[tokio::test(flavor = "multi_thread")]
 async fn execution_routes_check_the_workflow_scope() {
     let node = with_executions();
-    for route in ROUTES.iter().filter(|route| route.path.starts_with("/v1/executions/{id}")) {
+    for route in routes(&get(&node, "admin", "/v1/openapi.json").json())
+        .iter()
+        .filter(|route| route.path.starts_with("/v1/executions/{id}"))
+    {
         let body = if route.path.ends_with(":start") { json!({"workflow": "shop-a"}) } else { Value::Null };
         let path = route
             .path

@@ -1,10 +1,10 @@
 //! Tests every route and method with every kind of caller against `docs/permissions.md`.
 
-use orbit_node::gateway::http::route::ROUTES;
 use serde_json::{Value, json};
 
 use super::{SETTINGS, bearer, call, channel, entry, request, secured, unstarted};
 use crate::process::eventually;
+use crate::support::routes::routes;
 use crate::support::{frame, raw_call};
 
 /// Each action has a client with the same name that may perform only that action.
@@ -39,7 +39,7 @@ async fn every_route_and_method_follows_the_table() {
         .filter(|line| line.contains(" /v1/"))
         .map(|line| line.split('|').map(str::trim).collect())
         .collect();
-    assert_eq!(rows.len(), ROUTES.len() + 3);
+    assert_eq!(rows.len(), routes(&call(&node, "admin", "GET /v1/openapi.json", Value::Null).json()).len());
     for caller in ["", "unknown", "admin", "named-admin", "worker", "identity"].into_iter().chain(ACTIONS) {
         for row in &rows {
             // The requests are invalid, so the permitted ones change nothing.

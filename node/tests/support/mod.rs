@@ -15,6 +15,8 @@ use tempfile::TempDir;
 use tonic::transport::{Channel, Endpoint};
 use tower::{Service, ServiceExt};
 
+pub mod routes;
+
 /// Timeout for any wait in these tests.
 pub const PATIENCE: Duration = Duration::from_secs(60);
 
@@ -43,6 +45,10 @@ impl Node {
     pub async fn grpc(&self) -> Channel {
         let endpoint = Endpoint::from_shared(format!("http://{}", self.server.addresses.grpc)).unwrap();
         endpoint.connect().await.unwrap()
+    }
+
+    pub async fn routes(&self) -> &'static [routes::Route] {
+        routes::routes(&self.ask(Ask::new("GET", "/v1/openapi.json")).await.json())
     }
 
     /// Sends one HTTP request on a new connection.

@@ -11,17 +11,12 @@ const RULE: &str = "error-pages";
 const INDEX: &str = "docs/errors/README.md";
 
 /// The code lists in the source: the file, and the texts before and after the list.
-const LISTS: &[(&str, &str, &str)] = &[
-    ("actors/src/error.rs", "pub fn as_str(", "impl fmt::Display"),
-    ("workflow/src/event/error.rs", "pub const CODES", "];"),
-];
+const LISTS: &[(&str, &str, &str)] =
+    &[("node/src/error.rs", "\ncodes! {", "\n}"), ("workflow/src/event/error.rs", "pub const CODES", "];")];
 
 /// The directory that defines the CLI's own errors.
 const PROGRAM: &str = "node/src/";
 const PROGRAM_PAGE: &str = "docs/errors/command-line.md";
-
-/// Specified codes that are not implemented yet but may already have a page. Remove a code here once a list has it.
-const ANNOUNCED: &[&str] = &["SCHEDULE_NOT_FOUND"];
 
 static CODE: LazyLock<Option<Regex>> = LazyLock::new(|| Regex::new(r#""([A-Z][A-Z0-9_]*)""#).ok());
 
@@ -40,8 +35,7 @@ pub fn check(tree: &Tree) -> Vec<Finding> {
     let index = tree.text(INDEX).unwrap_or_default();
     for (path, text) in tree.ending(".md") {
         let Some(code) = code_of(path) else { continue };
-        let is_known = codes.iter().any(|(known, _)| known == code) || ANNOUNCED.contains(&code);
-        if !is_known {
+        if codes.iter().all(|(known, _)| known != code) {
             found.push(Finding::about(RULE, path, "no list of codes has this one"));
         }
         if !text.starts_with(&format!("# {code}\n")) {
@@ -101,8 +95,7 @@ fn codes(tree: &Tree) -> (BTreeSet<(String, &'static str)>, Vec<Finding>) {
 mod tests {
     use super::*;
 
-    const ACTORS: &str =
-        "pub fn as_str(self) -> &str {\n  match self { Self::Gone => \"GONE\" }\n}\nimpl fmt::Display {\"NOT\"}";
+    const API: &str = "\ncodes! {\n    Gone \"GONE\" 404 NotFound;\n}\nconst NOT: &str = \"NOT\";";
     const WORKFLOW: &str = "pub const CODES: &[&str] = &[\n    \"TIMEOUT\",\n];\nconst OTHER: &str = \"OTHER\";";
 
     fn findings(files: &[(&str, &str)]) -> Vec<String> {
@@ -112,15 +105,11 @@ mod tests {
     #[test]
     fn codes_with_pages_pass() {
         let found = findings(&[
-            ("actors/src/error.rs", ACTORS),
+            ("node/src/error.rs", API),
             ("workflow/src/event/error.rs", WORKFLOW),
-            (
-                "docs/errors/README.md",
-                "[`GONE`](GONE.md) [TIMEOUT](TIMEOUT.md) [`SCHEDULE_NOT_FOUND`](SCHEDULE_NOT_FOUND.md)",
-            ),
+            ("docs/errors/README.md", "[`GONE`](GONE.md) [TIMEOUT](TIMEOUT.md)"),
             ("docs/errors/GONE.md", "# GONE\n"),
             ("docs/errors/TIMEOUT.md", "# TIMEOUT\n"),
-            ("docs/errors/SCHEDULE_NOT_FOUND.md", "# SCHEDULE_NOT_FOUND\n"),
             ("docs/errors/command-line.md", "# Of the command line\n`NO_FILE`"),
             ("node/src/cli.rs", "#[error(\n    \"NO_FILE: there is no {0}\"\n)] #[error(\"GONE: it is gone\")]"),
         ]);
@@ -130,7 +119,7 @@ mod tests {
     #[test]
     fn missing_and_orphaned_pages_are_reported() {
         let found = findings(&[
-            ("actors/src/error.rs", ACTORS),
+            ("node/src/error.rs", API),
             ("workflow/src/event/error.rs", "moved elsewhere"),
             ("docs/errors/README.md", ""),
             ("docs/errors/OTHER.md", "# Another\n"),
@@ -138,7 +127,7 @@ mod tests {
         ]);
         let expected = [
             "workflow/src/event/error.rs: there is no code between `pub const CODES` and `];`",
-            "actors/src/error.rs: GONE has no page docs/errors/GONE.md",
+            "node/src/error.rs: GONE has no page docs/errors/GONE.md",
             "docs/errors/OTHER.md: no list of codes has this one",
             "docs/errors/OTHER.md: its heading is not OTHER",
             "docs/errors/OTHER.md: docs/errors/README.md does not list it",

@@ -1,4 +1,4 @@
-//! The top-level modules of `actors` are layers, so their imports must not form a cycle.
+//! The top-level modules of `actors` and `node` are layers, so their imports must not form a cycle.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -6,27 +6,30 @@ use proc_macro2::{TokenStream, TokenTree};
 
 use crate::{Finding, tree::Tree};
 
-const ROOT: &str = "actors/src/";
+const ROOTS: [&str; 2] = ["actors/src/", "node/src/"];
 
 /// For each module, the modules that it refers to, with one file and line that does.
 type Imports<'t> = BTreeMap<&'t str, BTreeMap<String, (&'t str, usize)>>;
 
 /// Imports that are part of a cycle.
 pub(super) fn check(tree: &Tree) -> Vec<Finding> {
-    let imports = imports(tree);
+    ROOTS.iter().flat_map(|root| cycles(&imports(tree, root))).collect()
+}
+
+fn cycles(imports: &Imports<'_>) -> Vec<Finding> {
     let mut findings = Vec::new();
-    for (from, targets) in &imports {
-        for (to, (path, line)) in targets.iter().filter(|(to, _)| to != from && reaches(&imports, to, from)) {
+    for (from, targets) in imports {
+        for (to, (path, line)) in targets.iter().filter(|(to, _)| to != from && reaches(imports, to, from)) {
             findings.push(Finding::at("layers", path, *line, format!("`{from}` uses `{to}`, which depends on it")));
         }
     }
     findings
 }
 
-fn imports(tree: &Tree) -> Imports<'_> {
+fn imports<'t>(tree: &'t Tree, root: &str) -> Imports<'t> {
     let mut imports = Imports::new();
     for (path, text) in tree.ending(".rs") {
-        let module = path.strip_prefix(ROOT).and_then(|file| file.split(['/', '.']).next());
+        let module = path.strip_prefix(root).and_then(|file| file.split(['/', '.']).next());
         // Aliases are re-exported at their former paths, whatever the layer.
         let Some(module) = module.filter(|module| *module != "deprecated") else { continue };
         visit_crate_paths(text.parse().unwrap_or_default(), &mut |name| {
@@ -74,8 +77,12 @@ mod tests {
             ("actors/src/b.rs", "pub(crate) fn f() {\n crate::c::g() }"),
             ("actors/src/c/inner.rs", "use crate::a;"),
             ("actors/src/base.rs", "//! See [`crate::top`]."),
+            ("node/src/a.rs", "use crate::top;"),
+            ("node/src/x.rs", "use crate::y;"),
+            ("node/src/y.rs", "use crate::x;"),
         ]));
         let places: Vec<_> = found.iter().map(|finding| (finding.path.as_str(), finding.line)).collect();
-        assert_eq!(places, [("actors/src/a/mod.rs", 1), ("actors/src/b.rs", 2), ("actors/src/c/inner.rs", 1)]);
+        assert_eq!(places[..3], [("actors/src/a/mod.rs", 1), ("actors/src/b.rs", 2), ("actors/src/c/inner.rs", 1)]);
+        assert_eq!(places[3..], [("node/src/x.rs", 1), ("node/src/y.rs", 1)]);
     }
 }

@@ -1,0 +1,26 @@
+//! Items that only Orbit's own crates use. They are not covered by the compatibility promise.
+
+use std::sync::Arc;
+
+use axum::Router;
+use orbit_actors::engine::Engine;
+use orbit_raft::Environment;
+use tokio::sync::watch;
+
+use crate::access::host_check::Names;
+pub use crate::api::service::Limits;
+use crate::api::service::{Node, Service};
+use crate::grpc::health::HealthPublisher;
+pub use crate::health::Lifecycle;
+
+/// The HTTP and gRPC routers of a simulated node. `name` is also its host name.
+pub fn routers<E: Environment>(
+    engine: Engine<E>,
+    name: &str,
+    limits: Limits,
+    lifecycle: watch::Receiver<Lifecycle>,
+) -> (Router, Router) {
+    let (drain, counters, grpc_health) = (watch::Sender::new(false), Arc::default(), HealthPublisher::new());
+    let service = Service::of(Node { engine, limits, name: name.to_owned(), lifecycle, drain, counters, grpc_health });
+    service.routers(Names::new(vec![name.to_owned()]), Arc::default())
+}
