@@ -13,7 +13,7 @@ traces: ## run one order with a retry and compensations, and show its trace in J
 	@scripts/traces
 
 test: ## everything that CI demands: checks, tests in all languages, short forms of the slow suites
-	@ci/run-parts deps format lint clippy deny build test doctest planted kill harness cluster power chaos sim linear model python tracing monitoring security helm \
+	@ci/run-parts deps format lint clippy deny build test doctest rust-api planted kill harness cluster power chaos sim linear model python tracing monitoring security helm \
 	  sdk-python sdk-go sdk-typescript sdk-java sdk-rust clients conformance polyglot examples demo
 
 quick: ## format, lints, house rules and the fast tests; run it before each commit
