@@ -15,7 +15,7 @@
 //! - `tls`: certificates; `reload`: watches their files
 //! - [`config`]: settings
 //! - [`builtin`] has the tasks that the node runs itself
-//! - `error`, `parse_error`, `health`, `protocol`, `signals`, `encoding`, `escape`, `util`: shared types and helpers
+//! - `error`, `parse_error`, `schema`, `health`, `protocol`, `signals`, `encoding`, `escape`, `util`: shared code
 //!
 //! `deprecated` keeps released names working, and `internal` serves the simulator. No other module uses them.
 
@@ -44,6 +44,7 @@ mod operation;
 mod parse_error;
 mod protocol;
 mod reload;
+mod schema;
 pub mod server;
 mod signals;
 mod telemetry;

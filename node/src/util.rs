@@ -1,4 +1,4 @@
-//! Bounded reads, error text, log throttling, the wall clock and randomness.
+//! Bounded reads, URIs, error text, log throttling, the wall clock and randomness.
 
 use std::error::Error;
 use std::io::Read;
@@ -7,6 +7,7 @@ use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
 use bytes::Bytes;
+use http::Uri;
 use http_body_util::{BodyExt, Limited};
 use tokio::time::Instant;
 
@@ -29,6 +30,14 @@ pub(crate) async fn read_body(
 ) -> Result<http::Response<Bytes>, Box<dyn Error + Send + Sync>> {
     let (head, body) = http::Response::from(response).into_parts();
     Ok(http::Response::from_parts(head, Limited::new(body, bytes_max).collect().await?.to_bytes()))
+}
+
+/// Replaces the path of a URI. It keeps the authority, which the host check reads.
+pub(crate) fn with_path(uri: &Uri, path: &str) -> Option<Uri> {
+    let target = uri.query().map_or_else(|| path.to_owned(), |query| format!("{path}?{query}"));
+    let mut parts = uri.clone().into_parts();
+    parts.path_and_query = Some(target.parse().ok()?);
+    Uri::from_parts(parts).ok()
 }
 
 #[allow(clippy::disallowed_methods, reason = "used by credentials and commands, which are not simulated")]

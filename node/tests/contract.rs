@@ -59,10 +59,11 @@ async fn routes_reject_invalid_bodies() {
         let others = ["text/plain", "text/html", "", "application/json; charset=latin1", "multipart/form-data"];
         let yaml = ["application/yaml", "application/x-yaml", "text/yaml"];
         // `join` was released without a check of the media type.
+        let body = r#"{"seeds": []}"#;
         let (status, code) =
             if route.id == "joinCluster" { (409, "CLUSTER_EXISTS") } else { (415, "UNSUPPORTED_MEDIA_TYPE") };
         for media_type in others.into_iter().chain(yaml.into_iter().filter(|_| route.takes != BodyKind::Document)) {
-            expect(&node, &what(media_type), ask(route).body(media_type, "{}"), status, code).await;
+            expect(&node, &what(media_type), ask(route).body(media_type, body), status, code).await;
         }
         let packed = ask(route).json("{}").header("content-encoding", "gzip");
         expect(&node, &what("a compressed body"), packed, 415, "UNSUPPORTED_MEDIA_TYPE").await;

@@ -116,8 +116,9 @@ async fn a_cluster_can_be_created_and_joined_over_grpc() {
     let created = to_first.init_cluster(InitClusterRequest {}).await.unwrap().into_inner();
     assert_eq!(to_first.init_cluster(InitClusterRequest {}).await.unwrap().into_inner(), created);
 
-    let no_seeds = to_second.join_cluster(JoinClusterRequest::default()).await.unwrap_err();
-    assert_eq!(no_seeds.code(), tonic::Code::InvalidArgument);
+    let from_a_page = Ask::new("POST", "/v1/cluster/init").header("origin", "https://other.example");
+    assert_eq!(from_a_page.send(second.http).status, 403);
+    assert_eq!(Ask::new("GET", "/no/route").send(second.http).code(), "NO_LEADER");
     let join = JoinClusterRequest { seeds: vec![first.peer.to_string()] };
     assert_eq!(to_second.join_cluster(join.clone()).await.unwrap().into_inner().seeds, join.seeds);
     let cluster = || Ask::new("GET", "/v1/cluster").send(second.http).json();

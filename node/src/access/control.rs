@@ -92,10 +92,13 @@ impl AccessControl {
     }
 }
 
-/// The `traceparent` header, unless it is malformed.
+/// The `traceparent` header, unless it is malformed. Versions after `00` may append fields.
 fn traceparent(headers: &HeaderMap) -> Option<String> {
     let text = headers.get("traceparent")?.to_str().ok()?;
-    (text.len() == 55 && text.bytes().all(|byte| byte.is_ascii_hexdigit() || byte == b'-')).then(|| text.to_owned())
+    let (known, rest) = text.split_at_checked(55)?;
+    let is_valid = known.bytes().all(|byte| byte.is_ascii_hexdigit() || byte == b'-')
+        && (rest.is_empty() || (!known.starts_with("00") && rest.starts_with('-') && rest.len() <= 512));
+    is_valid.then(|| text.to_owned())
 }
 
 /// Fails a body that is still arriving when its credential is revoked.

@@ -29,8 +29,8 @@ impl Names {
     }
 }
 
-/// Checks the `Host` and `Origin` headers.
-pub(crate) fn check(names: &Names, uri: &Uri, headers: &HeaderMap) -> Result<()> {
+/// Checks the `Host` and `Origin` headers. Without `names`, any host is accepted.
+pub(crate) fn check(names: Option<&Names>, uri: &Uri, headers: &HeaderMap) -> Result<()> {
     let mut hosts = headers.get_all(header::HOST).iter();
     let host = match (hosts.next(), hosts.next()) {
         (Some(host), None) => Some(Authority::try_from(host.as_bytes()).map_err(|_| foreign_host())?),
@@ -38,7 +38,9 @@ pub(crate) fn check(names: &Names, uri: &Uri, headers: &HeaderMap) -> Result<()>
         (Some(_), Some(_)) => return Err(foreign_host()),
     };
     let named = [host.as_ref(), uri.authority()];
-    if named.iter().all(Option::is_none) || !named.iter().flatten().all(|authority| names.accepts(authority)) {
+    let is_accepted =
+        |names: &Names| named.iter().any(Option::is_some) && named.iter().flatten().all(|host| names.accepts(host));
+    if !names.is_none_or(is_accepted) {
         return Err(foreign_host());
     }
     for origin in headers.get_all(header::ORIGIN) {
@@ -67,7 +69,7 @@ mod tests {
     fn passes(uri: &str, headers: &[(&'static str, &str)]) -> bool {
         let names = Names::new(vec!["orbit.example".to_owned(), "10.0.0.5".to_owned()]);
         let headers = headers.iter().map(|(name, value)| (name.parse().unwrap(), value.parse().unwrap())).collect();
-        check(&names, &uri.parse().unwrap(), &headers).is_ok()
+        check(Some(&names), &uri.parse().unwrap(), &headers).is_ok()
     }
 
     #[test]

@@ -43,14 +43,14 @@ pub(crate) struct Gateway {
     pub(crate) counters: Arc<Counters>,
     pub(crate) lifecycle: watch::Receiver<Lifecycle>,
     pub(crate) request_bytes_max: usize,
+    /// Replaces the errors for an unknown route or method.
+    pub(crate) fallback: Option<fn() -> Error>,
 }
 
 impl Gateway {
     /// Runs `handler` if the request may call the operation.
     pub(crate) async fn admit(&self, spec: &'static Spec, request: Request, handler: Handler) -> Result<Response> {
-        if let Some(names) = &self.names {
-            host_check::check(names, request.uri(), request.headers())?;
-        }
+        host_check::check(self.names.as_ref(), request.uri(), request.headers())?;
         tokio::select! {
             biased;
             response = self.control.serve(spec, request, handler) => response,
@@ -58,8 +58,8 @@ impl Gateway {
         }
     }
 
-    /// Fails a request shortly before a stopping node closes its connections. Without a quorum, the request would
-    /// wait for a leader for longer than the node waits for the request.
+    /// Resolves [`REQUEST_GRACE`] after the node begins to close, so that a request that waits for a leader gets an
+    /// error before its connection is closed.
     async fn shutdown_error(&self, spec: &Spec) -> Error {
         health::closing(self.lifecycle.clone()).await;
         tokio::time::sleep(REQUEST_GRACE).await;

@@ -29,7 +29,7 @@ impl<E: Environment> Service<E> {
         Err(self.access().forbidden(format_args!("access the execution {id}")))
     }
 
-    /// A batch runs on after its request, so its own filter must be within the scope.
+    /// A batch outlives its request, so its filter must name a workflow in the caller's scope.
     pub(super) fn check_batch_filter(&self, workflow: Option<&str>) -> Result<()> {
         if self.sees_all_workflows() || workflow.is_some_and(|name| self.sees(name)) {
             return Ok(());
@@ -86,7 +86,7 @@ impl<E: Environment> Service<E> {
             return Err(self.access().forbidden(format_args!("use a worker id other than {}", worker.id)));
         }
         check_work(worker, &request.runtime, &request.contracts).map_err(|what| self.access().forbidden(what))?;
-        // This node may not know the owner of a resumed session, so the id itself names it.
+        // A session id ends with a hash of the worker id, so any node can verify its owner.
         let suffix = format!("-{}", &token_digest(&worker.id)[..16]);
         let is_own = |id: &String| id.ends_with(&suffix) || self.check_session(id).is_ok();
         let session = request.worker_session_id.take().filter(is_own);

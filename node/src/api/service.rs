@@ -72,6 +72,7 @@ impl<E: Environment> Service<E> {
             counters: Arc::clone(&node.counters),
             lifecycle: node.lifecycle.clone(),
             request_bytes_max: node.limits.request_bytes_max,
+            fallback: None,
         };
         resources::all().into_routers(gateway, move |access| Self { node: Arc::clone(&node), access })
     }

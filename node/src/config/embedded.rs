@@ -11,7 +11,7 @@ use super::key::GENERAL_KEYS;
 use super::{Error, Flags, Key, LogFormat, NodeConfig};
 use crate::builtin::allow::Rules;
 
-/// Declares [`Config`], its conversions and [`KEYS`]. Never add a field or a key.
+/// Declares [`Config`], its conversions and [`KEYS`]. Never add a field: programs build `Config` with literals.
 macro_rules! subset {
     ($($field:ident: $type:ty,)+; $($key:literal)+) => {
         /// The settings of an embedded node. [`KEYS`] describes them.

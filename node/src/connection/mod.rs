@@ -40,7 +40,7 @@ impl Connection {
         self.authenticated.store(true, Ordering::Relaxed);
     }
 
-    /// Returns true if it was anonymous.
+    /// Closes the connection unless it has authenticated. Returns true if it is closed.
     pub(crate) fn evict_if_anonymous(&self) -> bool {
         if !self.authenticated.load(Ordering::Relaxed) {
             self.evicted.cancel();
@@ -62,7 +62,7 @@ impl Connection {
         Ok(certificate)
     }
 
-    /// Holds a clone of `counter` until the connection closes. Returns false if `max` other connections hold one.
+    /// Counts this connection towards a caller's limit, through the reference count. Returns false at `max`.
     pub(crate) fn count_towards(&self, counter: &Arc<()>, max: usize) -> bool {
         let mut counters = self.counters.lock().unwrap_or_else(PoisonError::into_inner);
         if counters.iter().any(|held| Arc::ptr_eq(held, counter)) {

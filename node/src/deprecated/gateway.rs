@@ -71,6 +71,7 @@ pub mod grpc {
 
     use super::Service;
     use super::guard::Names;
+    use crate::api::service::Node;
     pub use crate::grpc::DescriptorError;
     pub use crate::grpc::health::HealthPublisher;
 
@@ -80,7 +81,18 @@ pub mod grpc {
         service: Service<E>,
         names: Names,
     ) -> Result<(Router, HealthPublisher), DescriptorError> {
-        Ok((service.routers(names, Arc::default()).1, service.node().grpc_health.clone()))
+        // Each router has its own health status.
+        let (node, publisher) = (service.node(), HealthPublisher::new());
+        let service = Service::of(Node {
+            engine: node.engine.clone(),
+            limits: node.limits,
+            name: node.name.clone(),
+            lifecycle: node.lifecycle.clone(),
+            drain: node.drain.clone(),
+            counters: Arc::clone(&node.counters),
+            grpc_health: publisher.clone(),
+        });
+        Ok((service.routers(names, Arc::default()).1, publisher))
     }
 }
 
@@ -90,7 +102,7 @@ pub mod guard {
     pub use crate::access::host_check::Names;
 
     pub fn check(names: &Names, uri: &Uri, headers: &HeaderMap) -> orbit_actors::error::Result<()> {
-        crate::access::host_check::check(names, uri, headers).map_err(crate::deprecated::released_error)
+        crate::access::host_check::check(Some(names), uri, headers).map_err(crate::deprecated::released_error)
     }
 }
 

@@ -43,7 +43,7 @@ struct HealthService(watch::Sender<ServingStatus>);
 
 /// The empty name stands for the whole node.
 fn is_known(service: &str) -> bool {
-    service.is_empty() || super::descriptors::service_names().any(|name| name == service)
+    service.is_empty() || super::reflection::service_names().any(|name| name == service)
 }
 
 fn response(status: ServingStatus) -> HealthCheckResponse {

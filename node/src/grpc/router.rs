@@ -22,6 +22,7 @@ use crate::error::{Code, Error};
 use crate::operation::{Permission, Spec};
 use crate::telemetry::counters::Protocol;
 use crate::telemetry::request_span;
+use crate::util::with_path;
 
 static UNKNOWN: Spec = Spec::unknown(Permission::Needs(Right::Administer));
 
@@ -48,15 +49,22 @@ pub(crate) fn router(methods: Vec<Method>, gateway: &Arc<Gateway>) -> Router {
         let gateway = Arc::clone(gateway);
         move |request: Request| serve(gateway, method, request)
     };
-    let refuse =
-        |_, _| async { error::response(&Error::new(Code::MethodNotAllowed, "there is no such method")) }.boxed();
+    let unknown = gateway.fallback.unwrap_or(|| Error::new(Code::MethodNotAllowed, "there is no such method"));
+    let refuse = move |_, _| async move { error::response(&unknown()) }.boxed();
     // Callers can make up any number of paths, so unknown ones share a label in the metrics.
     let router = Router::new().fallback(handler(Method { spec: &UNKNOWN, path: "none", handler: Arc::new(refuse) }));
-    paths.into_iter().fold(router, |router, (path, method)| router.route(&path, any(handler(method))))
+    paths.into_iter().fold(router, |router, (path, method)| router.route(&path, any(handler(method)))).with_state(())
 }
 
 /// Admits, serves and records a call.
-async fn serve(gateway: Arc<Gateway>, Method { spec, path, handler }: Method, request: Request) -> Response {
+async fn serve(gateway: Arc<Gateway>, Method { spec, path, handler }: Method, mut request: Request) -> Response {
+    // The audit log names the original method of a JSON text variant.
+    if path.starts_with('/')
+        && request.uri().path() != path
+        && let Some(uri) = with_path(request.uri(), path)
+    {
+        *request.uri_mut() = uri;
+    }
     let counters = &gateway.counters;
     let span = request_span::grpc(counters, request.headers(), path);
     let handler: Handler = Box::new(move |access, request| handler(access, request).map(error::with_code).boxed());

@@ -186,7 +186,7 @@ async fn read_body(headers: &HeaderMap, body: Body, bytes_max: usize) -> Result<
         }
         if length > bytes_max { Err(too_large()) } else { Ok((Bytes::from(taken), reservation?)) }
     };
-    // The request itself is valid, and this is the code that every client retries.
+    // `OVERLOADED`, because the request is valid and clients retry this code.
     let late = |_| Error::new(Code::Overloaded, "timed out reading the body; retry the request");
     tokio::time::timeout(BODY_TIME_MAX, read).await.map_err(late)?
 }

@@ -4,7 +4,7 @@ use std::collections::HashSet;
 use std::fmt;
 
 use serde::Deserialize;
-use serde::de::{self, DeserializeOwned, DeserializeSeed, Deserializer, MapAccess, SeqAccess, Visitor};
+use serde::de::{self, DeserializeSeed, Deserializer, MapAccess, SeqAccess, Visitor};
 use serde_json::value::RawValue;
 use workflow::value::Payload;
 
@@ -12,7 +12,7 @@ use crate::error::{Code, Error, Result};
 use crate::parse_error;
 
 /// Reads a body that must be one JSON object. Typed clients send `null` for an unset body, so that is `{}`.
-pub(super) fn object<T: DeserializeOwned>(body: &[u8]) -> Result<T> {
+pub(super) fn object<'a, T: Deserialize<'a>>(body: &'a [u8]) -> Result<T> {
     match body.trim_ascii() {
         b"null" => any(b"{}"),
         [b'{', ..] => any(body),
@@ -21,7 +21,7 @@ pub(super) fn object<T: DeserializeOwned>(body: &[u8]) -> Result<T> {
 }
 
 /// Reads a body of any JSON.
-pub(super) fn any<T: DeserializeOwned>(body: &[u8]) -> Result<T> {
+pub(super) fn any<'a, T: Deserialize<'a>>(body: &'a [u8]) -> Result<T> {
     serde_json::from_slice(body).map_err(|error| {
         // Tracking the path allocates, so only an invalid body is read a second time to find it.
         let tracked = serde_path_to_error::deserialize::<_, T>(&mut serde_json::Deserializer::from_slice(body));

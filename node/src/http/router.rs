@@ -28,6 +28,7 @@ use crate::operation::{Permission, Spec};
 use crate::protocol::API_VERSION;
 use crate::telemetry::counters::Protocol;
 use crate::telemetry::request_span;
+use crate::util::with_path;
 
 const REQUEST_ID: HeaderName = HeaderName::from_static("x-request-id");
 const VERSION: HeaderName = HeaderName::from_static("x-orbit-api-version");
@@ -67,11 +68,13 @@ pub(crate) fn router(routes: Vec<Route>, gateway: &Arc<Gateway>) -> Router {
         router = router.route(pattern, on(filter, handler));
     }
     let refuse = |error: fn() -> Error| {
-        let gateway = Arc::clone(gateway);
+        let (error, gateway) = (gateway.fallback.unwrap_or(error), Arc::clone(gateway));
         move |request: Request| serve(gateway, Err(error()), request)
     };
     let wrong_method = || Error::new(Code::MethodNotAllowed, "method not allowed; see the `allow` header");
-    accept_trailing_slash(router.fallback(refuse(no_route)).method_not_allowed_fallback(refuse(wrong_method)))
+    let router = router.fallback(refuse(no_route)).method_not_allowed_fallback(refuse(wrong_method));
+    // `with_state` turns the handlers into services now, and not at each request.
+    accept_trailing_slash(router.with_state(()))
 }
 
 fn no_route() -> Error {
@@ -107,13 +110,8 @@ fn accept_trailing_slash(router: Router) -> Router {
     }))
 }
 
-/// The authority stays, because the host check reads it.
 fn without_trailing_slash(uri: &Uri) -> Option<Uri> {
-    let path = uri.path().strip_suffix('/').filter(|path| !path.is_empty())?;
-    let target = uri.query().map_or_else(|| path.to_owned(), |query| format!("{path}?{query}"));
-    let mut parts = uri.clone().into_parts();
-    parts.path_and_query = Some(target.parse().ok()?);
-    Uri::from_parts(parts).ok()
+    with_path(uri, uri.path().strip_suffix('/').filter(|path| !path.is_empty())?)
 }
 
 /// Reads the body of an admitted request and runs its route's handler.

@@ -5,9 +5,9 @@ use std::os::fd::{AsFd as _, BorrowedFd};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
-/// A start that takes longer than this shows its log.
+/// Deferral ends after this time.
 const DELAY_MAX: Duration = Duration::from_secs(10);
-/// So does a start that logs more than this.
+/// Deferral also ends once this much has been logged.
 const BYTES_MAX: usize = 1 << 20;
 
 /// The deferred lines. `None` while lines go straight to stderr.

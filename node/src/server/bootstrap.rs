@@ -103,15 +103,17 @@ impl Bootstrap {
         Routes::new(GrpcBootstrapService::service(answer)).prepare().into_axum_router()
     }
 
-    /// Routes of the HTTP and gRPC ports. Without credentials, they accept any host name.
+    /// Routes of the HTTP and gRPC ports. Without credentials, they accept any host name and audit nothing.
     pub(super) fn api_routers(&self, names: Names, control: &Arc<AccessControl>) -> (Router, Router) {
+        let is_secured = control.authenticator.is_some();
         let gateway = Gateway {
-            names: control.authenticator.is_some().then_some(names),
-            control: Arc::clone(control),
+            names: is_secured.then_some(names),
+            control: if is_secured { Arc::clone(control) } else { Arc::default() },
             // Refusals while the node waits for a cluster must not raise alerts.
             counters: Arc::default(),
             lifecycle: self.lifecycle.subscribe(),
             request_bytes_max: REQUEST_BYTES_MAX,
+            fallback: Some(bootstrap::no_cluster),
         };
         let commands = self.sender.clone();
         bootstrap::without_data().into_routers(gateway, move |_| commands.clone())

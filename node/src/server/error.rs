@@ -5,7 +5,7 @@ use std::path::PathBuf;
 
 use crate::grpc;
 
-/// A failure to start a node. Its message says what to do.
+/// A failure to start a node or to keep it running. Its message says what to do.
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
     /// The data cannot be used.

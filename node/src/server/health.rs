@@ -37,7 +37,7 @@ impl CaughtUp {
         self.0.load(Ordering::Relaxed)
     }
 
-    /// Checks until it succeeds. Otherwise a node that is first probed during an outage would count as starting.
+    /// Polls until the node has caught up once. Otherwise a first probe during an outage would report it as starting.
     pub(super) async fn watch<E: Environment>(self, engine: Engine<E>) {
         loop {
             tokio::time::sleep(CATCH_UP_TIME_MAX).await;

@@ -4,8 +4,8 @@ use std::{env, io, thread};
 
 use tokio::runtime::{Builder, Runtime};
 
-/// A large payload occupies a thread for tens of milliseconds, and tokio does not preempt it. With spare threads, the
-/// operating system does, so Raft heartbeats do not queue behind payloads on a machine with few cores.
+/// Tokio does not preempt a task that parses a large payload for tens of milliseconds. Spare threads keep Raft
+/// heartbeats running on a machine with few cores.
 const WORKER_THREADS_MIN: usize = 8;
 
 /// Runs a node to its end on a new runtime.

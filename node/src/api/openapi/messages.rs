@@ -4,7 +4,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use prost_reflect::{FieldDescriptor, FileDescriptor, Kind, MessageDescriptor};
+use prost_reflect::{FieldDescriptor, Kind, MessageDescriptor};
 use serde_json::{Map, Value, json};
 
 use super::{json_content, reference};
@@ -12,6 +12,7 @@ use crate::api::registry::Shape;
 use crate::error::{Code, Error, Result};
 use crate::http::transcode;
 use crate::operation::Spec;
+use crate::schema::{comment, is_required};
 
 /// A message has a schema for each side, because unset fields are null in requests and absent in responses.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -25,6 +26,8 @@ pub(super) struct Schemas {
     /// The names in `components.json`.
     taken: BTreeSet<String>,
     derived: BTreeMap<String, Value>,
+    /// The fields from which each schema was derived.
+    sources: BTreeMap<String, Vec<FieldDescriptor>>,
 }
 
 impl Schemas {
@@ -32,6 +35,7 @@ impl Schemas {
         Self {
             taken: components.as_object().into_iter().flat_map(Map::keys).cloned().collect(),
             derived: BTreeMap::new(),
+            sources: BTreeMap::new(),
         }
     }
 
@@ -76,7 +80,7 @@ impl Schemas {
 
     fn parameter(&mut self, name: &str, location: &str, field: &FieldDescriptor) -> Result<Value> {
         let (schema, required) = (self.field(field, Side::Request)?, location == "path" || is_required(field));
-        let description = comment(&field.parent_file(), field.path());
+        let description = comment(field);
         Ok(json!({"name": name, "in": location, "required": required, "description": description, "schema": schema}))
     }
 
@@ -85,16 +89,17 @@ impl Schemas {
         let suffix = if side == Side::Request && !message.name().ends_with("Request") { "Input" } else { "" };
         let name = format!("{}{suffix}", message.name());
         let name = if self.taken.contains(&name) { format!("{name}Message") } else { name };
-        if self.derived.contains_key(&name) {
-            return Ok(name);
+        // This also ends the recursion if a message contains itself.
+        match self.sources.insert(name.clone(), fields.clone()) {
+            Some(known) if known == fields => return Ok(name),
+            Some(_) => return Err(Error::new(Code::Internal, format!("two different schemas are named {name}"))),
+            None => {}
         }
-        // A message may contain itself.
-        self.derived.insert(name.clone(), Value::Null);
         let mut schema = json!({"type": "object", "properties": {}});
         let mut required = Vec::new();
         for field in &fields {
             let mut property = self.field(field, side)?;
-            property["description"] = comment(&field.parent_file(), field.path()).into();
+            property["description"] = comment(field).into();
             match side {
                 Side::Request if is_required(field) => required.push(field.name()),
                 Side::Request if property.get("type").is_some() => property["type"] = json!([property["type"], "null"]),
@@ -136,15 +141,4 @@ impl Schemas {
 
 fn unsupported(field: &FieldDescriptor) -> Error {
     Error::new(Code::Internal, format!("the type of {} has no HTTP form here", field.full_name()))
-}
-
-fn is_required(field: &FieldDescriptor) -> bool {
-    comment(&field.parent_file(), field.path()).contains("Required.")
-}
-
-/// The comment above a declaration, on one line.
-fn comment(file: &FileDescriptor, path: &[i32]) -> String {
-    let mut locations = file.file_descriptor_proto().source_code_info.iter().flat_map(|info| &info.location);
-    let text = locations.find(|location| location.path == path).map_or("", |location| location.leading_comments());
-    text.split_whitespace().collect::<Vec<_>>().join(" ")
 }

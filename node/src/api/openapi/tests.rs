@@ -4,18 +4,24 @@ use orbit_wire::api as pb;
 use super::*;
 use crate::api::{Registry, resources};
 
-/// Lists the parts of `old` that `new` lacks or changes. Prose may change, and lists may grow at their end.
-fn differences(path: &str, old: &Value, new: &Value, found: &mut Vec<String>) {
+/// Lists the differences that could break a client. Prose may change, and operations, schemas, properties, responses
+/// and parameters may be added.
+fn breaks(path: &str, old: &Value, new: &Value, found: &mut Vec<String>) {
+    let may_grow =
+        ["/paths", "/schemas", "/properties", "/responses", "/parameters"].iter().any(|end| path.ends_with(end));
     match (old, new) {
-        (Value::Object(old), Value::Object(_)) => {
-            let is_prose = |key: &str, value: &Value| ["description", "summary"].contains(&key) && value.is_string();
-            for (key, value) in old.iter().filter(|(key, value)| !is_prose(key, value)) {
-                differences(&format!("{path}/{key}"), value, &new[key], found);
+        (Value::Object(before), Value::Object(after)) => {
+            for key in before.keys().chain(after.keys().filter(|key| !may_grow && !before.contains_key(*key))) {
+                let is_prose = ["description", "summary"].contains(&key.as_str()) && !new[key].is_object();
+                let is_new_method = new[key]["operationId"].is_string() && old[key].is_null();
+                if !is_prose && !is_new_method {
+                    breaks(&format!("{path}/{key}"), &old[key], &new[key], found);
+                }
             }
         }
-        (Value::Array(old), Value::Array(_)) if !path.ends_with("/required") => {
-            for (index, value) in old.iter().enumerate() {
-                differences(&format!("{path}/{index}"), value, &new[index], found);
+        (Value::Array(before), Value::Array(_)) if may_grow => {
+            for (index, value) in before.iter().enumerate() {
+                breaks(&format!("{path}/{index}"), value, &new[index], found);
             }
         }
         _ if old != new => found.push(format!("{path}: was {old}, is {new}")),
@@ -28,9 +34,12 @@ fn the_document_only_adds_to_the_released_one() {
     let released = flate2::read::GzDecoder::new(&include_bytes!("../../../tests/golden/openapi-0.7.0.json.gz")[..]);
     let released: Value = serde_json::from_reader(released).unwrap();
     assert_eq!(released["components"]["schemas"].as_object().unwrap().len(), 75);
-    let mut found = Vec::new();
-    differences("", &released, &document(resources::all::<Production>().shapes()).unwrap(), &mut found);
+    let (current, mut found) = (document(resources::all::<Production>().shapes()).unwrap(), Vec::new());
+    breaks("", &released, &current, &mut found);
     assert!(found.is_empty(), "{found:#?}");
+    let mut parameters = current["components"]["parameters"].as_object().unwrap().iter();
+    let is_new = |name: &str| released["components"]["parameters"][name].is_null();
+    assert_eq!(parameters.find(|(name, new)| is_new(name) && new["in"] != "path" && new["required"] == true), None);
 }
 
 #[test]

@@ -16,9 +16,10 @@ use crate::error::{Code, Error, Result};
 use crate::grpc::{self, Replies};
 use crate::http::{self, BodyKind, Call, response, transcode};
 use crate::operation::Spec;
+use crate::schema;
 
 type HttpHandler<S> = Arc<dyn Fn(S, Call) -> BoxFuture<'static, Result<Response>> + Send + Sync>;
-/// The number is the size limit of a request message.
+/// The `usize` is the size limit of a request message.
 type GrpcHandler<S> = Arc<dyn Fn(S, Request, usize) -> BoxFuture<'static, Response> + Send + Sync>;
 type Descriptor = fn() -> Result<MessageDescriptor>;
 
@@ -80,13 +81,14 @@ impl<S: Clone + Send + Sync + 'static> Registry<S> {
     {
         let http = move |state, call| async move {
             let mismatch = |error| Error::new(Code::Internal, format!("a message and its descriptor differ: {error}"));
-            let request = transcode::request(&call, grpc::descriptor::<Req>()?).await?;
+            let request = transcode::request(&call, schema::descriptor::<Req>()?).await?;
             let encoded = handler(state, request.transcode_to().map_err(mismatch)?).await?.encode_to_vec();
-            let message = DynamicMessage::decode(grpc::descriptor::<Resp>()?, encoded.as_slice()).map_err(mismatch)?;
+            let message =
+                DynamicMessage::decode(schema::descriptor::<Resp>()?, encoded.as_slice()).map_err(mismatch)?;
             response::ok(&transcode::Json(&message))
         };
         let entry = self.add_http(spec, http);
-        entry.shape.messages = Some((grpc::descriptor::<Req>, grpc::descriptor::<Resp>));
+        entry.shape.messages = Some((schema::descriptor::<Req>, schema::descriptor::<Resp>));
         entry.shape.body_kind = (!["GET", "DELETE"].contains(&spec.method())).then_some(BodyKind::Json);
         entry.grpc(handler)
     }
@@ -106,7 +108,7 @@ impl<S: Clone + Send + Sync + 'static> Registry<S> {
         &mut self.0[index]
     }
 
-    /// Adds those operations of `specs` that the registry lacks. They fail with `error`, once the caller is admitted.
+    /// Adds each missing operation of `specs` with a handler that returns `error`. Permissions still apply.
     pub(super) fn refuse_others(&mut self, specs: impl Iterator<Item = &'static Spec>, error: fn() -> Error) {
         for spec in specs {
             if self.specs().all(|known| known.id != spec.id) {
@@ -209,10 +211,10 @@ impl<S: Clone + Send + Sync + 'static> Entry<S> {
         self
     }
 
-    /// The generated server traits would check this at compile time. Here, any test that starts a node does.
+    /// Asserts in debug builds that a handler's types match its method in the `.proto` file.
     fn check_messages<Req: Name, Resp: Name>(&self) {
         debug_assert_eq!(
-            self.spec.grpc.get(self.grpc.len()).and_then(|path| grpc::messages_of(path)),
+            self.spec.grpc.get(self.grpc.len()).and_then(|path| schema::messages_of(path)),
             Some((Req::full_name(), Resp::full_name())),
             "the gRPC handler of `{}` does not fit its method in the .proto file",
             self.spec.id

@@ -38,7 +38,7 @@ fn every_operation_has_a_grpc_method_and_every_method_has_an_operation() {
             assert_eq!(*served.entry((*path).to_owned()).or_insert(access), access, "operations share {path}");
         }
     }
-    let declared: BTreeSet<_> = grpc::public_methods().map(|(path, _)| path).collect();
+    let declared: BTreeSet<_> = schema::public_methods().map(|(path, _)| path).collect();
     assert_eq!(served.into_keys().collect::<BTreeSet<_>>(), declared);
 }
 
@@ -55,7 +55,8 @@ fn secured(registry: Registry<()>) -> Router {
     let authenticator = Authenticator::new(&security, None, &mut Reloader::default()).unwrap();
     let control = Arc::new(AccessControl { authenticator, ..AccessControl::default() });
     let (sender, lifecycle) = watch::channel(Lifecycle::Started);
-    let gateway = Gateway { names: None, control, counters: Arc::default(), lifecycle, request_bytes_max: 1_024 };
+    let gateway =
+        Gateway { names: None, control, counters: Arc::default(), lifecycle, request_bytes_max: 1_024, fallback: None };
     registry.into_routers(gateway, move |_| drop(sender.clone())).0
 }
 

@@ -21,7 +21,7 @@ use crate::http::json::{Input, present};
 use crate::http::{Call, Empty, response};
 use crate::operation::{Permission, Spec};
 
-/// It needs the right to list, because the response counts executions. [`start`] checks the right to the action.
+/// Needs `list`, because the response counts executions. [`start`] also checks the right that the action needs.
 const START: Spec = Spec {
     id: "startBatch",
     summary: "Start a batch: one action on all executions that match a filter",

@@ -34,7 +34,7 @@ const JOIN: Spec = Spec {
     errors: &[Code::ClusterExists],
 };
 
-/// The operations on a node that belongs to a cluster. A caller cannot know which kind of node it asks.
+/// A cluster member serves them too, because a caller cannot know whether a node has data.
 pub(super) fn register<E: Environment>(registry: &mut Registry<Service<E>>) {
     registry
         .add_http(&INIT, init_member_http)
@@ -51,11 +51,13 @@ pub(crate) fn without_data() -> Registry<Commands> {
         .add_http(&INIT, |commands, _| async { init_response(init(commands, pb::InitClusterRequest {}).await?) })
         .grpc(init);
     registry.add(&JOIN, join).any_media_type();
-    registry.refuse_others(super::all::<Production>().specs(), || {
-        let message = "this node belongs to no cluster yet; create one with `orbit init`, or set seeds to join one";
-        Error::new(Code::NoLeader, message)
-    });
+    registry.refuse_others(super::all::<Production>().specs(), no_cluster);
     registry
+}
+
+pub(crate) fn no_cluster() -> Error {
+    let message = "this node belongs to no cluster yet; create one with `orbit init`, or set seeds to join one";
+    Error::new(Code::NoLeader, message)
 }
 
 /// An operator's request to a node without data.
@@ -109,9 +111,6 @@ async fn join(
     commands: Commands,
     pb::JoinClusterRequest { seeds }: pb::JoinClusterRequest,
 ) -> Result<pb::JoinClusterResponse> {
-    if seeds.is_empty() {
-        return Err(Error::invalid("`seeds` is empty; list the peer address (host:port) of at least one node"));
-    }
     commands.send(Command::Join(seeds.clone())).await.map_err(unavailable)?;
     Ok(pb::JoinClusterResponse { seeds })
 }

@@ -130,8 +130,8 @@ async fn poll_grpc<E: Environment>(service: Service<E>, request: pb::PollRequest
 pub(crate) async fn complete<E: Environment>(service: &Service<E>, request: Complete) -> Result<ResultAnswer> {
     service.check_task(&request.token).await?;
     let worker_session_id = service.session_for_result(request.worker_session_id)?;
-    // The engine fails the attempt for an oversized output (L5). If it were refused here, the task would repeat forever.
     let free_slots = request.free_slots.min(TASKS_PER_RESPONSE.max as u32);
+    // The engine checks the output's size and fails the attempt (L5). A refusal here would repeat the task forever.
     Ok(service.engine().complete(Complete { free_slots, worker_session_id, ..request }).await?)
 }
 

@@ -6,6 +6,7 @@
 //! - A path parameter fills the field with its name, or else the first whose name ends with it (`execution_id` for
 //!   `{id}`). The other fields come from the body if the route has one, and else from the query string.
 //! - Unknown and duplicate fields are refused. `null` is the same as an absent field, except in a payload.
+//! - A field whose comment says `Required.` must be present. gRPC cannot check that, so handlers still validate.
 //! - A `bytes` field is a payload: any JSON, passed on byte for byte.
 //! - Unsigned integers saturate.
 //! - A response omits unset `optional` fields, unset messages and empty payloads, and has all other fields.
@@ -19,10 +20,17 @@ use serde::de::{self, Deserialize, Deserializer, MapAccess, Visitor};
 use serde::ser::{self, Serialize, Serializer};
 use serde_json::value::RawValue;
 
+mod location;
+
 use super::json::{self, Input};
 use super::{BodyKind, Call, Empty, Number};
 use crate::error::{Error, Result};
 use crate::parse_error;
+use crate::schema::is_required;
+use location::{Location, Step};
+
+/// Deepest nesting in a request, outside its payloads. Each level parses its part of the body again.
+const DEPTH_MAX: usize = 16;
 
 /// The field that a path parameter fills.
 pub(crate) fn path_field(message: &MessageDescriptor, parameter: &str) -> Option<FieldDescriptor> {
@@ -44,90 +52,111 @@ pub(crate) async fn request(call: &Call, descriptor: MessageDescriptor) -> Resul
         read_query(&mut message, &fields, call.query()?)?;
     } else {
         let Empty {} = call.query()?;
-        call.parse_text(|text| read_object(&mut message, &fields, json::object(text.as_bytes())?, "")).await?;
+        call.parse_text(|text| read_object(&mut message, &fields, json::object(text.as_bytes())?, Location::ROOT))
+            .await?;
     }
     Ok(message)
 }
 
 fn read_query(message: &mut DynamicMessage, fields: &[FieldDescriptor], pairs: Vec<(String, String)>) -> Result<()> {
-    let mut seen = HashSet::new();
+    let mut given = HashSet::new();
     for (name, text) in &pairs {
         let field = find("query parameter", fields, name)?;
         let value = from_text(&field.kind(), text, name)?;
-        if !field.is_list() && !seen.insert(name) {
+        if !given.insert(field.number()) && !field.is_list() {
             return Err(Error::invalid(format!("`{name}` is given twice")));
         }
-        match message.get_field_mut(field) {
-            Value::List(items) => items.push(value),
-            _ => message.try_set_field(field, value).map_err(|_| unsupported(name))?,
+        match field.is_list().then(|| message.get_field_mut(field)) {
+            Some(Value::List(items)) => items.push(value),
+            _ => set(message, field, value, name)?,
         }
     }
-    Ok(())
+    check_required(fields, &given, Location::ROOT)
 }
 
 /// Reads a path or query parameter.
 fn from_text(kind: &Kind, text: &str, name: &str) -> Result<Value> {
+    let at = Location::ROOT.child(Step::Key(name));
     match kind {
         Kind::String => Ok(Value::String(text.to_owned())),
-        _ if serde_json::from_str::<&RawValue>(text).is_ok() => from_json(kind, text, name),
+        _ if serde_json::from_str::<&RawValue>(text).is_ok() => from_json(kind, text, at),
         // Quoting it yields the usual message about a value of the wrong type.
-        _ => from_json(kind, &serde_json::Value::from(text).to_string(), name),
+        _ => from_json(kind, &serde_json::Value::from(text).to_string(), at),
     }
 }
 
-fn read_object(message: &mut DynamicMessage, fields: &[FieldDescriptor], members: Members, path: &str) -> Result<()> {
-    for (name, json) in members.0 {
-        let (field, json) = (find("field", fields, &name)?, json.get());
-        let path = if path.is_empty() { name } else { format!("{path}.{name}") };
+fn read_object(
+    message: &mut DynamicMessage,
+    fields: &[FieldDescriptor],
+    members: Members<'_>,
+    at: Location<'_>,
+) -> Result<()> {
+    if at.depth > DEPTH_MAX {
+        return Err(Error::invalid(format!("`{at}` is nested deeper than {DEPTH_MAX} levels")));
+    }
+    let mut given = HashSet::new();
+    for (name, json) in &members.0 {
+        let (field, json, at) = (find("field", fields, name)?, json.get(), at.child(Step::Key(name)));
         let kind = field.kind();
         let value = match &kind {
             _ if json == "null" && (kind != Kind::Bytes || field.is_list()) => continue,
             Kind::Message(entry) if field.is_map() => {
-                let (kind, Members(members)) = (entry.map_entry_value_field().kind(), parse(json, &path)?);
-                let entry = |(key, json): (String, Box<RawValue>)| {
-                    let value = from_json(&kind, json.get(), &format!("{path}.{key}"))?;
-                    Ok((MapKey::String(key), value))
+                let (kind, Members(members)) = (entry.map_entry_value_field().kind(), parse(json, at)?);
+                let entry = |(key, json): (String, &RawValue)| {
+                    from_json(&kind, json.get(), at.child(Step::Key(&key))).map(|value| (MapKey::String(key), value))
                 };
                 Value::Map(members.into_iter().map(entry).collect::<Result<HashMap<_, _>>>()?)
             }
             _ if field.is_list() => {
                 let item =
-                    |(index, json): (usize, &RawValue)| from_json(&kind, json.get(), &format!("{path}[{index}]"));
+                    |(index, json): (usize, &RawValue)| from_json(&kind, json.get(), at.child(Step::Index(index)));
                 Value::List(
-                    parse::<Vec<&RawValue>>(json, &path)?.into_iter().enumerate().map(item).collect::<Result<_>>()?,
+                    parse::<Vec<&RawValue>>(json, at)?.into_iter().enumerate().map(item).collect::<Result<_>>()?,
                 )
             }
-            _ => from_json(&kind, json, &path)?,
+            _ => from_json(&kind, json, at)?,
         };
-        if let Some(other) = field.containing_oneof().and_then(|oneof| oneof.fields().find(|f| message.has_field(f))) {
-            return Err(Error::invalid(format!("`{path}` cannot be combined with `{}`", other.name())));
-        }
-        message.try_set_field(field, value).map_err(|_| unsupported(&path))?;
+        set(message, field, value, at)?;
+        given.insert(field.number());
     }
-    Ok(())
+    check_required(fields, &given, at)
+}
+
+fn set(message: &mut DynamicMessage, field: &FieldDescriptor, value: Value, at: impl fmt::Display) -> Result<()> {
+    if let Some(other) = field.containing_oneof().and_then(|oneof| oneof.fields().find(|f| message.has_field(f))) {
+        return Err(Error::invalid(format!("`{at}` cannot be combined with `{}`", other.name())));
+    }
+    message.try_set_field(field, value).map_err(|_| unsupported(at))
+}
+
+fn check_required(fields: &[FieldDescriptor], given: &HashSet<u32>, at: Location<'_>) -> Result<()> {
+    match fields.iter().find(|field| !given.contains(&field.number()) && is_required(field)) {
+        Some(field) => Err(Error::invalid(format!("`{}` is required", at.child(Step::Key(field.name()))))),
+        None => Ok(()),
+    }
 }
 
 /// Reads one value, or one item of a list or map.
-fn from_json(kind: &Kind, json: &str, path: &str) -> Result<Value> {
+fn from_json(kind: &Kind, json: &str, at: Location<'_>) -> Result<Value> {
     Ok(match kind {
-        Kind::String => Value::String(parse(json, path)?),
-        Kind::Bool => Value::Bool(parse(json, path)?),
-        Kind::Uint32 => Value::U32(parse::<Number>(json, path)?.small()),
-        Kind::Uint64 => Value::U64(parse::<Number>(json, path)?.0),
-        Kind::Int64 | Kind::Sint64 => Value::I64(parse(json, path)?),
-        Kind::Double => Value::F64(parse(json, path)?),
-        Kind::Bytes => Value::Bytes(Bytes::from(parse::<Input>(json, path)?.0.as_str().to_owned())),
+        Kind::String => Value::String(parse(json, at)?),
+        Kind::Bool => Value::Bool(parse(json, at)?),
+        Kind::Uint32 => Value::U32(parse::<Number>(json, at)?.small()),
+        Kind::Uint64 => Value::U64(parse::<Number>(json, at)?.0),
+        Kind::Int64 | Kind::Sint64 => Value::I64(parse(json, at)?),
+        Kind::Double => Value::F64(parse(json, at)?),
+        Kind::Bytes => Value::Bytes(Bytes::from(parse::<Input>(json, at)?.0.as_str().to_owned())),
         Kind::Message(descriptor) => {
             let mut message = DynamicMessage::new(descriptor.clone());
-            read_object(&mut message, &descriptor.fields().collect::<Vec<_>>(), parse(json, path)?, path)?;
+            read_object(&mut message, &descriptor.fields().collect::<Vec<_>>(), parse(json, at)?, at)?;
             Value::Message(message)
         }
-        _ => return Err(unsupported(path)),
+        _ => return Err(unsupported(at)),
     })
 }
 
-fn unsupported(path: &str) -> Error {
-    Error::invalid(format!("`{path}` cannot be set this way; use gRPC"))
+fn unsupported(at: impl fmt::Display) -> Error {
+    Error::invalid(format!("`{at}` cannot be set this way; use gRPC"))
 }
 
 fn find<'a>(noun: &str, fields: &'a [FieldDescriptor], name: &str) -> Result<&'a FieldDescriptor> {
@@ -135,20 +164,20 @@ fn find<'a>(noun: &str, fields: &'a [FieldDescriptor], name: &str) -> Result<&'a
     fields.iter().find(|field| field.name() == name).ok_or_else(unknown)
 }
 
-fn parse<'a, T: Deserialize<'a>>(json: &'a str, path: &str) -> Result<T> {
-    serde_json::from_str(json).map_err(|error| Error::invalid(parse_error::of_body(path, &error)))
+fn parse<'a, T: Deserialize<'a>>(json: &'a str, at: Location<'_>) -> Result<T> {
+    serde_json::from_str(json).map_err(|error| Error::invalid(parse_error::of_body(&at.to_string(), &error)))
 }
 
 /// The members of a JSON object, with unparsed values.
-struct Members(BTreeMap<String, Box<RawValue>>);
+struct Members<'a>(BTreeMap<String, &'a RawValue>);
 
-impl<'de> Deserialize<'de> for Members {
+impl<'de> Deserialize<'de> for Members<'de> {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
         deserializer.deserialize_map(Self(BTreeMap::new()))
     }
 }
 
-impl<'de> Visitor<'de> for Members {
+impl<'de> Visitor<'de> for Members<'de> {
     type Value = Self;
 
     fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -192,6 +221,7 @@ impl Serialize for Json<'_, Value> {
             Value::U64(number) => number.serialize(serializer),
             Value::I64(number) => number.serialize(serializer),
             Value::F64(number) => number.serialize(serializer),
+            Value::Bytes(json) if json.is_empty() => serializer.serialize_unit(),
             Value::Bytes(json) => {
                 serde_json::from_slice::<&RawValue>(json).map_err(ser::Error::custom)?.serialize(serializer)
             }

@@ -6,7 +6,7 @@ use prost::Name;
 use serde_json::json;
 
 use super::*;
-use crate::grpc::descriptor;
+use crate::schema::descriptor;
 
 /// Reads a request for `/x/{id}`, with `e-1` as the id. It has a body unless `body` is empty.
 fn read<T: Name + Default>(query: &str, body: &str) -> Result<T> {
@@ -57,6 +57,7 @@ fn errors_name_the_field() {
         (list("limit=1&limit=1"), "`limit` is given twice"),
         (list("attention=yes"), "`attention` must be true or false"),
         (list("attributes=%7B%7D"), "`attributes` cannot be set this way"),
+        (batch(r#"{"action": "pause", "filter": null}"#), "`filter` is required"),
         (batch(r#"{"steps": ["a", null]}"#), "`steps[1]` must be a string, not null"),
         (batch(r#"{"filter": {"attributes": {"a": 1}}}"#), "`filter.attributes.a` must be a string"),
     ] {

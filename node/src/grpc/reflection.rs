@@ -1,54 +1,27 @@
-//! The schema of the public services, and gRPC reflection.
+//! gRPC reflection.
 
 use std::sync::LazyLock;
 
 use axum::Router;
 use axum::extract::Request;
 use axum::response::Response;
-use prost::Name;
-use prost_reflect::{DescriptorPool, MessageDescriptor, MethodDescriptor, ServiceDescriptor};
 use tonic::service::Routes;
 use tonic_reflection::pb::{v1, v1alpha};
 use tonic_reflection::server::Builder;
 use tower::ServiceExt;
 
 use super::{error, json_text};
-use crate::error::{Code, Error, Result};
+use crate::error::{Code, Error};
+use crate::schema::public_services;
 
 /// Services that any gRPC server may have.
 const STANDARD: [&str; 3] =
     ["grpc.health.v1.Health", "grpc.reflection.v1.ServerReflection", "grpc.reflection.v1alpha.ServerReflection"];
 
-/// The build has already compiled these descriptors, so they are valid.
-static POOL: LazyLock<DescriptorPool> =
-    LazyLock::new(|| DescriptorPool::decode(orbit_wire::DESCRIPTORS).unwrap_or_default());
-
 /// The built-in descriptors are invalid.
 #[derive(Debug, thiserror::Error)]
 #[error("cannot set up gRPC reflection: {0}")]
 pub struct DescriptorError(#[from] tonic_reflection::server::Error);
-
-pub(crate) fn descriptor<T: Name>() -> Result<MessageDescriptor> {
-    let missing = || Error::new(Code::Internal, format!("{} has no descriptor", T::NAME));
-    POOL.get_message_by_name(&T::full_name()).ok_or_else(missing)
-}
-
-/// The services for clients and workers.
-fn public_services() -> impl Iterator<Item = ServiceDescriptor> {
-    POOL.services().filter(|service| orbit_wire::PUBLIC.iter().any(|(file, _)| *file == service.parent_file().name()))
-}
-
-/// The methods of the public services, with their paths.
-pub(crate) fn public_methods() -> impl Iterator<Item = (String, MethodDescriptor)> {
-    let methods = public_services().flat_map(|service| service.methods().collect::<Vec<_>>());
-    methods.map(|method| (format!("/{}/{}", method.parent_service().full_name(), method.name()), method))
-}
-
-/// The full names of a method's request and response messages.
-pub(crate) fn messages_of(path: &str) -> Option<(String, String)> {
-    let (_, method) = public_methods().find(|(known, _)| known == path)?;
-    Some((method.input().full_name().to_owned(), method.output().full_name().to_owned()))
-}
 
 /// The names of the public services and of their JSON text variants.
 pub(super) fn service_names() -> impl Iterator<Item = String> {
