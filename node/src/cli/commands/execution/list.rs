@@ -8,7 +8,7 @@ use crate::cli::args::remote::{Remote, RemoteCommand};
 use crate::cli::args::{help, values};
 use crate::cli::output::{Output, OutputFormat, table, time};
 use crate::client::responses::{ExecutionPage, Summary};
-use crate::client::{self, Call, Client, Response};
+use crate::client::{self, ApiError, Call, Client, Response};
 
 /// List executions, newest first.
 #[derive(Debug, clap::Args)]
@@ -88,7 +88,7 @@ impl List {
         client.send(&call.query("cursor", cursor)).await.map_err(|error| match error {
             // With several statuses, the released exit code of an invalid cursor is that of a usage error.
             client::Error::Refused(refusal)
-                if has_several && refusal.code == "INVALID_REQUEST" && refusal.message.contains("cursor") =>
+                if has_several && self.cursor.is_some() && is_about_the_cursor(&refusal) =>
             {
                 Error::Usage(refusal.message)
             }
@@ -145,6 +145,11 @@ impl List {
         }
         self.show(page, output)
     }
+}
+
+/// The error for an unknown parameter mentions the cursor too, in its list of the known ones.
+fn is_about_the_cursor(refusal: &ApiError) -> bool {
+    refusal.code == "INVALID_REQUEST" && refusal.message.contains("cursor") && !refusal.message.contains("`statuses`")
 }
 
 /// `NAME=VALUE`.
