@@ -24,6 +24,7 @@ mod data;
 mod fault;
 mod grammar;
 mod hash;
+pub(crate) mod invisible;
 mod json;
 mod marked;
 mod normal_form;

@@ -9,6 +9,7 @@ use super::names::Names;
 use super::scalar::{Moments, Ms, OneOrMany, Output, Sent, Times, When, present};
 use super::wording;
 use crate::definition::Definition;
+use crate::document::invisible::naming_invisible;
 use crate::document::{Data, Fault, FaultCollector, Faults, Format};
 use crate::event::UncertainReason;
 use crate::value::Value;
@@ -282,7 +283,7 @@ impl Expect {
 /// # Errors
 /// The first error of each invalid case, with its position.
 pub fn parse(source: &str) -> Result<Vec<Case>, Faults> {
-    read(source, None)
+    naming_invisible(source, |source| read(source, None))
 }
 
 /// Parses a test file, and checks its names against `definitions`.
@@ -290,7 +291,7 @@ pub fn parse(source: &str) -> Result<Vec<Case>, Faults> {
 /// # Errors
 /// Those of [`parse`], and each unknown name with its position.
 pub fn parse_for(source: &str, definitions: &[Arc<Definition>]) -> Result<Vec<Case>, Faults> {
-    read(source, Some(&Names::of(definitions)))
+    naming_invisible(source, |source| read(source, Some(&Names::of(definitions))))
 }
 
 fn read(source: &str, names: Option<&Names<'_>>) -> Result<Vec<Case>, Faults> {

@@ -23,6 +23,10 @@ const SOURCE_COPIES_BYTES_MAX: usize = 256 << 20;
 /// # Errors
 /// Every fault of every document.
 pub fn compile_documents(source: &str, format: Format) -> Result<Vec<CompiledDocument>, Faults> {
+    super::invisible::naming_invisible(source, |source| compile_all(source, format))
+}
+
+fn compile_all(source: &str, format: Format) -> Result<Vec<CompiledDocument>, Faults> {
     let documents = read(source, format, marked::Numbers::Canonical)?;
     if documents.len() * source.len() > SOURCE_COPIES_BYTES_MAX {
         let message = format!("{} documents are too many for a source of this size; split it", documents.len());

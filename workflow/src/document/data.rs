@@ -12,7 +12,7 @@ use crate::value::Payload;
 /// # Errors
 /// The source is not exactly one YAML value, or has a number that may be meant as a string, such as `01067`.
 pub fn yaml_payload(source: &str) -> Result<Payload, Faults> {
-    let values = read(source, Format::Yaml, Numbers::Any)?;
+    let values = super::invisible::naming_invisible(source, |source| read(source, Format::Yaml, Numbers::Any))?;
     let [value] = values.as_slice() else {
         let place = values.get(1).map(|second| second.place).unwrap_or_default();
         return Err(Fault::new(place, "", "a payload must be a single YAML document").into());

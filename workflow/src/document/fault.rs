@@ -137,6 +137,14 @@ impl Faults {
     pub fn list(&self) -> &[Fault] {
         &self.list
     }
+
+    /// Replaces each fault, keeping the list sorted and free of duplicates.
+    pub(super) fn map(self, replace: impl FnMut(Fault) -> Fault) -> Faults {
+        let mut list: Vec<_> = self.list.into_iter().map(replace).collect();
+        list.sort_by_key(|fault| (fault.line, fault.column));
+        list.dedup();
+        Faults { list }
+    }
 }
 
 impl From<Fault> for Faults {
