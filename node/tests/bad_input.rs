@@ -219,7 +219,9 @@ async fn compiler_errors_reach_the_client_with_their_position() {
     let held = Held::new().await;
     let rows: Documents = toml::from_str(include_str!("../../workflow/tests/bad_documents.toml")).unwrap();
     for row in rows.refused {
-        let Some(document) = row.document else { continue };
+        let Some(document) = row.document else {
+            continue;
+        };
         let media_type = if row.format.as_deref() == Some("json") { "application/json" } else { "application/yaml" };
         let answer = held.node.ask(Ask::new("POST", "/v1/workflows").body(media_type, document)).await;
         assert_eq!((answer.status, answer.code().as_str()), (400, "INVALID_IR"), "{}: {}", row.what, answer.text());
@@ -309,7 +311,9 @@ async fn invalid_reads_and_http_requests_are_rejected() {
 async fn invalid_worker_requests_are_rejected() {
     let held = Held::new().await;
     for row in rows() {
-        let Some(Worker { call, body }) = &row.worker else { continue };
+        let Some(Worker { call, body }) = &row.worker else {
+            continue;
+        };
         let path = match call.as_str() {
             "Register" => "/v1/workers/register",
             "Poll" => "/v1/workers/poll",

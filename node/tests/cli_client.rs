@@ -248,7 +248,7 @@ fn list_follows_cursors() {
         }
     });
     let (out, err, code) = server.orbit(&["list", "--status", "running", "--limit", "1"]);
-    assert_eq!((err.as_str(), code), ("more: --cursor c/1, or --all\n", 0));
+    assert_eq!((err.as_str(), code), ("there are more executions; repeat with --cursor c/1 or --all\n", 0));
     assert_eq!(
         out,
         "ID  WORKFLOW  STATUS   CREATED               ERROR\n\

@@ -2,7 +2,8 @@
 
 use std::sync::atomic::{AtomicUsize, Ordering};
 
-use crate::fake::{Fake, ok, refusal};
+use crate::fake::{Fake, ok, refusal, run};
+use crate::process::NodeProcess;
 
 const PAUSED: &str = concat!(
     r#"{"execution_id":"e1","run":1,"workflow":"w","version":"1.0.0","status":"PAUSED","attention":0,"#,
@@ -145,4 +146,36 @@ fn mistyped_workflow_name_gets_a_suggestion() {
     let (_, err, code) = server.orbit(&["signal", "e1", "tell", "--start-workflow", "expences"]);
     let said = "error: WORKFLOW_NOT_FOUND: there is no such workflow (did you mean `expenses`?)\n";
     assert_eq!((err.as_str(), code), (said, 1));
+}
+
+#[test]
+fn redrive_that_fails_again_names_the_reason_and_the_pinned_version() {
+    let node = NodeProcess::dev("");
+    node.deploy("name: w\nversion: 1.0.0\nsteps: [{id: a, compute: \"1 / input.n\"}]\n");
+    node.cli(r#"start w --id e1 --input {"n":0} --wait"#).unwrap_err();
+    node.deploy("name: w\nversion: 1.0.1\nsteps: [{id: a, compute: \"1\"}]\n");
+    let (out, err, code) = run(&mut node.client("redrive e1"));
+    assert_eq!((out.as_str(), code), ("e1 FAILED\n", 0), "{err}");
+    assert!(err.starts_with("e1 failed again with EXPRESSION_ERROR: "), "{err}");
+    assert!(err.contains("\ne1 is pinned to w 1.0.0, so "), "{err}");
+    let (_, err, code) = run(&mut node.client("redrive e1 --step a --action resolve --value 1"));
+    assert_eq!((err.as_str(), code), ("", 0));
+}
+
+#[test]
+fn redrive_names_only_the_retried_units_that_are_suspended_again() {
+    let unit = r#"{"status":"SUSPENDED","attempt":1,"error":{"code":"E","message":"no"}}"#;
+    let state = PAUSED.replace(r#""units":{}"#, &format!(r#""units":{{"a":{unit},"b":{unit}}}"#));
+    let server = Fake::new(move |_| ok(&state));
+    let (_, err, _) = server.orbit(&["redrive", "e1", "--step", "b"]);
+    assert!(err.starts_with("b failed again with E: no\ne1 is pinned to w 1.0.0"), "{err}");
+    assert_eq!(server.orbit(&["redrive", "e1", "--step", "c"]).1, "");
+    assert_eq!(server.orbit(&["redrive", "e1", "--action", "fail"]).1, "");
+}
+
+#[test]
+fn delete_by_id_accepts_yes() {
+    let server = Fake::new(|_| Some((204, String::new())));
+    assert_eq!(server.orbit(&["delete", "e1", "--yes"]), ("e1 deleted\n".into(), String::new(), 0));
+    assert_eq!(server.orbit(&["delete", "--yes"]).2, 2);
 }

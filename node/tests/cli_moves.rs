@@ -119,8 +119,9 @@ fn leaving(seen: &Seen) -> Answer {
 fn leave_reports_progress_and_retries_until_done() {
     let server = Fake::new(leaving);
     let (out, err, code) = server.orbit(&["leave", "--node", "2", "--retry-for", "0"]);
-    let said = "node 2 is leaving: 1 shard and the group above them still count on it; shard 3 waits: node 1 does not \
-                answer\nnode 2 is out; stop it now, and delete its data before it is started again\n";
+    let said = "node 2 is leaving, but is still a member of 1 shard and the metadata group; shard 3 is blocked: node \
+                1 is unreachable\nnode 2 has been removed; stop it now, and delete its data before it is started \
+                again\n";
     assert_eq!((err.as_str(), code), (said, 0), "{out}");
     assert!(out.contains("n1 (this one)"), "{out}");
     assert_eq!(server.seen_at("/v1/cluster/leave").len(), 3);

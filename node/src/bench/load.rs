@@ -144,7 +144,7 @@ async fn one(mut caller: Caller, workflow: &str, input: &Bytes, tally: &Tally, r
         match caller.end(&id).await {
             Ok(status) if status == "COMPLETED" => tally.completed(began.elapsed()),
             Ok(status) => tally.failed(format!("an execution ended as {status}, for example {id}")),
-            Err(status) => tally.failed(format!("the end of {id} was not heard: {status}")),
+            Err(status) => tally.failed(format!("waiting for {id} failed: {status}")),
         }
     }
 }

@@ -145,8 +145,8 @@ impl Report {
             None if self.server_pids.is_empty() => {
                 Some("syncs were not counted; name the node's process with --server-pid".to_owned())
             }
-            None => Some("syncs were not counted; that needs the right to use `perf`".to_owned()),
-            Some(_) if self.executions == 0 => Some("no execution ended in this time".to_owned()),
+            None => Some("syncs were not counted; that needs permission to use `perf`".to_owned()),
+            Some(_) if self.executions == 0 => Some("no execution finished during the measurement".to_owned()),
             Some(_) => None,
         }
     }

@@ -37,7 +37,7 @@ pub(super) async fn measure(options: &Options, count: u32, node: &Target) -> Res
     let full = settled(node).await;
     let wanted = u64::from(count) + u64::from(WARM_UP);
     if let Some(active) = node.active().await?.filter(|active| *active < wanted) {
-        tally.failed(format!("{wanted} executions should sleep, the node speaks of {active}"));
+        tally.failed(format!("{wanted} executions should be sleeping, but the node reports {active}"));
     }
     let mut report = Report::about(format!("{count} sleepers, {} callers", options.callers), node);
     report.count(u64::from(count), took, counts);

@@ -105,7 +105,7 @@ impl TimerDelays {
             match caller.end(&id).await {
                 Ok(status) if status == "COMPLETED" => {}
                 Ok(status) => tally.failed(format!("an execution ended as {status}, for example {id}")),
-                Err(status) => tally.failed(format!("the end of {id} was not heard: {status}")),
+                Err(status) => tally.failed(format!("waiting for {id} failed: {status}")),
             }
             match caller.history(&id).await.map(|events| late_ms(&events)) {
                 Ok(Some(ms)) => {

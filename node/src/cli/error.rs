@@ -70,7 +70,7 @@ pub(crate) enum Error {
     System(String),
     #[error("NO_CASES: {0}")]
     NoCases(String),
-    #[error("CASES_FAILED: the worker failed a situation; `--only` repeats it")]
+    #[error("CASES_FAILED: the worker failed a conformance test; rerun it alone with `--only`")]
     NotConformant,
     #[error("CASES_FAILED: {failed} of {cases} failed; `-v` shows what happened in them")]
     CasesFailed { failed: usize, cases: String },

@@ -63,6 +63,7 @@ pub fn run() -> ExitCode {
             });
         }
     };
+    output::wording::select();
     let mut output = Output::new();
     let errors = arguments.command.run(&mut output);
     let mut status = errors.iter().map(Error::exit_status).max().unwrap_or(ExitStatus::Done);

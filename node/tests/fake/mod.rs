@@ -113,6 +113,7 @@ fn respond(answer: Answer) -> Response {
 pub fn orbit(arguments: &[&str]) -> Command {
     let mut command = Command::new(env!("CARGO_BIN_EXE_orbit"));
     command.args(arguments).env_remove("ORBIT_ADDRESS").env_remove("ORBIT_TOKEN").stdin(Stdio::null());
+    command.env_remove("ORBIT_FORCE_TTY");
     command
 }
 

@@ -52,6 +52,7 @@ commands! {
         #[command(visible_alias = "apply")]
         Deploy(workflow::deploy::Deploy),
         Workflows(workflow::list::Workflows),
+        Schema(workflow::schema::Schema),
     }
     "Start and inspect executions" {
         Start(execution::start::Start),

@@ -17,7 +17,7 @@ pub(crate) struct Line {
     /// `StepScheduled charge attempt=1`.
     pub(crate) text: String,
     /// Why, by whom, when; may be empty.
-    pub(crate) why: String,
+    pub(crate) details: String,
     pub(crate) end: Option<End>,
 }
 
@@ -53,7 +53,7 @@ impl Line {
         let any: Any = serde_json::from_str(event.get())
             .map_err(|error| client::Error::NotUnderstood { why: error.to_string() })?;
         // A newer node may write events that this version does not know.
-        let (text, why) = match Recorded::from_json(event.get()) {
+        let (text, details) = match Recorded::from_json(event.get()) {
             Ok(recorded) => (recorded.event.to_string(), details(&recorded)),
             Err(_) => {
                 let text = format!("{} {}", any.r#type, any.step.as_deref().unwrap_or_default());
@@ -64,7 +64,7 @@ impl Line {
             "WorkflowContinuedAsNew" => any.run.map(End::Continued),
             name => LAST.contains(&name).then_some(End::Over),
         };
-        Ok(Self { seq: any.seq, timestamp_ms: any.timestamp_ms, text, why, end })
+        Ok(Self { seq: any.seq, timestamp_ms: any.timestamp_ms, text, details, end })
     }
 }
 

@@ -5,14 +5,16 @@
 use workflow::case;
 use workflow::event::{Event, Recorded, TaskError};
 
+use super::wording;
+
 /// Reason, message, worker or time of an event; empty when there is none.
 pub(crate) fn details(recorded: &Recorded) -> String {
     let until = |at_ms: u64| format!("in {}", case::duration(at_ms.saturating_sub(recorded.timestamp_ms)));
     match &recorded.event {
         Event::WorkflowCreated(e) => format!("{} {}", e.workflow, e.version),
         Event::StepDispatched(e) => match e.deadline_ms {
-            Some(deadline_ms) => format!("to {}, times out {}", e.worker_id, until(deadline_ms)),
-            None => format!("to {}", e.worker_id),
+            Some(deadline_ms) => format!("{}, times out {}", wording::dispatched_to(&e.worker_id), until(deadline_ms)),
+            None => wording::dispatched_to(&e.worker_id),
         },
         Event::StepAttemptFailed(e) if !e.error.retryable => both("not retryable", &e.error.message),
         Event::StepAttemptFailed(e) => e.error.message.clone(),
@@ -29,7 +31,7 @@ pub(crate) fn details(recorded: &Recorded) -> String {
         }),
         Event::RetryScheduled(e) => format!("in {}", case::duration(e.delay_ms)),
         Event::TimerStarted(e) => until(e.fire_at_ms),
-        Event::StepSkipped(e) => format!("because of its {}", e.reason.as_str()),
+        Event::StepSkipped(e) => wording::skipped(e.reason.as_str()),
         Event::CancelRequested(e) => e.reason.clone(),
         Event::CompensationStarted(e) => e.reason.as_str().to_owned(),
         Event::SignalReceived(e) => e.dedup_id.as_ref().map(|id| format!("dedup_id {id}")).unwrap_or_default(),

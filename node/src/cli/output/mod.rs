@@ -11,6 +11,7 @@ pub(crate) mod event_details;
 pub(crate) mod json;
 pub(crate) mod table;
 pub(crate) mod time;
+pub(crate) mod wording;
 
 use std::fmt::Display;
 use std::io::{self, BufWriter, ErrorKind, IsTerminal, StdoutLock, Write};

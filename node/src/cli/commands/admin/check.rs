@@ -7,7 +7,7 @@ use serde_json::json;
 use crate::cli::Error;
 use crate::cli::args::remote::{Remote, RemoteCommand};
 use crate::cli::args::values::duration;
-use crate::cli::output::{Output, OutputFormat, counted, table};
+use crate::cli::output::{Output, OutputFormat, counted, table, wording};
 use crate::client::{Call, Client, Idempotency};
 
 /// Check the stored data of a running cluster for consistency. Changes nothing.
@@ -129,7 +129,8 @@ fn show(report: &Report, output: &mut Output) {
     };
     let findings = || report.shards.iter().flat_map(|shard| shard.findings.iter().map(move |one| (shard, one)));
     let rows = findings().map(|(shard, finding)| row(shard, finding)).collect();
-    table::print(output, &["SHARD", "RULE", "EXECUTION", "RUN", "PLACE", "FOUND"], rows, "everything is as it must be");
+    let headings = ["SHARD", "RULE", "EXECUTION", "RUN", &wording::location_heading(), "FOUND"];
+    table::print(output, &headings, rows, &wording::no_findings());
     let mut advised: Vec<&str> = Vec::new();
     for (_, finding) in findings() {
         if !advised.contains(&finding.advice.as_str()) {

@@ -4,7 +4,7 @@ use serde_json::json;
 
 use crate::cli::Error;
 use crate::cli::args::remote::{Remote, RemoteCommand};
-use crate::cli::output::Output;
+use crate::cli::output::{Output, wording};
 use crate::client::{Call, Client, Idempotency};
 
 /// Shut down the target node gracefully: transfer leadership, finish in-flight work and exit.
@@ -23,7 +23,7 @@ impl RemoteCommand for Drain {
         let call = Call::post(["v1", "cluster", "drain"], Idempotency::Idempotent).json(&json!({}));
         let answer = client.first_node_only().send(&call).await?;
         self.remote.show(&answer, output, |output, _: serde_json::Value| {
-            output.line("it gives its leaderships away, finishes what it has, and ends");
+            output.line(wording::draining());
         })
     }
 }

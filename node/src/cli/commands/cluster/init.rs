@@ -5,7 +5,7 @@ use serde_json::json;
 
 use crate::cli::Error;
 use crate::cli::args::remote::{Remote, RemoteCommand};
-use crate::cli::output::Output;
+use crate::cli::output::{Output, wording};
 use crate::client::{Call, Client, Idempotency};
 
 /// Create a cluster on the target node, unless it already belongs to one.
@@ -32,7 +32,7 @@ impl RemoteCommand for Init {
         let call = Call::post(["v1", "cluster", "init"], Idempotency::Idempotent).json(&json!({}));
         let answer = client.first_node_only().send(&call).await?;
         self.remote.show(&answer, output, |output, founded: InitResponse| {
-            output.line(format_args!("node {} of cluster {}", founded.node_id, founded.cluster));
+            output.line(wording::initialized(founded.node_id, founded.cluster));
             for seed in founded.silent_seeds {
                 output.note(format!(
                     "{seed} did not respond; if it already belongs to a cluster, the two clusters will stay separate"

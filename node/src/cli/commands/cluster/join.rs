@@ -4,7 +4,7 @@ use serde_json::json;
 
 use crate::cli::Error;
 use crate::cli::args::remote::{Remote, RemoteCommand};
-use crate::cli::output::Output;
+use crate::cli::output::{Output, wording};
 use crate::client::{Call, Client, Idempotency};
 
 /// Tell an empty node to join a cluster through the given seed nodes.
@@ -26,7 +26,7 @@ impl RemoteCommand for Join {
         let call = Call::post(["v1", "cluster", "join"], Idempotency::Idempotent).json(&json!({ "seeds": self.seeds }));
         let answer = client.first_node_only().send(&call).await?;
         self.remote.show(&answer, output, |output, _: serde_json::Value| {
-            output.line(format_args!("it asks {} to take it in", self.seeds.join(", ")));
+            output.line(wording::joining(self.seeds.join(", ")));
         })
     }
 }

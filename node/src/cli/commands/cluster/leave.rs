@@ -11,7 +11,7 @@ use super::{list, plan};
 use crate::cli::Error;
 use crate::cli::args::remote::{Remote, RemoteCommand};
 use crate::cli::args::values::duration;
-use crate::cli::output::{Output, counted};
+use crate::cli::output::{Output, counted, wording};
 use crate::client::{Call, Client, Idempotency};
 use crate::escape::escape;
 
@@ -71,11 +71,11 @@ impl RemoteCommand for Leave {
                     self.remote.show(&answered?, output, list::print)?;
                     // Another node may run in its place by now, with the same name and directory.
                     let then = if self.lost {
-                        "it takes no part any more, whatever becomes of it"
+                        "it cannot rejoin with its old data"
                     } else {
                         "stop it now, and delete its data before it is started again"
                     };
-                    output.note(format!("node {} is out; {then}", self.node));
+                    output.note(format!("node {} has been removed; {then}", self.node));
                     return Ok(());
                 }
             }
@@ -120,15 +120,15 @@ fn describe(node: u64, planned: &plan::PlanResponse) -> Option<String> {
     let about = |one: &&plan::Move| ["remove", "stop_voting"].contains(&one.kind.as_str()) && one.nodes == [node];
     let groups: BTreeSet<_> = planned.moves.iter().filter(about).map(|one| one.shard).collect();
     let shards = groups.iter().flatten().count();
-    let what = match (shards, groups.contains(&None)) {
+    let members = match (shards, groups.contains(&None)) {
         (0, false) => return None,
-        (0, true) => "the group above the shards still counts".to_owned(),
-        (1, false) => "1 shard still counts".to_owned(),
-        (_, false) => format!("{} still count", counted(shards, "shard")),
-        (_, true) => format!("{} and the group above them still count", counted(shards, "shard")),
+        (0, true) => "the metadata group".to_owned(),
+        (_, false) => counted(shards, "shard"),
+        (_, true) => format!("{} and the metadata group", counted(shards, "shard")),
     };
-    let waits = planned.moves.iter().filter(|one| groups.contains(&one.shard));
-    let waits =
-        waits.filter_map(|one| Some(format!("; {} waits: {}", plan::shard_label(one.shard), one.waits_for.as_ref()?)));
-    Some(format!("node {node} is leaving: {what} on it{}", waits.take(1).collect::<String>()))
+    let blocked = planned.moves.iter().filter(|one| groups.contains(&one.shard)).find_map(|one| {
+        let group = one.shard.map_or_else(|| "the metadata group".to_owned(), |shard| format!("shard {shard}"));
+        Some(format!("; {group} is blocked: {}", wording::plain_from_node(one.waits_for.as_ref()?)))
+    });
+    Some(format!("node {node} is leaving, but is still a member of {members}{}", blocked.unwrap_or_default()))
 }

@@ -4,7 +4,7 @@ use serde::Deserialize;
 
 use crate::cli::Error;
 use crate::cli::args::remote::{Remote, RemoteCommand};
-use crate::cli::output::{Output, table, time};
+use crate::cli::output::{Output, table, time, wording};
 use crate::client::{Call, Client};
 
 /// A cluster.
@@ -52,16 +52,16 @@ impl NodeHealth {
     }
 
     fn clock(&self) -> String {
-        let off = if self.clock_off { " (off)" } else { "" };
+        let off = if self.clock_off { format!(" ({})", wording::clock_off()) } else { String::new() };
         self.clock_ahead_ms.map_or_else(|| "-".to_owned(), |ahead| format!("{ahead:+} ms{off}"))
     }
 }
 
 /// Prints the nodes.
 pub(super) fn print(output: &mut Output, nodes: ClusterState) {
-    output.line(format_args!("cluster {}, format {}", nodes.cluster, nodes.format));
+    output.line(wording::cluster_title(&nodes.cluster, nodes.format));
     let row = |node: Node| {
-        let this = if node.is_this { " (this one)" } else { "" };
+        let this = if node.is_this { format!(" ({})", wording::this_node()) } else { String::new() };
         let leaving = if node.leaving { " (leaving)" } else { "" };
         let name = format!("{}{this}{leaving}", node.name);
         let said = |what: fn(&NodeHealth) -> String| node.condition.as_ref().map_or_else(|| "?".to_owned(), what);
@@ -75,8 +75,9 @@ pub(super) fn print(output: &mut Output, nodes: ClusterState) {
     let silent: Vec<_> = nodes.nodes.iter().filter(|node| !node.answers).map(|node| node.id).collect();
     let all = nodes.nodes.len();
     let rows = nodes.nodes.into_iter().map(row).collect();
-    let head = ["NODE", "NAME", "ADDRESS", "ANSWERS", "LEADS SHARDS", "DISK", "CLOCK", "VERSION", "JOINED"];
-    table::print(output, &head, rows, "no node");
+    let reachable = wording::reachable_heading();
+    let head = ["NODE", "NAME", "ADDRESS", &reachable, "LEADS SHARDS", "DISK", "CLOCK", "VERSION", "JOINED"];
+    table::print(output, &head, rows, &wording::no_nodes());
     if 2 * silent.len() >= all {
         output.note(format!(
             "{} of {all} nodes are unreachable from this node: without a majority the cluster cannot make progress or \

@@ -6,7 +6,7 @@ use workflow::case;
 
 use crate::cli::Error;
 use crate::cli::args::remote::{Remote, RemoteCommand};
-use crate::cli::output::{Output, OutputFormat, table};
+use crate::cli::output::{Output, OutputFormat, table, wording};
 use crate::client::{Call, Client, Response};
 
 /// Show pending replica and leadership moves. Each shard applies its moves automatically, one at a time.
@@ -41,7 +41,7 @@ pub(crate) struct Move {
 
 /// Display name of a shard.
 pub(crate) fn shard_label(shard: Option<u16>) -> String {
-    shard.map_or_else(|| "the group above the shards".to_owned(), |shard| format!("shard {shard}"))
+    shard.map_or_else(wording::metadata_group, |shard| format!("shard {shard}"))
 }
 
 impl Move {
@@ -49,16 +49,16 @@ impl Move {
         self.nodes.iter().map(u64::to_string).collect::<Vec<_>>().join(", ")
     }
 
-    fn action(&self) -> &str {
+    fn action(&self) -> String {
         match self.kind.as_str() {
-            "learn" => "learns",
-            "catch_up" => "catches up",
-            "vote" => "votes",
-            "stop_voting" => "stops voting",
-            "remove" => "is removed",
-            "lead" => "leads",
-            "finish_change" => "vote, which is half done",
-            other => other,
+            "learn" => wording::move_learn(),
+            "catch_up" => "catches up".to_owned(),
+            "vote" => wording::move_vote(),
+            "stop_voting" => "stops voting".to_owned(),
+            "remove" => "is removed".to_owned(),
+            "lead" => wording::move_lead(),
+            "finish_change" => wording::move_finish(),
+            other => other.to_owned(),
         }
     }
 
@@ -69,12 +69,15 @@ impl Move {
 
     /// One-line description.
     pub(crate) fn describe(&self) -> String {
-        let (some, behind) = (if self.nodes.len() == 1 { "node" } else { "nodes" }, |text: String, before: &str| {
-            if text.is_empty() { text } else { format!("{before}{text}") }
-        });
-        let waits = self.waits_for.clone().unwrap_or_default();
-        let (progress, waits) = (behind(self.progress(), ": "), behind(waits, "; waits: "));
-        format!("{}: {some} {} {}{progress}{waits}", shard_label(self.shard), self.nodes(), self.action())
+        let noun = if self.nodes.len() == 1 { "node" } else { "nodes" };
+        let mut line = format!("{}: {noun} {} {}", shard_label(self.shard), self.nodes(), self.action());
+        if self.entries_missing.is_some() {
+            line += &format!(": {}", self.progress());
+        }
+        if let Some(reason) = &self.waits_for {
+            line += &format!("; {}", wording::move_blocked(wording::from_node(reason)));
+        }
+        line
     }
 }
 
@@ -94,12 +97,12 @@ impl PlanResponse {
             output.line(format_args!("without node {node}:"));
         }
         let row = |planned: &Move| {
-            let shard = planned.shard.map_or_else(|| "above".to_owned(), |shard| shard.to_string());
-            let waits = planned.waits_for.clone().unwrap_or_default();
-            vec![shard, planned.nodes(), planned.action().to_owned(), planned.progress(), waits]
+            let shard = planned.shard.map_or_else(wording::metadata_cell, |shard| shard.to_string());
+            let waits = planned.waits_for.as_deref().map(wording::from_node).unwrap_or_default();
+            vec![shard, planned.nodes(), planned.action(), planned.progress(), waits]
         };
-        let head = ["SHARD", "NODE", "MOVE", "PROGRESS", "WAITS FOR"];
-        table::print(output, &head, self.moves.iter().map(row).collect(), "nothing to do");
+        let head = ["SHARD", "NODE", "MOVE", "PROGRESS", &wording::blocked_heading()];
+        table::print(output, &head, self.moves.iter().map(row).collect(), &wording::no_moves());
         self.held().for_each(|line| output.line(line));
     }
 }

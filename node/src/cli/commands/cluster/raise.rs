@@ -5,7 +5,7 @@ use serde_json::json;
 
 use crate::cli::Error;
 use crate::cli::args::remote::{Remote, RemoteCommand};
-use crate::cli::output::Output;
+use crate::cli::output::{Output, wording};
 use crate::client::{Call, Client, Idempotency};
 
 /// Upgrade the cluster format to the newest that the target node supports. Older versions can no longer open the data
@@ -37,11 +37,9 @@ impl RemoteCommand for Raise {
         let answer = client.send(&call).await?;
         self.remote.show(&answer, output, |output, FormatUpgrade { from, to, raised }: FormatUpgrade| {
             output.line(match (from == to, raised) {
-                (true, _) => format!("the cluster has format {to} already, the newest that this node knows"),
-                (false, true) => {
-                    format!("the cluster has format {to} now; versions that know {from} only cannot go on")
-                }
-                (false, false) => format!("the format would be raised from {from} to {to}: every node knows it"),
+                (true, _) => wording::format_current(to),
+                (false, true) => wording::format_raised(from, to),
+                (false, false) => wording::format_can_be_raised(from, to),
             });
         })
     }

@@ -9,7 +9,7 @@ use super::list::{ClusterState, Node};
 use super::plan::{self, PlanResponse};
 use crate::cli::Error;
 use crate::cli::args::remote::{Remote, RemoteCommand};
-use crate::cli::output::{Output, OutputFormat};
+use crate::cli::output::{Output, OutputFormat, wording};
 use crate::client::{Call, Client, Response};
 
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
@@ -79,12 +79,12 @@ fn lines(nodes: &ClusterState, planned: &PlanResponse) -> Vec<(Subject, String)>
         let (mut line, shards) = (format!("node {} {}: leads {} shard", node.id, node.name, node.leads), node.leads);
         line.push_str(if shards == 1 { "" } else { "s" });
         match &node.condition {
-            None => line.push_str(", not heard of"),
+            None => line.push_str(&format!(", {}", wording::node_silent())),
             Some(condition) if condition.disk != "ok" => line.push_str(&format!(", disk {}", condition.disk)),
             Some(_) => {}
         }
         if node.condition.as_ref().is_some_and(|condition| condition.clock_off) {
-            line.push_str(", clock off");
+            line.push_str(&format!(", clock {}", wording::clock_off()));
         }
         if node.leaving {
             line.push_str(", leaving");
@@ -95,7 +95,7 @@ fn lines(nodes: &ClusterState, planned: &PlanResponse) -> Vec<(Subject, String)>
     let mut lines: Vec<_> = nodes.nodes.iter().map(node).collect();
     lines.extend(planned.moves.iter().map(|one| (about(one), one.describe())));
     if planned.moves.is_empty() {
-        lines.push((Subject::Idle, "nothing to do".to_owned()));
+        lines.push((Subject::Idle, wording::no_moves()));
     }
     lines
 }
@@ -103,7 +103,7 @@ fn lines(nodes: &ClusterState, planned: &PlanResponse) -> Vec<(Subject, String)>
 /// A node that is not there any more. A move that is made shows in what comes after it.
 fn gone(what: &Subject, now: &BTreeMap<Subject, String>) -> Option<String> {
     match what {
-        Subject::Node(node) if !now.contains_key(what) => Some(format!("node {node} is gone")),
+        Subject::Node(node) if !now.contains_key(what) => Some(wording::node_gone(node)),
         _ => None,
     }
 }

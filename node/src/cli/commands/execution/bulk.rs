@@ -14,7 +14,7 @@ use workflow::value::Payload;
 use crate::cli::Error;
 use crate::cli::args::filter;
 use crate::cli::args::remote::Remote;
-use crate::cli::output::{Output, OutputFormat, counted, table};
+use crate::cli::output::{Output, OutputFormat, counted, table, wording};
 use crate::client::responses::{Batch, BatchStarted, ExecutionPage, Summary};
 use crate::client::{self, Call, Client, Idempotency, Response};
 use crate::escape::escape;
@@ -35,7 +35,7 @@ pub(crate) struct BulkOptions {
     #[arg(long, value_name = "KEY=VALUE,…", value_parser = filter::parse)]
     filter: Vec<filter::Conditions>,
     /// Do not ask for confirmation.
-    #[arg(short, long, requires = "filter")]
+    #[arg(short, long)]
     yes: bool,
     /// Print the batch id and do not wait for the batch to finish.
     #[arg(long, requires = "filter")]
@@ -83,10 +83,12 @@ impl BulkOptions {
     }
 
     /// The execution id, or `None` for a bulk action.
-    pub(crate) fn single_id<'a>(&self, id: Option<&'a String>) -> Result<Option<&'a str>, Error> {
+    pub(crate) fn single_id<'a>(&self, id: Option<&'a String>, action: &str) -> Result<Option<&'a str>, Error> {
+        // Deleting by id never prompts, but users of other tools pass `--yes` to it.
+        let has_stray_option = self.no_wait || (self.yes && action != "delete");
         match id {
             Some(_) if self.is_given() => Err(Error::Usage("specify either an execution id or --filter".to_owned())),
-            Some(_) if self.yes || self.no_wait => Err(Error::Usage("--yes and --no-wait require --filter".to_owned())),
+            Some(_) if has_stray_option => Err(Error::Usage("--yes and --no-wait require --filter".to_owned())),
             id => Ok(id.map(String::as_str)),
         }
     }
@@ -111,7 +113,7 @@ impl BulkOptions {
         let found: BatchStarted = counted.read()?;
         if found.total == 0 {
             match remote.output {
-                OutputFormat::Table => output.line("no execution fits"),
+                OutputFormat::Table => output.line(wording::no_executions()),
                 form => remote.show_text(form, &counted.text, output),
             }
             return Ok(());
@@ -220,19 +222,19 @@ fn progress(state: &Batch) -> String {
 /// Prints the progress or result of a batch.
 pub(crate) fn print(output: &mut Output, state: &Batch) {
     let Batch { action, done, failed, errors, .. } = state;
-    let how = match (state.status.as_str(), state.stopped) {
-        ("DONE", true) => ", stopped",
-        ("DONE", false) => "",
-        _ => ", goes on",
+    let suffix = match (state.status.as_str(), state.stopped) {
+        ("DONE", true) => ", stopped".to_owned(),
+        ("DONE", false) => String::new(),
+        _ => wording::batch_running(),
     };
     let total = if state.at_least { format!("at least {}", state.total) } else { state.total.to_string() };
-    output.line(format_args!("{action}: {done} done, {failed} failed, of {total}{how}"));
+    output.line(wording::batch_result(action, done, failed, total) + &suffix);
     for error in errors.iter().take(SHOWN) {
         output.line(format_args!("  {} {}: {}", error.execution_id, error.code, error.message));
     }
     let more = failed.saturating_sub(errors.len().min(SHOWN) as u64);
     if more > 0 {
-        output.line(format_args!("  and {more} more; with --output json the first hundred are named"));
+        output.line(format_args!("  {}", wording::more_batch_errors(more)));
     }
 }
 

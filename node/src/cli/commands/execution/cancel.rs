@@ -7,7 +7,7 @@ use super::targets::Targets;
 use crate::cli::Error;
 use crate::cli::args::help;
 use crate::cli::args::remote::{Remote, RemoteCommand};
-use crate::cli::output::Output;
+use crate::cli::output::{Output, wording};
 use crate::client::responses::State;
 use crate::client::{Call, Client, Idempotency};
 
@@ -56,8 +56,11 @@ impl Cancel {
         let answer = client.send(&call).await.map_err(|error| Error::from(error).with_next_step(next))?;
         self.remote.show(&answer, output, |output, state: State| {
             let State { execution_id, status, .. } = &state;
-            let doing = if state.is_over() { "" } else { ", is being cancelled; `orbit watch` shows how" };
-            output.line(format_args!("{execution_id} {status}{doing}"));
+            if state.is_over() {
+                output.line(format_args!("{execution_id} {status}"));
+            } else {
+                output.line(wording::cancelling(execution_id, status));
+            }
         })
     }
 }

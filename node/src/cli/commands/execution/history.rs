@@ -8,7 +8,7 @@ use crate::cli::Error;
 use crate::cli::args::remote::{Remote, RemoteCommand};
 use crate::cli::args::values;
 use crate::cli::output::event::{Line, values};
-use crate::cli::output::{Output, OutputFormat, table, time};
+use crate::cli::output::{Output, OutputFormat, table, time, wording};
 use crate::client::responses::{HistoryPage, State};
 use crate::client::{Call, Client};
 
@@ -99,12 +99,12 @@ impl History {
     fn print(&self, history: &HistoryPage, output: &mut Output) -> Result<(), Error> {
         let mut rows = Vec::new();
         for event in &history.events {
-            let Line { seq, timestamp_ms, text, why, .. } = Line::read(event)?;
-            rows.push(vec![seq.to_string(), time::milliseconds(timestamp_ms), text, why]);
+            let Line { seq, timestamp_ms, text, details, .. } = Line::read(event)?;
+            rows.push(vec![seq.to_string(), time::milliseconds(timestamp_ms), text, details]);
         }
-        let lines = table::lines(&["SEQ", "TIME", "EVENT", "WHY"], rows);
+        let lines = table::lines(&["SEQ", "TIME", "EVENT", &wording::details_heading()], rows);
         let Some((heading, lines)) = lines.split_first() else {
-            output.line("no event from there on");
+            output.line(wording::no_events());
             return Ok(());
         };
         output.line(heading);

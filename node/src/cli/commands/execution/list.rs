@@ -6,7 +6,7 @@ use serde_json::value::RawValue;
 use crate::cli::Error;
 use crate::cli::args::remote::{Remote, RemoteCommand};
 use crate::cli::args::{help, values};
-use crate::cli::output::{Output, OutputFormat, table, time};
+use crate::cli::output::{Output, OutputFormat, table, time, wording};
 use crate::client::responses::{ExecutionPage, Summary};
 use crate::client::{self, ApiError, Call, Client, Response};
 
@@ -186,9 +186,9 @@ fn print(page: ExecutionPage, output: &mut Output) -> Result<(), Error> {
         ]);
     }
     let headings = ["ID", "WORKFLOW", "STATUS", "CREATED", "FINISHED", "ATTENTION", "ATTRIBUTES", "ERROR"];
-    table::print(output, &headings, rows, "no execution fits");
+    table::print(output, &headings, rows, &wording::no_executions());
     if let Some(cursor) = page.next_cursor {
-        output.note(format_args!("more: --cursor {cursor}, or --all"));
+        output.note(format_args!("there are more executions; repeat with --cursor {cursor} or --all"));
     }
     Ok(())
 }

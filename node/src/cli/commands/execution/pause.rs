@@ -4,7 +4,7 @@ use super::bulk::BulkAction;
 use super::targets::Targets;
 use crate::cli::Error;
 use crate::cli::args::remote::{Remote, RemoteCommand};
-use crate::cli::output::Output;
+use crate::cli::output::{Output, wording};
 use crate::client::responses::State;
 use crate::client::{Call, Client, Idempotency, Response};
 
@@ -27,7 +27,7 @@ impl RemoteCommand for Pause {
         let one = async |id: &str, output: &mut Output| {
             let answer = send(client, id, "pause").await?;
             self.remote.show(&answer, output, |output, State { execution_id, status, .. }: State| {
-                output.line(format_args!("{execution_id} {status}; `orbit resume {execution_id}` lets it go on"));
+                output.line(wording::paused(execution_id, status));
             })
         };
         self.targets.act(&self.remote, client, output, &action, one).await

@@ -8,9 +8,12 @@ use super::bulk::{BulkAction, BulkOptions};
 use crate::cli::Error;
 use crate::cli::args::remote::{Remote, RemoteCommand};
 use crate::cli::args::values;
-use crate::cli::output::{Output, counted};
-use crate::client::responses::State;
+use crate::cli::output::{Output, counted, wording};
+use crate::client::responses::{ErrorSummary, State};
 use crate::client::{Call, Client, Idempotency};
+
+/// Number of failed units that are named after a redrive.
+const FAILURES_SHOWN: usize = 5;
 
 /// Continue a failed execution from the point of failure, or retry, resolve or fail suspended units.
 #[derive(Debug, clap::Args)]
@@ -61,7 +64,7 @@ impl RemoteCommand for Redrive {
 
     async fn execute(&self, client: &Client, output: &mut Output) -> Result<(), Error> {
         let value = self.value.as_deref().map(values::payload).transpose()?;
-        let Some(id) = self.bulk.single_id(self.id.as_ref())? else {
+        let Some(id) = self.bulk.single_id(self.id.as_ref(), "redrive")? else {
             let action = BulkAction {
                 action: "redrive",
                 steps: &self.steps,
@@ -76,20 +79,47 @@ impl RemoteCommand for Redrive {
         let call = Call::post(["v1", "executions", id, "redrive"], Idempotency::NotIdempotent).json(&request);
         let next = || format!("check `orbit history {id}` for a recent WorkflowRedriven event");
         let answer = client.send(&call).await.map_err(|error| Error::from(error).with_next_step(next))?;
-        self.remote.show(&answer, output, |output, state: State| {
-            let State { execution_id, status, attention, .. } = &state;
-            let open = match attention {
-                0 => String::new(),
-                count => {
-                    format!(", {} suspended; `orbit show {execution_id}` names them", counted(*count as usize, "unit"))
-                }
-            };
-            let goes_on = if state.is_over() || *attention > 0 {
-                String::new()
-            } else {
-                format!(", goes on; `orbit watch {execution_id}` shows how")
-            };
-            output.line(format_args!("{execution_id} {status}{open}{goes_on}"));
-        })
+        self.remote.show(&answer, output, print)?;
+        // The note is optional, so a response that cannot be parsed does not fail `--output json`.
+        if let Ok(state) = answer.read() {
+            self.note_new_failures(&state, output);
+        }
+        Ok(())
     }
+}
+
+impl Redrive {
+    /// Explains a redrive that failed again at once, typically on an expression that a newer version has corrected.
+    fn note_new_failures(&self, state: &State, output: &mut Output) {
+        let State { execution_id: id, workflow, version, .. } = state;
+        let failures: Vec<_> = match self.action {
+            Action::Fail => return,
+            _ if state.status == "FAILED" => state.error.iter().map(|error| (id, error)).collect(),
+            Action::Resolve => return,
+            Action::Retry => {
+                let was_retried = |key| self.steps.is_empty() || self.steps.contains(key);
+                let units = state.units.iter().filter(|(key, unit)| unit.status == "SUSPENDED" && was_retried(*key));
+                units.filter_map(|(key, unit)| Some((key, unit.error.as_ref()?))).take(FAILURES_SHOWN).collect()
+            }
+        };
+        for (name, ErrorSummary { code, message }) in &failures {
+            let separator = if message.is_empty() { "" } else { ": " };
+            output.note(format_args!("{name} failed again with {code}{separator}{message}"));
+        }
+        if !failures.is_empty() {
+            output.note(format_args!(
+                "{id} is pinned to {workflow} {version}, so deploying a newer version does not change it; start a new \
+                 execution, or skip the step with `orbit redrive {id} --step KEY --action resolve --value JSON`"
+            ));
+        }
+    }
+}
+
+fn print(output: &mut Output, state: State) {
+    let State { execution_id, status, attention, .. } = &state;
+    output.line(match attention {
+        0 if state.is_over() => format!("{execution_id} {status}"),
+        0 => wording::redriven(execution_id, status),
+        count => wording::redriven_with_suspended(execution_id, status, counted(*count as usize, "unit")),
+    });
 }

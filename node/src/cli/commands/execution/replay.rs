@@ -12,7 +12,7 @@ use super::history::{self, HistoryExport};
 use crate::cli::Error;
 use crate::cli::args::remote::{Remote, block_on};
 use crate::cli::args::{source, values};
-use crate::cli::output::{Output, OutputFormat, counted};
+use crate::cli::output::{Output, OutputFormat, counted, wording};
 use crate::client::Client;
 
 /// Replay a recorded history and report the first difference.
@@ -105,8 +105,8 @@ impl Replay {
         let HistoryExport { execution_id, run, .. } = whole;
         match self.remote.output {
             OutputFormat::Table => output.line(format_args!(
-                "{execution_id} run {run}: the same, {} of which {decided} were decided again",
-                counted(events as usize, "event")
+                "{execution_id} run {run}: {}",
+                wording::replay_same(counted(events as usize, "event"), decided)
             )),
             form => {
                 let report = Report { events: Some(events), decided: Some(decided), ..report(whole, true) };
@@ -122,10 +122,10 @@ impl Replay {
             let report = Report { seq: Some(*seq), expected: sides.0, recorded: sides.1, ..report(whole, false) };
             return self.remote.show_text(self.remote.output, &written(&report), output);
         }
-        output.line(format_args!("{} run {}: event {seq} is another", whole.execution_id, whole.run));
+        output.line(format_args!("{} run {}: {}", whole.execution_id, whole.run, wording::replay_differs(seq)));
         let side = |event: &Option<Event>, none: &str| event.as_ref().map_or_else(|| none.to_owned(), written);
-        output.labelled_json("  expected", &side(expected, "nothing: the rules wait for something from outside"));
-        output.labelled_json("  recorded", &side(recorded, "nothing: the history ends before"));
+        output.labelled_json("  expected", &side(expected, &wording::none_expected()));
+        output.labelled_json("  recorded", &side(recorded, &wording::none_recorded()));
     }
 }
 

@@ -11,7 +11,7 @@ use crate::cli::args::remote::{Remote, RemoteCommand};
 use crate::cli::args::{help, values};
 use crate::cli::commands::worker::queues;
 use crate::cli::output::json::members;
-use crate::cli::output::{Output, OutputFormat, counted, table, time};
+use crate::cli::output::{Output, OutputFormat, table, time, wording};
 use crate::client::responses::{ErrorSummary, State, Unit, UnitPage};
 use crate::client::{self, Call, Client};
 
@@ -138,15 +138,18 @@ fn print(output: &mut Output, state: State) {
         output.line(format_args!("{what:<9} too large to be shown here"));
     }
     if !state.waiting_for.is_empty() {
-        output.line(format_args!("waits for {}", state.waiting_for.join(", ")));
+        let describe = |entry: &String| {
+            entry.rsplit_once(' ').map_or_else(|| entry.clone(), |(key, status)| wording::open_unit(key, status))
+        };
+        output
+            .line(format_args!("waits for {}", state.waiting_for.iter().map(describe).collect::<Vec<_>>().join(", ")));
     }
     if let Some(ErrorSummary { message, .. }) = &state.internal_error {
         output.line(format_args!("attention {message}"));
-    } else if state.attention > 0 {
-        let (wait, them) = if state.attention == 1 { ("waits", "it") } else { ("wait", "them") };
-        let units = counted(state.attention as usize, "unit");
-        let moves = format!("`orbit redrive {}` moves {them}", state.execution_id);
-        output.line(format_args!("attention {units} {wait} for somebody to decide; {moves}"));
+    } else if state.attention == 1 {
+        output.line(format_args!("attention {}", wording::one_unit_suspended(execution_id)));
+    } else if state.attention > 1 {
+        output.line(format_args!("attention {}", wording::units_suspended(state.attention, execution_id)));
     }
     output.line("");
     print_units(output, state);
@@ -161,7 +164,7 @@ fn print_units(output: &mut Output, state: State) {
     });
     let rows = units.into_iter().map(|(key, unit)| row(key, unit, state.created_at_ms)).collect();
     let headings = ["UNIT", "STATUS", "ATTEMPT", "WORKER", "SINCE START", "DEADLINE", "ERROR"];
-    table::print(output, &headings, rows, "no unit");
+    table::print(output, &headings, rows, &wording::no_units());
     if let Some(omitted) = state.units_omitted {
         let id = &state.execution_id;
         output.line(format_args!("and {omitted} more units: `orbit show {id} --all`, or --units PREFIX"));

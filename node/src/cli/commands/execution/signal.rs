@@ -8,7 +8,7 @@ use super::start;
 use crate::cli::Error;
 use crate::cli::args::remote::{Remote, RemoteCommand};
 use crate::cli::args::values;
-use crate::cli::output::Output;
+use crate::cli::output::{Output, wording};
 use crate::client::responses::Signalled;
 use crate::client::{Call, Client, Idempotency};
 
@@ -78,9 +78,9 @@ impl RemoteCommand for Signal {
         };
         self.remote.show(&answer, output, |output, signalled: Signalled| {
             let Signalled { execution_id, run, signal, seq, created, .. } = signalled;
-            let started = if created == Some(true) { " started," } else { "" };
-            let run = if run > 1 { format!(" of run {run}") } else { String::new() };
-            output.line(format_args!("{execution_id}{started} has {signal} as event {seq}{run}"));
+            let event = if run > 1 { format!("{seq} of run {run}") } else { seq.to_string() };
+            let describe = if created == Some(true) { wording::started_and_signalled } else { wording::signalled };
+            output.line(describe(execution_id, signal, event));
         })
     }
 }
@@ -104,7 +104,7 @@ impl Signal {
 
     fn call(&self, dedup_id: &str) -> Result<Call, Error> {
         let [id, said @ ..] = self.words.as_slice() else { return Err(self.usage_error()) };
-        self.bulk.single_id(Some(id))?;
+        self.bulk.single_id(Some(id), "signal")?;
         let id = values::execution_id(id).map_err(Error::Usage)?;
         let (name, payload) = self.parse_arguments(said)?;
         let Some(workflow) = &self.start_workflow else {

@@ -8,7 +8,7 @@ use crate::cli::Error;
 use crate::cli::args::remote::{Remote, RemoteCommand};
 use crate::cli::args::values::payload;
 use crate::cli::args::{help, suggestion, values};
-use crate::cli::output::{Output, OutputFormat};
+use crate::cli::output::{Output, OutputFormat, wording};
 use crate::client::responses::{Started, State, Workflows};
 use crate::client::{self, Call, Client, Idempotency};
 
@@ -109,7 +109,7 @@ impl Start {
         match created {
             _ if self.quiet => execution_id.clone(),
             true => format!("{execution_id} started"),
-            false => format!("{execution_id} is there already, run {run}"),
+            false => wording::already_started(execution_id, run),
         }
     }
 }

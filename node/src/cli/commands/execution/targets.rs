@@ -29,7 +29,7 @@ impl Targets {
         action: &BulkAction<'_>,
         one: impl AsyncFn(&str, &mut Output) -> Result<(), Error>,
     ) -> Result<(), Error> {
-        if self.bulk.single_id(self.ids.first())?.is_none() {
+        if self.bulk.single_id(self.ids.first(), action.action)?.is_none() {
             return self.bulk.act(remote, client, output, action).await;
         }
         self.refuse_a_kind_of_object()?;

@@ -19,7 +19,7 @@ const PAUSE_FIRST: Duration = Duration::from_millis(100);
 /// The longest pause; the end is told by the node at once.
 const PAUSE_LONGEST: Duration = Duration::from_secs(1);
 /// Longest reason that is shown beside an event.
-const WHY_MAX: usize = 300;
+const DETAILS_MAX: usize = 300;
 
 /// Follow the events of an execution until it finishes; exits with code 1 if it does not complete.
 #[derive(Debug, clap::Args)]
@@ -107,9 +107,9 @@ impl Watch {
             OutputFormat::Table => {
                 let began_ms = *cursor.began_ms.get_or_insert(line.timestamp_ms);
                 let after = case::duration(line.timestamp_ms.saturating_sub(began_ms));
-                let gap = if line.why.is_empty() { "" } else { "  " };
-                let why = table::cut(&line.why, WHY_MAX);
-                output.line(format_args!("{:>12}  {}{gap}{why}", format!("+{after}"), line.text));
+                let gap = if line.details.is_empty() { "" } else { "  " };
+                let details = table::cut(&line.details, DETAILS_MAX);
+                output.line(format_args!("{:>12}  {}{gap}{details}", format!("+{after}"), line.text));
             }
             OutputFormat::Json => output.data(event),
             OutputFormat::Yaml => {

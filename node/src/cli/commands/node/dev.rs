@@ -6,7 +6,7 @@ use std::path::PathBuf;
 use super::dev_cluster::DevCluster;
 use crate::cli::Error;
 use crate::cli::args::remote::DEFAULT_ADDRESS;
-use crate::cli::output::Output;
+use crate::cli::output::{Output, wording};
 use crate::config::{self, Flags, NodeConfig};
 use crate::log::{self, deferred};
 use crate::server::process::{self, Role};
@@ -60,16 +60,16 @@ impl Dev {
 
 fn print_banner(config: &NodeConfig, at: &Addresses, output: &mut Output) {
     let scheme = config.scheme();
-    output.line(format_args!("Orbit runs, with its data in {}", config.data_dir.display()));
+    output.line(wording::dev_running(config.data_dir.display()));
     output.line(format_args!("  HTTP    {scheme}://{}", at.http));
     output.line(format_args!("  gRPC    {scheme}://{}", at.grpc));
     output.line(format_args!("  health  http://{}/readyz", at.health));
     output.line(format_args!("  metrics http://{}/metrics", at.health));
     let is_local = [at.http, at.grpc].iter().all(|address| address.ip().to_canonical().is_loopback());
     output.line(match (config.security.has_credentials(), is_local) {
-        (true, _) => "Authentication is on. Ctrl-C stops it.",
-        (false, true) => "No credential is asked for: only this machine reaches it. Ctrl-C stops it.",
-        (false, false) => "Authentication is off: anyone who can connect has full access. Ctrl-C stops it.",
+        (true, _) => wording::dev_authenticated(),
+        (false, true) => wording::dev_local_only(),
+        (false, false) => wording::dev_exposed(),
     });
     finish_banner(scheme, at.http, output);
     if !config.security.has_credentials() {

@@ -15,7 +15,7 @@ use tokio_util::sync::CancellationToken;
 
 use super::dev::finish_banner;
 use crate::cli::Error;
-use crate::cli::output::Output;
+use crate::cli::output::{Output, wording};
 use crate::client::{Call, Client, Credentials, Idempotency};
 use crate::config::{Flags, NodeConfig};
 use crate::log::deferred;
@@ -106,15 +106,11 @@ impl DevCluster {
     }
 
     fn print_banner(&self, output: &mut Output, pids: &[u32]) {
-        output.line(format_args!(
-            "Orbit runs with {} nodes, their data in {}",
-            self.all.len(),
-            self.data_dir.display()
-        ));
+        output.line(wording::dev_cluster_running(self.all.len(), self.data_dir.display()));
         for (node, pid) in self.all.iter().zip(pids) {
             output.line(format_args!("  {}  http://{}  process {pid}", node.name, node.http));
         }
-        output.line("Any of them answers anything. Kill one (kill -9): the others go on. Ctrl-C stops them all.");
+        output.line(wording::dev_cluster_advice());
         finish_banner("http", self.all[0].http, output);
     }
 }

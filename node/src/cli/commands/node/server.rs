@@ -3,7 +3,7 @@
 use std::path::PathBuf;
 
 use crate::cli::Error;
-use crate::cli::output::Output;
+use crate::cli::output::{Output, wording};
 use crate::config::{self, Flags, NodeConfig};
 use crate::server::process::{self, Role};
 use crate::server::{Addresses, Exposure};

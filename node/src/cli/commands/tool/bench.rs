@@ -7,7 +7,7 @@ use crate::bench::{self, DeliveryMode, ExternalTarget, Options, Percentiles, Rep
 use crate::cli::Error;
 use crate::cli::args::remote::block_on;
 use crate::cli::args::values::duration;
-use crate::cli::output::{Output, OutputFormat};
+use crate::cli::output::{Output, OutputFormat, wording};
 use crate::client::Credentials;
 
 /// Benchmark a running node, or a temporary node or cluster (one process per node).
@@ -147,21 +147,21 @@ impl Bench {
 
 fn print(report: &Report, output: &mut Output) {
     let mut row = |name: &str, text: String| output.line(format_args!("{name:<22}{text}"));
-    row("measured", report.what.clone());
+    row(&wording::bench_workload(), report.what.clone());
     row("time", format!("{:.1} s", Duration::from_millis(report.time_ms).as_secs_f64()));
     row("executions", format!("{}, {:.1} per second", report.executions, report.executions_per_s));
     if let Some(tasks) = report.tasks_per_s {
         row("tasks", format!("{tasks:.1} per second"));
     }
     let spreads = [
-        ("execution", &report.execution_ms),
-        ("before the timers", &report.execution_before_ms),
-        ("ready to worker", &report.ready_to_worker_ms),
-        ("timer late", &report.timer_late_ms),
+        (wording::bench_latency(), &report.execution_ms),
+        (wording::bench_latency_before(), &report.execution_before_ms),
+        (wording::bench_dispatch_delay(), &report.ready_to_worker_ms),
+        (wording::bench_timer_delay(), &report.timer_late_ms),
     ];
     for (name, spread) in spreads {
         if let Some(Percentiles { count, p50, p90, p99, max }) = spread {
-            row(name, format!("p50 {p50:.2} ms, p90 {p90:.2}, p99 {p99:.2}, max {max:.2} (of {count})"));
+            row(&name, format!("p50 {p50:.2} ms, p90 {p90:.2}, p99 {p99:.2}, max {max:.2} (of {count})"));
         }
     }
     row("commits", format!("{}, {:.2} per execution", report.commits, report.commits_per_execution));
@@ -183,9 +183,9 @@ fn print(report: &Report, output: &mut Output) {
         row("memory", format!("{empty} bytes empty, {full} full, {each:.0} per execution"));
     }
     if let Some(each) = report.cpu_ms_per_execution {
-        row("processor", format!("{each:.3} ms per execution"));
+        row(&wording::bench_cpu(), format!("{each:.3} ms per execution"));
     }
-    row("busy answers", report.busy.to_string());
+    row(&wording::bench_overloaded(), report.busy.to_string());
     if let Some(changes) = report.leader_changes {
         row("leader changes", changes.to_string());
     }
@@ -204,12 +204,12 @@ fn compare(first: &Report, report: &Report, output: &mut Output) {
     let ratios = [
         ("executions", Some(report.executions_per_s).zip(Some(first.executions_per_s))),
         ("p50", median(report).zip(median(first))),
-        ("processor", report.cpu_ms_per_execution.zip(first.cpu_ms_per_execution)),
+        (&wording::bench_cpu(), report.cpu_ms_per_execution.zip(first.cpu_ms_per_execution)),
         ("written", report.written_bytes_per_execution.zip(first.written_bytes_per_execution)),
     ];
     let ratios = ratios.iter().filter_map(|(name, figures)| {
         let (this, first) = figures.filter(|(_, first)| *first > 0.0)?;
         Some(format!("{name} {:.2}", this / first))
     });
-    output.line(format_args!("{:<22}{}", "times the first", ratios.collect::<Vec<_>>().join(", ")));
+    output.line(format_args!("{:<22}{}", wording::bench_ratio(), ratios.collect::<Vec<_>>().join(", ")));
 }

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use crate::cli::Error;
 use crate::cli::args::remote::{Remote, RemoteCommand};
-use crate::cli::output::{Output, table, time};
+use crate::cli::output::{Output, table, time, wording};
 use crate::client::responses::{TaskVersion, Workers as Response};
 use crate::client::{Call, Client};
 
@@ -40,7 +40,7 @@ fn print(output: &mut Output, answer: Response) {
     };
     let rows = answer.workers.into_iter().map(row).collect();
     let headings = ["WORKER", "RUNTIME", "ONLINE", "SESSIONS", "IN FLIGHT", "LAST SEEN", "TASKS"];
-    table::print(output, &headings, rows, "no worker is known: none has come, or all are long gone");
+    table::print(output, &headings, rows, &wording::no_workers());
 }
 
 /// `a.do@1.0.0,1.1.0 b.do@1.0.0`.

@@ -11,7 +11,7 @@ use workflow::document::{self, Fault, Faults, Registry, Warning};
 use super::order::children_first;
 use crate::cli::Error;
 use crate::cli::args::source;
-use crate::cli::output::{Output, OutputFormat, counted};
+use crate::cli::output::{Output, OutputFormat, counted, wording};
 
 /// Validate workflow documents and test case files, and show every error with its location.
 #[derive(Debug, clap::Args)]
@@ -129,7 +129,7 @@ impl Report {
 
     fn print(&self, output: &mut Output) {
         for Document { file, name, version, definition_hash, warnings, .. } in &self.documents {
-            output.line(format_args!("{file}: {name} {version} {definition_hash}"));
+            output.line(format_args!("{file}: {}", wording::valid(format!("{name} {version}"), definition_hash)));
             warnings.iter().for_each(|warning| print_warning(file, warning, output));
         }
         for Cases { file, cases } in &self.cases {

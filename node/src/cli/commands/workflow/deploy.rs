@@ -13,7 +13,7 @@ use super::order::children_first;
 use crate::cli::Error;
 use crate::cli::args::remote::{Remote, RemoteCommand};
 use crate::cli::args::{help, source};
-use crate::cli::output::{Output, OutputFormat, counted};
+use crate::cli::output::{Output, OutputFormat, counted, wording};
 use crate::client::responses::RegisteredWorkflow;
 use crate::client::{self, Call, Client, Idempotency, Response};
 
@@ -173,8 +173,8 @@ fn print(file: &File, answer: &Response, output: &mut Output) -> Result<(), Erro
         let registered: RegisteredWorkflow =
             read.map_err(|error| client::Error::NotUnderstood { why: error.to_string() })?;
         let RegisteredWorkflow { name, version, definition_hash, created, warnings } = registered;
-        let what = if created { "registered" } else { "was there already" };
-        output.line(format_args!("{}: {name} {version} {definition_hash} {what}", file.name));
+        let describe = if created { wording::registered } else { wording::already_registered };
+        output.line(format_args!("{}: {}", file.name, describe(format!("{name} {version}"), definition_hash)));
         for warning in warnings {
             output.line(format_args!("{}: warning: {warning}", file.name));
         }

@@ -2,7 +2,7 @@
 
 use crate::cli::Error;
 use crate::cli::args::remote::{Remote, RemoteCommand};
-use crate::cli::output::{Output, table};
+use crate::cli::output::{Output, table, wording};
 use crate::client::responses::{WorkflowSummary, Workflows as Response};
 use crate::client::{Call, Client};
 
@@ -31,5 +31,5 @@ fn print(output: &mut Output, answer: Response) {
     };
     let rows = answer.workflows.into_iter().map(row).collect();
     let headings = ["WORKFLOW", "VERSION", "DESCRIPTION", "TASKS"];
-    table::print(output, &headings, rows, "no workflow is deployed yet; `orbit deploy FILE` does that");
+    table::print(output, &headings, rows, &wording::no_workflows());
 }

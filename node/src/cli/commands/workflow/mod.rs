@@ -5,4 +5,5 @@ pub(crate) mod deploy;
 mod junit;
 pub(crate) mod list;
 mod order;
+pub(crate) mod schema;
 pub(crate) mod test;

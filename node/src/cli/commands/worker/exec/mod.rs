@@ -21,7 +21,8 @@ use tokio_util::sync::CancellationToken;
 use crate::cli::Error;
 use crate::cli::args::remote::{Remote, RemoteCommand, block_on};
 use crate::cli::args::values;
-use crate::cli::output::Output;
+use crate::cli::output::{Output, wording};
+use crate::signals::Signals;
 use crate::client::Client;
 use crate::signals::Signals;
 
@@ -161,7 +162,7 @@ impl Exec {
             // Only a fault of its own ends it.
             ended = &mut taking => return Err(Error::System(format!("the worker stopped: {ended:?}"))),
         }
-        log.line("stopping: no more tasks are taken, running ones may finish; Ctrl-C again stops them");
+        log.line(wording::worker_stopping());
         no_more.cancel();
         let _ = taking.await;
         tokio::select! {

@@ -14,6 +14,7 @@ use tokio::time::{Instant, sleep};
 use super::tasks::TaskSelection;
 use super::{InFlightTasks, Logger};
 use crate::cli::Error;
+use crate::cli::output::wording;
 use crate::client::responses::{Alive, Registered, TaskVersion};
 use crate::client::{self, Backoff, Call, Client, Idempotency};
 
@@ -88,7 +89,7 @@ impl Session {
             let opened = match known.wanted.refresh(&self.client).await {
                 Ok(()) if known.wanted.contracts().is_empty() => {
                     let unused = known.wanted.unused_warning().unwrap_or_default();
-                    self.log_once(&format!("{unused}; waiting for one that does"), &mut told);
+                    self.log_once(&wording::waiting_for_workflow(unused), &mut told);
                     sleep(REFRESH).await;
                     continue;
                 }
@@ -102,7 +103,7 @@ impl Session {
             match opened {
                 Ok(()) => {
                     let Identity { worker_id, slots, .. } = &self.identity;
-                    self.log.line(format_args!("{worker_id} waits for tasks, {slots} at a time"));
+                    self.log.line(wording::worker_ready(worker_id, slots));
                     if let Some(unused) = known.wanted.unused_warning() {
                         self.log.line(format_args!("warning: {unused}"));
                     }
@@ -159,7 +160,7 @@ impl Session {
         }
         let renewed = self.register(&mut known).await;
         if renewed.is_ok() {
-            self.log.line("registered again");
+            self.log.line(wording::worker_registered_again());
         }
         renewed
     }
@@ -224,8 +225,8 @@ impl Session {
         let request = Unregister { worker_session_id: self.id() };
         let call = Call::post(["v1", "workers", "unregister"], Idempotency::Idempotent).json(&request).within(CLOSE);
         match self.client.once(&call).await {
-            Ok(_) => self.log.line("unregistered"),
-            Err(error) => self.log.line(format_args!("not unregistered: {error}")),
+            Ok(_) => self.log.line(wording::worker_unregistered()),
+            Err(error) => self.log.line(wording::worker_not_unregistered(error)),
         }
     }
 }

@@ -17,6 +17,7 @@ use workflow::value::Payload;
 use super::process::{Outcome, Process};
 use super::session::Session;
 use super::{Exec, InFlightTasks, Logger};
+use crate::cli::output::wording;
 use crate::client::responses::{ResultAnswer, Task, TaskAlive, Tasks};
 use crate::client::{self, Backoff, Call, Client, Idempotency};
 
@@ -154,7 +155,7 @@ impl TaskRunner {
             Err(error) => {
                 // That no node answers is said once, where signs of life are sent.
                 if !error.is_transient() {
-                    self.0.log.line(format_args!("no tasks: {error}"));
+                    self.0.log.line(wording::poll_failed(error));
                 }
                 sleep(Duration::from_secs(1)).await;
             }
@@ -185,7 +186,7 @@ impl TaskRunner {
         };
         self.0.in_flight.remove(&task.token);
         drop(slot);
-        let but = answered.map(|why| format!(", but that does not count: {why}")).unwrap_or_default();
+        let but = answered.map(wording::result_ignored).unwrap_or_default();
         self.log_task(&task, format_args!("{what}{but}"));
     }
 
