@@ -32,17 +32,17 @@ const CASES: &str = "- name: good
 ";
 
 /// A temporary working directory for `orbit`.
-struct Place(TempDir);
+struct Workspace(TempDir);
 
-impl Place {
+impl Workspace {
     fn with(files: &[(&str, &str)]) -> Self {
-        let place = Self(tempfile::tempdir().expect("a directory"));
+        let workspace = Self(tempfile::tempdir().expect("a directory"));
         for (name, text) in files {
-            let path = place.0.path().join(name);
+            let path = workspace.0.path().join(name);
             std::fs::create_dir_all(path.parent().expect("a parent")).expect("a directory");
             std::fs::write(path, text).expect("a file");
         }
-        place
+        workspace
     }
 
     /// Runs `orbit`: stdout, stderr, exit code.
@@ -59,16 +59,16 @@ fn orbit() -> PathBuf {
 
 #[test]
 fn version_flag_prints_the_version() {
-    let (out, err, code) = Place::with(&[]).orbit(&["--version"]);
+    let (out, err, code) = Workspace::with(&[]).orbit(&["--version"]);
     assert!(out.starts_with(concat!("orbit ", env!("CARGO_PKG_VERSION"))), "{out}");
     assert_eq!((err.as_str(), code), ("", 0));
 }
 
 #[test]
 fn usage_error_exits_with_2() {
-    let place = Place::with(&[]);
+    let workspace = Workspace::with(&[]);
     for arguments in [&[][..], &["check"], &["test"], &["tset"], &["check", "--output", "xml", "f"]] {
-        let (out, err, code) = place.orbit(arguments);
+        let (out, err, code) = workspace.orbit(arguments);
         assert_eq!((out.as_str(), code), ("", 2), "{arguments:?}");
         assert!(err.contains("Usage") || err.contains("--help"), "{err}");
     }
@@ -76,19 +76,19 @@ fn usage_error_exits_with_2() {
 
 #[test]
 fn check_summarizes_valid_files() {
-    let place = Place::with(&[("two.yaml", DOCUMENT)]);
-    let (out, err, code) = place.orbit(&["check", "two.yaml"]);
+    let workspace = Workspace::with(&[("two.yaml", DOCUMENT)]);
+    let (out, err, code) = workspace.orbit(&["check", "two.yaml"]);
     assert_eq!((err.as_str(), code), ("", 0));
     assert!(out.starts_with("two.yaml: two 1.0.0 sha256:") && out.lines().count() == 1, "{out}");
-    let place = Place::with(&[("two.test.yaml", CASES)]);
-    let (out, ..) = place.orbit(&["check", "two.test.yaml"]);
+    let workspace = Workspace::with(&[("two.test.yaml", CASES)]);
+    let (out, ..) = workspace.orbit(&["check", "two.test.yaml"]);
     assert_eq!(out, "two.test.yaml: 2 cases\n");
 }
 
 #[test]
 fn check_prints_every_error_with_its_position() {
-    let place = Place::with(&[("bad.yaml", FAULTY), ("two.yaml", DOCUMENT)]);
-    let (out, err, code) = place.orbit(&["check", "bad.yaml", "two.yaml"]);
+    let workspace = Workspace::with(&[("bad.yaml", FAULTY), ("two.yaml", DOCUMENT)]);
+    let (out, err, code) = workspace.orbit(&["check", "bad.yaml", "two.yaml"]);
     assert_eq!(code, 1);
     assert!(out.starts_with("two.yaml: two 1.0.0"), "{out}");
     let faults: Vec<_> = out.lines().filter(|line| line.starts_with("bad.yaml:")).collect();
@@ -104,8 +104,8 @@ fn check_lists_children_first_and_warns_across_documents() {
                   steps: [{id: c, workflow: {name: child}}]}";
     let child = "{name: child, version: 1.0.0, tasks: {a.do: {version: 1.0.0}, a.undo: {version: 1.0.0}}, \
                  steps: [{id: a, task: a.do, compensate: {task: a.undo}}]}";
-    let place = Place::with(&[("p.yaml", parent), ("c.yml", child)]);
-    let (out, err, code) = place.orbit(&["check", "p.yaml", "c.yml"]);
+    let workspace = Workspace::with(&[("p.yaml", parent), ("c.yml", child)]);
+    let (out, err, code) = workspace.orbit(&["check", "p.yaml", "c.yml"]);
     assert_eq!((err.as_str(), code), ("", 0));
     let lines: Vec<_> = out.lines().collect();
     assert!(lines[0].starts_with("c.yml: child 1.0.0") && lines[1].starts_with("p.yaml: parent 1.0.0"), "{out}");
@@ -114,39 +114,39 @@ fn check_lists_children_first_and_warns_across_documents() {
 
 #[test]
 fn check_prints_json_and_yaml() {
-    let place = Place::with(&[("two.yaml", DOCUMENT), ("bad.yaml", FAULTY)]);
-    let (out, _, code) = place.orbit(&["check", "two.yaml", "bad.yaml", "--output", "json"]);
+    let workspace = Workspace::with(&[("two.yaml", DOCUMENT), ("bad.yaml", FAULTY)]);
+    let (out, _, code) = workspace.orbit(&["check", "two.yaml", "bad.yaml", "--output", "json"]);
     assert_eq!(code, 1);
     let json: serde_json::Value = serde_json::from_str(&out).expect("JSON");
     assert_eq!(json["documents"][0]["name"], "two");
     assert_eq!(json["documents"][0]["file"], "two.yaml");
     assert_eq!(json["faults"][0]["file"], "bad.yaml");
     assert_eq!(json["faults"][0]["line"], 6);
-    let (out, ..) = place.orbit(&["check", "two.yaml", "--output", "yaml"]);
+    let (out, ..) = workspace.orbit(&["check", "two.yaml", "--output", "yaml"]);
     assert!(out.starts_with("documents:\n- file: two.yaml\n  name: two\n  version: \"1.0.0\"\n"), "{out}");
 }
 
 #[test]
 fn check_names_unusable_files() {
-    let place = Place::with(&[("two.yaml", DOCUMENT), ("two.txt", DOCUMENT), ("dir/x", "")]);
-    std::fs::write(place.0.path().join("latin.yaml"), b"name: two\nversion: \xe4").expect("a file");
+    let workspace = Workspace::with(&[("two.yaml", DOCUMENT), ("two.txt", DOCUMENT), ("dir/x", "")]);
+    std::fs::write(workspace.0.path().join("latin.yaml"), b"name: two\nversion: \xe4").expect("a file");
     for (name, code, said) in [
         ("none.yaml", 2, "error: FILE_NOT_FOUND: none.yaml does not exist; check the path\n"),
         ("dir", 2, "error: NOT_A_FILE: dir is a directory; pass the files in it\n"),
         ("two.txt", 2, "error: UNKNOWN_ENDING: two.txt has an unsupported extension; use .yaml, .yml or .json\n"),
         ("latin.yaml", 1, "error: INVALID_IR: 1 fault in 1 file; correct them and try again\n"),
     ] {
-        let (out, err, came) = place.orbit(&["check", name, "two.yaml"]);
+        let (out, err, came) = workspace.orbit(&["check", name, "two.yaml"]);
         assert_eq!((err.as_str(), came), (said, code), "{name}");
         assert!(out.contains("two.yaml: two 1.0.0"), "the others are checked all the same: {out}");
     }
-    let (out, ..) = place.orbit(&["check", "latin.yaml"]);
+    let (out, ..) = workspace.orbit(&["check", "latin.yaml"]);
     assert_eq!(out, "latin.yaml:2:10: invalid UTF-8; save the file as UTF-8\n");
 }
 
 #[test]
 fn test_reports_unmet_expectations() {
-    let place = Place::with(&[("two.yaml", DOCUMENT), ("two.test.yaml", CASES)]);
+    let workspace = Workspace::with(&[("two.yaml", DOCUMENT), ("two.test.yaml", CASES)]);
     let golden = "ok   two.test.yaml: good (9 events, 20ms)
 FAIL two.test.yaml: bad (8 events, 1m30s)
      status: expected completed, came failed (E1)
@@ -160,7 +160,7 @@ FAIL two.test.yaml: bad (8 events, 1m30s)
 2 cases of 1 document: 1 passed, 1 failed
 ";
     for file in ["two.yaml", "two.test.yaml", "."] {
-        let (out, err, code) = place.orbit(&["test", file]);
+        let (out, err, code) = workspace.orbit(&["test", file]);
         let out = out.replace("./two", "two");
         assert_eq!(out, golden, "{file}");
         assert_eq!(err, "error: CASES_FAILED: 1 of 2 cases failed; `-v` shows what happened in them\n");
@@ -170,8 +170,8 @@ FAIL two.test.yaml: bad (8 events, 1m30s)
 
 #[test]
 fn test_filters_cases_and_prints_the_timeline() {
-    let place = Place::with(&[("two.yaml", DOCUMENT), ("two.test.yaml", CASES)]);
-    let (out, err, code) = place.orbit(&["test", "-v", "--only", "goo", "two.yaml", "two.test.yaml"]);
+    let workspace = Workspace::with(&[("two.yaml", DOCUMENT), ("two.test.yaml", CASES)]);
+    let (out, err, code) = workspace.orbit(&["test", "-v", "--only", "goo", "two.yaml", "two.test.yaml"]);
     assert_eq!((err.as_str(), code), ("", 0));
     let lines: Vec<_> = out.lines().collect();
     assert_eq!(lines.len(), 11, "one file named twice is run once: {out}");
@@ -183,7 +183,7 @@ fn test_filters_cases_and_prints_the_timeline() {
 
 #[test]
 fn test_with_nothing_to_run_is_a_usage_error() {
-    let place = Place::with(&[
+    let workspace = Workspace::with(&[
         ("two.yaml", DOCUMENT),
         ("two.test.yaml", CASES),
         ("alone.yaml", DOCUMENT),
@@ -197,7 +197,7 @@ fn test_with_nothing_to_run_is_a_usage_error() {
         (&["empty"], "NO_CASES: no test cases found in the given paths"),
         (&["two.yaml", "--only", "other"], "NO_CASES: no case has \"other\" in its name"),
     ] {
-        let (out, err, code) = place.orbit(&[&["test"], arguments].concat());
+        let (out, err, code) = workspace.orbit(&[&["test"], arguments].concat());
         assert_eq!((out.as_str(), code), ("", 2), "{arguments:?}");
         assert!(err.starts_with(&format!("error: {said}")) && err.lines().count() == 1, "{err}");
     }
@@ -205,13 +205,13 @@ fn test_with_nothing_to_run_is_a_usage_error() {
 
 #[test]
 fn test_prints_errors_in_documents_and_case_files() {
-    let place = Place::with(&[("bad.yaml", FAULTY), ("bad.test.yaml", CASES), ("two.yaml", DOCUMENT)]);
-    let (out, err, code) = place.orbit(&["test", "bad.yaml"]);
+    let workspace = Workspace::with(&[("bad.yaml", FAULTY), ("bad.test.yaml", CASES), ("two.yaml", DOCUMENT)]);
+    let (out, err, code) = workspace.orbit(&["test", "bad.yaml"]);
     assert!(out.starts_with("bad.yaml:6:19: /steps/0/task: "), "{out}");
     assert!(err.starts_with("error: INVALID_IR: "), "{err}");
     assert_eq!(code, 1);
-    std::fs::write(place.0.path().join("two.test.yaml"), "- {name: x, expekt: 1}").expect("a file");
-    let (out, err, code) = place.orbit(&["test", "two.yaml"]);
+    std::fs::write(workspace.0.path().join("two.test.yaml"), "- {name: x, expekt: 1}").expect("a file");
+    let (out, err, code) = workspace.orbit(&["test", "two.yaml"]);
     assert!(out.starts_with("two.test.yaml:1:21: /0/expekt: case \"x\": unknown field `expekt`"), "{out}");
     assert_eq!((err.as_str(), code), ("error: INVALID_IR: 1 fault in two.test.yaml; correct them and try again\n", 1));
 }
@@ -219,10 +219,10 @@ fn test_prints_errors_in_documents_and_case_files() {
 #[test]
 fn check_and_test_reject_names_missing_from_the_document() {
     let cases = "- {name: x, mocks: {a.doo: {}}, expect: {status: completed}}";
-    let place = Place::with(&[("two.yaml", DOCUMENT), ("two.test.yaml", cases)]);
+    let workspace = Workspace::with(&[("two.yaml", DOCUMENT), ("two.test.yaml", cases)]);
     let said = "two.test.yaml:1:21: /0/mocks/a.doo: the workflow uses no task a.doo (did you mean `a.do`?)\n";
     for command in ["check", "test"] {
-        let (out, _, code) = place.orbit(&[command, "two.test.yaml"]);
+        let (out, _, code) = workspace.orbit(&[command, "two.test.yaml"]);
         assert_eq!((out.as_str(), code), (said, 1));
     }
 }
@@ -230,22 +230,22 @@ fn check_and_test_reject_names_missing_from_the_document() {
 #[test]
 fn test_notes_a_call_that_matches_no_mock_outcome() {
     let cases = "- {name: x, mocks: {a.do: [{when: call == 2}]}, expect: {status: completed}}";
-    let place = Place::with(&[("two.yaml", DOCUMENT), ("two.test.yaml", cases)]);
-    let (out, _, code) = place.orbit(&["test", "two.yaml"]);
+    let workspace = Workspace::with(&[("two.yaml", DOCUMENT), ("two.test.yaml", cases)]);
+    let (out, _, code) = workspace.orbit(&["test", "two.yaml"]);
     let note = "     note: call 1 of a.do matched no outcome of its mock and succeeded with {}";
     assert_eq!((out.lines().nth(1), code), (Some(note), 0));
 }
 
 #[test]
 fn test_writes_junit_xml() {
-    let place = Place::with(&[("two.yaml", DOCUMENT), ("two.test.yaml", CASES)]);
-    let (_, _, code) = place.orbit(&["test", "two.yaml", "--junit", "out.xml"]);
+    let workspace = Workspace::with(&[("two.yaml", DOCUMENT), ("two.test.yaml", CASES)]);
+    let (_, _, code) = workspace.orbit(&["test", "two.yaml", "--junit", "out.xml"]);
     assert_eq!(code, 1);
-    let xml = std::fs::read_to_string(place.0.path().join("out.xml")).expect("a file");
+    let xml = std::fs::read_to_string(workspace.0.path().join("out.xml")).expect("a file");
     assert!(xml.contains("<testsuites name=\"orbit test\" tests=\"2\" skipped=\"0\" failures=\"1\""), "{xml}");
     assert!(xml.contains("<testcase name=\"good\" classname=\"two.test.yaml\""), "{xml}");
     assert!(xml.contains("<failure message=\"status\">status: expected completed, came failed (E1)"), "{xml}");
-    let (_, err, code) = place.orbit(&["test", "two.yaml", "--only", "good", "--junit", "no/out.xml"]);
+    let (_, err, code) = workspace.orbit(&["test", "two.yaml", "--only", "good", "--junit", "no/out.xml"]);
     assert!(err.starts_with("error: OUTPUT_FAILED: no/out.xml could not be written"), "{err}");
     assert_eq!(code, 1);
 }
@@ -253,7 +253,7 @@ fn test_writes_junit_xml() {
 /// A CI tool that reads only the report must see that the file's cases did not run.
 #[test]
 fn junit_report_lists_unrunnable_files_as_errors() {
-    let place = Place::with(&[
+    let workspace = Workspace::with(&[
         ("dir/two.yaml", DOCUMENT),
         ("dir/two.test.yaml", "- {name: x, expekt: 1}"),
         ("dir/bad.yaml", FAULTY),
@@ -261,11 +261,11 @@ fn junit_report_lists_unrunnable_files_as_errors() {
         ("dir/good.yaml", DOCUMENT),
         ("dir/good.test.yaml", "- {name: good, expect: {status: completed}}"),
     ]);
-    std::fs::write(place.0.path().join("latin.test.yaml"), b"- name: \xe4").expect("a file");
-    std::fs::write(place.0.path().join("latin.yaml"), DOCUMENT).expect("a file");
-    let (_, _, code) = place.orbit(&["test", "dir", "latin.yaml", "none.yaml", "--junit", "out.xml"]);
+    std::fs::write(workspace.0.path().join("latin.test.yaml"), b"- name: \xe4").expect("a file");
+    std::fs::write(workspace.0.path().join("latin.yaml"), DOCUMENT).expect("a file");
+    let (_, _, code) = workspace.orbit(&["test", "dir", "latin.yaml", "none.yaml", "--junit", "out.xml"]);
     assert_eq!(code, 2);
-    let xml = std::fs::read_to_string(place.0.path().join("out.xml")).expect("a file");
+    let xml = std::fs::read_to_string(workspace.0.path().join("out.xml")).expect("a file");
     assert!(
         xml.contains("<testsuites name=\"orbit test\" tests=\"5\" skipped=\"0\" failures=\"0\" errors=\"4\""),
         "{xml}"
@@ -296,18 +296,18 @@ fn closed_pipe_is_not_an_error() {
 
 #[test]
 fn the_proto_files_compile_without_the_source_tree() {
-    let place = Place::with(&[]);
-    let (written, said, exit) = place.orbit(&["proto", "--out", "a/protos"]);
+    let workspace = Workspace::with(&[]);
+    let (written, said, exit) = workspace.orbit(&["proto", "--out", "a/protos"]);
     assert_eq!((said.as_str(), exit), ("", 0));
-    let root = place.0.path().join("a/protos");
+    let root = workspace.0.path().join("a/protos");
     let files: Vec<_> = written.lines().map(|line| line.strip_prefix("a/protos/").expect("in there")).collect();
     let compiled = protox::compile(&files, [&root]).expect("they compile");
     let services: Vec<_> = compiled.file.iter().flat_map(|file| &file.service).map(|service| service.name()).collect();
     assert_eq!(services, ["WorkerService", "OrbitService", "PayloadService"]);
     assert_eq!(compiled.file.len(), files.len(), "nothing else is needed");
 
-    assert_eq!(place.orbit(&["proto", "--out", "a/protos"]).2, 0, "again");
-    let (_, said, exit) = place.orbit(&["proto", "--out", "a/protos/orbit/api/v1/orbit.proto"]);
+    assert_eq!(workspace.orbit(&["proto", "--out", "a/protos"]).2, 0, "again");
+    let (_, said, exit) = workspace.orbit(&["proto", "--out", "a/protos/orbit/api/v1/orbit.proto"]);
     assert!(exit == 1 && said.contains("OUTPUT_FAILED"), "{exit} {said}");
-    assert_eq!(place.orbit(&["proto"]).2, 2);
+    assert_eq!(workspace.orbit(&["proto"]).2, 2);
 }

@@ -11,18 +11,18 @@ const PAUSED: &str = concat!(
 );
 
 /// The response to an accepted signal. `more` holds additional JSON fields.
-fn taken(more: &str) -> String {
+fn accepted(more: &str) -> String {
     format!(r#"{{"execution_id":"e1","run":1,"signal":"tell","accepted":true,"seq":12{more}}}"#)
 }
 
 #[test]
 fn signal_sends_its_payload_unchanged() {
-    let server = Fake::new(|_| ok(&taken("")));
+    let server = Fake::new(|_| ok(&accepted("")));
     let payload = r#"{ "n": 9007199254740993 }"#;
     let (out, err, code) = server.orbit(&["signal", "e1", "tell", payload, "--dedup-id", "a b"]);
     assert_eq!((out.as_str(), err.as_str(), code), ("e1 has tell as event 12\n", "", 0));
     let (out, _, _) = server.orbit(&["signal", "e1", "tell", "--output", "json"]);
-    assert_eq!(out.trim_end(), taken(""));
+    assert_eq!(out.trim_end(), accepted(""));
     let seen = server.seen();
     assert_eq!(
         (seen[0].path.as_str(), seen[0].body.as_str()),
@@ -35,21 +35,21 @@ fn signal_sends_its_payload_unchanged() {
 
 #[test]
 fn signal_with_a_lost_response_is_retried_with_the_same_dedup_id() {
-    let server = Fake::new(|seen| if seen.before == 0 { None } else { ok(&taken("")) });
+    let server = Fake::new(|seen| if seen.before == 0 { None } else { ok(&accepted("")) });
     let (_, err, code) = server.orbit(&["signal", "e1", "tell"]);
     assert_eq!((err.as_str(), code), ("", 0));
     let seen = server.seen();
     assert!(seen.len() == 2 && seen[0].path == seen[1].path && seen[0].path.contains("?dedup_id="), "{seen:?}");
     let server = Fake::new(|_| refusal(503, "OUTCOME_UNKNOWN", "the leader was lost"));
     let (_, err, code) = server.orbit(&["signal", "e1", "tell", "--dedup-id", "d", "--retry-for", "100ms"]);
-    let said = "error: OUTCOME_UNKNOWN: the leader was lost; the request may have been applied: \
+    let expected = "error: OUTCOME_UNKNOWN: the leader was lost; the request may have been applied: \
                 retrying with --dedup-id d is safe\n";
-    assert_eq!((err.as_str(), code), (said, 3));
+    assert_eq!((err.as_str(), code), (expected, 3));
 }
 
 #[test]
 fn signal_can_start_its_execution() {
-    let server = Fake::new(|_| Some((201, taken(r#","created":true"#))));
+    let server = Fake::new(|_| Some((201, accepted(r#","created":true"#))));
     let start = ["--start-workflow", "w", "--start-version", "1.0.0", "--start-input", r#"{"a":1.10}"#];
     let arguments = [&["signal", "e1", "tell", "7", "--dedup-id", "d"][..], &start].concat();
     let (out, err, code) = server.orbit(&arguments);
@@ -144,8 +144,8 @@ fn mistyped_workflow_name_gets_a_suggestion() {
         _ => refusal(404, "WORKFLOW_NOT_FOUND", "there is no such workflow"),
     });
     let (_, err, code) = server.orbit(&["signal", "e1", "tell", "--start-workflow", "expences"]);
-    let said = "error: WORKFLOW_NOT_FOUND: there is no such workflow (did you mean `expenses`?)\n";
-    assert_eq!((err.as_str(), code), (said, 1));
+    let expected = "error: WORKFLOW_NOT_FOUND: there is no such workflow (did you mean `expenses`?)\n";
+    assert_eq!((err.as_str(), code), (expected, 1));
 }
 
 #[test]

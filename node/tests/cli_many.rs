@@ -25,16 +25,16 @@ fn server(end: &'static str) -> Fake {
     })
 }
 
-const WELL: &str = r#","done":3,"failed":0,"errors":[],"finished_at_ms":2"#;
+const ALL_DONE: &str = r#","done":3,"failed":0,"errors":[],"finished_at_ms":2"#;
 
 #[test]
 fn batch_is_previewed_started_and_awaited() {
-    let server = server(WELL);
+    let server = server(ALL_DONE);
     let filter = "status=running,attr.customer=c1";
     let (out, err, code) = server.orbit(&["cancel", "--filter", filter, "--reason", "enough", "--yes"]);
-    let said = "ID  WORKFLOW  STATUS\ne1  w 1.0.0   RUNNING\nand 2 more\n\
+    let expected = "ID  WORKFLOW  STATUS\ne1  w 1.0.0   RUNNING\nand 2 more\n\
                 batch b1 continues if you stop this command; `orbit batch b1` shows progress\n";
-    assert_eq!((out.as_str(), err.as_str(), code), ("cancel: 3 done, 0 failed, of 3\n", said, 0));
+    assert_eq!((out.as_str(), err.as_str(), code), ("cancel: 3 done, 0 failed, of 3\n", expected, 0));
     let seen = server.seen();
     let body = r#"{"filter":{"attr.customer":"c1","status":"running"},"action":"cancel","reason":"enough"}"#;
     assert_eq!(seen[0].body, format!("{},\"dry_run\":true}}", body.strip_suffix('}').expect("an object")));
@@ -45,11 +45,11 @@ fn batch_is_previewed_started_and_awaited() {
 
 #[test]
 fn batch_needs_confirmation() {
-    let server = server(WELL);
+    let server = server(ALL_DONE);
     let (out, err, code) = server.orbit(&["delete", "--filter", "status=failed"]);
-    let said = "error: NOT_CONFIRMED: Delete 3 executions? Nothing was done: there is no terminal to prompt on; \
+    let expected = "error: NOT_CONFIRMED: Delete 3 executions? Nothing was done: there is no terminal to prompt on; \
                 pass --yes to confirm\n";
-    assert!(out.is_empty() && code == 2 && err.ends_with(said) && err.contains("\ne1  w 1.0.0"), "{err}");
+    assert!(out.is_empty() && code == 2 && err.ends_with(expected) && err.contains("\ne1  w 1.0.0"), "{err}");
     assert!(server.seen_at("/v1/executions:batch").iter().all(|seen| seen.body.contains("dry_run")));
 }
 
@@ -69,7 +69,7 @@ fn batch_failures_are_listed_and_exit_with_1() {
 
 #[test]
 fn batch_can_be_detached_inspected_and_stopped() {
-    let server = server(WELL);
+    let server = server(ALL_DONE);
     let (out, _, code) = server.orbit(&["cancel", "--filter", "status=running", "--yes", "--no-wait"]);
     assert_eq!((out.as_str(), code), ("b1\n", 0));
     let (out, err, code) = server.orbit(&["batch", "b1"]);
@@ -81,7 +81,7 @@ fn batch_can_be_detached_inspected_and_stopped() {
 
 #[test]
 fn batch_request_carries_the_options_of_its_command() {
-    let server = server(WELL);
+    let server = server(ALL_DONE);
     let of_failed = ["--filter", "status=failed", "--yes"];
     for (arguments, body) in [
         (&["cancel", "--force"][..], r#""action":"cancel","force":true}"#),
@@ -107,7 +107,7 @@ fn batch_request_carries_the_options_of_its_command() {
 
 #[test]
 fn invalid_filter_is_rejected_before_any_request() {
-    let server = server(WELL);
+    let server = server(ALL_DONE);
     for arguments in [
         &["cancel"][..],
         &["cancel", "--filter", ""],

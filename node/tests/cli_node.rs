@@ -10,7 +10,7 @@ use crate::fake::{Fake, Running, ok, orbit, run};
 use crate::process::NodeProcess;
 
 /// Timeout for events that must happen.
-const SOON: Duration = Duration::from_secs(60);
+const TIMEOUT: Duration = Duration::from_secs(60);
 
 const DOCUMENT: &str = "name: order
 version: 1.0.0
@@ -52,14 +52,14 @@ impl Node {
 }
 
 /// Polls until `look` returns a value.
-#[allow(clippy::disallowed_methods, reason = "files of other processes tell nobody that they are there")]
+#[allow(clippy::disallowed_methods, reason = "there is no event for another process's files")]
 fn until<T>(what: &str, mut look: impl FnMut() -> Option<T>) -> T {
-    let end = Instant::now() + SOON;
+    let end = Instant::now() + TIMEOUT;
     loop {
         if let Some(found) = look() {
             return found;
         }
-        assert!(Instant::now() < end, "{what} never");
+        assert!(Instant::now() < end, "timed out waiting until {what}");
         std::thread::sleep(Duration::from_millis(20));
     }
 }

@@ -10,7 +10,7 @@ use serde_json::Value;
 use crate::fake::{Answer, Fake, Running, Seen, ok, refusal};
 
 /// Timeout for events that must happen.
-const SOON: Duration = Duration::from_secs(20);
+const TIMEOUT: Duration = Duration::from_secs(20);
 
 /// A fake node that dispatches tasks and records the worker's requests.
 struct Node {
@@ -28,7 +28,7 @@ impl Node {
         let tasks = Mutex::new(tasks.into_iter());
         let (tell, other): (Mutex<Sender<_>>, Box<Other>) = (Mutex::new(tell), Box::new(other));
         let fake = Fake::new(move |seen| {
-            let answer = other(seen).unwrap_or_else(|| usual(seen, &tasks));
+            let answer = other(seen).unwrap_or_else(|| default_response(seen, &tasks));
             let told = serde_json::from_str(&seen.body).unwrap_or_default();
             let _ = tell.lock().expect("a sender").send((seen.path.clone(), told));
             answer
@@ -39,7 +39,7 @@ impl Node {
     /// Waits for the next request to `path`, and returns its body.
     fn next(&self, path: &str) -> Value {
         loop {
-            let (at, body) = self.told.recv_timeout(SOON).unwrap_or_else(|_| panic!("no call to {path}"));
+            let (at, body) = self.told.recv_timeout(TIMEOUT).unwrap_or_else(|_| panic!("no call to {path}"));
             if at == path {
                 return body;
             }
@@ -58,7 +58,7 @@ fn spawn(command: &mut Command) -> Child {
     command.stdout(Stdio::null()).stderr(Stdio::null()).spawn().expect("it runs")
 }
 
-fn usual(seen: &Seen, tasks: &Mutex<impl Iterator<Item = String>>) -> Answer {
+fn default_response(seen: &Seen, tasks: &Mutex<impl Iterator<Item = String>>) -> Answer {
     match seen.path.as_str() {
         "/v1/workers/register" => ok(concat!(
             r#"{"accepted":true,"worker_session_id":"s1","heartbeat_interval_ms":100,"#,
@@ -67,7 +67,7 @@ fn usual(seen: &Seen, tasks: &Mutex<impl Iterator<Item = String>>) -> Answer {
         "/v1/workers/heartbeat" => ok(r#"{"accepted":true,"cancel":[]}"#),
         "/v1/workers/poll" => match tasks.lock().expect("tasks").next() {
             Some(task) => Some((200, format!(r#"{{"tasks":[{task}]}}"#))),
-            None => a_while_later(Some((204, String::new()))),
+            None => delayed(Some((204, String::new()))),
         },
         "/v1/tasks/complete" | "/v1/tasks/fail" | "/v1/workers/unregister" => ok(r#"{"accepted":true}"#),
         "/v1/tasks/heartbeat" => ok(r#"{"accepted":true,"cancel":false}"#),
@@ -77,7 +77,7 @@ fn usual(seen: &Seen, tasks: &Mutex<impl Iterator<Item = String>>) -> Answer {
 
 /// Delays the response to a poll without tasks, like a long poll.
 #[allow(clippy::disallowed_methods, reason = "on a thread for answers that may block")]
-fn a_while_later(answer: Answer) -> Answer {
+fn delayed(answer: Answer) -> Answer {
     std::thread::sleep(Duration::from_millis(20));
     answer
 }
@@ -203,7 +203,7 @@ fn result_is_resent_and_listed_in_heartbeats_until_acknowledged() {
         ("/v1/tasks/complete", 1) => Some(refusal(503, "NO_LEADER", "an election")),
         ("/v1/tasks/complete", 2) => Some(refusal(503, "OUTCOME_UNKNOWN", "lost")),
         ("/v1/tasks/complete", 3) => {
-            listed.lock().expect("a receiver").recv_timeout(SOON).expect("a sign of life that lists it");
+            listed.lock().expect("a receiver").recv_timeout(TIMEOUT).expect("a sign of life that lists it");
             None
         }
         ("/v1/workers/heartbeat", _) if seen.body.contains(r#""tokens":["t1"]"#) => {
@@ -240,9 +240,9 @@ fn unknown_session_is_registered_again_with_its_tokens() {
 }
 
 /// A file to which a script logs its progress.
-struct Notes(tempfile::TempDir);
+struct ScriptLog(tempfile::TempDir);
 
-impl Notes {
+impl ScriptLog {
     fn new() -> Self {
         Self(tempfile::tempdir().expect("a directory"))
     }
@@ -258,7 +258,7 @@ impl Notes {
 
 #[test]
 fn a_cancelled_task_gets_sigterm_and_then_sigkill() {
-    let notes = Arc::new(Notes::new());
+    let notes = Arc::new(ScriptLog::new());
     let ready = Arc::clone(&notes);
     let node = Node::new(vec![task("t1", "{}"), task("t2", "{}")], move |seen| {
         let listed = |token: &str| seen.path == "/v1/workers/heartbeat" && seen.body.contains(token);
@@ -291,7 +291,7 @@ fn a_cancelled_task_gets_sigterm_and_then_sigkill() {
 
 #[test]
 fn stopping_worker_lets_commands_finish_and_unregisters() {
-    let notes = Notes::new();
+    let notes = ScriptLog::new();
     let node = Node::new(vec![task("t1", "{}")], |_| None);
     let script = format!("echo begun >> {}; sleep 0.5; echo 1", notes.path());
     let mut worker = node.worker(&FIXED, &script);
@@ -306,7 +306,7 @@ fn stopping_worker_lets_commands_finish_and_unregisters() {
 
 #[test]
 fn stopping_worker_kills_commands_after_the_drain_time() {
-    let notes = Notes::new();
+    let notes = ScriptLog::new();
     let node = Node::new(vec![task("t1", "{}")], |_| None);
     let script = format!("echo begun >> {}; sleep 15", notes.path());
     let mut worker = node.worker(&[&FIXED[..], &["--drain", "100ms", "--grace", "100ms"]].concat(), &script);

@@ -1,4 +1,4 @@
-//! The way to the nodes: a few gRPC connections to each for all callers.
+//! gRPC connections to the nodes, shared by all callers.
 
 use std::time::Duration;
 
@@ -23,11 +23,11 @@ use crate::{client, tls};
 
 /// Callers on one connection.
 const CALLERS_PER_CONNECTION: u32 = 128;
-/// How long a node is asked to wait for the end of an execution at a time.
+/// Timeout of one long poll.
 const WAIT: Duration = Duration::from_secs(60);
 /// The pause before a read is retried.
 const RETRY_DELAY: Duration = Duration::from_millis(50);
-/// Longest message: an answer of a node is at most 3 MiB.
+/// Largest message. A node's responses have at most 3 MiB.
 const MESSAGE_BYTES_MAX: usize = 4 << 20;
 
 /// Adds the token to each call.
@@ -59,7 +59,7 @@ pub(super) struct Caller(Api);
 
 /// Failure to start an execution.
 pub(super) enum StartError {
-    /// The node asks to come again later.
+    /// The start should be retried.
     Busy,
     Refused(Box<Status>),
 }
@@ -90,7 +90,7 @@ impl Connection {
 
     /// The operations of a worker, at the node with this number.
     pub(super) fn workers(&self, node: usize) -> Workers {
-        // The first connections go to one node each.
+        // The first channels are one per node, in node order.
         let channel = self.channels[node].clone();
         let workers = WorkerServiceClient::with_interceptor(channel, self.credential.clone());
         workers.max_decoding_message_size(MESSAGE_BYTES_MAX)
@@ -125,7 +125,7 @@ impl Caller {
         })
     }
 
-    /// How an execution ended.
+    /// Waits for an execution to finish, and returns its status.
     pub(super) async fn end(&mut self, id: &str) -> Result<String, Box<Status>> {
         loop {
             let timeout_ms = u64::try_from(WAIT.as_millis()).ok();
@@ -141,7 +141,7 @@ impl Caller {
         }
     }
 
-    /// Everything that happened to an execution.
+    /// All events of an execution.
     pub(super) async fn history(&mut self, id: &str) -> Result<Vec<Value>, Error> {
         let (mut events, mut from) = (Vec::new(), Some(1));
         while from.is_some() {

@@ -1,4 +1,4 @@
-//! The workflows that are run.
+//! The benchmark's workflows.
 
 use std::fmt::Write as _;
 
@@ -8,12 +8,12 @@ use ring::digest::{SHA256, digest};
 
 use super::Shape;
 
-/// The task of all of them.
+/// The only task that the workflows use.
 pub(super) const TASK: &str = "bench.answer";
 /// The version of its contract.
 pub(super) const TASK_VERSION: &str = "1.0.0";
 
-/// A workflow, and what executions of it get.
+/// A workflow's name and source.
 pub(super) struct Document {
     pub(super) name: String,
     pub(super) source: String,
@@ -80,7 +80,7 @@ mod tests {
     }
 
     #[test]
-    fn each_is_a_document_without_a_doubt() {
+    fn workflows_compile_without_warnings() {
         let shapes = [Shape::Chain(5), Shape::FanOut(100)].into_iter();
         let tasks = shapes.flat_map(|shape| [of_tasks(shape, false), of_tasks(shape, true)]);
         for document in tasks.chain([sleeper(), timer()]) {

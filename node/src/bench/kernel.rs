@@ -1,11 +1,11 @@
-//! What the kernel counts about the nodes' processes.
+//! Kernel counters of the node processes.
 //!
 //! Syncs are counted in one of two ways, and a report says which:
 //!
 //! - `perf`: the processes' own calls of fdatasync and fsync, by `perf stat` on their tracepoints. Exact; needs `perf`
-//!   and the right to use it.
-//! - `device`: flushes of the block device that the data lies on (field 16 of its `stat`). Those of other processes are
-//!   among them, and the kernel may answer several syncs with one flush.
+//!   and permission to use it.
+//! - `device`: flushes of the data's block device (field 16 of its `stat`). The count includes other processes, and one
+//!   flush can serve several syncs.
 
 use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
@@ -17,11 +17,11 @@ use tokio::io::{AsyncBufReadExt, AsyncReadExt, BufReader};
 use tokio::process::{Child, Command};
 use tokio::time::timeout;
 
-/// How long perf may take to begin or to end.
+/// Timeout for starting or stopping perf.
 const PERF: Duration = Duration::from_secs(10);
-/// Place of the flushes in a device's `stat`.
+/// Index of the flush count in a device's `stat`.
 const FLUSHES: usize = 15;
-/// Place of the time in user code, before that in the kernel, behind the name in a process's `stat`.
+/// Index of `utime` in a process's `stat`, counted from after the name. `stime` follows it.
 const CPU_FIELD: usize = 11;
 
 /// A running count of syncs.
@@ -31,7 +31,7 @@ pub(super) enum Syncs {
         stat: PathBuf,
         before: u64,
     },
-    /// There is no way to count.
+    /// Neither method is available.
     Uncounted,
 }
 
@@ -43,7 +43,6 @@ pub(super) struct SyncCount {
 }
 
 impl Syncs {
-    /// Begins to count.
     pub(super) async fn begin(pids: &[u32], data: Option<&Path>) -> Self {
         if !pids.is_empty()
             && let Some(perf) = perf(pids).await
@@ -56,7 +55,7 @@ impl Syncs {
         }
     }
 
-    /// What was counted since the beginning.
+    /// Stops counting and returns the total.
     pub(super) async fn end(self) -> SyncCount {
         match self {
             Self::Perf(child) => SyncCount { syncs: perf_end(child).await, by: "perf" },
@@ -68,8 +67,8 @@ impl Syncs {
     }
 }
 
-/// perf counts while a command runs: one that says a word when it begins, which is when counting has begun, and ends
-/// when it is told to.
+/// Starts perf, which counts while a command runs. That command prints a line once counting has begun, and exits when
+/// its stdin closes.
 async fn perf(pids: &[u32]) -> Option<Child> {
     let pids: Vec<_> = pids.iter().map(u32::to_string).collect();
     let mut child = Command::new("perf")
@@ -83,9 +82,9 @@ async fn perf(pids: &[u32]) -> Option<Child> {
         .kill_on_drop(true)
         .spawn()
         .ok()?;
-    let mut said = String::new();
+    let mut line = String::new();
     let mut stdout = BufReader::new(child.stdout.take()?);
-    match timeout(PERF, stdout.read_line(&mut said)).await {
+    match timeout(PERF, stdout.read_line(&mut line)).await {
         Ok(Ok(1..)) => Some(child),
         _ => None,
     }
@@ -109,7 +108,7 @@ fn perf_sum(text: &str) -> Option<u64> {
     (!counts.is_empty()).then(|| counts.iter().sum())
 }
 
-/// The counters of the device that a path lies on.
+/// The `stat` file of the device that holds a path.
 fn device(path: &Path) -> Option<PathBuf> {
     let device = std::fs::metadata(path).ok()?.dev();
     let stat = PathBuf::from(format!("/sys/dev/block/{}:{}/stat", major(device), minor(device)));
@@ -125,15 +124,15 @@ pub(super) fn written_bytes(pid: u32) -> Option<u64> {
     field(&format!("/proc/{pid}/io"), "write_bytes:")
 }
 
-/// Memory of a process that is in RAM.
+/// Resident memory of a process.
 pub(super) fn rss_bytes(pid: u32) -> Option<u64> {
     field(&format!("/proc/{pid}/status"), "VmRSS:").map(|kib| kib * 1024)
 }
 
-/// Time that a process has had on a processor, all its threads together.
+/// CPU time of a process, over all its threads.
 pub(super) fn cpu_time(pid: u32) -> Option<Duration> {
     let text = std::fs::read_to_string(format!("/proc/{pid}/stat")).ok()?;
-    // The name of the program stands in parentheses, and may hold anything.
+    // The program name is in parentheses and may contain any character.
     let (_, fields) = text.rsplit_once(')')?;
     let ticks: Vec<u64> =
         fields.split_whitespace().skip(CPU_FIELD).take(2).filter_map(|text| text.parse().ok()).collect();
@@ -151,19 +150,19 @@ mod tests {
     use super::{cpu_time, perf_sum, rss_bytes, written_bytes};
 
     #[test]
-    fn what_perf_says_is_added_up() {
+    fn perf_counts_are_summed() {
         let text = "12,,syscalls:sys_enter_fdatasync,100,100.00,,\n<not counted>,,syscalls:sys_enter_fsync,0,0.00,,\n";
         assert_eq!(perf_sum(text), Some(12));
         assert_eq!(perf_sum("No permission to enable syscalls event.\n"), None);
     }
 
     #[test]
-    fn the_kernel_tells_about_a_process() {
-        let local_cluster = std::process::id();
-        assert!(rss_bytes(local_cluster).is_some_and(|bytes| bytes > 100_000));
-        assert!(written_bytes(local_cluster).is_some());
-        let before = cpu_time(local_cluster).unwrap();
-        while cpu_time(local_cluster).unwrap() == before {
+    fn process_counters_are_read_from_proc() {
+        let pid = std::process::id();
+        assert!(rss_bytes(pid).is_some_and(|bytes| bytes > 100_000));
+        assert!(written_bytes(pid).is_some());
+        let before = cpu_time(pid).unwrap();
+        while cpu_time(pid).unwrap() == before {
             std::hint::black_box([0_u64; 4096]);
         }
         assert_eq!((rss_bytes(u32::MAX), cpu_time(u32::MAX)), (None, None));

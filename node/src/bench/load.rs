@@ -13,12 +13,12 @@ use super::connection::{Caller, Connection, StartError};
 use super::readiness::Receipts;
 use super::report::{Percentiles, histogram, micros};
 
-/// How long a caller waits when the node is busy.
-const BUSY: Duration = Duration::from_millis(10);
-/// Failures that are told in words.
-const TOLD_MAX: usize = 5;
+/// Delay before a start is retried.
+const RETRY_DELAY: Duration = Duration::from_millis(10);
+/// Number of failure messages that are kept.
+const FAILURE_MESSAGES_MAX: usize = 5;
 
-/// What is counted. Times and counts are those of what ended while measuring; failures are all that there were.
+/// Counters of a run. Latencies and counts cover the measurement period, and failures the whole run.
 pub(super) struct Tally {
     measuring: AtomicBool,
     stopped: AtomicBool,
@@ -46,34 +46,34 @@ impl Tally {
         }
     }
 
-    /// From now on it counts.
+    /// Starts the measurement period.
     pub(super) fn begin(&self) {
         self.measuring.store(true, Ordering::Relaxed);
     }
 
-    /// It counts no longer, and callers start nothing more.
+    /// Ends the measurement period and stops the callers.
     pub(super) fn end(&self) {
         self.measuring.store(false, Ordering::Relaxed);
         self.stopped.store(true, Ordering::Relaxed);
     }
 
-    /// Something went wrong.
+    /// Records a failure.
     pub(super) fn failed(&self, why: String) {
         self.failures.fetch_add(1, Ordering::Relaxed);
         let mut failure_messages = self.failure_messages.lock().unwrap_or_else(PoisonError::into_inner);
-        if failure_messages.len() < TOLD_MAX && !failure_messages.contains(&why) {
+        if failure_messages.len() < FAILURE_MESSAGES_MAX && !failure_messages.contains(&why) {
             failure_messages.push(why);
         }
     }
 
-    /// The worker got a task.
+    /// Counts a task that the worker received.
     pub(super) fn took_task(&self) {
         if self.measuring.load(Ordering::Relaxed) {
             self.tasks.fetch_add(1, Ordering::Relaxed);
         }
     }
 
-    /// The node was busy.
+    /// Counts a start that must be retried.
     pub(super) fn was_busy(&self) {
         self.busy.fetch_add(1, Ordering::Relaxed);
     }
@@ -111,7 +111,7 @@ impl Tally {
     }
 }
 
-/// The callers, at work until the tally ends.
+/// Spawns the callers, which run until [`Tally::end`].
 pub(super) fn call(
     connection: &Connection,
     callers: u32,
@@ -123,12 +123,12 @@ pub(super) fn call(
     for number in 0..callers {
         let (caller, workflow, input) = (connection.caller(number), workflow.to_owned(), input.clone());
         let (tally, receipts) = (Arc::clone(tally), Arc::clone(receipts));
-        all.spawn(async move { one(caller, &workflow, &input, &tally, &receipts).await });
+        all.spawn(async move { run_caller(caller, &workflow, &input, &tally, &receipts).await });
     }
     all
 }
 
-async fn one(mut caller: Caller, workflow: &str, input: &Bytes, tally: &Tally, receipts: &Receipts) {
+async fn run_caller(mut caller: Caller, workflow: &str, input: &Bytes, tally: &Tally, receipts: &Receipts) {
     while !tally.stopped.load(Ordering::Relaxed) {
         let number = tally.next.fetch_add(1, Ordering::Relaxed);
         let id = receipts.id(number, tally.measuring.load(Ordering::Relaxed));
@@ -137,7 +137,7 @@ async fn one(mut caller: Caller, workflow: &str, input: &Bytes, tally: &Tally, r
             Ok(()) => {}
             Err(status) => {
                 tally.failed(format!("{id} was not started: {status}"));
-                sleep(BUSY).await;
+                sleep(RETRY_DELAY).await;
                 continue;
             }
         }
@@ -149,7 +149,7 @@ async fn one(mut caller: Caller, workflow: &str, input: &Bytes, tally: &Tally, r
     }
 }
 
-/// Starts an execution as soon as the node has room for it.
+/// Starts an execution, retrying while the node is overloaded.
 pub(super) async fn start(
     caller: &mut Caller,
     workflow: &str,
@@ -163,11 +163,11 @@ pub(super) async fn start(
             Err(StartError::Busy) => tally.was_busy(),
             Err(StartError::Refused(status)) => return Err(status),
         }
-        sleep(BUSY).await;
+        sleep(RETRY_DELAY).await;
     }
 }
 
-/// Starts so many executions, each with an input of its own, with so many callers at a time.
+/// Starts an execution for each id and input, `callers` at a time.
 pub(super) async fn start_all(
     connection: &Connection,
     callers: u32,

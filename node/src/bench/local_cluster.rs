@@ -23,11 +23,11 @@ const START: Duration = Duration::from_secs(60);
 /// Shutdown timeout.
 const STOP: Duration = Duration::from_secs(20);
 /// Readiness polling interval.
-const LOOK: Duration = Duration::from_millis(20);
+const POLL_INTERVAL: Duration = Duration::from_millis(20);
 /// Length of the log excerpt shown when a node fails.
 const LOG_LINES: usize = 5;
-/// Where a node listens.
-const SURFACES: [&str; 4] = ["peer", "http", "grpc", "health"];
+/// The listeners of a node, as named in its flags.
+const LISTENERS: [&str; 4] = ["peer", "http", "grpc", "health"];
 
 pub(super) struct LocalCluster {
     nodes: Vec<Node>,
@@ -63,14 +63,14 @@ impl LocalCluster {
     pub(super) async fn start(options: &Options, nodes: u16) -> Result<Self, Error> {
         let parent = options.data_dir.clone().unwrap_or_else(std::env::temp_dir);
         let home = TempDir(parent.join(format!("orbit-bench-{}", std::process::id())));
-        let ports = free_ports(usize::from(nodes) * SURFACES.len())?;
-        let ports: Vec<_> = ports.chunks(SURFACES.len()).collect();
+        let ports = free_ports(usize::from(nodes) * LISTENERS.len())?;
+        let ports: Vec<_> = ports.chunks(LISTENERS.len()).collect();
         let setup = options.variant.set_up(&home.0).await?;
         let mut local_cluster = Self { nodes: Vec::new(), home, setup };
-        for place in 0..ports.len() {
-            let dir = local_cluster.home.0.join(format!("n{}", place + 1));
+        for index in 0..ports.len() {
+            let dir = local_cluster.home.0.join(format!("n{}", index + 1));
             std::fs::create_dir_all(&dir)?;
-            let child = spawn(&dir, &ports, place, options.shards, &local_cluster.setup)?;
+            let child = spawn(&dir, &ports, index, options.shards, &local_cluster.setup)?;
             local_cluster.nodes.push(Node { child, dir, at: Addresses::default() });
         }
         for node in &mut local_cluster.nodes {
@@ -90,11 +90,11 @@ impl LocalCluster {
         if clients.len() > 1 {
             let init = Call::post(["v1", "cluster", "init"], Idempotency::Idempotent).json(&json!({}));
             while clients[0].once(&init).await.is_err() {
-                sleep(LOOK).await;
+                sleep(POLL_INTERVAL).await;
             }
         }
         while !is_balanced(&join_all(clients.iter().map(led_shards)).await) {
-            sleep(LOOK).await;
+            sleep(POLL_INTERVAL).await;
         }
     }
 
@@ -141,7 +141,7 @@ fn free_ports(count: usize) -> std::io::Result<Vec<SocketAddr>> {
 fn spawn(
     dir: &Path,
     ports: &[&[SocketAddr]],
-    place: usize,
+    index: usize,
     shards: Option<u16>,
     setup: &Setup,
 ) -> Result<Child, Error> {
@@ -152,23 +152,22 @@ fn spawn(
         command.arg("dev");
     } else {
         let seeds: Vec<_> = ports.iter().map(|ports| ports[0].to_string()).collect();
-        command.args(["server", "--cluster-seeds", &seeds.join(",")]).arg(format!("--node-name=n{}", place + 1));
+        command.args(["server", "--cluster-seeds", &seeds.join(",")]).arg(format!("--node-name=n{}", index + 1));
     }
     command.args(shards.map(|shards| format!("--cluster-shards={shards}")));
     command.args(["--log-level", "warn", "--data-dir"]).arg(dir.join("data"));
-    for (surface, port) in SURFACES.iter().zip(ports[place]) {
-        command.arg(format!("--{surface}-listen={port}"));
+    for (listener, port) in LISTENERS.iter().zip(ports[index]) {
+        command.arg(format!("--{listener}-listen={port}"));
     }
     Ok(command.stdin(Stdio::null()).stdout(log.try_clone()?).stderr(log).kill_on_drop(true).spawn()?)
 }
 
-/// The shards that a node leads, and how many there are, if it answers.
+/// The shards that a node leads and the total number of shards, if it responds.
 async fn led_shards(client: &Client) -> Option<(BTreeSet<u64>, usize)> {
     let health: Value = client.once(&Call::get(["v1", "health"])).await.ok()?.read().ok()?;
     let shards = health.get("shards")?.as_array()?;
-    let local_cluster =
-        shards.iter().filter(|shard| shard["role"] == "leader").filter_map(|shard| shard["id"].as_u64());
-    Some((local_cluster.collect(), shards.len()))
+    let led = shards.iter().filter(|shard| shard["role"] == "leader").filter_map(|shard| shard["id"].as_u64());
+    Some((led.collect(), shards.len()))
 }
 
 /// True if each shard has one leader and leader counts differ by at most one.
@@ -193,7 +192,7 @@ impl Node {
             if Instant::now() > until {
                 return Err(self.failed("it did not report its listen addresses"));
             }
-            sleep(LOOK).await;
+            sleep(POLL_INTERVAL).await;
         }
     }
 
@@ -218,7 +217,7 @@ impl Node {
     }
 }
 
-/// The file is renamed into its place, so it is whole or not there.
+/// The node writes the file atomically, so it is never partial.
 fn read(file: &Path) -> Option<Addresses> {
     serde_json::from_slice(&std::fs::read(file).ok()?).ok()
 }
@@ -228,12 +227,12 @@ mod tests {
     use super::is_balanced;
 
     #[test]
-    fn leaders_are_spread_when_each_shard_has_one_and_nobody_two_more() {
+    fn balanced_cluster_has_one_leader_per_shard_spread_evenly() {
         let node = |led: &[u64]| Some((led.iter().copied().collect(), 4));
         assert!(is_balanced(&[node(&[0, 3]), node(&[1]), node(&[2])]));
-        assert!(!is_balanced(&[node(&[0, 3]), node(&[1]), None]), "one does not answer");
-        assert!(!is_balanced(&[node(&[0, 3]), node(&[1]), node(&[])]), "nobody leads 2");
-        assert!(!is_balanced(&[node(&[0, 3]), node(&[1]), node(&[2, 3])]), "two say that they lead 3");
-        assert!(!is_balanced(&[node(&[0, 1, 3]), node(&[2]), node(&[])]), "one has too many");
+        assert!(!is_balanced(&[node(&[0, 3]), node(&[1]), None]), "a node is unreachable");
+        assert!(!is_balanced(&[node(&[0, 3]), node(&[1]), node(&[])]), "shard 2 has no leader");
+        assert!(!is_balanced(&[node(&[0, 3]), node(&[1]), node(&[2, 3])]), "shard 3 has two leaders");
+        assert!(!is_balanced(&[node(&[0, 1, 3]), node(&[2]), node(&[])]), "a node leads too many");
     }
 }

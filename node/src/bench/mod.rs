@@ -1,18 +1,18 @@
 //! Measures a node from outside, as its clients and workers see it.
 //!
-//! - [`target`]: the node that is measured, or the cluster
-//! - [`local_cluster`]: nodes that are started for it, each a process of its own
-//! - [`kernel`]: what the kernel counts about these processes
-//! - [`documents`]: the workflows that are run
-//! - [`connection`]: the way to the node
-//! - [`worker`]: the worker, which does nothing but answer
-//! - [`load`]: callers, who start executions and wait for their end
-//! - [`readiness`]: how long a task that could be done waited for a worker
-//! - [`throughput`], [`sleepers`], [`timers`], [`storm`]: what is measured
-//! - [`report`]: the figures
+//! - [`target`]: the node or cluster under test
+//! - [`local_cluster`], [`variant`]: temporary node processes and their settings
+//! - [`kernel`]: kernel counters of those processes
+//! - [`documents`]: the benchmark's workflows
+//! - [`connection`]: gRPC connections
+//! - [`worker`]: a worker that completes each task immediately
+//! - [`load`]: callers that start executions and wait for them
+//! - [`readiness`]: the dispatch delay
+//! - [`throughput`], [`sleepers`], [`timers`], [`storm`]: the workloads
+//! - [`report`]: the results
 //!
-//! The load is closed: each caller starts the next execution when the one before is over. It runs in one process and on
-//! one thread, so that it takes as little as possible from the node beside it.
+//! The load is a closed loop: each caller starts its next execution when the previous one has finished. It runs on one
+//! thread, to take little CPU time from the node.
 
 use std::path::PathBuf;
 use std::time::Duration;
@@ -39,7 +39,7 @@ mod worker;
 pub(crate) use report::{Percentiles, Report};
 pub(crate) use variant::Variant;
 
-/// How executions look.
+/// The shape of the measured workflow.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Shape {
     /// This many tasks, one after the other.
@@ -60,13 +60,13 @@ pub(crate) enum DeliveryMode {
 /// The workload to measure.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Workload {
-    /// Executions from their start to their end.
+    /// Throughput and latency of complete executions.
     Throughput(Shape),
     /// Memory of this many executions that sleep.
     Sleepers(u32),
-    /// How late this many timers fire that are due within a while.
+    /// Delay of `count` timers that are due within a time window.
     Timers { count: u32, within: Duration },
-    /// Executions, first alone and then while such timers fire.
+    /// Execution latency before and while such timers fire.
     Storm { shape: Shape, count: u32, within: Duration },
 }
 
@@ -81,7 +81,7 @@ pub(crate) struct ExternalTarget {
     pub(crate) pid: Option<u32>,
 }
 
-/// What is done, and with what.
+/// Settings of a benchmark.
 #[derive(Clone, Debug)]
 pub(crate) struct Options {
     pub(crate) what: Workload,
@@ -93,15 +93,15 @@ pub(crate) struct Options {
     pub(crate) delivery: DeliveryMode,
     pub(crate) time: Duration,
     pub(crate) warm_up: Duration,
-    /// None: one is started.
+    /// The node to measure. With `None`, temporary nodes are started.
     pub(crate) node: Option<ExternalTarget>,
-    /// How many shards nodes that are started have, if not the usual number.
+    /// Number of shards of the temporary nodes, if not the default.
     pub(crate) shards: Option<u16>,
-    /// Where the data of nodes that are started lies; it is removed afterwards.
+    /// Parent directory for the data of the temporary nodes.
     pub(crate) data_dir: Option<PathBuf>,
 }
 
-/// Why nothing was measured.
+/// A benchmark that could not run.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum Error {
     #[error(transparent)]
@@ -126,7 +126,7 @@ impl Error {
     }
 }
 
-/// Measures a node, or a cluster of so many.
+/// Runs a benchmark against a cluster of `nodes` nodes.
 pub(crate) async fn run(options: &Options, nodes: u16) -> Result<Report, Error> {
     let node = target::Target::get(options, nodes).await?;
     let measured = match options.what {
@@ -145,7 +145,7 @@ pub(crate) async fn run(options: &Options, nodes: u16) -> Result<Report, Error> 
     Ok(report)
 }
 
-/// A member of a JSON object that is a number.
+/// A numeric field of a JSON object, or 0.
 fn number(object: &Value, name: &str) -> u64 {
     object.get(name).and_then(Value::as_u64).unwrap_or_default()
 }

@@ -1,12 +1,12 @@
-//! How long a task that could be done waited for a worker.
+//! Dispatch delay: the time that a ready task waits for a worker.
 //!
-//! From the time of its `StepScheduled` in the history to the moment when its message was read by the worker, both by
-//! this machine's wall clock. The history has whole milliseconds, so a figure may be up to 1 ms too long, and for a
-//! node on another machine it is worth as much as the clocks agree. Deciding, committing and sending are all in it;
-//! with a free slot the hand-over is part of the commit that made the task ready.
+//! It runs from `StepScheduled` in the history until the worker reads the task, both by the wall clock. Histories have
+//! whole milliseconds, so a figure may be up to 1 ms too high. For a remote node, clock skew adds to the error. The
+//! delay includes deciding, committing and sending. With a free slot, the dispatch shares the commit that scheduled the
+//! task.
 //!
-//! Of those that begin while measuring, the first and then every twentieth is looked at: its id says so, and its
-//! history is read after the measurement.
+//! Every twentieth execution of the measurement period is sampled, starting with the first. A suffix marks its id, and
+//! its history is read after the measurement.
 
 use std::collections::HashMap;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -19,21 +19,21 @@ use super::connection::Caller;
 use super::report::{Percentiles, histogram};
 use super::{Error, number};
 
-/// One execution of so many is looked at.
+/// Sampling interval, in executions.
 const EVERY: u64 = 20;
 /// Receipts that are kept.
 const RECEIPTS_MAX: usize = 20_000;
 /// Executions whose history is read.
 const HISTORIES_MAX: usize = 500;
-/// How the id of an execution ends that is looked at.
+/// Id suffix of sampled executions.
 const MARK: &str = "-m";
 
-/// A unit, its attempt, and when it arrived, µs since 1970.
+/// A unit, its attempt, and its arrival time in µs since 1970.
 type Receipt = (String, u32, u64);
 
-/// When tasks arrived, by execution.
+/// Arrival times of tasks, by execution.
 pub(super) struct Receipts {
-    /// Tells this run of the bench from others.
+    /// Distinguishes the ids of this benchmark run from others.
     prefix: String,
     /// Executions that began while measuring.
     measured: AtomicU64,
@@ -52,7 +52,7 @@ impl Receipts {
         format!("{}-{number}{mark}", self.prefix)
     }
 
-    /// A task arrived.
+    /// Records the arrival of a task, if its execution is sampled.
     pub(super) fn note(&self, task: &Task) {
         if !task.execution_id.ends_with(MARK) {
             return;
@@ -65,7 +65,7 @@ impl Receipts {
         }
     }
 
-    /// Reads the histories and compares.
+    /// Computes the delays from the histories and the arrival times.
     pub(super) async fn compare(&self, caller: &mut Caller) -> Result<Percentiles, Error> {
         let arrived = std::mem::take(&mut *self.arrived.lock().unwrap_or_else(PoisonError::into_inner));
         let mut times = histogram();
@@ -81,7 +81,7 @@ impl Receipts {
     }
 }
 
-/// When each attempt became ready; the last time if it was redelivered.
+/// The time at which each attempt was last scheduled.
 fn scheduled(events: &[Value]) -> HashMap<(String, u32), u64> {
     let text = |event: &Value, name: &str| event.get(name).and_then(Value::as_str).unwrap_or_default().to_owned();
     let of_kind = events.iter().filter(|event| text(event, "type") == "StepScheduled");
@@ -102,7 +102,7 @@ mod tests {
     use super::{MARK, Receipts};
 
     #[test]
-    fn the_first_execution_that_is_measured_is_looked_at() {
+    fn sampling_starts_with_the_first_measured_execution() {
         let receipts = Receipts::new("b".to_owned());
         let ids: Vec<_> = (0..50).map(|number| receipts.id(number, number >= 7)).collect();
         let marked: Vec<_> = (0..50).filter(|&number| ids[number].ends_with(MARK)).collect();

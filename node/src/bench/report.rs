@@ -1,4 +1,4 @@
-//! The figures of a bench.
+//! The results of a benchmark.
 
 use std::time::Duration;
 
@@ -8,7 +8,7 @@ use serde::Serialize;
 use super::kernel::SyncCount;
 use super::target::Target;
 
-/// Longest time that is told apart.
+/// Largest value of a histogram.
 const TIME_US_MAX: u64 = 3_600_000_000;
 
 /// Latency distribution in milliseconds.
@@ -21,9 +21,9 @@ pub(crate) struct Percentiles {
     pub(crate) max: f64,
 }
 
-/// A histogram of µs, good to three digits.
+/// A histogram of µs with three significant digits.
 pub(super) fn histogram() -> Histogram<u64> {
-    // Its bounds are constant and fit; a smaller one would do for any time as well.
+    // The bounds are constant and valid.
     Histogram::new_with_bounds(1, TIME_US_MAX, 3).unwrap_or_else(|_| unreachable!("constant bounds"))
 }
 
@@ -46,18 +46,18 @@ impl Percentiles {
     }
 }
 
-/// What was measured. Members without a value were not measured in this kind of bench.
+/// The results. Fields that do not apply to the workload are `None`.
 #[derive(Clone, Debug, Default, Serialize)]
 pub(crate) struct Report {
-    /// What was run, in words.
+    /// Description of the workload.
     pub(crate) what: String,
     pub(crate) time_ms: u64,
-    /// Executions that ended in that time; for sleepers and timers: that were started.
+    /// Executions that finished in that time. For sleepers and timers, those that were started.
     pub(crate) executions: u64,
     pub(crate) executions_per_s: f64,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) tasks_per_s: Option<f64>,
-    /// From the call that starts it to the answer that says that it is over.
+    /// From the start request to the response with the final state.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) execution_ms: Option<Percentiles>,
     /// For a timer storm: the execution latency before the timers were due.
@@ -66,7 +66,7 @@ pub(crate) struct Report {
     /// From `StepScheduled` in the history to the worker.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) ready_to_worker_ms: Option<Percentiles>,
-    /// From when a timer was due to its `TimerFired`.
+    /// From a timer's due time to its `TimerFired`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) timer_late_ms: Option<Percentiles>,
     /// Entries that the shards applied.
@@ -78,7 +78,7 @@ pub(crate) struct Report {
     /// `perf`: the node's own calls; `device`: flushes of its disk; `none`.
     pub(crate) syncs_counted_by: &'static str,
     pub(crate) written_bytes_per_execution: Option<f64>,
-    /// Time on a processor, of all nodes together.
+    /// CPU time of all nodes together.
     pub(crate) cpu_ms_per_execution: Option<f64>,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) rss_empty_bytes: Option<u64>,
@@ -92,7 +92,7 @@ pub(crate) struct Report {
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) leader_changes: Option<u64>,
     pub(crate) failures: u64,
-    /// Some of them in words.
+    /// Messages of the first failures.
     pub(crate) failed: Vec<String>,
     pub(crate) nodes: usize,
     pub(crate) server_pids: Vec<u32>,
@@ -104,7 +104,7 @@ pub(crate) struct Report {
 }
 
 impl Report {
-    /// What is known before anything is measured.
+    /// A report with only the description of the setup.
     pub(super) fn about(what: String, node: &Target) -> Self {
         let version = env!("ORBIT_VERSION");
         Self {
@@ -119,8 +119,8 @@ impl Report {
         }
     }
 
-    /// Counts over a time, and what they come to per execution.
-    #[allow(clippy::cast_precision_loss)] // figures for people
+    /// Sets the totals of a period and the figures per execution.
+    #[allow(clippy::cast_precision_loss)] // rounding is fine in a report
     pub(super) fn count(&mut self, executions: u64, time: Duration, counts: Counts) {
         let per_execution = |count: u64| count as f64 / executions.max(1) as f64;
         self.executions = executions;
@@ -135,7 +135,7 @@ impl Report {
         self.cpu_ms_per_execution = counts.cpu_time.map(|time| time.as_secs_f64() * 1e3 / executions.max(1) as f64);
     }
 
-    /// Whether the figures may be used: everything went well, and it went to disk.
+    /// The reason why the results are invalid, if any: failures, or no evidence of syncs.
     pub(crate) fn fault(&self) -> Option<String> {
         if self.failures > 0 {
             return Some(format!("there were {} failures, the first: {}", self.failures, self.failed.join("; ")));
@@ -152,7 +152,7 @@ impl Report {
     }
 }
 
-/// What happened on the nodes' side in the meantime.
+/// The increase of the nodes' counters during a period.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Counts {
     pub(super) commits: u64,

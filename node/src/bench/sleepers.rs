@@ -1,4 +1,4 @@
-//! Memory of executions that sleep: what the node's process holds in RAM, less what it held when it was empty.
+//! Memory of sleeping executions: the node's resident memory minus that of the empty node.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -12,14 +12,13 @@ use super::target::Target;
 use super::throughput::{Span, prefix};
 use super::{Error, Options, documents};
 
-/// Executions before the node counts as warm and empty.
+/// Executions that are started before the baseline is taken.
 const WARM_UP: u32 = 100;
-/// How often memory is looked at while it settles.
-const LOOK: Duration = Duration::from_secs(1);
-/// It has settled when it has not become less so many times.
+/// Interval between memory samples.
+const POLL_INTERVAL: Duration = Duration::from_secs(1);
+/// Memory has settled after this many samples without a decrease.
 const STEADY: u32 = 5;
-/// It is looked at so often at most.
-const LOOKS_MAX: u32 = 60;
+const SAMPLES_MAX: u32 = 60;
 
 pub(super) async fn measure(options: &Options, count: u32, node: &Target) -> Result<Report, Error> {
     let connection = Connection::open(node, options.callers).await?;
@@ -42,20 +41,20 @@ pub(super) async fn measure(options: &Options, count: u32, node: &Target) -> Res
     let mut report = Report::about(format!("{count} sleepers, {} callers", options.callers), node);
     report.count(u64::from(count), took, counts);
     (report.rss_empty_bytes, report.rss_bytes) = (empty, full);
-    #[allow(clippy::cast_precision_loss)] // a figure for people
+    #[allow(clippy::cast_precision_loss)] // rounding is fine in a report
     let each = |full: u64, empty: u64| full.saturating_sub(empty) as f64 / f64::from(count.max(1));
     report.rss_bytes_per_execution = full.zip(empty).map(|(full, empty)| each(full, empty));
     (report.busy, report.failures, report.failed) = (tally.busy(), tally.failures(), tally.failure_messages());
     Ok(report)
 }
 
-/// Memory once it becomes no less: what is idle is put aside after a while.
+/// Resident memory once it stops falling. Idle executions are evicted after a delay.
 async fn settled(node: &Target) -> Option<u64> {
     let (mut least, mut steady) = (node.rss_bytes()?, 0);
-    for _ in 0..LOOKS_MAX {
-        sleep(LOOK).await;
+    for _ in 0..SAMPLES_MAX {
+        sleep(POLL_INTERVAL).await;
         let now = node.rss_bytes()?;
-        // Less than a hundredth is noise.
+        // A decrease below 1 % is noise.
         steady = if now + now / 100 < least { 0 } else { steady + 1 };
         least = least.min(now);
         if steady == STEADY {

@@ -1,4 +1,4 @@
-//! What is measured: one node or several that are a cluster, started here unless one is named.
+//! The node or cluster under test. It is started here unless an address is given.
 
 use std::path::PathBuf;
 use std::time::Duration;
@@ -10,41 +10,41 @@ use super::local_cluster::LocalCluster;
 use super::{Error, Options, number};
 use crate::client::{Call, Client, Credentials};
 
-/// How long a call to a node may take.
-const PATIENCE: Duration = Duration::from_secs(5);
+/// Time limit for retrying a request.
+const RETRY_TIME: Duration = Duration::from_secs(5);
 
-/// Nodes that answer.
+/// The running nodes under test.
 pub(super) struct Target {
-    /// The HTTP side of each.
+    /// One HTTP client per node.
     clients: Vec<Client>,
-    /// `host:port` of the gRPC side of each.
+    /// The gRPC `host:port` of each node.
     pub(super) grpc: Vec<String>,
     pub(super) credentials: Credentials,
     pub(super) tls: bool,
-    /// Their processes, as far as they are known.
+    /// Process ids, if known.
     pub(super) pids: Vec<u32>,
     local_cluster: Option<LocalCluster>,
 }
 
 impl Target {
-    /// The node that was named, or new ones.
+    /// Connects to the given node, or starts temporary ones.
     pub(super) async fn get(options: &Options, nodes: u16) -> Result<Self, Error> {
-        let Some(foreign) = &options.node else { return Self::start(options, nodes).await };
-        let client = Client::new(&foreign.address, &foreign.credentials, PATIENCE)?;
+        let Some(external) = &options.node else { return Self::start(options, nodes).await };
+        let client = Client::new(&external.address, &external.credentials, RETRY_TIME)?;
         client.send(&Call::get(["v1", "health"])).await?;
-        let grpc = match foreign.grpc_address.as_deref() {
+        let grpc = match external.grpc_address.as_deref() {
             None => client.grpc_address().await?,
             // With or without the scheme, as a node prints it and as it is written in `addresses.json`.
             Some(given) => {
                 given.trim_start_matches("http://").trim_start_matches("https://").trim_end_matches('/').into()
             }
         };
-        let tls = foreign.credentials.expects_tls() || foreign.address.starts_with("https://");
-        let pids = foreign.pid.into_iter().collect();
+        let tls = external.credentials.expects_tls() || external.address.starts_with("https://");
+        let pids = external.pid.into_iter().collect();
         Ok(Self {
             clients: vec![client],
             grpc: vec![grpc],
-            credentials: foreign.credentials.clone(),
+            credentials: external.credentials.clone(),
             tls,
             pids,
             local_cluster: None,
@@ -56,7 +56,7 @@ impl Target {
         let (credentials, tls) =
             (local_cluster.setup.credentials.clone(), local_cluster.setup.credentials.expects_tls());
         let clients =
-            local_cluster.http().map(|http| Client::new(http, &credentials, PATIENCE)).collect::<Result<_, _>>()?;
+            local_cluster.http().map(|http| Client::new(http, &credentials, RETRY_TIME)).collect::<Result<_, _>>()?;
         Ok(Self {
             clients,
             grpc: local_cluster.grpc(),
@@ -67,19 +67,19 @@ impl Target {
         })
     }
 
-    /// Where its data lies, if that is known.
+    /// The data directory, if known.
     pub(super) fn data(&self) -> Option<PathBuf> {
         self.local_cluster.as_ref().map(LocalCluster::data)
     }
 
-    /// Entries that its shards have applied since they exist.
+    /// Total number of log entries that the shards have applied.
     pub(super) async fn applied(&self) -> Result<u64, Error> {
         let health: Value = self.clients[0].send(&Call::get(["v1", "health"])).await?.read()?;
         let shards = health.get("shards").and_then(Value::as_array);
         Ok(shards.into_iter().flatten().map(|shard| number(shard, "applied")).sum())
     }
 
-    /// Executions that are not over; none if a node was named, for it speaks only of the shards that it leads.
+    /// The number of unfinished executions. `None` for an external node, which reports only the shards that it leads.
     pub(super) async fn active(&self) -> Result<Option<u64>, Error> {
         if self.local_cluster.is_none() {
             return Ok(None);
@@ -97,9 +97,10 @@ impl Target {
         self.local_cluster.as_ref()?.leaderships().await
     }
 
-    /// What it says it is.
+    /// The version that the node reports.
     pub(super) async fn version(&self) -> String {
-        let health = self.clients[0].once(&Call::get(["v1", "health"])).await.and_then(|answer| answer.read::<Value>());
+        let health =
+            self.clients[0].once(&Call::get(["v1", "health"])).await.and_then(|response| response.read::<Value>());
         let version = health.ok().and_then(|health| health.get("runtime_version")?.as_str().map(str::to_owned));
         version.unwrap_or_default()
     }
@@ -109,12 +110,12 @@ impl Target {
         self.sum(written_bytes)
     }
 
-    /// Memory of all processes that is in RAM.
+    /// Resident memory of all processes.
     pub(super) fn rss_bytes(&self) -> Option<u64> {
         self.sum(rss_bytes)
     }
 
-    /// Time that all processes have had on a processor.
+    /// CPU time of all processes.
     pub(super) fn cpu_time(&self) -> Option<Duration> {
         self.sum(cpu_time)
     }
@@ -123,7 +124,7 @@ impl Target {
         if self.pids.is_empty() { None } else { self.pids.iter().map(|pid| of(*pid)).sum() }
     }
 
-    /// Stops what was started here.
+    /// Stops the temporary nodes.
     pub(super) async fn stop(self) {
         if let Some(local_cluster) = self.local_cluster {
             local_cluster.stop().await;

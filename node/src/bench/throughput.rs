@@ -1,4 +1,4 @@
-//! Executions from their start to their end.
+//! Throughput and latency of complete executions.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -17,12 +17,12 @@ use super::target::Target;
 use super::worker::{Recorder, Worker, work};
 use super::{DeliveryMode, Error, Options, Shape, documents};
 
-/// After the measurement, how long it may take until the next execution ends.
+/// Longest wait for the next execution to finish after the measurement.
 const DRAIN_STALL_MAX: Duration = Duration::from_secs(60);
-/// How long the worker may take to become known.
-const KNOWN: Duration = Duration::from_secs(30);
+/// Timeout for the workers to register.
+const REGISTER_TIMEOUT: Duration = Duration::from_secs(30);
 
-/// Counters of the nodes' side, from a beginning to an end.
+/// The nodes' counters at the start of a period.
 pub(super) struct Span {
     began: Instant,
     applied: u64,
@@ -71,13 +71,16 @@ pub(super) async fn measure_between(
     let receipts = Arc::new(Receipts::new(prefix()));
     let recorder = Recorder { tally: Arc::clone(&tally), receipts: Arc::clone(&receipts) };
     let nodes = node.grpc.len();
-    let (known, mut are_known) = watch::channel(0);
+    let (registered_workers, mut registered) = watch::channel(0);
     let mut working = JoinSet::new();
     for at in 0..nodes {
         let slots = options.slots.div_ceil(u32::try_from(nodes).unwrap_or(1));
-        let (connection, recorder, known) = (connection.clone(), recorder.clone(), known.clone());
-        working
-            .spawn(work(Worker { connection, at, slots, output: payload.clone(), recorder, known }, options.delivery));
+        let (connection, recorder, registered_workers) =
+            (connection.clone(), recorder.clone(), registered_workers.clone());
+        working.spawn(work(
+            Worker { connection, at, slots, output: payload.clone(), recorder, registered_workers },
+            options.delivery,
+        ));
     }
     let ended = |ended: Option<Result<Error, JoinError>>| match ended {
         Some(Ok(error)) => error,
@@ -85,8 +88,8 @@ pub(super) async fn measure_between(
         None => Error::Worker("no worker is running".to_owned()),
     };
     tokio::select! {
-        known = timeout(KNOWN, are_known.wait_for(|known| *known == nodes)) => {
-            if known.is_err() {
+        result = timeout(REGISTER_TIMEOUT, registered.wait_for(|count| *count == nodes)) => {
+            if result.is_err() {
                 return Err(Error::Worker("a node did not respond to the worker's hello".to_owned()));
             }
         }
@@ -104,7 +107,7 @@ pub(super) async fn measure_between(
     working.abort_all();
     let mut report = Report::about(what(options, shape, nodes), node);
     report.count(tally.executions(), took, counts);
-    #[allow(clippy::cast_precision_loss)] // a figure for people
+    #[allow(clippy::cast_precision_loss)] // rounding is fine in a report
     let tasks_per_s = tally.tasks() as f64 / took.as_secs_f64();
     report.tasks_per_s = Some(tasks_per_s);
     report.leader_changes = node.leaderships().await.zip(leaderships).map(|(now, then)| now.saturating_sub(then));
@@ -114,7 +117,7 @@ pub(super) async fn measure_between(
     Ok(report)
 }
 
-/// Warms up, measures, and tells the callers to come to an end.
+/// Warms up, measures, and stops the callers.
 async fn window(
     node: &Target,
     tally: &Tally,
@@ -135,7 +138,7 @@ async fn drain(callers: &mut JoinSet<()>) -> Result<(), Elapsed> {
     Ok(())
 }
 
-/// Ids of this run begin with it.
+/// A unique prefix for execution ids.
 pub(super) fn prefix() -> String {
     format!("bench-{}", uuid::Uuid::now_v7().simple())
 }

@@ -1,4 +1,4 @@
-//! How late timers fire: from when one is due to the time of its `TimerFired`, both by the history.
+//! Timer delay: from a timer's due time to its `TimerFired`, both from the history.
 
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
@@ -14,9 +14,9 @@ use super::target::Target;
 use super::throughput::{Span, prefix};
 use super::{Error, Options, documents, number};
 
-/// The first timer is due this long after the first start, and a millisecond more for each so many executions.
+/// Time from the first start to the first due time, in addition to the time allowed for the starts.
 const LEAD: Duration = Duration::from_secs(3);
-/// So many starts per millisecond are expected at least.
+/// Lowest expected start rate.
 const STARTS_PER_MS: u32 = 1;
 
 pub(super) async fn measure(options: &Options, count: u32, within: Duration, node: &Target) -> Result<Report, Error> {
@@ -118,7 +118,7 @@ impl TimerDelays {
     }
 }
 
-/// How late the timer was; none if it did not fire, or before its time.
+/// The timer's delay. `None` if it did not fire, or fired early.
 fn late_ms(events: &[Value]) -> Option<u64> {
     let of = |name: &str| events.iter().find(|event| event.get("type").and_then(Value::as_str) == Some(name));
     let due_ms = number(of("TimerStarted")?, "fire_at_ms");
@@ -130,7 +130,7 @@ mod tests {
     use super::late_ms;
 
     #[test]
-    fn a_timer_is_late_or_broken() {
+    fn timer_that_is_early_or_missing_has_no_delay() {
         let history = |fired: u64| {
             let text = format!(
                 r#"[{{"seq":1,"type":"TimerStarted","timestamp_ms":5,"fire_at_ms":100}},

@@ -1,4 +1,4 @@
-//! The worker: answers each task as soon as it arrives.
+//! The benchmark's worker, which completes each task immediately.
 
 use std::collections::HashSet;
 use std::sync::{Arc, Mutex, PoisonError};
@@ -23,8 +23,8 @@ use super::{DeliveryMode, Error};
 const MESSAGES_MAX: usize = 1_024;
 /// Results with a larger output are sent one per message, so that no message exceeds the size limit.
 const BATCHED_OUTPUT_BYTES_MAX: usize = 256;
-/// Codes after which a result is said again.
-const AGAIN: [&str; 3] = ["NO_LEADER", "OVERLOADED", "OUTCOME_UNKNOWN"];
+/// Error codes after which a result is resent.
+const RETRY_CODES: [&str; 3] = ["NO_LEADER", "OVERLOADED", "OUTCOME_UNKNOWN"];
 
 /// Records the tasks that the worker receives.
 #[derive(Clone)]
@@ -36,17 +36,17 @@ pub(super) struct Recorder {
 /// A worker at one of the nodes.
 pub(super) struct Worker {
     pub(super) connection: Connection,
-    /// Which node.
+    /// Index of the node.
     pub(super) at: usize,
     pub(super) slots: u32,
     /// The output of every task.
     pub(super) output: Bytes,
     pub(super) recorder: Recorder,
-    /// One more once it is registered.
-    pub(super) known: watch::Sender<usize>,
+    /// The number of registered workers.
+    pub(super) registered_workers: watch::Sender<usize>,
 }
 
-/// Works until dropped; ends by itself only when something is wrong.
+/// Runs until dropped, and returns only on an error.
 pub(super) async fn work(worker: Worker, delivery: DeliveryMode) -> Error {
     let worked = match delivery {
         DeliveryMode::Stream => stream(&worker).await,
@@ -76,7 +76,7 @@ fn succeeded(token: String, output: &Bytes) -> TaskResult {
     TaskResult { result: Some(result::Result::Complete(success(token, output))) }
 }
 
-/// Takes tasks from one stream. Receipts, results and new slots for all that came together go back together.
+/// Takes tasks from one stream. Each message with tasks gets one reply with their receipts, results and freed slots.
 async fn stream(worker: &Worker) -> Result<(), Error> {
     let mut workers = worker.connection.workers(worker.at);
     let (send, messages) = mpsc::channel(MESSAGES_MAX);
@@ -84,7 +84,7 @@ async fn stream(worker: &Worker) -> Result<(), Error> {
     let closed = |_| Error::Worker("the stream is closed".to_owned());
     send.send(hello).await.map_err(closed)?;
     let mut incoming = workers.work(ReceiverStream::new(messages)).await.map_err(Error::call("working"))?.into_inner();
-    // Tokens whose result has not been answered.
+    // Tokens whose results are not yet acknowledged.
     let mut held: HashSet<String> = HashSet::new();
     let mut beat = interval(Duration::from_secs(5));
     loop {
@@ -99,12 +99,12 @@ async fn stream(worker: &Worker) -> Result<(), Error> {
         let Some(NodeMessage { welcome, tasks, acks, .. }) = message else { return Ok(()) };
         if let Some(RegisterResponse { heartbeat_interval_ms, .. }) = welcome {
             beat = interval(Duration::from_millis(heartbeat_interval_ms.max(100)));
-            worker.known.send_modify(|known| *known += 1);
+            worker.registered_workers.send_modify(|registered_workers| *registered_workers += 1);
         }
-        let mut answer = WorkerMessage::default();
+        let mut reply = WorkerMessage::default();
         for ack in acks {
             match ack.error_code.as_deref() {
-                Some(code) if AGAIN.contains(&code) => answer.results.push(succeeded(ack.token, &worker.output)),
+                Some(code) if RETRY_CODES.contains(&code) => reply.results.push(succeeded(ack.token, &worker.output)),
                 code => {
                     held.remove(&ack.token);
                     if !ack.accepted {
@@ -117,14 +117,14 @@ async fn stream(worker: &Worker) -> Result<(), Error> {
         for task in tasks {
             worker.recorder.took(&task);
             held.insert(task.token.clone());
-            answer.slots += 1;
-            answer.receipts.push(task.token.clone());
-            answer.results.push(succeeded(task.token, &worker.output));
+            reply.slots += 1;
+            reply.receipts.push(task.token.clone());
+            reply.results.push(succeeded(task.token, &worker.output));
         }
         let is_large = worker.output.len() > BATCHED_OUTPUT_BYTES_MAX;
-        let separate = if is_large { std::mem::take(&mut answer.results) } else { Vec::new() };
-        if answer.slots > 0 || !answer.results.is_empty() {
-            send.send(answer).await.map_err(closed)?;
+        let separate = if is_large { std::mem::take(&mut reply.results) } else { Vec::new() };
+        if reply.slots > 0 || !reply.results.is_empty() {
+            send.send(reply).await.map_err(closed)?;
         }
         for result in separate {
             send.send(WorkerMessage { results: vec![result], ..WorkerMessage::default() }).await.map_err(closed)?;
@@ -132,18 +132,18 @@ async fn stream(worker: &Worker) -> Result<(), Error> {
     }
 }
 
-/// Every slot asks by itself.
+/// Runs one polling loop per slot.
 async fn poll(worker: &Worker) -> Result<(), Error> {
     let mut workers = worker.connection.workers(worker.at);
     let registered = workers.register(registration(worker)).await.map_err(Error::call("registering"))?.into_inner();
-    worker.known.send_modify(|known| *known += 1);
+    worker.registered_workers.send_modify(|registered_workers| *registered_workers += 1);
     let session = registered.worker_session_id;
     let held: Arc<Mutex<HashSet<String>>> = Arc::default();
-    let mut asking = tokio::task::JoinSet::new();
+    let mut polling = tokio::task::JoinSet::new();
     for _ in 0..worker.slots {
         let (workers, session) = (worker.connection.workers(worker.at), session.clone());
         let (recorder, held, output) = (worker.recorder.clone(), Arc::clone(&held), worker.output.clone());
-        asking.spawn(async move { poll_slot(workers, session, &output, &recorder, &held).await });
+        polling.spawn(async move { poll_slot(workers, session, &output, &recorder, &held).await });
     }
     let mut beat = interval(Duration::from_millis(registered.heartbeat_interval_ms.max(100)));
     loop {
@@ -154,7 +154,7 @@ async fn poll(worker: &Worker) -> Result<(), Error> {
                 let request = HeartbeatRequest { worker_session_id: session.clone(), tokens };
                 workers.heartbeat(request).await.map_err(Error::call("a heartbeat"))?;
             }
-            Some(ended) = asking.join_next() => match ended {
+            Some(ended) = polling.join_next() => match ended {
                 Ok(result) => return result,
                 Err(error) => return Err(Error::Worker(error.to_string())),
             },
@@ -162,7 +162,7 @@ async fn poll(worker: &Worker) -> Result<(), Error> {
     }
 }
 
-/// One slot: a poll when there is nothing, and the next task with the answer to a result.
+/// One slot. It polls when idle, and otherwise gets its next task with the acknowledgement of a result.
 async fn poll_slot(
     mut workers: Workers,
     session: String,
@@ -184,12 +184,12 @@ async fn poll_slot(
         let token = task.token.clone();
         let (worker_session_id, free_slots) = (Some(session.clone()), Some(1));
         let request = CompleteRequest { worker_session_id, free_slots, ..success(task.token, output) };
-        let answer = workers.complete(request).await.map_err(Error::call("a result"))?.into_inner();
+        let reply = workers.complete(request).await.map_err(Error::call("a result"))?.into_inner();
         held.lock().unwrap_or_else(PoisonError::into_inner).remove(&token);
-        if !answer.accepted {
-            recorder.tally.failed(format!("a result was not accepted: {}", answer.reason.unwrap_or_default()));
+        if !reply.accepted {
+            recorder.tally.failed(format!("a result was not accepted: {}", reply.reason.unwrap_or_default()));
         }
-        tasks = answer.tasks;
+        tasks = reply.tasks;
     }
 }
 

@@ -13,7 +13,7 @@ pub(crate) enum ExitStatus {
     Unknown = 3,
 }
 
-/// Why a command could not do its work: one sentence with a code and what to do.
+/// The failure of a command. Each message has a code and a remedy.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum Error {
     #[error(transparent)]
@@ -126,7 +126,7 @@ impl Error {
         }
     }
 
-    /// If nobody knows what came of a call: that it was about this execution.
+    /// Adds the execution id to an unknown outcome.
     pub(super) fn with_execution_id(self, id: &str) -> Self {
         match self {
             Self::Client(client::Error::OutcomeUnknown { message, execution_id: None }) => {
@@ -146,7 +146,7 @@ impl Error {
         self
     }
 
-    /// Other tools accept the prefix of an id.
+    /// Adds a hint to `NOT_FOUND`, because other tools accept the prefix of an id.
     pub(super) fn with_id_hint(self) -> Self {
         self.with_hint("NOT_FOUND", "`orbit list` shows the ids, and a prefix is not enough")
     }

@@ -54,7 +54,7 @@ pub fn run() -> ExitCode {
     let arguments = match parse(&words) {
         Ok(arguments) => arguments,
         Err(error) => {
-            // Help and version go to stdout and are no errors; a closed pipe is nobody's fault.
+            // Help and version go to stdout and exit with 0. A closed pipe is not an error.
             let _ = error.print();
             return ExitCode::from(if error.use_stderr() {
                 ExitStatus::WrongUsage as u8
@@ -75,7 +75,7 @@ pub fn run() -> ExitCode {
         status = status.max(ExitStatus::Failed);
     }
     if !errors.is_empty() && matches!(arguments.command, Command::Dev(_) | Command::Server(_)) {
-        // What is left of a node that did not start may still use its data, and an ordinary end could become an abort.
+        // Threads of a failed node may still use its store, so a normal exit could abort.
         orbit_raft::disk::end_process(i32::from(status as u8), || {});
     }
     ExitCode::from(status as u8)

@@ -52,7 +52,7 @@ impl Backoff {
 mod tests {
     use super::*;
 
-    /// The moments of all tries after the first.
+    /// The times of all attempts after the first.
     fn tries(whole: Duration, at_least: Option<Duration>) -> Vec<Duration> {
         let began = Instant::now();
         let (mut backoff, mut now) = (Backoff::new(began + whole), began);
@@ -64,8 +64,8 @@ mod tests {
     }
 
     #[test]
-    fn the_last_try_comes_when_the_time_is_over() {
-        // It gave up once the next pause would not fit: after 350 of 400 ms.
+    fn last_attempt_is_at_the_deadline() {
+        // The last delay is shortened from 400 to 50 ms.
         assert_eq!(tries(Duration::from_millis(400), None), [50, 150, 350, 400].map(Duration::from_millis));
         for seconds in [0, 1, 5, 30] {
             let whole = Duration::from_secs(seconds);
@@ -74,7 +74,7 @@ mod tests {
     }
 
     #[test]
-    fn there_is_no_try_before_the_time_that_a_node_asks_for() {
+    fn backoff_honours_retry_after() {
         let second = Duration::from_secs(1);
         assert_eq!(tries(Duration::from_millis(2_500), Some(second)), [second, 2 * second]);
         assert_eq!(tries(second / 2, Some(second)), Vec::<Duration>::new());

@@ -57,15 +57,15 @@ impl Call {
         self
     }
 
-    /// With a body.
+    /// Sets the body.
     pub(crate) fn body(mut self, media_type: &'static str, body: impl Into<Bytes>) -> Self {
         self.body = Some((media_type, body.into()));
         self
     }
 
-    /// With a body of JSON.
+    /// Sets a JSON body.
     pub(crate) fn json(self, body: &impl Serialize) -> Self {
-        // What is sent are structures with text as keys: nothing that could fail.
+        // Request bodies have only string keys, so serializing cannot fail.
         self.body("application/json", serde_json::to_vec(body).unwrap_or_default())
     }
 

@@ -32,7 +32,6 @@ pub(crate) enum Error {
 }
 
 impl Error {
-    /// Nobody answers there.
     pub(crate) fn unreachable(address: &str, why: &reqwest::Error) -> Self {
         Self::Unreachable { address: address.to_owned(), why: why.to_string() }
     }
@@ -61,7 +60,7 @@ pub(crate) struct ApiError {
     retry_after: Option<Duration>,
 }
 
-/// Something wrong in what was sent.
+/// A validation error in a request.
 #[derive(Clone, Debug, PartialEq, Eq, Deserialize)]
 pub(crate) struct Fault {
     pub(crate) message: String,
@@ -76,12 +75,12 @@ pub(crate) struct Fault {
 }
 
 impl Fault {
-    /// With its place in `what`, as `orbit check` shows it.
+    /// Formats the fault with its position in `what`, as `orbit check` does.
     pub(crate) fn shown(&self, what: &str) -> String {
         let place = if self.line == 0 { String::new() } else { format!(":{}:{}", self.line, self.column) };
         let path = if self.path.is_empty() { String::new() } else { format!(" {}:", self.path) };
-        let meant = self.suggestion.as_ref().map(|name| format!(" (did you mean `{name}`?)")).unwrap_or_default();
-        format!("{what}{place}:{path} {}{meant}", self.message)
+        let suggestion = self.suggestion.as_ref().map(|name| format!(" (did you mean `{name}`?)")).unwrap_or_default();
+        format!("{what}{place}:{path} {}{suggestion}", self.message)
     }
 }
 

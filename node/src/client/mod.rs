@@ -67,7 +67,7 @@ impl Client {
     pub(crate) fn new(addresses: &str, credentials: &Credentials, retry_for: Duration) -> Result<Self, Error> {
         let bases = addresses.split(',').map(|address| base(address.trim(), credentials.expects_tls()));
         let bases: Vec<_> = bases.collect::<Result<_, _>>()?;
-        // A proxy of the environment is for the outside world, not for a node.
+        // Proxy variables are meant for external hosts, not for nodes.
         let mut http = reqwest::Client::builder().no_proxy().connect_timeout(CONNECT);
         if bases.iter().any(|base| base.scheme() == "https") {
             http = http.use_preconfigured_tls(credentials.tls().map_err(Error::Credentials)?);
@@ -102,49 +102,49 @@ impl Client {
     /// Sends a request, with retries where they are safe.
     pub(crate) async fn send(&self, call: &Call) -> Result<Response, Error> {
         let mut backoff = Backoff::new(Instant::now() + self.retry_for);
-        // Once a try may have done something, a later one that did nothing does not make it undone.
-        let mut doubt = None;
-        // One that answers knows more than one that does not.
+        // An attempt with an unknown outcome must be reported, even if later ones had no effect.
+        let mut unknown_outcome = None;
+        // An error response explains more than a later connection error.
         let mut refused = None;
         for tries in 1.. {
             let error = match self.once(call).await {
-                Ok(answer) => return Ok(answer),
+                Ok(result) => return Ok(result),
                 Err(error) => error,
             };
-            let again = if error.had_no_effect() {
+            let may_retry = if error.had_no_effect() {
                 error.is_transient()
             } else {
                 call.idempotency == Idempotency::Idempotent && error.is_transient()
             };
             if !error.had_no_effect() && !call.is_read() {
-                doubt = Some(error.clone());
+                unknown_outcome = Some(error.clone());
             }
             if matches!(error, Error::Refused(_)) {
                 refused = Some(error.clone());
             }
-            // Whoever names several nodes wants each to be asked, however long the first one took to say no.
-            let others = again && tries < self.bases.len();
-            if !others && (!again || !backoff.wait(error.retry_after()).await) {
-                return Err(match doubt {
-                    Some(doubt) if error.is_transient() => doubt,
+            // Try each address at least once, even after the deadline.
+            let has_untried_address = may_retry && tries < self.bases.len();
+            if !has_untried_address && (!may_retry || !backoff.wait(error.retry_after()).await) {
+                return Err(match unknown_outcome {
+                    Some(unknown_outcome) if error.is_transient() => unknown_outcome,
                     _ if matches!(error, Error::Unreachable { .. }) => refused.unwrap_or(error),
                     _ => error,
                 });
             }
         }
-        unreachable!("there is no last number")
+        unreachable!("the range is endless")
     }
 
     /// Sends a request once. After a transient error the next request goes to the next node, because this one may be
     /// partitioned.
     pub(crate) async fn once(&self, call: &Call) -> Result<Response, Error> {
-        let asked = self.at.load(Ordering::Relaxed);
-        let answer = self.request(call).await;
-        if answer.as_ref().is_err_and(Error::is_transient) {
-            // Of several calls that fail at the same time one goes on.
-            let _ = self.at.compare_exchange(asked, asked.wrapping_add(1), Ordering::Relaxed, Ordering::Relaxed);
+        let index = self.at.load(Ordering::Relaxed);
+        let result = self.request(call).await;
+        if result.as_ref().is_err_and(Error::is_transient) {
+            // Concurrent failures advance the address only once.
+            let _ = self.at.compare_exchange(index, index.wrapping_add(1), Ordering::Relaxed, Ordering::Relaxed);
         }
-        answer
+        result
     }
 
     async fn request(&self, call: &Call) -> Result<Response, Error> {
@@ -188,7 +188,7 @@ impl Client {
         if error.is_request() && why.contains("invalid HTTP version") {
             why.push_str("; this is not the HTTP port (default 7400)");
         }
-        // In TLS 1.3 a client hears only after its first request that its certificate was refused.
+        // In TLS 1.3, a client learns only after its first request that its certificate was refused.
         if why.contains("peer certificate")
             || why.contains("fatal alert")
             || (error.is_connect() && why.contains("corrupt"))

@@ -18,9 +18,9 @@ pub(crate) struct Workflows {
     pub(crate) workflows: Vec<WorkflowSummary>,
 }
 
-/// The answer of a query.
+/// The response to a query.
 #[derive(Debug, Deserialize)]
-pub(crate) struct QueryAnswer {
+pub(crate) struct QueryResponse {
     /// `None` if the value is too large for a response. A null value is `Some`.
     #[serde(default, deserialize_with = "given")]
     pub(crate) value: Option<Box<RawValue>>,
@@ -109,7 +109,7 @@ pub(crate) struct State {
 
 impl State {
     /// True if this run has finished.
-    pub(crate) fn is_over(&self) -> bool {
+    pub(crate) fn is_finished(&self) -> bool {
         !matches!(self.status.as_str(), "RUNNING" | "PAUSED")
     }
 }
@@ -157,13 +157,13 @@ pub(crate) struct Workers {
     pub(crate) workers: Vec<WorkerSummary>,
 }
 
-/// Tasks, as a poll with `max_tasks` answers.
+/// The response to a poll with `max_tasks`.
 #[derive(Debug, Deserialize)]
 pub(crate) struct Tasks {
     pub(crate) tasks: Vec<Task>,
 }
 
-/// A unit handed to this worker.
+/// A task dispatched to this worker.
 #[derive(Debug, Deserialize)]
 pub(crate) struct Task {
     pub(crate) token: String,
@@ -183,7 +183,7 @@ pub(crate) struct Task {
 
 /// Acknowledgement of a task result.
 #[derive(Debug, Deserialize)]
-pub(crate) struct ResultAnswer {
+pub(crate) struct ResultResponse {
     pub(crate) accepted: bool,
     #[serde(default)]
     pub(crate) reason: Option<String>,

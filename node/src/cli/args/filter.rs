@@ -39,9 +39,9 @@ fn condition(text: &str) -> Result<(String, String), String> {
     };
     let is_attribute = key.strip_prefix("attr.").is_some_and(|name| !name.is_empty());
     if !is_attribute && !KEYS.contains(&key) {
-        let (meant, keys) = (suggestion::did_you_mean(key, KEYS), KEYS.join(", "));
+        let (suggestion, keys) = (suggestion::did_you_mean(key, KEYS), KEYS.join(", "));
         return Err(format!(
-            "unknown key {key:?}{meant}; valid keys are {keys} and attr.NAME; write ,, for a comma in a value"
+            "unknown key {key:?}{suggestion}; valid keys are {keys} and attr.NAME; write ,, for a comma in a value"
         ));
     }
     let value = if matches!(key, "since" | "until") { values::moment(value)? } else { value.to_owned() };
@@ -57,12 +57,12 @@ mod tests {
     }
 
     #[test]
-    fn a_filter_names_known_keys_only() {
+    fn filter_accepts_only_known_keys() {
         assert_eq!(parsed("status=running,attr.customer=a=b"), ["status: running", "attr.customer: a=b"]);
         assert_eq!(parsed("since=2026-01-31T12:00:00Z"), ["since: 2026-01-31T12:00:00Z"]);
         assert_eq!(parsed("until=24h")[0].len(), "until: ".len() + 13, "a moment by the clock here");
         for misspelt in ["statsu=running", "attr.customer=c1,statsu=running", "attr.customer=c1, statsu=running"] {
-            assert!(parse(misspelt).is_err_and(|said| said.contains("did you mean `status`?")), "{misspelt}");
+            assert!(parse(misspelt).is_err_and(|message| message.contains("did you mean `status`?")), "{misspelt}");
         }
         for bad in ["", "status", "limit=5", "cursor=a", "attr.=1", "=x", "status=running,failed", "status=running,"] {
             assert!(parse(bad).is_err(), "{bad}");

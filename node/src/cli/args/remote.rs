@@ -40,24 +40,24 @@ impl Remote {
         Client::new(&self.address, &self.credentials, Duration::ZERO)
     }
 
-    /// Shows an answer: what the node said, or what `table` makes of it.
+    /// Prints a response as JSON or YAML, or with `table`.
     pub(crate) fn show<T: serde::de::DeserializeOwned>(
         &self,
-        answer: &Response,
+        response: &Response,
         output: &mut Output,
         table: impl FnOnce(&mut Output, T),
     ) -> Result<(), Error> {
         match self.output {
-            OutputFormat::Table => table(output, answer.read()?),
-            form => self.show_text(form, &answer.text, output),
+            OutputFormat::Table => table(output, response.read()?),
+            format => self.show_text(format, &response.text, output),
         }
         Ok(())
     }
 
     /// Shows JSON as it is, or as YAML.
-    pub(crate) fn show_text(&self, form: OutputFormat, text: &str, output: &mut Output) {
-        match form {
-            OutputFormat::Yaml => output.value(form, &Json(text)),
+    pub(crate) fn show_text(&self, format: OutputFormat, text: &str, output: &mut Output) {
+        match format {
+            OutputFormat::Yaml => output.value(format, &Json(text)),
             OutputFormat::Json | OutputFormat::Table => output.data(text.trim_end()),
         }
     }
@@ -71,7 +71,7 @@ impl Remote {
                 let what = if refusal.code == "INVALID_SIGNAL" { "payload" } else { "input" };
                 faults.for_each(|fault| output.note(fault.shown(what)));
             }
-            form => self.show_text(form, &refusal.text, output),
+            format => self.show_text(format, &refusal.text, output),
         }
     }
 }
@@ -86,11 +86,11 @@ pub(crate) trait RemoteCommand {
 
     /// Executes the command on a new runtime.
     fn run(&self, output: &mut Output) -> Vec<Error> {
-        let asked = match self.remote().client() {
-            Ok(client) => block_on(self.execute(&client, output)).and_then(|asked| asked),
+        let result = match self.remote().client() {
+            Ok(client) => block_on(self.execute(&client, output)).and_then(|result| result),
             Err(error) => Err(error.into()),
         };
-        match asked {
+        match result {
             Ok(()) => Vec::new(),
             Err(Error::Several(errors)) => errors,
             Err(error) => {
@@ -101,7 +101,7 @@ pub(crate) trait RemoteCommand {
     }
 }
 
-/// Waits for what a command does.
+/// Runs a future on a new single-threaded runtime.
 pub(crate) fn block_on<F: Future>(future: F) -> Result<F::Output, Error> {
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
     Ok(runtime.map_err(|error| Error::System(error.to_string()))?.block_on(future))

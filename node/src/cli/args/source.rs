@@ -1,4 +1,4 @@
-//! Files as they are named on the command line.
+//! File arguments: reading documents and pairing them with their test files.
 
 use std::borrow::Cow;
 use std::io;
@@ -8,9 +8,9 @@ use workflow::document::{self, Compiled, Fault, Faults, Format};
 
 use crate::encoding;
 
-/// The ending of a cases file.
+/// Suffix of test files.
 const CASES: &str = ".test.yaml";
-/// Endings of documents.
+/// Extensions of workflow documents.
 const ENDINGS: [&str; 3] = [".yaml", ".yml", ".json"];
 
 /// File arguments, with or without `-f`.
@@ -52,13 +52,13 @@ pub(crate) enum Error {
 }
 
 impl Error {
-    /// Whether the command named the wrong thing.
+    /// True if the argument is wrong, as opposed to the file being unreadable.
     pub(crate) fn is_usage(&self) -> bool {
         !matches!(self, Self::Unreadable { .. })
     }
 }
 
-/// A file's text, or where it is none.
+/// Reads a file. The inner error is the position of invalid encoding.
 pub(crate) fn read(path: &Path) -> Result<Result<String, Fault>, Error> {
     if path.is_dir() {
         return Err(Error::Directory(path.to_owned()));
@@ -99,7 +99,7 @@ pub(crate) fn compile(path: &Path) -> Result<Result<Vec<Compiled>, Faults>, Erro
     let format = match format(path) {
         Some(format) => format,
         None if path.exists() && !path.is_dir() => return Err(Error::Ending(path.to_owned())),
-        // That it is missing or a directory is the better thing to say.
+        // Let `read` report a missing file or a directory, which is the more useful error.
         None => Format::Yaml,
     };
     Ok(match read(path)? {
@@ -108,8 +108,8 @@ pub(crate) fn compile(path: &Path) -> Result<Result<Vec<Compiled>, Faults>, Erro
     })
 }
 
-/// Whether this is a cases file by its name.
-pub(crate) fn is_cases(path: &Path) -> bool {
+/// True if the name is that of a test file.
+pub(crate) fn is_test_file(path: &Path) -> bool {
     path.file_name().is_some_and(|name| name.to_string_lossy().to_ascii_lowercase().ends_with(CASES))
 }
 
@@ -120,7 +120,7 @@ pub(crate) struct Pair {
     pub(crate) document: PathBuf,
 }
 
-/// What `path` names: a document, a cases file, or all cases in a directory and below.
+/// The pairs for a document, a test file, or all test files below a directory.
 pub(crate) fn pairs(path: &Path) -> Result<Vec<Pair>, Error> {
     if path.is_dir() {
         let mut files = Vec::new();
@@ -131,7 +131,7 @@ pub(crate) fn pairs(path: &Path) -> Result<Vec<Pair>, Error> {
     if !path.exists() {
         return Err(Error::Missing(path.to_owned()));
     }
-    if is_cases(path) {
+    if is_test_file(path) {
         return Ok(vec![pair_of_cases(path.to_owned())?]);
     }
     let document = path.to_owned();
@@ -162,7 +162,7 @@ fn sibling(path: &Path, stem: &str, ending: &str) -> Option<PathBuf> {
     names.filter(|name| has_ending(&name.to_string_lossy())).min().map(|name| path.with_file_name(name))
 }
 
-/// Links to directories are not followed: they may lead in circles.
+/// Symbolic links to directories are not followed, because they may form a cycle.
 fn cases_below(dir: &Path, files: &mut Vec<PathBuf>) -> Result<(), Error> {
     let unreadable = |error| Error::Unreadable { path: dir.to_owned(), error };
     for entry in std::fs::read_dir(dir).map_err(unreadable)? {
@@ -170,7 +170,7 @@ fn cases_below(dir: &Path, files: &mut Vec<PathBuf>) -> Result<(), Error> {
         let path = entry.path();
         if entry.file_type().map_err(unreadable)?.is_dir() {
             cases_below(&path, files)?;
-        } else if is_cases(&path) {
+        } else if is_test_file(&path) {
             files.push(path);
         }
     }

@@ -1,6 +1,6 @@
 //! Suggestions for misspelled names.
 
-/// ` (did you mean `x`?)` for the known name that is nearest to what was written, if one is near enough.
+/// ` (did you mean `x`?)` with the closest known name, or nothing if none is close.
 pub(crate) fn did_you_mean<'a>(written: &str, known: impl IntoIterator<Item = &'a str>) -> String {
     let distance = |name: &str| strsim::osa_distance(&written.to_lowercase(), &name.to_lowercase());
     let allowed = (written.chars().count() / 3).clamp(1, 3);
@@ -13,7 +13,7 @@ mod tests {
     use super::did_you_mean;
 
     #[test]
-    fn only_what_is_near_was_meant() {
+    fn suggestion_is_made_only_for_a_similar_name() {
         let known = ["expense.scan", "expense.pay", "a"];
         assert_eq!(did_you_mean("expence.scan", known), " (did you mean `expense.scan`?)");
         assert_eq!(did_you_mean("Expense.Pay", known), " (did you mean `expense.pay`?)");

@@ -11,8 +11,8 @@ use super::source;
 use crate::cli::Error;
 use crate::util::unix_time;
 
-/// A moment of the command line: how long ago, or what a node reads.
-#[allow(clippy::unnecessary_wraps, reason = "the form of a parser of arguments; the node says what is no time")]
+/// A time argument. An age such as `1h` becomes a Unix time, and anything else is passed to the node.
+#[allow(clippy::unnecessary_wraps, reason = "clap requires this signature; the node validates the time")]
 pub(crate) fn moment(text: &str) -> Result<String, String> {
     let now_ms = u64::try_from(unix_time().as_millis()).unwrap_or(u64::MAX);
     Ok(ago(text, now_ms).map_or_else(|| text.to_owned(), |ms| ms.to_string()))
@@ -31,10 +31,10 @@ pub(crate) fn duration(text: &str) -> Result<Duration, String> {
     }
 }
 
-/// An id of an execution. What could not be one never becomes a path.
+/// An execution id. It is validated here because it becomes part of a URL path.
 pub(crate) fn execution_id(text: &str) -> Result<String, String> {
     let allowed = |byte: u8| byte.is_ascii_alphanumeric() || b"-_.:".contains(&byte);
-    // Those of children, which Orbit makes, are longer than those that callers may give.
+    // Generated ids of children may be longer than the ids that callers choose.
     if (1..=1_000).contains(&text.len()) && text.bytes().all(allowed) && text.bytes().any(|byte| byte != b'.') {
         Ok(text.to_owned())
     } else {
@@ -43,7 +43,7 @@ pub(crate) fn execution_id(text: &str) -> Result<String, String> {
     }
 }
 
-/// A name that is to be part of a path.
+/// A name that becomes a URL path segment.
 pub(crate) fn name(text: &str) -> Result<String, String> {
     if text.is_empty() || text.bytes().all(|byte| byte == b'.') {
         return Err("a name must not be empty or consist only of dots".to_owned());
@@ -80,7 +80,7 @@ mod tests {
     use super::{ago, moment};
 
     #[test]
-    fn what_is_no_duration_is_left_to_the_node() {
+    fn time_that_is_not_an_age_is_passed_on_unchanged() {
         assert_eq!(ago("1h30m", 5_400_001), Some(1));
         assert_eq!(ago("1d", 5), Some(0));
         for text in ["1769860800123", "0", "2026-01-31T12:00:00Z", "yesterday", ""] {

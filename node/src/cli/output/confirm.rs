@@ -11,8 +11,8 @@ pub(crate) fn ask(question: String) -> Result<(), Error> {
         return Err(Error::NotConfirmed(question));
     }
     let mut answer = String::new();
-    let asked = write!(io::stderr(), "{} [y/N] ", escape(&question)).and_then(|()| io::stdin().read_line(&mut answer));
-    asked.map_err(|error| Error::System(error.to_string()))?;
+    let result = write!(io::stderr(), "{} [y/N] ", escape(&question)).and_then(|()| io::stdin().read_line(&mut answer));
+    result.map_err(|error| Error::System(error.to_string()))?;
     let agreed = ["y", "yes"].contains(&answer.trim().to_lowercase().as_str());
     if agreed { Ok(()) } else { Err(Error::Declined) }
 }

@@ -1,4 +1,4 @@
-//! An event of a history as a line.
+//! Formats a history event as a line.
 
 use serde::Deserialize;
 use serde_json::value::RawValue;
@@ -9,30 +9,30 @@ use super::json::members;
 use crate::cli::Error;
 use crate::client;
 
-/// What is shown of an event.
+/// The printed parts of an event.
 #[derive(Debug)]
 pub(crate) struct Line {
     pub(crate) seq: u64,
     pub(crate) timestamp_ms: u64,
     /// `StepScheduled charge attempt=1`.
     pub(crate) text: String,
-    /// Why, by whom, when; may be empty.
+    /// Reason, worker or time. May be empty.
     pub(crate) details: String,
     pub(crate) end: Option<End>,
 }
 
-/// How a run ended.
+/// The end of a run.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum End {
-    /// The execution is over.
-    Over,
-    /// It goes on in this run.
+    /// The execution has finished.
+    Finished,
+    /// The execution continues in this run.
     Continued(u32),
 }
 
-/// What any event has, also one that this version does not know.
+/// Fields of every event, including types that this version does not know.
 #[derive(Deserialize)]
-struct Any {
+struct CommonFields {
     seq: u64,
     timestamp_ms: u64,
     r#type: String,
@@ -45,30 +45,30 @@ struct Any {
 /// Events that end a run.
 const LAST: [&str; 4] = ["WorkflowCompleted", "WorkflowFailed", "WorkflowCancelled", "WorkflowTimedOut"];
 
-/// Members of events that are payloads, or hold some.
+/// Event fields that hold payloads.
 const VALUES: [&str; 8] = ["input", "items", "output", "payload", "event", "failure", "result", "error"];
 
 impl Line {
     pub(crate) fn read(event: &RawValue) -> Result<Self, Error> {
-        let any: Any = serde_json::from_str(event.get())
+        let common: CommonFields = serde_json::from_str(event.get())
             .map_err(|error| client::Error::NotUnderstood { why: error.to_string() })?;
         // A newer node may write events that this version does not know.
         let (text, details) = match Recorded::from_json(event.get()) {
             Ok(recorded) => (recorded.event.to_string(), details(&recorded)),
             Err(_) => {
-                let text = format!("{} {}", any.r#type, any.step.as_deref().unwrap_or_default());
+                let text = format!("{} {}", common.r#type, common.step.as_deref().unwrap_or_default());
                 (text.trim_end().to_owned(), String::new())
             }
         };
-        let end = match any.r#type.as_str() {
-            "WorkflowContinuedAsNew" => any.run.map(End::Continued),
-            name => LAST.contains(&name).then_some(End::Over),
+        let end = match common.r#type.as_str() {
+            "WorkflowContinuedAsNew" => common.run.map(End::Continued),
+            name => LAST.contains(&name).then_some(End::Finished),
         };
-        Ok(Self { seq: any.seq, timestamp_ms: any.timestamp_ms, text, details, end })
+        Ok(Self { seq: common.seq, timestamp_ms: common.timestamp_ms, text, details, end })
     }
 }
 
-/// What went in, came out or was wrong, in the order in which an event has it, each as JSON.
+/// The payload fields of an event, in order, each as JSON.
 pub(crate) fn values(event: &RawValue) -> Result<Vec<(String, String)>, Error> {
     let members = members(event.get()).map_err(|error| client::Error::NotUnderstood { why: error.to_string() })?;
     let values = members.into_iter().filter(|(name, _)| VALUES.contains(&&**name));

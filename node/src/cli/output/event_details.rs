@@ -26,8 +26,8 @@ pub(crate) fn details(recorded: &Recorded) -> String {
         Event::HandlerFinished(e) => e.error.as_ref().map(|error| error.message.clone()).unwrap_or_default(),
         Event::HandlerStarted(e) => e.failure.as_ref().map_or_else(String::new, |failure| {
             let code = failure.code.as_deref().unwrap_or_default();
-            let said = both(code, failure.message.as_deref().unwrap_or_default());
-            both(failure.reason.as_str(), &said)
+            let text = both(code, failure.message.as_deref().unwrap_or_default());
+            both(failure.reason.as_str(), &text)
         }),
         Event::RetryScheduled(e) => format!("in {}", case::duration(e.delay_ms)),
         Event::TimerStarted(e) => until(e.fire_at_ms),
@@ -43,7 +43,7 @@ fn failed(error: &TaskError) -> String {
     both(&error.code, &error.message)
 }
 
-/// `code: message`, or what there is of the two.
+/// `code: message`, omitting an empty part.
 fn both(first: &str, second: &str) -> String {
     let gap = if first.is_empty() || second.is_empty() { "" } else { ": " };
     format!("{first}{gap}{second}")
@@ -56,8 +56,8 @@ mod tests {
     use super::details;
 
     #[test]
-    fn each_event_tells_what_its_reader_asks_next() {
-        for (fields, said) in [
+    fn details_show_the_reason_worker_or_delay() {
+        for (fields, expected) in [
             (r#""CancelRequested","reason":"typo","force":false"#, "typo"),
             (r#""RetryScheduled","step":"a","next_attempt":2,"delay_ms":1500,"fire_at_ms":2500"#, "in 1s500ms"),
             (r#""StepAttemptFailed","step":"a","attempt":1,"unknown":false,"error":{"code":"E","message":"no"}"#, "no"),
@@ -77,7 +77,7 @@ mod tests {
             (r#""WorkflowStarted""#, ""),
         ] {
             let text = format!(r#"{{"seq":1,"timestamp_ms":1000,"type":{fields}}}"#);
-            assert_eq!(details(&Recorded::from_json(&text).expect("an event")), said, "{text}");
+            assert_eq!(details(&Recorded::from_json(&text).expect("an event")), expected, "{text}");
         }
     }
 }

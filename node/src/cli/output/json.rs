@@ -1,4 +1,4 @@
-//! JSON on its way to another format, with every number as it was written.
+//! Converts JSON to another format without changing its numbers.
 
 use std::borrow::Cow;
 use std::fmt;
@@ -8,7 +8,7 @@ use serde::ser::{Error as _, SerializeMap, SerializeSeq, Serializer};
 use serde::{Deserialize, Serialize};
 use serde_json::value::RawValue;
 
-/// A JSON text. Members keep their order; an integer beyond 128 bits becomes a text rather than another number.
+/// A JSON text. Fields keep their order. An integer beyond 128 bits becomes a string instead of being rounded.
 pub(crate) struct Json<'a>(pub(crate) &'a str);
 
 impl Serialize for Json<'_> {
@@ -58,7 +58,7 @@ fn number<S: Serializer>(text: &str, serializer: S) -> Result<S::Ok, S::Error> {
 /// The members of an object in their order, each as it was written.
 ///
 /// # Errors
-/// It is no object.
+/// The text is not a JSON object.
 pub(crate) fn members(text: &str) -> serde_json::Result<Vec<(Cow<'_, str>, &RawValue)>> {
     serde_json::from_str(text).map(|Members(members)| members)
 }
@@ -68,9 +68,9 @@ struct Members<'a>(Vec<(Cow<'a, str>, &'a RawValue)>);
 
 impl<'de> Deserialize<'de> for Members<'de> {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-        struct Each;
+        struct MembersVisitor;
 
-        impl<'de> Visitor<'de> for Each {
+        impl<'de> Visitor<'de> for MembersVisitor {
             type Value = Members<'de>;
 
             fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -86,7 +86,7 @@ impl<'de> Deserialize<'de> for Members<'de> {
             }
         }
 
-        deserializer.deserialize_map(Each)
+        deserializer.deserialize_map(MembersVisitor)
     }
 }
 
@@ -95,7 +95,7 @@ mod tests {
     use super::Json;
 
     #[test]
-    fn numbers_and_order_stay_as_they_were() {
+    fn yaml_output_keeps_numbers_and_field_order() {
         let text = r#"{"z":9007199254740993,"a":[18446744073709551616,-1,1.5,true,null,"é\n"],"m":{},"l":[]}"#;
         let yaml = serde_saphyr::to_string(&Json(text)).expect("YAML");
         assert_eq!(yaml.find("z: 9007199254740993"), Some(0), "{yaml}");

@@ -2,8 +2,7 @@
 //!
 //! Text for people is always [escaped](crate::escape). Data for programs is escaped only on a terminal.
 //!
-//! A reader that has seen enough (`| head -1`) closes the pipe: the rest is not printed, and the exit code is what it
-//! would have been.
+//! If the reader closes the pipe (`| head -1`), the rest is dropped and the exit code is unaffected.
 
 pub(crate) mod confirm;
 pub(crate) mod event;
@@ -33,7 +32,7 @@ pub(crate) enum OutputFormat {
     Yaml,
 }
 
-/// Where results go.
+/// Buffered stdout. After a write error, further output is dropped.
 pub(crate) struct Output {
     out: BufWriter<StdoutLock<'static>>,
     is_terminal: bool,
@@ -66,21 +65,20 @@ impl Output {
         }
     }
 
-    /// Shows what has been printed so far to one who is watching.
     pub(crate) fn flush(&mut self) {
         if self.result.is_ok() {
             self.result = self.out.flush();
         }
     }
 
-    /// Whether nobody reads what is printed any more.
+    /// True if stdout is closed or has failed.
     pub(crate) fn is_closed(&self) -> bool {
         self.result.is_err()
     }
 
     /// A value as JSON or YAML.
-    pub(crate) fn value(&mut self, form: OutputFormat, value: &impl Serialize) {
-        let text = match form {
+    pub(crate) fn value(&mut self, format: OutputFormat, value: &impl Serialize) {
+        let text = match format {
             OutputFormat::Yaml => serde_saphyr::to_string(value).map_err(io::Error::other),
             OutputFormat::Json | OutputFormat::Table => serde_json::to_string_pretty(value).map_err(io::Error::other),
         };
@@ -91,22 +89,22 @@ impl Output {
         }
     }
 
-    /// One sentence to stderr, after what has been printed so far.
+    /// Prints an error to stderr, after flushing stdout.
     pub(crate) fn error(&mut self, error: &impl Display) {
         self.note(format_args!("error: {error}"));
     }
 
-    /// Something beside the result, to stderr: programs that read the result do not meet it there.
+    /// Prints a tip or progress to stderr, so that it does not mix with the result.
     pub(crate) fn note(&mut self, text: impl Display) {
         self.flush();
-        // When stderr is closed as well there is nobody to tell.
+        // A closed stderr is not an error.
         let _ = writeln!(io::stderr(), "{}", escape(&text.to_string()));
     }
 
-    /// Prints what is left.
+    /// Flushes stdout.
     ///
     /// # Errors
-    /// The results could not be printed, for another reason than that nobody reads them.
+    /// Writing failed for a reason other than a closed pipe.
     pub(crate) fn finish(mut self) -> io::Result<()> {
         let flushed = self.out.flush();
         match self.result.and(flushed) {

@@ -1,4 +1,4 @@
-//! Tables for people: columns without lines, as narrow as what is in them.
+//! Tables without borders, with columns as narrow as their contents.
 
 use comfy_table::{ContentArrangement, Table, presets};
 
@@ -7,10 +7,10 @@ use crate::escape::escape;
 
 /// Longest text in a cell.
 const CELL_MAX: usize = 60;
-/// Longest text in the last cell of a row: nothing that stands behind it is pushed away.
+/// Longest text in the last cell of a row, which cannot widen other columns.
 const LAST_MAX: usize = 300;
 
-/// Prints rows under their headings; nothing but a sentence when there are none.
+/// Prints a table, or the sentence `none` if there are no rows.
 pub(crate) fn print(output: &mut Output, headings: &[&str], rows: Vec<Vec<String>>, none: &str) {
     if rows.is_empty() {
         return output.line(none);
@@ -20,12 +20,12 @@ pub(crate) fn print(output: &mut Output, headings: &[&str], rows: Vec<Vec<String
     }
 }
 
-/// The line of the headings, and one per row; no line when there is no row.
+/// The lines of a table, including its headings. Empty if there are no rows.
 pub(crate) fn lines(headings: &[&str], rows: Vec<Vec<String>>) -> Vec<String> {
     if rows.is_empty() {
         return Vec::new();
     }
-    // A column in which nothing stands is left out.
+    // Empty columns are omitted.
     let used: Vec<usize> =
         (0..headings.len()).filter(|&column| rows.iter().any(|row| !row[column].is_empty())).collect();
     let longest = |column: usize| if column + 1 == headings.len() { LAST_MAX } else { CELL_MAX };

@@ -26,7 +26,7 @@ mod tests {
     use super::{milliseconds, seconds};
 
     #[test]
-    fn moments_read_as_on_a_calendar() {
+    fn times_are_formatted_in_utc() {
         assert_eq!(seconds(0), "1970-01-01 00:00:00Z");
         assert_eq!(seconds(951_782_400_000), "2000-02-29 00:00:00Z");
         assert_eq!(seconds(1_735_689_599_999), "2024-12-31 23:59:59Z");

@@ -1,4 +1,4 @@
-//! `orbit admin check`: whether what the cluster stores is what it must be.
+//! `orbit admin check`: checks the consistency of the stored data.
 
 use orbit_actors::api::ReplicaCheck;
 use serde::{Deserialize, Serialize};
@@ -82,8 +82,8 @@ impl RemoteCommand for Check {
         let (mut report, total) = (Report::default(), shards.len());
         for (place, shard) in (1..).zip(shards) {
             let call = Call::post(["v1", "admin", "check"], Idempotency::Idempotent).json(&json!({ "shard": shard }));
-            let answer = client.send(&call.within(self.timeout)).await?;
-            let checked: Report = answer.read()?;
+            let response = client.send(&call.within(self.timeout)).await?;
+            let checked: Report = response.read()?;
             for one in &checked.shards {
                 output.note(format_args!("{place} of {total}: {}", progress(one)));
             }
@@ -92,7 +92,7 @@ impl RemoteCommand for Check {
         }
         match self.remote.output {
             OutputFormat::Table => show(&report, output),
-            form => output.value(form, &report),
+            format => output.value(format, &report),
         }
         match report.findings_total {
             0 => Ok(()),
@@ -101,10 +101,10 @@ impl RemoteCommand for Check {
     }
 }
 
-/// What is told of a shard as soon as it is checked.
+/// The progress line of a checked shard.
 fn progress(shard: &Shard) -> String {
     let compared = shard.replicas.iter().filter(|replica| replica.hash.is_some()).count();
-    let mut told = format!(
+    let mut line = format!(
         "shard {}, {}, {}, {compared} of {} compared, {}",
         shard.shard,
         counted(shard.executions as usize, "execution"),
@@ -114,10 +114,10 @@ fn progress(shard: &Shard) -> String {
     );
     for replica in &shard.replicas {
         if let Some(why) = &replica.not_compared {
-            told.push_str(&format!("; node {} was not compared: {why}", replica.node));
+            line.push_str(&format!("; node {} was not compared: {why}", replica.node));
         }
     }
-    told
+    line
 }
 
 fn show(report: &Report, output: &mut Output) {

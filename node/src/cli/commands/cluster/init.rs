@@ -30,10 +30,10 @@ impl RemoteCommand for Init {
 
     async fn execute(&self, client: &Client, output: &mut Output) -> Result<(), Error> {
         let call = Call::post(["v1", "cluster", "init"], Idempotency::Idempotent).json(&json!({}));
-        let answer = client.first_node_only().send(&call).await?;
-        self.remote.show(&answer, output, |output, founded: InitResponse| {
-            output.line(wording::initialized(founded.node_id, founded.cluster));
-            for seed in founded.silent_seeds {
+        let response = client.first_node_only().send(&call).await?;
+        self.remote.show(&response, output, |output, created: InitResponse| {
+            output.line(wording::initialized(created.node_id, created.cluster));
+            for seed in created.silent_seeds {
                 output.note(format!(
                     "{seed} did not respond; if it already belongs to a cluster, the two clusters will stay separate"
                 ));

@@ -24,8 +24,8 @@ impl RemoteCommand for Join {
 
     async fn execute(&self, client: &Client, output: &mut Output) -> Result<(), Error> {
         let call = Call::post(["v1", "cluster", "join"], Idempotency::Idempotent).json(&json!({ "seeds": self.seeds }));
-        let answer = client.first_node_only().send(&call).await?;
-        self.remote.show(&answer, output, |output, _: serde_json::Value| {
+        let response = client.first_node_only().send(&call).await?;
+        self.remote.show(&response, output, |output, _: serde_json::Value| {
             output.line(wording::joining(self.seeds.join(", ")));
         })
     }

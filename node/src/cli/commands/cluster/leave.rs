@@ -1,4 +1,4 @@
-//! `orbit leave`: a node goes for good, and how far that is.
+//! `orbit leave`: removes a node permanently and reports the progress.
 
 use std::collections::BTreeSet;
 use std::io::{self, IsTerminal, Write};
@@ -15,8 +15,7 @@ use crate::cli::output::{Output, counted, wording};
 use crate::client::{Call, Client, Idempotency};
 use crate::escape::escape;
 
-/// How often it is looked how far it is.
-const LOOK: Duration = Duration::from_secs(1);
+const POLL_INTERVAL: Duration = Duration::from_secs(1);
 
 /// Permanently remove a node from the cluster; you must stop its process yourself.
 #[derive(Debug, clap::Args)]
@@ -44,38 +43,39 @@ impl RemoteCommand for Leave {
 
     async fn execute(&self, client: &Client, output: &mut Output) -> Result<(), Error> {
         if self.dry_run {
-            let answer = client.send(&plan::call(Some(self.node), self.lost)).await?;
-            return plan::show(&self.remote, &answer, output);
+            let response = client.send(&plan::call(Some(self.node), self.lost)).await?;
+            return plan::show(&self.remote, &response, output);
         }
         let body = json!({ "node_id": self.node, "lost": self.lost });
         let call = Call::post(["v1", "cluster", "leave"], Idempotency::Idempotent).json(&body);
         let until = Instant::now() + self.timeout;
-        let mut progress = Progress { node: self.node, in_place: io::stderr().is_terminal(), told: String::new() };
+        let mut progress = Progress { node: self.node, in_place: io::stderr().is_terminal(), last_line: String::new() };
         loop {
-            // The node that is asked waits, and then asks to be called again.
-            let answered = {
-                let mut asked = std::pin::pin!(client.send(&call));
+            // The node waits for a while, and then returns OVERLOADED to ask for a retry.
+            let result = {
+                let mut request = std::pin::pin!(client.send(&call));
                 loop {
                     tokio::select! {
-                        answer = &mut asked => break answer,
-                        () = sleep(LOOK) => progress.update(client, output).await,
+                        response = &mut request => break response,
+                        () = sleep(POLL_INTERVAL) => progress.update(client, output).await,
                     }
                 }
             };
-            match answered {
+            match result {
                 Err(error) if error.code() == Some("OVERLOADED") && Instant::now() < until => {
                     progress.update(client, output).await;
                 }
-                answered => {
+                result => {
                     progress.end();
-                    self.remote.show(&answered?, output, list::print)?;
-                    // Another node may run in its place by now, with the same name and directory.
-                    let then = if self.lost {
+                    self.remote.show(&result?, output, list::print)?;
+                    // Do not advise stopping a lost node: its replacement may run with the same name and
+                    // directory.
+                    let advice = if self.lost {
                         "it cannot rejoin with its old data"
                     } else {
                         "stop it now, and delete its data before it is started again"
                     };
-                    output.note(format!("node {} has been removed; {then}", self.node));
+                    output.note(format!("node {} has been removed; {advice}", self.node));
                     return Ok(());
                 }
             }
@@ -83,42 +83,43 @@ impl RemoteCommand for Leave {
     }
 }
 
-/// How far it is, on stderr.
+/// Prints the progress to stderr.
 struct Progress {
     node: u64,
     in_place: bool,
-    told: String,
+    last_line: String,
 }
 
 impl Progress {
     async fn update(&mut self, client: &Client, output: &mut Output) {
-        // What cannot be seen now is seen a second later, or never: it is told beside what is done.
-        let Ok(answer) = client.once(&plan::call(None, false)).await else { return };
-        let Ok(planned) = answer.read::<plan::PlanResponse>() else { return };
-        let Some(told) = describe(self.node, &planned) else { return };
-        if told == self.told {
+        // Progress is optional, so errors are ignored. The next poll tries again.
+        let Ok(response) = client.once(&plan::call(None, false)).await else { return };
+        let Ok(planned) = response.read::<plan::PlanResponse>() else { return };
+        let Some(last_line) = describe(self.node, &planned) else { return };
+        if last_line == self.last_line {
             return;
         }
         if self.in_place {
-            // When stderr is closed there is nobody to tell.
-            let _ = write!(io::stderr(), "\r{}\x1b[K", escape(&told));
+            // A closed stderr is not an error.
+            let _ = write!(io::stderr(), "\r{}\x1b[K", escape(&last_line));
         } else {
-            output.note(&told);
+            output.note(&last_line);
         }
-        self.told = told;
+        self.last_line = last_line;
     }
 
     fn end(&self) {
-        if self.in_place && !self.told.is_empty() {
+        if self.in_place && !self.last_line.is_empty() {
             let _ = writeln!(io::stderr());
         }
     }
 }
 
-/// `node 2 is leaving: 3 shards still count on it`, if any does, and what they wait for.
+/// The number of groups that the node still belongs to, if any, and the first reason that blocks one.
 fn describe(node: u64, planned: &plan::PlanResponse) -> Option<String> {
-    let about = |one: &&plan::Move| ["remove", "stop_voting"].contains(&one.kind.as_str()) && one.nodes == [node];
-    let groups: BTreeSet<_> = planned.moves.iter().filter(about).map(|one| one.shard).collect();
+    let removes_node =
+        |one: &&plan::Move| ["remove", "stop_voting"].contains(&one.kind.as_str()) && one.nodes == [node];
+    let groups: BTreeSet<_> = planned.moves.iter().filter(removes_node).map(|one| one.shard).collect();
     let shards = groups.iter().flatten().count();
     let members = match (shards, groups.contains(&None)) {
         (0, false) => return None,

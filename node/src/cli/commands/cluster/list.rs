@@ -7,7 +7,7 @@ use crate::cli::args::remote::{Remote, RemoteCommand};
 use crate::cli::output::{Output, table, time, wording};
 use crate::client::{Call, Client};
 
-/// A cluster.
+/// The response of `GET /v1/cluster`.
 #[derive(Debug, Deserialize)]
 pub(super) struct ClusterState {
     cluster: String,
@@ -22,7 +22,7 @@ pub(super) struct Node {
     address: String,
     is_this: bool,
     pub(super) leads: u64,
-    /// Older nodes do not say.
+    /// Older nodes omit this field.
     #[serde(default = "yes")]
     answers: bool,
     joined_at_ms: u64,
@@ -64,29 +64,30 @@ pub(super) fn print(output: &mut Output, nodes: ClusterState) {
         let this = if node.is_this { format!(" ({})", wording::this_node()) } else { String::new() };
         let leaving = if node.leaving { " (leaving)" } else { "" };
         let name = format!("{}{this}{leaving}", node.name);
-        let said = |what: fn(&NodeHealth) -> String| node.condition.as_ref().map_or_else(|| "?".to_owned(), what);
-        let (disk, clock) = (said(NodeHealth::disk), said(NodeHealth::clock));
+        let health = |what: fn(&NodeHealth) -> String| node.condition.as_ref().map_or_else(|| "?".to_owned(), what);
+        let (disk, clock) = (health(NodeHealth::disk), health(NodeHealth::clock));
         let answers = if node.answers { "yes" } else { "NO" };
         let joined = if node.joined_at_ms == 0 { String::new() } else { time::seconds(node.joined_at_ms) };
-        let knows = if node.format == 0 { String::new() } else { format!("{}, format {}", node.version, node.format) };
+        let version =
+            if node.format == 0 { String::new() } else { format!("{}, format {}", node.version, node.format) };
         let (id, leads) = (node.id.to_string(), node.leads.to_string());
-        vec![id, name, node.address, answers.to_owned(), leads, disk, clock, knows, joined]
+        vec![id, name, node.address, answers.to_owned(), leads, disk, clock, version, joined]
     };
-    let silent: Vec<_> = nodes.nodes.iter().filter(|node| !node.answers).map(|node| node.id).collect();
+    let unreachable: Vec<_> = nodes.nodes.iter().filter(|node| !node.answers).map(|node| node.id).collect();
     let all = nodes.nodes.len();
     let rows = nodes.nodes.into_iter().map(row).collect();
     let reachable = wording::reachable_heading();
     let head = ["NODE", "NAME", "ADDRESS", &reachable, "LEADS SHARDS", "DISK", "CLOCK", "VERSION", "JOINED"];
     table::print(output, &head, rows, &wording::no_nodes());
-    if 2 * silent.len() >= all {
+    if 2 * unreachable.len() >= all {
         output.note(format!(
             "{} of {all} nodes are unreachable from this node: without a majority the cluster cannot make progress or \
              remove nodes; bring them back, or if their disks are permanently lost, see `orbit cluster recover --help`",
-            silent.len()
+            unreachable.len()
         ));
         return;
     }
-    for node in silent {
+    for node in unreachable {
         output.note(format!(
             "node {node} is unreachable; bring it back, or if it is permanently lost: orbit leave --node {node} --lost"
         ));
@@ -102,7 +103,7 @@ impl RemoteCommand for ListNodes<'_> {
     }
 
     async fn execute(&self, client: &Client, output: &mut Output) -> Result<(), Error> {
-        let answer = client.send(&Call::get(["v1", "cluster"])).await?;
-        self.remote().show(&answer, output, print)
+        let response = client.send(&Call::get(["v1", "cluster"])).await?;
+        self.remote().show(&response, output, print)
     }
 }

@@ -82,10 +82,10 @@ impl Move {
 }
 
 impl PlanResponse {
-    /// Leaderships that are held, a line each.
+    /// One line per pinned leadership.
     fn held(&self) -> impl Iterator<Item = String> {
         self.held.iter().map(|held| {
-            // To the second, as far as there is one.
+            // Round down to seconds, unless less than one remains.
             let rest_ms = if held.remaining_ms < 1000 { 0 } else { held.remaining_ms % 1000 };
             let time = case::duration(held.remaining_ms - rest_ms);
             format!("node {} keeps the leadership of {} for {time}", held.node, shard_label(held.shard))
@@ -113,12 +113,12 @@ pub(crate) fn call(without: Option<u64>, lost: bool) -> Call {
 }
 
 /// Shows a plan, and fails if it says that the node may not leave.
-pub(crate) fn show(remote: &Remote, answer: &Response, output: &mut Output) -> Result<(), Error> {
-    let planned: PlanResponse = answer.read()?;
+pub(crate) fn show(remote: &Remote, response: &Response, output: &mut Output) -> Result<(), Error> {
+    let planned: PlanResponse = response.read()?;
     match (&planned.refused, remote.output) {
         (None, OutputFormat::Table) => planned.print(output),
         (Some(_), OutputFormat::Table) => {}
-        (_, form) => remote.show_text(form, &answer.text, output),
+        (_, format) => remote.show_text(format, &response.text, output),
     }
     planned.refused.map_or(Ok(()), |reason| Err(Error::MayNotLeave { reason }))
 }
@@ -129,8 +129,8 @@ impl RemoteCommand for Plan {
     }
 
     async fn execute(&self, client: &Client, output: &mut Output) -> Result<(), Error> {
-        // It is shown also for a node that does not answer: whether it is lost is told when it leaves.
-        let answer = client.send(&call(self.without, self.without.is_some())).await?;
-        show(&self.remote, &answer, output)
+        // Pass `lost`, so that the preview also works for an unreachable node.
+        let response = client.send(&call(self.without, self.without.is_some())).await?;
+        show(&self.remote, &response, output)
     }
 }

@@ -34,8 +34,8 @@ impl RemoteCommand for Raise {
     async fn execute(&self, client: &Client, output: &mut Output) -> Result<(), Error> {
         let body = json!({ "dry_run": self.dry_run });
         let call = Call::post(["v1", "cluster", "raise"], Idempotency::Idempotent).json(&body);
-        let answer = client.send(&call).await?;
-        self.remote.show(&answer, output, |output, FormatUpgrade { from, to, raised }: FormatUpgrade| {
+        let response = client.send(&call).await?;
+        self.remote.show(&response, output, |output, FormatUpgrade { from, to, raised }: FormatUpgrade| {
             output.line(match (from == to, raised) {
                 (true, _) => wording::format_current(to),
                 (false, true) => wording::format_raised(from, to),

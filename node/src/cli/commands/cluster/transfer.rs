@@ -44,9 +44,9 @@ impl RemoteCommand for Transfer {
         }
         let call = Call::post(["v1", "cluster", "transfer"], Idempotency::Idempotent).json(&body);
         let next = || "check with `orbit cluster plan`; retrying is safe".to_owned();
-        let answer =
+        let response =
             client.send(&call).await.map_err(|error: client::Error| Error::from(error).with_next_step(next))?;
-        self.remote.show(&answer, output, |output, given: Transferred| {
+        self.remote.show(&response, output, |output, given: Transferred| {
             let (what, time) = (shard_label(given.shard), case::duration(given.hold_ms));
             let from = if given.from == given.to { String::new() } else { format!(" (before: node {})", given.from) };
             output.line(format_args!("node {} leads {what}{from}, and keeps it for {time}", given.to));

@@ -30,19 +30,19 @@ impl RemoteCommand for WatchNodes<'_> {
             match self.remote().output {
                 OutputFormat::Table => {
                     let now = lines(&cluster.read()?, &plan.read()?);
-                    for (what, line) in &now {
-                        if known.get(what) != Some(line) {
+                    for (subject, line) in &now {
+                        if known.get(subject) != Some(line) {
                             output.line(line);
                         }
                     }
                     let now: BTreeMap<_, _> = now.into_iter().collect();
-                    known.keys().filter_map(|what| gone(what, &now)).for_each(|line| output.line(line));
+                    known.keys().filter_map(|subject| gone(subject, &now)).for_each(|line| output.line(line));
                     known = now;
                 }
-                form => self.show_both(form, [&cluster, &plan], &mut shown, output),
+                format => self.show_both(format, [&cluster, &plan], &mut shown, output),
             }
             output.flush();
-            // `| head` has seen enough.
+            // The reader has closed the pipe.
             if output.is_closed() {
                 return Ok(());
             }
@@ -52,14 +52,20 @@ impl RemoteCommand for WatchNodes<'_> {
 }
 
 impl WatchNodes<'_> {
-    /// Both answers as one value, unless they are what was shown last.
-    fn show_both(&self, form: OutputFormat, [cluster, plan]: [&Response; 2], shown: &mut String, output: &mut Output) {
+    /// Prints both responses as one value, if they have changed.
+    fn show_both(
+        &self,
+        format: OutputFormat,
+        [cluster, plan]: [&Response; 2],
+        shown: &mut String,
+        output: &mut Output,
+    ) {
         let both = format!("{{\"cluster\":{},\"plan\":{}}}", cluster.text.trim_end(), plan.text.trim_end());
         if both != *shown {
-            if form == OutputFormat::Yaml {
+            if format == OutputFormat::Yaml {
                 output.line("---");
             }
-            self.remote().show_text(form, &both, output);
+            self.remote().show_text(format, &both, output);
             *shown = both;
         }
     }
@@ -73,7 +79,7 @@ enum Subject {
     Idle,
 }
 
-/// How each node is, and each move, in what changes seldom.
+/// One line per node and per move. They omit figures that change often.
 fn lines(nodes: &ClusterState, planned: &PlanResponse) -> Vec<(Subject, String)> {
     let node = |node: &Node| {
         let (mut line, shards) = (format!("node {} {}: leads {} shard", node.id, node.name, node.leads), node.leads);
@@ -91,19 +97,19 @@ fn lines(nodes: &ClusterState, planned: &PlanResponse) -> Vec<(Subject, String)>
         }
         (Subject::Node(node.id), line)
     };
-    let about = |one: &plan::Move| Subject::Move(one.shard, one.kind.clone(), one.nodes.clone());
+    let subject_of = |one: &plan::Move| Subject::Move(one.shard, one.kind.clone(), one.nodes.clone());
     let mut lines: Vec<_> = nodes.nodes.iter().map(node).collect();
-    lines.extend(planned.moves.iter().map(|one| (about(one), one.describe())));
+    lines.extend(planned.moves.iter().map(|one| (subject_of(one), one.describe())));
     if planned.moves.is_empty() {
         lines.push((Subject::Idle, wording::no_moves()));
     }
     lines
 }
 
-/// A node that is not there any more. A move that is made shows in what comes after it.
-fn gone(what: &Subject, now: &BTreeMap<Subject, String>) -> Option<String> {
-    match what {
-        Subject::Node(node) if !now.contains_key(what) => Some(wording::node_gone(node)),
+/// The line for a removed node. A finished move needs none, because the next line implies it.
+fn gone(subject: &Subject, now: &BTreeMap<Subject, String>) -> Option<String> {
+    match subject {
+        Subject::Node(node) if !now.contains_key(subject) => Some(wording::node_gone(node)),
         _ => None,
     }
 }

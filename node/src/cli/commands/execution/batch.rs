@@ -1,4 +1,4 @@
-//! `orbit batch ID`: how far an action on many executions is.
+//! `orbit batch ID`: shows or stops a batch.
 
 use super::bulk;
 use crate::cli::Error;
@@ -32,7 +32,7 @@ impl RemoteCommand for Batch {
             false => Call::get(["v1", "batches", &self.id]),
         };
         let next = || format!("check with `orbit batch {}`; retrying is safe", self.id);
-        let answer = client.send(&call).await.map_err(|error| Error::from(error).with_next_step(next))?;
-        self.remote.show(&answer, output, |output, state: State| bulk::print(output, &state))
+        let response = client.send(&call).await.map_err(|error| Error::from(error).with_next_step(next))?;
+        self.remote.show(&response, output, |output, state: State| bulk::print(output, &state))
     }
 }

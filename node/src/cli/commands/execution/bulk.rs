@@ -22,9 +22,9 @@ use crate::escape::escape;
 /// Number of executions in a preview, and of errors in a result.
 const SHOWN: usize = 5;
 /// Initial and later polling interval.
-const LOOK: (Duration, Duration) = (Duration::from_millis(50), Duration::from_secs(1));
+const POLL_INTERVAL: (Duration, Duration) = (Duration::from_millis(50), Duration::from_secs(1));
 /// Interval between progress lines when stderr is not a terminal.
-const TELL: Duration = Duration::from_secs(5);
+const PROGRESS_INTERVAL: Duration = Duration::from_secs(5);
 
 /// Options that select many executions instead of one.
 #[derive(Debug, clap::Args)]
@@ -108,13 +108,13 @@ impl BulkOptions {
             }
         }
         let mut request = Request { filter, action, dry_run: true };
-        // Counting may be repeated.
+        // A dry run is safe to retry.
         let counted = client.send(&batch(&request, Idempotency::Idempotent)).await?;
         let found: BatchStarted = counted.read()?;
         if found.total == 0 {
             match remote.output {
                 OutputFormat::Table => output.line(wording::no_executions()),
-                form => remote.show_text(form, &counted.text, output),
+                format => remote.show_text(format, &counted.text, output),
             }
             return Ok(());
         }
@@ -130,7 +130,7 @@ impl BulkOptions {
         if self.no_wait {
             match remote.output {
                 OutputFormat::Table => output.line(id),
-                form => remote.show_text(form, &started.text, output),
+                format => remote.show_text(format, &started.text, output),
             }
             return Ok(());
         }
@@ -191,23 +191,23 @@ fn batch(request: &Request<'_>, idempotency: Idempotency) -> Call {
 /// Waits for a batch to finish and prints its progress to stderr.
 async fn follow(client: &Client, id: &str) -> Result<Response, Error> {
     let in_place = io::stderr().is_terminal();
-    let (mut pause, mut told) = (LOOK.0, Instant::now());
+    let (mut pause, mut printed_at) = (POLL_INTERVAL.0, Instant::now());
     loop {
-        let answer = client.send(&Call::get(["v1", "batches", id])).await?;
-        let state: Batch = answer.read()?;
+        let response = client.send(&Call::get(["v1", "batches", id])).await?;
+        let state: Batch = response.read()?;
         let is_done = state.status == "DONE";
-        // When stderr is closed there is nobody to tell.
+        // A closed stderr is not an error.
         if in_place {
             let _ = write!(io::stderr(), "\r{}{}", escape(&progress(&state)), if is_done { "\n" } else { "" });
-        } else if !is_done && told.elapsed() >= TELL {
+        } else if !is_done && printed_at.elapsed() >= PROGRESS_INTERVAL {
             let _ = writeln!(io::stderr(), "{}", escape(&progress(&state)));
-            told = Instant::now();
+            printed_at = Instant::now();
         }
         if is_done {
-            return Ok(answer);
+            return Ok(response);
         }
         sleep(pause).await;
-        pause = (pause * 2).min(LOOK.1);
+        pause = (pause * 2).min(POLL_INTERVAL.1);
     }
 }
 
@@ -243,7 +243,7 @@ mod tests {
     use super::{BatchStarted, BulkAction, question};
 
     #[test]
-    fn a_question_says_what_is_done_to_how_many() {
+    fn confirmation_names_the_action_and_the_count() {
         let found = |total, at_least| BatchStarted { batch_id: None, total, at_least };
         let of = |action| BulkAction { action, ..BulkAction::default() };
         assert_eq!(question(&of("cancel"), &found(120, false)), "Cancel 120 executions?");

@@ -53,10 +53,10 @@ impl Cancel {
         let request = Request { reason: self.reason.as_deref(), force: self.force };
         let call = Call::post(["v1", "executions", id, "cancel"], Idempotency::Idempotent).json(&request);
         let next = || format!("check with `orbit show {id}`; retrying is safe");
-        let answer = client.send(&call).await.map_err(|error| Error::from(error).with_next_step(next))?;
-        self.remote.show(&answer, output, |output, state: State| {
+        let response = client.send(&call).await.map_err(|error| Error::from(error).with_next_step(next))?;
+        self.remote.show(&response, output, |output, state: State| {
             let State { execution_id, status, .. } = &state;
-            if state.is_over() {
+            if state.is_finished() {
                 output.line(format_args!("{execution_id} {status}"));
             } else {
                 output.line(wording::cancelling(execution_id, status));

@@ -1,4 +1,4 @@
-//! Waiting for the end of an execution, and what its end means for a command.
+//! Waits for an execution to finish, and turns its result into output and an exit code.
 
 use std::time::Duration;
 
@@ -7,26 +7,26 @@ use crate::cli::output::Output;
 use crate::client::responses::State;
 use crate::client::{Call, Client, Response};
 
-/// How long a node is asked to wait at a time.
+/// Timeout of one long poll.
 const WAIT: Duration = Duration::from_secs(60);
 
-/// The state of an execution once it is over.
+/// Waits until the execution has finished, and returns its state.
 pub(crate) async fn wait(client: &Client, id: &str) -> Result<Response, Error> {
     loop {
-        let answer = wait_once(client, id).await?;
-        if answer.read::<State>()?.is_over() {
-            return Ok(answer);
+        let response = wait_once(client, id).await?;
+        if response.read::<State>()?.is_finished() {
+            return Ok(response);
         }
     }
 }
 
-/// The state of an execution when it is over, or some time later. Nodes follow it from run to run.
+/// One long poll for the final state. The node follows the execution across runs.
 pub(crate) async fn wait_once(client: &Client, id: &str) -> Result<Response, Error> {
     let call = Call::get(["v1", "executions", id, "wait"]).query("timeout_ms", Some(WAIT.as_millis()));
     Ok(client.send(&call.within(WAIT + Duration::from_secs(15))).await?)
 }
 
-/// Prints what came of an execution.
+/// Prints the final status and output.
 pub(crate) fn print_end(state: &State, output: &mut Output) {
     let State { execution_id, status, omitted, output: result, .. } = state;
     match result {
@@ -38,7 +38,7 @@ pub(crate) fn print_end(state: &State, output: &mut Output) {
     }
 }
 
-/// An execution that did not complete is a failure of the command that waited for it.
+/// Fails unless the execution completed.
 pub(crate) fn require_completed(state: &State) -> Result<(), Error> {
     if state.status == "COMPLETED" {
         return Ok(());

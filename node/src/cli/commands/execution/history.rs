@@ -1,4 +1,4 @@
-//! `orbit history ID`: everything that happened to an execution.
+//! `orbit history ID`: the events of an execution.
 
 use serde::{Deserialize, Serialize};
 use serde_json::value::RawValue;
@@ -53,11 +53,11 @@ pub(crate) async fn page(client: &Client, id: &str, run: Option<u32>, from: u64)
     Ok(client.send(&call).await?.read()?)
 }
 
-/// All pages of a history, from an event on.
+/// Fetches all pages of a history, starting at the event `from`.
 pub(crate) async fn all(client: &Client, id: &str, run: Option<u32>, from: u64) -> Result<HistoryPage, Error> {
     let mut history = page(client, id, run, from).await?;
     while let Some(next) = history.next {
-        // The newest run may be another by now.
+        // Pin the run, because a new one may have started meanwhile.
         let more = page(client, id, Some(history.run), next).await?;
         history.events.extend(more.events);
         history.next = more.next;
@@ -88,8 +88,8 @@ impl RemoteCommand for History {
         if self.remote.output == OutputFormat::Table {
             return self.print(&history, output);
         }
-        let whole = export(client, history).await?;
-        let text = serde_json::to_string(&whole).map_err(|error| Error::System(error.to_string()))?;
+        let exported = export(client, history).await?;
+        let text = serde_json::to_string(&exported).map_err(|error| Error::System(error.to_string()))?;
         self.remote.show_text(self.remote.output, &text, output);
         Ok(())
     }

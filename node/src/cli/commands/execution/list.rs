@@ -56,10 +56,10 @@ pub(crate) const STATUSES: [&str; 7] =
 /// Words that users try as a status when they look for stuck executions.
 const STUCK_STATUSES: [&str; 7] = ["stuck", "blocked", "pending", "queued", "scheduled", "suspended", "waiting"];
 
-/// A page when all are wanted: the largest that there is.
-const LIMIT_OF_ALL: u32 = 1_000;
+/// Page size for `--all`: the node's maximum.
+const PAGE_SIZE_MAX: u32 = 1_000;
 
-/// Several pages as one.
+/// Several pages joined into one.
 #[derive(Serialize)]
 struct Joined {
     executions: Vec<Box<RawValue>>,
@@ -81,7 +81,7 @@ impl List {
             .query("since", self.since.as_ref())
             .query("until", self.until.as_ref())
             .query("attention", self.attention.then_some("true"))
-            .query("limit", self.limit.or(self.all.then_some(LIMIT_OF_ALL)));
+            .query("limit", self.limit.or(self.all.then_some(PAGE_SIZE_MAX)));
         for (name, value) in &self.attributes {
             call = call.query(format!("attr.{name}"), Some(value));
         }
@@ -129,15 +129,15 @@ impl RemoteCommand for List {
 
 impl List {
     async fn list(&self, client: &Client, output: &mut Output) -> Result<(), Error> {
-        let answer = self.page(client, self.cursor.as_ref()).await?;
+        let response = self.page(client, self.cursor.as_ref()).await?;
         if !self.all {
             match self.remote.output {
-                OutputFormat::Table => self.show(answer.read()?, output)?,
-                form => self.remote.show_text(form, &answer.text, output),
+                OutputFormat::Table => self.show(response.read()?, output)?,
+                format => self.remote.show_text(format, &response.text, output),
             }
             return Ok(());
         }
-        let mut page: ExecutionPage = answer.read()?;
+        let mut page: ExecutionPage = response.read()?;
         while let Some(cursor) = page.next_cursor.take() {
             let next: ExecutionPage = self.page(client, Some(&cursor)).await?.read()?;
             page.executions.extend(next.executions);
@@ -159,7 +159,7 @@ fn attribute(text: &str) -> Result<(String, String), String> {
     Ok((name.to_owned(), value.to_owned()))
 }
 
-/// `customer=c1 total=12`, as far as a cell goes.
+/// `customer=c1 total=12`.
 fn attributes(summary: &Summary) -> String {
     let shown = summary.attributes.iter().map(|(name, value)| {
         let text = serde_json::from_str::<String>(value.get()).unwrap_or_else(|_| value.get().to_owned());

@@ -25,8 +25,8 @@ impl RemoteCommand for Pause {
     async fn execute(&self, client: &Client, output: &mut Output) -> Result<(), Error> {
         let action = BulkAction { action: "pause", ..BulkAction::default() };
         let one = async |id: &str, output: &mut Output| {
-            let answer = send(client, id, "pause").await?;
-            self.remote.show(&answer, output, |output, State { execution_id, status, .. }: State| {
+            let response = send(client, id, "pause").await?;
+            self.remote.show(&response, output, |output, State { execution_id, status, .. }: State| {
                 output.line(wording::paused(execution_id, status));
             })
         };

@@ -1,4 +1,4 @@
-//! `orbit query ID NAME`: what a query of an execution's workflow gives.
+//! `orbit query ID NAME`: evaluates a query on an execution.
 
 use std::time::Duration;
 
@@ -9,10 +9,10 @@ use crate::cli::Error;
 use crate::cli::args::remote::{Remote, RemoteCommand};
 use crate::cli::args::values;
 use crate::cli::output::Output;
-use crate::client::responses::QueryAnswer;
+use crate::client::responses::QueryResponse;
 use crate::client::{Call, Client};
 
-/// How long a node is asked to wait at a time.
+/// Timeout of one long poll.
 const WAIT: Duration = Duration::from_secs(60);
 
 /// Evaluate a query on an execution.
@@ -42,16 +42,16 @@ impl RemoteCommand for Query {
             let left = until.saturating_duration_since(Instant::now()).min(WAIT);
             let wait_ms = self.wait.map(|_| left.as_millis());
             let call = Call::get(["v1", "executions", &self.id, "queries", &self.name]).query("wait_ms", wait_ms);
-            let answer = client.send(&call.within(left + Duration::from_secs(15))).await?;
-            let value = answer.read::<QueryAnswer>()?.value;
+            let response = client.send(&call.within(left + Duration::from_secs(15))).await?;
+            let value = response.read::<QueryResponse>()?.value;
             let is_null = value.as_ref().is_some_and(|value| value.get() == "null");
-            // A node that goes away answers early.
+            // A node that shuts down responds before the wait has elapsed.
             if is_null && Instant::now() < until {
                 tokio::time::sleep(Duration::from_millis(50)).await;
                 continue;
             }
-            self.remote.show(&answer, output, |output, answer: QueryAnswer| {
-                if let Some(value) = answer.value {
+            self.remote.show(&response, output, |output, response: QueryResponse| {
+                if let Some(value) = response.value {
                     output.data(value.get());
                 }
             })?;

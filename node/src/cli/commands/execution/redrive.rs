@@ -1,4 +1,4 @@
-//! `orbit redrive ID`: lets a failed execution go on, or moves suspended units of one that runs.
+//! `orbit redrive ID`: continues a failed execution, or acts on the suspended units of a running one.
 
 use clap::ValueEnum;
 use serde::Serialize;
@@ -75,13 +75,13 @@ impl RemoteCommand for Redrive {
             return self.bulk.act(&self.remote, client, output, &action).await;
         };
         let request = Request { steps: &self.steps, action: self.action, output: value };
-        // Once more could move what has failed again since.
+        // A retry could redrive a unit that has failed again meanwhile.
         let call = Call::post(["v1", "executions", id, "redrive"], Idempotency::NotIdempotent).json(&request);
         let next = || format!("check `orbit history {id}` for a recent WorkflowRedriven event");
-        let answer = client.send(&call).await.map_err(|error| Error::from(error).with_next_step(next))?;
-        self.remote.show(&answer, output, print)?;
+        let response = client.send(&call).await.map_err(|error| Error::from(error).with_next_step(next))?;
+        self.remote.show(&response, output, print)?;
         // The note is optional, so a response that cannot be parsed does not fail `--output json`.
-        if let Ok(state) = answer.read() {
+        if let Ok(state) = response.read() {
             self.note_new_failures(&state, output);
         }
         Ok(())
@@ -118,7 +118,7 @@ impl Redrive {
 fn print(output: &mut Output, state: State) {
     let State { execution_id, status, attention, .. } = &state;
     output.line(match attention {
-        0 if state.is_over() => format!("{execution_id} {status}"),
+        0 if state.is_finished() => format!("{execution_id} {status}"),
         0 => wording::redriven(execution_id, status),
         count => wording::redriven_with_suspended(execution_id, status, counted(*count as usize, "unit")),
     });

@@ -1,4 +1,4 @@
-//! `orbit replay ID|FILE`: decides a recorded history again, and reports the first event that is another.
+//! `orbit replay ID|FILE`: replays a recorded history and reports the first event that differs.
 
 use std::path::Path;
 
@@ -28,7 +28,7 @@ pub(crate) struct Replay {
     remote: Remote,
 }
 
-/// What came of it, for programs.
+/// The JSON output.
 #[derive(Serialize)]
 struct Report<'a> {
     execution_id: &'a str,
@@ -49,13 +49,13 @@ struct Report<'a> {
 impl Replay {
     pub(crate) fn run(&self, output: &mut Output) -> Vec<Error> {
         let replayed = if Path::new(&self.what).is_file() {
-            self.read().and_then(|whole| self.replay(&whole, output))
+            self.read().and_then(|export| self.replay(&export, output))
         } else {
             values::execution_id(&self.what)
                 .map_err(|_| Error::Source(source::Error::Missing(self.what.clone().into())))
                 .and_then(|_| Ok(self.remote.client()?))
                 .and_then(|client| block_on(self.fetch(&client)).and_then(|fetched| fetched))
-                .and_then(|whole| self.replay(&whole, output))
+                .and_then(|export| self.replay(&export, output))
         };
         replayed.err().into_iter().collect()
     }
@@ -71,71 +71,71 @@ impl Replay {
 
     fn read(&self) -> Result<HistoryExport, Error> {
         let text = source::read(self.what.as_ref())?.map_err(|fault| self.no_history(fault))?;
-        let whole: HistoryExport = serde_json::from_str(&text).map_err(|error| self.no_history(error))?;
+        let export: HistoryExport = serde_json::from_str(&text).map_err(|error| self.no_history(error))?;
         match self.run {
-            Some(run) if run != whole.run => Err(Error::Usage(format!(
+            Some(run) if run != export.run => Err(Error::Usage(format!(
                 "{} contains run {}, not run {run}; pass the file of that run",
-                self.what, whole.run
+                self.what, export.run
             ))),
-            _ => Ok(whole),
+            _ => Ok(export),
         }
     }
 
-    fn replay(&self, whole: &HistoryExport, output: &mut Output) -> Result<(), Error> {
-        let definition = Definition::from_normal_form(whole.definition.get());
+    fn replay(&self, export: &HistoryExport, output: &mut Output) -> Result<(), Error> {
+        let definition = Definition::from_normal_form(export.definition.get());
         let definition = definition.map_err(|error| self.no_history(format!("its definition: {error}")))?;
         let read = |(place, event): (usize, &RawValue)| {
             Recorded::from_json(event.get()).map_err(|error| self.no_history(format!("event {}: {error}", place + 1)))
         };
-        let events = whole.events.iter().map(AsRef::as_ref).enumerate().map(read).collect::<Result<Vec<_>, _>>()?;
-        match replay::replay(&definition, &whole.execution_id, &events) {
+        let events = export.events.iter().map(AsRef::as_ref).enumerate().map(read).collect::<Result<Vec<_>, _>>()?;
+        match replay::replay(&definition, &export.execution_id, &events) {
             Ok(replayed) => {
-                self.same(whole, replayed, output);
+                self.same(export, replayed, output);
                 Ok(())
             }
             Err(replay::Error::Difference(difference)) => {
-                self.different(whole, &difference, output);
-                Err(Error::Different { id: whole.execution_id.clone(), seq: difference.seq })
+                self.different(export, &difference, output);
+                Err(Error::Different { id: export.execution_id.clone(), seq: difference.seq })
             }
             Err(error) => Err(Error::NotReplayed(error)),
         }
     }
 
-    fn same(&self, whole: &HistoryExport, Replayed { events, decided }: Replayed, output: &mut Output) {
-        let HistoryExport { execution_id, run, .. } = whole;
+    fn same(&self, export: &HistoryExport, Replayed { events, decided }: Replayed, output: &mut Output) {
+        let HistoryExport { execution_id, run, .. } = export;
         match self.remote.output {
             OutputFormat::Table => output.line(format_args!(
                 "{execution_id} run {run}: {}",
                 wording::replay_same(counted(events as usize, "event"), decided)
             )),
-            form => {
-                let report = Report { events: Some(events), decided: Some(decided), ..report(whole, true) };
-                self.remote.show_text(form, &written(&report), output);
+            format => {
+                let report = Report { events: Some(events), decided: Some(decided), ..report(export, true) };
+                self.remote.show_text(format, &to_json(&report), output);
             }
         }
     }
 
-    fn different(&self, whole: &HistoryExport, difference: &Difference, output: &mut Output) {
+    fn different(&self, export: &HistoryExport, difference: &Difference, output: &mut Output) {
         let Difference { seq, expected, recorded } = difference;
         if self.remote.output != OutputFormat::Table {
             let sides = (expected.as_ref(), recorded.as_ref());
-            let report = Report { seq: Some(*seq), expected: sides.0, recorded: sides.1, ..report(whole, false) };
-            return self.remote.show_text(self.remote.output, &written(&report), output);
+            let report = Report { seq: Some(*seq), expected: sides.0, recorded: sides.1, ..report(export, false) };
+            return self.remote.show_text(self.remote.output, &to_json(&report), output);
         }
-        output.line(format_args!("{} run {}: {}", whole.execution_id, whole.run, wording::replay_differs(seq)));
-        let side = |event: &Option<Event>, none: &str| event.as_ref().map_or_else(|| none.to_owned(), written);
+        output.line(format_args!("{} run {}: {}", export.execution_id, export.run, wording::replay_differs(seq)));
+        let side = |event: &Option<Event>, none: &str| event.as_ref().map_or_else(|| none.to_owned(), to_json);
         output.labelled_json("  expected", &side(expected, &wording::none_expected()));
         output.labelled_json("  recorded", &side(recorded, &wording::none_recorded()));
     }
 }
 
-fn report(whole: &HistoryExport, same: bool) -> Report<'_> {
-    let HistoryExport { execution_id, run, .. } = whole;
+fn report(export: &HistoryExport, same: bool) -> Report<'_> {
+    let HistoryExport { execution_id, run, .. } = export;
     Report { execution_id, run: *run, same, events: None, decided: None, seq: None, expected: None, recorded: None }
 }
 
-/// An event with everything that it says, so that both sides can be held against each other; or a report.
-fn written(what: &impl Serialize) -> String {
+/// The complete JSON of an event or a report.
+fn to_json(what: &impl Serialize) -> String {
     // Every key is a string and every payload valid JSON, so there is nothing that can fail.
     serde_json::to_string(what).unwrap_or_default()
 }

@@ -26,8 +26,8 @@ impl RemoteCommand for Resume {
     async fn execute(&self, client: &Client, output: &mut Output) -> Result<(), Error> {
         let action = BulkAction { action: "resume", ..BulkAction::default() };
         let one = async |id: &str, output: &mut Output| {
-            let answer = send(client, id, "resume").await?;
-            self.remote.show(&answer, output, |output, State { execution_id, status, .. }: State| {
+            let response = send(client, id, "resume").await?;
+            self.remote.show(&response, output, |output, State { execution_id, status, .. }: State| {
                 output.line(format_args!("{execution_id} {status}"));
             })
         };

@@ -42,19 +42,19 @@ impl RemoteCommand for Show {
 
     async fn execute(&self, client: &Client, output: &mut Output) -> Result<(), Error> {
         let call = Call::get(["v1", "executions", &self.id]).query("run", self.run);
-        let answer = client.send(&call).await.map_err(Error::from);
-        let answer = if self.run.is_none() { answer.map_err(Error::with_id_hint)? } else { answer? };
-        let form = self.remote.output;
+        let response = client.send(&call).await.map_err(Error::from);
+        let response = if self.run.is_none() { response.map_err(Error::with_id_hint)? } else { response? };
+        let format = self.remote.output;
         if self.units.is_none() && !self.all {
-            self.remote.show(&answer, output, print)?;
-            if form == OutputFormat::Table {
-                queues::note_missing_workers(client, &answer.read()?, output).await;
+            self.remote.show(&response, output, print)?;
+            if format == OutputFormat::Table {
+                queues::note_missing_workers(client, &response.read()?, output).await;
             }
             return Ok(());
         }
-        let mut state: State = answer.read()?;
+        let mut state: State = response.read()?;
         let units = self.all_units(client, state.run).await?;
-        if form == OutputFormat::Table {
+        if format == OutputFormat::Table {
             let read = |(key, unit): (String, Box<RawValue>)| Ok((key, serde_json::from_str(unit.get())?));
             let units: serde_json::Result<_> = units.into_iter().map(read).collect();
             state.units = units.map_err(|error| client::Error::NotUnderstood { why: error.to_string() })?;
@@ -65,9 +65,9 @@ impl RemoteCommand for Show {
             }
             return Ok(());
         }
-        let text = if self.all { with_units(&answer.text, &units) } else { serde_json::to_string(&Units { units }) };
+        let text = if self.all { with_units(&response.text, &units) } else { serde_json::to_string(&Units { units }) };
         let text = text.map_err(|error| client::Error::NotUnderstood { why: error.to_string() })?;
-        self.remote.show_text(form, &text, output);
+        self.remote.show_text(format, &text, output);
         Ok(())
     }
 }
@@ -79,12 +79,12 @@ struct Units {
 }
 
 impl Show {
-    /// From page to page; each is as of its own moment.
+    /// Fetches all pages of units. They are not one consistent snapshot.
     async fn all_units(&self, client: &Client, run: u32) -> Result<BTreeMap<String, Box<RawValue>>, Error> {
         let (mut all, mut cursor) = (BTreeMap::new(), None::<String>);
         loop {
             let call = Call::get(["v1", "executions", &self.id, "units"])
-                // The newest run may be another by now.
+                // Pin the run, because a new one may have started meanwhile.
                 .query("run", Some(run))
                 .query("prefix", self.units.as_ref())
                 .query("cursor", cursor.as_ref());
@@ -98,7 +98,7 @@ impl Show {
     }
 }
 
-/// A state with all units in the place of those that fitted into the answer; the rest of it as the node wrote it.
+/// Replaces the truncated units of a state with `units`, and keeps the other fields byte for byte.
 fn with_units(state: &str, units: &BTreeMap<String, Box<RawValue>>) -> serde_json::Result<String> {
     let units = serde_json::value::to_raw_value(units)?;
     let members: Vec<_> = members(state)?
@@ -155,12 +155,12 @@ fn print(output: &mut Output, state: State) {
     print_units(output, state);
 }
 
-/// First what needs somebody, then what is open, then the rest; each in the order in which it was scheduled.
+/// Prints failed and suspended units first, then open ones, then the rest, each in scheduling order.
 fn print_units(output: &mut Output, state: State) {
     let mut units: Vec<_> = state.units.into_iter().collect();
     units.sort_by_cached_key(|(key, unit)| {
         let began_ms = unit.scheduled_at_ms.or(unit.finished_at_ms).unwrap_or(u64::MAX);
-        (urgency(&unit.status), began_ms, by_number(key))
+        (urgency(&unit.status), began_ms, natural_sort_key(key))
     });
     let rows = units.into_iter().map(|(key, unit)| row(key, unit, state.created_at_ms)).collect();
     let headings = ["UNIT", "STATUS", "ATTEMPT", "WORKER", "SINCE START", "DEADLINE", "ERROR"];
@@ -179,8 +179,8 @@ fn urgency(status: &str) -> u8 {
     }
 }
 
-/// A key in which `ship[2]` comes before `ship[10]`: digits are filled up to the same length.
-fn by_number(key: &str) -> String {
+/// A sort key that puts `ship[2]` before `ship[10]`, by padding numbers with zeros.
+fn natural_sort_key(key: &str) -> String {
     let (mut sorted, mut digits) = (String::new(), String::new());
     for letter in key.chars().chain(['\0']) {
         if letter.is_ascii_digit() {
@@ -203,7 +203,7 @@ fn row(key: String, unit: Unit, created_at_ms: u64) -> Vec<String> {
         (None, Some(wake)) => format!("until {}", after(wake)),
         (None, None) => unit.scheduled_at_ms.map(after).unwrap_or_default(),
     };
-    // Of what is over nobody asks any more by when it had to be.
+    // The deadline of a finished unit is irrelevant.
     let deadline = unit.deadline_ms.filter(|_| unit.finished_at_ms.is_none()).map(after).unwrap_or_default();
     let attempt = if unit.attempt > 1 { unit.attempt.to_string() } else { String::new() };
     let error = unit.error.map(|ErrorSummary { code, message }| format!("{code} {message}")).unwrap_or_default();
@@ -212,17 +212,17 @@ fn row(key: String, unit: Unit, created_at_ms: u64) -> Vec<String> {
 
 #[cfg(test)]
 mod tests {
-    use super::{by_number, with_units};
+    use super::{natural_sort_key, with_units};
 
     #[test]
-    fn keys_sort_by_their_numbers() {
+    fn unit_keys_sort_numerically() {
         let mut keys = ["ship[10]", "ship[2]", "a", "ship[2].x10", "ship[2].x9"];
-        keys.sort_by_cached_key(|key| by_number(key));
+        keys.sort_by_cached_key(|key| natural_sort_key(key));
         assert_eq!(keys, ["a", "ship[2]", "ship[2].x9", "ship[2].x10", "ship[10]"]);
     }
 
     #[test]
-    fn all_units_take_the_place_of_some() {
+    fn full_unit_list_replaces_the_truncated_one() {
         let units = serde_json::from_str(r#"{"a":{"x":1.10}}"#).expect("units");
         let text = with_units(r#"{"n": 9007199254740993, "units": {}, "units_omitted": 1, "z": [1]}"#, &units);
         assert_eq!(text.expect("a state"), r#"{"n":9007199254740993,"units":{"a":{"x":1.10}},"z":[1]}"#);

@@ -1,4 +1,4 @@
-//! `orbit signal ID NAME [PAYLOAD]`: gives an execution a signal, and starts it first if asked to.
+//! `orbit signal ID NAME [PAYLOAD]`: sends a signal, and optionally starts the execution.
 
 use serde::Serialize;
 use workflow::value::Payload;
@@ -62,10 +62,10 @@ impl RemoteCommand for Signal {
             let action = BulkAction { action: "signal", signal: Some(name), payload, ..BulkAction::default() };
             return self.bulk.act(&self.remote, client, output, &action).await;
         }
-        // With a name of our own the call may be repeated, whatever became of the one before.
+        // A generated deduplication id makes retries safe.
         let dedup_id = self.dedup_id.clone().unwrap_or_else(|| uuid::Uuid::now_v7().to_string());
-        let answer = match client.send(&self.call(&dedup_id)?).await {
-            Ok(answer) => answer,
+        let response = match client.send(&self.call(&dedup_id)?).await {
+            Ok(response) => response,
             Err(error) => {
                 let error = match &self.start_workflow {
                     Some(workflow) => start::explain(error, workflow, client).await,
@@ -76,7 +76,7 @@ impl RemoteCommand for Signal {
                 );
             }
         };
-        self.remote.show(&answer, output, |output, signalled: Signalled| {
+        self.remote.show(&response, output, |output, signalled: Signalled| {
             let Signalled { execution_id, run, signal, seq, created, .. } = signalled;
             let event = if run > 1 { format!("{seq} of run {run}") } else { seq.to_string() };
             let describe = if created == Some(true) { wording::started_and_signalled } else { wording::signalled };
@@ -98,15 +98,15 @@ impl Signal {
     }
 
     fn usage_error(&self) -> Error {
-        let said = if self.bulk.is_given() { "NAME [JSON] with --filter" } else { "ID NAME [JSON]" };
-        Error::Usage(format!("expected {said}"))
+        let usage = if self.bulk.is_given() { "NAME [JSON] with --filter" } else { "ID NAME [JSON]" };
+        Error::Usage(format!("expected {usage}"))
     }
 
     fn call(&self, dedup_id: &str) -> Result<Call, Error> {
-        let [id, said @ ..] = self.words.as_slice() else { return Err(self.usage_error()) };
+        let [id, rest @ ..] = self.words.as_slice() else { return Err(self.usage_error()) };
         self.bulk.single_id(Some(id), "signal")?;
         let id = values::execution_id(id).map_err(Error::Usage)?;
-        let (name, payload) = self.parse_arguments(said)?;
+        let (name, payload) = self.parse_arguments(rest)?;
         let Some(workflow) = &self.start_workflow else {
             let call = Call::post(["v1", "executions", &id, "signals", name], Idempotency::Idempotent);
             let call = call.query("dedup_id", Some(dedup_id));

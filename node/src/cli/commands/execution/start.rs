@@ -1,4 +1,4 @@
-//! `orbit start NAME`: starts an execution, and waits for its end if asked to.
+//! `orbit start NAME`: starts an execution, and optionally waits for it.
 
 use serde::Serialize;
 use workflow::value::Payload;
@@ -65,7 +65,7 @@ impl RemoteCommand for Start {
 
     async fn execute(&self, client: &Client, output: &mut Output) -> Result<(), Error> {
         let input = self.input.as_deref().map(payload).transpose()?;
-        // With an id of our own the call may be repeated, whatever became of the one before.
+        // A generated id makes retries safe.
         let id = self.id.clone().unwrap_or_else(|| uuid::Uuid::now_v7().to_string());
         let request = Request {
             workflow: &self.name,
@@ -76,8 +76,8 @@ impl RemoteCommand for Start {
             priority: self.priority,
         };
         let call = Call::post(["v1", "executions"], Idempotency::Idempotent).json(&request);
-        let answer = match client.send(&call).await {
-            Ok(answer) => answer,
+        let response = match client.send(&call).await {
+            Ok(response) => response,
             Err(error) => {
                 let error = Error::from(explain(error, &self.name, client).await).with_execution_id(&id);
                 let hint = "pass the input with --input JSON or --input @FILE";
@@ -85,19 +85,21 @@ impl RemoteCommand for Start {
             }
         };
         if !self.wait {
-            return self.remote.show(&answer, output, |output, started: Started| output.line(self.describe(&started)));
+            return self
+                .remote
+                .show(&response, output, |output, started: Started| output.line(self.describe(&started)));
         }
-        let started: Started = answer.read()?;
+        let started: Started = response.read()?;
         if self.remote.output == OutputFormat::Table {
             output.line(self.describe(&started));
             output.flush();
         }
-        let answer = follow::wait(client, &started.execution_id).await?;
-        let state: State = answer.read()?;
+        let response = follow::wait(client, &started.execution_id).await?;
+        let state: State = response.read()?;
         match self.remote.output {
             OutputFormat::Table if self.quiet => {}
             OutputFormat::Table => follow::print_end(&state, output),
-            form => self.remote.show_text(form, &answer.text, output),
+            format => self.remote.show_text(format, &response.text, output),
         }
         follow::require_completed(&state)
     }
@@ -114,13 +116,13 @@ impl Start {
     }
 }
 
-/// Of a name that nobody has registered also the one that was probably meant.
+/// Adds a suggestion to `WORKFLOW_NOT_FOUND`.
 pub(crate) async fn explain(error: client::Error, workflow: &str, client: &Client) -> client::Error {
     let client::Error::Refused(mut refusal) = error else { return error };
     if refusal.code == "WORKFLOW_NOT_FOUND"
-        // Whoever may start may not always list; then the refusal says all there is to say.
-        && let Ok(answer) = client.once(&Call::get(["v1", "workflows"])).await
-        && let Ok(Workflows { workflows }) = answer.read()
+        // The caller may lack the permission to list workflows. Then there is no suggestion.
+        && let Ok(response) = client.once(&Call::get(["v1", "workflows"])).await
+        && let Ok(Workflows { workflows }) = response.read()
     {
         let known = workflows.iter().map(|workflow| workflow.name.as_str()).filter(|name| *name != workflow);
         refusal.message += &suggestion::did_you_mean(workflow, known);

@@ -1,4 +1,4 @@
-//! `orbit watch ID`: what happens to an execution, as it happens, until it is over.
+//! `orbit watch ID`: prints the events of an execution until it finishes.
 
 use std::time::Duration;
 
@@ -14,11 +14,11 @@ use crate::cli::output::{Output, OutputFormat, table};
 use crate::client::Client;
 use crate::client::responses::State;
 
-/// Pauses between two looks at a history: the first after something happened, then twice as long each time.
+/// Polling interval after new events. It doubles while there are none.
 const PAUSE_FIRST: Duration = Duration::from_millis(100);
-/// The longest pause; the end is told by the node at once.
+/// Longest polling interval. A long poll reports the end of the execution without this delay.
 const PAUSE_LONGEST: Duration = Duration::from_secs(1);
-/// Longest reason that is shown beside an event.
+/// Longest details that are shown beside an event.
 const DETAILS_MAX: usize = 300;
 
 /// Follow the events of an execution until it finishes; exits with code 1 if it does not complete.
@@ -55,7 +55,7 @@ impl RemoteCommand for Watch {
             if self.poll(client, &mut cursor, output).await? {
                 break;
             }
-            // `| head` has seen enough.
+            // The reader has closed the pipe.
             if output.is_closed() {
                 return Ok(());
             }
@@ -63,8 +63,8 @@ impl RemoteCommand for Watch {
             tokio::select! {
                 () = sleep(pause) => {}
                 state = &mut waiting => {
-                    // Over, or still running after a while: the history tells. A run that ended without that being
-                    // in the history yet is looked at again after the usual pause.
+                    // The execution finished or the long poll timed out; the next poll of the history shows which. The
+                    // pause avoids a busy loop while the history lacks the last event.
                     state?;
                     sleep(PAUSE_FIRST).await;
                     waiting.set(follow::wait_once(client, &self.id));
@@ -94,7 +94,7 @@ impl Watch {
             }
             output.flush();
             match end {
-                Some(End::Over) => return Ok(true),
+                Some(End::Finished) => return Ok(true),
                 Some(End::Continued(run)) => (cursor.run, cursor.next) = (Some(run), 1),
                 None if page.next.is_some() => {}
                 None => return Ok(false),

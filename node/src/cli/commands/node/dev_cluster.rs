@@ -1,5 +1,5 @@
-//! `orbit dev --nodes N`: a cluster on one machine, for trying out. Each node is a process of its own, so that killing
-//! one is as on many machines; one that ends by itself is started again.
+//! `orbit dev --nodes N`: a test cluster on one machine. Each node is a separate process, so killing one is a real
+//! failure. A node that exits is restarted.
 
 use std::io::Write as _;
 use std::net::{SocketAddr, TcpListener};
@@ -22,11 +22,11 @@ use crate::log::deferred;
 use crate::server;
 use crate::signals::Signals;
 
-/// From one node to the next.
+/// Port offset between consecutive nodes.
 const PORTS_APART: u16 = 10;
-/// A node that ended by itself is started again after this.
+/// Delay before a node that exited is restarted.
 const AGAIN_AFTER: Duration = Duration::from_secs(2);
-/// How long the first node may take to make a cluster.
+/// Timeout for bootstrapping the cluster.
 const INIT_WAIT: Duration = Duration::from_secs(30);
 
 /// The nodes of a cluster on one machine.
@@ -36,7 +36,6 @@ pub(crate) struct DevCluster {
     all: Vec<Node>,
 }
 
-/// One of them.
 struct Node {
     name: String,
     http: SocketAddr,
@@ -80,7 +79,7 @@ impl DevCluster {
         Ok(())
     }
 
-    /// Runs them until somebody wants them to stop.
+    /// Runs the nodes until a shutdown is requested.
     pub(crate) async fn run(self, output: &mut Output) -> Result<(), Error> {
         let mut signals = Signals::listen(false).map_err(Error::Runtime)?;
         let stop = CancellationToken::new();
@@ -144,7 +143,7 @@ impl Node {
         arguments.extend(listeners.iter().map(|(key, address)| format!("--{key}-listen={address}")));
         let seeds = (0..count).map(|other| Ok(at(config.peer_listen, other)?.to_string()));
         arguments.push(format!("--cluster-seeds={}", seeds.collect::<Result<Vec<_>, Error>>()?.join(",")));
-        // The last word on a key counts, so what is said once for all nodes gives way.
+        // Per-node flags come last and override those given for all nodes.
         let arguments = keep_last_flags(arguments);
         Ok(Self { name, http: at(config.http_listen, number)?, listeners, arguments })
     }
@@ -166,13 +165,13 @@ impl Node {
     fn spawn(&self, program: &Path) -> std::io::Result<Child> {
         let mut command = Command::new(program);
         command.args(&self.arguments).stdin(Stdio::piped()).stdout(Stdio::null()).stderr(Stdio::piped());
-        // A Ctrl-C is for the process that keeps them all, which then stops them.
+        // Only the supervisor must get Ctrl-C. It then stops the nodes.
         command.process_group(0).kill_on_drop(true).spawn()
     }
 
     async fn wait_for_exit(&self, child: &mut Child, stop: &CancellationToken) {
         let log = child.stderr.take().map(BufReader::new);
-        // Waiting for a child would close it.
+        // `Child::wait` would close stdin, which stops the node.
         let mut input = child.stdin.take();
         let told = async {
             let Some(log) = log else { return };
@@ -193,7 +192,7 @@ impl Node {
                     Err(error) => tracing::warn!(node = self.name, %error, "failed to wait for a node process"),
                 },
                 () = stop.cancelled() => {
-                    // Its input ends, and so does the node.
+                    // The node stops when its stdin closes.
                     drop(input.take());
                     let _ = child.wait().await;
                 }
@@ -202,7 +201,7 @@ impl Node {
         tokio::join!(told, ended);
     }
 
-    /// Makes a cluster of it, unless it belongs to one.
+    /// Bootstraps a cluster on this node, unless it already belongs to one.
     async fn init(&self) -> Result<(), Error> {
         let client = Client::new(&format!("http://{}", self.http), &Credentials::default(), INIT_WAIT)?;
         let call = Call::post(["v1", "cluster", "init"], Idempotency::Idempotent).json(&serde_json::json!({}));

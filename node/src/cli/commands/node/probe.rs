@@ -1,4 +1,4 @@
-//! `orbit probe`: how a node is, as an exit code, for whatever runs it.
+//! `orbit probe`: reports a node's health as an exit code, for supervisors and containers.
 
 use std::time::Duration;
 
@@ -6,8 +6,7 @@ use crate::cli::Error;
 use crate::cli::output::Output;
 use crate::client;
 
-/// How long the node may take.
-const WAIT: Duration = Duration::from_secs(5);
+const TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Probe type.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, clap::ValueEnum)]
@@ -39,17 +38,17 @@ impl Probe {
             Kind::Ready => "readyz",
         };
         let url = format!("{}/{path}", self.address.trim_end_matches('/'));
-        let asked = async {
-            let client = reqwest::Client::builder().timeout(WAIT).no_proxy().build()?;
-            let answer = client.get(&url).send().await?;
-            Ok::<_, reqwest::Error>((answer.status().is_success(), answer.text().await?))
+        let request = async {
+            let client = reqwest::Client::builder().timeout(TIMEOUT).no_proxy().build()?;
+            let response = client.get(&url).send().await?;
+            Ok::<_, reqwest::Error>((response.status().is_success(), response.text().await?))
         };
         let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
         let runtime = match runtime {
             Ok(runtime) => runtime,
             Err(error) => return vec![Error::Runtime(error)],
         };
-        let result = runtime.block_on(asked);
+        let result = runtime.block_on(request);
         // A DNS lookup that hangs must not delay the exit.
         runtime.shutdown_background();
         match result {

@@ -109,8 +109,8 @@ impl Bench {
         }
         match (self.output, &reports[..]) {
             (OutputFormat::Table, _) => {}
-            (form, [report]) => output.value(form, report),
-            (form, reports) => output.value(form, &reports),
+            (format, [report]) => output.value(format, report),
+            (format, reports) => output.value(format, &reports),
         }
         reports.iter().filter_map(Report::fault).map(Error::Bench).collect()
     }
@@ -198,7 +198,7 @@ fn print(report: &Report, output: &mut Output) {
     row("build", format!("{} {}, node {}", report.build_profile, report.commit, report.server_version));
 }
 
-/// What a report is beside the first of its run.
+/// Prints the ratios between a report and the first one.
 fn compare(first: &Report, report: &Report, output: &mut Output) {
     let median = |report: &Report| report.execution_ms.as_ref().map(|spread| spread.p50);
     let ratios = [

@@ -1,4 +1,4 @@
-//! `orbit proto --out DIR`: the `.proto` files of the gRPC services, as this binary speaks them.
+//! `orbit proto --out DIR`: writes this version's `.proto` files.
 
 use std::path::{Path, PathBuf};
 

@@ -1,4 +1,4 @@
-//! `orbit workers`: who works, and for which tasks.
+//! `orbit workers`: lists workers and their tasks.
 
 use std::collections::BTreeMap;
 
@@ -21,12 +21,12 @@ impl RemoteCommand for Workers {
     }
 
     async fn execute(&self, client: &Client, output: &mut Output) -> Result<(), Error> {
-        let answer = client.send(&Call::get(["v1", "workers"])).await?;
-        self.remote.show(&answer, output, print)
+        let response = client.send(&Call::get(["v1", "workers"])).await?;
+        self.remote.show(&response, output, print)
     }
 }
 
-fn print(output: &mut Output, answer: Response) {
+fn print(output: &mut Output, response: Response) {
     let row = |worker: crate::client::responses::WorkerSummary| {
         vec![
             worker.worker_id,
@@ -38,7 +38,7 @@ fn print(output: &mut Output, answer: Response) {
             tasks(worker.contracts),
         ]
     };
-    let rows = answer.workers.into_iter().map(row).collect();
+    let rows = response.workers.into_iter().map(row).collect();
     let headings = ["WORKER", "RUNTIME", "ONLINE", "SESSIONS", "IN FLIGHT", "LAST SEEN", "TASKS"];
     table::print(output, &headings, rows, &wording::no_workers());
 }

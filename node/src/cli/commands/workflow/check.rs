@@ -1,4 +1,4 @@
-//! `orbit check F…`: compiles documents and shows every fault with its place.
+//! `orbit check F…`: compiles documents and shows every error with its position.
 
 use std::path::Path;
 use std::sync::Arc;
@@ -72,7 +72,7 @@ impl Check {
         found.documents = children_first(found.documents, |document| vec![&document.definition]);
         match self.output {
             OutputFormat::Table => found.print(output),
-            form => output.value(form, &found),
+            format => output.value(format, &found),
         }
         if !found.faults.is_empty() {
             let mut files: Vec<_> = found.faults.iter().map(|fault| &fault.file).collect();
@@ -95,7 +95,7 @@ impl Report {
             let faults = faults.iter().map(|fault| InFile { file: file.clone(), what: fault.clone() });
             self.faults.extend(faults);
         };
-        if source::is_cases(path) {
+        if source::is_test_file(path) {
             match source::read(path)? {
                 Ok(text) => match cases_of(path, &text) {
                     Ok(cases) => self.cases.push(Cases { file, cases: cases.len() }),
@@ -119,7 +119,7 @@ impl Report {
         Ok(())
     }
 
-    /// What can only be seen when parent and child are known.
+    /// Adds the warnings that need both a parent and its child.
     fn warn_about_children(&mut self) {
         let known = LocalDefinitions(self.documents.iter().map(|document| Arc::clone(&document.definition)).collect());
         for document in &mut self.documents {
@@ -146,7 +146,7 @@ pub(crate) fn print_warning(file: &str, Warning { message, line, column, path }:
     output.line(format_args!("{file}{place}: warning: {path}: {message}"));
 }
 
-/// The cases of a file; their names are looked up in the document beside it, when there is one that compiles.
+/// Parses a test file. Checks its names against the document beside it, if that compiles.
 fn cases_of(path: &Path, text: &str) -> Result<Vec<Case>, Faults> {
     let pair = source::pairs(path).ok().and_then(|pairs| pairs.into_iter().next());
     match pair.and_then(|pair| source::compile(&pair.document).ok()) {

@@ -37,7 +37,7 @@ struct File {
     documents: Vec<(Arc<Definition>, Vec<Warning>)>,
 }
 
-/// What became of several documents.
+/// The JSON output for several documents.
 #[derive(Serialize)]
 struct Registered {
     workflows: Vec<Box<RawValue>>,
@@ -54,25 +54,25 @@ impl RemoteCommand for Deploy {
             deny_warnings(&files, output)?;
         }
         let files = children_first(files, |file| file.documents.iter().map(|(definition, _)| &**definition).collect());
-        let mut answers = Vec::new();
+        let mut responses = Vec::new();
         for file in &files {
-            let answer = self.register(file, client, output).await?;
+            let response = self.register(file, client, output).await?;
             if self.remote.output == OutputFormat::Table {
-                print(file, &answer, output)?;
+                print(file, &response, output)?;
             }
-            answers.push(answer);
+            responses.push(response);
         }
-        match (self.remote.output, answers.as_slice()) {
+        match (self.remote.output, responses.as_slice()) {
             (OutputFormat::Table, _) => {}
-            (form, [answer]) => self.remote.show_text(form, &answer.text, output),
-            (form, answers) => {
+            (format, [response]) => self.remote.show_text(format, &response.text, output),
+            (format, responses) => {
                 let mut workflows = Vec::new();
-                for answer in answers {
-                    workflows.extend(documents(answer)?);
+                for response in responses {
+                    workflows.extend(documents(response)?);
                 }
                 let text = serde_json::to_string(&Registered { workflows });
                 let text = text.map_err(|error| Error::System(error.to_string()))?;
-                self.remote.show_text(form, &text, output);
+                self.remote.show_text(format, &text, output);
             }
         }
         Ok(())
@@ -80,13 +80,13 @@ impl RemoteCommand for Deploy {
 }
 
 impl Deploy {
-    /// Nothing is registered while anything has a fault.
+    /// Compiles all files first, so that nothing is registered if any is invalid.
     fn compile(&self, output: &mut Output) -> Result<Vec<File>, Error> {
         let (mut files, mut faults, mut faulty) = (Vec::new(), 0, 0);
         for path in self.files.paths() {
             let name = path.display().to_string();
-            // `deploy *.yaml` means the documents among them.
-            if source::is_cases(path) {
+            // Skipping test files lets `deploy *.yaml` work.
+            if source::is_test_file(path) {
                 output.note(format_args!("{name}: skipped, test cases are not deployed"));
                 continue;
             }
@@ -121,16 +121,16 @@ impl Deploy {
         let media_type = if json { "application/json" } else { "application/yaml" };
         // Definitions are immutable: registering the same one again changes nothing.
         let call = Call::post(["v1", "workflows"], Idempotency::Idempotent).body(media_type, text);
-        let answered = client.send(&call).await;
-        if let Err(client::Error::Refused(refusal)) = &answered
+        let result = client.send(&call).await;
+        if let Err(client::Error::Refused(refusal)) = &result
             && self.remote.output == OutputFormat::Table
         {
             for fault in refusal.faults() {
                 output.line(fault.shown(&file.name));
             }
         }
-        answered.map_err(|error| match error {
-            // Its faults are shown with the name of the file.
+        result.map_err(|error| match error {
+            // The faults were printed above, with the file name.
             client::Error::Refused(mut refusal) if self.remote.output == OutputFormat::Table => {
                 refusal.message = format!("{}: {}", file.name, refusal.message);
                 refusal.details = serde_json::Value::Null;
@@ -155,20 +155,20 @@ fn deny_warnings(files: &[File], output: &mut Output) -> Result<(), Error> {
     if count == 0 { Ok(()) } else { Err(Error::Warnings(counted(count, "warning"))) }
 }
 
-/// What a node says of each document of a source.
-fn documents(answer: &Response) -> Result<Vec<Box<RawValue>>, client::Error> {
+/// Splits a response into one result per document.
+fn documents(response: &Response) -> Result<Vec<Box<RawValue>>, client::Error> {
     #[derive(serde::Deserialize)]
     struct Several {
         workflows: Vec<Box<RawValue>>,
     }
-    match answer.read::<Several>() {
+    match response.read::<Several>() {
         Ok(several) => Ok(several.workflows),
-        Err(_) => Ok(vec![answer.read()?]),
+        Err(_) => Ok(vec![response.read()?]),
     }
 }
 
-fn print(file: &File, answer: &Response, output: &mut Output) -> Result<(), Error> {
-    for document in documents(answer)? {
+fn print(file: &File, response: &Response, output: &mut Output) -> Result<(), Error> {
+    for document in documents(response)? {
         let read = serde_json::from_str(document.get());
         let registered: RegisteredWorkflow =
             read.map_err(|error| client::Error::NotUnderstood { why: error.to_string() })?;

@@ -8,8 +8,7 @@ use quick_junit::{NonSuccessKind, Report, TestCase, TestCaseStatus, TestSuite};
 
 use super::test::{Broken, Suite};
 
-/// One suite per cases file. One whose cases could not be run has an error in their place: a reader that looks at
-/// nothing else must not take it for a file without failures.
+/// Writes one suite per test file. A file that could not run gets an error, so that CI tools do not count it as passed.
 ///
 /// # Errors
 /// The file cannot be written.

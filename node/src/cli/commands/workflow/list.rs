@@ -1,4 +1,4 @@
-//! `orbit workflows`: what is deployed.
+//! `orbit workflows`: lists the deployed workflows.
 
 use crate::cli::Error;
 use crate::cli::args::remote::{Remote, RemoteCommand};
@@ -19,17 +19,17 @@ impl RemoteCommand for Workflows {
     }
 
     async fn execute(&self, client: &Client, output: &mut Output) -> Result<(), Error> {
-        let answer = client.send(&Call::get(["v1", "workflows"])).await?;
-        self.remote.show(&answer, output, print)
+        let response = client.send(&Call::get(["v1", "workflows"])).await?;
+        self.remote.show(&response, output, print)
     }
 }
 
-fn print(output: &mut Output, answer: Response) {
+fn print(output: &mut Output, response: Response) {
     let row = |workflow: WorkflowSummary| {
         let WorkflowSummary { name, version, description, tasks, .. } = workflow;
         vec![name, version, description.unwrap_or_default(), tasks.join(" ")]
     };
-    let rows = answer.workflows.into_iter().map(row).collect();
+    let rows = response.workflows.into_iter().map(row).collect();
     let headings = ["WORKFLOW", "VERSION", "DESCRIPTION", "TASKS"];
     table::print(output, &headings, rows, &wording::no_workflows());
 }

@@ -2,19 +2,19 @@
 
 use workflow::definition::{Definition, Kind};
 
-/// Things that hold definitions, each after all those whose workflows it starts as children; otherwise in their order.
-pub(crate) fn children_first<T>(things: Vec<T>, definitions: impl Fn(&T) -> Vec<&Definition>) -> Vec<T> {
-    let names = |thing: &T| definitions(thing).iter().map(|held| held.name.clone()).collect::<Vec<_>>();
-    let needs = |thing: &T| definitions(thing).iter().flat_map(|held| children(held)).collect::<Vec<_>>();
-    let mut left: Vec<_> = things.into_iter().map(|thing| (names(&thing), needs(&thing), thing)).collect();
+/// Sorts items so that child workflows precede their parents. Otherwise the order is kept.
+pub(crate) fn children_first<T>(items: Vec<T>, definitions: impl Fn(&T) -> Vec<&Definition>) -> Vec<T> {
+    let names = |item: &T| definitions(item).iter().map(|held| held.name.clone()).collect::<Vec<_>>();
+    let needs = |item: &T| definitions(item).iter().flat_map(|held| children(held)).collect::<Vec<_>>();
+    let mut left: Vec<_> = items.into_iter().map(|item| (names(&item), needs(&item), item)).collect();
     let mut placed = Vec::new();
     while !left.is_empty() {
         let waits = |(own, needed, _): &(Vec<String>, Vec<String>, T)| {
             let theirs = left.iter().flat_map(|(names, ..)| names).filter(|name| !own.contains(name));
             theirs.into_iter().any(|name| needed.contains(name))
         };
-        // Documents that start each other have no order: the first goes first.
-        let next = left.iter().position(|thing| !waits(thing)).unwrap_or(0);
+        // In a cycle, keep the given order.
+        let next = left.iter().position(|item| !waits(item)).unwrap_or(0);
         placed.push(left.remove(next).2);
     }
     placed

@@ -1,4 +1,4 @@
-//! `orbit test F…`: runs the cases of workflows with mocked tasks and skipped time.
+//! `orbit test F…`: runs test cases with mocked tasks and simulated time.
 
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -29,21 +29,21 @@ pub(crate) struct Test {
     junit: Option<PathBuf>,
 }
 
-/// The results of one cases file.
+/// The results of one test file.
 pub(crate) struct Suite {
     pub(crate) file: String,
     pub(crate) reports: Vec<Report>,
-    /// Why none of its cases could be run.
+    /// Set if the file could not run.
     pub(crate) broken: Option<Broken>,
 }
 
-/// Why a file cannot be used, and its faults as they were shown.
+/// The error of an unusable file, and its printed faults.
 type Unusable = (Box<Error>, Vec<String>);
 
-/// Cases that cannot be run.
+/// The reason why a test file could not run.
 pub(crate) struct Broken {
     pub(crate) sentence: String,
-    /// Each with its place.
+    /// Each with its position.
     pub(crate) faults: Vec<String>,
 }
 
@@ -68,7 +68,7 @@ impl Test {
             }
         }
         for (at, pair) in pairs.iter().enumerate() {
-            // What was named twice is run once.
+            // A file that was named twice runs once.
             if pairs[..at].contains(pair) {
                 continue;
             }

@@ -86,7 +86,7 @@ mod tests {
     use super::split;
 
     #[test]
-    fn a_line_may_end_anywhere() {
+    fn line_is_split_at_any_cursor_position() {
         for (line, complete, word) in [
             ("orbit show ", 2, ""),
             ("orbit show a:b", 2, "a:b"),

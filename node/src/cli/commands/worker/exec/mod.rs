@@ -1,4 +1,4 @@
-//! `orbit worker exec`: a worker without code, which runs a command for each task.
+//! `orbit worker exec`: a worker that runs a command for each task.
 //!
 //! - [`tasks`]: the task versions to serve
 //! - [`session`]: registration and heartbeats
@@ -144,35 +144,36 @@ impl RemoteCommand for Exec {
 impl Exec {
     async fn work(&self, client: &Client, log: Logger) -> Result<(), Error> {
         let mut signals = Signals::listen(false).map_err(|error| Error::System(error.to_string()))?;
-        let wanted = TaskSelection::parse(&self.tasks)?;
+        let selection = TaskSelection::parse(&self.tasks)?;
         let in_flight = Arc::new(InFlightTasks::default());
         let worker_id = self.worker_id.clone().unwrap_or_else(default_worker_id);
         let identity = session::Identity { worker_id, runtime: self.runtime.clone(), slots: self.slots };
+        let opening = Session::open(client.clone(), identity, selection, Arc::clone(&in_flight), log.clone());
         let session = tokio::select! {
-            session = Session::open(client.clone(), identity, wanted, Arc::clone(&in_flight), log.clone()) => session?,
+            session = opening => session?,
             () = signals.stop() => return Ok(()),
         };
         let session = Arc::new(session);
         let work = TaskRunner::new(self, client.clone(), Arc::clone(&session), Arc::clone(&in_flight), log.clone());
-        let no_more = CancellationToken::new();
-        let mut taking = tokio::spawn(work.clone().take(no_more.clone()));
-        let alive = tokio::spawn(Arc::clone(&session).send_heartbeats());
+        let stop_polling = CancellationToken::new();
+        let mut polling = tokio::spawn(work.clone().take(stop_polling.clone()));
+        let heartbeats = tokio::spawn(Arc::clone(&session).send_heartbeats());
         tokio::select! {
             () = signals.stop() => {}
-            // Only a fault of its own ends it.
-            ended = &mut taking => return Err(Error::System(format!("the worker stopped: {ended:?}"))),
+            // The polling task ends by itself only if it panics.
+            ended = &mut polling => return Err(Error::System(format!("the worker stopped: {ended:?}"))),
         }
         log.line(wording::worker_stopping());
-        no_more.cancel();
-        let _ = taking.await;
+        stop_polling.cancel();
+        let _ = polling.await;
         tokio::select! {
             _ = timeout(self.drain, work.idle()) => {}
             () = signals.stop() => {}
         }
         in_flight.cancel_all();
-        // What is left is being killed; its tasks go to others as soon as the session ends.
+        // The remaining commands are being killed. Their tasks are requeued when the session ends.
         let _ = timeout(self.grace + Duration::from_secs(2), work.idle()).await;
-        alive.abort();
+        heartbeats.abort();
         session.close().await;
         Ok(())
     }
@@ -188,7 +189,7 @@ fn is_executable(command: &OsString) -> bool {
     std::env::split_paths(&folders).any(|folder| folder.join(path).is_file())
 }
 
-/// A name that no other worker has at the same time.
+/// An id that is unique among running workers.
 fn default_worker_id() -> String {
     let host = std::fs::read_to_string("/proc/sys/kernel/hostname").unwrap_or_default();
     let host = if host.trim().is_empty() { "worker" } else { host.trim() };

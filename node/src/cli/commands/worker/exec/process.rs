@@ -1,7 +1,7 @@
 //! One run of a worker's command.
 //!
-//! The command leads a process group of its own: Ctrl-C in a terminal does not reach it, and stopping it stops what it
-//! started. What it leaves behind is killed when it ends.
+//! The command has its own process group, so Ctrl-C in a terminal does not reach it, and stopping it also stops its
+//! children. Children that keep its pipes open are killed after it exits.
 
 use std::ffi::OsString;
 use std::os::unix::process::ExitStatusExt;
@@ -21,16 +21,16 @@ use crate::encoding;
 
 /// Longest output, the limit of a payload.
 const OUTPUT_BYTES_MAX: usize = 2 << 20;
-/// How much of the end of stderr becomes a failure's message.
+/// Size of the end of stderr that becomes the failure message.
 const MESSAGE_BYTES_MAX: usize = 8 << 10;
-/// How much is read at a time.
+/// Size of one read.
 const PIECE_BYTES: u64 = 16 << 10;
 /// Maximum stderr of one command that waits for the worker's own stderr. Beyond it, the command blocks.
 const RELAY_BYTES_MAX: usize = 1 << 20;
-/// How long the pipes of a command may stay open after its end.
+/// Time that a command's pipes may stay open after it exits.
 const LINGER: Duration = Duration::from_secs(1);
 
-/// What is run for which task.
+/// The command and the task that it runs for.
 pub(super) struct Process<'a> {
     pub(super) command: &'a [OsString],
     pub(super) fatal: &'a [i32],
@@ -39,14 +39,17 @@ pub(super) struct Process<'a> {
     pub(super) stop: &'a CancellationToken,
 }
 
-/// What came of it.
+/// The result of running the command.
 #[derive(Debug)]
 pub(super) enum Outcome {
-    /// It yields this.
     Done(Payload),
-    /// It did not.
-    Failed { code: String, message: String, retryable: bool, unknown: bool },
-    /// It was stopped because nobody waits for it.
+    Failed {
+        code: String,
+        message: String,
+        retryable: bool,
+        unknown: bool,
+    },
+    /// The task was cancelled, or the worker is shutting down.
     Stopped,
 }
 
@@ -102,7 +105,7 @@ impl Process<'_> {
         let too_much = CancellationToken::new();
         let (output, message) = (Shared::default(), Shared::default());
         let reading = tokio::spawn(read_output(stdout, output.clone(), too_much.clone()));
-        let hearing = tokio::spawn(read_tail(stderr, message.clone()));
+        let reading_stderr = tokio::spawn(read_tail(stderr, message.clone()));
         let (mut stopped, mut killed) = (false, false);
         let status = tokio::select! {
             status = child.wait() => status,
@@ -124,34 +127,34 @@ impl Process<'_> {
             }
         };
         feeding.abort();
-        // Somebody whom the command started may still write, or hold its pipes for ever.
-        let (reading_stop, hearing_stop) = (reading.abort_handle(), hearing.abort_handle());
-        if timeout(LINGER, async { tokio::join!(reading, hearing) }).await.is_err() {
+        // A child of the command may still write, or keep the pipes open indefinitely.
+        let (stdout_abort, stderr_abort) = (reading.abort_handle(), reading_stderr.abort_handle());
+        if timeout(LINGER, async { tokio::join!(reading, reading_stderr) }).await.is_err() {
             group.send(Signal::KILL);
-            reading_stop.abort();
-            hearing_stop.abort();
+            stdout_abort.abort();
+            stderr_abort.abort();
         }
-        let (read, said) = (take(&output), text_of(take(&message)));
+        let (read, stderr_tail) = (take(&output), text_of(take(&message)));
         match status {
             _ if killed || read.len() > OUTPUT_BYTES_MAX => too_large(),
             Ok(status) if status.success() => accept(&read),
             _ if stopped => Outcome::Stopped,
-            Ok(status) => self.failed(status, said),
+            Ok(status) => self.failed(status, stderr_tail),
             Err(error) => unknown("COMMAND_LOST", format!("cannot get the command's exit status: {error}")),
         }
     }
 
-    /// As shells count: 128 and the number of the signal that ended it.
-    fn failed(&self, status: ExitStatus, said: String) -> Outcome {
+    /// The failure for an exit status. As in shells, a signal gives the code 128 plus its number.
+    fn failed(&self, status: ExitStatus, stderr_tail: String) -> Outcome {
         let signal = status.signal();
         let exit = status.code().unwrap_or_else(|| 128 + signal.unwrap_or_default());
-        let message = match (signal, said.trim_end()) {
+        let message = match (signal, stderr_tail.trim_end()) {
             (Some(signal), "") => format!("the command was ended by signal {signal}"),
             (None, "") => "the command said nothing on stderr".to_owned(),
-            (_, said) => said.to_owned(),
+            (_, stderr_tail) => stderr_tail.to_owned(),
         };
         let retryable = !self.fatal.contains(&exit);
-        // What was ended from outside may have done its work.
+        // A command that was killed by a signal may have done its work.
         Outcome::Failed { code: format!("EXIT_{exit}"), message, retryable, unknown: signal.is_some() }
     }
 }
@@ -160,7 +163,7 @@ impl Process<'_> {
 struct Group(Option<Pid>);
 
 impl Group {
-    /// Processes that are gone already are as good as reached.
+    /// Errors are ignored, because the processes may have exited already.
     fn send(&self, signal: Signal) {
         if let Some(pid) = self.0 {
             let _ = kill_process_group(pid, signal);
@@ -168,7 +171,7 @@ impl Group {
     }
 }
 
-/// The command ended well: its output is JSON, or nothing.
+/// Parses the stdout of a successful command: JSON, or nothing for null.
 fn accept(read: &[u8]) -> Outcome {
     let refused = |why| unknown("OUTPUT_NOT_JSON", format!("the command succeeded, but its stdout is {why}"));
     let text = match encoding::decode(read) {
@@ -187,25 +190,25 @@ fn too_large() -> Outcome {
     unknown("OUTPUT_TOO_LARGE", message)
 }
 
-/// The work may have been done, and doing it again would not help.
+/// A failure with an unknown outcome that a retry would not fix.
 fn unknown(code: &str, message: String) -> Outcome {
     Outcome::Failed { code: code.to_owned(), message, retryable: false, unknown: true }
 }
 
-/// What has been read so far.
+/// The bytes read so far.
 type Shared = Arc<Mutex<Vec<u8>>>;
 
 fn take(shared: &Shared) -> Vec<u8> {
     std::mem::take(&mut *shared.lock().unwrap_or_else(PoisonError::into_inner))
 }
 
-/// Adds a piece of what comes; false at its end.
+/// Reads the next chunk into `piece`. Returns false at the end of the stream.
 async fn read(from: &mut (impl AsyncRead + Unpin), piece: &mut Vec<u8>) -> bool {
     piece.clear();
     matches!(from.take(PIECE_BYTES).read_buf(piece).await, Ok(count) if count > 0)
 }
 
-/// Everything, up to a little more than is allowed; says so then.
+/// Collects stdout. Cancels `too_much` if it exceeds the limit.
 async fn read_output(from: Option<impl AsyncRead + Unpin>, into: Shared, too_much: CancellationToken) {
     let (Some(mut from), mut piece) = (from, Vec::new()) else { return };
     while read(&mut from, &mut piece).await {
@@ -235,7 +238,7 @@ async fn read_tail(from: Option<impl AsyncRead + Unpin>, into: Shared) {
     let _ = relaying.await;
 }
 
-/// As text; a character that was cut in two at the beginning is left out.
+/// Decodes the bytes, dropping a partial character at the start.
 fn text_of(bytes: Vec<u8>) -> String {
     let begin = bytes.iter().position(|byte| byte & 0xC0 != 0x80).unwrap_or(0);
     String::from_utf8_lossy(&bytes[begin..]).into_owned()

@@ -18,12 +18,11 @@ use crate::cli::output::wording;
 use crate::client::responses::{Alive, Registered, TaskVersion};
 use crate::client::{self, Backoff, Call, Client, Idempotency};
 
-/// How often new workflows are looked for.
+/// Interval between checks for new workflows.
 const REFRESH: Duration = Duration::from_secs(5);
-/// How long the last call may take.
+/// Timeout for unregistering.
 const CLOSE: Duration = Duration::from_secs(3);
 
-/// Who the worker is.
 pub(super) struct Identity {
     pub(super) worker_id: String,
     pub(super) runtime: String,
@@ -45,7 +44,7 @@ pub(super) struct Session {
 /// The selected tasks and the versions last registered.
 struct Registration {
     wanted: TaskSelection,
-    told: BTreeSet<TaskVersion>,
+    versions: BTreeSet<TaskVersion>,
 }
 
 #[derive(Serialize)]
@@ -67,7 +66,7 @@ struct Heartbeat {
 }
 
 impl Session {
-    /// Registers; waits for nodes and for workflows that use the tasks as long as it takes.
+    /// Registers. Waits indefinitely for a node, and for a workflow that uses the tasks.
     pub(super) async fn open(
         client: Client,
         identity: Identity,
@@ -76,24 +75,24 @@ impl Session {
         log: Logger,
     ) -> Result<Self, Error> {
         let (id, interval) = (StdMutex::default(), StdMutex::default());
-        let known = Mutex::new(Registration { wanted, told: BTreeSet::new() });
-        let session = Self { client, identity, in_flight, log, wanted: known, id, interval };
-        session.first().await?;
+        let registration = Mutex::new(Registration { wanted, versions: BTreeSet::new() });
+        let session = Self { client, identity, in_flight, log, wanted: registration, id, interval };
+        session.register_first().await?;
         Ok(session)
     }
 
-    async fn first(&self) -> Result<(), Error> {
-        let mut known = self.wanted.lock().await;
-        let (mut backoff, mut told) = (Backoff::without_deadline(), String::new());
+    async fn register_first(&self) -> Result<(), Error> {
+        let mut registration = self.wanted.lock().await;
+        let (mut backoff, mut last_line) = (Backoff::without_deadline(), String::new());
         loop {
-            let opened = match known.wanted.refresh(&self.client).await {
-                Ok(()) if known.wanted.contracts().is_empty() => {
-                    let unused = known.wanted.unused_warning().unwrap_or_default();
-                    self.log_once(&wording::waiting_for_workflow(unused), &mut told);
+            let opened = match registration.wanted.refresh(&self.client).await {
+                Ok(()) if registration.wanted.contracts().is_empty() => {
+                    let unused = registration.wanted.unused_warning().unwrap_or_default();
+                    self.log_once(&wording::waiting_for_workflow(unused), &mut last_line);
                     sleep(REFRESH).await;
                     continue;
                 }
-                Ok(()) => self.register(&mut known).await,
+                Ok(()) => self.register(&mut registration).await,
                 Err(error) if error.code() == Some("FORBIDDEN") => {
                     self.log.line("a worker's credential cannot look up task versions; pass --task NAME@VERSION");
                     Err(error)
@@ -104,32 +103,32 @@ impl Session {
                 Ok(()) => {
                     let Identity { worker_id, slots, .. } = &self.identity;
                     self.log.line(wording::worker_ready(worker_id, slots));
-                    if let Some(unused) = known.wanted.unused_warning() {
+                    if let Some(unused) = registration.wanted.unused_warning() {
                         self.log.line(format_args!("warning: {unused}"));
                     }
                     return Ok(());
                 }
-                Err(error) if error.is_transient() => self.log_once(&error.to_string(), &mut told),
+                Err(error) if error.is_transient() => self.log_once(&error.to_string(), &mut last_line),
                 Err(error) => return Err(error.into()),
             }
             backoff.wait(None).await;
         }
     }
 
-    fn log_once(&self, text: &str, told: &mut String) {
-        if told != text {
+    fn log_once(&self, text: &str, last_line: &mut String) {
+        if last_line != text {
             self.log.line(text);
-            text.clone_into(told);
+            text.clone_into(last_line);
         }
     }
 
-    /// The session to be named in calls.
+    /// The current session id.
     pub(super) fn id(&self) -> String {
         self.id.lock().unwrap_or_else(PoisonError::into_inner).clone()
     }
 
-    async fn register(&self, known: &mut Registration) -> Result<(), client::Error> {
-        let contracts = known.wanted.contracts();
+    async fn register(&self, registration: &mut Registration) -> Result<(), client::Error> {
+        let contracts = registration.wanted.contracts();
         let earlier = self.id();
         let request = Register {
             worker_id: &self.identity.worker_id,
@@ -148,17 +147,17 @@ impl Session {
         *self.id.lock().unwrap_or_else(PoisonError::into_inner) = registered.worker_session_id;
         let interval = Duration::from_millis(registered.heartbeat_interval_ms.max(100));
         *self.interval.lock().unwrap_or_else(PoisonError::into_inner) = interval;
-        known.told = contracts;
+        registration.versions = contracts;
         Ok(())
     }
 
-    /// The nodes do not know the session `unknown`: registers again, unless somebody else did.
+    /// Registers again after the session `unknown` was rejected, unless another task already has.
     pub(super) async fn renew(&self, unknown: &str) -> Result<(), client::Error> {
-        let mut known = self.wanted.lock().await;
+        let mut registration = self.wanted.lock().await;
         if self.id() != unknown {
             return Ok(());
         }
-        let renewed = self.register(&mut known).await;
+        let renewed = self.register(&mut registration).await;
         if renewed.is_ok() {
             self.log.line(wording::worker_registered_again());
         }
@@ -167,7 +166,7 @@ impl Session {
 
     /// Sends heartbeats and checks for new workflows until dropped.
     pub(super) async fn send_heartbeats(self: Arc<Self>) {
-        let (mut told, mut refreshed) = (String::new(), Instant::now());
+        let (mut last_line, mut refreshed) = (String::new(), Instant::now());
         loop {
             let interval = *self.interval.lock().unwrap_or_else(PoisonError::into_inner);
             sleep(interval).await;
@@ -177,9 +176,9 @@ impl Session {
                 refreshed = Instant::now();
             }
             match done {
-                Ok(None) => told.clear(),
-                Ok(Some(warning)) => self.log_once(&format!("warning: {warning}"), &mut told),
-                Err(error) => self.log_once(&error.to_string(), &mut told),
+                Ok(None) => last_line.clear(),
+                Ok(Some(warning)) => self.log_once(&format!("warning: {warning}"), &mut last_line),
+                Err(error) => self.log_once(&error.to_string(), &mut last_line),
             }
         }
     }
@@ -188,13 +187,13 @@ impl Session {
     async fn heartbeat(&self, interval: Duration) -> Result<Option<String>, client::Error> {
         let id = self.id();
         let request = Heartbeat { worker_session_id: id.clone(), tokens: self.in_flight.list() };
-        // Late is as good as never: the next one says the same.
+        // A late heartbeat is useless, because the next one replaces it.
         let call = Call::post(["v1", "workers", "heartbeat"], Idempotency::Idempotent).json(&request).within(interval);
         match self.client.once(&call).await {
-            Ok(answer) => match answer.read()? {
+            Ok(response) => match response.read()? {
                 Alive { accepted: true, cancel } => {
                     self.in_flight.cancel(&cancel);
-                    Ok(answer.warning)
+                    Ok(response.warning)
                 }
                 Alive { accepted: false, .. } => self.renew(&id).await.map(|()| None),
             },
@@ -204,19 +203,19 @@ impl Session {
     }
 
     async fn refresh(&self) -> Result<(), client::Error> {
-        let mut known = self.wanted.lock().await;
-        if !known.wanted.may_grow() {
+        let mut registration = self.wanted.lock().await;
+        if !registration.wanted.may_grow() {
             return Ok(());
         }
-        known.wanted.refresh(&self.client).await?;
-        // Versions that nobody uses any more do no harm; a session needs at least one.
-        if known.wanted.contracts().is_subset(&known.told) {
+        registration.wanted.refresh(&self.client).await?;
+        // Unused versions stay registered: they are harmless, and a session needs at least one.
+        if registration.wanted.contracts().is_subset(&registration.versions) {
             return Ok(());
         }
-        self.register(&mut known).await
+        self.register(&mut registration).await
     }
 
-    /// Ends the session; if that cannot be said, the nodes notice by themselves.
+    /// Unregisters. If that fails, the session times out.
     pub(super) async fn close(&self) {
         #[derive(Serialize)]
         struct Unregister {

@@ -12,15 +12,15 @@ use crate::client::{self, Call, Client};
 /// The requested tasks, and their versions in the workflows read so far.
 pub(super) struct TaskSelection {
     fixed: BTreeSet<TaskVersion>,
-    /// Tasks in all versions.
+    /// Tasks requested without a version.
     any: BTreeSet<String>,
-    /// Definitions never change, so each is looked at once.
+    /// Task versions by definition hash. Definitions are immutable, so each is fetched once.
     used: BTreeMap<String, BTreeSet<TaskVersion>>,
     /// All tasks that workflows use.
     known: BTreeSet<String>,
 }
 
-/// What is read of a definition.
+/// The part of a definition that names task versions.
 #[derive(Deserialize)]
 struct Definition {
     #[serde(default)]
@@ -32,7 +32,7 @@ struct Task {
     version: String,
 }
 
-/// Names of tasks, as documents may have them.
+/// True for a valid task name.
 fn is_name(text: &str) -> bool {
     let inside = |byte: u8| byte.is_ascii_alphanumeric() || b"._-".contains(&byte);
     (1..=100).contains(&text.len()) && text.bytes().all(inside) && text.as_bytes()[0].is_ascii_alphanumeric()
@@ -57,12 +57,12 @@ impl TaskSelection {
         Ok(Self { fixed, any, used: BTreeMap::new(), known: BTreeSet::new() })
     }
 
-    /// Whether new workflows may change what is worked for.
+    /// True if new workflows can add task versions.
     pub(super) fn may_grow(&self) -> bool {
         !self.any.is_empty()
     }
 
-    /// Looks at workflows that are new.
+    /// Fetches the definitions of new workflows.
     pub(super) async fn refresh(&mut self, client: &Client) -> Result<(), client::Error> {
         if !self.may_grow() {
             return Ok(());
@@ -93,7 +93,7 @@ impl TaskSelection {
         (!names.is_empty()).then(|| format!("no workflow uses {} yet", names.join(", ")))
     }
 
-    /// All that is worked for.
+    /// All task versions to register.
     pub(super) fn contracts(&self) -> BTreeSet<TaskVersion> {
         self.used.values().flatten().chain(&self.fixed).cloned().collect()
     }

@@ -1,7 +1,6 @@
 //! Polls for tasks, runs them and reports results.
 //!
-//! A free slot is always in a poll: a poll asks for as many tasks as there are slots free, and the slots it got nothing
-//! for go into the next one.
+//! Every free slot belongs to a poll. A poll asks for one task per slot, and its unused slots go to the next poll.
 
 use std::ffi::OsString;
 use std::fmt::Display;
@@ -18,10 +17,10 @@ use super::process::{Outcome, Process};
 use super::session::Session;
 use super::{Exec, InFlightTasks, Logger};
 use crate::cli::output::wording;
-use crate::client::responses::{ResultAnswer, Task, TaskAlive, Tasks};
+use crate::client::responses::{ResultResponse, Task, TaskAlive, Tasks};
 use crate::client::{self, Backoff, Call, Client, Idempotency};
 
-/// How long a poll waits for a task.
+/// Timeout of one long poll.
 const POLL: Duration = Duration::from_secs(20);
 
 /// Runs the tasks of a worker. Clones share their state.
@@ -62,18 +61,18 @@ struct Fail<'a> {
     unknown: bool,
 }
 
-/// What is stopped may wait for its worker to say so before it undoes what may have happened (language L6); where
-/// nobody waits any more, the answer says that it does not count.
+/// The report for a stopped task. A closing step may be waiting for it before it compensates (language L6). Otherwise
+/// the node ignores it.
 fn stopped(token: &str) -> Fail<'_> {
     let (error_code, error_message) = ("STOPPED", "the command was stopped because the node asked for it");
     Fail { token, error_code, error_message, retryable: false, unknown: true }
 }
 
 /// The reason why a reported result does not count, if it does not.
-fn rejection(reported: Result<ResultAnswer, client::Error>) -> Option<String> {
+fn rejection(reported: Result<ResultResponse, client::Error>) -> Option<String> {
     match reported {
-        Ok(ResultAnswer { accepted: true, .. }) => None,
-        Ok(ResultAnswer { reason, .. }) => Some(reason.unwrap_or_default()),
+        Ok(ResultResponse { accepted: true, .. }) => None,
+        Ok(ResultResponse { reason, .. }) => Some(reason.unwrap_or_default()),
         Err(error) => Some(error.to_string()),
     }
 }
@@ -99,7 +98,7 @@ impl TaskRunner {
         }))
     }
 
-    /// Takes tasks until told to stop.
+    /// Polls for tasks until `stop` is cancelled.
     pub(super) async fn take(self, stop: CancellationToken) {
         loop {
             let slots = tokio::select! {
@@ -107,18 +106,18 @@ impl TaskRunner {
                 () = stop.cancelled() => return,
             };
             let (work, stop) = (self.clone(), stop.clone());
-            // Polls run beside each other: slots that become free while one waits go into another.
+            // Polls are concurrent, so that a slot that becomes free need not wait for a pending poll.
             tokio::spawn(async move {
                 tokio::select! {
                     () = work.poll(slots) => {}
-                    // The answer that is not waited for is taken back by the node.
+                    // The node requeues the tasks of an abandoned poll.
                     () = stop.cancelled() => {}
                 }
             });
         }
     }
 
-    /// Every slot that is free now, at least one.
+    /// Acquires all free slots, waiting for at least one.
     async fn free_slots(&self) -> Vec<OwnedSemaphorePermit> {
         let mut slots = Vec::new();
         slots.extend(Arc::clone(&self.0.free).acquire_owned().await.ok());
@@ -128,19 +127,19 @@ impl TaskRunner {
         slots
     }
 
-    /// Asks for work once. Slots without a task become free again at the end.
+    /// Polls once. Slots that get no task are released.
     async fn poll(&self, mut slots: Vec<OwnedSemaphorePermit>) {
         let worker_session_id = self.0.session.id();
         let wait_ms = u64::try_from(POLL.as_millis()).unwrap_or(u64::MAX);
         let request = Poll { worker_session_id: worker_session_id.clone(), wait_ms, max_tasks: slots.len() };
         let call = Call::post(["v1", "workers", "poll"], Idempotency::NotIdempotent).json(&request);
-        let answered = self.0.client.once(&call.within(POLL + Duration::from_secs(15))).await;
-        let tasks = match answered {
-            Ok(answer) if answer.status == 204 => return,
-            Ok(answer) => answer.read::<Tasks>(),
+        let result = self.0.client.once(&call.within(POLL + Duration::from_secs(15))).await;
+        let tasks = match result {
+            Ok(response) if response.status == 204 => return,
+            Ok(response) => response.read::<Tasks>(),
             Err(error) if error.code() == Some("UNKNOWN_SESSION") => {
                 let _ = self.0.session.renew(&worker_session_id).await;
-                // A node that knows no session is not to be asked in a tight loop.
+                // Avoid a busy loop if the node keeps rejecting the session.
                 return sleep(Duration::from_millis(200)).await;
             }
             Err(error) => Err(error),
@@ -153,7 +152,7 @@ impl TaskRunner {
                 }
             }
             Err(error) => {
-                // That no node answers is said once, where signs of life are sent.
+                // The heartbeat loop logs transient errors.
                 if !error.is_transient() {
                     self.0.log.line(wording::poll_failed(error));
                 }
@@ -170,14 +169,14 @@ impl TaskRunner {
             outcome = process.run() => outcome,
             never = self.send_task_heartbeats(&task, &stop) => match never {},
         };
-        let (what, answered) = match &outcome {
+        let (what, result) = match &outcome {
             Outcome::Done(output) => self.complete(&task, output).await,
             Outcome::Failed { code, message, retryable, unknown } => {
                 let (retryable, unknown) = (*retryable, *unknown);
                 let request = Fail { token: &task.token, error_code: code, error_message: message, retryable, unknown };
                 self.fail(&task, &request).await
             }
-            // Another hand-over follows: this one is not reported.
+            // Not reported, so that the task is dispatched again.
             Outcome::Stopped if self.0.in_flight.is_shutting_down() => ("was stopped".to_owned(), None),
             Outcome::Stopped => {
                 self.fail(&task, &stopped(&task.token)).await;
@@ -186,8 +185,8 @@ impl TaskRunner {
         };
         self.0.in_flight.remove(&task.token);
         drop(slot);
-        let but = answered.map(wording::result_ignored).unwrap_or_default();
-        self.log_task(&task, format_args!("{what}{but}"));
+        let suffix = result.map(wording::result_ignored).unwrap_or_default();
+        self.log_task(&task, format_args!("{what}{suffix}"));
     }
 
     fn log_task(&self, Task { execution_id, step_id, task_name, attempt, .. }: &Task, text: impl Display) {
@@ -216,11 +215,11 @@ impl TaskRunner {
     }
 
     /// Sends a result until a node answers or refuses it.
-    async fn report(&self, task: &Task, call: &Call) -> Result<ResultAnswer, client::Error> {
+    async fn report(&self, task: &Task, call: &Call) -> Result<ResultResponse, client::Error> {
         let (mut backoff, mut logged) = (Backoff::without_deadline(), String::new());
         loop {
             match self.0.client.once(call).await {
-                Ok(answer) => return answer.read(),
+                Ok(response) => return response.read(),
                 // Heartbeats still succeed, so they do not show why the result is delayed.
                 Err(client::Error::Refused(refusal)) if refusal.code == "OVERLOADED" => {
                     if refusal.message != logged {
@@ -228,7 +227,7 @@ impl TaskRunner {
                         logged = refusal.message;
                     }
                 }
-                // A token of this worker may be exchanged under way.
+                // The worker's credential may be in the middle of a rotation.
                 Err(error) if error.is_transient() || error.code() == Some("UNAUTHENTICATED") => {}
                 Err(error) if matches!(error.code(), Some("INTERNAL" | "STORAGE_ERROR")) => {}
                 Err(error) => return Err(error),
@@ -243,15 +242,15 @@ impl TaskRunner {
         struct TaskHeartbeat<'a> {
             token: &'a str,
         }
-        let Some(silence_ms) = task.heartbeat_timeout_ms else { return std::future::pending().await };
-        let pause = Duration::from_millis((silence_ms / 3).max(10));
+        let Some(timeout_ms) = task.heartbeat_timeout_ms else { return std::future::pending().await };
+        let pause = Duration::from_millis((timeout_ms / 3).max(10));
         let call = Call::post(["v1", "tasks", "heartbeat"], Idempotency::Idempotent)
             .json(&TaskHeartbeat { token: &task.token });
         let call = call.within(pause.max(Duration::from_secs(1)));
         loop {
             sleep(pause).await;
-            if let Ok(answer) = self.0.client.once(&call).await
-                && let Ok(TaskAlive { cancel: true, .. }) = answer.read::<TaskAlive>()
+            if let Ok(response) = self.0.client.once(&call).await
+                && let Ok(TaskAlive { cancel: true, .. }) = response.read::<TaskAlive>()
             {
                 stop.cancel();
             }
