@@ -3,6 +3,7 @@
 use std::path::Path;
 
 use toml::{Table, Value};
+use workflow::internal::invisible_cause;
 
 use super::{Error, Key, Kind, NodeConfig, keys, nearest, nearest_table};
 
@@ -17,14 +18,23 @@ pub(super) fn read(path: &Path, config: &mut NodeConfig) -> Result<(), Error> {
         return Err(failed(std::io::Error::other(format!("it is longer than {FILE_BYTES_MAX} bytes"))));
     }
     let text = std::fs::read_to_string(path).map_err(failed)?;
+    // An invisible character explains an error better than the parser does.
+    let check = |text: &str| apply(text, &shown, &mut NodeConfig::default()).map_err(|error| error.to_string());
+    apply(&text, &shown, config).map_err(|error| match invisible_cause(&text, check) {
+        Some(character) => Error::NotToml { path: shown.clone(), reason: character.to_string() },
+        None => error,
+    })
+}
+
+fn apply(text: &str, shown: &str, config: &mut NodeConfig) -> Result<(), Error> {
     let table: Table = text.parse().map_err(|error: toml::de::Error| {
         let line = error.span().map(|span| text[..span.start].matches('\n').count());
         let place = line.map(|line| format!("line {}: ", line + 1)).unwrap_or_default();
         let hint = line.and_then(|line| text.lines().nth(line)).filter(|line| lacks_quotes(line));
         let hint = hint.map(|_| "; strings must be quoted").unwrap_or_default();
-        Error::NotToml { path: shown.clone(), reason: format!("{place}{}{hint}", error.message()) }
+        Error::NotToml { path: shown.to_owned(), reason: format!("{place}{}{hint}", error.message()) }
     })?;
-    set_all(&table, "", &shown, config)
+    set_all(&table, "", shown, config)
 }
 
 /// TOML reports an unquoted address as an invalid number, which needs a hint.

@@ -91,6 +91,7 @@ fn a_value_of_another_type_or_range_is_refused_with_its_place() {
         ("[limits]\ndisk_full_percent = 0", "limits.disk_full_percent: \"0\" is not a whole number from 1 to 100"),
         ("[limits]\ndisk_warn_percent = 91", "limits.disk_full_percent 90"),
         ("[limits]\ndisk_full_percent = 96", "each must be at least the one before it"),
+        ("[http]\nlisten\u{a0}= \"127.0.0.1:1\"", "U+00A0"),
         ("a = ", "is not valid TOML: line 1"),
         ("[http]\nlisten = 127.0.0.1:1", "line 2: invalid float, expected nothing; strings must be quoted"),
     ];

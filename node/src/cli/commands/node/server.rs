@@ -40,7 +40,7 @@ impl Server {
 
 fn print_banner(config: &NodeConfig, at: &Addresses, output: &mut Output) {
     let scheme = config.scheme();
-    output.line(format_args!("Orbit node {} runs, with its data in {}", config.node_name, config.data_dir.display()));
+    output.line(wording::server_running(&config.node_name, config.data_dir.display()));
     output.line(format_args!(
         "  HTTP {scheme}://{}  gRPC {scheme}://{}  health http://{}/readyz",
         at.http, at.grpc, at.health

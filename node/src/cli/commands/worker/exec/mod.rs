@@ -22,7 +22,6 @@ use crate::cli::Error;
 use crate::cli::args::remote::{Remote, RemoteCommand, block_on};
 use crate::cli::args::values;
 use crate::cli::output::{Output, wording};
-use crate::signals::Signals;
 use crate::client::Client;
 use crate::signals::Signals;
 
