@@ -148,15 +148,13 @@ impl<'a> Deliveries<'a> {
         }
     }
 
-    /// Logs a warning of the node, or a new reason for which a result must be resent.
+    /// Logs a new reason for which a result must be resent.
     fn log_delay(&mut self, ack: &Ack) {
-        match (self.by_token.get_mut(&ack.token), ack.error_code()) {
-            (None, "") if ack.token.is_empty() => tracing::warn!(warning = ack.reason, "the node warns"),
-            (Some(delivery), "OVERLOADED") if ack.reason != delivery.delay_reason => {
-                delivery.delay_reason.clone_from(&ack.reason);
-                tracing::warn!(task = delivery.context.task.name, reason = ack.reason, "resending a result");
-            }
-            _ => {}
+        if let (Some(delivery), "OVERLOADED") = (self.by_token.get_mut(&ack.token), ack.error_code())
+            && ack.reason != delivery.delay_reason
+        {
+            delivery.delay_reason.clone_from(&ack.reason);
+            tracing::warn!(task = delivery.context.task.name, reason = ack.reason, "resending a result");
         }
     }
 
@@ -224,7 +222,7 @@ mod tests {
     use super::*;
 
     #[tokio::test]
-    async fn warnings_and_the_reason_for_resending_are_logged_once() {
+    async fn the_reason_for_resending_is_logged_once() {
         let worker = Worker::new("127.0.0.1:1");
         let mut deliveries = Deliveries::new(&worker, Handle::current(), tokio::sync::mpsc::unbounded_channel().0);
         let delivery = Delivery {
@@ -238,15 +236,14 @@ mod tests {
             backoff: Backoff::default(),
         };
         deliveries.by_token.insert("t".into(), delivery);
-        let warning = Ack { reason: Some("DISK_FULL".into()), ..Ack::default() };
         let (reason, error_code) = (Some("no space".into()), Some("OVERLOADED".into()));
         let refusal = Ack { token: "t".into(), accepted: false, reason, error_code };
 
         let file = tempfile::NamedTempFile::new().unwrap();
         let _log =
             tracing::subscriber::set_default(tracing_subscriber::fmt().with_writer(file.reopen().unwrap()).finish());
-        [&warning, &refusal, &refusal].into_iter().for_each(|ack| deliveries.log_delay(ack));
+        [&refusal, &refusal].into_iter().for_each(|ack| deliveries.log_delay(ack));
         let log = std::fs::read_to_string(file.path()).unwrap();
-        assert_eq!((log.matches("DISK_FULL").count(), log.matches("no space").count()), (1, 1), "{log}");
+        assert_eq!(log.matches("no space").count(), 1, "{log}");
     }
 }

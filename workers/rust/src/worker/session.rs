@@ -140,6 +140,7 @@ impl<'a> Session<'a> {
         }
         message.acks.iter().for_each(|ack| self.deliveries.acknowledge(ack, stream));
         message.cancel.iter().for_each(|token| self.deliveries.cancel(token));
+        message.warning.iter().for_each(|warning| tracing::warn!(warning, "warning from the node"));
         if message.drain {
             // This stream stays in use until another one is open.
             tracing::info!("the node is draining");

@@ -37,15 +37,18 @@ impl Stream {
         // A new channel has room.
         let _ = sender.try_send(WorkerMessage { hello: Some(hello), ..Default::default() });
         let mut client = WorkerServiceClient::new(channel).max_decoding_message_size(usize::MAX);
-        let mut request = tonic::Request::new(ReceiverStream::new(outgoing));
-        request.metadata_mut().insert("orbit-accept-warnings", tonic::metadata::MetadataValue::from_static("true"));
-        let (headers, mut incoming, _) = client.work(request).await?.into_parts();
+        let (headers, mut incoming, _) = client.work(ReceiverStream::new(outgoing)).await?.into_parts();
         let mut first = incoming.message().await?.unwrap_or_default();
         let welcome = first.welcome.take().filter(|welcome| welcome.accepted);
         let welcome = welcome.ok_or_else(|| Status::unavailable("the node sent no welcome"))?;
 
-        let number = |key| headers.get(key)?.to_str().ok()?.parse().ok();
-        let (message_limit, payload_limit) = (number("orbit-max-message-bytes"), number("orbit-max-payload-bytes"));
+        // Nodes up to 0.7.0 send the limits only as metadata.
+        let limit = |field: u64, key| match field {
+            0 => headers.get(key)?.to_str().ok()?.parse().ok(),
+            bytes => usize::try_from(bytes).ok(),
+        };
+        let message_limit = limit(welcome.max_message_bytes, "orbit-max-message-bytes");
+        let payload_limit = limit(welcome.max_payload_bytes, "orbit-max-payload-bytes");
         let period = Duration::from_millis(welcome.heartbeat_interval_ms.clamp(10, 3_600_000));
         let mut heartbeats = tokio::time::interval_at(Instant::now() + period, period);
         heartbeats.set_missed_tick_behavior(MissedTickBehavior::Delay);
