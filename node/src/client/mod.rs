@@ -87,6 +87,11 @@ impl Client {
         Self { bases: self.bases.iter().take(1).cloned().collect(), at: Arc::default(), ..self.clone() }
     }
 
+    /// A client that first tries the address at this index, modulo the number of addresses.
+    pub(crate) fn starting_at(&self, index: usize) -> Self {
+        Self { at: Arc::new(AtomicUsize::new(index % self.bases.len())), ..self.clone() }
+    }
+
     fn base(&self) -> &Url {
         &self.bases[self.at.load(Ordering::Relaxed) % self.bases.len()]
     }
@@ -232,4 +237,16 @@ fn root_cause(error: &dyn std::error::Error) -> String {
         cause = source;
     }
     cause.to_string()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_client_can_start_at_any_of_its_addresses() {
+        let client = Client::new("a:1, b:1, c:1", &Credentials::default(), Duration::ZERO).unwrap();
+        let hosts = [0, 1, 2, 3].map(|index| client.starting_at(index).base().host_str().unwrap().to_owned());
+        assert_eq!(hosts, ["a", "b", "c", "a"]);
+    }
 }

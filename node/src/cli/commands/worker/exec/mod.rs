@@ -24,6 +24,7 @@ use crate::cli::args::values;
 use crate::cli::output::{Output, wording};
 use crate::client::Client;
 use crate::signals::Signals;
+use crate::util::random_bytes;
 
 mod in_flight;
 mod init;
@@ -121,7 +122,10 @@ impl RemoteCommand for Exec {
             return Err(Error::NoCommand(self.command[0].to_string_lossy().into_owned()));
         }
         let (log, mut lines) = mpsc::channel(LINES_MAX);
-        let working = self.work(client, Logger(log));
+        // Workers with the same addresses spread over the nodes.
+        let random = random_bytes().map_or(0, |bytes| u16::from_le_bytes([bytes[0], bytes[1]]));
+        let client = client.starting_at(random.into());
+        let working = self.work(&client, Logger(log));
         tokio::pin!(working);
         loop {
             tokio::select! {
