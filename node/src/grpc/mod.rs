@@ -17,7 +17,5 @@ mod router;
 pub(crate) use codec::{Replies, json, payload, streaming, unary, within_budget};
 pub(crate) use error::{from_transport, response as error_response, status};
 pub use reflection::DescriptorError;
-#[cfg(test)]
-pub(crate) use reflection::public_methods;
 pub(crate) use reflection::reflection;
 pub(crate) use router::{Method, router};
