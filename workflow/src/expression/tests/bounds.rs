@@ -106,8 +106,7 @@ fn values_over_8_mib_are_refused() {
             ("base64(m).size()", "1398104"),
             ("json('[' + m + m + m + m + m + m + m + m + ']')", "error"),
             ("m.split('').size()", "1048576"),
-            ("m.split('')", "[\"x\"]"),
-        ][..15],
+        ],
     );
     let doubled = "[1]".to_owned() + &".map(x, [x, x])".repeat(60);
     check(&scope, &[(&doubled, "error"), (&format!("{doubled} == {doubled}"), "error")]);
