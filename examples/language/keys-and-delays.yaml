@@ -1,5 +1,5 @@
-# L3, L11: the exact idempotency keys and delays (SHA-256 as written there and in model/README.md); both continue in
-# run 2.
+# The exact retry delays and idempotency keys, from the SHA-256 formulas in L3 and L11 of docs/language.md. Run 2 has
+# its own keys.
 name: keys-and-delays
 version: 1.0.0
 input: {type: object, properties: {n: {type: integer, default: 1}}}
