@@ -1,4 +1,4 @@
-//! `orbit dev`: a node with nothing to configure.
+//! `orbit dev`: a standalone node that needs no configuration.
 
 use std::net::{Ipv4Addr, Ipv6Addr, SocketAddr};
 use std::path::PathBuf;
@@ -78,7 +78,7 @@ fn print_banner(config: &NodeConfig, at: &Addresses, output: &mut Output) {
     }
 }
 
-/// Prints the command to run next, and then the log of the start.
+/// Prints the command to run next, and then the startup log.
 pub(crate) fn finish_banner(scheme: &str, mut http: SocketAddr, output: &mut Output) {
     // A node refuses requests for the host 0.0.0.0.
     match http {

@@ -59,7 +59,7 @@ impl DevCluster {
         Ok(cluster)
     }
 
-    /// Fails if a node could not listen, because it would then be restarted for ever.
+    /// Fails if a node could not listen, because it would then be restarted forever.
     fn check_ports(&self) -> Result<(), Error> {
         let listeners = self.all.iter().flat_map(|node| node.listeners.iter().map(|(key, at)| (&node.name, *key, *at)));
         let listeners: Vec<_> = listeners.collect();
