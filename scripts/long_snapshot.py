@@ -249,7 +249,7 @@ class Cluster:
 
 def arrived(node: Node) -> dict[str, Any]:
     """What came to a node as snapshots of its shard and of what stands above it."""
-    installed = node.told("a snapshot is installed")
+    installed = node.told("installed a snapshot")
     return {
         "snapshot_mib": sum(line["bytes"] for line in installed) // MIB, "snapshots": len(installed),
         "arrived_in_vain": len(node.told("failed to install a snapshot")),

@@ -124,7 +124,7 @@ async fn plan_for_a_removal_changes_nothing() {
     let shown = cluster.node(1).plan(Some(3), false).await.unwrap();
     assert_eq!((shown.without, &shown.refused), (Some(3), &None));
     for kind in ["stop_voting", "remove"] {
-        assert_eq!(kinds(&shown, kind, 3), 4, "three shards and the group above them: {shown:#?}");
+        assert_eq!(kinds(&shown, kind, 3), 4, "three shards and the metadata group: {shown:#?}");
     }
     assert!(shown.moves.iter().all(|one| one.waits_for.is_none()), "{shown:#?}");
     let own = cluster.node(1).plan(Some(1), false).await.unwrap();
@@ -190,7 +190,7 @@ async fn leave_completes_after_the_loss_of_the_node_that_received_it() {
 /// Transfers a leadership once the target is a voter and the current leader, which may be new, knows its progress.
 async fn transfer_when_caught_up(node: &Node, shard: Option<u32>, to: u64) -> Transferred {
     let transfer = async || match node.transfer(shard, to, HOUR).await {
-        Err(error) if error.message.contains("until it has caught up") || error.message.contains("does not vote") => {
+        Err(error) if error.message.contains("until it has caught up") || error.message.contains("is not a voter") => {
             None
         }
         result => Some(result.unwrap()),
@@ -247,7 +247,7 @@ async fn transfer_to_a_node_that_cannot_lead_is_refused() {
         (1..=4).find(|node| !message.rsplit_once("nodes [").unwrap().1.contains(&node.to_string())).unwrap()
     };
     let (code, message) = refused(Some(0), learner(0).await, HOUR).await;
-    assert!(code == Code::InvalidRequest && message.contains("does not vote on shard 0"), "{message}");
+    assert!(code == Code::InvalidRequest && message.contains("is not a voter of shard 0"), "{message}");
     assert_eq!(refused(Some(6), 1, HOUR).await.0, Code::NotFound);
     assert_eq!(refused(Some(0), 1, 200 * HOUR).await.0, Code::InvalidRequest);
     cluster.disk(3, 95);
@@ -267,6 +267,6 @@ async fn transfer_to_a_node_that_cannot_lead_is_refused() {
     cluster.stop(3).await;
     let error = cluster.node(1).transfer(Some(voted[0]), 3, HOUR).await.unwrap_err();
     assert_eq!(error.code, Code::InvalidRequest, "{error}");
-    assert!(error.message.contains("does not answer") || error.message.contains("lacks"), "{error}");
+    assert!(error.message.contains("is unreachable") || error.message.contains("log entries behind"), "{error}");
     cluster.end().await;
 }

@@ -222,7 +222,7 @@ fn full_disks_restrict_writes_until_freed_and_lose_nothing() {
         nodes.iter().for_each(|node| fill(node, 10));
         for (number, node) in nodes.iter().enumerate() {
             cluster.until(number, "orbit_shard_read_only", |shards| shards == 0.0).await;
-            says(node, "the shard takes writes again");
+            says(node, "the shard accepts writes again");
         }
         let worker = Worker::new("w2", &[("do.step", "1.0.0")]).slots(8);
         tokio::spawn(worker.poll(Arc::clone(&notebook), world.addresses()));
@@ -265,7 +265,7 @@ fn wrong_clock_neither_fires_timers_early_nor_stalls_them() {
         cluster.led([3, 0, 3]).await;
         cluster.until(1, "orbit_clock_off", |off| off == 1.0).await;
         cluster.until(1, "orbit_clock_ahead_seconds", |ahead| (ahead - 3_600.0).abs() < 1.0).await;
-        says(&nodes[1], "the clock of this node is off");
+        says(&nodes[1], "clock differs from the cluster");
         cluster.naps("ahead", &[0, 1, 2]).await;
 
         println!("all start anew, one of them an hour ahead");

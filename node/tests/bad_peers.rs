@@ -37,12 +37,12 @@ const GREETINGS: [Greeting; 6] = [
     Greeting {
         what: "of an older protocol",
         change: |hello| hello.protocol = 0,
-        answer: "it speaks version 0 of the protocol, this node 1",
+        answer: "the caller uses protocol version 0, but this node uses 1",
     },
     Greeting {
         what: "of a newer protocol",
         change: |hello| hello.protocol = u32::MAX,
-        answer: "it speaks version 4294967295 of the protocol, this node 1",
+        answer: "the caller uses protocol version 4294967295, but this node uses 1",
     },
     Greeting {
         what: "that means another node",

@@ -148,7 +148,7 @@ async fn nodes(held: &mut Held) {
     assert!(plan["refused"].is_string(), "{plan}");
     let plan = held.get("/v1/cluster/plan", "/v1/cluster/plan").await.json();
     let moves = plan["moves"].as_array().unwrap();
-    assert!(moves.iter().any(|one| one["waits_for"] == "node 2 does not answer"), "the ghost: {plan}");
+    assert!(moves.iter().any(|one| one["waits_for"] == "node 2 is unreachable"), "the ghost: {plan}");
     held.post("/v1/cluster/transfer", json!({"shard": 0, "to": 1, "hold_ms": 60_000})).await;
     let plan = held.get("/v1/cluster/plan", "/v1/cluster/plan").await.json();
     assert_eq!((&plan["held"][0]["shard"], &plan["held"][0]["node"]), (&json!(0), &json!(1)), "{plan}");

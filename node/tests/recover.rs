@@ -81,7 +81,7 @@ fn one_survivor_of_three_forms_a_cluster_that_new_nodes_join() {
 fn a_directory_without_data_is_refused_and_left_alone() {
     let node = NodeProcess::new();
     let refused = recover(&node, "--yes").unwrap_err();
-    assert!(refused.contains("NOT_RECOVERED: data holds no data of Orbit"), "{refused}");
+    assert!(refused.contains("NOT_RECOVERED: data contains no Orbit data"), "{refused}");
     assert!(!node.dir.path().join("data").exists());
 }
 

@@ -66,7 +66,7 @@ const REMEMBERED_MAX: usize = 64;
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
     /// There is no data.
-    #[error("{path} holds no data of Orbit; create it first, or check the path")]
+    #[error("{path} contains no Orbit data; create it first, or check the path")]
     Missing {
         /// The directory.
         path: PathBuf,
@@ -100,8 +100,8 @@ pub enum Error {
     },
     /// A database belongs to a different node than its directory.
     #[error(
-        "{path} belongs to node {found:?}, the directory it is in to {expected:?}; check the mounts. If this node's \
-         own database is gone: {REPLACE_NODE}"
+        "{path} belongs to node {found:?}, but its parent directory belongs to {expected:?}; check the mounts. If \
+         this node's own database is gone: {REPLACE_NODE}"
     )]
     Mixed {
         /// The database.
@@ -112,7 +112,7 @@ pub enum Error {
         expected: Identity,
     },
     /// The directory already holds a node's data.
-    #[error("{path} holds the data of node {} already; open it instead", .found.node)]
+    #[error("{path} already contains the data of node {}; open it instead", .found.node)]
     Exists {
         /// The directory.
         path: PathBuf,
@@ -120,7 +120,7 @@ pub enum Error {
         found: Identity,
     },
     /// A database cannot be opened.
-    #[error("{path} does not open: {source}")]
+    #[error("{path} cannot be opened: {source}")]
     Disk {
         /// The database.
         path: PathBuf,
@@ -264,12 +264,13 @@ pub fn count_start(path: &Path) -> Result<Start, Error> {
     let text = read_if_there(&path)?.unwrap_or_else(|| "0".to_owned());
     let damaged = |reason: &str| Error::Damaged { path: path.clone(), reason: reason.to_owned() };
     let mut lines = text.lines();
-    let before: u64 = lines.next().unwrap_or_default().trim().parse().map_err(|_| damaged("it is no number"))?;
+    let before: u64 =
+        lines.next().unwrap_or_default().trim().parse().map_err(|_| damaged("the start count is not a number"))?;
     let processes: Result<Vec<Uuid>, _> = lines.map(|line| line.trim().parse()).collect();
     let start = Start {
         number: before + 1,
         process: Uuid::now_v7(),
-        before: processes.map_err(|_| damaged("it names no process"))?,
+        before: processes.map_err(|_| damaged("a process id is invalid"))?,
     };
     let processes = std::iter::once(&start.process).chain(&start.before).take(REMEMBERED_MAX);
     let lines: String = processes.map(|process| format!("{process}\n")).collect();
@@ -334,7 +335,7 @@ fn parse(bytes: &[u8]) -> Result<Identity, &'static str> {
     if xxh3_64(content).to_be_bytes() != *hash {
         return Err("its checksum is wrong");
     }
-    let body = content.strip_prefix(MAGIC).ok_or("it is of an unknown format")?;
+    let body = content.strip_prefix(MAGIC).ok_or("its format is unknown")?;
     let (length, body) = body.split_first_chunk::<4>().ok_or("it is too short")?;
     if u32::from_be_bytes(*length) as usize != body.len() {
         return Err("its length is wrong");

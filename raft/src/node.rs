@@ -110,10 +110,10 @@ pub enum Error {
     #[error("the log writer failed to start: {0}")]
     Writer(std::io::Error),
     /// The group is open already.
-    #[error("group {0} is open already")]
+    #[error("group {0} is already open")]
     AlreadyOpen(GroupId),
     /// The group failed to start.
-    #[error("group {group} does not start: {reason}")]
+    #[error("group {group} failed to start: {reason}")]
     Group {
         /// The group.
         group: GroupId,

@@ -151,7 +151,7 @@ async fn damaged_store_opens_intact_or_is_refused_without_deleting_files() {
                 // A database that opens may delete obsolete files. One that does not must keep all its files.
                 let after = data_files(&path);
                 let closed =
-                    |f: &PathBuf| reason.starts_with(&format!("{} does not open", f.parent().unwrap().display()));
+                    |f: &PathBuf| reason.starts_with(&format!("{} cannot be opened", f.parent().unwrap().display()));
                 let gone: Vec<_> = before.iter().filter(|f| closed(f) && !after.contains(f)).collect();
                 assert!(gone.is_empty(), "trial {trial}, {what}: refused ({reason}), and deleted {gone:?}");
                 refused.insert(format!("{what} => {reason}"));

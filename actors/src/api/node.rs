@@ -94,7 +94,7 @@ pub struct ClusterPlan {
 /// A move of a group.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct PlannedMove {
-    /// The shard; absent: it is the group above the shards.
+    /// The shard, or `None` for the metadata group.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub shard: Option<u16>,
     /// `learn`, `catch_up`, `vote`, `stop_voting`, `remove`, `lead` or `finish_change`.
@@ -115,7 +115,7 @@ pub struct PlannedMove {
 /// A leadership that stays where an operator put it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct HeldLeadership {
-    /// The shard; absent: it is the group above the shards.
+    /// The shard, or `None` for the metadata group.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub shard: Option<u16>,
     /// Who leads it.
@@ -127,7 +127,7 @@ pub struct HeldLeadership {
 /// A leadership that was given to a node.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Transferred {
-    /// The shard; absent: it is the group above the shards.
+    /// The shard, or `None` for the metadata group.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub shard: Option<u16>,
     /// Who led it before.

@@ -47,7 +47,7 @@ pub(crate) async fn measure_disk<E: Environment>(disk: &DiskProbe, health: &Clus
     let available_mib = space.available_bytes >> 20;
     match now {
         _ if now == before => {}
-        DiskLevel::Ok => tracing::info!(used_percent, available_mib, "the disk has room again"),
+        DiskLevel::Ok => tracing::info!(used_percent, available_mib, "disk usage is back to normal"),
         DiskLevel::Warning if before > now => {
             tracing::info!(used_percent, available_mib, "disk space recovered; starts and leadership are enabled");
         }
@@ -63,7 +63,7 @@ pub(crate) async fn measure_disk<E: Environment>(disk: &DiskProbe, health: &Clus
         DiskLevel::Critical => tracing::error!(
             used_percent,
             available_mib,
-            "the disk is nearly used up: shards become read-only when a quorum is in this state; free some space"
+            "disk space is critically low: shards become read-only when a quorum is in this state; free some space"
         ),
     }
 }
@@ -140,7 +140,7 @@ fn update_cut_off<E: Environment>(cluster: &Cluster<E>, removed: bool) {
         ),
         (false, Some(outage)) => Some(format!("no quorum: bring back nodes {:?}", outage.nodes)),
         (false, None) if unreached => Some(
-            "the other nodes do not reach this one, which reaches them: see that its peer port is open, and that \
+            "this node reaches the others, but they cannot reach it: check that its peer port is open and that \
              peer.advertise is right"
                 .to_owned(),
         ),
@@ -151,7 +151,7 @@ fn update_cut_off<E: Environment>(cluster: &Cluster<E>, removed: bool) {
         let changed = *known != cut_off;
         match &cut_off {
             Some(reason) if changed => tracing::error!(reason, "this node is unavailable"),
-            None if changed => tracing::info!("enough nodes answer again"),
+            None if changed => tracing::info!("this node is available again"),
             _ => {}
         }
         *known = cut_off;
@@ -169,9 +169,9 @@ fn check_clock<E: Environment>(clocks: &PeerClocks, cluster: &Cluster<E>) {
         (false, true) => tracing::warn!(
             ahead_ms,
             limit_ms,
-            "the clock of this node is off the median of the nodes: it gives up leadership; correct the clock"
+            "this node's clock differs from the cluster's median, so it gives up leadership; correct the clock"
         ),
-        (true, false) => tracing::info!(ahead_ms, "the clock of this node agrees with those of the others again"),
+        (true, false) => tracing::info!(ahead_ms, "this node's clock is in sync again"),
         _ => {}
     }
 }
@@ -186,9 +186,9 @@ fn update_read_only<E: Environment>(cluster: &Cluster<E>) {
             match read_only {
                 true => tracing::error!(
                     shard = shard.shard,
-                    "the shard is read-only: the disks of a quorum of its nodes are nearly used up; make room there"
+                    "the shard is read-only: the disks of a quorum of its nodes are nearly full; free some space"
                 ),
-                false => tracing::info!(shard = shard.shard, "the shard takes writes again"),
+                false => tracing::info!(shard = shard.shard, "the shard accepts writes again"),
             }
         }
     }

@@ -171,7 +171,7 @@ impl<E: Environment> Cluster<E> {
         let present = members::present(nodes);
         if present.len() == 1 && present.contains_key(&node) {
             return refused(
-                "it is the last node of the cluster; stop it, and remove its data if that is meant".to_owned(),
+                "it is the last node of the cluster; to delete the cluster, stop it and remove its data".to_owned(),
             );
         }
         if node == self.peers.me {
@@ -187,7 +187,7 @@ impl<E: Environment> Cluster<E> {
             return refused(format!("node {other} is leaving; wait until `orbit cluster` does not show it any more"));
         }
         if !lives && !lost {
-            return refused(format!("node {node} does not answer; if it is lost for good, say so (--lost)"));
+            return refused(format!("node {node} is unreachable; if it is permanently lost, use --lost"));
         }
         let present = present.into_keys().collect();
         match planner::leave_blocker(&gathered.views, &gathered.node_sets(present, BTreeSet::new()), node) {

@@ -148,7 +148,7 @@ impl GroupView {
 
 /// The name of a group in messages to operators.
 pub(crate) fn group_name(group: u16) -> String {
-    if group == 0 { "the group above the shards".to_owned() } else { format!("shard {}", group - 1) }
+    if group == 0 { "the metadata group".to_owned() } else { format!("shard {}", group - 1) }
 }
 
 /// The next move of a group: the first unblocked one, or else the first blocked one.
@@ -156,7 +156,7 @@ pub(crate) fn next(view: &GroupView, node_sets: &NodeSets) -> Option<Step> {
     let mut first = None;
     for mut step in candidates(view, node_sets) {
         if view.leader.is_none() && step.waits_for.is_none() {
-            step.waits_for = Some("no node leads it, or none that answers".to_owned());
+            step.waits_for = Some("the group has no reachable leader".to_owned());
         }
         if step.waits_for.is_none() {
             return Some(step);
@@ -222,7 +222,7 @@ fn unblocked(what: Move) -> Step {
 }
 
 fn unreachable_reason(node_sets: &NodeSets, node: NodeId) -> Option<String> {
-    (!node_sets.live.contains(&node)).then(|| format!("node {node} does not answer"))
+    (!node_sets.live.contains(&node)).then(|| format!("node {node} is unreachable"))
 }
 
 /// A voter change, blocked if it would leave no live majority.
@@ -230,7 +230,7 @@ fn change(view: &GroupView, node_sets: &NodeSets, what: Move) -> Step {
     let after = view.voters_after(&what).unwrap_or_default();
     let waits_for = (quorum_margin(node_sets, &after) < 0).then(|| {
         let live = after.intersection(&node_sets.live).count();
-        format!("of the {} that would vote then, {live} answer: too few", after.len())
+        format!("no quorum: of the {} new voters, only {live} can be reached", after.len())
     });
     Step { action: what, waits_for }
 }
@@ -295,7 +295,7 @@ fn transfer_first(view: &GroupView, node_sets: &NodeSets, step: Step) -> Step {
     if step.waits_for.is_some() || view.leader.is_none_or(|leader| stay.contains(&leader)) {
         return step;
     }
-    let nobody = || Step { waits_for: Some("no other voter answers, is well and has caught up".to_owned()), ..step };
+    let nobody = || Step { waits_for: Some("no other voter is reachable, healthy and up to date".to_owned()), ..step };
     successor(view, node_sets, &stay).map_or_else(nobody, |node| unblocked(Move::Lead(node)))
 }
 
@@ -311,7 +311,7 @@ fn leadership(view: &GroupView, node_sets: &NodeSets) -> Option<Step> {
     if view.leader.is_some_and(|leader| leader == to || view.held) {
         return None;
     }
-    let lags = || (!view.has_caught_up(to)).then(|| format!("node {to} lacks {} entries", view.missing(to)));
+    let lags = || (!view.has_caught_up(to)).then(|| format!("node {to} is {} log entries behind", view.missing(to)));
     let waits_for = view.leader.and_then(|_| unreachable_reason(node_sets, to).or_else(lags));
     Some(Step { action: Move::Lead(to), waits_for })
 }
@@ -340,7 +340,7 @@ pub(crate) fn leave_blocker(views: &[GroupView], node_sets: &NodeSets, node: Nod
             let silent: Vec<_> =
                 all.difference(&node_sets.live).filter(|other| **other != node).map(|other| other.0).collect();
             let first = match silent.is_empty() {
-                true => "bring it back, for the others are too few to agree on that".to_owned(),
+                true => "bring it back, because the other nodes have no quorum".to_owned(),
                 false => format!("bring back {silent:?} first"),
             };
             let group = group_name(view.group);

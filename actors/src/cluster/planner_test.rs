@@ -109,13 +109,13 @@ fn leaving_leader_transfers_its_leadership_first() {
     let story = told(&plan);
     assert!(story.starts_with("vote 4, lead 3, stop 1") || story.starts_with("vote 4, lead 4, stop 1"), "{story}");
     let nobody = super::plan(view(1, &[1, 2, 3], &[]), &node_sets(&[2, 3], &[1]));
-    assert!(told(&nobody).starts_with("stop 1 ! of the 2 that would vote then, 0 answer: too few"), "{nobody:?}");
+    assert!(told(&nobody).starts_with("stop 1 ! no quorum: of the 2 new voters, only 0 can be reached"), "{nobody:?}");
 }
 
 #[test]
 fn move_that_would_lose_the_quorum_waits_with_a_reason() {
     let steps = plan(view(1, &[1, 2, 3], &[]), &node_sets(&[1, 3], &[1, 2]));
-    assert_eq!(told(&steps), "stop 2 ! of the 2 that would vote then, 1 answer: too few, remove 2");
+    assert_eq!(told(&steps), "stop 2 ! no quorum: of the 2 new voters, only 1 can be reached, remove 2");
     // During joint consensus both voter sets count, and no other change starts.
     let mut half = view(1, &[1, 2], &[3]);
     half.majorities.push(set([1, 2, 3]));
@@ -123,7 +123,7 @@ fn move_that_would_lose_the_quorum_waits_with_a_reason() {
     assert!(told(&steps).starts_with("finish [1, 2, 3], learn 4"), "{}", told(&steps));
     half.leader = None;
     let steps = plan(half, &node_sets(&[1, 2, 3], &[1, 2, 3]));
-    let nobody = "no node leads it, or none that answers";
+    let nobody = "the group has no reachable leader";
     assert_eq!(told(&steps), format!("finish [1, 2, 3] ! {nobody}, lead 2 ! {nobody}"));
 }
 
@@ -137,7 +137,7 @@ fn joint_membership_is_reverted_if_finishing_it_would_block_the_plan() {
     let present = [1, 4, 5];
     let group = (1..100).find(|group| members::voters(*group, &set(present)) == set(present)).unwrap();
     let steps = plan(view(group, &[3, 1, 4], &[]), &node_sets(&present, &[1, 3, 4]));
-    let silent = "node 5 does not answer";
+    let silent = "node 5 is unreachable";
     assert!(
         told(&steps).starts_with(&format!("learn 5, catch up 5 (10000) ! {silent}, vote 5 ! {silent}")),
         "{steps:?}"
@@ -165,9 +165,9 @@ fn leadership_moves_to_the_preferred_node_unless_it_is_held() {
     assert_eq!(plan(held.clone(), &all), []);
     held.held = false;
     assert_eq!(told(&plan(held.clone(), &all)), "lead 2");
-    assert_eq!(told(&plan(held.clone(), &node_sets(&[1, 2, 3], &[1, 3]))), "lead 2 ! node 2 does not answer");
+    assert_eq!(told(&plan(held.clone(), &node_sets(&[1, 2, 3], &[1, 3]))), "lead 2 ! node 2 is unreachable");
     held.matched.insert(NodeId(2), LAST - LAG_MAX - 1);
-    assert_eq!(told(&plan(held, &all)), "lead 2 ! node 2 lacks 101 entries");
+    assert_eq!(told(&plan(held, &all)), "lead 2 ! node 2 is 101 log entries behind");
 }
 
 #[test]
@@ -176,7 +176,7 @@ fn node_may_leave_while_a_majority_of_the_others_responds() {
     let keeps = |live: &[u64], node| leave_blocker(&views, &node_sets(&[1, 2, 3], live), NodeId(node));
     assert_eq!(keeps(&[1, 2, 3], 2), None);
     assert_eq!(keeps(&[1, 3], 2), None, "it is lost");
-    let told = "too few nodes respond to continue without node 2: bring back [3] first (the group above the shards)";
+    let told = "too few nodes respond to continue without node 2: bring back [3] first (the metadata group)";
     assert_eq!(keeps(&[1, 2], 2).as_deref(), Some(told));
     assert!(keeps(&[1], 2).is_some());
     let two = leave_blocker(&[view(0, &[1, 2], &[])], &node_sets(&[1, 2], &[1]), NodeId(2)).unwrap();

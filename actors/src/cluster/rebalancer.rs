@@ -85,7 +85,7 @@ impl<E: Environment> Rebalancer<E> {
         let view = GroupView { leader: Some(me), held, ..GroupView::of(self.group.id(), &self.group.status()) };
         let Some(step) = planner::next(&view, &node_sets) else { return Ok(()) };
         if let Some(reason) = &step.waits_for {
-            tracing::debug!(group = %self.group.id(), what = ?step.action, reason, "a move waits");
+            tracing::debug!(group = %self.group.id(), what = ?step.action, reason, "a move is blocked");
             return Ok(());
         }
         match step.action {

@@ -77,7 +77,7 @@ impl<E: Environment> Cluster<E> {
     /// Implements `Engine::transfer`.
     pub(crate) async fn transfer(&self, shard: Option<u32>, to: u64, hold: Duration) -> Result<Transferred> {
         if hold > HOLD_MAX {
-            return refused(format!("a leadership is kept for at most {} ms", millis(HOLD_MAX)));
+            return refused(format!("leadership can be held for at most {} ms", millis(HOLD_MAX)));
         }
         let group = match shard {
             None => self.meta().clone(),
@@ -148,7 +148,7 @@ impl<E: Environment> Cluster<E> {
         if !members::present(&members::nodes(self.meta())?).contains_key(&to) {
             let voters: Vec<_> = group.status().voters.into_iter().map(|node| node.0).collect();
             return refused(format!(
-                "there is no node {to}; on {} vote nodes {voters:?}",
+                "there is no node {to}; the voters of {} are nodes {voters:?}",
                 group_name(group.id().get())
             ));
         }
@@ -164,9 +164,9 @@ impl<E: Environment> Cluster<E> {
         match tokio::time::timeout(MOVE_WAIT, asked).await {
             Ok(Ok(answer::What::Done(_))) => {}
             Ok(Err(RpcError::Fault(error))) => return Err(error),
-            Ok(_) | Err(_) => return refused(format!("node {to} does not answer; nothing was done")),
+            Ok(_) | Err(_) => return refused(format!("node {to} is unreachable; nothing was done")),
         }
-        tracing::info!(group = %group.id(), %to, hold_ms = question.hold_ms, "an operator transfers a leadership");
+        tracing::info!(group = %group.id(), %to, hold_ms = question.hold_ms, "manual leadership transfer");
         // The outcome shows up as a leadership change.
         let _ = group.transfer_leadership(to).await;
         let known = group.wait_for(|now| now.leader.is_some_and(|leader| leader != me));
@@ -185,11 +185,11 @@ fn may_lead(view: &GroupView, to: NodeId) -> Result<()> {
     let named = group_name(view.group);
     if !view.majorities.iter().all(|voters| voters.contains(&to)) {
         let voters: Vec<_> = view.voters().into_iter().map(|node| node.0).collect();
-        return refused(format!("node {to} does not vote on {named}; nodes {voters:?} do"));
+        return refused(format!("node {to} is not a voter of {named}; the voters are nodes {voters:?}"));
     }
     if !view.has_caught_up(to) {
         let missing = view.missing(to);
-        return refused(format!("node {to} lacks {missing} entries of {named}; wait until it has caught up"));
+        return refused(format!("node {to} is {missing} log entries behind on {named}; wait until it has caught up"));
     }
     Ok(())
 }

@@ -180,7 +180,7 @@ impl<E: Environment> Checker<E> {
         drop(router);
         let moment = tokio::time::timeout(BARRIER_WAIT, watched.taken()).await;
         let behind = |_| Error::new(Code::NoLeader, "this node lags too far behind to check; use another node");
-        Ok((moment.map_err(behind)?.ok_or_else(|| of_storage("the replica cannot be held"))?, others))
+        Ok((moment.map_err(behind)?.ok_or_else(|| of_storage("failed to take a snapshot of the replica"))?, others))
     }
 
     /// Scans one chunk and runs its cross-shard checks. Returns true if there is more.
@@ -209,8 +209,8 @@ impl<E: Environment> Checker<E> {
         for (number, suspects) in self.by_shard(awaited.to_vec(), |one| &one.target)? {
             for one in self.shard_at(number)?.unanswered(suspects).await? {
                 if self.router()?.shard(&one.id).still_waits(&one).await? {
-                    let found = format!("attempt {} waits for {}, which knows nothing of it", one.attempt, one.target);
-                    let expected = "a child that runs, or an answer on its way";
+                    let found = format!("attempt {} waits for {}, which has no record of it", one.attempt, one.target);
+                    let expected = "a running child, or a reply in transit";
                     findings.add(Rule::Awaited, Scope::run(&one.id, one.run), &one.unit, found, expected);
                 }
             }
@@ -223,8 +223,9 @@ impl<E: Environment> Checker<E> {
         for (number, units) in self.by_shard(parents, |one| &one.id)? {
             for one in self.shard_at(number)?.having_left_child(units).await? {
                 if self.router()?.shard(&one.target).child_still_runs(&one).await? {
-                    let found = format!("it runs, but unit {} of its parent {} does not wait for it", one.unit, one.id);
-                    let expected = "a parent that waits, or a stop message on its way";
+                    let found =
+                        format!("running, but unit {} of its parent {} is not waiting for it", one.unit, one.id);
+                    let expected = "a waiting parent, or a stop message in transit";
                     findings.add(Rule::Orphan, Scope::id(&one.target), "parent", found, expected);
                 }
             }
@@ -251,9 +252,9 @@ impl<E: Environment> Checker<E> {
             let applied = self.shard_at(source)?.applied_index().await?;
             let received = messages::index_of(&mark);
             if received > applied {
-                let found = format!("a message that entry {received} of shard {source} numbered has come");
-                let expected = format!("at most entry {applied}, the last one there");
-                walk.findings.add(Rule::Inbox, Scope::SHARD, format!("mark of slot {slot}"), found, expected);
+                let found = format!("a message received from log entry {received} of shard {source}");
+                let expected = format!("at most entry {applied}, the last that shard has applied");
+                walk.findings.add(Rule::Inbox, Scope::SHARD, format!("watermark of slot {slot}"), found, expected);
             }
         }
         let mut lingering = std::mem::take(&mut walk.messages.lingering);
@@ -267,8 +268,8 @@ impl<E: Environment> Checker<E> {
         }
         for key in lingering {
             let place = format!("outbox {}", key.escape_ascii());
-            let expected = "no row: its receiver has noted this message, or a later one, as received";
-            walk.findings.add(Rule::Outbox, Scope::SHARD, place, "a message that does not go", expected);
+            let expected = "no row, because the receiver has recorded this message or a later one";
+            walk.findings.add(Rule::Outbox, Scope::SHARD, place, "an undeleted message", expected);
         }
         Ok(())
     }
@@ -291,14 +292,14 @@ impl<E: Environment> Checker<E> {
             let ask = peers.call(node, question::What::HashReplica(question));
             let answered = match tokio::time::timeout(WATCH_WAIT, ask).await {
                 Ok(answered) => answered.map_err(|error| skip_reason(&error)).and_then(replica),
-                Err(_) => Err("it does not answer".to_owned()),
+                Err(_) => Err("it is unreachable".to_owned()),
             };
             match answered {
                 Ok(ReplicaAnswer { hash: Some(hash), index: Some(at), .. }) if at == index => {
-                    break hash.as_ref().try_into().map(u128::from_be_bytes).map_err(|_| "it gave no hash".to_owned());
+                    break hash.as_ref().try_into().map(u128::from_be_bytes).map_err(|_| "it sent no hash".to_owned());
                 }
                 Ok(ReplicaAnswer { hash: Some(_), index, .. }) => {
-                    break Err(format!("it was held at index {}", index.unwrap_or_default()));
+                    break Err(format!("its snapshot is at index {}", index.unwrap_or_default()));
                 }
                 // Hashing has started and will finish.
                 Ok(ReplicaAnswer { index: Some(_), .. }) => patience = Instant::now() + BEHIND_WAIT,
@@ -328,16 +329,16 @@ async fn watch<E: Environment>(
     let not_compared = match tokio::time::timeout(WATCH_WAIT, ask).await {
         Ok(Ok(_)) => None,
         Ok(Err(error)) => Some(skip_reason(&error)),
-        Err(_) => Some("it does not answer".to_owned()),
+        Err(_) => Some("it is unreachable".to_owned()),
     };
     PeerReplica { node, name: record.name.clone(), not_compared }
 }
 
 fn skip_reason(error: &RpcError) -> String {
     match error {
-        RpcError::Fault(error) if error.code == Code::InvalidRequest => "it is of an older release".to_owned(),
+        RpcError::Fault(error) if error.code == Code::InvalidRequest => "it runs an older release".to_owned(),
         RpcError::Fault(error) => error.message.clone(),
-        RpcError::NotSent | RpcError::Unknown => "it does not answer".to_owned(),
+        RpcError::NotSent | RpcError::Unknown => "it is unreachable".to_owned(),
     }
 }
 

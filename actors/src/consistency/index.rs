@@ -79,7 +79,7 @@ impl Indexes {
         for ExpectedRow { table, key, value } in expected_rows(id, state, record, is_searchable(reader)?)? {
             let place = || format!("{} {}", name(table), key.escape_ascii());
             match reader.get(&key).map_err(of_storage)? {
-                None => findings.add(RULES[table], at, place(), "no row", "a row, because of the state of the run"),
+                None => findings.add(RULES[table], at, place(), "no row", "a row, according to the run's state"),
                 Some(row) => {
                     self.present[table] += 1;
                     if let Some((found, expected)) = value.difference(&row) {
@@ -158,7 +158,7 @@ impl Indexes {
             }
             let place = format!("{} {}", name(table), key.escape_ascii());
             let at = id.as_deref().map_or(Scope::SHARD, Scope::id);
-            findings.add(RULES[table], at, place, "a row", "no row, because of the state of the execution");
+            findings.add(RULES[table], at, place, "a row", "no row, according to the execution's state");
             let named = self.orphans.unwrap_or_default() + 1;
             self.orphans = Some(named);
             if named >= ORPHANS_MAX {
@@ -266,7 +266,7 @@ fn expected_rows(id: &Arc<str>, state: &Execution, record: &RunRecord, searchabl
 impl Value {
     /// The found and expected values, if they differ.
     fn difference(&self, row: &[u8]) -> Option<(String, String)> {
-        let unreadable = |error: table::UnreadableRow| Some((error.to_string(), "a row that can be read".to_owned()));
+        let unreadable = |error: table::UnreadableRow| Some((error.to_string(), "a readable row".to_owned()));
         match self {
             Self::Any => None,
             Self::Attempt(attempt) => match table::decode::<ReadyRow>("queues", row) {
@@ -276,7 +276,7 @@ impl Value {
             },
             Self::Dispatch(unit, token) => match table::decode::<HeldRow>("hand-overs", row) {
                 Ok(found) if (&found.unit, &found.token) == (unit, token) => None,
-                Ok(found) => Some((format!("a hand-over of {}", found.unit), format!("the one of {unit}"))),
+                Ok(found) => Some((format!("a dispatch of {}", found.unit), format!("a dispatch of {unit}"))),
                 Err(error) => unreadable(error),
             },
             Self::Listed(listed) => match table::decode::<ListRow>("list", row) {

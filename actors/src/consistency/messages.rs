@@ -52,13 +52,13 @@ impl MessageCheck {
         let scanned = reader.scan(&table::outbox(), |key, value| {
             let place = || format!("outbox {}", key.escape_ascii());
             let Some((slot, number)) = table::outbox_parts(key) else {
-                findings.add(Rule::Outbox, Scope::SHARD, place(), "a key", "slot and number of a message");
+                findings.add(Rule::Outbox, Scope::SHARD, place(), "a key", "a slot and a message number");
                 return ControlFlow::Continue(());
             };
             let message: Message = match table::decode("messages", value) {
                 Ok(message) => message,
                 Err(error) => {
-                    findings.add(Rule::Outbox, Scope::SHARD, place(), error, "a message that can be read");
+                    findings.add(Rule::Outbox, Scope::SHARD, place(), error, "a readable message");
                     return ControlFlow::Continue(());
                 }
             };
@@ -68,15 +68,15 @@ impl MessageCheck {
                 findings.add(Rule::Outbox, at, place(), format!("under slot {slot}"), expected);
             }
             if index_of(&number) > applied {
-                let found = format!("numbered by entry {}", index_of(&number));
+                let found = format!("a message from log entry {}", index_of(&number));
                 findings.add(Rule::Outbox, at, place(), found, format!("at most {applied}, the last one applied"));
             }
             if self.watermarks.get(&slot).is_some_and(|mark| number <= *mark) {
                 let first = batch.take().filter(|(of, ..)| *of == slot);
                 let (_, to, before) = first.unwrap_or_else(|| (slot, message.to.clone(), 0));
                 if to != message.to || before >= BATCH_MAX {
-                    let found = format!("it would be taken for one that came, behind {before} for {to}");
-                    findings.add(Rule::Outbox, at, place(), found, "above the mark of the receiver");
+                    let found = format!("a message that would be dropped as a duplicate, after {before} for {to}");
+                    findings.add(Rule::Outbox, at, place(), found, "a number above the receiver's watermark");
                 } else if self.lingering.len() < LINGERING_MAX {
                     self.lingering.push(key.to_vec());
                 }
@@ -95,7 +95,7 @@ impl MessageCheck {
                     let highest = self.received.entry(source).or_insert((number, slot));
                     *highest = (number, slot).max(*highest);
                 }
-                _ => findings.add(Rule::Inbox, Scope::SHARD, place, "a row", "the number of a message of a shard"),
+                _ => findings.add(Rule::Inbox, Scope::SHARD, place, "a row", "a shard and a message number"),
             }
             ControlFlow::Continue(())
         });

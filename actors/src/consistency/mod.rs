@@ -75,16 +75,16 @@ impl Rule {
     fn advice(self) -> &'static str {
         match self {
             Self::History | Self::Fold | Self::State => {
-                "compare the replicas (rule `replicas`): if one differs, replace that node; if all are alike, keep the \
+                "compare the replicas (rule `replicas`): if one differs, replace that node; if all are equal, keep the \
                  output of `orbit history ID --output json` and report it; the execution can be cancelled with --force"
             }
-            Self::Cause => "redrive the execution, or cancel it with --force and start it anew; report it",
+            Self::Cause => "redrive the execution, or cancel it with --force and start it again; report it",
             Self::Ready | Self::Timers | Self::InFlight | Self::List => {
                 "compare the replicas (rule `replicas`): if one differs, replace that node; otherwise pause and resume \
-                 the execution, which writes its index rows anew, and report it"
+                 the execution, which rewrites its index rows, and report it"
             }
             Self::Outbox | Self::Inbox | Self::Awaited => {
-                "look at both executions; one that waits in vain can be cancelled with --force or redriven; report it"
+                "inspect both executions; one that is stuck can be cancelled with --force or redriven; report it"
             }
             Self::Orphan => "no parent will receive this child's result; cancel it or let it finish, and report it",
             Self::LostWrite => {

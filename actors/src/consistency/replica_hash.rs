@@ -51,7 +51,8 @@ struct HashProgress {
 impl Replicas {
     /// Starts a task that waits for a barrier and hashes the replica there.
     pub(crate) fn watch<E: Environment>(&self, group: &Group<E>, mark: &[u8]) -> Result<ReplicaAnswer> {
-        let mark = LogBarrier::from_bytes(mark).ok_or_else(|| Error::new(Code::InvalidRequest, "that is no mark"))?;
+        let mark =
+            LogBarrier::from_bytes(mark).ok_or_else(|| Error::new(Code::InvalidRequest, "invalid log barrier"))?;
         let overloaded = || Error::new(Code::Overloaded, "too many replica checks are running; retry later");
         let mut known = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         if known.len() >= BARRIERS_MAX {
@@ -99,7 +100,7 @@ async fn hold_and_hash<D: StateDisk>(watched: BarrierWatch<D>, told: watch::Send
     told.send_modify(|hashed| hashed.index = Some(moment.at().index));
     match hash(&moment).await {
         Ok(hash) => told.send_modify(|hashed| hashed.hash = Some(hash)),
-        Err(error) => tracing::warn!(%error, "a replica cannot be hashed"),
+        Err(error) => tracing::warn!(%error, "failed to hash a replica"),
     }
 }
 

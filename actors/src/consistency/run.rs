@@ -78,7 +78,7 @@ pub(super) fn check<E: Environment>(
     let record: RunRecord = match table::decode("runs", &record) {
         Ok(record) => record,
         Err(error) => {
-            findings.add(Rule::Fold, at, "record of the run", error, "a record that can be read");
+            findings.add(Rule::Fold, at, "run record", error, "a readable record");
             return Ok(looked);
         }
     };
@@ -86,7 +86,7 @@ pub(super) fn check<E: Environment>(
     let cut = reader.get(&table::unfinished(id, run)).map_err(of_storage)?.is_some();
     if !cut && seq.is_some() {
         for fault in state.check() {
-            findings.add(Rule::State, at, "state", fault, "a state that agrees with itself");
+            findings.add(Rule::State, at, "state", fault, "a consistent state");
         }
         let definition = definitions.by_hash(&record.definition_hash)?.filter(|_| rules == RULES);
         check_pending_cause(id, at, &state, definition.as_deref(), findings);
@@ -125,7 +125,7 @@ fn fold(reader: &Reader<'_>, id: &str, run: u32, events: &mut u64) -> Result<std
                 ControlFlow::Continue(())
             }
             Err(error) => {
-                fault = Some((format!("event {found}"), error.to_string(), "an event that can be read".to_owned()));
+                fault = Some((format!("event {found}"), error.to_string(), "a readable event".to_owned()));
                 ControlFlow::Break(())
             }
         }
@@ -158,13 +158,13 @@ fn compare(
             return Ok(());
         }
         Err(error) => {
-            findings.add(Rule::Fold, at, "head", error, "a head that can be read");
+            findings.add(Rule::Fold, at, "head", error, "a readable head");
             return Ok(());
         }
     };
     let differences = stored.differences(folded, ROWS_MAX);
     if let Some(error) = rows.failure() {
-        findings.add(Rule::Fold, at, "rows", error, "rows that can be read");
+        findings.add(Rule::Fold, at, "rows", error, "readable rows");
         return Ok(());
     }
     for one in differences {
@@ -189,7 +189,7 @@ fn check_pending_cause(
 ) {
     let Some(definition) = definition.filter(|_| !state.is_over() && !state.head.paused) else { return };
     if let Some(event) = decide::next_event(definition, state, id, state.head.updated_at_ms) {
-        let expected = format!("{event}, which the rules decide");
+        let expected = format!("{event} as the next event");
         findings.add(Rule::Cause, at, "history", format!("it ends with event {}", state.head.seq), expected);
         return;
     }
@@ -200,7 +200,7 @@ fn check_pending_cause(
         _ => false,
     };
     if !timer && !state.units.iter().any(|(key, one)| unit(key, one.status)) {
-        let expected = "a task, a timer, a child, a signal or an operator that it waits for";
-        findings.add(Rule::Cause, at, "units", "it runs, and nothing will ever happen to it", expected);
+        let expected = "a pending task, timer, child, signal or operator action";
+        findings.add(Rule::Cause, at, "units", "running, but with nothing to wait for", expected);
     }
 }

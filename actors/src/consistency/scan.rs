@@ -168,7 +168,7 @@ impl Scan {
             self.findings.add(Rule::History, Scope::id(id), "runs", format!("runs {runs:?}"), expected);
         }
         if reader.get(&table::start(id)).map_err(of_storage)?.is_none() {
-            self.findings.add(Rule::Fold, Scope::id(id), "start", "nothing", "what it was first started with");
+            self.findings.add(Rule::Fold, Scope::id(id), "start", "nothing", "the start record of the first run");
         }
         for run in runs {
             self.runs += 1;

@@ -140,7 +140,7 @@ fn node_without_inbound_connections_gives_up_leadership() {
             scene.ask(other, &Request::get("list", "", "/v1/executions?limit=3"), 200).await;
         }
         scene.steps_on(&(0..SHARDS).collect(), scene.mark()).await;
-        assert!(node.log().contains("the other nodes do not reach this one"), "{}", node.log());
+        assert!(node.log().contains("but they cannot reach it"), "{}", node.log());
         rules(node, "delete table inet closed");
         scene.balanced().await;
         scene.whole("uncalled").await;

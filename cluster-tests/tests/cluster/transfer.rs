@@ -22,7 +22,7 @@ const RECOVERY_MAX: Duration = Duration::from_secs(45);
 const INTERRUPTED_ROUNDS: usize = 2;
 const ROUNDS_MAX: usize = 30;
 /// The leader logs this after the target has agreed and before the transfer starts.
-const TRANSFER_LOGGED: &str = "transfers a leadership";
+const TRANSFER_LOGGED: &str = "manual leadership transfer";
 
 #[derive(Debug, Clone, Copy)]
 enum Failure {

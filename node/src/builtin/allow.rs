@@ -36,7 +36,7 @@ impl FromStr for Rule {
     fn from_str(text: &str) -> Result<Self, String> {
         let wrong = || {
             format!(
-                "{text:?} is no host, address or network with an optional port, such as billing.internal:8443, \
+                "{text:?} is not a host, address or network with an optional port, such as billing.internal:8443, \
                  10.1.2.3, 10.0.0.0/8:443 or [fd00::/8]:443"
             )
         };

@@ -131,7 +131,7 @@ impl Connector {
 
 /// Only the log gets the address: an operator may want to allow it, but an author could use it to map the network.
 fn refused(host: &str, address: IpAddr) -> Error {
-    tracing::warn!(host, %address, "orbit.http.request may not go there; http_task.allow does not name it");
+    tracing::warn!(host, %address, "blocked orbit.http.request: the address is not in http_task.allow");
     Error::Refused { host: host.to_owned() }
 }
 

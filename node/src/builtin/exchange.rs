@@ -244,7 +244,7 @@ fn tls() -> ClientConfig {
     match builder.clone().with_native_roots() {
         Ok(roots) => roots.with_no_client_auth(),
         Err(error) => {
-            tracing::warn!(%error, "this machine trusts no certificate: orbit.http.request cannot use https");
+            tracing::warn!(%error, "no trusted root certificates: orbit.http.request cannot use https");
             builder.with_root_certificates(rustls::RootCertStore::empty()).with_no_client_auth()
         }
     }

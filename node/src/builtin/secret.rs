@@ -59,7 +59,7 @@ impl Secrets {
         };
         // Only the log gets the cause, because it reveals details of the node's file system.
         let unreadable = |error: std::io::Error| {
-            tracing::warn!(name, %error, "a secret that a workflow names cannot be read");
+            tracing::warn!(name, %error, "failed to read a secret that a workflow uses");
             refused("is not there; the operator puts it into http_task.secrets_dir of every node")
         };
         let path = dir.join(name);

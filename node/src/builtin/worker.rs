@@ -204,7 +204,7 @@ async fn report<E: Environment>(engine: &Engine<E>, token: &str, result: Result<
                 tokio::time::sleep(pause).await;
                 pause = (pause * 2).min(PAUSE_MAX);
             }
-            Err(error) => return tracing::error!(%error, "the result of a built-in task is not taken"),
+            Err(error) => return tracing::error!(%error, "the result of a built-in task was rejected"),
         }
     }
 }

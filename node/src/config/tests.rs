@@ -84,7 +84,7 @@ fn a_value_of_another_type_or_range_is_refused_with_its_place() {
         ("[cluster]\nshards = 0", "cluster.shards: \"0\" is not a whole number from 1 to 256"),
         ("[http]\nlisten = 7400", "http.listen: a string is expected"),
         ("[http_task]\nenabled = \"yes\"", "http_task.enabled: true or false is expected"),
-        ("[http_task]\nallow = [\"http://a\"]", "http_task.allow: \"http://a\" is no host, address or network"),
+        ("[http_task]\nallow = [\"http://a\"]", "http_task.allow: \"http://a\" is not a host, address or network"),
         ("[http]\nnames = [1]", "http.names: a list of strings is expected"),
         ("http = 3", "there is no key `http`"),
         ("[limits]\nsession_timeout_ms = 6000", "workers would be lost between two heartbeats"),

@@ -36,7 +36,7 @@ pub trait CallHandler: Send + Sync + 'static {
 #[derive(Debug, Clone, thiserror::Error)]
 pub enum CallError {
     /// The peer did not execute the call.
-    #[error("node {to} was not asked: {reason}")]
+    #[error("the request to node {to} was not sent: {reason}")]
     NotAsked {
         /// The node.
         to: NodeId,
@@ -86,7 +86,7 @@ impl<E: Environment> Caller<E> {
     async fn call_over(&self, traffic: Traffic, to: NodeId, question: Bytes) -> Result<Bytes, CallError> {
         let not_asked = |reason: &str| CallError::NotAsked { to, reason: reason.to_owned() };
         let peers = self.peers.upgrade().ok_or_else(|| not_asked("this node is stopping"))?;
-        let address = self.address(to).ok_or_else(|| not_asked("it is no member"))?;
+        let address = self.address(to).ok_or_else(|| not_asked("it is not a member"))?;
         let link = peers.link::<E::Runtime>(to, &address, traffic);
         drop(peers);
         let answer = link.ask(NO_GROUP, FrameKind::Call, question).await.map_err(|e| not_asked(&e.to_string()))?;

@@ -128,7 +128,7 @@ impl<T: Transport> Link<T> {
                 tracing::warn!(node, %address, %error, "peer handshake failed");
                 self.refused = Some(error.to_string());
             }
-            _ => tracing::debug!(node, %address, %error, "peer not reached"),
+            _ => tracing::debug!(node, %address, %error, "peer is unreachable"),
         }
     }
 
@@ -140,9 +140,10 @@ impl<T: Transport> Link<T> {
             let body = self.handshake.hello.encode_to_vec().into();
             let frame = Frame { group: 0, seq: 0, kind: FrameKind::Hello.into(), body };
             let greeting = FrameBatch { frames: vec![frame] };
-            pipe.outgoing.send(greeting).await.map_err(|_| unreachable("it hung up"))?;
-            let answer = pipe.incoming.next().await.ok_or_else(|| unreachable("it hung up"))??;
-            let answer = answer.frames.into_iter().next().ok_or_else(|| Error::Protocol("an empty greeting".into()))?;
+            pipe.outgoing.send(greeting).await.map_err(|_| unreachable("it closed the connection"))?;
+            let answer = pipe.incoming.next().await.ok_or_else(|| unreachable("it closed the connection"))??;
+            let answer =
+                answer.frames.into_iter().next().ok_or_else(|| Error::Protocol("an empty handshake".into()))?;
             match answer.kind() {
                 FrameKind::Hello => self.accept(answer.body).map(|()| pipe),
                 FrameKind::Refused => Err(Error::refused_by_peer(&answer.body)),
@@ -296,7 +297,7 @@ impl Connection {
             let answer = match frame.kind() {
                 FrameKind::Reply => Ok(frame.body),
                 FrameKind::Refused => Err(Error::refused_by_peer(&frame.body)),
-                other => Err(Error::Protocol(format!("{} as an answer", other.as_str_name()))),
+                other => Err(Error::Protocol(format!("{} instead of a reply", other.as_str_name()))),
             };
             let _ = reply.send(answer);
         }

@@ -92,8 +92,8 @@ impl<D: Disk> PeerIdentities for StoredPeerIdentities<D> {
         match known.get(&node) {
             Some(before) if before.incarnation != now.incarnation => {
                 return Err(Error::Refused(format!(
-                    "node {node} is known with other data than it has now; a node that lost its data joins under a new \
-                     number"
+                    "node {node} has different data than when it joined; a node that lost its data must join with a \
+                     new id"
                 )));
             }
             // The same process, or a peer without a start count.

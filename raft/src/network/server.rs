@@ -136,17 +136,17 @@ impl<E: Environment> PeerServer<E> {
 
     fn group_handle(&self, group: u32) -> Result<(GroupId, GroupHandle<E>), Error> {
         let id = u16::try_from(group).ok().and_then(GroupId::new);
-        let id = id.ok_or_else(|| Error::Protocol(format!("{group} is no group")))?;
+        let id = id.ok_or_else(|| Error::Protocol(format!("invalid group id {group}")))?;
         self.with_open(|open| match open.groups.get(&id) {
             Some(handle) => Ok((id, handle.clone())),
-            None => Err(Error::Refused(format!("group {id} is not here"))),
+            None => Err(Error::Refused(format!("group {id} is not open on this node"))),
         })
     }
 
     /// Checks a peer's handshake: protocol, cluster, target node, format and identity.
     fn admit(&self, theirs: &Hello) -> Result<(), Error> {
         let reason = if theirs.protocol != PROTOCOL {
-            format!("it speaks version {} of the protocol, this node {PROTOCOL}", theirs.protocol)
+            format!("the caller uses protocol version {}, but this node uses {PROTOCOL}", theirs.protocol)
         } else if theirs.cluster != self.hello.cluster {
             "this node belongs to another cluster".to_owned()
         } else if theirs.target_node_id != self.hello.node_id {
@@ -162,7 +162,7 @@ impl<E: Environment> PeerServer<E> {
     /// Logs a refused peer. Throttled, because the peer keeps reconnecting.
     fn log_refusal(&self, error: &Error) {
         if self.log_throttle.allow(&error.to_string(), self.clocks.read().monotonic) {
-            tracing::warn!(%error, "a connection from another node is refused; logged at most once a minute");
+            tracing::warn!(%error, "refused a connection from another node; logged at most once a minute");
         }
     }
 
@@ -246,7 +246,7 @@ impl<E: Environment> PeerServer<E> {
         let vote = vote_in(opening.vote.ok_or_else(missing)?);
         let (_, handle) = self.group_handle(header.group)?;
         if header.format != E::StateDisk::IMAGE_FORMAT || header.cluster != self.hello.cluster {
-            return Err(Error::Refused(format!("this node does not take snapshots of format {}", header.format)));
+            return Err(Error::Refused(format!("this node does not accept snapshots of format {}", header.format)));
         }
         tracing::info!(group = header.group, bytes = header.body_bytes, "receiving a snapshot");
         let refused = |e: &dyn std::fmt::Display| Error::Refused(e.to_string());
@@ -257,7 +257,7 @@ impl<E: Environment> PeerServer<E> {
         let mut left = header.body_bytes;
         let mut data = first.data;
         loop {
-            left = left.checked_sub(data.len() as u64).ok_or_else(|| Error::Protocol("too much of it".into()))?;
+            left = left.checked_sub(data.len() as u64).ok_or_else(|| Error::Protocol("oversized snapshot".into()))?;
             image = image.append(data).await.map_err(|e| refused(&e))?;
             match chunks.next().await {
                 Some(chunk) => data = chunk?.data,
@@ -272,7 +272,7 @@ impl<E: Environment> PeerServer<E> {
         let meta = machine_meta(&applied).map_err(|e| refused(&e))?;
         let snapshot = Snapshot { meta, snapshot: SnapshotData::received(applied, body) };
         let response = handle.install_full_snapshot(vote, snapshot).await.map_err(|e| refused(&e))?;
-        tracing::info!(group = header.group, bytes = header.body_bytes, "a snapshot is installed");
+        tracing::info!(group = header.group, bytes = header.body_bytes, "installed a snapshot");
         Ok(vote_out(&response.vote))
     }
 }
@@ -315,7 +315,7 @@ impl<E: Environment> Session<E> {
             }
             FrameKind::Vote | FrameKind::PreVote | FrameKind::Transfer => self.spawn(frame),
             FrameKind::Call => self.call(frame),
-            other => Err(Error::Protocol(format!("{} is no question", other.as_str_name()))),
+            other => Err(Error::Protocol(format!("{} is not a request", other.as_str_name()))),
         };
         if let Err(error) = taken {
             let _ = self.replies.send(refused(&question, error)).await;
@@ -386,6 +386,6 @@ async fn answer<E: Environment>(me: NodeId, handle: &GroupHandle<E>, frame: Fram
             tracing::debug!(node = %me, "leadership offered");
             Ok(wire::transfer_reply_out(&handle.handle_transfer_leader(request).await.map_err(|e| stopped(&e))?))
         }
-        other => Err(Error::Protocol(format!("{} is no question", other.as_str_name()))),
+        other => Err(Error::Protocol(format!("{} is not a request", other.as_str_name()))),
     }
 }

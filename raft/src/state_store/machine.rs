@@ -197,7 +197,7 @@ impl<D: StateDisk> StateMachine<D> {
         }
         let applied = self.disk.read(|view| Reader::new(self.group, view).record())?;
         if machine_meta(&applied)? != *meta {
-            return Err(Error::WrongSnapshot(format!("it is {applied:?}, announced was {meta}")));
+            return Err(Error::WrongSnapshot(format!("found {applied:?}, expected {meta}")));
         }
         self.durable.reached(meta.last_log_id);
         self.clock.observe(applied.time_ms);

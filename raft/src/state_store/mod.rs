@@ -45,7 +45,7 @@ pub enum Error {
     #[error(transparent)]
     Unreadable(Unreadable),
     /// An installed snapshot does not match its header. This is fatal.
-    #[error("a snapshot does not match its header ({0}); it will be sent again")]
+    #[error("the installed snapshot does not match its header ({0})")]
     WrongSnapshot(String),
 }
 
