@@ -151,14 +151,16 @@ impl Cluster {
         }
         let index = self.streams.len();
         let session = resumed.unwrap_or_else(|| format!("session-{}", index + 1));
+        // A node without the limit headers is an old one, so it lacks the fields too.
+        let limit = |bytes: usize| if self.policy.limit_headers { bytes as u64 } else { 0 };
         let welcome = RegisterResponse {
             accepted: true,
             worker_session_id: session.clone(),
             heartbeat_interval_ms: HEARTBEAT_INTERVAL_MS,
             session_timeout_ms: self.policy.session_timeout_ms,
             warnings: Vec::new(),
-            max_message_bytes: self.policy.message_bytes as u64,
-            max_payload_bytes: self.policy.payload_bytes as u64,
+            max_message_bytes: limit(self.policy.message_bytes),
+            max_payload_bytes: limit(self.policy.payload_bytes),
         };
         let policy = self.policy.clone();
         self.streams.push(Stream { node, policy, hello, session, sender: Some(sender), ..Stream::default() });

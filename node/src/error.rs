@@ -13,7 +13,9 @@ pub const RETRY_AFTER_SECONDS: u64 = 1;
 
 /// Each row has a meaning, a variant, a name, an HTTP status, a gRPC status, and optionally the keys of `details`.
 macro_rules! codes {
-    ($($(#[doc = $meaning:literal])+ $variant:ident $name:literal $http:literal $grpc:ident $($details:literal)?;)+) => {
+    ($(
+        $(#[doc = $meaning:literal])+ $variant:ident $name:literal $http:literal $grpc:ident $($details:literal)?;
+    )+) => {
         /// The code of a failed request.
         #[derive(Clone, Copy, Debug, PartialEq, Eq)]
         pub(crate) enum Code {

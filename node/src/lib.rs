@@ -13,7 +13,7 @@
 //! - `connection`: accepted connections and their handshakes
 //! - `telemetry`: metrics, spans and OTLP export; `log`: the log
 //! - `tls`: certificates; `reload`: watches their files
-//! - [`config`]: the settings of a node
+//! - [`config`] has the settings
 //! - [`builtin`] has the tasks that the node runs itself
 //! - `error`, `parse_error`, `schema`, `health`, `protocol`, `signals`, `encoding`, `escape`, `util`: shared code
 //!
