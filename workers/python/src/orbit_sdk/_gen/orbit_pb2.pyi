@@ -122,7 +122,7 @@ class StartExecutionResponse(_message.Message):
     def __init__(self, execution_id: _Optional[str] = ..., run: _Optional[int] = ..., created: bool = ...) -> None: ...
 
 class ListExecutionsRequest(_message.Message):
-    __slots__ = ("status", "workflow", "limit", "cursor", "version", "since_ms", "until_ms", "attention", "attributes")
+    __slots__ = ("status", "workflow", "limit", "cursor", "version", "since_ms", "until_ms", "attention", "attributes", "statuses")
     class AttributesEntry(_message.Message):
         __slots__ = ("key", "value")
         KEY_FIELD_NUMBER: _ClassVar[int]
@@ -139,6 +139,7 @@ class ListExecutionsRequest(_message.Message):
     UNTIL_MS_FIELD_NUMBER: _ClassVar[int]
     ATTENTION_FIELD_NUMBER: _ClassVar[int]
     ATTRIBUTES_FIELD_NUMBER: _ClassVar[int]
+    STATUSES_FIELD_NUMBER: _ClassVar[int]
     status: str
     workflow: str
     limit: int
@@ -148,7 +149,8 @@ class ListExecutionsRequest(_message.Message):
     until_ms: int
     attention: bool
     attributes: _containers.ScalarMap[str, str]
-    def __init__(self, status: _Optional[str] = ..., workflow: _Optional[str] = ..., limit: _Optional[int] = ..., cursor: _Optional[str] = ..., version: _Optional[str] = ..., since_ms: _Optional[int] = ..., until_ms: _Optional[int] = ..., attention: bool = ..., attributes: _Optional[_Mapping[str, str]] = ...) -> None: ...
+    statuses: _containers.RepeatedScalarFieldContainer[str]
+    def __init__(self, status: _Optional[str] = ..., workflow: _Optional[str] = ..., limit: _Optional[int] = ..., cursor: _Optional[str] = ..., version: _Optional[str] = ..., since_ms: _Optional[int] = ..., until_ms: _Optional[int] = ..., attention: bool = ..., attributes: _Optional[_Mapping[str, str]] = ..., statuses: _Optional[_Iterable[str]] = ...) -> None: ...
 
 class ListExecutionsResponse(_message.Message):
     __slots__ = ("executions", "next_cursor", "as_of_ms")
@@ -205,12 +207,14 @@ class GetExecutionRequest(_message.Message):
     def __init__(self, execution_id: _Optional[str] = ..., run: _Optional[int] = ...) -> None: ...
 
 class ExecutionState(_message.Message):
-    __slots__ = ("summary", "state")
+    __slots__ = ("summary", "state", "trace_id")
     SUMMARY_FIELD_NUMBER: _ClassVar[int]
     STATE_FIELD_NUMBER: _ClassVar[int]
+    TRACE_ID_FIELD_NUMBER: _ClassVar[int]
     summary: ExecutionSummary
     state: bytes
-    def __init__(self, summary: _Optional[_Union[ExecutionSummary, _Mapping]] = ..., state: _Optional[bytes] = ...) -> None: ...
+    trace_id: str
+    def __init__(self, summary: _Optional[_Union[ExecutionSummary, _Mapping]] = ..., state: _Optional[bytes] = ..., trace_id: _Optional[str] = ...) -> None: ...
 
 class GetHistoryRequest(_message.Message):
     __slots__ = ("execution_id", "run", "limit")
@@ -673,3 +677,186 @@ class ReplicaCheck(_message.Message):
     hash: str
     not_compared: str
     def __init__(self, node: _Optional[int] = ..., name: _Optional[str] = ..., hash: _Optional[str] = ..., not_compared: _Optional[str] = ...) -> None: ...
+
+class CountExecutionsRequest(_message.Message):
+    __slots__ = ("filter", "statuses")
+    FILTER_FIELD_NUMBER: _ClassVar[int]
+    STATUSES_FIELD_NUMBER: _ClassVar[int]
+    filter: ExecutionFilter
+    statuses: _containers.RepeatedScalarFieldContainer[str]
+    def __init__(self, filter: _Optional[_Union[ExecutionFilter, _Mapping]] = ..., statuses: _Optional[_Iterable[str]] = ...) -> None: ...
+
+class CountExecutionsResponse(_message.Message):
+    __slots__ = ("count", "at_least")
+    COUNT_FIELD_NUMBER: _ClassVar[int]
+    AT_LEAST_FIELD_NUMBER: _ClassVar[int]
+    count: int
+    at_least: bool
+    def __init__(self, count: _Optional[int] = ..., at_least: bool = ...) -> None: ...
+
+class ListUnitsRequest(_message.Message):
+    __slots__ = ("execution_id", "run", "prefix", "cursor")
+    EXECUTION_ID_FIELD_NUMBER: _ClassVar[int]
+    RUN_FIELD_NUMBER: _ClassVar[int]
+    PREFIX_FIELD_NUMBER: _ClassVar[int]
+    CURSOR_FIELD_NUMBER: _ClassVar[int]
+    execution_id: str
+    run: int
+    prefix: str
+    cursor: str
+    def __init__(self, execution_id: _Optional[str] = ..., run: _Optional[int] = ..., prefix: _Optional[str] = ..., cursor: _Optional[str] = ...) -> None: ...
+
+class ListUnitsResponse(_message.Message):
+    __slots__ = ("units", "next_cursor")
+    UNITS_FIELD_NUMBER: _ClassVar[int]
+    NEXT_CURSOR_FIELD_NUMBER: _ClassVar[int]
+    units: bytes
+    next_cursor: str
+    def __init__(self, units: _Optional[bytes] = ..., next_cursor: _Optional[str] = ...) -> None: ...
+
+class ListRunsRequest(_message.Message):
+    __slots__ = ("execution_id", "limit")
+    EXECUTION_ID_FIELD_NUMBER: _ClassVar[int]
+    FROM_FIELD_NUMBER: _ClassVar[int]
+    LIMIT_FIELD_NUMBER: _ClassVar[int]
+    execution_id: str
+    limit: int
+    def __init__(self, execution_id: _Optional[str] = ..., limit: _Optional[int] = ..., **kwargs) -> None: ...
+
+class ListRunsResponse(_message.Message):
+    __slots__ = ("runs", "next")
+    RUNS_FIELD_NUMBER: _ClassVar[int]
+    NEXT_FIELD_NUMBER: _ClassVar[int]
+    runs: _containers.RepeatedCompositeFieldContainer[RunSummary]
+    next: int
+    def __init__(self, runs: _Optional[_Iterable[_Union[RunSummary, _Mapping]]] = ..., next: _Optional[int] = ...) -> None: ...
+
+class RunSummary(_message.Message):
+    __slots__ = ("run", "status", "created_at_ms", "finished_at_ms")
+    RUN_FIELD_NUMBER: _ClassVar[int]
+    STATUS_FIELD_NUMBER: _ClassVar[int]
+    CREATED_AT_MS_FIELD_NUMBER: _ClassVar[int]
+    FINISHED_AT_MS_FIELD_NUMBER: _ClassVar[int]
+    run: int
+    status: str
+    created_at_ms: int
+    finished_at_ms: int
+    def __init__(self, run: _Optional[int] = ..., status: _Optional[str] = ..., created_at_ms: _Optional[int] = ..., finished_at_ms: _Optional[int] = ...) -> None: ...
+
+class ListWorkersRequest(_message.Message):
+    __slots__ = ()
+    def __init__(self) -> None: ...
+
+class ListWorkersResponse(_message.Message):
+    __slots__ = ("workers",)
+    WORKERS_FIELD_NUMBER: _ClassVar[int]
+    workers: _containers.RepeatedCompositeFieldContainer[WorkerSummary]
+    def __init__(self, workers: _Optional[_Iterable[_Union[WorkerSummary, _Mapping]]] = ...) -> None: ...
+
+class WorkerSummary(_message.Message):
+    __slots__ = ("worker_id", "runtime", "sdk", "contracts", "online", "sessions", "in_flight", "last_seen_ms")
+    WORKER_ID_FIELD_NUMBER: _ClassVar[int]
+    RUNTIME_FIELD_NUMBER: _ClassVar[int]
+    SDK_FIELD_NUMBER: _ClassVar[int]
+    CONTRACTS_FIELD_NUMBER: _ClassVar[int]
+    ONLINE_FIELD_NUMBER: _ClassVar[int]
+    SESSIONS_FIELD_NUMBER: _ClassVar[int]
+    IN_FLIGHT_FIELD_NUMBER: _ClassVar[int]
+    LAST_SEEN_MS_FIELD_NUMBER: _ClassVar[int]
+    worker_id: str
+    runtime: str
+    sdk: str
+    contracts: _containers.RepeatedCompositeFieldContainer[WorkerContract]
+    online: bool
+    sessions: int
+    in_flight: int
+    last_seen_ms: int
+    def __init__(self, worker_id: _Optional[str] = ..., runtime: _Optional[str] = ..., sdk: _Optional[str] = ..., contracts: _Optional[_Iterable[_Union[WorkerContract, _Mapping]]] = ..., online: bool = ..., sessions: _Optional[int] = ..., in_flight: _Optional[int] = ..., last_seen_ms: _Optional[int] = ...) -> None: ...
+
+class WorkerContract(_message.Message):
+    __slots__ = ("task_name", "contract_version")
+    TASK_NAME_FIELD_NUMBER: _ClassVar[int]
+    CONTRACT_VERSION_FIELD_NUMBER: _ClassVar[int]
+    task_name: str
+    contract_version: str
+    def __init__(self, task_name: _Optional[str] = ..., contract_version: _Optional[str] = ...) -> None: ...
+
+class ListQueuesRequest(_message.Message):
+    __slots__ = ()
+    def __init__(self) -> None: ...
+
+class ListQueuesResponse(_message.Message):
+    __slots__ = ("queues", "unreachable_nodes")
+    QUEUES_FIELD_NUMBER: _ClassVar[int]
+    UNREACHABLE_NODES_FIELD_NUMBER: _ClassVar[int]
+    queues: _containers.RepeatedCompositeFieldContainer[QueueSummary]
+    unreachable_nodes: _containers.RepeatedScalarFieldContainer[int]
+    def __init__(self, queues: _Optional[_Iterable[_Union[QueueSummary, _Mapping]]] = ..., unreachable_nodes: _Optional[_Iterable[int]] = ...) -> None: ...
+
+class QueueSummary(_message.Message):
+    __slots__ = ("task_name", "contract_version", "language", "backlog", "at_least", "oldest_age_ms", "workers", "free_slots")
+    TASK_NAME_FIELD_NUMBER: _ClassVar[int]
+    CONTRACT_VERSION_FIELD_NUMBER: _ClassVar[int]
+    LANGUAGE_FIELD_NUMBER: _ClassVar[int]
+    BACKLOG_FIELD_NUMBER: _ClassVar[int]
+    AT_LEAST_FIELD_NUMBER: _ClassVar[int]
+    OLDEST_AGE_MS_FIELD_NUMBER: _ClassVar[int]
+    WORKERS_FIELD_NUMBER: _ClassVar[int]
+    FREE_SLOTS_FIELD_NUMBER: _ClassVar[int]
+    task_name: str
+    contract_version: str
+    language: str
+    backlog: int
+    at_least: bool
+    oldest_age_ms: int
+    workers: int
+    free_slots: int
+    def __init__(self, task_name: _Optional[str] = ..., contract_version: _Optional[str] = ..., language: _Optional[str] = ..., backlog: _Optional[int] = ..., at_least: bool = ..., oldest_age_ms: _Optional[int] = ..., workers: _Optional[int] = ..., free_slots: _Optional[int] = ...) -> None: ...
+
+class InitClusterRequest(_message.Message):
+    __slots__ = ()
+    def __init__(self) -> None: ...
+
+class InitClusterResponse(_message.Message):
+    __slots__ = ("cluster", "node_id", "silent_seeds")
+    CLUSTER_FIELD_NUMBER: _ClassVar[int]
+    NODE_ID_FIELD_NUMBER: _ClassVar[int]
+    SILENT_SEEDS_FIELD_NUMBER: _ClassVar[int]
+    cluster: str
+    node_id: int
+    silent_seeds: _containers.RepeatedScalarFieldContainer[str]
+    def __init__(self, cluster: _Optional[str] = ..., node_id: _Optional[int] = ..., silent_seeds: _Optional[_Iterable[str]] = ...) -> None: ...
+
+class JoinClusterRequest(_message.Message):
+    __slots__ = ("seeds",)
+    SEEDS_FIELD_NUMBER: _ClassVar[int]
+    seeds: _containers.RepeatedScalarFieldContainer[str]
+    def __init__(self, seeds: _Optional[_Iterable[str]] = ...) -> None: ...
+
+class JoinClusterResponse(_message.Message):
+    __slots__ = ("seeds",)
+    SEEDS_FIELD_NUMBER: _ClassVar[int]
+    seeds: _containers.RepeatedScalarFieldContainer[str]
+    def __init__(self, seeds: _Optional[_Iterable[str]] = ...) -> None: ...
+
+class SetLogLevelRequest(_message.Message):
+    __slots__ = ("level",)
+    LEVEL_FIELD_NUMBER: _ClassVar[int]
+    level: str
+    def __init__(self, level: _Optional[str] = ...) -> None: ...
+
+class SetLogLevelResponse(_message.Message):
+    __slots__ = ("level",)
+    LEVEL_FIELD_NUMBER: _ClassVar[int]
+    level: str
+    def __init__(self, level: _Optional[str] = ...) -> None: ...
+
+class GetMetricsRequest(_message.Message):
+    __slots__ = ()
+    def __init__(self) -> None: ...
+
+class GetMetricsResponse(_message.Message):
+    __slots__ = ("text",)
+    TEXT_FIELD_NUMBER: _ClassVar[int]
+    text: str
+    def __init__(self, text: _Optional[str] = ...) -> None: ...

@@ -32,18 +32,22 @@ class RegisterRequest(_message.Message):
     def __init__(self, worker_id: _Optional[str] = ..., runtime: _Optional[str] = ..., sdk: _Optional[str] = ..., contracts: _Optional[_Iterable[_Union[TaskContract, _Mapping]]] = ..., slots: _Optional[int] = ..., tokens: _Optional[_Iterable[str]] = ..., worker_session_id: _Optional[str] = ...) -> None: ...
 
 class RegisterResponse(_message.Message):
-    __slots__ = ("accepted", "worker_session_id", "heartbeat_interval_ms", "session_timeout_ms", "warnings")
+    __slots__ = ("accepted", "worker_session_id", "heartbeat_interval_ms", "session_timeout_ms", "warnings", "max_message_bytes", "max_payload_bytes")
     ACCEPTED_FIELD_NUMBER: _ClassVar[int]
     WORKER_SESSION_ID_FIELD_NUMBER: _ClassVar[int]
     HEARTBEAT_INTERVAL_MS_FIELD_NUMBER: _ClassVar[int]
     SESSION_TIMEOUT_MS_FIELD_NUMBER: _ClassVar[int]
     WARNINGS_FIELD_NUMBER: _ClassVar[int]
+    MAX_MESSAGE_BYTES_FIELD_NUMBER: _ClassVar[int]
+    MAX_PAYLOAD_BYTES_FIELD_NUMBER: _ClassVar[int]
     accepted: bool
     worker_session_id: str
     heartbeat_interval_ms: int
     session_timeout_ms: int
     warnings: _containers.RepeatedScalarFieldContainer[str]
-    def __init__(self, accepted: bool = ..., worker_session_id: _Optional[str] = ..., heartbeat_interval_ms: _Optional[int] = ..., session_timeout_ms: _Optional[int] = ..., warnings: _Optional[_Iterable[str]] = ...) -> None: ...
+    max_message_bytes: int
+    max_payload_bytes: int
+    def __init__(self, accepted: bool = ..., worker_session_id: _Optional[str] = ..., heartbeat_interval_ms: _Optional[int] = ..., session_timeout_ms: _Optional[int] = ..., warnings: _Optional[_Iterable[str]] = ..., max_message_bytes: _Optional[int] = ..., max_payload_bytes: _Optional[int] = ...) -> None: ...
 
 class Tokens(_message.Message):
     __slots__ = ("tokens",)
@@ -60,12 +64,14 @@ class HeartbeatRequest(_message.Message):
     def __init__(self, worker_session_id: _Optional[str] = ..., tokens: _Optional[_Union[Tokens, _Mapping]] = ...) -> None: ...
 
 class HeartbeatResponse(_message.Message):
-    __slots__ = ("accepted", "cancel")
+    __slots__ = ("accepted", "cancel", "warning")
     ACCEPTED_FIELD_NUMBER: _ClassVar[int]
     CANCEL_FIELD_NUMBER: _ClassVar[int]
+    WARNING_FIELD_NUMBER: _ClassVar[int]
     accepted: bool
     cancel: _containers.RepeatedScalarFieldContainer[str]
-    def __init__(self, accepted: bool = ..., cancel: _Optional[_Iterable[str]] = ...) -> None: ...
+    warning: str
+    def __init__(self, accepted: bool = ..., cancel: _Optional[_Iterable[str]] = ..., warning: _Optional[str] = ...) -> None: ...
 
 class PollRequest(_message.Message):
     __slots__ = ("worker_session_id", "wait_ms", "max_tasks")
@@ -78,10 +84,12 @@ class PollRequest(_message.Message):
     def __init__(self, worker_session_id: _Optional[str] = ..., wait_ms: _Optional[int] = ..., max_tasks: _Optional[int] = ...) -> None: ...
 
 class PollResponse(_message.Message):
-    __slots__ = ("tasks",)
+    __slots__ = ("tasks", "warning")
     TASKS_FIELD_NUMBER: _ClassVar[int]
+    WARNING_FIELD_NUMBER: _ClassVar[int]
     tasks: _containers.RepeatedCompositeFieldContainer[Task]
-    def __init__(self, tasks: _Optional[_Iterable[_Union[Task, _Mapping]]] = ...) -> None: ...
+    warning: str
+    def __init__(self, tasks: _Optional[_Iterable[_Union[Task, _Mapping]]] = ..., warning: _Optional[str] = ...) -> None: ...
 
 class Task(_message.Message):
     __slots__ = ("token", "execution_id", "run", "workflow", "workflow_version", "step_id", "task_name", "contract_version", "input", "idempotency_key", "attempt", "redelivery", "deadline_ms", "timeout_ms", "heartbeat_timeout_ms", "last_heartbeat_details", "traceparent")
@@ -216,18 +224,20 @@ class Result(_message.Message):
     def __init__(self, complete: _Optional[_Union[CompleteRequest, _Mapping]] = ..., fail: _Optional[_Union[FailRequest, _Mapping]] = ...) -> None: ...
 
 class NodeMessage(_message.Message):
-    __slots__ = ("welcome", "tasks", "cancel", "acks", "drain")
+    __slots__ = ("welcome", "tasks", "cancel", "acks", "drain", "warning")
     WELCOME_FIELD_NUMBER: _ClassVar[int]
     TASKS_FIELD_NUMBER: _ClassVar[int]
     CANCEL_FIELD_NUMBER: _ClassVar[int]
     ACKS_FIELD_NUMBER: _ClassVar[int]
     DRAIN_FIELD_NUMBER: _ClassVar[int]
+    WARNING_FIELD_NUMBER: _ClassVar[int]
     welcome: RegisterResponse
     tasks: _containers.RepeatedCompositeFieldContainer[Task]
     cancel: _containers.RepeatedScalarFieldContainer[str]
     acks: _containers.RepeatedCompositeFieldContainer[Ack]
     drain: bool
-    def __init__(self, welcome: _Optional[_Union[RegisterResponse, _Mapping]] = ..., tasks: _Optional[_Iterable[_Union[Task, _Mapping]]] = ..., cancel: _Optional[_Iterable[str]] = ..., acks: _Optional[_Iterable[_Union[Ack, _Mapping]]] = ..., drain: bool = ...) -> None: ...
+    warning: str
+    def __init__(self, welcome: _Optional[_Union[RegisterResponse, _Mapping]] = ..., tasks: _Optional[_Iterable[_Union[Task, _Mapping]]] = ..., cancel: _Optional[_Iterable[str]] = ..., acks: _Optional[_Iterable[_Union[Ack, _Mapping]]] = ..., drain: bool = ..., warning: _Optional[str] = ...) -> None: ...
 
 class Ack(_message.Message):
     __slots__ = ("token", "accepted", "reason", "error_code")
