@@ -79,6 +79,6 @@ def test_a_refused_commit_does_not_turn_a_success_into_a_failure(session, job):
 def test_warnings_and_the_reason_for_resending_are_logged_once(session, job, caplog):
     session.finish(job, pb.Result(complete=pb.CompleteRequest(token="t")))
     refusal = pb.Ack(token="t", error_code="OVERLOADED", reason="no space")
-    session.receive(pb.NodeMessage(acks=[pb.Ack(reason="DISK_FULL"), refusal, refusal]))
+    session.receive(pb.NodeMessage(warning="DISK_FULL", acks=[refusal, refusal]))
     assert [message.split(": ")[-1] for message in caplog.messages] == ["DISK_FULL", "no space"]
     assert session.tokens() == ["t"]

@@ -129,7 +129,7 @@ class Connection(threading.Thread):
 
     def _read(self, channel: grpc.Channel) -> str:
         work = channel.stream_stream(f"{SERVICE}/Work", pb.WorkerMessage.SerializeToString, pb.NodeMessage.FromString)
-        metadata, silence = (*self._transport.metadata(), ("orbit-accept-warnings", "true")), math.inf
+        metadata, silence = self._transport.metadata(), math.inf
         self._silence_deadline = time.monotonic() + WELCOME_SECONDS
         self._call = call = work(self._write(self._stream), metadata=metadata)
         if self._closing.is_set():
@@ -159,8 +159,8 @@ class Connection(threading.Thread):
         self._store_session(welcome.worker_session_id)
         self._stream.heartbeat_interval = welcome.heartbeat_interval_ms / 1000 or 5
         self._stream.limits = Limits(
-            int(headers.get("orbit-max-message-bytes", Limits.message)),
-            int(headers.get("orbit-max-payload-bytes", Limits.payload)),
+            welcome.max_message_bytes or int(headers.get("orbit-max-message-bytes", Limits.message)),
+            welcome.max_payload_bytes or int(headers.get("orbit-max-payload-bytes", Limits.payload)),
         )
         self._session.attach(self._stream)
         log.info("connected to %s", self._address)
@@ -169,7 +169,8 @@ class Connection(threading.Thread):
         self._emit(Connected(self._address, self._connections))
         self._connections += 1
         # Only nodes that name their limits answer every heartbeat.
-        return welcome.session_timeout_ms / 2000 if "orbit-max-message-bytes" in headers else math.inf
+        answers_heartbeats = welcome.max_message_bytes or "orbit-max-message-bytes" in headers
+        return welcome.session_timeout_ms / 2000 if answers_heartbeats else math.inf
 
     def _store_session(self, session_id: str | None) -> None:
         previous, self._session_id = self._session_id, session_id

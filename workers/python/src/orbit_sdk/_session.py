@@ -93,6 +93,8 @@ class Session:
 
     def receive(self, message: pb.NodeMessage) -> list[Job]:
         """Applies a message, and returns the jobs to start."""
+        if message.warning:
+            log.warning("the node warns: %s", message.warning)
         with self._changed:
             jobs = [job for task in message.tasks if (job := self._accept(task))]
             for token in message.cancel:
@@ -117,9 +119,6 @@ class Session:
         return job
 
     def _acknowledge(self, ack: pb.Ack) -> None:
-        if not ack.token and not ack.error_code:
-            log.warning("the node warns: %s", ack.reason)
-            return
         job = self._jobs.get(ack.token)
         if job is None or job.result is None:
             return
