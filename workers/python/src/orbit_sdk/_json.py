@@ -2,14 +2,36 @@
 
 import dataclasses
 import json
+import logging
+import math
+import re
 import reprlib
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from enum import Enum
+from importlib.util import find_spec
 from types import NoneType, UnionType
-from typing import Any, Literal, NotRequired, Required, Union, get_args, get_origin, get_type_hints, is_typeddict
+from typing import (
+    Annotated,
+    Any,
+    Final,
+    Literal,
+    NotRequired,
+    Required,
+    Union,
+    get_args,
+    get_origin,
+    get_type_hints,
+    is_typeddict,
+)
+
+from . import _annotations
+
+log = logging.getLogger("orbit_sdk")
 
 # Converts a parsed JSON value. The second argument is its path, which a ValueError names.
 Decoder = Callable[[Any, str], Any]
+
+_ABSENT = object()
 
 _NAMES = {
     NoneType: "null",
@@ -22,8 +44,21 @@ _NAMES = {
 }
 
 
+class Mismatch(ValueError):
+    """The problems of a value, by path."""
+
+    def __init__(self, *problems: tuple[str, str], message: str = "") -> None:
+        super().__init__(message or "; ".join(f"{path}: {problem}" for path, problem in problems))
+        self.paths = [path for path, _ in problems]
+
+    def __reduce__(self) -> tuple[Any, ...]:
+        return ValueError, self.args
+
+
 def _plain(value: Any) -> Any:
     if dataclasses.is_dataclass(value) and not isinstance(value, type):
+        if adapter := _annotations.serialiser(type(value)):
+            return adapter.dump_python(value, mode="json", by_alias=True)
         return {field.name: getattr(value, field.name) for field in dataclasses.fields(value)}
     if isinstance(value, Enum):
         return value.value
@@ -31,14 +66,59 @@ def _plain(value: Any) -> Any:
         from pydantic_core import to_jsonable_python
     except ImportError:
         raise TypeError(f"{type(value).__name__} is not JSON serialisable") from None
-    return to_jsonable_python(value, by_alias=True)
+    plain = to_jsonable_python(value, by_alias=True)
+    if hasattr(value, "model_dump") and "ser_json_inf_nan" not in getattr(value, "model_config", ()):
+        _reject_lost_floats(value.model_dump(by_alias=True, warnings=False), plain)
+    return plain
+
+
+def _reject_lost_floats(original: Any, plain: Any) -> None:
+    """pydantic turns NaN and infinity into null in fields without a type."""
+    if plain is None and isinstance(original, float) and not math.isfinite(original):
+        raise ValueError(f"{original} is not a JSON number")
+    if isinstance(plain, dict) and isinstance(original, dict):
+        original, plain = list(original.values()), list(plain.values())
+    if isinstance(plain, list) and isinstance(original, list | tuple):
+        for pair in zip(original, plain, strict=False):
+            _reject_lost_floats(*pair)
 
 
 _ENCODER = json.JSONEncoder(ensure_ascii=False, allow_nan=False, separators=(",", ":"), default=_plain)
+# Keys that `json` may have made from numbers, booleans or None.
+_CONVERTED_KEY = re.compile(r'"(?:-?[0-9][0-9.e+-]*|true|false|null)":')
 
 
 def encode(value: Any) -> bytes:
-    return _ENCODER.encode(value).encode()
+    """Raises an exception for a value that JSON cannot hold."""
+    try:
+        text = _ENCODER.encode(value)
+    except TypeError:
+        text = _ENCODER.encode(_with_text_keys(value))
+    if _CONVERTED_KEY.search(text):
+        json.loads(text, object_pairs_hook=_unique)
+    return text.encode()
+
+
+def _with_text_keys(value: Any) -> Any:
+    """Converts keys such as enums, dates and UUIDs, which `json` refuses."""
+    if isinstance(value, dict):
+        return _unique([(_key(key), _with_text_keys(item)) for key, item in value.items()])
+    if isinstance(value, list | tuple):
+        return [_with_text_keys(item) for item in value]
+    return value if isinstance(value, str | int | float | None) else _with_text_keys(_plain(value))
+
+
+def _key(key: Any) -> str:
+    plain = _with_text_keys(key)
+    if isinstance(plain, list | dict):
+        raise TypeError(f"a {type(key).__name__} cannot be the key of a JSON object")
+    return plain if isinstance(plain, str) else _ENCODER.encode(plain)
+
+
+def _unique(pairs: list[tuple[str, Any]]) -> dict[str, Any]:
+    if len(members := dict(pairs)) < len(pairs):
+        raise ValueError("two keys of a dict have the same JSON form")
+    return members
 
 
 def parse(payload: bytes) -> Any:
@@ -49,6 +129,10 @@ def decoder(annotation: Any, known: dict[type, Decoder] | None = None) -> Decode
     """Builds the decoder of a type, or raises TypeError. `known` ends the recursion of self-referring types."""
     known = {} if known is None else known
     origin, arguments = get_origin(annotation) or annotation, get_args(annotation)
+    if origin is Annotated:
+        return _annotated(annotation, known)
+    if origin in (Required, NotRequired, Final) and arguments:
+        return decoder(arguments[0], known)
     if annotation in (Any, object):
         return lambda value, path: value
     if annotation in (None, NoneType, bool, int, float, str):
@@ -60,13 +144,14 @@ def decoder(annotation: Any, known: dict[type, Decoder] | None = None) -> Decode
         item = decoder(arguments[1] if arguments else Any, known)
         return lambda value, path: {k: item(v, f"{path}.{k}") for k, v in _expect(dict, value, path).items()}
     if origin in (Union, UnionType):
-        return _union([decoder(argument, known) for argument in arguments])
+        return _union([decoder(argument, known) for argument in arguments], NoneType in arguments)
     if origin is Literal:
         return _choice(arguments)
     if isinstance(annotation, type):
         if issubclass(annotation, Enum):
             return _choice(list(annotation))
-        if dataclasses.is_dataclass(annotation) or is_typeddict(annotation):
+        is_record = dataclasses.is_dataclass(annotation) or is_typeddict(annotation)
+        if is_record and not _annotations.is_pydantic_record(annotation):
             return known.get(annotation) or _record(annotation, known)
     return _pydantic(annotation)
 
@@ -77,20 +162,56 @@ def _expect(kind: type, value: Any, path: str) -> Any:
         return value
     if kind is int and type(value) is float and value.is_integer() and abs(value) < 2**53:
         return int(value)
-    raise ValueError(f"{path}: expected {_NAMES[kind]}, got {_NAMES[type(value)]}")
+    raise Mismatch((path, f"expected {_NAMES[kind]}, got {_NAMES[type(value)]}"))
 
 
-def _union(options: list[Decoder]) -> Decoder:
+def _union(options: list[Decoder], nullable: bool) -> Decoder:
+    """Chooses the option that drops the fewest fields, and the first of equals."""
+    ambiguous = len(options) - nullable > 1
+
     def decode(value: Any, path: str) -> Any:
-        errors = []
+        errors: list[Mismatch] = []
+        matches = []
         for option in options:
             try:
-                return option(value, path)
-            except ValueError as error:
-                errors.append(str(error))
-        raise ValueError("; or ".join(errors))
+                decoded = option(value, path)
+            except Mismatch as error:
+                errors.append(error)
+                continue
+            if not ambiguous or not (dropped := set(_dropped(value, decoded, path))):
+                return decoded
+            matches.append((dropped, decoded))
+        if not matches:
+            raise Mismatch((path, ""), message="; or ".join(map(str, errors)))
+        dropped, decoded = min(matches, key=lambda match: len(match[0]))
+        # An option that failed only in dropped fields was meant: an invalid partial refund is not a full refund.
+        for rejection in errors:
+            if all(_dotted(failed) in dropped for failed in rejection.paths):
+                raise rejection
+        return decoded
 
     return decode
+
+
+def _dotted(path: str) -> str:
+    return path.replace("[", ".").replace("]", "")
+
+
+def _dropped(value: Any, decoded: Any, path: str) -> Iterator[str]:
+    """The paths within a JSON value that its decoded form lacks."""
+    if decoded is _ABSENT:
+        yield _dotted(path)
+    if not isinstance(value, dict | list):
+        return
+    try:
+        kept = decoded if decoded is _ABSENT or isinstance(decoded, dict | list | None) else _plain(decoded)
+        if isinstance(kept, dict) and not all(type(key) is str for key in kept):
+            kept = _with_text_keys(kept)
+    except Exception:  # noqa: BLE001 - it has no JSON form to compare
+        return
+    members = dict(enumerate(kept)) if isinstance(kept, list) else kept if isinstance(kept, dict) else {}
+    for key, item in enumerate(value) if isinstance(value, list) else value.items():
+        yield from _dropped(item, members.get(key, _ABSENT), f"{path}.{key}")
 
 
 def _choice(choices: Sequence[Any]) -> Decoder:
@@ -100,17 +221,18 @@ def _choice(choices: Sequence[Any]) -> Decoder:
         for choice, expected in zip(choices, values, strict=True):
             if type(value) is type(expected) and value == expected:
                 return choice
-        raise ValueError(f"{path}: expected one of {values}, got {reprlib.repr(value)}")
+        raise Mismatch((path, f"expected one of {values}, got {reprlib.repr(value)}"))
 
     return decode
 
 
 def _record(kind: Any, known: dict[type, Decoder]) -> Decoder:
-    hints = get_type_hints(kind)
+    hints = get_type_hints(kind, include_extras=True)
     if is_typeddict(kind):
         required = {name: name in kind.__required_keys__ for name in hints}
         # __required_keys__ overlooks qualifiers inside string annotations.
-        for name, hint in get_type_hints(kind, include_extras=True).items():
+        for name, hint in hints.items():
+            hint = get_args(hint)[0] if get_origin(hint) is Annotated else hint
             if get_origin(hint) in (Required, NotRequired):
                 required[name] = get_origin(hint) is Required
     else:
@@ -124,18 +246,46 @@ def _record(kind: Any, known: dict[type, Decoder]) -> Decoder:
             if name in value:
                 members[name] = member(value[name], f"{path}.{name}")
             elif required[name]:
-                raise ValueError(f"{path}.{name}: required field is missing")
+                raise Mismatch((f"{path}.{name}", "required field is missing"))
         try:
-            return kind(**members)
+            return kind(**{name: members[name] for name in required if name in members})
         except ValueError as error:
-            raise ValueError(f"{path}: {error}") from error
+            raise Mismatch((path, str(error))) from error
 
     known[kind] = decode
-    decoders = {name: decoder(hints[name], known) for name in required}
+    # Tags come first, so that a union learns at once that this is the wrong option.
+    names = sorted(required, key=lambda name: get_origin(hints[name]) is not Literal)
+    decoders = {name: decoder(hints[name], known) for name in names}
     return decode
 
 
-def _pydantic(annotation: Any) -> Decoder:
+def _annotated(annotation: Any, known: dict[type, Decoder]) -> Decoder:
+    base, constraints = get_args(annotation)[0], _annotations.constraints(annotation)
+    if get_origin(base) in (Required, NotRequired, Final):
+        return decoder(Annotated[get_args(base)[0], *get_args(annotation)[1:]], known)
+    if not constraints:
+        return decoder(base, known)
+    if not find_spec("pydantic"):
+        log.warning("the constraints of %r are not checked; install pydantic", annotation)
+        return decoder(base, known)
+    try:
+        validate = _pydantic(annotation)
+    except TypeError:
+        # pydantic refuses some types that are readable here, such as typing.TypedDict before Python 3.12.
+        read, check = decoder(base, known), _pydantic(Annotated[Any, *constraints], from_json=False)
+        return lambda value, path: check(read(value, path), path)
+    if any(map(_annotations.converts, constraints)):
+        return validate
+    check_type = decoder(base, known)
+
+    def decode(value: Any, path: str) -> Any:
+        check_type(value, path)  # pydantic alone would take "5" and true for integers.
+        return validate(value, path)
+
+    return decode
+
+
+def _pydantic(annotation: Any, *, from_json: bool = True) -> Decoder:
     try:
         import pydantic
     except ImportError:
@@ -148,9 +298,9 @@ def _pydantic(annotation: Any) -> Decoder:
     def decode(value: Any, path: str) -> Any:
         try:
             # Strict models accept dates and similar types as strings only in JSON mode.
-            return adapter.validate_json(encode(value))
+            return adapter.validate_json(encode(value)) if from_json else adapter.validate_python(value)
         except pydantic.ValidationError as error:
-            problems = (f"{'.'.join(map(str, (path, *item['loc'])))}: {item['msg']}" for item in error.errors())
-            raise ValueError("; ".join(problems)) from error
+            problems = ((".".join(map(str, (path, *item["loc"]))), item["msg"]) for item in error.errors())
+            raise Mismatch(*problems) from error
 
     return decode
