@@ -1,23 +1,40 @@
 """Worker and client for the Orbit workflow runtime."""
 
-from . import events, testing
-from ._client import Client, Execution
-from ._context import Context
+from . import api, events, testing
+from ._client import Client
+from ._context import CancelReason, Context, LogFilter, current_context
 from ._errors import ExecutionFailed, Failure, OrbitError
+from ._execution import Execution
+from ._interceptor import Call, Interceptor
+from ._listing import Count, ExecutionSummary, Filter, Page, RunSummary
+from ._sync_client import SyncClient, SyncExecution
 from ._transport import Tls
 from ._worker import Worker
 
 __version__ = "0.1.0"
 __all__ = [
+    "Call",
+    "CancelReason",
     "Client",
     "Context",
+    "Count",
     "Execution",
     "ExecutionFailed",
+    "ExecutionSummary",
     "Failure",
+    "Filter",
+    "Interceptor",
+    "LogFilter",
     "OrbitError",
+    "Page",
+    "RunSummary",
+    "SyncClient",
+    "SyncExecution",
     "Tls",
     "Worker",
     "__version__",
+    "api",
+    "current_context",
     "events",
     "testing",
 ]

@@ -1,29 +1,25 @@
-"""Starts and controls executions."""
+"""Deploys workflows, and starts and finds executions."""
 
-import asyncio
-import math
-import time
 import uuid
-from typing import Any, Self, TypeVar, overload
+from collections.abc import AsyncIterator, Sequence
+from pathlib import Path
+from typing import Any, Self, Unpack
 
-import grpc
-from google.protobuf.message import Message
-
-from . import _json
-from ._errors import TRANSIENT_CODES, ExecutionFailed, OrbitError
+from . import _execution, _listing
+from ._execution import Execution
 from ._gen import orbit_pb2 as pb
-from ._transport import CHANNEL_OPTIONS, Addresses, Backoff, Tls, Token, Transport, orbit_error
-
-T = TypeVar("T")
-M = TypeVar("M", bound=Message)
-
-RETRIED_CODES = TRANSIENT_CODES | {"UNAVAILABLE", "DEADLINE_EXCEEDED", "CANCELLED", "INTERNAL", "STORAGE_ERROR"}
-ATTEMPT_SECONDS = 15
-WAIT_SECONDS = 20
+from ._interceptor import Interceptor
+from ._listing import Count, ExecutionSummary, Filter, Page
+from ._rpc import Rpc
+from ._stub import Stub
+from ._transport import Addresses, Tls, Token, Transport
 
 
 class Client:
-    """An asyncio client. Every request is idempotent, and is retried on the next node for `retry_for` seconds."""
+    """An asyncio client. It retries a request on the next node for `retry_for` seconds, unless that could repeat it.
+
+    `token_file` is read for each request. `stub` reaches the methods of the API that have no counterpart here.
+    """
 
     def __init__(
         self,
@@ -31,12 +27,12 @@ class Client:
         *,
         tls: Tls | None = None,
         token: Token = None,
+        token_file: str | Path | None = None,
         retry_for: float = 30,
+        interceptors: Sequence[Interceptor] = (),
     ) -> None:
-        self._transport, self._retry_for = Transport(address, tls, token), retry_for
-        self._channel: grpc.aio.Channel | None = None
-        self._requests: dict[grpc.aio.Channel, int] = {}
-        self._closed = False
+        self._rpc = Rpc(Transport(address, tls, token, token_file), retry_for, interceptors)
+        self.stub = Stub(self._rpc)
 
     async def __aenter__(self) -> Self:
         return self
@@ -46,14 +42,12 @@ class Client:
 
     async def close(self) -> None:
         """Closes the connections, which cancels open requests."""
-        self._closed = True
-        for channel in list(self._requests):
-            await channel.close(None)
+        await self._rpc.close()
 
     async def deploy(self, source: str) -> list[str]:
         """Registers the workflows in a YAML text, and returns the node's warnings."""
         request = pb.RegisterWorkflowsRequest(source=source, format="yaml")
-        response = await self._call("OrbitService/RegisterWorkflows", request, pb.RegisterWorkflowsResponse)
+        response = await self._rpc.call("OrbitService/RegisterWorkflows", request, pb.RegisterWorkflowsResponse)
         return [warning for workflow in response.workflows for warning in workflow.warnings]
 
     async def start(
@@ -66,144 +60,68 @@ class Client:
         priority: int | None = None,
         fairness_key: str | None = None,
         traceparent: str | None = None,
-    ) -> "Execution":
+    ) -> Execution:
         """Starts an execution. Repeating the call with the same `id` and input returns the same execution."""
         request = pb.StartExecutionRequest(
             workflow=workflow,
             version=version,
-            input=None if input is None else _json.encode(input),
+            input=_execution.payload(input),
             execution_id=str(uuid.uuid4()) if id is None else id,
             priority=priority,
             fairness_key=fairness_key,
         )
-        headers = (("traceparent", traceparent),) if traceparent else ()
-        await self._call("OrbitService/StartExecution", request, pb.StartExecutionResponse, headers=headers)
-        return self.execution(request.execution_id)
+        metadata = {"traceparent": traceparent} if traceparent else {}
+        method = "OrbitService/StartExecution"
+        response = await self._rpc.call(method, request, pb.StartExecutionResponse, metadata=metadata)
+        return Execution(self, response.execution_id or request.execution_id, response.created or id is None)
 
-    def execution(self, id: str) -> "Execution":
+    async def signal_with_start(
+        self,
+        workflow: str,
+        input: Any = None,
+        *,
+        id: str,
+        signal: str,
+        payload: Any = None,
+        version: str | None = None,
+        dedup_id: str | None = None,
+    ) -> Execution:
+        """Sends a signal, and atomically starts the execution first if it does not exist."""
+        request = _execution.signal_request(id, signal, payload, dedup_id)
+        request.start.CopyFrom(pb.SignalStart(workflow=workflow, version=version, input=_execution.payload(input)))
+        response = await self._rpc.call("OrbitService/SignalExecution", request, pb.SignalExecutionResponse)
+        return Execution(self, response.execution_id, response.created)
+
+    def execution(self, id: str) -> Execution:
         """Returns the handle of an existing execution, without a request."""
         return Execution(self, id)
 
-    async def _call(
-        self,
-        method: str,
-        request: Message,
-        response: type[M],
-        *,
-        wait: float = 0,
-        headers: tuple[tuple[str, str], ...] = (),
-    ) -> M:
-        backoff, deadline = Backoff(), math.inf
+    async def list_executions(
+        self, *, page_size: int | None = None, **filter: Unpack[Filter]
+    ) -> AsyncIterator[ExecutionSummary]:
+        """Yields the executions that match the `Filter` keywords, newest first. It fetches pages as needed."""
+        cursor = None
         while True:
-            channel = self._connect()
-            self._requests[channel] += 1
-            try:
-                call = channel.unary_unary(
-                    f"/orbit.api.v1.{method}", type(request).SerializeToString, response.FromString
-                )
-                return await call(
-                    request, timeout=wait + ATTEMPT_SECONDS, metadata=self._transport.metadata() + headers
-                )
-            except grpc.RpcError as cause:
-                error = orbit_error(cause)
-                if error.code not in RETRIED_CODES:
-                    raise error from None
-                if channel is self._channel and error.code != "OVERLOADED":
-                    self._channel = None
-            finally:
-                await self._release(channel)
-            deadline = min(deadline, time.monotonic() + self._retry_for)
-            if (left := deadline - time.monotonic()) <= 0:
-                raise error
-            await asyncio.sleep(min(left, backoff.next_delay() + (1 if error.code == "OVERLOADED" else 0)))
+            page = await self.list_page(cursor=cursor, page_size=page_size, **filter)
+            for execution in page.executions:
+                yield execution
+            if (cursor := page.next_cursor) is None:
+                return
 
-    def _connect(self) -> grpc.aio.Channel:
-        if self._closed:
-            raise RuntimeError("the client is closed")
-        if self._channel is None:
-            address = self._transport.next_address()
-            if credentials := self._transport.credentials():
-                self._channel = grpc.aio.secure_channel(address, credentials, CHANNEL_OPTIONS)
-            else:
-                self._channel = grpc.aio.insecure_channel(address, CHANNEL_OPTIONS)
-            self._requests[self._channel] = 0
-        return self._channel
+    async def list_page(
+        self, *, cursor: str | None = None, page_size: int | None = None, **filter: Unpack[Filter]
+    ) -> Page:
+        """Returns one page of `list_executions`. For the next, pass its `next_cursor` with the same filter."""
+        fields, statuses = _listing.filter_fields(filter)
+        request = pb.ListExecutionsRequest(**fields, statuses=statuses, cursor=cursor, limit=page_size)
+        response = await self._rpc.call("OrbitService/ListExecutions", request, pb.ListExecutionsResponse)
+        # Nodes up to 0.7.0 ignore `statuses`.
+        matches = [summary for summary in response.executions if not statuses or summary.status in statuses]
+        return Page([_listing.execution_summary(summary) for summary in matches], response.next_cursor or None)
 
-    async def _release(self, channel: grpc.aio.Channel) -> None:
-        """Closes a replaced channel after its last request."""
-        self._requests[channel] -= 1
-        if channel is not self._channel and not self._requests[channel]:
-            del self._requests[channel]
-            await channel.close(None)
-
-
-class Execution:
-    """The handle of an execution. Methods that take a `type` raise ValueError if the value does not match it."""
-
-    def __init__(self, client: Client, id: str) -> None:
-        self._call, self.id = client._call, id
-
-    def __repr__(self) -> str:
-        return f"Execution({self.id!r})"
-
-    async def state(self) -> dict[str, Any]:
-        """Returns the state of the latest run, in the form of the HTTP API."""
-        request = pb.GetExecutionRequest(execution_id=self.id)
-        return dict(_json.parse((await self._call("OrbitService/GetExecution", request, pb.ExecutionState)).state))
-
-    async def signal(self, name: str, payload: Any = None, *, dedup_id: str | None = None) -> None:
-        """Sends a signal. Signals with the same `dedup_id` are delivered once."""
-        request = pb.SignalExecutionRequest(
-            execution_id=self.id,
-            signal=name,
-            payload=None if payload is None else _json.encode(payload),
-            dedup_id=str(uuid.uuid4()) if dedup_id is None else dedup_id,
-        )
-        await self._call("OrbitService/SignalExecution", request, pb.SignalExecutionResponse)
-
-    async def cancel(self, reason: str = "", *, force: bool = False) -> None:
-        """Cancels the execution. `force` skips its compensations."""
-        request = pb.CancelExecutionRequest(execution_id=self.id, reason=reason, force=force)
-        await self._call("OrbitService/CancelExecution", request, pb.ExecutionState)
-
-    @overload
-    async def query(self, name: str, type: type[T], *, wait: float = 0) -> T | None: ...
-    @overload
-    async def query(self, name: str, type: Any = Any, *, wait: float = 0) -> Any: ...
-    async def query(self, name: str, type: Any = Any, *, wait: float = 0) -> Any:
-        """Evaluates a query. Returns None if it has no value within `wait` seconds (at most 300)."""
-        request = pb.QueryExecutionRequest(execution_id=self.id, query=name, wait_ms=round(wait * 1000))
-        response = await self._call("OrbitService/QueryExecution", request, pb.QueryExecutionResponse, wait=wait)
-        if response.omitted:
-            raise OrbitError("PAYLOAD_TOO_LARGE", f"the value of query {name} is too large; query less data")
-        value = _json.parse(response.value)
-        return None if value is None else _json.decoder(type)(value, name)
-
-    @overload
-    async def result(self, type: type[T]) -> T: ...
-    @overload
-    async def result(self, type: Any = Any) -> Any: ...
-    async def result(self, type: Any = Any) -> Any:
-        """Waits for the last run to end. Returns its output, or raises `ExecutionFailed`."""
-        decode = _json.decoder(type)
-        request = pb.WaitExecutionRequest(execution_id=self.id, timeout_ms=WAIT_SECONDS * 1000)
-        while True:
-            response = await self._call("OrbitService/WaitExecution", request, pb.ExecutionState, wait=WAIT_SECONDS)
-            if (status := response.summary.status) in ("COMPLETED", "FAILED", "CANCELLED", "TIMED_OUT"):
-                break
-            await asyncio.sleep(0.1)  # A node that is shutting down responds without waiting.
-        state = _json.parse(response.state)
-        if status != "COMPLETED":
-            error = {"code": status, "message": ""} | (state.get("error") or {})
-            raise ExecutionFailed(error["code"], error["message"], status=status, details=error.get("details"))
-        if "output" in state.get("omitted", ()):
-            run = pb.GetPayloadRequest(execution_id=self.id, run=response.summary.run)
-            try:
-                output = await self._call("PayloadService/GetOutput", run, pb.GetPayloadResponse)
-            except OrbitError as failure:
-                if failure.code not in ("METHOD_NOT_ALLOWED", "UNIMPLEMENTED"):
-                    raise
-                hint = f"upgrade the node or read GET /v1/executions/{self.id}/output"
-                raise OrbitError("PAYLOAD_TOO_LARGE", f"the execution completed with a large output; {hint}") from None
-            state["output"] = _json.parse(output.payload)
-        return decode(state.get("output"), "output")
+    async def count_executions(self, **filter: Unpack[Filter]) -> Count:
+        """Counts the executions that match the `Filter` keywords."""
+        fields, statuses = _listing.filter_fields(filter)
+        request = pb.CountExecutionsRequest(filter=pb.ExecutionFilter(**fields), statuses=statuses)
+        response = await self._rpc.call("OrbitService/CountExecutions", request, pb.CountExecutionsResponse)
+        return Count(response.count, response.at_least)

@@ -18,7 +18,7 @@ from ._errors import OrbitError
 from ._gen import worker_pb2 as pb
 from ._messages import Limits
 from ._session import Job, Session, Stream
-from ._transport import CHANNEL_OPTIONS, Backoff, Transport, orbit_error
+from ._transport import Backoff, Metadata, Transport, node_code, orbit_error
 from .events import Connected, Disconnected, Event
 
 log = logging.getLogger("orbit_sdk")
@@ -28,6 +28,7 @@ WELCOME_SECONDS = 10
 STABLE_SECONDS = 30
 OUTAGE_WARNING_SECONDS = 60
 UNREGISTER_SECONDS = 5
+CHECKPOINT_SECONDS = 2
 FATAL_STATUSES = (grpc.StatusCode.INVALID_ARGUMENT, grpc.StatusCode.UNAUTHENTICATED, grpc.StatusCode.PERMISSION_DENIED)
 
 
@@ -53,6 +54,8 @@ class Connection(threading.Thread):
         self._call: Any = None
         self._silence_deadline = math.inf
         self._connections = 0
+        self._token: Metadata = ()
+        self._token_retried = False
         self._welcomed_at: float | None = None
         self.error: OrbitError | None = None
 
@@ -92,33 +95,39 @@ class Connection(threading.Thread):
             if not self._session_id or (left := deadline - time.monotonic()) <= 0:
                 return
             try:
-                with self._open(address or self._transport.next_address()) as channel:
+                address = address or self._transport.next_address()
+                with self._transport.open(address) as channel:
+                    self._save_checkpoints(channel, min(left / 2, CHECKPOINT_SECONDS))
                     call: Any = channel.unary_unary(f"{SERVICE}/Unregister")
-                    call(request, timeout=left, metadata=self._transport.metadata())
+                    call(request, timeout=deadline - time.monotonic(), metadata=self._transport.metadata())
                 self._store_session(None)
             except Exception as error:  # noqa: BLE001 - address and token callbacks can raise anything
-                log.info("cannot unregister: %s", orbit_error(error) if isinstance(error, grpc.RpcError) else error)
+                reason = orbit_error(error, address) if isinstance(error, grpc.RpcError) else error
+                log.info("cannot unregister: %s", reason)
                 address = ""
 
-    def _open(self, address: str) -> grpc.Channel:
-        if credentials := self._transport.credentials():
-            return grpc.secure_channel(address, credentials, CHANNEL_OPTIONS)
-        return grpc.insecure_channel(address, CHANNEL_OPTIONS)
+    def _save_checkpoints(self, channel: grpc.Channel, timeout: float) -> None:
+        """Sends the last heartbeat details of the tasks that are about to be redelivered."""
+        send: Any = channel.unary_unary(f"{SERVICE}/TaskHeartbeat", pb.TaskHeartbeatRequest.SerializeToString)
+        metadata = self._transport.metadata()
+        calls = [send.future(request, timeout=timeout, metadata=metadata) for request in self._session.checkpoints()]
+        if failed := sum(call.exception() is not None for call in calls):
+            log.warning("cannot save the last heartbeat details of %d tasks", failed)
 
     def _attempt(self) -> str:
         """Runs one connection, and returns the reason for its end."""
         self._welcomed_at, self._stream = None, Stream()
         try:
             self._address = self._transport.next_address()
-            with self._open(self._address) as channel:
+            with self._transport.open(self._address) as channel:
                 return self._read(channel)
         except grpc.RpcError as cause:
             if time.monotonic() > self._silence_deadline:
                 return "the node did not respond"
-            error = orbit_error(cause)
+            error = orbit_error(cause, self._address)
             if error.code == "UNKNOWN_SESSION":
                 self._store_session(None)
-            elif self._welcomed_at is None and cause.code() in FATAL_STATUSES:
+            elif self._welcomed_at is None and self._is_fatal(cause):
                 self.error = error
             return str(error)
         except Exception as error:  # noqa: BLE001 - address and token callbacks can raise anything
@@ -127,11 +136,23 @@ class Connection(threading.Thread):
             self._call = None
             self._session.detach(self._stream)
 
+    def _is_fatal(self, refusal: grpc.RpcError) -> bool:
+        """Judges a refused hello. A status without a code is a proxy's, and a changed token gets one more try."""
+        if (code := node_code(refusal)) is None or refusal.code() not in FATAL_STATUSES:
+            return False
+        if code != "UNAUTHENTICATED" or self._token_retried:
+            return True
+        try:
+            self._token_retried = self._transport.metadata() != self._token
+        except Exception:  # noqa: BLE001 - the next attempt reports it
+            return False
+        return not self._token_retried
+
     def _read(self, channel: grpc.Channel) -> str:
         work = channel.stream_stream(f"{SERVICE}/Work", pb.WorkerMessage.SerializeToString, pb.NodeMessage.FromString)
-        metadata, silence = self._transport.metadata(), math.inf
+        self._token, silence = self._transport.metadata(), math.inf
         self._silence_deadline = time.monotonic() + WELCOME_SECONDS
-        self._call = call = work(self._write(self._stream), metadata=metadata)
+        self._call = call = work(self._write(self._stream), metadata=self._token)
         if self._closing.is_set():
             return "the worker is stopping"
         for message in call:
@@ -155,7 +176,7 @@ class Connection(threading.Thread):
 
     def _welcome(self, welcome: pb.RegisterResponse, headers: dict[str, str | bytes]) -> float:
         """Starts using the stream. Returns the seconds of silence after which it counts as dead."""
-        self._welcomed_at = time.monotonic()
+        self._welcomed_at, self._token_retried = time.monotonic(), False
         self._store_session(welcome.worker_session_id)
         self._stream.heartbeat_interval = welcome.heartbeat_interval_ms / 1000 or 5
         self._stream.limits = Limits(

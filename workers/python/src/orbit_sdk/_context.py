@@ -1,13 +1,39 @@
 """A handler's view of its task."""
 
 import asyncio
+import logging
 import threading
 from collections.abc import Callable
+from contextvars import ContextVar
 from dataclasses import dataclass, field
 from datetime import datetime
+from enum import StrEnum
 from typing import Any
 
 from . import _json
+
+SHUTDOWN_POLL_SECONDS = 0.05
+
+
+class CancelReason(StrEnum):
+    """The reason why a handler is asked to stop."""
+
+    REQUESTED = "requested"
+    """The node no longer wants this attempt, for example because the execution was cancelled."""
+    TIMEOUT = "timeout"
+    """The attempt reached its step's `timeout`."""
+    SHUTDOWN = "shutdown"
+    """The worker's grace period ended. The task will be redelivered, with the last heartbeat details."""
+
+
+class Cancellation(threading.Event):
+    """An event that is set once, with a reason."""
+
+    reason: CancelReason | None = None
+
+    def request(self, reason: CancelReason) -> None:
+        self.reason = self.reason or reason
+        self.set()
 
 
 @dataclass(frozen=True, kw_only=True, eq=False)
@@ -31,7 +57,8 @@ class Context:
     """The last heartbeat details of an earlier delivery, or None."""
     traceparent: str | None
     """W3C trace context: the parent of the handler's spans."""
-    _cancel: threading.Event = field(repr=False)
+    _cancel: Cancellation = field(repr=False)
+    _shutting_down: Callable[[], bool] = field(repr=False)
     _heartbeat: Callable[[bytes | None], None] = field(repr=False)
 
     def heartbeat(self, details: Any = None) -> None:
@@ -43,6 +70,22 @@ class Context:
         """True after a cancel, a time-out or the end of the shutdown grace period."""
         return self._cancel.is_set()
 
+    @property
+    def cancel_reason(self) -> CancelReason | None:
+        """The first reason for which the task was cancelled, or None."""
+        return self._cancel.reason
+
+    @property
+    def shutting_down(self) -> bool:
+        """True once the worker's grace period has begun. The task is cancelled only when it ends."""
+        return self._shutting_down()
+
+    async def wait_for_shutdown(self) -> None:
+        """Returns once `shutting_down` is true."""
+        # A signal handler sets the flag, and cannot take the lock of an event.
+        while not self.shutting_down:
+            await asyncio.sleep(SHUTDOWN_POLL_SECONDS)
+
     def raise_if_cancelled(self) -> None:
         """Raises `asyncio.CancelledError` if the task is cancelled."""
         if self.cancelled:
@@ -52,3 +95,37 @@ class Context:
         """`time.sleep` for a plain `def` handler. Raises `asyncio.CancelledError` as soon as the task is cancelled."""
         self._cancel.wait(seconds)
         self.raise_if_cancelled()
+
+
+CURRENT: ContextVar[Context | None] = ContextVar("orbit_sdk.context", default=None)
+
+LOG_FIELDS = {
+    "workflow": "workflow",
+    "execution": "execution_id",
+    "run": "run",
+    "step": "step_id",
+    "task": "task",
+    "attempt": "attempt",
+}
+
+
+def current_context() -> Context | None:
+    """Returns the context of the running handler, also in its subtasks and in `asyncio.to_thread`."""
+    return CURRENT.get()
+
+
+class LogFilter(logging.Filter):
+    """Adds `workflow`, `execution`, `run`, `step`, `task` and `attempt` to each record that lacks them.
+
+    Add it to a `logging.Handler`; with a queue, to the `QueueHandler`. Outside a task, the fields are `default`.
+    """
+
+    def __init__(self, default: object = "-") -> None:
+        super().__init__()
+        self._default = default
+
+    def filter(self, record: logging.LogRecord) -> bool:
+        context = current_context()
+        for name, attribute in LOG_FIELDS.items():
+            record.__dict__.setdefault(name, getattr(context, attribute) if context else self._default)
+        return True

@@ -1,6 +1,6 @@
 """Exceptions of tasks, requests and executions."""
 
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 TRANSIENT_CODES = frozenset({"NO_LEADER", "OVERLOADED", "OUTCOME_UNKNOWN"})
 
@@ -18,7 +18,9 @@ class Failure(_CodedError):
     """Raised by a handler to fail its task.
 
     `code` has the form `[A-Z][A-Z0-9_]*`. Set `unknown` if the side effect may have happened, so that Orbit
-    compensates the step. `details` is any JSON value.
+    compensates the step. `details` is any JSON value. A subclass, such as a dataclass, may define these as attributes
+    instead of calling this constructor. The failure keeps its code inside an exception group, or as the cause of
+    `raise … from`.
     """
 
     def __init__(
@@ -26,6 +28,14 @@ class Failure(_CodedError):
     ) -> None:
         super().__init__(code, message)
         self.retryable, self.unknown, self.details = retryable, unknown, details
+
+    if not TYPE_CHECKING:
+        # Class attributes would become the defaults of a dataclass's fields.
+        def __getattr__(self, name):
+            defaults = {"code": None, "message": "", "retryable": True, "unknown": False, "details": None}
+            if name not in defaults:
+                raise AttributeError(f"{type(self).__name__!r} object has no attribute {name!r}")
+            return defaults[name]
 
 
 class OrbitError(_CodedError):

@@ -6,7 +6,7 @@ import logging
 import queue
 import threading
 import time
-from collections.abc import Callable, Mapping
+from collections.abc import Awaitable, Callable, Mapping
 from contextlib import suppress
 from datetime import UTC, datetime
 from functools import partial
@@ -14,13 +14,15 @@ from functools import partial
 from . import _json, _messages
 from ._context import Context
 from ._errors import Failure
-from ._handler import Handler, Outcome
+from ._handler import Handler, Outcome, Output
 from ._session import Job, Session
 from .events import Event, TaskFinished, TaskStarted
 
 log = logging.getLogger("orbit_sdk")
 
 BLOCKED_LOOP_SECONDS = 2
+
+Start = Callable[[], Awaitable[Outcome]]
 
 
 class DaemonPool:
@@ -30,12 +32,14 @@ class DaemonPool:
         self._size, self._threads = size, 0
         self._calls: queue.SimpleQueue[Callable[[], None] | None] = queue.SimpleQueue()
         self._idle = threading.Semaphore(0)
+        self._lock = threading.Lock()
 
     def submit(self, call: Callable[[], None]) -> None:
         self._calls.put(call)
-        if self._threads < self._size and not self._idle.acquire(blocking=False):
-            self._threads += 1
-            threading.Thread(target=self._work, name="orbit-handler", daemon=True).start()
+        with self._lock:
+            if self._threads < self._size and not self._idle.acquire(blocking=False):
+                self._threads += 1
+                threading.Thread(target=self._work, name="orbit-handler", daemon=True).start()
 
     def close(self) -> None:
         for _ in range(self._threads):
@@ -48,6 +52,8 @@ class DaemonPool:
 
 
 class Executor:
+    """Starts each job once no other with its idempotency key is running."""
+
     def __init__(
         self,
         handlers: Mapping[tuple[str, str], Handler],
@@ -61,21 +67,49 @@ class Executor:
         self._tasks: set[asyncio.Task[None]] = set()
         self._probed_at: float | None = None
         self._reported: set[str] = set()
+        # For the idempotency key of each running job, the jobs that wait for its end.
+        self._waiting: dict[str, list[Job]] = {}
+        self._lock = threading.Lock()
 
     def start(self, jobs: list[Job]) -> None:
-        coroutines = []
+        for job in jobs:
+            self._emit(TaskStarted(job.task.task_name, self._session.free_slots))
+        self._launch([job for job in jobs if self._admit(job)])
+
+    def stop_cancelled_waiters(self) -> None:
+        cancelled = []
+        with self._lock:
+            for jobs in self._waiting.values():
+                for job in [job for job in jobs if job.cancelled.is_set()]:
+                    jobs.remove(job)
+                    cancelled.append(job)
+        for job in cancelled:
+            self._report(job, Failure("STOPPED", "an earlier attempt was still running in this worker", unknown=True))
+
+    def _admit(self, job: Job) -> bool:
+        key = _key(job)
+        with self._lock:
+            if key not in self._waiting:
+                self._waiting[key] = []
+                return True
+            self._waiting[key].append(job)
+        log.warning("%s of execution %s waits for an earlier attempt to end", job.task.step_id, job.task.execution_id)
+        return False
+
+    def _launch(self, jobs: list[Job]) -> None:
+        coroutines: list[tuple[Job, Start]] = []
         for job in jobs:
             name, version = job.task.task_name, job.task.contract_version
-            self._emit(TaskStarted(name, self._session.free_slots))
             handler = self._handlers.get((name, version))
             if handler is None:
                 self._finish(job, Failure("NO_HANDLER", f"this worker has no handler for {name}@{version}"))
-            elif handler.is_async:
-                coroutines.append((job, handler))
+            elif handler.needs_loop:
+                start = partial(handler.call_async, job.task.input, self._context(job), self._pool.submit)
+                coroutines.append((job, start))
             else:
                 self._pool.submit(partial(self._run, job, handler))
         if coroutines:
-            self._loop.call_soon_threadsafe(self._spawn, coroutines)
+            self._schedule(coroutines)
 
     def close(self) -> None:
         self._pool.close()
@@ -94,22 +128,38 @@ class Executor:
     def _answer_probe(self) -> None:
         self._probed_at = None
 
-    def _spawn(self, coroutines: list[tuple[Job, Handler]]) -> None:
-        for job, handler in coroutines:
-            task = self._loop.create_task(self._run_async(job, handler), name=job.task.task_name)
+    def _schedule(self, coroutines: list[tuple[Job, Start]], variables: contextvars.Context | None = None) -> None:
+        with suppress(RuntimeError):  # The worker has stopped, and its loop is closed.
+            self._loop.call_soon_threadsafe(self._spawn, coroutines, context=variables or contextvars.Context())
+
+    def _spawn(self, coroutines: list[tuple[Job, Start]]) -> None:
+        for job, start in coroutines:
+            task = self._loop.create_task(self._run_async(job, start), name=job.task.task_name)
             self._tasks.add(task)
             task.add_done_callback(self._tasks.discard)
 
     def _run(self, job: Job, handler: Handler) -> None:
-        self._finish(job, handler.call(job.task.input, self._context(job)))
+        context = self._context(job)
+        if isinstance(outcome := handler.call(job.task.input, context), Output | Failure):
+            self._finish(job, outcome)
+        else:
+            self._schedule([(job, partial(handler.resume, outcome, context))], contextvars.copy_context())
 
-    async def _run_async(self, job: Job, handler: Handler) -> None:
+    async def _run_async(self, job: Job, start: Start) -> None:
         # Set here, because a task that is cancelled before its first step would report nothing.
         if task := asyncio.current_task():
             job.interrupt = partial(self._loop.call_soon_threadsafe, task.cancel)
-        self._finish(job, await handler.call_async(job.task.input, self._context(job)))
+        self._finish(job, await start())
 
     def _finish(self, job: Job, outcome: Outcome) -> None:
+        with self._lock:
+            waiting = self._waiting.pop(key := _key(job))
+            if waiting:
+                self._waiting[key] = waiting[1:]
+        self._report(job, outcome)
+        self._launch(waiting[:1])
+
+    def _report(self, job: Job, outcome: Outcome) -> None:
         code = self._session.finish(job, _messages.result(job.task.token, outcome))
         self._emit(TaskFinished(job.task.task_name, self._session.free_slots, time.monotonic() - job.arrived, code))
 
@@ -137,5 +187,10 @@ class Executor:
             last_details=details,
             traceparent=task.traceparent or None,
             _cancel=job.cancelled,
+            _shutting_down=lambda: self._session.stopping,
             _heartbeat=partial(self._session.heartbeat, job),
         )
+
+
+def _key(job: Job) -> str:
+    return job.task.idempotency_key or job.task.token

@@ -1,18 +1,32 @@
 """Calls a user's function with typed input, and converts its outcome."""
 
 import asyncio
+import concurrent.futures
+import contextvars
 import inspect
 import logging
-import traceback
-from collections.abc import Callable
+from collections.abc import Awaitable, Callable, Sequence
+from contextlib import suppress
+from dataclasses import dataclass
+from functools import partial
 from types import SimpleNamespace
 from typing import Any, NamedTuple, get_type_hints
 
-from . import _json
-from ._context import Context
+from . import _failures, _json
+from ._context import CURRENT, Context
 from ._errors import Failure
+from ._interceptor import Interceptor
 
 log = logging.getLogger("orbit_sdk")
+
+# Runs a function in another thread.
+Submit = Callable[[Callable[[], None]], object]
+
+
+@dataclass(frozen=True)
+class Options:
+    interceptors: Sequence[Interceptor] = ()
+    stack_traces: bool = True
 
 
 class Output(NamedTuple):
@@ -24,14 +38,18 @@ Outcome = Output | Failure
 
 
 class Handler:
-    """A function of `(input)` or `(input, ctx)`. Calls return a failure instead of raising it."""
+    """A function of `(input)` or `(input, ctx)`. Calls return a failure instead of raising it.
 
-    def __init__(self, function: Callable[..., Any]) -> None:
-        self._function = function
+    Each call needs its own `contextvars.Context`, because it sets the current context.
+    """
+
+    def __init__(self, function: Callable[..., Any], options: Options) -> None:
+        self._function, self._options = function, options
         target = inspect.unwrap(function)
         target = getattr(target, "func", target)  # functools.partial
         target = target if inspect.isroutine(target) else type(target).__call__
         self.is_async = inspect.iscoroutinefunction(function) or inspect.iscoroutinefunction(target)
+        self.needs_loop = self.is_async or bool(options.interceptors)
         signature = inspect.signature(function)
         self._takes_context = _accepts(signature, 2)
         if not self._takes_context and not _accepts(signature, 1):
@@ -39,29 +57,125 @@ class Handler:
         annotation = next(iter(signature.parameters.values())).annotation
         # Only the input is resolved: other annotations may name types that exist for the type checker alone.
         holder = SimpleNamespace(__annotations__={"input": Any if annotation is signature.empty else annotation})
-        self._decode = _json.decoder(get_type_hints(holder, getattr(target, "__globals__", {}))["input"])
+        hints = get_type_hints(holder, getattr(target, "__globals__", {}), include_extras=True)
+        self._decode = _json.decoder(hints["input"])
 
-    def call(self, payload: bytes, context: Context) -> Outcome:
+    def call(self, payload: bytes, context: Context) -> Outcome | Awaitable[Any]:
+        """Calls a handler that needs no loop. If it returns an awaitable all the same, pass that to `resume`."""
+        CURRENT.set(context)
         try:
-            return _output(self._invoke(payload, context))
+            result = self._invoke(_parse(payload), context)
+            return result if _is_pending(result) else _output(result)
         except BaseException as error:  # noqa: BLE001 - even SystemExit fails only the task
-            return _failure(error, context)
+            return self._failure(error, context)
 
-    async def call_async(self, payload: bytes, context: Context) -> Outcome:
+    async def resume(self, pending: Awaitable[Any], context: Context) -> Outcome:
+        return await self._outcome(lambda: _resolve(pending, context), context)
+
+    async def call_async(self, payload: bytes, context: Context, submit: Submit) -> Outcome:
+        async def invoke(input: Any) -> Any:
+            if self.is_async:
+                return await _resolve(self._invoke(input, context), context)
+            return await _resolve(_in_thread(partial(self._invoke, input, context), submit), context)
+
+        proceed: Callable[[Any], Awaitable[Any]] = invoke
+        for interceptor in reversed(self._options.interceptors):
+            proceed = partial(_intercept, interceptor, context, proceed)
+        return await self._outcome(lambda: proceed(_parse(payload)), context)
+
+    async def _outcome(self, start: Callable[[], Awaitable[Any]], context: Context) -> Outcome:
+        CURRENT.set(context)
         try:
-            return _output(await self._invoke(payload, context))
-        except GeneratorExit:
-            raise
-        except BaseException as error:  # noqa: BLE001 - even SystemExit fails only the task
-            return _failure(error, context)
+            return _output(await start())
+        except BaseException as error:  # noqa: BLE001 - even SystemExit and GeneratorExit fail only the task
+            return self._failure(error, context)
 
-    def _invoke(self, payload: bytes, context: Context) -> Any:
+    def _invoke(self, input: Any, context: Context) -> Any:
         context.raise_if_cancelled()
         try:
-            value = self._decode(_json.parse(payload), "input")
-        except ValueError as error:
+            value = self._decode(input, "input")
+        except (ValueError, RecursionError) as error:
             raise Failure("INVALID_INPUT", str(error), retryable=False) from error
         return self._function(value, context) if self._takes_context else self._function(value)
+
+    def _failure(self, error: BaseException, context: Context) -> Failure:
+        # The properties and methods of a user's exception can raise anything.
+        with suppress(BaseException):
+            if (failure := _failures.declared(error)) is not None:
+                return failure
+        with suppress(BaseException):
+            info = (type(error), error, error.__traceback__)
+            log.error("task %s of execution %s raised an exception", context.task, context.execution_id, exc_info=info)
+        return _failures.unhandled(error, stack_trace=self._options.stack_traces)
+
+
+async def _intercept(
+    interceptor: Interceptor, context: Context, proceed: Callable[[Any], Awaitable[Any]], input: Any
+) -> Any:
+    return await interceptor.intercept_task(input, context, proceed)
+
+
+def _is_pending(value: Any) -> bool:
+    return inspect.isawaitable(value) or isinstance(value, concurrent.futures.Future)
+
+
+async def _resolve(value: Any, context: Context) -> Any:
+    """Awaits coroutines and futures until a plain value remains."""
+    while _is_pending(value):
+        if isinstance(value, concurrent.futures.Future):
+            value = await _join(value, context)
+            continue
+        if context.cancelled and inspect.iscoroutine(value):
+            value.close()
+            raise asyncio.CancelledError
+        if context.cancelled and asyncio.isfuture(value):
+            value.cancel()
+        value = await value
+    return value
+
+
+def _in_thread(function: Callable[[], Any], submit: Submit) -> concurrent.futures.Future[Any]:
+    future: concurrent.futures.Future[Any] = concurrent.futures.Future()
+    variables = contextvars.copy_context()
+
+    def work() -> None:
+        if future.set_running_or_notify_cancel():
+            try:
+                future.set_result(variables.run(function))
+            except BaseException as error:  # noqa: BLE001 - raised again by _join
+                future.set_exception(error)
+
+    submit(work)
+    return future
+
+
+async def _join(future: concurrent.futures.Future[Any], context: Context) -> Any:
+    """Waits for a thread even after a cancel, because the attempt is running until the thread ends."""
+    loop, done, cancels = asyncio.get_running_loop(), asyncio.Event(), 0
+
+    def wake(_: object) -> None:
+        with suppress(RuntimeError):  # The loop is closed.
+            loop.call_soon_threadsafe(done.set)
+
+    future.add_done_callback(wake)
+    while not done.is_set():
+        try:
+            await done.wait()
+        except asyncio.CancelledError:
+            cancels += 1
+            # A second cancel during a shutdown comes from the closing event loop.
+            if future.cancel() or (cancels > 1 and context.shutting_down):
+                raise
+    if (error := future.exception()) is not None:
+        raise error
+    return future.result()
+
+
+def _parse(payload: bytes) -> Any:
+    try:
+        return _json.parse(payload)
+    except (ValueError, RecursionError) as error:
+        raise Failure("INVALID_INPUT", str(error), retryable=False) from error
 
 
 def _accepts(signature: inspect.Signature, count: int) -> bool:
@@ -77,14 +191,3 @@ def _output(value: Any) -> Output:
         return Output(value, _json.encode(value))
     except Exception as error:
         raise Failure("INVALID_OUTPUT", f"the output is not JSON: {error}", retryable=False, unknown=True) from error
-
-
-def _failure(error: BaseException, context: Context) -> Failure:
-    if isinstance(error, Failure):
-        return error
-    if isinstance(error, asyncio.CancelledError):
-        return Failure("STOPPED", "the task was cancelled or timed out", unknown=True)
-    log.error("task %s of execution %s raised an exception", context.task, context.execution_id, exc_info=error)
-    failure = Failure("UNHANDLED_ERROR", "".join(traceback.format_exception_only(error)).strip(), unknown=True)
-    failure.__cause__ = error
-    return failure

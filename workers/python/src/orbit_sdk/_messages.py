@@ -27,6 +27,14 @@ class Limits:
 def result(token: str, outcome: Outcome) -> pb.Result:
     if not isinstance(outcome, Failure):
         return pb.Result(complete=pb.CompleteRequest(token=token, output=outcome.json))
+    try:
+        return _failure(token, outcome)
+    except BaseException:  # noqa: BLE001 - the fields of a user's failure can be objects that raise anything
+        message = f"the fields of a {type(outcome).__name__} cannot be read"
+        return _failure(token, Failure("UNHANDLED_ERROR", message, unknown=True))
+
+
+def _failure(token: str, outcome: Failure) -> pb.Result:
     fail = pb.FailRequest(
         token=token,
         error_code=_text(outcome.code),

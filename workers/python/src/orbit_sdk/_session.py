@@ -8,6 +8,7 @@ from collections.abc import Callable
 from dataclasses import dataclass, field
 
 from . import _messages
+from ._context import Cancellation, CancelReason
 from ._errors import TRANSIENT_CODES
 from ._gen import worker_pb2 as pb
 from ._messages import Limits
@@ -16,6 +17,8 @@ from ._transport import Backoff
 log = logging.getLogger("orbit_sdk")
 
 TASK_HEARTBEAT_GAP = 0.1
+# The node's timer starts before the worker's, so its cancel for a time-out can arrive this much earlier.
+TIMEOUT_LEAD_SECONDS = 0.25
 
 
 @dataclass(eq=False)
@@ -24,7 +27,7 @@ class Job:
 
     task: pb.Task
     arrived: float
-    cancelled: threading.Event = field(default_factory=threading.Event)
+    cancelled: Cancellation = field(default_factory=Cancellation)
     interrupt: Callable[[], object] | None = None
     details: bytes | None = None
     result: pb.Result | None = None
@@ -32,10 +35,14 @@ class Job:
     delay_reason: str = ""
     backoff: Backoff = field(default_factory=lambda: Backoff(0.4))
 
-    def cancel(self) -> None:
+    @property
+    def deadline(self) -> float:
+        return self.arrived + self.task.timeout_ms / 1000 if self.task.HasField("timeout_ms") else math.inf
+
+    def cancel(self, reason: CancelReason) -> None:
         # The node repeats cancels. A second interrupt would abort the handler's clean-up.
         if not self.cancelled.is_set() and self.result is None:
-            self.cancelled.set()
+            self.cancelled.request(reason)
             if self.interrupt:
                 self.interrupt()
 
@@ -99,7 +106,8 @@ class Session:
             jobs = [job for task in message.tasks if (job := self._accept(task))]
             for token in message.cancel:
                 if job := self._jobs.get(token):
-                    job.cancel()
+                    timed_out = self._clock() >= job.deadline - TIMEOUT_LEAD_SECONDS
+                    job.cancel(CancelReason.TIMEOUT if timed_out else CancelReason.REQUESTED)
             for ack in message.acks:
                 self._acknowledge(ack)
             if message.tasks or self._stream.results_due:
@@ -160,13 +168,18 @@ class Session:
         with self._changed:
             now = self._clock()
             for job in self._jobs.values():
-                if job.task.HasField("timeout_ms") and now >= job.arrived + job.task.timeout_ms / 1000:
-                    job.cancel()
+                if now >= job.deadline:
+                    job.cancel(CancelReason.TIMEOUT)
 
     def cancel_all(self) -> None:
         with self._changed:
             for job in self._jobs.values():
-                job.cancel()
+                job.cancel(CancelReason.SHUTDOWN)
+
+    def checkpoints(self) -> list[pb.TaskHeartbeatRequest]:
+        """The newest heartbeat details of all held tasks."""
+        with self._changed:
+            return [self._task_heartbeat(job) for job in self._jobs.values() if job.details is not None]
 
     def wait_for_messages(self, stream: Stream) -> list[pb.WorkerMessage]:
         """Blocks until messages are due. Returns none once the stream is closed."""

@@ -1,9 +1,12 @@
 """Addresses, credentials and backoff, shared by the worker and the client."""
 
+import ipaddress
 import itertools
+import os
 import random
 import re
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Iterator, Sequence
+from contextlib import suppress
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
@@ -14,6 +17,10 @@ from ._errors import OrbitError
 
 Addresses = str | Sequence[str] | Callable[[], str]
 Token = str | Callable[[], str] | None
+Metadata = tuple[tuple[str, str], ...]
+
+# In gRPC's order of precedence.
+PROXY_VARIABLES = ("grpc_proxy", "https_proxy", "http_proxy")
 
 CHANNEL_OPTIONS = (
     ("grpc.keepalive_time_ms", 10_000),
@@ -44,26 +51,61 @@ class Tls:
 class Transport:
     """The nodes to connect to, and the credentials to present."""
 
-    def __init__(self, addresses: Addresses, tls: Tls | None, token: Token) -> None:
-        self._tls, self._token = tls, token
-        self.next_address = addresses if callable(addresses) else itertools.cycle(_parse(addresses)).__next__
+    def __init__(
+        self,
+        addresses: Addresses,
+        tls: Tls | None,
+        token: Token,
+        token_file: str | Path | None,
+        *,
+        random_start: bool = False,
+    ) -> None:
+        if token is not None and token_file is not None:
+            raise ValueError("pass either token or token_file")
+        self._tls, self._token = tls, token if token_file is None else TokenFile(token_file)
+        self.next_address = addresses if callable(addresses) else _rotation(_parse(addresses), random_start)
         # Unusable credentials fail here instead of in every attempt to connect.
         self.credentials()
         if not callable(token):
             self.metadata()
+
+    def open(self, address: str) -> grpc.Channel:
+        if credentials := self.credentials():
+            return grpc.secure_channel(address, credentials, _options(address))
+        return grpc.insecure_channel(address, _options(address))
+
+    def open_async(self, address: str) -> grpc.aio.Channel:
+        if credentials := self.credentials():
+            return grpc.aio.secure_channel(address, credentials, _options(address))
+        return grpc.aio.insecure_channel(address, _options(address))
 
     def credentials(self) -> grpc.ChannelCredentials | None:
         if self._tls is None:
             return None
         return grpc.ssl_channel_credentials(_pem(self._tls.ca), _pem(self._tls.key), _pem(self._tls.cert))
 
-    def metadata(self) -> tuple[tuple[str, str], ...]:
+    def metadata(self) -> Metadata:
         token = self._token() if callable(self._token) else self._token
         if token is None:
             return ()
         if not re.fullmatch("[!-~]+", token.strip()):
             raise ValueError("a token must be one word of printable ASCII")
         return (("authorization", f"Bearer {token.strip()}"),)
+
+
+class TokenFile:
+    """Reads the token for each use. While the file is missing or empty during a rotation, the last token stays."""
+
+    def __init__(self, path: str | Path) -> None:
+        self._path = Path(path)
+        self._token = self._path.read_text().strip()
+        if not self._token:
+            raise ValueError(f"the token file {path} is empty")
+
+    def __call__(self) -> str:
+        with suppress(OSError):
+            self._token = self._path.read_text().strip() or self._token
+        return self._token
 
 
 class Backoff:
@@ -78,10 +120,41 @@ class Backoff:
         return random.SystemRandom().uniform(limit / 2, limit)
 
 
-def orbit_error(error: grpc.RpcError) -> OrbitError:
+def node_code(error: grpc.RpcError) -> str | None:
+    """Orbit's error code, or None if the error comes from the network or a proxy."""
     trailers: Any = error.trailing_metadata() or ()  # The stubs omit that the entries are pairs.
-    codes = (value for key, value in trailers if key == "orbit-error-code")
-    return OrbitError(next(codes, error.code().name), error.details() or "")
+    return next((value for key, value in trailers if key == "orbit-error-code"), None)
+
+
+def orbit_error(error: grpc.RpcError, address: str) -> OrbitError:
+    code, message = node_code(error), error.details() or ""
+    if code is None and (variable := _proxy_variable(address)):
+        proxy = os.environ[variable].rpartition("@")[2]  # Without its password.
+        message += f" ({variable} names the proxy {proxy}, which applies unless no_proxy lists the node)"
+    return OrbitError(code or error.code().name, message)
+
+
+def _proxy_variable(address: str) -> str | None:
+    """The variable that gRPC takes its proxy from. Only `grpc_proxy` applies to a loopback address."""
+    host = address.rpartition(":")[0].strip("[]").lower()
+    try:
+        loopback = ipaddress.ip_address(host).is_loopback
+    except ValueError:
+        loopback = host == "localhost" or host.endswith(".localhost")
+    return next((name for name in PROXY_VARIABLES[: 1 if loopback else None] if os.environ.get(name)), None)
+
+
+def _options(address: str) -> tuple[tuple[str, int], ...]:
+    return (*CHANNEL_OPTIONS, ("grpc.enable_http_proxy", int(_proxy_variable(address) is not None)))
+
+
+def _rotation(addresses: list[str], random_start: bool) -> Callable[[], str]:
+    def rotate() -> Iterator[str]:
+        # Drawn at the first use, so that processes forked from one parent differ.
+        first = random.SystemRandom().randrange(len(addresses)) if random_start else 0
+        yield from addresses[first:] + addresses[:first]
+
+    return itertools.cycle(rotate()).__next__
 
 
 def _parse(addresses: str | Sequence[str]) -> list[str]:

@@ -3,19 +3,21 @@
 import asyncio
 import logging
 import math
-import signal
 import socket
 import threading
 import time
-from collections.abc import Callable
+from collections.abc import AsyncIterator, Callable, Sequence
 from concurrent.futures import ThreadPoolExecutor
+from contextlib import asynccontextmanager, suppress
 from pathlib import Path
 from typing import Any, TypeVar
 
+from . import _process
 from ._connection import Connection
 from ._executor import Executor
 from ._gen import worker_pb2 as pb
-from ._handler import Handler
+from ._handler import Handler, Options
+from ._interceptor import Interceptor
 from ._session import Session
 from ._transport import Addresses, Tls, Token, Transport
 from .events import Event
@@ -26,7 +28,7 @@ F = TypeVar("F", bound=Callable[..., Any])
 
 MAX_SLOTS = 10_000
 TICK_SECONDS = 0.05
-CLEAN_UP_SECONDS = 1
+CLEAN_UP_SECONDS = 2
 
 
 class Worker:
@@ -34,7 +36,8 @@ class Worker:
 
     `address` is `host:port`, several of them, or a function that returns the next one to try. `id` defaults to the host
     name. With a `session_file`, the tasks of a crashed process are redelivered as soon as it restarts. `on_event` is
-    called from several threads and must not block.
+    called from several threads and must not block. `token_file` is read for each connection. With `stack_traces`, the
+    details of an UNHANDLED_ERROR hold the stack trace, which everyone who can read the execution sees.
     """
 
     def __init__(
@@ -45,12 +48,16 @@ class Worker:
         slots: int = 8,
         tls: Tls | None = None,
         token: Token = None,
+        token_file: str | Path | None = None,
         session_file: str | Path | None = None,
         on_event: Callable[[Event], object] | None = None,
+        interceptors: Sequence[Interceptor] = (),
+        stack_traces: bool = True,
     ) -> None:
         if not isinstance(slots, int) or not 1 <= slots <= MAX_SLOTS:
             raise ValueError(f"slots must be an integer from 1 to {MAX_SLOTS}; got {slots!r}")
-        self._transport = Transport(address, tls, token)
+        self._transport = Transport(address, tls, token, token_file, random_start=True)
+        self._options = Options(tuple(interceptors), stack_traces)
         self._id = socket.gethostname() if id is None else id
         self._slots, self._on_event = slots, on_event
         self._session_file = Path(session_file) if session_file else None
@@ -69,7 +76,7 @@ class Worker:
                 raise RuntimeError("register all tasks before the worker starts")
             if (name, version) in self._handlers:
                 raise ValueError(f"{name}@{version} already has a handler")
-            self._handlers[name, version] = Handler(function)
+            self._handlers[name, version] = Handler(function, self._options)
             return function
 
         return register
@@ -80,38 +87,68 @@ class Worker:
         Raises `OrbitError` if a node refuses the worker permanently.
         """
         self._begin(grace)
-        in_main_thread = threading.current_thread() is threading.main_thread()
-        signals = (signal.SIGTERM, signal.SIGINT) if in_main_thread else ()
-        previous = {number: signal.signal(number, self._on_signal) for number in signals}
         loop, finished = asyncio.new_event_loop(), asyncio.Event()
 
         def run_loop() -> None:
-            with asyncio.Runner(loop_factory=lambda: loop) as runner:
-                runner.run(finished.wait())
+            with asyncio.Runner(loop_factory=lambda: loop), _process.contain_exits(loop):
+                waiting = loop.create_task(finished.wait())
+                while not finished.is_set():
+                    # A handler's callback can exit, stop the loop or cancel all its tasks.
+                    with suppress(SystemExit, KeyboardInterrupt, RuntimeError, asyncio.CancelledError):
+                        loop.run_until_complete(waiting)
+                    waiting = loop.create_task(finished.wait()) if waiting.cancelled() else waiting
 
         # In a daemon thread, a stuck coroutine cannot outlast the grace period.
         thread = threading.Thread(target=run_loop, name="orbit-event-loop", daemon=True)
-        thread.start()
         try:
-            self._supervise(loop, grace)
+            with _process.handle_signals(self._on_signal):
+                thread.start()
+                self._supervise(loop, grace)
         finally:
-            for number, handler in previous.items():
-                signal.signal(number, handler)
             loop.call_soon_threadsafe(finished.set)
             thread.join(0 if self._session.running else CLEAN_UP_SECONDS)
+            if thread.is_alive() or self._session.tokens():
+                _process.abandon_pool_threads()
 
     async def serve(self, grace: float = 30) -> None:
         """Like `run`, but on the current event loop and without signal handlers. Cancelling it calls `stop`."""
         self._begin(grace)
-        loop, thread = asyncio.get_running_loop(), ThreadPoolExecutor(1, "orbit-supervisor")
-        supervisor = loop.run_in_executor(thread, self._supervise, loop, grace)
-        thread.shutdown(wait=False)
+        await self._serve(grace)
+
+    @asynccontextmanager
+    async def running(self, grace: float = 30) -> AsyncIterator[asyncio.Task[None]]:
+        """Serves in the background for the length of an `async with` block, and then shuts down gracefully.
+
+        It yields the serving task, which ends early only if the worker fails, as when a node refuses it. That error is
+        logged at once, and raised at the end of the block.
+        """
+
+        async def serve() -> None:
+            try:
+                await self._serve(grace)
+            except Exception as error:
+                log.error("the worker has stopped: %s", error)
+                raise
+
+        self._begin(grace)
+        task = asyncio.create_task(serve(), name="orbit-worker")
         try:
-            await asyncio.shield(supervisor)
-        except asyncio.CancelledError:
+            yield task
+        finally:
             self.stop()
-            await supervisor
-            raise
+            await task
+
+    async def _serve(self, grace: float) -> None:
+        loop, thread = asyncio.get_running_loop(), ThreadPoolExecutor(1, "orbit-supervisor")
+        with _process.contain_exits(loop):
+            supervisor = loop.run_in_executor(thread, self._supervise, loop, grace)
+            thread.shutdown(wait=False)
+            try:
+                await asyncio.shield(supervisor)
+            except asyncio.CancelledError:
+                self.stop()
+                await supervisor
+                raise
 
     def stop(self) -> None:
         """Begins a graceful shutdown. Safe to call from any thread or signal handler."""
@@ -123,14 +160,22 @@ class Worker:
             self._stopped_at = -math.inf
         self.stop()
 
+    def _copy(self, address: str) -> "Worker":
+        copy = Worker(address, id=self._id, slots=self._slots, on_event=self._on_event)
+        copy._options, copy._handlers = self._options, dict(self._handlers)
+        return copy
+
     def _begin(self, grace: float) -> None:
+        self._check(grace)
+        self._started = True
+
+    def _check(self, grace: float) -> None:
         if not self._handlers:
             raise ValueError("the worker has no tasks; register one with @worker.task")
         if not grace >= 0:
             raise ValueError(f"grace must be zero or more seconds; got {grace!r}")
         if self._started:
             raise RuntimeError("a worker runs only once; create another")
-        self._started = True
 
     def _hello(self) -> pb.RegisterRequest:
         from . import __version__
@@ -149,15 +194,18 @@ class Worker:
                 if session.stopping and not session.tokens():
                     break
                 session.cancel_overdue()
+                executor.stop_cancelled_waiters()
                 connection.check_silence()
                 executor.check_loop()
                 time.sleep(TICK_SECONDS)
         finally:
             # The stream closes first. Unfinished tasks then report nothing, and return with the same attempt number.
+            session.stopping = True
             connection.close()
             if abandoned := len(session.tokens()):
                 log.warning("stopping with %d unfinished or unacknowledged tasks; Orbit will redeliver them", abandoned)
             session.cancel_all()
+            executor.stop_cancelled_waiters()
             deadline = time.monotonic() + CLEAN_UP_SECONDS
             while session.running and time.monotonic() < deadline:
                 time.sleep(TICK_SECONDS)
@@ -170,5 +218,5 @@ class Worker:
         if self._on_event:
             try:
                 self._on_event(event)
-            except Exception:
+            except BaseException:
                 log.exception("the on_event hook raised an exception")

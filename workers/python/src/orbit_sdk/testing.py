@@ -1,15 +1,19 @@
-"""Runs a task handler without a node."""
+"""Runs a task handler without a node, or whole workflows on a throwaway node."""
 
 import asyncio
-import threading
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from datetime import UTC, datetime, timedelta
+from functools import partial
 from typing import Any
 
 from . import _json
-from ._context import Context
+from ._context import Cancellation, CancelReason, Context
+from ._dev_node import DevNode
 from ._errors import Failure
-from ._handler import Handler
+from ._handler import Handler, Options
+from ._interceptor import Interceptor
+
+__all__ = ["DevNode", "run"]
 
 
 async def run(
@@ -18,14 +22,18 @@ async def run(
     *,
     heartbeats: list[Any] | None = None,
     timeout: float | None = None,
+    cancel_reason: CancelReason = CancelReason.TIMEOUT,
+    shutting_down: bool = False,
+    interceptors: Sequence[Interceptor] = (),
     **fields: Any,
 ) -> Any:
     """Returns the handler's output, or raises the `Failure` that a worker would report.
 
     The input passes through JSON, and the output must be serialisable. Heartbeat details are appended to `heartbeats`.
-    The handler is cancelled after `timeout` seconds. `fields` set attributes of the `Context`, such as `attempt`.
+    The handler is cancelled after `timeout` seconds, with `cancel_reason`. `shutting_down` and `fields` set attributes
+    of the `Context`, such as `attempt`.
     """
-    cancel = threading.Event()
+    cancel = Cancellation()
     recorded = [] if heartbeats is None else heartbeats
     defaults: dict[str, Any] = {
         "task": "test",
@@ -43,19 +51,20 @@ async def run(
         "traceparent": None,
     }
     context = Context(
-        **(defaults | fields), _cancel=cancel, _heartbeat=lambda details: recorded.append(_json.parse(details or b""))
+        **(defaults | fields),
+        _cancel=cancel,
+        _shutting_down=lambda: shutting_down or cancel.reason is CancelReason.SHUTDOWN,
+        _heartbeat=lambda details: recorded.append(_json.parse(details or b"")),
     )
-    handler, payload = Handler(function), _json.encode(input)
-    job = asyncio.create_task(
-        handler.call_async(payload, context) if handler.is_async else asyncio.to_thread(handler.call, payload, context)
-    )
+    handler = Handler(function, Options(interceptors))
+    submit = partial(asyncio.get_running_loop().run_in_executor, None)
+    job = asyncio.create_task(handler.call_async(_json.encode(input), context, submit))
     try:
         await asyncio.wait([job], timeout=timeout)
     finally:
         if not job.done():
-            cancel.set()
-            if handler.is_async:
-                job.cancel()
+            cancel.request(cancel_reason)
+            job.cancel()
     if isinstance(outcome := await job, Failure):
         raise outcome
     return outcome.value

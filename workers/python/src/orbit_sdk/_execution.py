@@ -1,0 +1,168 @@
+"""Reads and controls one execution."""
+
+import asyncio
+import uuid
+from collections.abc import AsyncIterator, Sequence
+from typing import TYPE_CHECKING, Any, Literal, TypeVar, overload
+
+from . import _json, _listing
+from ._errors import ExecutionFailed, OrbitError
+from ._gen import orbit_pb2 as pb
+from ._rpc import ATTEMPT_SECONDS
+
+if TYPE_CHECKING:
+    from ._client import Client
+
+T = TypeVar("T")
+
+WAIT_SECONDS = 20
+
+
+def payload(value: Any) -> bytes | None:
+    return None if value is None else _json.encode(value)
+
+
+def signal_request(id: str, name: str, value: Any, dedup_id: str | None) -> pb.SignalExecutionRequest:
+    dedup_id = str(uuid.uuid4()) if dedup_id is None else dedup_id
+    return pb.SignalExecutionRequest(execution_id=id, signal=name, payload=payload(value), dedup_id=dedup_id)
+
+
+class Execution:
+    """The handle of an execution. Methods that take a `type` raise ValueError if the value does not match it."""
+
+    def __init__(self, client: "Client", id: str, created: bool = False) -> None:
+        self._call, self.id = client._rpc.call, id
+        self.created = created
+        """True if the call that returned this handle started the execution. If you chose the id and a response was
+        lost, the client's retry finds the execution and reports False."""
+
+    def __repr__(self) -> str:
+        return f"Execution({self.id!r})"
+
+    async def state(self) -> dict[str, Any]:
+        """Returns the state of the latest run, in the form of the HTTP API."""
+        request = pb.GetExecutionRequest(execution_id=self.id)
+        return dict(_json.parse((await self._call("OrbitService/GetExecution", request, pb.ExecutionState)).state))
+
+    async def signal(self, name: str, payload: Any = None, *, dedup_id: str | None = None) -> None:
+        """Sends a signal. Signals with the same `dedup_id` are delivered once."""
+        request = signal_request(self.id, name, payload, dedup_id)
+        await self._call("OrbitService/SignalExecution", request, pb.SignalExecutionResponse)
+
+    async def cancel(self, reason: str = "", *, force: bool = False) -> None:
+        """Cancels the execution. `force` skips its compensations."""
+        request = pb.CancelExecutionRequest(execution_id=self.id, reason=reason, force=force)
+        await self._call("OrbitService/CancelExecution", request, pb.ExecutionState)
+
+    async def pause(self) -> None:
+        """Stops the workflow from advancing. Signals and task results are still recorded."""
+        request = pb.PauseExecutionRequest(execution_id=self.id)
+        await self._call("OrbitService/PauseExecution", request, pb.ExecutionState)
+
+    async def resume(self) -> None:
+        """Continues a paused execution."""
+        request = pb.ResumeExecutionRequest(execution_id=self.id)
+        await self._call("OrbitService/ResumeExecution", request, pb.ExecutionState)
+
+    async def redrive(
+        self,
+        steps: str | Sequence[str] | None = None,
+        *,
+        action: Literal["retry", "resolve", "fail"] = "retry",
+        output: Any = None,
+    ) -> None:
+        """Continues a failed execution, or acts on the suspended units of a running one.
+
+        `steps` are unit keys, and default to all eligible units. `resolve` makes them succeed with `output`. A redrive
+        is not idempotent, so a request with an unknown outcome raises `OrbitError`; check the state before repeating it.
+        """
+        if steps is not None and not steps:
+            raise ValueError("steps is empty; pass None to redrive all eligible units")
+        keys = [steps] if isinstance(steps, str) else steps
+        request = pb.RedriveExecutionRequest(execution_id=self.id, steps=keys, action=action, output=payload(output))
+        await self._call("OrbitService/RedriveExecution", request, pb.ExecutionState, idempotent=False)
+
+    async def delete(self) -> None:
+        """Deletes a finished execution. A request with an unknown outcome is not retried, as the id may be reused."""
+        request = pb.DeleteExecutionRequest(execution_id=self.id)
+        await self._call("OrbitService/DeleteExecution", request, pb.DeleteExecutionResponse, idempotent=False)
+
+    async def history(
+        self, *, run: int | None = None, start: int = 1, page_size: int | None = None
+    ) -> AsyncIterator[dict[str, Any]]:
+        """Yields the events of a run, by default the latest, from the sequence number `start` to the present."""
+        request = pb.GetHistoryRequest(execution_id=self.id, run=run, limit=page_size)
+        while start:
+            setattr(request, "from", start)
+            page = await self._call("OrbitService/GetHistory", request, pb.GetHistoryResponse)
+            for event in page.events:
+                yield _json.parse(event)
+            request.run, start = page.run, page.next
+
+    async def runs(self) -> AsyncIterator[_listing.RunSummary]:
+        """Yields the runs, oldest first."""
+        request = pb.ListRunsRequest(execution_id=self.id)
+        while True:
+            page = await self._call("OrbitService/ListRuns", request, pb.ListRunsResponse)
+            for run in page.runs:
+                yield _listing.run_summary(run)
+            if not page.HasField("next"):
+                return
+            setattr(request, "from", page.next)
+
+    async def units(self, prefix: str = "", *, run: int | None = None) -> AsyncIterator[tuple[str, dict[str, Any]]]:
+        """Yields the key and state of each unit whose key starts with `prefix`, including those that `state` omits."""
+        if run is None:  # All pages must come from one run.
+            run = (await self.state())["run"]
+        request = pb.ListUnitsRequest(execution_id=self.id, run=run, prefix=prefix)
+        while True:
+            page = await self._call("OrbitService/ListUnits", request, pb.ListUnitsResponse)
+            for unit in _json.parse(page.units).items():
+                yield unit
+            if not page.HasField("next_cursor"):
+                return
+            request.cursor = page.next_cursor
+
+    @overload
+    async def query(self, name: str, type: type[T], *, wait: float = 0) -> T | None: ...
+    @overload
+    async def query(self, name: str, type: Any = Any, *, wait: float = 0) -> Any: ...
+    async def query(self, name: str, type: Any = Any, *, wait: float = 0) -> Any:
+        """Evaluates a query. Returns None if it has no value within `wait` seconds (at most 300)."""
+        request = pb.QueryExecutionRequest(execution_id=self.id, query=name, wait_ms=round(wait * 1000))
+        timeout = wait + ATTEMPT_SECONDS
+        response = await self._call("OrbitService/QueryExecution", request, pb.QueryExecutionResponse, timeout=timeout)
+        if response.omitted:
+            raise OrbitError("PAYLOAD_TOO_LARGE", f"the value of query {name} is too large; query less data")
+        value = _json.parse(response.value)
+        return None if value is None else _json.decoder(type)(value, name)
+
+    @overload
+    async def result(self, type: type[T]) -> T: ...
+    @overload
+    async def result(self, type: Any = Any) -> Any: ...
+    async def result(self, type: Any = Any) -> Any:
+        """Waits for the last run to end. Returns its output, or raises `ExecutionFailed`."""
+        decode = _json.decoder(type)
+        request = pb.WaitExecutionRequest(execution_id=self.id, timeout_ms=WAIT_SECONDS * 1000)
+        timeout = WAIT_SECONDS + ATTEMPT_SECONDS
+        while True:
+            response = await self._call("OrbitService/WaitExecution", request, pb.ExecutionState, timeout=timeout)
+            if (status := response.summary.status) in ("COMPLETED", "FAILED", "CANCELLED", "TIMED_OUT"):
+                break
+            await asyncio.sleep(0.1)  # A node that is shutting down responds without waiting.
+        state = _json.parse(response.state)
+        if status != "COMPLETED":
+            error = {"code": status, "message": ""} | (state.get("error") or {})
+            raise ExecutionFailed(error["code"], error["message"], status=status, details=error.get("details"))
+        if "output" in state.get("omitted", ()):
+            run = pb.GetPayloadRequest(execution_id=self.id, run=response.summary.run)
+            try:
+                output = await self._call("PayloadService/GetOutput", run, pb.GetPayloadResponse)
+            except OrbitError as failure:
+                if failure.code not in ("METHOD_NOT_ALLOWED", "UNIMPLEMENTED"):
+                    raise
+                hint = f"upgrade the node or read GET /v1/executions/{self.id}/output"
+                raise OrbitError("PAYLOAD_TOO_LARGE", f"the execution completed with a large output; {hint}") from None
+            state["output"] = _json.parse(output.payload)
+        return decode(state.get("output"), "output")

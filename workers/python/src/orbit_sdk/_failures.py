@@ -1,0 +1,70 @@
+"""Converts whatever a handler raises into the failure to report."""
+
+import asyncio
+import traceback
+from collections.abc import Iterator
+from itertools import islice
+
+from ._errors import Failure
+
+STACK_BYTES = 8 << 10
+MAX_CAUSES = 8
+CAUSE_CHARACTERS = 1000
+MAX_DEPTH = 32
+
+
+def declared(error: BaseException) -> Failure | None:
+    """The failure that `error` is or wraps, or STOPPED for a cancellation. None for an unhandled exception."""
+    if isinstance(error, asyncio.CancelledError):
+        return Failure("STOPPED", "the task was cancelled or timed out", unknown=True)
+    leaves = list(islice(_leaves(error, MAX_DEPTH), 10_000))
+    failures = [leaf for leaf in leaves if isinstance(leaf, Failure) and leaf.code is not None]
+    if not failures:
+        return None
+    chosen = next((failure for failure in failures if not failure.retryable), failures[0])
+    if chosen.unknown or (len(failures) == len(leaves) and not any(failure.unknown for failure in failures)):
+        return chosen
+    # Another member of the group may have had its side effect.
+    return Failure(chosen.code, chosen.message, retryable=chosen.retryable, unknown=True, details=chosen.details)
+
+
+def unhandled(error: BaseException, *, stack_trace: bool) -> Failure:
+    """UNHANDLED_ERROR, with the causes in the message. Never raises, even if reading `error` does."""
+    failure = Failure("UNHANDLED_ERROR", type(error).__name__, unknown=True)
+    failure.__cause__ = error
+    try:
+        causes = (_summary(cause)[:CAUSE_CHARACTERS] for cause in islice(_causes(error, {id(error)}), MAX_CAUSES))
+        failure.message = "; caused by ".join([_summary(error), *causes])
+        if stack_trace:
+            # Python prints the innermost frame last.
+            stack = "".join(traceback.format_exception(error)).encode(errors="replace")[-STACK_BYTES:]
+            failure.details = {"stack": stack.decode(errors="ignore")}
+    except BaseException:  # noqa: BLE001, S110 - the name of the type must do
+        pass
+    return failure
+
+
+def _leaves(error: BaseException, depth: int) -> Iterator[BaseException]:
+    """Opens groups and follows `raise … from`, but not into a failure."""
+    if isinstance(error, Failure) or not depth:
+        yield error
+    elif isinstance(error, BaseExceptionGroup):
+        for member in error.exceptions:
+            yield from _leaves(member, depth - 1)
+    elif error.__cause__ is not None:
+        yield from _leaves(error.__cause__, depth - 1)
+    else:
+        yield error
+
+
+def _causes(error: BaseException, seen: set[int]) -> Iterator[BaseException]:
+    members = error.exceptions if isinstance(error, BaseExceptionGroup) else ()
+    for cause in (*members, error.__cause__ if error.__suppress_context__ else error.__context__):
+        if cause is not None and id(cause) not in seen:
+            seen.add(id(cause))
+            yield cause
+            yield from _causes(cause, seen)
+
+
+def _summary(error: BaseException) -> str:
+    return "".join(traceback.format_exception_only(error)).strip()

@@ -1,0 +1,154 @@
+"""Sends a client's requests, with interceptors, credentials, retries and failover."""
+
+import asyncio
+import math
+import re
+import time
+from collections.abc import Awaitable, Callable, Sequence
+from contextlib import suppress
+from functools import partial
+from typing import Any, TypeVar
+
+import grpc
+from google.protobuf.message import Message
+
+from ._errors import TRANSIENT_CODES, OrbitError
+from ._interceptor import Call, Interceptor
+from ._transport import Backoff, Metadata, Transport, node_code, orbit_error
+
+M = TypeVar("M", bound=Message)
+
+ATTEMPT_SECONDS = 15
+RETRIED_CODES = TRANSIENT_CODES | {"UNAVAILABLE", "DEADLINE_EXCEEDED", "CANCELLED", "INTERNAL", "STORAGE_ERROR"}
+# Codes with which a node refuses a request before it has any effect.
+REFUSED_CODES = frozenset({"NO_LEADER", "OVERLOADED"})
+# Only gRPC's message tells that a request was never sent. Any other wording counts as an unknown outcome.
+NOT_SENT = re.compile("failed to connect to all addresses|DNS resolution failed|errors resolving")
+
+
+class Channel:
+    """A connection to one node, and the number of its open requests."""
+
+    def __init__(self, transport: Transport, address: str) -> None:
+        self.address, self.requests = address, 0
+        self._channel: Any = self._open(transport)
+
+    def _open(self, transport: Transport) -> Any:
+        return transport.open_async(self.address)
+
+    async def send(self, call: Call, response: type[M], timeout: float | None, metadata: Metadata) -> M:
+        method = self._channel.unary_unary(f"/{call.method}", type(call.request).SerializeToString, response.FromString)
+        result: M = await self._invoke(method, call.request, timeout=timeout, metadata=metadata)
+        return result
+
+    async def _invoke(self, method: Any, request: Message, **options: Any) -> Any:
+        return await method(request, **options)
+
+    async def close(self) -> None:
+        await self._channel.close(None)
+
+
+class ThreadedChannel(Channel):
+    """A channel on gRPC's blocking API. Its asyncio API logs errors when several event loops use it at once."""
+
+    def _open(self, transport: Transport) -> Any:
+        return transport.open(self.address)
+
+    async def _invoke(self, method: Any, request: Message, **options: Any) -> Any:
+        loop, done = asyncio.get_running_loop(), asyncio.Event()
+
+        def wake(_: object) -> None:
+            with suppress(RuntimeError):  # The loop is closed.
+                loop.call_soon_threadsafe(done.set)
+
+        future = method.future(request, **options)
+        future.add_done_callback(wake)
+        try:
+            await done.wait()
+            return future.result()
+        finally:
+            future.cancel()
+
+    async def close(self) -> None:
+        self._channel.close()
+
+
+class Rpc:
+    def __init__(self, transport: Transport, retry_for: float, interceptors: Sequence[Interceptor]) -> None:
+        self._transport, self._retry_for, self._interceptors = transport, retry_for, tuple(interceptors)
+        self.channel_type = Channel
+        self._current: Channel | None = None
+        self._channels: set[Channel] = set()
+        self._closed = False
+
+    async def close(self) -> None:
+        self._closed = True
+        for channel in list(self._channels):
+            await channel.close()
+
+    async def call(
+        self,
+        method: str,
+        request: Message,
+        response: type[M],
+        *,
+        timeout: float | None = ATTEMPT_SECONDS,
+        metadata: dict[str, str] | None = None,
+        idempotent: bool = True,
+    ) -> M:
+        """`timeout` limits each attempt. A request that is not idempotent is retried only if it had no effect."""
+        proceed: Callable[[Call], Awaitable[M]] = partial(self._retry, response, timeout, idempotent)
+        for interceptor in reversed(self._interceptors):
+            proceed = partial(_intercept, interceptor, proceed)
+        return await proceed(Call(f"orbit.api.v1.{method}", request, metadata or {}))
+
+    async def _retry(self, response: type[M], timeout: float | None, idempotent: bool, call: Call) -> M:
+        backoff, deadline, token_retried = Backoff(), math.inf, False
+        while True:
+            token, channel = self._transport.metadata(), self._acquire()
+            try:
+                return await channel.send(call, response, timeout, (*token, *call.metadata.items()))
+            except grpc.RpcError as cause:
+                error, code = orbit_error(cause, channel.address), node_code(cause)
+                if code == "UNAUTHENTICATED" and not token_retried and self._transport.metadata() != token:
+                    token_retried = True
+                    continue
+                # A response without a code comes from the network or a proxy.
+                if code is not None and code not in RETRIED_CODES:
+                    raise error from None
+                if channel is self._current and code != "OVERLOADED":
+                    self._current = None
+                if not idempotent and not _had_no_effect(error, code):
+                    raise error from None
+            finally:
+                await self._release(channel)
+            deadline = min(deadline, time.monotonic() + self._retry_for)
+            if (left := deadline - time.monotonic()) <= 0:
+                raise error
+            await asyncio.sleep(min(left, backoff.next_delay() + (1 if code == "OVERLOADED" else 0)))
+
+    def _acquire(self) -> Channel:
+        if self._closed:
+            raise RuntimeError("the client is closed")
+        if self._current is None:
+            self._current = self.channel_type(self._transport, self._transport.next_address())
+            self._channels.add(self._current)
+        self._current.requests += 1
+        return self._current
+
+    async def _release(self, channel: Channel) -> None:
+        """Closes a replaced channel after its last request."""
+        channel.requests -= 1
+        if channel is not self._current and not channel.requests:
+            self._channels.remove(channel)
+            await channel.close()
+
+
+async def _intercept(interceptor: Interceptor, proceed: Callable[[Call], Awaitable[Any]], call: Call) -> Any:
+    return await interceptor.intercept_call(call, proceed)
+
+
+def _had_no_effect(error: OrbitError, code: str | None) -> bool:
+    return code in REFUSED_CODES or (
+        code is None and error.code == "UNAVAILABLE" and bool(NOT_SENT.match(error.message))
+    )

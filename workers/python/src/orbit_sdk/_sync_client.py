@@ -1,0 +1,175 @@
+"""The client for code without asyncio."""
+
+import asyncio
+import functools
+import threading
+from collections.abc import AsyncIterator, Awaitable, Callable, Iterator, Sequence
+from pathlib import Path
+from typing import Any, Concatenate, ParamSpec, Self, TypeVar, overload
+
+from ._client import Client
+from ._execution import Execution
+from ._interceptor import Interceptor
+from ._rpc import ThreadedChannel
+from ._stub import Stub
+from ._transport import Addresses, Tls, Token
+
+T = TypeVar("T")
+P = ParamSpec("P")
+
+
+class LoopThread:
+    """An event loop for blocking callers. It starts with the first call, so a server may fork before that."""
+
+    def __init__(self) -> None:
+        self._lock = threading.Lock()
+        self._loop: asyncio.AbstractEventLoop | None = None
+        self._closing = asyncio.Event()
+        self._thread = threading.Thread()
+        self._closed = False
+
+    def run(self, start: Callable[[], Awaitable[T]]) -> T:
+        async def work() -> T:
+            return await start()
+
+        with self._lock:
+            if self._closed:
+                raise RuntimeError("the client is closed")
+            if self._loop is None:
+                self._loop = asyncio.new_event_loop()
+                self._thread = threading.Thread(target=self._serve, name="orbit-client", daemon=True)
+                self._thread.start()
+            elif not self._thread.is_alive():
+                raise RuntimeError("the client was used before this process forked; create one in each process")
+            future = asyncio.run_coroutine_threadsafe(work(), self._loop)
+        try:
+            return future.result()
+        finally:
+            future.cancel()  # After a KeyboardInterrupt.
+
+    def close(self, clean_up: Callable[[], Awaitable[None]]) -> None:
+        with self._lock:
+            running, self._closed = self._thread.is_alive() and not self._closed, True
+            self._clean_up = clean_up
+        if running and self._loop:
+            self._loop.call_soon_threadsafe(self._closing.set)
+            self._thread.join()
+
+    def _serve(self) -> None:
+        async def serve() -> None:
+            await self._closing.wait()
+            for task in asyncio.all_tasks() - {asyncio.current_task()}:
+                task.cancel()
+            await self._clean_up()
+
+        with asyncio.Runner(loop_factory=lambda: self._loop or asyncio.new_event_loop()) as runner:
+            runner.run(serve())
+
+
+def _blocking(method: Callable[Concatenate[Any, P], Awaitable[T]]) -> Callable[Concatenate[Any, P], T]:
+    @functools.wraps(method)
+    def call(self: Any, /, *arguments: P.args, **options: P.kwargs) -> T:
+        loop: LoopThread = self._loop
+        return loop.run(lambda: method(self._async, *arguments, **options))
+
+    return call
+
+
+def _starting(
+    method: Callable[Concatenate[Any, P], Awaitable[Execution]],
+) -> Callable[Concatenate[Any, P], "SyncExecution"]:
+    @functools.wraps(method)
+    def call(self: Any, /, *arguments: P.args, **options: P.kwargs) -> "SyncExecution":
+        return SyncExecution(self._loop, _blocking(method)(self, *arguments, **options))
+
+    return call
+
+
+def _iterating(method: Callable[Concatenate[Any, P], AsyncIterator[T]]) -> Callable[Concatenate[Any, P], Iterator[T]]:
+    @functools.wraps(method)
+    def call(self: Any, /, *arguments: P.args, **options: P.kwargs) -> Iterator[T]:
+        items = method(self._async, *arguments, **options)
+        while (item := self._loop.run(lambda: anext(items, None))) is not None:
+            yield item
+
+    return call
+
+
+class SyncClient:
+    """`Client` with blocking methods. Threads can share one. Its interceptors run in a background thread."""
+
+    def __init__(
+        self,
+        address: Addresses = "127.0.0.1:7401",
+        *,
+        tls: Tls | None = None,
+        token: Token = None,
+        token_file: str | Path | None = None,
+        retry_for: float = 30,
+        interceptors: Sequence[Interceptor] = (),
+    ) -> None:
+        self._async = Client(
+            address, tls=tls, token=token, token_file=token_file, retry_for=retry_for, interceptors=interceptors
+        )
+        self._async._rpc.channel_type = ThreadedChannel
+        self._loop = LoopThread()
+        self.stub = Stub(self._async._rpc, lambda call: self._loop.run(lambda: call))
+
+    def __enter__(self) -> Self:
+        return self
+
+    def __exit__(self, *_: object) -> None:
+        self.close()
+
+    def close(self) -> None:
+        """Closes the connections. Open requests raise `concurrent.futures.CancelledError`."""
+        self._loop.close(self._async.close)
+
+    def execution(self, id: str) -> "SyncExecution":
+        """Returns the handle of an existing execution, without a request."""
+        return SyncExecution(self._loop, self._async.execution(id))
+
+    deploy = _blocking(Client.deploy)
+    start = _starting(Client.start)
+    signal_with_start = _starting(Client.signal_with_start)
+    list_executions = _iterating(Client.list_executions)
+    list_page = _blocking(Client.list_page)
+    count_executions = _blocking(Client.count_executions)
+
+
+class SyncExecution:
+    """`Execution` with blocking methods."""
+
+    def __init__(self, loop: LoopThread, execution: Execution) -> None:
+        self._loop, self._async = loop, execution
+        self.id, self.created = execution.id, execution.created
+
+    def __repr__(self) -> str:
+        return f"SyncExecution({self.id!r})"
+
+    state = _blocking(Execution.state)
+    signal = _blocking(Execution.signal)
+    cancel = _blocking(Execution.cancel)
+    pause = _blocking(Execution.pause)
+    resume = _blocking(Execution.resume)
+    redrive = _blocking(Execution.redrive)
+    delete = _blocking(Execution.delete)
+    history = _iterating(Execution.history)
+    runs = _iterating(Execution.runs)
+    units = _iterating(Execution.units)
+
+    @overload
+    def query(self, name: str, type: type[T], *, wait: float = 0) -> T | None: ...
+    @overload
+    def query(self, name: str, type: Any = Any, *, wait: float = 0) -> Any: ...
+    def query(self, name: str, type: Any = Any, *, wait: float = 0) -> Any:
+        """Evaluates a query. Returns None if it has no value within `wait` seconds (at most 300)."""
+        return self._loop.run(lambda: self._async.query(name, type, wait=wait))
+
+    @overload
+    def result(self, type: type[T], *, timeout: float | None = None) -> T: ...
+    @overload
+    def result(self, type: Any = Any, *, timeout: float | None = None) -> Any: ...
+    def result(self, type: Any = Any, *, timeout: float | None = None) -> Any:
+        """Returns the output of the last run. Raises `ExecutionFailed`, or `TimeoutError` after `timeout` seconds."""
+        return self._loop.run(lambda: asyncio.wait_for(self._async.result(type), timeout))
