@@ -5,6 +5,7 @@ import shutil
 
 import pytest
 from nodes import Sandbox
+from orbit_sdk import testing
 
 os.environ["no_grpc_proxy"] = "127.0.0.1,localhost"
 
@@ -35,3 +36,9 @@ def node(sandbox):
 @pytest.fixture
 def address(node):
     return node.address("grpc")
+
+
+@pytest.fixture
+def dev():
+    with testing.DevNode() as node:
+        yield node

@@ -10,7 +10,8 @@ from typing import Literal, NotRequired, TypedDict
 
 import pydantic
 import pytest
-from orbit_sdk import Failure, Tls, Worker, testing
+from orbit_sdk import Tls, Worker, testing
+from support import failure
 
 
 class Currency(Enum):
@@ -36,12 +37,6 @@ class Booking(pydantic.BaseModel, strict=True):
 
 async def echo(item: Item):
     return item
-
-
-async def failure(*arguments, **options):
-    with pytest.raises(Failure) as raised:
-        await testing.run(*arguments, **options)
-    return raised.value
 
 
 async def test_nested_input_is_decoded_and_unknown_fields_are_ignored():
