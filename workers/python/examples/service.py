@@ -46,9 +46,10 @@ async def render(report: Report, ctx: Context) -> dict[str, int]:
 
 @asynccontextmanager
 async def lifespan(_: FastAPI) -> AsyncIterator[dict[str, Any]]:
-    async with Client(address) as orbit, worker.running(grace=20) as serving:
+    async with Client(address) as orbit:
         await orbit.deploy(WORKFLOW)
-        yield {"orbit": orbit, "serving": serving}
+        async with worker.running(grace=20) as serving:
+            yield {"orbit": orbit, "serving": serving}
 
 
 app = FastAPI(lifespan=lifespan)

@@ -38,6 +38,13 @@ def address(node):
     return node.address("grpc")
 
 
+@pytest.fixture(scope="session")
+def shared():
+    """A node for tests that leave no task behind and use no fixed id."""
+    with testing.DevNode() as node:
+        yield node
+
+
 @pytest.fixture
 def dev():
     with testing.DevNode() as node:

@@ -64,10 +64,10 @@ async def error_page(status):
 
 
 @pytest.mark.parametrize("status", [400, 401, 403, 404, 500])
-async def test_the_error_page_of_a_proxy_leads_to_the_next_node(dev, status):
+async def test_the_error_page_of_a_proxy_leads_to_the_next_node(shared, status):
     async with error_page(status) as (proxy, requests):
-        addresses = itertools.cycle([proxy, dev.address]).__next__
-        async with running(addresses, lambda _: "done"), Client([proxy, dev.address]) as client:
+        addresses = itertools.cycle([proxy, shared.address]).__next__
+        async with running(addresses, lambda _: "done"), Client([proxy, shared.address]) as client:
             assert await (await start(client)).result() == "done"
     assert len(requests) == 2
 
@@ -141,12 +141,12 @@ def test_a_token_file_may_be_missing_or_empty_only_after_the_start(tmp_path):
         assert transport.metadata() == (("authorization", "Bearer first"),)
 
 
-async def test_loopback_bypasses_a_proxy_and_other_errors_name_it(sandbox, dev, monkeypatch):
+async def test_loopback_bypasses_a_proxy_and_other_errors_name_it(sandbox, shared, monkeypatch):
     proxy = sandbox.node().address()
     for name in ("no_grpc_proxy", "no_proxy", "grpc_proxy", "https_proxy"):
         monkeypatch.delenv(name, raising=False)
     monkeypatch.setenv("http_proxy", f"http://user:secret@{proxy}")
-    async with running(dev.address, lambda _: "done"), Client(dev.address, retry_for=0) as client:
+    async with running(shared.address, lambda _: "done"), Client(shared.address, retry_for=0) as client:
         assert await (await start(client)).result() == "done"
     async with Client("orbit.invalid:7401", retry_for=0) as client:
         with pytest.raises(OrbitError, match=f"http_proxy names the proxy {proxy},"):

@@ -90,16 +90,16 @@ async def test_long_and_circular_chains_are_bounded():
     assert 8000 < len(reported.details["stack"].encode()) <= 8192
 
 
-async def test_stack_traces_can_be_turned_off(dev):
+async def test_stack_traces_can_be_turned_off(shared):
     for stack_traces in (True, False):
-        async with running(dev.address, raising(OSError()), stack_traces=stack_traces):
+        async with running(shared.address, raising(OSError()), stack_traces=stack_traces):
             with pytest.raises(ExecutionFailed, match="UNHANDLED_ERROR") as raised:
-                await execute(dev.address, retry=retries(1))
+                await execute(shared.address, retry=retries(1))
         assert ("stack" in (raised.value.details or {})) == stack_traces
 
 
 @pytest.mark.parametrize("interceptors", [[], [Interceptor()]], ids=["plain", "intercepted"])
-async def test_nothing_that_a_handler_raises_loses_the_only_slot(dev, interceptors):
+async def test_nothing_that_a_handler_raises_loses_the_only_slot(shared, interceptors):
     async def leave():
         sys.exit(3)
 
@@ -120,21 +120,21 @@ async def test_nothing_that_a_handler_raises_loses_the_only_slot(dev, intercepto
         (lambda: raising(KeyboardInterrupt())(), "UNHANDLED_ERROR"),
         (subtask, "UNHANDLED_ERROR"),
     ]
-    async with running(dev.address, lambda input: cases[input["case"]][0](), slots=1, interceptors=interceptors):
+    async with running(shared.address, lambda input: cases[input["case"]][0](), slots=1, interceptors=interceptors):
         for case, (_, code) in enumerate(cases):
             with pytest.raises(ExecutionFailed, match=code):
-                await execute(dev.address, {"case": case}, retry=retries(1))
+                await execute(shared.address, {"case": case}, retry=retries(1))
     assert asyncio.get_running_loop().get_task_factory() is None
 
 
-async def test_returned_coroutines_and_futures_are_awaited(dev):
+async def test_returned_coroutines_and_futures_are_awaited(shared):
     async def forgets_to_await():
         return asyncio.create_task(asyncio.sleep(0, 7))
 
     with ThreadPoolExecutor() as pool:
         cases = [lambda: asyncio.sleep(0, 7), forgets_to_await, lambda: pool.submit(int, "7")]
         cases.append(lambda: pool.submit(asyncio.run, raising(Failure("REFUSED", retryable=False))()))
-        async with running(dev.address, lambda input: cases[input["case"]]()):
-            assert [await execute(dev.address, {"case": case}) for case in range(3)] == [7, 7, 7]
+        async with running(shared.address, lambda input: cases[input["case"]]()):
+            assert [await execute(shared.address, {"case": case}) for case in range(3)] == [7, 7, 7]
             with pytest.raises(ExecutionFailed, match="REFUSED"):
-                await execute(dev.address, {"case": 3})
+                await execute(shared.address, {"case": 3})

@@ -10,7 +10,7 @@ from support import execute, retries, running, start
 
 
 @pytest.mark.parametrize("interceptors", [[], [Interceptor()]], ids=["plain", "intercepted"])
-async def test_an_attempt_waits_for_the_earlier_one(dev, interceptors):
+async def test_an_attempt_waits_for_the_earlier_one(shared, interceptors):
     release, calls, arrivals = threading.Event(), [], []
 
     def on_event(event):
@@ -26,13 +26,13 @@ async def test_an_attempt_waits_for_the_earlier_one(dev, interceptors):
             raise TimeoutError(ctx.cancel_reason)
         return "done"
 
-    async with running(dev.address, handler, on_event=on_event, interceptors=interceptors):
-        assert await execute(dev.address, timeout="300ms", retry=retries(100)) == "done"
+    async with running(shared.address, handler, on_event=on_event, interceptors=interceptors):
+        assert await execute(shared.address, timeout="300ms", retry=retries(100)) == "done"
     assert calls[0] == (1, False)
     assert all(attempt >= 3 and released for attempt, released in calls[1:])
 
 
-async def test_a_handler_learns_the_reason_for_a_cancel(dev):
+async def test_a_handler_learns_the_reason_for_a_cancel(shared):
     seen = queue.SimpleQueue()
 
     def handler(_, ctx):
@@ -45,7 +45,7 @@ async def test_a_handler_learns_the_reason_for_a_cancel(dev):
     async def next_reason():
         return await asyncio.to_thread(seen.get, timeout=60)
 
-    async with running(dev.address, handler), Client(dev.address) as client:
+    async with running(shared.address, handler), Client(shared.address) as client:
         await start(client, timeout="500ms", retry=retries(1))
         assert [await next_reason(), await next_reason()] == [None, CancelReason.TIMEOUT]
         execution = await start(client)
@@ -54,7 +54,7 @@ async def test_a_handler_learns_the_reason_for_a_cancel(dev):
         assert await next_reason() == CancelReason.REQUESTED
 
 
-async def test_a_handler_can_finish_early_when_the_shutdown_begins(dev):
+async def test_a_handler_can_finish_early_when_the_shutdown_begins(shared):
     started = asyncio.Event()
 
     async def handler(_, ctx):
@@ -63,14 +63,14 @@ async def test_a_handler_can_finish_early_when_the_shutdown_begins(dev):
         await ctx.wait_for_shutdown()
         return [before, ctx.shutting_down, ctx.cancelled]
 
-    async with Client(dev.address) as client:
-        async with running(dev.address, handler):
+    async with Client(shared.address) as client:
+        async with running(shared.address, handler):
             execution = await start(client)
             await started.wait()
         assert await execution.result() == [False, True, False]
 
 
-async def test_a_checkpoint_from_the_end_of_the_grace_period_reaches_the_next_worker(dev):
+async def test_a_checkpoint_from_the_end_of_the_grace_period_reaches_the_next_worker(shared):
     started = asyncio.Event()
 
     async def handler(_, ctx):
@@ -81,11 +81,11 @@ async def test_a_checkpoint_from_the_end_of_the_grace_period_reaches_the_next_wo
             await asyncio.sleep(0)
             ctx.heartbeat(ctx.cancel_reason)
 
-    async with Client(dev.address) as client:
-        async with running(dev.address, handler, grace=0):
+    async with Client(shared.address) as client:
+        async with running(shared.address, handler, grace=0):
             execution = await start(client)
             await started.wait()
-        async with running(dev.address, lambda _, ctx: [ctx.attempt, ctx.last_details]):
+        async with running(shared.address, lambda _, ctx: [ctx.attempt, ctx.last_details]):
             assert await execution.result() == [1, "shutdown"]
 
 

@@ -34,7 +34,7 @@ def serialiser(kind: type) -> Any:
             from pydantic import TypeAdapter
 
             return TypeAdapter(kind)
-    except (ImportError, NameError, TypeError, RuntimeError):  # Not readable either, so its attributes are its form.
+    except Exception:  # noqa: BLE001, S110 - the type is not readable either, so its attributes are its form
         pass
     return None
 

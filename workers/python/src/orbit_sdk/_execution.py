@@ -74,7 +74,7 @@ class Execution:
         """Continues a failed execution, or acts on the suspended units of a running one.
 
         `steps` are unit keys, and default to all eligible units. `resolve` makes them succeed with `output`. A redrive
-        is not idempotent, so a request with an unknown outcome raises `OrbitError`; check the state before repeating it.
+        is not idempotent, so an unknown outcome raises `OrbitError`; check the state before repeating it.
         """
         if steps is not None and not steps:
             raise ValueError("steps is empty; pass None to redrive all eligible units")
@@ -92,11 +92,13 @@ class Execution:
     ) -> AsyncIterator[dict[str, Any]]:
         """Yields the events of a run, by default the latest, from the sequence number `start` to the present."""
         request = pb.GetHistoryRequest(execution_id=self.id, run=run, limit=page_size)
-        while start:
+        while True:
             setattr(request, "from", start)
             page = await self._call("OrbitService/GetHistory", request, pb.GetHistoryResponse)
             for event in page.events:
                 yield _json.parse(event)
+            if not page.HasField("next"):
+                return
             request.run, start = page.run, page.next
 
     async def runs(self) -> AsyncIterator[_listing.RunSummary]:

@@ -21,7 +21,8 @@ P = ParamSpec("P")
 class LoopThread:
     """An event loop for blocking callers. It starts with the first call, so a server may fork before that."""
 
-    def __init__(self) -> None:
+    def __init__(self, clean_up: Callable[[], Awaitable[None]]) -> None:
+        self._clean_up = clean_up
         self._lock = threading.Lock()
         self._loop: asyncio.AbstractEventLoop | None = None
         self._closing = asyncio.Event()
@@ -47,10 +48,9 @@ class LoopThread:
         finally:
             future.cancel()  # After a KeyboardInterrupt.
 
-    def close(self, clean_up: Callable[[], Awaitable[None]]) -> None:
+    def close(self) -> None:
         with self._lock:
             running, self._closed = self._thread.is_alive() and not self._closed, True
-            self._clean_up = clean_up
         if running and self._loop:
             self._loop.call_soon_threadsafe(self._closing.set)
             self._thread.join()
@@ -112,7 +112,7 @@ class SyncClient:
             address, tls=tls, token=token, token_file=token_file, retry_for=retry_for, interceptors=interceptors
         )
         self._async._rpc.channel_type = ThreadedChannel
-        self._loop = LoopThread()
+        self._loop = LoopThread(self._async.close)
         self.stub = Stub(self._async._rpc, lambda call: self._loop.run(lambda: call))
 
     def __enter__(self) -> Self:
@@ -123,7 +123,7 @@ class SyncClient:
 
     def close(self) -> None:
         """Closes the connections. Open requests raise `concurrent.futures.CancelledError`."""
-        self._loop.close(self._async.close)
+        self._loop.close()
 
     def execution(self, id: str) -> "SyncExecution":
         """Returns the handle of an existing execution, without a request."""
