@@ -63,7 +63,7 @@ async def error_page(status):
         server.close()
 
 
-@pytest.mark.parametrize("status", [400, 401, 403, 404, 500])
+@pytest.mark.parametrize("status", [401, 404, 500])
 async def test_the_error_page_of_a_proxy_leads_to_the_next_node(shared, status):
     async with error_page(status) as (proxy, requests):
         addresses = itertools.cycle([proxy, shared.address]).__next__

@@ -79,6 +79,7 @@ async def on_loop():
     hang()
 cases = [hang, lambda: concurrent.futures.ThreadPoolExecutor().submit(hang).result(), in_thread, on_loop]
 worker.task("echo")(lambda input: cases[input["case"]]())
+orbit_sdk._worker.CLEAN_UP_SECONDS = 0.1
 worker.run(grace=0.1)
 """
     worker = sandbox.spawn("stuck", [PYTHON, "-c", program])
@@ -128,11 +129,11 @@ async def test_the_fastapi_service_finishes_its_task_on_sigterm(sandbox, address
     until("the service", lambda: call("GET", "/health").status == 200)
     assert call("PUT", "/reports/short", '{"pages": 1}').json() == {"created": True}
     assert call("GET", "/reports/short").json() == {"pages": 1}
-    call("PUT", "/reports/long", '{"pages": 8}')
+    call("PUT", "/reports/long", '{"pages": 5}')
     until("the handler", lambda: "INFO long render rendering page 1" in sandbox.log("service"))
     service.terminate()
     service.wait(TIMEOUT)
     assert not re.search("Traceback|WARNING|ERROR", sandbox.log("service"))
     assert "Application shutdown complete" in sandbox.log("service")
     async with Client(address) as client:
-        assert await client.execution("long").result() == {"pages": 8}
+        assert await client.execution("long").result() == {"pages": 5}

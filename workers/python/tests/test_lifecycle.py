@@ -3,6 +3,7 @@
 import asyncio
 import queue
 import threading
+from contextlib import suppress
 
 import pytest
 from orbit_sdk import CancelReason, Client, Interceptor, Worker, events, testing
@@ -87,6 +88,27 @@ async def test_a_checkpoint_from_the_end_of_the_grace_period_reaches_the_next_wo
             await started.wait()
         async with running(shared.address, lambda _, ctx: [ctx.attempt, ctx.last_details]):
             assert await execution.result() == [1, "shutdown"]
+
+
+async def test_the_event_loop_can_end_although_a_handler_ignores_its_cancellation(shared, monkeypatch):
+    monkeypatch.setattr("orbit_sdk._worker.CLEAN_UP_SECONDS", 0)
+    tasks, release = asyncio.Queue(), asyncio.Event()
+
+    async def handler(_):
+        tasks.put_nowait(asyncio.current_task())
+        while not release.is_set():
+            with suppress(asyncio.CancelledError):
+                await release.wait()
+
+    async with Client(shared.address) as client:
+        async with running(shared.address, handler, grace=0):
+            execution = await start(client)
+            task = await tasks.get()
+        awaited_at_exit = not task.done() and task in asyncio.all_tasks()
+        release.set()
+        await task
+        await execution.cancel(force=True)
+    assert not awaited_at_exit
 
 
 async def test_a_handler_test_can_simulate_a_shutdown():

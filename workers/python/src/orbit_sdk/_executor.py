@@ -113,6 +113,14 @@ class Executor:
 
     def close(self) -> None:
         self._pool.close()
+        with suppress(RuntimeError):  # The loop is closed.
+            self._loop.call_soon_threadsafe(self._abandon_tasks)
+
+    def _abandon_tasks(self) -> None:
+        """Keeps `asyncio.run` from waiting for handlers that ignore their cancellation."""
+        for task in self._tasks:
+            task.cancel()
+            asyncio._unregister_task(task)
 
     def check_loop(self) -> None:
         """Warns once for each handler that blocks the event loop."""
