@@ -189,9 +189,8 @@ class Connection(threading.Thread):
             log.log(logging.INFO if self._connections else logging.WARNING, "%s", warning)
         self._emit(Connected(self._address, self._connections))
         self._connections += 1
-        # Only nodes that name their limits answer every heartbeat.
-        answers_heartbeats = welcome.max_message_bytes or "orbit-max-message-bytes" in headers
-        return welcome.session_timeout_ms / 2000 if answers_heartbeats else math.inf
+        # Only nodes that send the limit headers answer every heartbeat.
+        return welcome.session_timeout_ms / 2000 if "orbit-max-message-bytes" in headers else math.inf
 
     def _store_session(self, session_id: str | None) -> None:
         previous, self._session_id = self._session_id, session_id
