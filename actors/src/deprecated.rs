@@ -15,9 +15,6 @@ use crate::telemetry::Tracing;
 #[deprecated(since = "0.5.0", note = "use `RandomSource`")]
 pub use crate::random::RandomSource as Dice;
 
-#[deprecated(since = "0.8.0", note = "use `internal::EngineOptions`")]
-pub type Extensions = EngineOptions;
-
 #[deprecated(since = "0.5.0", note = "use `health::NodeHealth`")]
 pub mod condition {
     pub type Condition = crate::health::NodeHealth;

@@ -40,7 +40,7 @@ mod workers;
 pub use crate::cluster::upgrade::{FormatUpgrade, UpgradeMode};
 #[doc(hidden)]
 #[allow(deprecated)]
-pub use crate::deprecated::{Extensions, raise};
+pub use crate::deprecated::raise;
 pub use crate::dispatch::Connection;
 pub use crate::settings::Settings;
 

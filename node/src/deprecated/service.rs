@@ -10,7 +10,6 @@ use orbit_actors::api::{
 };
 use orbit_actors::engine::{Connection, Engine, FormatUpgrade, UpgradeMode};
 use orbit_actors::error::Result;
-use orbit_actors::internal::ExecutionQuery;
 use orbit_raft::{Environment, Identity};
 use tokio::sync::watch;
 use workflow::document::Format;
@@ -36,10 +35,6 @@ pub struct Parts<E: Environment> {
     pub standing: watch::Receiver<Lifecycle>,
     pub drain: watch::Sender<bool>,
     pub counters: Arc<Counters>,
-}
-
-fn query(filter: ListExecutions) -> ExecutionQuery {
-    ExecutionQuery { filter, ..ExecutionQuery::default() }
 }
 
 /// Declares methods with a `Caller` argument, each from a function with the same other arguments.
@@ -100,12 +95,12 @@ impl<E: Environment> Service<E> {
 
     #[deprecated(since = "0.8.0", note = "use the API or the SDK")]
     pub async fn list(&self, _: Caller, request: ListExecutions, limit: Option<u64>) -> Result<ExecutionPage> {
-        executions::list(self, query(request), limit).await.map_err(released_error)
+        executions::list(self, request.into(), limit).await.map_err(released_error)
     }
 
     #[deprecated(since = "0.8.0", note = "use the API or the SDK")]
     pub async fn count(&self, _: Caller, request: ListExecutions) -> Result<(u64, bool)> {
-        executions::count(self, query(request)).await.map_err(released_error)
+        executions::count(self, request.into()).await.map_err(released_error)
     }
 
     #[deprecated(since = "0.8.0", note = "use the API or the SDK")]
