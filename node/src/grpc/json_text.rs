@@ -49,7 +49,10 @@ mod tests {
     fn every_public_bytes_field_is_documented_as_json() {
         for (name, text) in orbit_wire::PUBLIC {
             let lines: Vec<_> = text.lines().map(str::trim).collect();
-            for pair in lines.windows(2).filter(|pair| !pair[1].starts_with("//") && pair[1].contains("bytes ")) {
+            let is_bytes = |line: &str| !line.starts_with("//") && line.split(' ').rev().nth(3) == Some("bytes");
+            let fields: Vec<_> = lines.windows(2).filter(|pair| is_bytes(pair[1])).collect();
+            assert!(fields.len() > 4, "{name}");
+            for pair in fields {
                 assert!(pair[0].contains("JSON"), "{name}: {}", pair[1]);
             }
         }
