@@ -98,6 +98,9 @@ func (s *session) receive(st *stream, message *workerpb.NodeMessage) {
 		return
 	}
 	st.silence = 0
+	if message.Warning != nil {
+		s.Logger.Warn("orbit: the node warns", "warning", *message.Warning)
+	}
 	for _, task := range message.Tasks {
 		s.accept(task)
 	}

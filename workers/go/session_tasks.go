@@ -118,10 +118,6 @@ func (s *session) queueTaskHeartbeat(d *delivery) {
 }
 
 func (s *session) acknowledged(ack *workerpb.Ack) {
-	if ack.Token == "" && ack.ErrorCode == nil {
-		s.Logger.Warn("orbit: the node warns", "warning", ack.GetReason())
-		return
-	}
 	st, d := s.stream, s.held[ack.Token]
 	if d == nil || d.result == nil {
 		return

@@ -15,9 +15,9 @@ func TestWarningsAndTheReasonForResendingAreLoggedOnce(t *testing.T) {
 	s := &session{ctx: t.Context(), held: map[string]*delivery{"t": {task: &Task{}, result: &result{}}}}
 	s.Logger = slog.New(slog.NewTextHandler(&log, nil))
 	refusal := &workerpb.Ack{Token: "t", ErrorCode: proto.String("OVERLOADED"), Reason: proto.String("no space")}
-	for _, ack := range []*workerpb.Ack{{Reason: proto.String("DISK_FULL")}, refusal, refusal} {
-		s.acknowledged(ack)
-	}
+	s.stream = &stream{}
+	acks := []*workerpb.Ack{refusal, refusal}
+	s.receive(s.stream, &workerpb.NodeMessage{Warning: proto.String("DISK_FULL"), Acks: acks})
 	equal(t, strings.Count(log.String(), "DISK_FULL"), 1)
 	equal(t, strings.Count(log.String(), "no space"), 1)
 	equal(t, len(s.held), 1)

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"math"
 	"strconv"
 	"time"
 
@@ -21,7 +22,7 @@ type stream struct {
 	address string
 	opened  time.Time
 	limits  limits
-	// legacy nodes announce no limits, do not answer heartbeats and reject unusable error codes.
+	// legacy nodes send no limit headers, do not answer heartbeats and reject unusable error codes.
 	legacy   bool
 	interval time.Duration
 	// silence is counted in heartbeat intervals, so that a suspended process does not blame the node.
@@ -42,7 +43,7 @@ func openStream(
 	if err != nil {
 		return nil, nil, requestError(err, nil)
 	}
-	ctx, cancel := context.WithCancel(metadata.AppendToOutgoingContext(ctx, "orbit-accept-warnings", "true"))
+	ctx, cancel := context.WithCancel(ctx)
 	context.AfterFunc(ctx, func() { conn.Close() })
 	timeout := time.AfterFunc(welcomeTimeout, cancel)
 	defer func() {
@@ -67,10 +68,13 @@ func openStream(
 	}
 	header, _ := call.Header() // It precedes the first message.
 	message, payload := number(header, "orbit-max-message-bytes"), number(header, "orbit-max-payload-bytes")
+	legacy := message == 0
+	message = cmp.Or(int(min(first.Welcome.MaxMessageBytes, math.MaxInt32)), message, 4<<20)
+	payload = cmp.Or(int(min(first.Welcome.MaxPayloadBytes, math.MaxInt32)), payload, 2<<20)
 	interval := cmp.Or(milliseconds(first.Welcome.HeartbeatIntervalMs), 5*time.Second)
 	return &stream{
 		call: call, close: cancel, address: address, opened: time.Now(),
-		limits: newLimits(cmp.Or(message, 4<<20), cmp.Or(payload, 2<<20)), legacy: message == 0,
+		limits: newLimits(message, payload), legacy: legacy,
 		interval: interval, maxSilence: max(2*interval, milliseconds(first.Welcome.SessionTimeoutMs)/2),
 	}, first, nil
 }

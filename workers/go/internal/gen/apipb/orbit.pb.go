@@ -736,6 +736,7 @@ type ListExecutionsRequest struct {
 	UntilMs       *uint64                `protobuf:"varint,7,opt,name=until_ms,json=untilMs,proto3,oneof" json:"until_ms,omitempty"`
 	Attention     bool                   `protobuf:"varint,8,opt,name=attention,proto3" json:"attention,omitempty"`
 	Attributes    map[string]string      `protobuf:"bytes,9,rep,name=attributes,proto3" json:"attributes,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	Statuses      []string               `protobuf:"bytes,10,rep,name=statuses,proto3" json:"statuses,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -829,6 +830,13 @@ func (x *ListExecutionsRequest) GetAttention() bool {
 func (x *ListExecutionsRequest) GetAttributes() map[string]string {
 	if x != nil {
 		return x.Attributes
+	}
+	return nil
+}
+
+func (x *ListExecutionsRequest) GetStatuses() []string {
+	if x != nil {
+		return x.Statuses
 	}
 	return nil
 }
@@ -1133,6 +1141,7 @@ type ExecutionState struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Summary       *ExecutionSummary      `protobuf:"bytes,1,opt,name=summary,proto3" json:"summary,omitempty"`
 	State         []byte                 `protobuf:"bytes,2,opt,name=state,proto3" json:"state,omitempty"`
+	TraceId       *string                `protobuf:"bytes,3,opt,name=trace_id,json=traceId,proto3,oneof" json:"trace_id,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1179,6 +1188,13 @@ func (x *ExecutionState) GetState() []byte {
 		return x.State
 	}
 	return nil
+}
+
+func (x *ExecutionState) GetTraceId() string {
+	if x != nil && x.TraceId != nil {
+		return *x.TraceId
+	}
+	return ""
 }
 
 type GetHistoryRequest struct {
@@ -3833,6 +3849,1182 @@ func (x *ReplicaCheck) GetNotCompared() string {
 	return ""
 }
 
+type CountExecutionsRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Filter        *ExecutionFilter       `protobuf:"bytes,1,opt,name=filter,proto3" json:"filter,omitempty"`
+	Statuses      []string               `protobuf:"bytes,2,rep,name=statuses,proto3" json:"statuses,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *CountExecutionsRequest) Reset() {
+	*x = CountExecutionsRequest{}
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[59]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *CountExecutionsRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*CountExecutionsRequest) ProtoMessage() {}
+
+func (x *CountExecutionsRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[59]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use CountExecutionsRequest.ProtoReflect.Descriptor instead.
+func (*CountExecutionsRequest) Descriptor() ([]byte, []int) {
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{59}
+}
+
+func (x *CountExecutionsRequest) GetFilter() *ExecutionFilter {
+	if x != nil {
+		return x.Filter
+	}
+	return nil
+}
+
+func (x *CountExecutionsRequest) GetStatuses() []string {
+	if x != nil {
+		return x.Statuses
+	}
+	return nil
+}
+
+type CountExecutionsResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Count         uint64                 `protobuf:"varint,1,opt,name=count,proto3" json:"count,omitempty"`
+	AtLeast       bool                   `protobuf:"varint,2,opt,name=at_least,json=atLeast,proto3" json:"at_least,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *CountExecutionsResponse) Reset() {
+	*x = CountExecutionsResponse{}
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[60]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *CountExecutionsResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*CountExecutionsResponse) ProtoMessage() {}
+
+func (x *CountExecutionsResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[60]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use CountExecutionsResponse.ProtoReflect.Descriptor instead.
+func (*CountExecutionsResponse) Descriptor() ([]byte, []int) {
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{60}
+}
+
+func (x *CountExecutionsResponse) GetCount() uint64 {
+	if x != nil {
+		return x.Count
+	}
+	return 0
+}
+
+func (x *CountExecutionsResponse) GetAtLeast() bool {
+	if x != nil {
+		return x.AtLeast
+	}
+	return false
+}
+
+type ListUnitsRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	ExecutionId   string                 `protobuf:"bytes,1,opt,name=execution_id,json=executionId,proto3" json:"execution_id,omitempty"`
+	Run           *uint32                `protobuf:"varint,2,opt,name=run,proto3,oneof" json:"run,omitempty"`
+	Prefix        string                 `protobuf:"bytes,3,opt,name=prefix,proto3" json:"prefix,omitempty"`
+	Cursor        *string                `protobuf:"bytes,4,opt,name=cursor,proto3,oneof" json:"cursor,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ListUnitsRequest) Reset() {
+	*x = ListUnitsRequest{}
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[61]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ListUnitsRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ListUnitsRequest) ProtoMessage() {}
+
+func (x *ListUnitsRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[61]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ListUnitsRequest.ProtoReflect.Descriptor instead.
+func (*ListUnitsRequest) Descriptor() ([]byte, []int) {
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{61}
+}
+
+func (x *ListUnitsRequest) GetExecutionId() string {
+	if x != nil {
+		return x.ExecutionId
+	}
+	return ""
+}
+
+func (x *ListUnitsRequest) GetRun() uint32 {
+	if x != nil && x.Run != nil {
+		return *x.Run
+	}
+	return 0
+}
+
+func (x *ListUnitsRequest) GetPrefix() string {
+	if x != nil {
+		return x.Prefix
+	}
+	return ""
+}
+
+func (x *ListUnitsRequest) GetCursor() string {
+	if x != nil && x.Cursor != nil {
+		return *x.Cursor
+	}
+	return ""
+}
+
+type ListUnitsResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Units         []byte                 `protobuf:"bytes,1,opt,name=units,proto3" json:"units,omitempty"`
+	NextCursor    *string                `protobuf:"bytes,2,opt,name=next_cursor,json=nextCursor,proto3,oneof" json:"next_cursor,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ListUnitsResponse) Reset() {
+	*x = ListUnitsResponse{}
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[62]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ListUnitsResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ListUnitsResponse) ProtoMessage() {}
+
+func (x *ListUnitsResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[62]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ListUnitsResponse.ProtoReflect.Descriptor instead.
+func (*ListUnitsResponse) Descriptor() ([]byte, []int) {
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{62}
+}
+
+func (x *ListUnitsResponse) GetUnits() []byte {
+	if x != nil {
+		return x.Units
+	}
+	return nil
+}
+
+func (x *ListUnitsResponse) GetNextCursor() string {
+	if x != nil && x.NextCursor != nil {
+		return *x.NextCursor
+	}
+	return ""
+}
+
+type ListRunsRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	ExecutionId   string                 `protobuf:"bytes,1,opt,name=execution_id,json=executionId,proto3" json:"execution_id,omitempty"`
+	From          *uint32                `protobuf:"varint,2,opt,name=from,proto3,oneof" json:"from,omitempty"`
+	Limit         *uint32                `protobuf:"varint,3,opt,name=limit,proto3,oneof" json:"limit,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ListRunsRequest) Reset() {
+	*x = ListRunsRequest{}
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[63]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ListRunsRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ListRunsRequest) ProtoMessage() {}
+
+func (x *ListRunsRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[63]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ListRunsRequest.ProtoReflect.Descriptor instead.
+func (*ListRunsRequest) Descriptor() ([]byte, []int) {
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{63}
+}
+
+func (x *ListRunsRequest) GetExecutionId() string {
+	if x != nil {
+		return x.ExecutionId
+	}
+	return ""
+}
+
+func (x *ListRunsRequest) GetFrom() uint32 {
+	if x != nil && x.From != nil {
+		return *x.From
+	}
+	return 0
+}
+
+func (x *ListRunsRequest) GetLimit() uint32 {
+	if x != nil && x.Limit != nil {
+		return *x.Limit
+	}
+	return 0
+}
+
+type ListRunsResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Runs          []*RunSummary          `protobuf:"bytes,1,rep,name=runs,proto3" json:"runs,omitempty"`
+	Next          *uint32                `protobuf:"varint,2,opt,name=next,proto3,oneof" json:"next,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ListRunsResponse) Reset() {
+	*x = ListRunsResponse{}
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[64]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ListRunsResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ListRunsResponse) ProtoMessage() {}
+
+func (x *ListRunsResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[64]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ListRunsResponse.ProtoReflect.Descriptor instead.
+func (*ListRunsResponse) Descriptor() ([]byte, []int) {
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{64}
+}
+
+func (x *ListRunsResponse) GetRuns() []*RunSummary {
+	if x != nil {
+		return x.Runs
+	}
+	return nil
+}
+
+func (x *ListRunsResponse) GetNext() uint32 {
+	if x != nil && x.Next != nil {
+		return *x.Next
+	}
+	return 0
+}
+
+type RunSummary struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Run           uint32                 `protobuf:"varint,1,opt,name=run,proto3" json:"run,omitempty"`
+	Status        string                 `protobuf:"bytes,2,opt,name=status,proto3" json:"status,omitempty"`
+	CreatedAtMs   uint64                 `protobuf:"varint,3,opt,name=created_at_ms,json=createdAtMs,proto3" json:"created_at_ms,omitempty"`
+	FinishedAtMs  *uint64                `protobuf:"varint,4,opt,name=finished_at_ms,json=finishedAtMs,proto3,oneof" json:"finished_at_ms,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RunSummary) Reset() {
+	*x = RunSummary{}
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[65]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RunSummary) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RunSummary) ProtoMessage() {}
+
+func (x *RunSummary) ProtoReflect() protoreflect.Message {
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[65]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RunSummary.ProtoReflect.Descriptor instead.
+func (*RunSummary) Descriptor() ([]byte, []int) {
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{65}
+}
+
+func (x *RunSummary) GetRun() uint32 {
+	if x != nil {
+		return x.Run
+	}
+	return 0
+}
+
+func (x *RunSummary) GetStatus() string {
+	if x != nil {
+		return x.Status
+	}
+	return ""
+}
+
+func (x *RunSummary) GetCreatedAtMs() uint64 {
+	if x != nil {
+		return x.CreatedAtMs
+	}
+	return 0
+}
+
+func (x *RunSummary) GetFinishedAtMs() uint64 {
+	if x != nil && x.FinishedAtMs != nil {
+		return *x.FinishedAtMs
+	}
+	return 0
+}
+
+type ListWorkersRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ListWorkersRequest) Reset() {
+	*x = ListWorkersRequest{}
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[66]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ListWorkersRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ListWorkersRequest) ProtoMessage() {}
+
+func (x *ListWorkersRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[66]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ListWorkersRequest.ProtoReflect.Descriptor instead.
+func (*ListWorkersRequest) Descriptor() ([]byte, []int) {
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{66}
+}
+
+type ListWorkersResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Workers       []*WorkerSummary       `protobuf:"bytes,1,rep,name=workers,proto3" json:"workers,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ListWorkersResponse) Reset() {
+	*x = ListWorkersResponse{}
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[67]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ListWorkersResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ListWorkersResponse) ProtoMessage() {}
+
+func (x *ListWorkersResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[67]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ListWorkersResponse.ProtoReflect.Descriptor instead.
+func (*ListWorkersResponse) Descriptor() ([]byte, []int) {
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{67}
+}
+
+func (x *ListWorkersResponse) GetWorkers() []*WorkerSummary {
+	if x != nil {
+		return x.Workers
+	}
+	return nil
+}
+
+type WorkerSummary struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	WorkerId      string                 `protobuf:"bytes,1,opt,name=worker_id,json=workerId,proto3" json:"worker_id,omitempty"`
+	Runtime       string                 `protobuf:"bytes,2,opt,name=runtime,proto3" json:"runtime,omitempty"`
+	Sdk           *string                `protobuf:"bytes,3,opt,name=sdk,proto3,oneof" json:"sdk,omitempty"`
+	Contracts     []*WorkerContract      `protobuf:"bytes,4,rep,name=contracts,proto3" json:"contracts,omitempty"`
+	Online        bool                   `protobuf:"varint,5,opt,name=online,proto3" json:"online,omitempty"`
+	Sessions      uint32                 `protobuf:"varint,6,opt,name=sessions,proto3" json:"sessions,omitempty"`
+	InFlight      uint64                 `protobuf:"varint,7,opt,name=in_flight,json=inFlight,proto3" json:"in_flight,omitempty"`
+	LastSeenMs    uint64                 `protobuf:"varint,8,opt,name=last_seen_ms,json=lastSeenMs,proto3" json:"last_seen_ms,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *WorkerSummary) Reset() {
+	*x = WorkerSummary{}
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[68]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *WorkerSummary) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*WorkerSummary) ProtoMessage() {}
+
+func (x *WorkerSummary) ProtoReflect() protoreflect.Message {
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[68]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use WorkerSummary.ProtoReflect.Descriptor instead.
+func (*WorkerSummary) Descriptor() ([]byte, []int) {
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{68}
+}
+
+func (x *WorkerSummary) GetWorkerId() string {
+	if x != nil {
+		return x.WorkerId
+	}
+	return ""
+}
+
+func (x *WorkerSummary) GetRuntime() string {
+	if x != nil {
+		return x.Runtime
+	}
+	return ""
+}
+
+func (x *WorkerSummary) GetSdk() string {
+	if x != nil && x.Sdk != nil {
+		return *x.Sdk
+	}
+	return ""
+}
+
+func (x *WorkerSummary) GetContracts() []*WorkerContract {
+	if x != nil {
+		return x.Contracts
+	}
+	return nil
+}
+
+func (x *WorkerSummary) GetOnline() bool {
+	if x != nil {
+		return x.Online
+	}
+	return false
+}
+
+func (x *WorkerSummary) GetSessions() uint32 {
+	if x != nil {
+		return x.Sessions
+	}
+	return 0
+}
+
+func (x *WorkerSummary) GetInFlight() uint64 {
+	if x != nil {
+		return x.InFlight
+	}
+	return 0
+}
+
+func (x *WorkerSummary) GetLastSeenMs() uint64 {
+	if x != nil {
+		return x.LastSeenMs
+	}
+	return 0
+}
+
+type WorkerContract struct {
+	state           protoimpl.MessageState `protogen:"open.v1"`
+	TaskName        string                 `protobuf:"bytes,1,opt,name=task_name,json=taskName,proto3" json:"task_name,omitempty"`
+	ContractVersion string                 `protobuf:"bytes,2,opt,name=contract_version,json=contractVersion,proto3" json:"contract_version,omitempty"`
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
+}
+
+func (x *WorkerContract) Reset() {
+	*x = WorkerContract{}
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[69]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *WorkerContract) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*WorkerContract) ProtoMessage() {}
+
+func (x *WorkerContract) ProtoReflect() protoreflect.Message {
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[69]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use WorkerContract.ProtoReflect.Descriptor instead.
+func (*WorkerContract) Descriptor() ([]byte, []int) {
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{69}
+}
+
+func (x *WorkerContract) GetTaskName() string {
+	if x != nil {
+		return x.TaskName
+	}
+	return ""
+}
+
+func (x *WorkerContract) GetContractVersion() string {
+	if x != nil {
+		return x.ContractVersion
+	}
+	return ""
+}
+
+type ListQueuesRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ListQueuesRequest) Reset() {
+	*x = ListQueuesRequest{}
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[70]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ListQueuesRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ListQueuesRequest) ProtoMessage() {}
+
+func (x *ListQueuesRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[70]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ListQueuesRequest.ProtoReflect.Descriptor instead.
+func (*ListQueuesRequest) Descriptor() ([]byte, []int) {
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{70}
+}
+
+type ListQueuesResponse struct {
+	state            protoimpl.MessageState `protogen:"open.v1"`
+	Queues           []*QueueSummary        `protobuf:"bytes,1,rep,name=queues,proto3" json:"queues,omitempty"`
+	UnreachableNodes []uint64               `protobuf:"varint,2,rep,packed,name=unreachable_nodes,json=unreachableNodes,proto3" json:"unreachable_nodes,omitempty"`
+	unknownFields    protoimpl.UnknownFields
+	sizeCache        protoimpl.SizeCache
+}
+
+func (x *ListQueuesResponse) Reset() {
+	*x = ListQueuesResponse{}
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[71]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ListQueuesResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ListQueuesResponse) ProtoMessage() {}
+
+func (x *ListQueuesResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[71]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ListQueuesResponse.ProtoReflect.Descriptor instead.
+func (*ListQueuesResponse) Descriptor() ([]byte, []int) {
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{71}
+}
+
+func (x *ListQueuesResponse) GetQueues() []*QueueSummary {
+	if x != nil {
+		return x.Queues
+	}
+	return nil
+}
+
+func (x *ListQueuesResponse) GetUnreachableNodes() []uint64 {
+	if x != nil {
+		return x.UnreachableNodes
+	}
+	return nil
+}
+
+type QueueSummary struct {
+	state           protoimpl.MessageState `protogen:"open.v1"`
+	TaskName        string                 `protobuf:"bytes,1,opt,name=task_name,json=taskName,proto3" json:"task_name,omitempty"`
+	ContractVersion *string                `protobuf:"bytes,2,opt,name=contract_version,json=contractVersion,proto3,oneof" json:"contract_version,omitempty"`
+	Language        *string                `protobuf:"bytes,3,opt,name=language,proto3,oneof" json:"language,omitempty"`
+	Backlog         uint64                 `protobuf:"varint,4,opt,name=backlog,proto3" json:"backlog,omitempty"`
+	AtLeast         bool                   `protobuf:"varint,5,opt,name=at_least,json=atLeast,proto3" json:"at_least,omitempty"`
+	OldestAgeMs     uint64                 `protobuf:"varint,6,opt,name=oldest_age_ms,json=oldestAgeMs,proto3" json:"oldest_age_ms,omitempty"`
+	Workers         uint64                 `protobuf:"varint,7,opt,name=workers,proto3" json:"workers,omitempty"`
+	FreeSlots       uint64                 `protobuf:"varint,8,opt,name=free_slots,json=freeSlots,proto3" json:"free_slots,omitempty"`
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
+}
+
+func (x *QueueSummary) Reset() {
+	*x = QueueSummary{}
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[72]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *QueueSummary) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*QueueSummary) ProtoMessage() {}
+
+func (x *QueueSummary) ProtoReflect() protoreflect.Message {
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[72]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use QueueSummary.ProtoReflect.Descriptor instead.
+func (*QueueSummary) Descriptor() ([]byte, []int) {
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{72}
+}
+
+func (x *QueueSummary) GetTaskName() string {
+	if x != nil {
+		return x.TaskName
+	}
+	return ""
+}
+
+func (x *QueueSummary) GetContractVersion() string {
+	if x != nil && x.ContractVersion != nil {
+		return *x.ContractVersion
+	}
+	return ""
+}
+
+func (x *QueueSummary) GetLanguage() string {
+	if x != nil && x.Language != nil {
+		return *x.Language
+	}
+	return ""
+}
+
+func (x *QueueSummary) GetBacklog() uint64 {
+	if x != nil {
+		return x.Backlog
+	}
+	return 0
+}
+
+func (x *QueueSummary) GetAtLeast() bool {
+	if x != nil {
+		return x.AtLeast
+	}
+	return false
+}
+
+func (x *QueueSummary) GetOldestAgeMs() uint64 {
+	if x != nil {
+		return x.OldestAgeMs
+	}
+	return 0
+}
+
+func (x *QueueSummary) GetWorkers() uint64 {
+	if x != nil {
+		return x.Workers
+	}
+	return 0
+}
+
+func (x *QueueSummary) GetFreeSlots() uint64 {
+	if x != nil {
+		return x.FreeSlots
+	}
+	return 0
+}
+
+type InitClusterRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *InitClusterRequest) Reset() {
+	*x = InitClusterRequest{}
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[73]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *InitClusterRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*InitClusterRequest) ProtoMessage() {}
+
+func (x *InitClusterRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[73]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use InitClusterRequest.ProtoReflect.Descriptor instead.
+func (*InitClusterRequest) Descriptor() ([]byte, []int) {
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{73}
+}
+
+type InitClusterResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Cluster       string                 `protobuf:"bytes,1,opt,name=cluster,proto3" json:"cluster,omitempty"`
+	NodeId        uint64                 `protobuf:"varint,2,opt,name=node_id,json=nodeId,proto3" json:"node_id,omitempty"`
+	SilentSeeds   []string               `protobuf:"bytes,3,rep,name=silent_seeds,json=silentSeeds,proto3" json:"silent_seeds,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *InitClusterResponse) Reset() {
+	*x = InitClusterResponse{}
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[74]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *InitClusterResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*InitClusterResponse) ProtoMessage() {}
+
+func (x *InitClusterResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[74]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use InitClusterResponse.ProtoReflect.Descriptor instead.
+func (*InitClusterResponse) Descriptor() ([]byte, []int) {
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{74}
+}
+
+func (x *InitClusterResponse) GetCluster() string {
+	if x != nil {
+		return x.Cluster
+	}
+	return ""
+}
+
+func (x *InitClusterResponse) GetNodeId() uint64 {
+	if x != nil {
+		return x.NodeId
+	}
+	return 0
+}
+
+func (x *InitClusterResponse) GetSilentSeeds() []string {
+	if x != nil {
+		return x.SilentSeeds
+	}
+	return nil
+}
+
+type JoinClusterRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Seeds         []string               `protobuf:"bytes,1,rep,name=seeds,proto3" json:"seeds,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *JoinClusterRequest) Reset() {
+	*x = JoinClusterRequest{}
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[75]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *JoinClusterRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*JoinClusterRequest) ProtoMessage() {}
+
+func (x *JoinClusterRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[75]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use JoinClusterRequest.ProtoReflect.Descriptor instead.
+func (*JoinClusterRequest) Descriptor() ([]byte, []int) {
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{75}
+}
+
+func (x *JoinClusterRequest) GetSeeds() []string {
+	if x != nil {
+		return x.Seeds
+	}
+	return nil
+}
+
+type JoinClusterResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Seeds         []string               `protobuf:"bytes,1,rep,name=seeds,proto3" json:"seeds,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *JoinClusterResponse) Reset() {
+	*x = JoinClusterResponse{}
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[76]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *JoinClusterResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*JoinClusterResponse) ProtoMessage() {}
+
+func (x *JoinClusterResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[76]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use JoinClusterResponse.ProtoReflect.Descriptor instead.
+func (*JoinClusterResponse) Descriptor() ([]byte, []int) {
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{76}
+}
+
+func (x *JoinClusterResponse) GetSeeds() []string {
+	if x != nil {
+		return x.Seeds
+	}
+	return nil
+}
+
+type SetLogLevelRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Level         *string                `protobuf:"bytes,1,opt,name=level,proto3,oneof" json:"level,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *SetLogLevelRequest) Reset() {
+	*x = SetLogLevelRequest{}
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[77]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *SetLogLevelRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*SetLogLevelRequest) ProtoMessage() {}
+
+func (x *SetLogLevelRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[77]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use SetLogLevelRequest.ProtoReflect.Descriptor instead.
+func (*SetLogLevelRequest) Descriptor() ([]byte, []int) {
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{77}
+}
+
+func (x *SetLogLevelRequest) GetLevel() string {
+	if x != nil && x.Level != nil {
+		return *x.Level
+	}
+	return ""
+}
+
+type SetLogLevelResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Level         string                 `protobuf:"bytes,1,opt,name=level,proto3" json:"level,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *SetLogLevelResponse) Reset() {
+	*x = SetLogLevelResponse{}
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[78]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *SetLogLevelResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*SetLogLevelResponse) ProtoMessage() {}
+
+func (x *SetLogLevelResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[78]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use SetLogLevelResponse.ProtoReflect.Descriptor instead.
+func (*SetLogLevelResponse) Descriptor() ([]byte, []int) {
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{78}
+}
+
+func (x *SetLogLevelResponse) GetLevel() string {
+	if x != nil {
+		return x.Level
+	}
+	return ""
+}
+
+type GetMetricsRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *GetMetricsRequest) Reset() {
+	*x = GetMetricsRequest{}
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[79]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *GetMetricsRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*GetMetricsRequest) ProtoMessage() {}
+
+func (x *GetMetricsRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[79]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use GetMetricsRequest.ProtoReflect.Descriptor instead.
+func (*GetMetricsRequest) Descriptor() ([]byte, []int) {
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{79}
+}
+
+type GetMetricsResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Text          string                 `protobuf:"bytes,1,opt,name=text,proto3" json:"text,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *GetMetricsResponse) Reset() {
+	*x = GetMetricsResponse{}
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[80]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *GetMetricsResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*GetMetricsResponse) ProtoMessage() {}
+
+func (x *GetMetricsResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[80]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use GetMetricsResponse.ProtoReflect.Descriptor instead.
+func (*GetMetricsResponse) Descriptor() ([]byte, []int) {
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{80}
+}
+
+func (x *GetMetricsResponse) GetText() string {
+	if x != nil {
+		return x.Text
+	}
+	return ""
+}
+
 var File_orbit_api_v1_orbit_proto protoreflect.FileDescriptor
 
 const file_orbit_api_v1_orbit_proto_rawDesc = "" +
@@ -3892,7 +5084,7 @@ const file_orbit_api_v1_orbit_proto_rawDesc = "" +
 	"\x16StartExecutionResponse\x12!\n" +
 	"\fexecution_id\x18\x01 \x01(\tR\vexecutionId\x12\x10\n" +
 	"\x03run\x18\x02 \x01(\rR\x03run\x12\x18\n" +
-	"\acreated\x18\x03 \x01(\bR\acreated\"\xf1\x03\n" +
+	"\acreated\x18\x03 \x01(\bR\acreated\"\x8d\x04\n" +
 	"\x15ListExecutionsRequest\x12\x1b\n" +
 	"\x06status\x18\x01 \x01(\tH\x00R\x06status\x88\x01\x01\x12\x1f\n" +
 	"\bworkflow\x18\x02 \x01(\tH\x01R\bworkflow\x88\x01\x01\x12\x19\n" +
@@ -3904,7 +5096,9 @@ const file_orbit_api_v1_orbit_proto_rawDesc = "" +
 	"\tattention\x18\b \x01(\bR\tattention\x12S\n" +
 	"\n" +
 	"attributes\x18\t \x03(\v23.orbit.api.v1.ListExecutionsRequest.AttributesEntryR\n" +
-	"attributes\x1a=\n" +
+	"attributes\x12\x1a\n" +
+	"\bstatuses\x18\n" +
+	" \x03(\tR\bstatuses\x1a=\n" +
 	"\x0fAttributesEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01B\t\n" +
@@ -3947,10 +5141,12 @@ const file_orbit_api_v1_orbit_proto_rawDesc = "" +
 	"\x13GetExecutionRequest\x12!\n" +
 	"\fexecution_id\x18\x01 \x01(\tR\vexecutionId\x12\x15\n" +
 	"\x03run\x18\x02 \x01(\rH\x00R\x03run\x88\x01\x01B\x06\n" +
-	"\x04_run\"`\n" +
+	"\x04_run\"\x8d\x01\n" +
 	"\x0eExecutionState\x128\n" +
 	"\asummary\x18\x01 \x01(\v2\x1e.orbit.api.v1.ExecutionSummaryR\asummary\x12\x14\n" +
-	"\x05state\x18\x02 \x01(\fR\x05state\"\x9c\x01\n" +
+	"\x05state\x18\x02 \x01(\fR\x05state\x12\x1e\n" +
+	"\btrace_id\x18\x03 \x01(\tH\x00R\atraceId\x88\x01\x01B\v\n" +
+	"\t_trace_id\"\x9c\x01\n" +
 	"\x11GetHistoryRequest\x12!\n" +
 	"\fexecution_id\x18\x01 \x01(\tR\vexecutionId\x12\x15\n" +
 	"\x03run\x18\x02 \x01(\rH\x00R\x03run\x88\x01\x01\x12\x17\n" +
@@ -4207,7 +5403,92 @@ const file_orbit_api_v1_orbit_proto_rawDesc = "" +
 	"\x04hash\x18\x03 \x01(\tH\x00R\x04hash\x88\x01\x01\x12&\n" +
 	"\fnot_compared\x18\x04 \x01(\tH\x01R\vnotCompared\x88\x01\x01B\a\n" +
 	"\x05_hashB\x0f\n" +
-	"\r_not_compared2\xdb\x10\n" +
+	"\r_not_compared\"k\n" +
+	"\x16CountExecutionsRequest\x125\n" +
+	"\x06filter\x18\x01 \x01(\v2\x1d.orbit.api.v1.ExecutionFilterR\x06filter\x12\x1a\n" +
+	"\bstatuses\x18\x02 \x03(\tR\bstatuses\"J\n" +
+	"\x17CountExecutionsResponse\x12\x14\n" +
+	"\x05count\x18\x01 \x01(\x04R\x05count\x12\x19\n" +
+	"\bat_least\x18\x02 \x01(\bR\aatLeast\"\x94\x01\n" +
+	"\x10ListUnitsRequest\x12!\n" +
+	"\fexecution_id\x18\x01 \x01(\tR\vexecutionId\x12\x15\n" +
+	"\x03run\x18\x02 \x01(\rH\x00R\x03run\x88\x01\x01\x12\x16\n" +
+	"\x06prefix\x18\x03 \x01(\tR\x06prefix\x12\x1b\n" +
+	"\x06cursor\x18\x04 \x01(\tH\x01R\x06cursor\x88\x01\x01B\x06\n" +
+	"\x04_runB\t\n" +
+	"\a_cursor\"_\n" +
+	"\x11ListUnitsResponse\x12\x14\n" +
+	"\x05units\x18\x01 \x01(\fR\x05units\x12$\n" +
+	"\vnext_cursor\x18\x02 \x01(\tH\x00R\n" +
+	"nextCursor\x88\x01\x01B\x0e\n" +
+	"\f_next_cursor\"{\n" +
+	"\x0fListRunsRequest\x12!\n" +
+	"\fexecution_id\x18\x01 \x01(\tR\vexecutionId\x12\x17\n" +
+	"\x04from\x18\x02 \x01(\rH\x00R\x04from\x88\x01\x01\x12\x19\n" +
+	"\x05limit\x18\x03 \x01(\rH\x01R\x05limit\x88\x01\x01B\a\n" +
+	"\x05_fromB\b\n" +
+	"\x06_limit\"b\n" +
+	"\x10ListRunsResponse\x12,\n" +
+	"\x04runs\x18\x01 \x03(\v2\x18.orbit.api.v1.RunSummaryR\x04runs\x12\x17\n" +
+	"\x04next\x18\x02 \x01(\rH\x00R\x04next\x88\x01\x01B\a\n" +
+	"\x05_next\"\x98\x01\n" +
+	"\n" +
+	"RunSummary\x12\x10\n" +
+	"\x03run\x18\x01 \x01(\rR\x03run\x12\x16\n" +
+	"\x06status\x18\x02 \x01(\tR\x06status\x12\"\n" +
+	"\rcreated_at_ms\x18\x03 \x01(\x04R\vcreatedAtMs\x12)\n" +
+	"\x0efinished_at_ms\x18\x04 \x01(\x04H\x00R\ffinishedAtMs\x88\x01\x01B\x11\n" +
+	"\x0f_finished_at_ms\"\x14\n" +
+	"\x12ListWorkersRequest\"L\n" +
+	"\x13ListWorkersResponse\x125\n" +
+	"\aworkers\x18\x01 \x03(\v2\x1b.orbit.api.v1.WorkerSummaryR\aworkers\"\x94\x02\n" +
+	"\rWorkerSummary\x12\x1b\n" +
+	"\tworker_id\x18\x01 \x01(\tR\bworkerId\x12\x18\n" +
+	"\aruntime\x18\x02 \x01(\tR\aruntime\x12\x15\n" +
+	"\x03sdk\x18\x03 \x01(\tH\x00R\x03sdk\x88\x01\x01\x12:\n" +
+	"\tcontracts\x18\x04 \x03(\v2\x1c.orbit.api.v1.WorkerContractR\tcontracts\x12\x16\n" +
+	"\x06online\x18\x05 \x01(\bR\x06online\x12\x1a\n" +
+	"\bsessions\x18\x06 \x01(\rR\bsessions\x12\x1b\n" +
+	"\tin_flight\x18\a \x01(\x04R\binFlight\x12 \n" +
+	"\flast_seen_ms\x18\b \x01(\x04R\n" +
+	"lastSeenMsB\x06\n" +
+	"\x04_sdk\"X\n" +
+	"\x0eWorkerContract\x12\x1b\n" +
+	"\ttask_name\x18\x01 \x01(\tR\btaskName\x12)\n" +
+	"\x10contract_version\x18\x02 \x01(\tR\x0fcontractVersion\"\x13\n" +
+	"\x11ListQueuesRequest\"u\n" +
+	"\x12ListQueuesResponse\x122\n" +
+	"\x06queues\x18\x01 \x03(\v2\x1a.orbit.api.v1.QueueSummaryR\x06queues\x12+\n" +
+	"\x11unreachable_nodes\x18\x02 \x03(\x04R\x10unreachableNodes\"\xb0\x02\n" +
+	"\fQueueSummary\x12\x1b\n" +
+	"\ttask_name\x18\x01 \x01(\tR\btaskName\x12.\n" +
+	"\x10contract_version\x18\x02 \x01(\tH\x00R\x0fcontractVersion\x88\x01\x01\x12\x1f\n" +
+	"\blanguage\x18\x03 \x01(\tH\x01R\blanguage\x88\x01\x01\x12\x18\n" +
+	"\abacklog\x18\x04 \x01(\x04R\abacklog\x12\x19\n" +
+	"\bat_least\x18\x05 \x01(\bR\aatLeast\x12\"\n" +
+	"\roldest_age_ms\x18\x06 \x01(\x04R\voldestAgeMs\x12\x18\n" +
+	"\aworkers\x18\a \x01(\x04R\aworkers\x12\x1d\n" +
+	"\n" +
+	"free_slots\x18\b \x01(\x04R\tfreeSlotsB\x13\n" +
+	"\x11_contract_versionB\v\n" +
+	"\t_language\"\x14\n" +
+	"\x12InitClusterRequest\"k\n" +
+	"\x13InitClusterResponse\x12\x18\n" +
+	"\acluster\x18\x01 \x01(\tR\acluster\x12\x17\n" +
+	"\anode_id\x18\x02 \x01(\x04R\x06nodeId\x12!\n" +
+	"\fsilent_seeds\x18\x03 \x03(\tR\vsilentSeeds\"*\n" +
+	"\x12JoinClusterRequest\x12\x14\n" +
+	"\x05seeds\x18\x01 \x03(\tR\x05seeds\"+\n" +
+	"\x13JoinClusterResponse\x12\x14\n" +
+	"\x05seeds\x18\x01 \x03(\tR\x05seeds\"9\n" +
+	"\x12SetLogLevelRequest\x12\x19\n" +
+	"\x05level\x18\x01 \x01(\tH\x00R\x05level\x88\x01\x01B\b\n" +
+	"\x06_level\"+\n" +
+	"\x13SetLogLevelResponse\x12\x14\n" +
+	"\x05level\x18\x01 \x01(\tR\x05level\"\x13\n" +
+	"\x11GetMetricsRequest\"(\n" +
+	"\x12GetMetricsResponse\x12\x12\n" +
+	"\x04text\x18\x01 \x01(\tR\x04text2\xc6\x16\n" +
 	"\fOrbitService\x12d\n" +
 	"\x11RegisterWorkflows\x12&.orbit.api.v1.RegisterWorkflowsRequest\x1a'.orbit.api.v1.RegisterWorkflowsResponse\x12X\n" +
 	"\rListWorkflows\x12\".orbit.api.v1.ListWorkflowsRequest\x1a#.orbit.api.v1.ListWorkflowsResponse\x12R\n" +
@@ -4236,7 +5517,18 @@ const file_orbit_api_v1_orbit_proto_rawDesc = "" +
 	"\fLeaveCluster\x12!.orbit.api.v1.LeaveClusterRequest\x1a\x15.orbit.api.v1.Cluster\x12U\n" +
 	"\fRaiseCluster\x12!.orbit.api.v1.RaiseClusterRequest\x1a\".orbit.api.v1.RaiseClusterResponse\x12L\n" +
 	"\tDrainNode\x12\x1e.orbit.api.v1.DrainNodeRequest\x1a\x1f.orbit.api.v1.DrainNodeResponse\x12L\n" +
-	"\fCheckCluster\x12!.orbit.api.v1.CheckClusterRequest\x1a\x19.orbit.api.v1.CheckReport2\xaf\x01\n" +
+	"\fCheckCluster\x12!.orbit.api.v1.CheckClusterRequest\x1a\x19.orbit.api.v1.CheckReport\x12^\n" +
+	"\x0fCountExecutions\x12$.orbit.api.v1.CountExecutionsRequest\x1a%.orbit.api.v1.CountExecutionsResponse\x12L\n" +
+	"\tListUnits\x12\x1e.orbit.api.v1.ListUnitsRequest\x1a\x1f.orbit.api.v1.ListUnitsResponse\x12I\n" +
+	"\bListRuns\x12\x1d.orbit.api.v1.ListRunsRequest\x1a\x1e.orbit.api.v1.ListRunsResponse\x12R\n" +
+	"\vListWorkers\x12 .orbit.api.v1.ListWorkersRequest\x1a!.orbit.api.v1.ListWorkersResponse\x12O\n" +
+	"\n" +
+	"ListQueues\x12\x1f.orbit.api.v1.ListQueuesRequest\x1a .orbit.api.v1.ListQueuesResponse\x12R\n" +
+	"\vInitCluster\x12 .orbit.api.v1.InitClusterRequest\x1a!.orbit.api.v1.InitClusterResponse\x12R\n" +
+	"\vJoinCluster\x12 .orbit.api.v1.JoinClusterRequest\x1a!.orbit.api.v1.JoinClusterResponse\x12R\n" +
+	"\vSetLogLevel\x12 .orbit.api.v1.SetLogLevelRequest\x1a!.orbit.api.v1.SetLogLevelResponse\x12O\n" +
+	"\n" +
+	"GetMetrics\x12\x1f.orbit.api.v1.GetMetricsRequest\x1a .orbit.api.v1.GetMetricsResponse2\xaf\x01\n" +
 	"\x0ePayloadService\x12M\n" +
 	"\bGetInput\x12\x1f.orbit.api.v1.GetPayloadRequest\x1a .orbit.api.v1.GetPayloadResponse\x12N\n" +
 	"\tGetOutput\x12\x1f.orbit.api.v1.GetPayloadRequest\x1a .orbit.api.v1.GetPayloadResponseb\x06proto3"
@@ -4253,7 +5545,7 @@ func file_orbit_api_v1_orbit_proto_rawDescGZIP() []byte {
 	return file_orbit_api_v1_orbit_proto_rawDescData
 }
 
-var file_orbit_api_v1_orbit_proto_msgTypes = make([]protoimpl.MessageInfo, 61)
+var file_orbit_api_v1_orbit_proto_msgTypes = make([]protoimpl.MessageInfo, 83)
 var file_orbit_api_v1_orbit_proto_goTypes = []any{
 	(*GetPayloadRequest)(nil),          // 0: orbit.api.v1.GetPayloadRequest
 	(*GetPayloadResponse)(nil),         // 1: orbit.api.v1.GetPayloadResponse
@@ -4314,18 +5606,40 @@ var file_orbit_api_v1_orbit_proto_goTypes = []any{
 	(*ShardCheck)(nil),                 // 56: orbit.api.v1.ShardCheck
 	(*Finding)(nil),                    // 57: orbit.api.v1.Finding
 	(*ReplicaCheck)(nil),               // 58: orbit.api.v1.ReplicaCheck
-	nil,                                // 59: orbit.api.v1.ListExecutionsRequest.AttributesEntry
-	nil,                                // 60: orbit.api.v1.ExecutionFilter.AttributesEntry
+	(*CountExecutionsRequest)(nil),     // 59: orbit.api.v1.CountExecutionsRequest
+	(*CountExecutionsResponse)(nil),    // 60: orbit.api.v1.CountExecutionsResponse
+	(*ListUnitsRequest)(nil),           // 61: orbit.api.v1.ListUnitsRequest
+	(*ListUnitsResponse)(nil),          // 62: orbit.api.v1.ListUnitsResponse
+	(*ListRunsRequest)(nil),            // 63: orbit.api.v1.ListRunsRequest
+	(*ListRunsResponse)(nil),           // 64: orbit.api.v1.ListRunsResponse
+	(*RunSummary)(nil),                 // 65: orbit.api.v1.RunSummary
+	(*ListWorkersRequest)(nil),         // 66: orbit.api.v1.ListWorkersRequest
+	(*ListWorkersResponse)(nil),        // 67: orbit.api.v1.ListWorkersResponse
+	(*WorkerSummary)(nil),              // 68: orbit.api.v1.WorkerSummary
+	(*WorkerContract)(nil),             // 69: orbit.api.v1.WorkerContract
+	(*ListQueuesRequest)(nil),          // 70: orbit.api.v1.ListQueuesRequest
+	(*ListQueuesResponse)(nil),         // 71: orbit.api.v1.ListQueuesResponse
+	(*QueueSummary)(nil),               // 72: orbit.api.v1.QueueSummary
+	(*InitClusterRequest)(nil),         // 73: orbit.api.v1.InitClusterRequest
+	(*InitClusterResponse)(nil),        // 74: orbit.api.v1.InitClusterResponse
+	(*JoinClusterRequest)(nil),         // 75: orbit.api.v1.JoinClusterRequest
+	(*JoinClusterResponse)(nil),        // 76: orbit.api.v1.JoinClusterResponse
+	(*SetLogLevelRequest)(nil),         // 77: orbit.api.v1.SetLogLevelRequest
+	(*SetLogLevelResponse)(nil),        // 78: orbit.api.v1.SetLogLevelResponse
+	(*GetMetricsRequest)(nil),          // 79: orbit.api.v1.GetMetricsRequest
+	(*GetMetricsResponse)(nil),         // 80: orbit.api.v1.GetMetricsResponse
+	nil,                                // 81: orbit.api.v1.ListExecutionsRequest.AttributesEntry
+	nil,                                // 82: orbit.api.v1.ExecutionFilter.AttributesEntry
 }
 var file_orbit_api_v1_orbit_proto_depIdxs = []int32{
 	4,  // 0: orbit.api.v1.RegisterWorkflowsResponse.workflows:type_name -> orbit.api.v1.RegisteredWorkflow
 	7,  // 1: orbit.api.v1.ListWorkflowsResponse.workflows:type_name -> orbit.api.v1.WorkflowSummary
-	59, // 2: orbit.api.v1.ListExecutionsRequest.attributes:type_name -> orbit.api.v1.ListExecutionsRequest.AttributesEntry
+	81, // 2: orbit.api.v1.ListExecutionsRequest.attributes:type_name -> orbit.api.v1.ListExecutionsRequest.AttributesEntry
 	14, // 3: orbit.api.v1.ListExecutionsResponse.executions:type_name -> orbit.api.v1.ExecutionSummary
 	15, // 4: orbit.api.v1.ExecutionSummary.error:type_name -> orbit.api.v1.Error
 	14, // 5: orbit.api.v1.ExecutionState.summary:type_name -> orbit.api.v1.ExecutionSummary
 	23, // 6: orbit.api.v1.SignalExecutionRequest.start:type_name -> orbit.api.v1.SignalStart
-	60, // 7: orbit.api.v1.ExecutionFilter.attributes:type_name -> orbit.api.v1.ExecutionFilter.AttributesEntry
+	82, // 7: orbit.api.v1.ExecutionFilter.attributes:type_name -> orbit.api.v1.ExecutionFilter.AttributesEntry
 	32, // 8: orbit.api.v1.StartBatchRequest.filter:type_name -> orbit.api.v1.ExecutionFilter
 	38, // 9: orbit.api.v1.Batch.errors:type_name -> orbit.api.v1.BatchFault
 	41, // 10: orbit.api.v1.Cluster.nodes:type_name -> orbit.api.v1.ClusterNode
@@ -4335,65 +5649,88 @@ var file_orbit_api_v1_orbit_proto_depIdxs = []int32{
 	56, // 14: orbit.api.v1.CheckReport.shards:type_name -> orbit.api.v1.ShardCheck
 	57, // 15: orbit.api.v1.ShardCheck.findings:type_name -> orbit.api.v1.Finding
 	58, // 16: orbit.api.v1.ShardCheck.replicas:type_name -> orbit.api.v1.ReplicaCheck
-	2,  // 17: orbit.api.v1.OrbitService.RegisterWorkflows:input_type -> orbit.api.v1.RegisterWorkflowsRequest
-	5,  // 18: orbit.api.v1.OrbitService.ListWorkflows:input_type -> orbit.api.v1.ListWorkflowsRequest
-	8,  // 19: orbit.api.v1.OrbitService.GetWorkflow:input_type -> orbit.api.v1.GetWorkflowRequest
-	10, // 20: orbit.api.v1.OrbitService.StartExecution:input_type -> orbit.api.v1.StartExecutionRequest
-	12, // 21: orbit.api.v1.OrbitService.ListExecutions:input_type -> orbit.api.v1.ListExecutionsRequest
-	16, // 22: orbit.api.v1.OrbitService.GetExecution:input_type -> orbit.api.v1.GetExecutionRequest
-	18, // 23: orbit.api.v1.OrbitService.GetHistory:input_type -> orbit.api.v1.GetHistoryRequest
-	20, // 24: orbit.api.v1.OrbitService.WaitExecution:input_type -> orbit.api.v1.WaitExecutionRequest
-	21, // 25: orbit.api.v1.OrbitService.CancelExecution:input_type -> orbit.api.v1.CancelExecutionRequest
-	22, // 26: orbit.api.v1.OrbitService.SignalExecution:input_type -> orbit.api.v1.SignalExecutionRequest
-	25, // 27: orbit.api.v1.OrbitService.QueryExecution:input_type -> orbit.api.v1.QueryExecutionRequest
-	27, // 28: orbit.api.v1.OrbitService.PauseExecution:input_type -> orbit.api.v1.PauseExecutionRequest
-	28, // 29: orbit.api.v1.OrbitService.ResumeExecution:input_type -> orbit.api.v1.ResumeExecutionRequest
-	29, // 30: orbit.api.v1.OrbitService.RedriveExecution:input_type -> orbit.api.v1.RedriveExecutionRequest
-	30, // 31: orbit.api.v1.OrbitService.DeleteExecution:input_type -> orbit.api.v1.DeleteExecutionRequest
-	33, // 32: orbit.api.v1.OrbitService.StartBatch:input_type -> orbit.api.v1.StartBatchRequest
-	35, // 33: orbit.api.v1.OrbitService.GetBatch:input_type -> orbit.api.v1.GetBatchRequest
-	36, // 34: orbit.api.v1.OrbitService.StopBatch:input_type -> orbit.api.v1.StopBatchRequest
-	39, // 35: orbit.api.v1.OrbitService.GetCluster:input_type -> orbit.api.v1.GetClusterRequest
-	43, // 36: orbit.api.v1.OrbitService.GetClusterPlan:input_type -> orbit.api.v1.GetClusterPlanRequest
-	47, // 37: orbit.api.v1.OrbitService.TransferLeadership:input_type -> orbit.api.v1.TransferLeadershipRequest
-	51, // 38: orbit.api.v1.OrbitService.LeaveCluster:input_type -> orbit.api.v1.LeaveClusterRequest
-	49, // 39: orbit.api.v1.OrbitService.RaiseCluster:input_type -> orbit.api.v1.RaiseClusterRequest
-	52, // 40: orbit.api.v1.OrbitService.DrainNode:input_type -> orbit.api.v1.DrainNodeRequest
-	54, // 41: orbit.api.v1.OrbitService.CheckCluster:input_type -> orbit.api.v1.CheckClusterRequest
-	0,  // 42: orbit.api.v1.PayloadService.GetInput:input_type -> orbit.api.v1.GetPayloadRequest
-	0,  // 43: orbit.api.v1.PayloadService.GetOutput:input_type -> orbit.api.v1.GetPayloadRequest
-	3,  // 44: orbit.api.v1.OrbitService.RegisterWorkflows:output_type -> orbit.api.v1.RegisterWorkflowsResponse
-	6,  // 45: orbit.api.v1.OrbitService.ListWorkflows:output_type -> orbit.api.v1.ListWorkflowsResponse
-	9,  // 46: orbit.api.v1.OrbitService.GetWorkflow:output_type -> orbit.api.v1.GetWorkflowResponse
-	11, // 47: orbit.api.v1.OrbitService.StartExecution:output_type -> orbit.api.v1.StartExecutionResponse
-	13, // 48: orbit.api.v1.OrbitService.ListExecutions:output_type -> orbit.api.v1.ListExecutionsResponse
-	17, // 49: orbit.api.v1.OrbitService.GetExecution:output_type -> orbit.api.v1.ExecutionState
-	19, // 50: orbit.api.v1.OrbitService.GetHistory:output_type -> orbit.api.v1.GetHistoryResponse
-	17, // 51: orbit.api.v1.OrbitService.WaitExecution:output_type -> orbit.api.v1.ExecutionState
-	17, // 52: orbit.api.v1.OrbitService.CancelExecution:output_type -> orbit.api.v1.ExecutionState
-	24, // 53: orbit.api.v1.OrbitService.SignalExecution:output_type -> orbit.api.v1.SignalExecutionResponse
-	26, // 54: orbit.api.v1.OrbitService.QueryExecution:output_type -> orbit.api.v1.QueryExecutionResponse
-	17, // 55: orbit.api.v1.OrbitService.PauseExecution:output_type -> orbit.api.v1.ExecutionState
-	17, // 56: orbit.api.v1.OrbitService.ResumeExecution:output_type -> orbit.api.v1.ExecutionState
-	17, // 57: orbit.api.v1.OrbitService.RedriveExecution:output_type -> orbit.api.v1.ExecutionState
-	31, // 58: orbit.api.v1.OrbitService.DeleteExecution:output_type -> orbit.api.v1.DeleteExecutionResponse
-	34, // 59: orbit.api.v1.OrbitService.StartBatch:output_type -> orbit.api.v1.StartBatchResponse
-	37, // 60: orbit.api.v1.OrbitService.GetBatch:output_type -> orbit.api.v1.Batch
-	37, // 61: orbit.api.v1.OrbitService.StopBatch:output_type -> orbit.api.v1.Batch
-	40, // 62: orbit.api.v1.OrbitService.GetCluster:output_type -> orbit.api.v1.Cluster
-	44, // 63: orbit.api.v1.OrbitService.GetClusterPlan:output_type -> orbit.api.v1.ClusterPlan
-	48, // 64: orbit.api.v1.OrbitService.TransferLeadership:output_type -> orbit.api.v1.TransferLeadershipResponse
-	40, // 65: orbit.api.v1.OrbitService.LeaveCluster:output_type -> orbit.api.v1.Cluster
-	50, // 66: orbit.api.v1.OrbitService.RaiseCluster:output_type -> orbit.api.v1.RaiseClusterResponse
-	53, // 67: orbit.api.v1.OrbitService.DrainNode:output_type -> orbit.api.v1.DrainNodeResponse
-	55, // 68: orbit.api.v1.OrbitService.CheckCluster:output_type -> orbit.api.v1.CheckReport
-	1,  // 69: orbit.api.v1.PayloadService.GetInput:output_type -> orbit.api.v1.GetPayloadResponse
-	1,  // 70: orbit.api.v1.PayloadService.GetOutput:output_type -> orbit.api.v1.GetPayloadResponse
-	44, // [44:71] is the sub-list for method output_type
-	17, // [17:44] is the sub-list for method input_type
-	17, // [17:17] is the sub-list for extension type_name
-	17, // [17:17] is the sub-list for extension extendee
-	0,  // [0:17] is the sub-list for field type_name
+	32, // 17: orbit.api.v1.CountExecutionsRequest.filter:type_name -> orbit.api.v1.ExecutionFilter
+	65, // 18: orbit.api.v1.ListRunsResponse.runs:type_name -> orbit.api.v1.RunSummary
+	68, // 19: orbit.api.v1.ListWorkersResponse.workers:type_name -> orbit.api.v1.WorkerSummary
+	69, // 20: orbit.api.v1.WorkerSummary.contracts:type_name -> orbit.api.v1.WorkerContract
+	72, // 21: orbit.api.v1.ListQueuesResponse.queues:type_name -> orbit.api.v1.QueueSummary
+	2,  // 22: orbit.api.v1.OrbitService.RegisterWorkflows:input_type -> orbit.api.v1.RegisterWorkflowsRequest
+	5,  // 23: orbit.api.v1.OrbitService.ListWorkflows:input_type -> orbit.api.v1.ListWorkflowsRequest
+	8,  // 24: orbit.api.v1.OrbitService.GetWorkflow:input_type -> orbit.api.v1.GetWorkflowRequest
+	10, // 25: orbit.api.v1.OrbitService.StartExecution:input_type -> orbit.api.v1.StartExecutionRequest
+	12, // 26: orbit.api.v1.OrbitService.ListExecutions:input_type -> orbit.api.v1.ListExecutionsRequest
+	16, // 27: orbit.api.v1.OrbitService.GetExecution:input_type -> orbit.api.v1.GetExecutionRequest
+	18, // 28: orbit.api.v1.OrbitService.GetHistory:input_type -> orbit.api.v1.GetHistoryRequest
+	20, // 29: orbit.api.v1.OrbitService.WaitExecution:input_type -> orbit.api.v1.WaitExecutionRequest
+	21, // 30: orbit.api.v1.OrbitService.CancelExecution:input_type -> orbit.api.v1.CancelExecutionRequest
+	22, // 31: orbit.api.v1.OrbitService.SignalExecution:input_type -> orbit.api.v1.SignalExecutionRequest
+	25, // 32: orbit.api.v1.OrbitService.QueryExecution:input_type -> orbit.api.v1.QueryExecutionRequest
+	27, // 33: orbit.api.v1.OrbitService.PauseExecution:input_type -> orbit.api.v1.PauseExecutionRequest
+	28, // 34: orbit.api.v1.OrbitService.ResumeExecution:input_type -> orbit.api.v1.ResumeExecutionRequest
+	29, // 35: orbit.api.v1.OrbitService.RedriveExecution:input_type -> orbit.api.v1.RedriveExecutionRequest
+	30, // 36: orbit.api.v1.OrbitService.DeleteExecution:input_type -> orbit.api.v1.DeleteExecutionRequest
+	33, // 37: orbit.api.v1.OrbitService.StartBatch:input_type -> orbit.api.v1.StartBatchRequest
+	35, // 38: orbit.api.v1.OrbitService.GetBatch:input_type -> orbit.api.v1.GetBatchRequest
+	36, // 39: orbit.api.v1.OrbitService.StopBatch:input_type -> orbit.api.v1.StopBatchRequest
+	39, // 40: orbit.api.v1.OrbitService.GetCluster:input_type -> orbit.api.v1.GetClusterRequest
+	43, // 41: orbit.api.v1.OrbitService.GetClusterPlan:input_type -> orbit.api.v1.GetClusterPlanRequest
+	47, // 42: orbit.api.v1.OrbitService.TransferLeadership:input_type -> orbit.api.v1.TransferLeadershipRequest
+	51, // 43: orbit.api.v1.OrbitService.LeaveCluster:input_type -> orbit.api.v1.LeaveClusterRequest
+	49, // 44: orbit.api.v1.OrbitService.RaiseCluster:input_type -> orbit.api.v1.RaiseClusterRequest
+	52, // 45: orbit.api.v1.OrbitService.DrainNode:input_type -> orbit.api.v1.DrainNodeRequest
+	54, // 46: orbit.api.v1.OrbitService.CheckCluster:input_type -> orbit.api.v1.CheckClusterRequest
+	59, // 47: orbit.api.v1.OrbitService.CountExecutions:input_type -> orbit.api.v1.CountExecutionsRequest
+	61, // 48: orbit.api.v1.OrbitService.ListUnits:input_type -> orbit.api.v1.ListUnitsRequest
+	63, // 49: orbit.api.v1.OrbitService.ListRuns:input_type -> orbit.api.v1.ListRunsRequest
+	66, // 50: orbit.api.v1.OrbitService.ListWorkers:input_type -> orbit.api.v1.ListWorkersRequest
+	70, // 51: orbit.api.v1.OrbitService.ListQueues:input_type -> orbit.api.v1.ListQueuesRequest
+	73, // 52: orbit.api.v1.OrbitService.InitCluster:input_type -> orbit.api.v1.InitClusterRequest
+	75, // 53: orbit.api.v1.OrbitService.JoinCluster:input_type -> orbit.api.v1.JoinClusterRequest
+	77, // 54: orbit.api.v1.OrbitService.SetLogLevel:input_type -> orbit.api.v1.SetLogLevelRequest
+	79, // 55: orbit.api.v1.OrbitService.GetMetrics:input_type -> orbit.api.v1.GetMetricsRequest
+	0,  // 56: orbit.api.v1.PayloadService.GetInput:input_type -> orbit.api.v1.GetPayloadRequest
+	0,  // 57: orbit.api.v1.PayloadService.GetOutput:input_type -> orbit.api.v1.GetPayloadRequest
+	3,  // 58: orbit.api.v1.OrbitService.RegisterWorkflows:output_type -> orbit.api.v1.RegisterWorkflowsResponse
+	6,  // 59: orbit.api.v1.OrbitService.ListWorkflows:output_type -> orbit.api.v1.ListWorkflowsResponse
+	9,  // 60: orbit.api.v1.OrbitService.GetWorkflow:output_type -> orbit.api.v1.GetWorkflowResponse
+	11, // 61: orbit.api.v1.OrbitService.StartExecution:output_type -> orbit.api.v1.StartExecutionResponse
+	13, // 62: orbit.api.v1.OrbitService.ListExecutions:output_type -> orbit.api.v1.ListExecutionsResponse
+	17, // 63: orbit.api.v1.OrbitService.GetExecution:output_type -> orbit.api.v1.ExecutionState
+	19, // 64: orbit.api.v1.OrbitService.GetHistory:output_type -> orbit.api.v1.GetHistoryResponse
+	17, // 65: orbit.api.v1.OrbitService.WaitExecution:output_type -> orbit.api.v1.ExecutionState
+	17, // 66: orbit.api.v1.OrbitService.CancelExecution:output_type -> orbit.api.v1.ExecutionState
+	24, // 67: orbit.api.v1.OrbitService.SignalExecution:output_type -> orbit.api.v1.SignalExecutionResponse
+	26, // 68: orbit.api.v1.OrbitService.QueryExecution:output_type -> orbit.api.v1.QueryExecutionResponse
+	17, // 69: orbit.api.v1.OrbitService.PauseExecution:output_type -> orbit.api.v1.ExecutionState
+	17, // 70: orbit.api.v1.OrbitService.ResumeExecution:output_type -> orbit.api.v1.ExecutionState
+	17, // 71: orbit.api.v1.OrbitService.RedriveExecution:output_type -> orbit.api.v1.ExecutionState
+	31, // 72: orbit.api.v1.OrbitService.DeleteExecution:output_type -> orbit.api.v1.DeleteExecutionResponse
+	34, // 73: orbit.api.v1.OrbitService.StartBatch:output_type -> orbit.api.v1.StartBatchResponse
+	37, // 74: orbit.api.v1.OrbitService.GetBatch:output_type -> orbit.api.v1.Batch
+	37, // 75: orbit.api.v1.OrbitService.StopBatch:output_type -> orbit.api.v1.Batch
+	40, // 76: orbit.api.v1.OrbitService.GetCluster:output_type -> orbit.api.v1.Cluster
+	44, // 77: orbit.api.v1.OrbitService.GetClusterPlan:output_type -> orbit.api.v1.ClusterPlan
+	48, // 78: orbit.api.v1.OrbitService.TransferLeadership:output_type -> orbit.api.v1.TransferLeadershipResponse
+	40, // 79: orbit.api.v1.OrbitService.LeaveCluster:output_type -> orbit.api.v1.Cluster
+	50, // 80: orbit.api.v1.OrbitService.RaiseCluster:output_type -> orbit.api.v1.RaiseClusterResponse
+	53, // 81: orbit.api.v1.OrbitService.DrainNode:output_type -> orbit.api.v1.DrainNodeResponse
+	55, // 82: orbit.api.v1.OrbitService.CheckCluster:output_type -> orbit.api.v1.CheckReport
+	60, // 83: orbit.api.v1.OrbitService.CountExecutions:output_type -> orbit.api.v1.CountExecutionsResponse
+	62, // 84: orbit.api.v1.OrbitService.ListUnits:output_type -> orbit.api.v1.ListUnitsResponse
+	64, // 85: orbit.api.v1.OrbitService.ListRuns:output_type -> orbit.api.v1.ListRunsResponse
+	67, // 86: orbit.api.v1.OrbitService.ListWorkers:output_type -> orbit.api.v1.ListWorkersResponse
+	71, // 87: orbit.api.v1.OrbitService.ListQueues:output_type -> orbit.api.v1.ListQueuesResponse
+	74, // 88: orbit.api.v1.OrbitService.InitCluster:output_type -> orbit.api.v1.InitClusterResponse
+	76, // 89: orbit.api.v1.OrbitService.JoinCluster:output_type -> orbit.api.v1.JoinClusterResponse
+	78, // 90: orbit.api.v1.OrbitService.SetLogLevel:output_type -> orbit.api.v1.SetLogLevelResponse
+	80, // 91: orbit.api.v1.OrbitService.GetMetrics:output_type -> orbit.api.v1.GetMetricsResponse
+	1,  // 92: orbit.api.v1.PayloadService.GetInput:output_type -> orbit.api.v1.GetPayloadResponse
+	1,  // 93: orbit.api.v1.PayloadService.GetOutput:output_type -> orbit.api.v1.GetPayloadResponse
+	58, // [58:94] is the sub-list for method output_type
+	22, // [22:58] is the sub-list for method input_type
+	22, // [22:22] is the sub-list for extension type_name
+	22, // [22:22] is the sub-list for extension extendee
+	0,  // [0:22] is the sub-list for field type_name
 }
 
 func init() { file_orbit_api_v1_orbit_proto_init() }
@@ -4409,6 +5746,7 @@ func file_orbit_api_v1_orbit_proto_init() {
 	file_orbit_api_v1_orbit_proto_msgTypes[13].OneofWrappers = []any{}
 	file_orbit_api_v1_orbit_proto_msgTypes[14].OneofWrappers = []any{}
 	file_orbit_api_v1_orbit_proto_msgTypes[16].OneofWrappers = []any{}
+	file_orbit_api_v1_orbit_proto_msgTypes[17].OneofWrappers = []any{}
 	file_orbit_api_v1_orbit_proto_msgTypes[18].OneofWrappers = []any{}
 	file_orbit_api_v1_orbit_proto_msgTypes[19].OneofWrappers = []any{}
 	file_orbit_api_v1_orbit_proto_msgTypes[20].OneofWrappers = []any{}
@@ -4432,13 +5770,21 @@ func file_orbit_api_v1_orbit_proto_init() {
 	file_orbit_api_v1_orbit_proto_msgTypes[54].OneofWrappers = []any{}
 	file_orbit_api_v1_orbit_proto_msgTypes[57].OneofWrappers = []any{}
 	file_orbit_api_v1_orbit_proto_msgTypes[58].OneofWrappers = []any{}
+	file_orbit_api_v1_orbit_proto_msgTypes[61].OneofWrappers = []any{}
+	file_orbit_api_v1_orbit_proto_msgTypes[62].OneofWrappers = []any{}
+	file_orbit_api_v1_orbit_proto_msgTypes[63].OneofWrappers = []any{}
+	file_orbit_api_v1_orbit_proto_msgTypes[64].OneofWrappers = []any{}
+	file_orbit_api_v1_orbit_proto_msgTypes[65].OneofWrappers = []any{}
+	file_orbit_api_v1_orbit_proto_msgTypes[68].OneofWrappers = []any{}
+	file_orbit_api_v1_orbit_proto_msgTypes[72].OneofWrappers = []any{}
+	file_orbit_api_v1_orbit_proto_msgTypes[77].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_orbit_api_v1_orbit_proto_rawDesc), len(file_orbit_api_v1_orbit_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   61,
+			NumMessages:   83,
 			NumExtensions: 0,
 			NumServices:   2,
 		},

@@ -172,6 +172,8 @@ type RegisterResponse struct {
 	HeartbeatIntervalMs uint64                 `protobuf:"varint,3,opt,name=heartbeat_interval_ms,json=heartbeatIntervalMs,proto3" json:"heartbeat_interval_ms,omitempty"`
 	SessionTimeoutMs    uint64                 `protobuf:"varint,4,opt,name=session_timeout_ms,json=sessionTimeoutMs,proto3" json:"session_timeout_ms,omitempty"`
 	Warnings            []string               `protobuf:"bytes,5,rep,name=warnings,proto3" json:"warnings,omitempty"`
+	MaxMessageBytes     uint64                 `protobuf:"varint,6,opt,name=max_message_bytes,json=maxMessageBytes,proto3" json:"max_message_bytes,omitempty"`
+	MaxPayloadBytes     uint64                 `protobuf:"varint,7,opt,name=max_payload_bytes,json=maxPayloadBytes,proto3" json:"max_payload_bytes,omitempty"`
 	unknownFields       protoimpl.UnknownFields
 	sizeCache           protoimpl.SizeCache
 }
@@ -239,6 +241,20 @@ func (x *RegisterResponse) GetWarnings() []string {
 		return x.Warnings
 	}
 	return nil
+}
+
+func (x *RegisterResponse) GetMaxMessageBytes() uint64 {
+	if x != nil {
+		return x.MaxMessageBytes
+	}
+	return 0
+}
+
+func (x *RegisterResponse) GetMaxPayloadBytes() uint64 {
+	if x != nil {
+		return x.MaxPayloadBytes
+	}
+	return 0
 }
 
 type Tokens struct {
@@ -341,6 +357,7 @@ type HeartbeatResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Accepted      bool                   `protobuf:"varint,1,opt,name=accepted,proto3" json:"accepted,omitempty"`
 	Cancel        []string               `protobuf:"bytes,2,rep,name=cancel,proto3" json:"cancel,omitempty"`
+	Warning       *string                `protobuf:"bytes,3,opt,name=warning,proto3,oneof" json:"warning,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -387,6 +404,13 @@ func (x *HeartbeatResponse) GetCancel() []string {
 		return x.Cancel
 	}
 	return nil
+}
+
+func (x *HeartbeatResponse) GetWarning() string {
+	if x != nil && x.Warning != nil {
+		return *x.Warning
+	}
+	return ""
 }
 
 type PollRequest struct {
@@ -452,6 +476,7 @@ func (x *PollRequest) GetMaxTasks() uint32 {
 type PollResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Tasks         []*Task                `protobuf:"bytes,1,rep,name=tasks,proto3" json:"tasks,omitempty"`
+	Warning       *string                `protobuf:"bytes,2,opt,name=warning,proto3,oneof" json:"warning,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -491,6 +516,13 @@ func (x *PollResponse) GetTasks() []*Task {
 		return x.Tasks
 	}
 	return nil
+}
+
+func (x *PollResponse) GetWarning() string {
+	if x != nil && x.Warning != nil {
+		return *x.Warning
+	}
+	return ""
 }
 
 type Task struct {
@@ -1258,6 +1290,7 @@ type NodeMessage struct {
 	Cancel        []string               `protobuf:"bytes,3,rep,name=cancel,proto3" json:"cancel,omitempty"`
 	Acks          []*Ack                 `protobuf:"bytes,4,rep,name=acks,proto3" json:"acks,omitempty"`
 	Drain         bool                   `protobuf:"varint,5,opt,name=drain,proto3" json:"drain,omitempty"`
+	Warning       *string                `protobuf:"bytes,6,opt,name=warning,proto3,oneof" json:"warning,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1325,6 +1358,13 @@ func (x *NodeMessage) GetDrain() bool {
 		return x.Drain
 	}
 	return false
+}
+
+func (x *NodeMessage) GetWarning() string {
+	if x != nil && x.Warning != nil {
+		return *x.Warning
+	}
+	return ""
 }
 
 type Ack struct {
@@ -1413,21 +1453,26 @@ const file_orbit_worker_v1_worker_proto_rawDesc = "" +
 	"\x11worker_session_id\x18\a \x01(\tH\x02R\x0fworkerSessionId\x88\x01\x01B\x06\n" +
 	"\x04_sdkB\b\n" +
 	"\x06_slotsB\x14\n" +
-	"\x12_worker_session_id\"\xd8\x01\n" +
+	"\x12_worker_session_id\"\xb0\x02\n" +
 	"\x10RegisterResponse\x12\x1a\n" +
 	"\baccepted\x18\x01 \x01(\bR\baccepted\x12*\n" +
 	"\x11worker_session_id\x18\x02 \x01(\tR\x0fworkerSessionId\x122\n" +
 	"\x15heartbeat_interval_ms\x18\x03 \x01(\x04R\x13heartbeatIntervalMs\x12,\n" +
 	"\x12session_timeout_ms\x18\x04 \x01(\x04R\x10sessionTimeoutMs\x12\x1a\n" +
-	"\bwarnings\x18\x05 \x03(\tR\bwarnings\" \n" +
+	"\bwarnings\x18\x05 \x03(\tR\bwarnings\x12*\n" +
+	"\x11max_message_bytes\x18\x06 \x01(\x04R\x0fmaxMessageBytes\x12*\n" +
+	"\x11max_payload_bytes\x18\a \x01(\x04R\x0fmaxPayloadBytes\" \n" +
 	"\x06Tokens\x12\x16\n" +
 	"\x06tokens\x18\x01 \x03(\tR\x06tokens\"o\n" +
 	"\x10HeartbeatRequest\x12*\n" +
 	"\x11worker_session_id\x18\x01 \x01(\tR\x0fworkerSessionId\x12/\n" +
-	"\x06tokens\x18\x02 \x01(\v2\x17.orbit.worker.v1.TokensR\x06tokens\"G\n" +
+	"\x06tokens\x18\x02 \x01(\v2\x17.orbit.worker.v1.TokensR\x06tokens\"r\n" +
 	"\x11HeartbeatResponse\x12\x1a\n" +
 	"\baccepted\x18\x01 \x01(\bR\baccepted\x12\x16\n" +
-	"\x06cancel\x18\x02 \x03(\tR\x06cancel\"\x93\x01\n" +
+	"\x06cancel\x18\x02 \x03(\tR\x06cancel\x12\x1d\n" +
+	"\awarning\x18\x03 \x01(\tH\x00R\awarning\x88\x01\x01B\n" +
+	"\n" +
+	"\b_warning\"\x93\x01\n" +
 	"\vPollRequest\x12*\n" +
 	"\x11worker_session_id\x18\x01 \x01(\tR\x0fworkerSessionId\x12\x1c\n" +
 	"\await_ms\x18\x02 \x01(\x04H\x00R\x06waitMs\x88\x01\x01\x12 \n" +
@@ -1435,9 +1480,12 @@ const file_orbit_worker_v1_worker_proto_rawDesc = "" +
 	"\n" +
 	"\b_wait_msB\f\n" +
 	"\n" +
-	"_max_tasks\";\n" +
+	"_max_tasks\"f\n" +
 	"\fPollResponse\x12+\n" +
-	"\x05tasks\x18\x01 \x03(\v2\x15.orbit.worker.v1.TaskR\x05tasks\"\xb8\x05\n" +
+	"\x05tasks\x18\x01 \x03(\v2\x15.orbit.worker.v1.TaskR\x05tasks\x12\x1d\n" +
+	"\awarning\x18\x02 \x01(\tH\x00R\awarning\x88\x01\x01B\n" +
+	"\n" +
+	"\b_warning\"\xb8\x05\n" +
 	"\x04Task\x12\x14\n" +
 	"\x05token\x18\x01 \x01(\tR\x05token\x12!\n" +
 	"\fexecution_id\x18\x02 \x01(\tR\vexecutionId\x12\x10\n" +
@@ -1520,13 +1568,16 @@ const file_orbit_worker_v1_worker_proto_rawDesc = "" +
 	"\x06Result\x12>\n" +
 	"\bcomplete\x18\x01 \x01(\v2 .orbit.worker.v1.CompleteRequestH\x00R\bcomplete\x122\n" +
 	"\x04fail\x18\x02 \x01(\v2\x1c.orbit.worker.v1.FailRequestH\x00R\x04failB\b\n" +
-	"\x06result\"\xcf\x01\n" +
+	"\x06result\"\xfa\x01\n" +
 	"\vNodeMessage\x12;\n" +
 	"\awelcome\x18\x01 \x01(\v2!.orbit.worker.v1.RegisterResponseR\awelcome\x12+\n" +
 	"\x05tasks\x18\x02 \x03(\v2\x15.orbit.worker.v1.TaskR\x05tasks\x12\x16\n" +
 	"\x06cancel\x18\x03 \x03(\tR\x06cancel\x12(\n" +
 	"\x04acks\x18\x04 \x03(\v2\x14.orbit.worker.v1.AckR\x04acks\x12\x14\n" +
-	"\x05drain\x18\x05 \x01(\bR\x05drain\"\x92\x01\n" +
+	"\x05drain\x18\x05 \x01(\bR\x05drain\x12\x1d\n" +
+	"\awarning\x18\x06 \x01(\tH\x00R\awarning\x88\x01\x01B\n" +
+	"\n" +
+	"\b_warning\"\x92\x01\n" +
 	"\x03Ack\x12\x14\n" +
 	"\x05token\x18\x01 \x01(\tR\x05token\x12\x1a\n" +
 	"\baccepted\x18\x02 \x01(\bR\baccepted\x12\x1b\n" +
@@ -1624,7 +1675,9 @@ func file_orbit_worker_v1_worker_proto_init() {
 		return
 	}
 	file_orbit_worker_v1_worker_proto_msgTypes[1].OneofWrappers = []any{}
+	file_orbit_worker_v1_worker_proto_msgTypes[5].OneofWrappers = []any{}
 	file_orbit_worker_v1_worker_proto_msgTypes[6].OneofWrappers = []any{}
+	file_orbit_worker_v1_worker_proto_msgTypes[7].OneofWrappers = []any{}
 	file_orbit_worker_v1_worker_proto_msgTypes[8].OneofWrappers = []any{}
 	file_orbit_worker_v1_worker_proto_msgTypes[9].OneofWrappers = []any{}
 	file_orbit_worker_v1_worker_proto_msgTypes[10].OneofWrappers = []any{}
@@ -1634,6 +1687,7 @@ func file_orbit_worker_v1_worker_proto_init() {
 		(*Result_Complete)(nil),
 		(*Result_Fail)(nil),
 	}
+	file_orbit_worker_v1_worker_proto_msgTypes[18].OneofWrappers = []any{}
 	file_orbit_worker_v1_worker_proto_msgTypes[19].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
