@@ -31,10 +31,12 @@ type ClientOptions struct {
 
 // Client starts and controls executions. It is safe for concurrent use.
 type Client struct {
-	conns    []*grpc.ClientConn
-	current  atomic.Int32
-	closed   atomic.Bool
-	retryFor time.Duration
+	nodes        nodes
+	interceptors []CallInterceptor
+	conns        []*grpc.ClientConn
+	current      atomic.Int32
+	closed       atomic.Bool
+	retryFor     time.Duration
 }
 
 // NewClient returns a client for comma-separated gRPC addresses of the form host:port. It connects on first use.
@@ -47,7 +49,7 @@ func NewClient(addresses string, options ClientOptions) (*Client, error) {
 	delays := grpcbackoff.Config{BaseDelay: time.Second, Multiplier: 1, Jitter: 0.5, MaxDelay: time.Second}
 	reconnect := grpc.ConnectParams{Backoff: delays, MinConnectTimeout: 5 * time.Second}
 	n.options = append(n.options, grpc.WithConnectParams(reconnect))
-	c := &Client{retryFor: cmp.Or(options.RetryFor, 30*time.Second)}
+	c := &Client{nodes: n, retryFor: cmp.Or(options.RetryFor, 30*time.Second)}
 	for _, address := range n.addresses {
 		conn, err := n.dial(address)
 		if err != nil {
@@ -93,63 +95,67 @@ func (c *Client) Start(ctx context.Context, workflow string, input any, options 
 	if err != nil {
 		return nil, err
 	}
-	if task := TaskFrom(ctx); task != nil {
-		options.Traceparent = cmp.Or(options.Traceparent, task.Traceparent)
-	}
 	if options.Traceparent != "" {
 		ctx = metadata.AppendToOutgoingContext(ctx, "traceparent", options.Traceparent)
 	}
 	id := cmp.Or(options.ID, rand.Text())
 	request := &apipb.StartExecutionRequest{
-		Workflow: workflow, Input: data, ExecutionId: &id, Version: optional(options.Version),
+		Workflow: workflow, Input: data, ExecutionId: optional(id), Version: optional(options.Version),
 		Priority: optional(options.Priority), FairnessKey: optional(options.FairnessKey),
 	}
-	err = c.call(ctx, apipb.OrbitService_StartExecution_FullMethodName, request, &apipb.StartExecutionResponse{})
-	if err != nil {
+	var response apipb.StartExecutionResponse
+	if err := c.call(ctx, apipb.OrbitService_StartExecution_FullMethodName, request, &response); err != nil {
 		return nil, fmt.Errorf("starting execution %s: %w", id, err)
 	}
-	return c.Execution(id), nil
+	// An interceptor may have changed the id. If a random one exists, an earlier attempt created it.
+	created := response.Created || options.ID == "" && response.ExecutionId == id
+	return &Execution{ID: cmp.Or(response.ExecutionId, id), Created: created, client: c}, nil
+}
+
+// SignalWithStartOptions configure [Client.SignalWithStart]. ID and Signal are required.
+type SignalWithStartOptions struct {
+	// ID is the execution id.
+	ID string
+	// Signal and Payload are the name and value of the signal. A nil value means {}.
+	Signal  string
+	Payload any
+	// DedupID makes repeated signals count once. The default is random.
+	DedupID string
+	// Version defaults to the workflow's latest version.
+	Version string
+}
+
+// SignalWithStart sends a signal, and atomically starts the execution first if it does not exist.
+// If it exists, only its workflow must match.
+func (c *Client) SignalWithStart(
+	ctx context.Context, workflow string, input any, options SignalWithStartOptions,
+) (*Execution, error) {
+	data, inputErr := payload(input)
+	value, valueErr := payload(options.Payload)
+	if err := errors.Join(inputErr, valueErr); err != nil {
+		return nil, err
+	}
+	request := &apipb.SignalExecutionRequest{
+		ExecutionId: options.ID, Signal: options.Signal, Payload: value,
+		DedupId: optional(cmp.Or(options.DedupID, rand.Text())),
+		Start:   &apipb.SignalStart{Workflow: workflow, Version: optional(options.Version), Input: data},
+	}
+	var response apipb.SignalExecutionResponse
+	if err := c.call(ctx, apipb.OrbitService_SignalExecution_FullMethodName, request, &response); err != nil {
+		return nil, fmt.Errorf("signalling execution %s: %w", options.ID, err)
+	}
+	return &Execution{ID: response.ExecutionId, Created: response.GetCreated(), client: c}, nil
 }
 
 // Execution returns a handle for an existing execution, without sending a request.
-func (c *Client) Execution(id string) *Execution { return &Execution{id, c} }
-
-// call sends an idempotent request, and retries it on the next node after a transient error.
-func (c *Client) call(ctx context.Context, method string, request, response any) error {
-	var delays backoff
-	var firstFailure time.Time
-	for {
-		var trailer metadata.MD
-		node := c.current.Load()
-		attempt, cancel := context.WithTimeout(ctx, attemptTimeout)
-		err := c.conns[node].Invoke(attempt, method, request, response, grpc.Trailer(&trailer))
-		cancel()
-		if err == nil {
-			return nil
-		}
-		failure := requestError(err, trailer)
-		if !failure.transient() || c.closed.Load() {
-			return failure
-		}
-		c.current.CompareAndSwap(node, (node+1)%int32(len(c.conns)))
-		firstFailure = cmp.Or(firstFailure, time.Now())
-		if ctx.Err() == nil && time.Since(firstFailure) > c.retryFor {
-			return failure
-		}
-		select {
-		case <-time.After(max(failure.retryAfter, delays.next())):
-		case <-ctx.Done():
-			return fmt.Errorf("%w (last attempt: %w)", ctx.Err(), failure)
-		}
-	}
-}
+func (c *Client) Execution(id string) *Execution { return &Execution{ID: id, client: c} }
 
 // payload encodes nil as no bytes, which a node reads as {}.
 func payload(value any) ([]byte, error) {
 	if value == nil {
 		return nil, nil
 	}
-	return encode(value)
+	return encodeLossless(value)
 }
 
 // optional converts a zero value to an absent protobuf field.

@@ -1,10 +1,8 @@
 package orbit
 
 import (
-	"context"
 	"crypto/tls"
 	"crypto/x509"
-	"errors"
 	"fmt"
 	"math"
 	"net"
@@ -25,6 +23,12 @@ type Credentials struct {
 	TLS *tls.Config
 	// Token is a bearer token. Surrounding white space is ignored.
 	Token string
+	// TokenFile holds a token, and is read for each request or stream. It must exist at first. If it is missing or
+	// empty later, the last token stays in use.
+	TokenFile string
+	// TokenSource supplies tokens that change. Set at most one of Token, TokenFile and TokenSource.
+	// If a node refuses a token and the token has changed since, the request is retried once.
+	TokenSource TokenSource
 }
 
 // LoadTLS reads PEM files. An empty caFile selects the system's CAs. Set certFile and keyFile only for mutual TLS.
@@ -54,6 +58,7 @@ func LoadTLS(caFile, certFile, keyFile string) (*tls.Config, error) {
 type nodes struct {
 	addresses []string
 	options   []grpc.DialOption
+	tokens    TokenSource
 }
 
 func parseNodes(addresses string, c Credentials) (nodes, error) {
@@ -77,24 +82,11 @@ func parseNodes(addresses string, c Credentials) (nodes, error) {
 		grpc.WithDefaultCallOptions(grpc.MaxCallRecvMsgSize(math.MaxInt32)),
 		grpc.WithKeepaliveParams(keepalive.ClientParameters{Time: 10 * time.Second, Timeout: 10 * time.Second}),
 	}
-	if token := strings.TrimSpace(c.Token); token != "" {
-		if strings.ContainsFunc(token, func(r rune) bool { return r < ' ' || r > '~' }) {
-			return n, errors.New("orbit: the token must be one line of ASCII")
-		}
-		n.options = append(n.options, grpc.WithPerRPCCredentials(bearer(token)))
-	}
-	return n, nil
+	var err error
+	n.tokens, err = c.tokenSource()
+	return n, err
 }
 
 func (n nodes) dial(address string) (*grpc.ClientConn, error) {
 	return grpc.NewClient("dns:///"+address, n.options...)
 }
-
-type bearer string
-
-func (b bearer) GetRequestMetadata(context.Context, ...string) (map[string]string, error) {
-	return map[string]string{"authorization": "Bearer " + string(b)}, nil
-}
-
-// RequireTransportSecurity is false because nodes also accept tokens on loopback or behind a TLS proxy.
-func (bearer) RequireTransportSecurity() bool { return false }

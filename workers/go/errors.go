@@ -3,6 +3,8 @@ package orbit
 import (
 	"encoding/json"
 	"fmt"
+	"net/http"
+	"net/url"
 	"time"
 
 	"google.golang.org/genproto/googleapis/rpc/errdetails"
@@ -19,6 +21,7 @@ type RequestError struct {
 
 	status     codes.Code
 	retryAfter time.Duration
+	unsent     bool
 }
 
 func (e *RequestError) Error() string {
@@ -44,12 +47,28 @@ func requestError(err error, trailer metadata.MD) *RequestError {
 
 // transient reports whether the same request may succeed later or on another node.
 func (e *RequestError) transient() bool {
+	if e.Code == "" { // The network or a proxy failed, whatever the status.
+		return true
+	}
 	switch e.status {
 	case codes.Unavailable, codes.Unknown, codes.Internal, codes.ResourceExhausted,
 		codes.DeadlineExceeded, codes.Canceled, codes.Aborted:
 		return true
 	}
 	return false
+}
+
+func (e *RequestError) hadNoEffect() bool {
+	return e.unsent || e.Code == "NO_LEADER" || e.Code == "OVERLOADED"
+}
+
+// namingProxy adds the proxy that gRPC uses for address to a connection error. It omits the proxy's credentials.
+func (e *RequestError) namingProxy(address string) *RequestError {
+	proxy, _ := http.ProxyFromEnvironment(&http.Request{URL: &url.URL{Scheme: "https", Host: address}})
+	if e.Code == "" && proxy != nil {
+		e.Message += fmt.Sprintf(" (through the proxy %s, from HTTPS_PROXY)", proxy.Host)
+	}
+	return e
 }
 
 // ExecutionError reports that an execution ended without completing.

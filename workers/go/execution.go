@@ -16,8 +16,11 @@ import (
 
 // Execution is a handle for one execution, across all its runs.
 type Execution struct {
-	ID     string
-	client *Client
+	ID string
+	// Created is true if the call that returned this handle started the execution. If you chose the id and a response
+	// was lost, the client's retry finds the execution and reports false.
+	Created bool
+	client  *Client
 }
 
 // Signal sends a signal. It is delivered once, even if the client has to retry. A nil value means {}.

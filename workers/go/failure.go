@@ -1,6 +1,10 @@
 package orbit
 
-// Failure is a task error with a code that the workflow can branch on. A handler may return it wrapped.
+// Failure is a task error with a code that the workflow can branch on.
+//
+// A handler may return it wrapped, joined with other errors, or embedded in its own error type. In a chain, the
+// outermost failure is reported. Of joined errors, the first final failure is reported, or else the first failure.
+// Its outcome is unknown if that of another is, or if one of the errors is not a failure.
 type Failure struct {
 	// Code must match [A-Z][A-Z0-9_]* and must not be reserved by Orbit.
 	Code    string
@@ -13,6 +17,7 @@ type Failure struct {
 	Details any
 
 	cause error
+	stack string // of a panic, for the log
 }
 
 // Fail returns a retryable failure that had no side effect. The message comes from cause, which may be nil.
@@ -54,3 +59,6 @@ func (f *Failure) Error() string {
 
 // Unwrap returns the cause given to [Fail].
 func (f *Failure) Unwrap() error { return f.cause }
+
+// failure is promoted to the types that embed a Failure.
+func (f *Failure) failure() *Failure { return f }

@@ -3,14 +3,20 @@ package orbit
 import (
 	"cmp"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
-	"runtime/debug"
 )
 
 // Handler runs a task. Its input and output are converted with encoding/json.
-// A panic, or an error that is not a [Failure], is reported as retryable with an unknown outcome.
+//
+// An input that does not decode fails with INVALID_INPUT. To check constraints, give its type an UnmarshalJSON method.
+// An output fails with INVALID_OUTPUT if it does not encode, or if it contains a string that is not UTF-8 or a struct
+// whose data is all unexported, such as a bytes.Buffer or most errors.
+//
+// A panic, or an error that is not a [Failure], is reported as UNHANDLED_ERROR: retryable with an unknown outcome.
+// See [Recover] for the goroutines that a handler starts.
+//
+// Attempts with the same idempotency key never overlap in one worker: a task waits until the earlier handler returns.
 type Handler[In, Out any] func(ctx context.Context, input In) (Out, error)
 
 type rawHandler func(ctx context.Context, input []byte) ([]byte, error)
@@ -24,7 +30,7 @@ func (h Handler[In, Out]) raw(ctx context.Context, data []byte) ([]byte, error) 
 	if err != nil {
 		return nil, err
 	}
-	if data, err = encode(output); err != nil {
+	if data, err = encodeLossless(output); err != nil {
 		return nil, Fail("INVALID_OUTPUT", err).Final().Unknown()
 	}
 	return data, nil
@@ -39,38 +45,20 @@ func noHandler(ctx context.Context, _ []byte) ([]byte, error) {
 func (h rawHandler) invoke(ctx context.Context, task *Task, input []byte, done func([]byte, *Failure)) {
 	var output []byte
 	failure := Fail("UNHANDLED_ERROR", errors.New("the handler called runtime.Goexit")).Unknown()
-	defer func() {
-		if value := recover(); value != nil {
-			failure = Fail("UNHANDLED_ERROR", fmt.Errorf("panic: %v\n%s", value, debug.Stack())).Unknown()
-		}
-		done(output, failure)
-	}()
-	output, err := h(context.WithValue(ctx, taskKey{}, task), input)
-	failure = toFailure(ctx, err)
+	defer func() { done(output, failure) }()
+	output, failure = h.attempt(context.WithValue(ctx, taskKey{}, task), input)
 }
 
-// toFailure classifies a handler's error. The details of the result are nil or a json.RawMessage.
-func toFailure(ctx context.Context, err error) *Failure {
-	var failure *Failure
-	switch {
-	case err == nil:
-		return nil
-	case errors.As(err, &failure):
-		if failure.Details == nil {
-			return failure
-		}
-		details, err := encode(failure.Details)
-		if err != nil {
-			failure = failure.WithDetails(nil)
-			failure.Message += fmt.Sprintf(" (details dropped: %v)", err)
-			return failure
-		}
-		return failure.WithDetails(json.RawMessage(details))
-	case ctx.Err() != nil:
-		return Fail("STOPPED", err).Unknown()
-	default:
-		return Fail("UNHANDLED_ERROR", err).Unknown()
+// attempt converts an error or a panic to the failure to report.
+func (h rawHandler) attempt(ctx context.Context, input []byte) (output []byte, _ *Failure) {
+	err := Recover(func() (err error) {
+		output, err = h(ctx, input)
+		return err
+	})()
+	if err != nil {
+		return nil, toFailure(ctx, err)
 	}
+	return output, nil
 }
 
 // RunTask runs a handler without a node, for tests. Input and output pass through JSON, and a failed task returns the
@@ -83,6 +71,7 @@ func RunTask[In, Out any](ctx context.Context, handler Handler[In, Out], input a
 	}
 	task = cmp.Or(task, &Task{})
 	task.Attempt, task.IdempotencyKey = cmp.Or(task.Attempt, 1), cmp.Or(task.IdempotencyKey, "test")
+	defer task.watch(ctx)()
 	rawHandler(handler.raw).invoke(ctx, task, data, func(data []byte, failure *Failure) {
 		if failure != nil {
 			err = failure

@@ -30,3 +30,5 @@ func decode(data []byte, target any) error {
 	decoder.UseNumber()
 	return decoder.Decode(target)
 }
+
+func validJSON(data []byte) bool { return json.Valid(data) && utf8.Valid(data) }

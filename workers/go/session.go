@@ -16,17 +16,20 @@ const taskHeartbeatPoll = 50 * time.Millisecond
 // session is the event loop of a running worker. Other goroutines change it only through post.
 type session struct {
 	WorkerOptions
-	handlers map[contract]rawHandler
-	nodes    nodes
-	ctx      context.Context
-	cancel   context.CancelFunc
-	events   chan func()
+	handlers     map[contract]rawHandler
+	interceptors []TaskInterceptor
+	nodes        nodes
+	ctx          context.Context
+	cancel       context.CancelFunc
+	events       chan func()
 
-	id       string
-	held     map[string]*delivery // by token, until the result is acknowledged
-	running  int
-	stopping bool
-	refusal  error
+	id           string
+	held         map[string]*delivery   // by token, until the result is acknowledged
+	byKey        map[string][]*delivery // unfinished tasks by idempotency key; only the first runs
+	running      int                    // tasks that take a slot, including those that wait in byKey
+	stopping     bool
+	shuttingDown chan struct{}
+	refusal      error
 
 	stream     *stream // nil while disconnected
 	heartbeats *time.Ticker
@@ -64,17 +67,16 @@ func (s *session) run(stop <-chan struct{}) error {
 			s.queueTaskHeartbeats()
 		case <-stop:
 			s.Logger.Info("orbit: shutting down", "tasks", len(s.held))
-			s.stopping, stop, grace = true, nil, time.After(s.Grace)
+			s.beginShutdown()
+			stop, grace = nil, time.After(s.Grace)
 		case <-grace:
 			s.Logger.Warn("orbit: grace period over; unfinished tasks will be redelivered", "tasks", len(s.held))
-			s.unregister()
+			s.end()
 			return nil
 		}
 		s.flush()
 	}
-	if s.refusal == nil {
-		s.unregister()
-	}
+	s.end()
 	return s.refusal
 }
 
@@ -109,7 +111,7 @@ func (s *session) receive(st *stream, message *workerpb.NodeMessage) {
 	}
 	for _, token := range message.Cancel {
 		if d := s.held[token]; d != nil {
-			d.cancel()
+			d.cancelByNode()
 		}
 	}
 	if message.Drain {

@@ -1,9 +1,10 @@
 package orbit
 
 import (
-	"context"
 	"time"
 
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
 	"google.golang.org/protobuf/proto"
 
 	"orbit-sdk/orbit/internal/gen/workerpb"
@@ -14,7 +15,6 @@ const (
 	stableAfter = 30 * time.Second
 	// warnAfterFailures amounts to about a minute, which is longer than a node's restart.
 	warnAfterFailures = 20
-	unregisterTimeout = 5 * time.Second
 )
 
 // dialer is the reconnect state of a session.
@@ -24,6 +24,8 @@ type dialer struct {
 	failures  int
 	scheduled bool
 	active    bool
+	// mayRetryToken allows one more hello with a changed token. Each welcome restores it.
+	mayRetryToken bool
 }
 
 func (s *session) hello() *workerpb.RegisterRequest {
@@ -40,14 +42,25 @@ func (s *session) hello() *workerpb.RegisterRequest {
 func (s *session) dial() {
 	s.dialer.scheduled, s.dialer.active = false, true
 	address, hello := s.nodes.addresses[s.dialer.node], s.hello()
+	mayRetryToken := s.dialer.mayRetryToken
 	go func() {
-		st, first, err := openStream(s.ctx, s.nodes, address, hello)
+		var st *stream
+		var first *workerpb.NodeMessage
+		err, tokenErr := s.nodes.authorized(s.ctx, &mayRetryToken, func(token grpc.CallOption) (err *RequestError) {
+			if st, first, err = openStream(s.ctx, s.nodes, address, hello, token); err != nil {
+				return err.namingProxy(address)
+			}
+			return nil
+		})
+		if tokenErr != nil {
+			err = &RequestError{Message: tokenErr.Error(), status: codes.Unauthenticated}
+		}
 		s.post(func() {
-			s.dialer.active = false
+			s.dialer.active, s.dialer.mayRetryToken = false, mayRetryToken || err == nil
 			switch {
 			case err == nil:
 				s.connected(st, first)
-			case err.transient() || err.Code == "UNKNOWN_SESSION" || err.Code == "": // Proxies send no code.
+			case err.transient() || err.Code == "UNKNOWN_SESSION":
 				s.connectionFailed(address, err)
 			default:
 				s.refusal = err
@@ -138,25 +151,5 @@ func (s *session) setID(id string) {
 	s.id = id
 	if err := sessionFile(s.SessionFile).store(id); err != nil {
 		s.Logger.Warn("orbit: cannot write the session file", "error", err)
-	}
-}
-
-// unregister cancels the remaining handlers and ends the session, which requeues their tasks.
-func (s *session) unregister() {
-	s.cancel()
-	ctx, cancel := context.WithTimeout(context.Background(), unregisterTimeout)
-	defer cancel()
-	for i := 0; i < len(s.nodes.addresses) && s.id != ""; i++ {
-		conn, err := s.nodes.dial(s.nodes.addresses[(s.dialer.node+i)%len(s.nodes.addresses)])
-		if err == nil {
-			request := &workerpb.UnregisterRequest{WorkerSessionId: s.id}
-			_, err = workerpb.NewWorkerServiceClient(conn).Unregister(ctx, request)
-			conn.Close()
-		}
-		if err == nil {
-			s.setID("")
-		} else {
-			s.Logger.Info("orbit: cannot unregister", "error", err)
-		}
 	}
 }

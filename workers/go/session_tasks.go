@@ -3,16 +3,25 @@ package orbit
 import (
 	"context"
 	"encoding/json"
+	"errors"
+	"log/slog"
+	"slices"
 	"time"
 
 	"orbit-sdk/orbit/internal/gen/workerpb"
 )
 
+// timeoutTolerance allows for the node's timer, which starts before the worker's.
+const timeoutTolerance = 250 * time.Millisecond
+
 // delivery is a task from its arrival until its result is acknowledged.
 type delivery struct {
 	token             string
 	task              *Task
+	ctx               context.Context
 	cancel            context.CancelFunc
+	run               func()        // starts the handler
+	returned          chan struct{} // nil until the handler starts
 	heartbeatInterval time.Duration
 	lastHeartbeat     time.Time
 	result            *result // nil while the handler runs
@@ -40,11 +49,11 @@ func (s *session) start(task *workerpb.Task, l limits) {
 	if task.HeartbeatTimeoutMs != nil {
 		d.heartbeatInterval = min(d.heartbeatInterval, milliseconds(*task.HeartbeatTimeoutMs)/4)
 	}
-	var ctx context.Context
+	d.task.ShuttingDown, d.task.logger, d.task.noStackTraces = s.shuttingDown, s.Logger, s.NoStackTraces
 	if task.TimeoutMs != nil {
-		ctx, d.cancel = context.WithTimeout(s.ctx, milliseconds(*task.TimeoutMs))
+		d.ctx, d.cancel = context.WithTimeout(s.ctx, milliseconds(*task.TimeoutMs))
 	} else {
-		ctx, d.cancel = context.WithCancel(s.ctx)
+		d.ctx, d.cancel = context.WithCancel(s.ctx)
 	}
 	handler := s.handlers[contract{task.TaskName, task.ContractVersion}]
 	if handler == nil {
@@ -52,11 +61,61 @@ func (s *session) start(task *workerpb.Task, l limits) {
 	}
 	s.held[d.token] = d
 	s.addRunning(1)
-	started := time.Now()
-	go handler.invoke(ctx, d.task, task.Input, func(output []byte, failure *Failure) {
-		d.cancel()
-		s.post(func() { s.finished(d, result{output, failure}.within(l), time.Since(started)) })
+	s.enqueue(d, handler.intercepted(s.interceptors), task.Input, l)
+}
+
+// enqueue starts the handler once no earlier task with the same idempotency key is unfinished.
+func (s *session) enqueue(d *delivery, handler rawHandler, input []byte, l limits) {
+	key, release := d.task.IdempotencyKey, d.task.watch(d.ctx)
+	stopWaiting := context.AfterFunc(d.ctx, func() {
+		s.post(func() {
+			failure := Fail("STOPPED", errors.New("the task was cancelled before its handler started")).Unknown()
+			s.dequeue(key, d)
+			s.finished(d, result{failure: failure}, 0)
+		})
 	})
+	d.run = func() {
+		if d.returned != nil || d.ctx.Err() != nil || !stopWaiting() {
+			return
+		}
+		d.returned = make(chan struct{})
+		started := time.Now()
+		go handler.invoke(d.ctx, d.task, input, func(output []byte, failure *Failure) {
+			release()
+			d.cancel()
+			close(d.returned)
+			s.post(func() {
+				s.dequeue(key, d)
+				s.finished(d, result{output, failure}.within(l), time.Since(started))
+			})
+		})
+	}
+	if key != "" {
+		s.byKey[key] = append(s.byKey[key], d)
+	}
+	if len(s.byKey[key]) <= 1 {
+		d.run()
+	}
+}
+
+// dequeue removes a finished task, and starts the oldest one with the same idempotency key unless it already runs.
+func (s *session) dequeue(key string, d *delivery) {
+	queue := slices.DeleteFunc(s.byKey[key], func(other *delivery) bool { return other == d })
+	if len(queue) == 0 {
+		delete(s.byKey, key)
+		return
+	}
+	s.byKey[key] = queue
+	queue[0].run()
+}
+
+func (d *delivery) cancelByNode() {
+	if deadline, ok := d.ctx.Deadline(); ok && time.Until(deadline) <= timeoutTolerance {
+		d.task.setReason(CancelTimeout)
+	} else {
+		d.task.setReason(CancelRequested)
+	}
+	d.cancel()
 }
 
 func (s *session) addRunning(change int) {
@@ -74,7 +133,11 @@ func (s *session) finished(d *delivery, r result, duration time.Duration) {
 		code = r.failure.Code
 	}
 	if code == "UNHANDLED_ERROR" {
-		s.Logger.Error("orbit: task failed", "task", d.task.Name, "execution", d.task.ExecutionID, "error", r.failure)
+		attrs := append(d.task.logAttrs(), slog.Any("error", r.failure))
+		if r.failure.stack != "" {
+			attrs = append(attrs, slog.String("stack", r.failure.stack))
+		}
+		s.Logger.LogAttrs(s.ctx, slog.LevelError, "orbit: task failed", attrs...)
 	}
 	if s.Hooks.TaskFinished != nil {
 		s.Hooks.TaskFinished(d.task, duration, code)

@@ -8,6 +8,7 @@ import (
 	"strconv"
 	"time"
 
+	"google.golang.org/grpc"
 	"google.golang.org/grpc/metadata"
 
 	"orbit-sdk/orbit/internal/gen/workerpb"
@@ -37,7 +38,7 @@ type stream struct {
 
 // openStream sends the hello and returns the node's first message, which holds the welcome.
 func openStream(
-	ctx context.Context, n nodes, address string, hello *workerpb.RegisterRequest,
+	ctx context.Context, n nodes, address string, hello *workerpb.RegisterRequest, token grpc.CallOption,
 ) (_ *stream, _ *workerpb.NodeMessage, failure *RequestError) {
 	conn, err := n.dial(address)
 	if err != nil {
@@ -54,7 +55,7 @@ func openStream(
 			cancel()
 		}
 	}()
-	call, err := workerpb.NewWorkerServiceClient(conn).Work(ctx)
+	call, err := workerpb.NewWorkerServiceClient(conn).Work(ctx, token)
 	if err != nil {
 		return nil, nil, requestError(err, nil)
 	}

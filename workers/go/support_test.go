@@ -6,10 +6,11 @@ import (
 	"errors"
 	"os"
 	"os/exec"
-	"path/filepath"
 	"strings"
 	"testing"
 	"time"
+
+	"orbit-sdk/orbit/internal/devnode"
 )
 
 const workflows = `
@@ -78,26 +79,10 @@ func orbitBinary(t *testing.T) string {
 
 // startNode runs a node in dir until the test ends, and returns its gRPC address.
 func startNode(t *testing.T, dir string, flags ...string) string {
-	node := command(t, dir, orbitBinary(t), "dev", "--data-dir=data", "--cluster-shards=1", "--log-level=error")
-	for _, listener := range []string{"http", "grpc", "peer", "health"} {
-		node.Args = append(node.Args, "--"+listener+"-listen=127.0.0.1:0")
-	}
-	node.Args = append(node.Args, flags...)
-	exited := make(chan error, 1)
-	go func() { exited <- node.Run(); close(exited) }()
-	t.Cleanup(func() { <-exited })
-	for {
-		select {
-		case err := <-exited:
-			t.Fatalf("the node exited: %v", err)
-		case <-time.After(20 * time.Millisecond):
-		}
-		if data, err := os.ReadFile(filepath.Join(dir, "data/addresses.json")); err == nil {
-			var addresses struct{ GRPC string }
-			check(t, json.Unmarshal(data, &addresses))
-			return addresses.GRPC
-		}
-	}
+	node, err := devnode.Start(orbitBinary(t), dir, flags)
+	check(t, err)
+	t.Cleanup(func() { check(t, node.Close()) })
+	return node.GRPC
 }
 
 // connect returns a client that has deployed the test workflows.

@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"log/slog"
 	"sync"
 
 	"orbit-sdk/orbit/internal/gen/workerpb"
@@ -28,11 +29,18 @@ type Task struct {
 	LastDetails json.RawMessage
 	// Traceparent is the W3C trace context of this attempt, or empty.
 	Traceparent string
+	// ShuttingDown is closed when the worker's grace period begins. The task is not cancelled until it ends.
+	ShuttingDown <-chan struct{}
+
+	logger        *slog.Logger
+	noStackTraces bool
 
 	mutex      sync.Mutex
 	details    []byte
 	unsent     bool
 	maxDetails int
+	ctx        context.Context // nil once the handler has returned
+	reason     CancelReason
 }
 
 type taskKey struct{}
@@ -46,7 +54,7 @@ func TaskFrom(ctx context.Context) *Task {
 // Heartbeat reports that the task is alive. Details other than nil become the next delivery's LastDetails.
 // It does not block, and frequent calls are coalesced. It fails only if the details are not JSON or are too large.
 func (t *Task) Heartbeat(details any) error {
-	data, err := encode(details)
+	data, err := encodeLossless(details)
 	if err != nil {
 		return fmt.Errorf("orbit: heartbeat details: %w", err)
 	}

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"math/rand/v2"
 	"os"
 	"time"
 )
@@ -27,6 +28,8 @@ type WorkerOptions struct {
 	// Logger defaults to slog.Default().
 	Logger *slog.Logger
 	Hooks  Hooks
+	// NoStackTraces keeps the stack trace of a panic out of the failure's details. It is still logged.
+	NoStackTraces bool
 }
 
 // Hooks report metrics. They are optional, run on the goroutine of [Worker.Run] and must not block.
@@ -43,21 +46,23 @@ type Hooks struct {
 
 // Worker receives tasks from a cluster and runs each in a goroutine.
 type Worker struct {
-	addresses string
-	options   WorkerOptions
-	handlers  map[contract]rawHandler
+	addresses    string
+	options      WorkerOptions
+	handlers     map[contract]rawHandler
+	interceptors []TaskInterceptor
 }
 
 type contract struct{ name, version string }
 
 // NewWorker returns a worker for comma-separated gRPC addresses of the form host:port.
+// It connects to a random one, and moves to the next after an error.
 func NewWorker(addresses string, options WorkerOptions) *Worker {
 	host, _ := os.Hostname()
 	options.ID = cmp.Or(options.ID, host, "go-worker")
 	options.Slots = cmp.Or(options.Slots, 8)
 	options.Grace = cmp.Or(options.Grace, 30*time.Second)
 	options.Logger = cmp.Or(options.Logger, slog.Default())
-	return &Worker{addresses, options, map[contract]rawHandler{}}
+	return &Worker{addresses: addresses, options: options, handlers: map[contract]rawHandler{}}
 }
 
 // Handle registers the handler of one task version. Call it before [Worker.Run]. It panics on a duplicate.
@@ -70,6 +75,7 @@ func Handle[In, Out any](worker *Worker, name, version string, handler Handler[I
 }
 
 // Run works until ctx is done, then lets tasks finish within the grace period, unregisters and returns nil.
+// Handlers that outlast the grace period are cancelled, and get 2 s to return.
 // It reconnects as needed, and fails only if the options are invalid or a node refuses the worker permanently.
 func (w *Worker) Run(ctx context.Context) error {
 	if len(w.handlers) == 0 {
@@ -91,7 +97,9 @@ func (w *Worker) Run(ctx context.Context) error {
 	defer cancel()
 	s := &session{
 		WorkerOptions: w.options, handlers: w.handlers, nodes: nodes, id: id, ctx: lifetime, cancel: cancel,
-		events: make(chan func(), 256), held: map[string]*delivery{},
+		events: make(chan func(), 256), held: map[string]*delivery{}, byKey: map[string][]*delivery{},
+		interceptors: w.interceptors, shuttingDown: make(chan struct{}),
+		dialer: dialer{node: rand.N(len(nodes.addresses)), mayRetryToken: true},
 	}
 	return s.run(ctx.Done())
 }

@@ -64,22 +64,30 @@ func TestUnusableErrorCodeStillFailsTheTask(t *testing.T) {
 	equal(t, strings.Contains(string(failure.Details), "ValueError"), true)
 }
 
-func TestTaskThatOutlastsTheGraceKeepsItsAttempt(t *testing.T) {
+func TestTaskThatOutlastsTheGraceKeepsItsAttemptAndCheckpoint(t *testing.T) {
+	defer func(before time.Duration) { cleanupTimeout = before }(cleanupTimeout)
+	cleanupTimeout = time.Minute
 	address := startNode(t, t.TempDir())
-	execution := start(t, connect(t, address, Credentials{}), "one", nil, StartOptions{})
+	client := connect(t, address, Credentials{})
+	execution := start(t, client, "one", nil, StartOptions{})
 	started := make(chan context.Context, 10)
 	stop := serve(t, testWorker(address, WorkerOptions{Grace: -1}, func(ctx context.Context, _ any) (any, error) {
+		if TaskFrom(ctx).ExecutionID != execution.ID {
+			return nil, nil
+		}
 		started <- ctx
 		<-ctx.Done()
-		return nil, ctx.Err()
+		return nil, TaskFrom(ctx).Heartbeat(TaskFrom(ctx).CancelReason())
 	}))
 	ctx := <-started
+	// This result follows the receipt. Without that, the node would requeue the task as soon as the stream closes.
+	output(t, start(t, client, "one", nil, StartOptions{}))
 	stop()
 	equal(t, ctx.Err(), context.Canceled)
 	defer serve(t, testWorker(address, WorkerOptions{}, func(ctx context.Context, _ any) (any, error) {
-		return []any{TaskFrom(ctx).Attempt, TaskFrom(ctx).Redelivery}, nil
+		return []any{TaskFrom(ctx).Attempt, TaskFrom(ctx).Redelivery, TaskFrom(ctx).LastDetails}, nil
 	}))()
-	equal(t, output(t, execution), "[1,true]")
+	equal(t, output(t, execution), `[1,true,"shutdown"]`)
 }
 
 func TestTLSWithTokenAndClientCertificate(t *testing.T) {

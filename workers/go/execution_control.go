@@ -1,0 +1,70 @@
+package orbit
+
+import (
+	"context"
+	"errors"
+
+	"orbit-sdk/orbit/internal/gen/apipb"
+)
+
+// ForceCancel ends the execution immediately, without its compensations.
+func (e *Execution) ForceCancel(ctx context.Context, reason string) error {
+	request := &apipb.CancelExecutionRequest{ExecutionId: e.ID, Reason: reason, Force: true}
+	return e.client.call(ctx, apipb.OrbitService_CancelExecution_FullMethodName, request, &apipb.ExecutionState{})
+}
+
+// Pause stops the workflow from advancing. Signals and task results are still recorded.
+func (e *Execution) Pause(ctx context.Context) error {
+	request := &apipb.PauseExecutionRequest{ExecutionId: e.ID}
+	return e.client.call(ctx, apipb.OrbitService_PauseExecution_FullMethodName, request, &apipb.ExecutionState{})
+}
+
+// Resume continues a paused execution.
+func (e *Execution) Resume(ctx context.Context) error {
+	request := &apipb.ResumeExecutionRequest{ExecutionId: e.ID}
+	return e.client.call(ctx, apipb.OrbitService_ResumeExecution_FullMethodName, request, &apipb.ExecutionState{})
+}
+
+// RedriveAction is the action that [Execution.Redrive] applies to units.
+type RedriveAction string
+
+const (
+	// RedriveRetry runs the units again.
+	RedriveRetry RedriveAction = "retry"
+	// RedriveResolve makes the units succeed with a given output.
+	RedriveResolve RedriveAction = "resolve"
+	// RedriveFail fails suspended units permanently.
+	RedriveFail RedriveAction = "fail"
+)
+
+// RedriveOptions configure [Execution.Redrive]. All fields are optional.
+type RedriveOptions struct {
+	// Steps are unit keys, such as charge or ship[3]. Nil selects all eligible units; an empty slice is an error.
+	Steps []string
+	// Action defaults to [RedriveRetry].
+	Action RedriveAction
+	// Output is the output of resolved units.
+	Output any
+}
+
+// Redrive continues a failed execution, or acts on the suspended units of a running one. It is not idempotent, so a
+// request with an unknown outcome is not retried. Check the state before repeating it.
+func (e *Execution) Redrive(ctx context.Context, options RedriveOptions) error {
+	if options.Steps != nil && len(options.Steps) == 0 {
+		return errors.New("orbit: Steps is empty; pass nil to redrive all eligible units")
+	}
+	data, err := payload(options.Output)
+	if err != nil {
+		return err
+	}
+	request := &apipb.RedriveExecutionRequest{
+		ExecutionId: e.ID, Steps: options.Steps, Action: optional(string(options.Action)), Output: data,
+	}
+	return e.client.callOnce(ctx, apipb.OrbitService_RedriveExecution_FullMethodName, request, &apipb.ExecutionState{})
+}
+
+// Delete deletes a finished execution. A request with an unknown outcome is not retried, as the id may be reused.
+func (e *Execution) Delete(ctx context.Context) error {
+	request, response := &apipb.DeleteExecutionRequest{ExecutionId: e.ID}, &apipb.DeleteExecutionResponse{}
+	return e.client.callOnce(ctx, apipb.OrbitService_DeleteExecution_FullMethodName, request, response)
+}
