@@ -2,6 +2,9 @@
 //
 // A [Worker] runs the handlers registered with [Handle]. A [Client] starts, signals, queries and awaits executions.
 // [RunTask] runs a handler without a node.
+//
+// Package orbittest runs whole workflows in tests, package otelorbit adds tracing, and package api holds the messages
+// of [Client.Stub].
 package orbit
 
 //go:generate internal/tools/generate
