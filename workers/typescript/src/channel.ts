@@ -59,10 +59,8 @@ export class Channel {
 
   stream<I extends DescMessage, O extends DescMessage>(
     method: Method<I, O>,
-    headers: Record<string, string> = {},
   ): grpc.ClientDuplexStream<MessageInitShape<I>, MessageShape<O>> {
     const metadata = this.#metadata();
-    for (const [key, value] of Object.entries(headers)) metadata.set(key, value);
     return this.#client.makeBidiStreamRequest(...marshal(method), metadata);
   }
 

@@ -33,7 +33,7 @@ test("a timeout beyond the range of a timer does not fire early", (t) => {
   assert.deepEqual(events, ["task", "cancel"]);
 });
 
-test("warnings and the reason for resending are logged once", (t) => {
+test("the reason for resending is logged once", (t) => {
   t.mock.timers.enable({ apis: ["setTimeout"] });
   const logs = [];
   const held = new HeldTasks(
@@ -43,6 +43,6 @@ test("warnings and the reason for resending are logged once", (t) => {
   held.start(task);
   held.finish("token", { output: new Uint8Array() });
   const refusal = { token: "token", errorCode: "OVERLOADED", reason: "no space" };
-  for (const ack of [{ token: "", reason: "DISK_FULL" }, refusal, refusal]) held.acknowledge(ack);
-  assert.deepEqual(logs, ["the node warns: DISK_FULL", "resending a result of task: no space"]);
+  for (const ack of [refusal, refusal]) held.acknowledge(ack);
+  assert.deepEqual(logs, ["resending a result of task: no space"]);
 });

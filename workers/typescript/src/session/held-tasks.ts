@@ -86,7 +86,6 @@ export class HeldTasks {
   }
 
   acknowledge({ token, accepted, errorCode, reason = "" }: Ack): void {
-    if (!token && !errorCode) return this.emit({ type: "log", level: "warn", message: `the node warns: ${reason}` });
     const held = this.#tasks.get(token);
     if (!held?.outcome) return;
     clearTimeout(held.timer);

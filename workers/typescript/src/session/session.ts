@@ -59,6 +59,7 @@ export class Session implements StreamListener {
   onMessage(stream: Stream, message: NodeMessage): void {
     if (message.welcome && stream === this.#pending) this.#onWelcome(stream, message.welcome);
     if (stream !== this.#active) return;
+    if (message.warning) this.#log("warn", `the node warns: ${message.warning}`);
     for (const task of message.tasks) this.#onTask(stream, task);
     for (const token of message.cancel) this.emit({ type: "cancel", token, reason: "the task was cancelled" });
     for (const ack of message.acks) this.#held.acknowledge(ack);

@@ -43,13 +43,19 @@ export class Stream {
     private readonly listener: StreamListener,
   ) {
     this.#channel = new Channel(address, options);
-    this.#call = this.#channel.stream(WorkerService.method.work, { "orbit-accept-warnings": "true" });
+    this.#call = this.#channel.stream(WorkerService.method.work);
     this.#timer = setTimeout(() => this.#end("UNAVAILABLE", "no response to the hello"), WELCOME_TIMEOUT_MS);
-    this.#call.on("metadata", (headers: Metadata) => this.#readLimits(headers));
+    this.#call.on("metadata", (headers: Metadata) => {
+      this.#answersHeartbeats = headers.get("orbit-max-message-bytes").length > 0;
+      this.#setLimits(headers.get("orbit-max-message-bytes")[0], headers.get("orbit-max-payload-bytes")[0]);
+    });
     this.#call.on("data", (message: NodeMessage) => {
       if (this.#closed) return;
       this.#unanswered = 0;
-      if (message.welcome) this.#startHeartbeats(message.welcome);
+      if (message.welcome) {
+        this.#setLimits(message.welcome.maxMessageBytes, message.welcome.maxPayloadBytes);
+        this.#startHeartbeats(message.welcome);
+      }
       listener.onMessage(this, message);
     });
     // The status event follows every error event.
@@ -72,10 +78,9 @@ export class Stream {
     this.#channel.close();
   }
 
-  #readLimits(headers: Metadata): void {
-    const messageBytes = Number(headers.get("orbit-max-message-bytes")[0]);
-    const payloadBytes = Number(headers.get("orbit-max-payload-bytes")[0]);
-    this.#answersHeartbeats = messageBytes > 0;
+  /** Limits come in the headers and then in the welcome. An older node omits them or leaves them at 0. */
+  #setLimits(message: unknown, payload: unknown): void {
+    const [messageBytes, payloadBytes] = [Number(message), Number(payload)];
     if (messageBytes > 0) this.limits.messageBytes = messageBytes;
     if (payloadBytes > 0) this.limits.payloadBytes = payloadBytes;
   }

@@ -10,7 +10,7 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file orbit/api/v1/orbit.proto.
  */
 export const file_orbit_api_v1_orbit: GenFile = /*@__PURE__*/
-  fileDesc("ChhvcmJpdC9hcGkvdjEvb3JiaXQucHJvdG8SDG9yYml0LmFwaS52MSJDChFHZXRQYXlsb2FkUmVxdWVzdBIUCgxleGVjdXRpb25faWQYASABKAkSEAoDcnVuGAIgASgNSACIAQFCBgoEX3J1biIlChJHZXRQYXlsb2FkUmVzcG9uc2USDwoHcGF5bG9hZBgBIAEoDCI6ChhSZWdpc3RlcldvcmtmbG93c1JlcXVlc3QSDgoGc291cmNlGAEgASgJEg4KBmZvcm1hdBgCIAEoCSJQChlSZWdpc3RlcldvcmtmbG93c1Jlc3BvbnNlEjMKCXdvcmtmbG93cxgBIAMoCzIgLm9yYml0LmFwaS52MS5SZWdpc3RlcmVkV29ya2Zsb3cibwoSUmVnaXN0ZXJlZFdvcmtmbG93EgwKBG5hbWUYASABKAkSDwoHdmVyc2lvbhgCIAEoCRIXCg9kZWZpbml0aW9uX2hhc2gYAyABKAkSDwoHY3JlYXRlZBgEIAEoCBIQCgh3YXJuaW5ncxgFIAMoCSLWAQoVU3RhcnRFeGVjdXRpb25SZXF1ZXN0EhAKCHdvcmtmbG93GAEgASgJEhQKB3ZlcnNpb24YAiABKAlIAIgBARINCgVpbnB1dBgDIAEoDBIZCgxleGVjdXRpb25faWQYBCABKAlIAYgBARIZCgxmYWlybmVzc19rZXkYBSABKAlIAogBARIVCghwcmlvcml0eRgGIAEoDUgDiAEBQgoKCF92ZXJzaW9uQg8KDV9leGVjdXRpb25faWRCDwoNX2ZhaXJuZXNzX2tleUILCglfcHJpb3JpdHkiTAoWU3RhcnRFeGVjdXRpb25SZXNwb25zZRIUCgxleGVjdXRpb25faWQYASABKAkSCwoDcnVuGAIgASgNEg8KB2NyZWF0ZWQYAyABKAgiqgIKEEV4ZWN1dGlvblN1bW1hcnkSFAoMZXhlY3V0aW9uX2lkGAEgASgJEgsKA3J1bhgCIAEoDRIQCgh3b3JrZmxvdxgDIAEoCRIPCgd2ZXJzaW9uGAQgASgJEhcKD2RlZmluaXRpb25faGFzaBgFIAEoCRIOCgZzdGF0dXMYBiABKAkSEQoJYXR0ZW50aW9uGAcgASgEEhUKDWNyZWF0ZWRfYXRfbXMYCCABKAQSFQoNdXBkYXRlZF9hdF9tcxgJIAEoBBIbCg5maW5pc2hlZF9hdF9tcxgKIAEoBEgAiAEBEhIKCmF0dHJpYnV0ZXMYCyABKAwSIgoFZXJyb3IYDCABKAsyEy5vcmJpdC5hcGkudjEuRXJyb3JCEQoPX2ZpbmlzaGVkX2F0X21zIiYKBUVycm9yEgwKBGNvZGUYASABKAkSDwoHbWVzc2FnZRgCIAEoCSJFChNHZXRFeGVjdXRpb25SZXF1ZXN0EhQKDGV4ZWN1dGlvbl9pZBgBIAEoCRIQCgNydW4YAiABKA1IAIgBAUIGCgRfcnVuIlAKDkV4ZWN1dGlvblN0YXRlEi8KB3N1bW1hcnkYASABKAsyHi5vcmJpdC5hcGkudjEuRXhlY3V0aW9uU3VtbWFyeRINCgVzdGF0ZRgCIAEoDCJUChRXYWl0RXhlY3V0aW9uUmVxdWVzdBIUCgxleGVjdXRpb25faWQYASABKAkSFwoKdGltZW91dF9tcxgCIAEoBEgAiAEBQg0KC190aW1lb3V0X21zIk0KFkNhbmNlbEV4ZWN1dGlvblJlcXVlc3QSFAoMZXhlY3V0aW9uX2lkGAEgASgJEg4KBnJlYXNvbhgCIAEoCRINCgVmb3JjZRgDIAEoCCKdAQoWU2lnbmFsRXhlY3V0aW9uUmVxdWVzdBIUCgxleGVjdXRpb25faWQYASABKAkSDgoGc2lnbmFsGAIgASgJEg8KB3BheWxvYWQYAyABKAwSFQoIZGVkdXBfaWQYBCABKAlIAIgBARIoCgVzdGFydBgFIAEoCzIZLm9yYml0LmFwaS52MS5TaWduYWxTdGFydEILCglfZGVkdXBfaWQiUAoLU2lnbmFsU3RhcnQSEAoId29ya2Zsb3cYASABKAkSFAoHdmVyc2lvbhgCIAEoCUgAiAEBEg0KBWlucHV0GAMgASgMQgoKCF92ZXJzaW9uIo0BChdTaWduYWxFeGVjdXRpb25SZXNwb25zZRIUCgxleGVjdXRpb25faWQYASABKAkSCwoDcnVuGAIgASgNEg4KBnNpZ25hbBgDIAEoCRIQCghhY2NlcHRlZBgEIAEoCBILCgNzZXEYBSABKAQSFAoHY3JlYXRlZBgGIAEoCEgAiAEBQgoKCF9jcmVhdGVkIl4KFVF1ZXJ5RXhlY3V0aW9uUmVxdWVzdBIUCgxleGVjdXRpb25faWQYASABKAkSDQoFcXVlcnkYAiABKAkSFAoHd2FpdF9tcxgDIAEoBEgAiAEBQgoKCF93YWl0X21zIl0KFlF1ZXJ5RXhlY3V0aW9uUmVzcG9uc2USFAoMZXhlY3V0aW9uX2lkGAEgASgJEg0KBXF1ZXJ5GAIgASgJEg0KBXZhbHVlGAMgASgMEg8KB29taXR0ZWQYBCADKAkyiQUKDE9yYml0U2VydmljZRJkChFSZWdpc3RlcldvcmtmbG93cxImLm9yYml0LmFwaS52MS5SZWdpc3RlcldvcmtmbG93c1JlcXVlc3QaJy5vcmJpdC5hcGkudjEuUmVnaXN0ZXJXb3JrZmxvd3NSZXNwb25zZRJbCg5TdGFydEV4ZWN1dGlvbhIjLm9yYml0LmFwaS52MS5TdGFydEV4ZWN1dGlvblJlcXVlc3QaJC5vcmJpdC5hcGkudjEuU3RhcnRFeGVjdXRpb25SZXNwb25zZRJPCgxHZXRFeGVjdXRpb24SIS5vcmJpdC5hcGkudjEuR2V0RXhlY3V0aW9uUmVxdWVzdBocLm9yYml0LmFwaS52MS5FeGVjdXRpb25TdGF0ZRJRCg1XYWl0RXhlY3V0aW9uEiIub3JiaXQuYXBpLnYxLldhaXRFeGVjdXRpb25SZXF1ZXN0Ghwub3JiaXQuYXBpLnYxLkV4ZWN1dGlvblN0YXRlElUKD0NhbmNlbEV4ZWN1dGlvbhIkLm9yYml0LmFwaS52MS5DYW5jZWxFeGVjdXRpb25SZXF1ZXN0Ghwub3JiaXQuYXBpLnYxLkV4ZWN1dGlvblN0YXRlEl4KD1NpZ25hbEV4ZWN1dGlvbhIkLm9yYml0LmFwaS52MS5TaWduYWxFeGVjdXRpb25SZXF1ZXN0GiUub3JiaXQuYXBpLnYxLlNpZ25hbEV4ZWN1dGlvblJlc3BvbnNlElsKDlF1ZXJ5RXhlY3V0aW9uEiMub3JiaXQuYXBpLnYxLlF1ZXJ5RXhlY3V0aW9uUmVxdWVzdBokLm9yYml0LmFwaS52MS5RdWVyeUV4ZWN1dGlvblJlc3BvbnNlMmAKDlBheWxvYWRTZXJ2aWNlEk4KCUdldE91dHB1dBIfLm9yYml0LmFwaS52MS5HZXRQYXlsb2FkUmVxdWVzdBogLm9yYml0LmFwaS52MS5HZXRQYXlsb2FkUmVzcG9uc2ViBnByb3RvMw");
+  fileDesc("ChhvcmJpdC9hcGkvdjEvb3JiaXQucHJvdG8SDG9yYml0LmFwaS52MSJDChFHZXRQYXlsb2FkUmVxdWVzdBIUCgxleGVjdXRpb25faWQYASABKAkSEAoDcnVuGAIgASgNSACIAQFCBgoEX3J1biIlChJHZXRQYXlsb2FkUmVzcG9uc2USDwoHcGF5bG9hZBgBIAEoDCI6ChhSZWdpc3RlcldvcmtmbG93c1JlcXVlc3QSDgoGc291cmNlGAEgASgJEg4KBmZvcm1hdBgCIAEoCSJQChlSZWdpc3RlcldvcmtmbG93c1Jlc3BvbnNlEjMKCXdvcmtmbG93cxgBIAMoCzIgLm9yYml0LmFwaS52MS5SZWdpc3RlcmVkV29ya2Zsb3cibwoSUmVnaXN0ZXJlZFdvcmtmbG93EgwKBG5hbWUYASABKAkSDwoHdmVyc2lvbhgCIAEoCRIXCg9kZWZpbml0aW9uX2hhc2gYAyABKAkSDwoHY3JlYXRlZBgEIAEoCBIQCgh3YXJuaW5ncxgFIAMoCSIWChRMaXN0V29ya2Zsb3dzUmVxdWVzdCJJChVMaXN0V29ya2Zsb3dzUmVzcG9uc2USMAoJd29ya2Zsb3dzGAEgAygLMh0ub3JiaXQuYXBpLnYxLldvcmtmbG93U3VtbWFyeSKRAQoPV29ya2Zsb3dTdW1tYXJ5EgwKBG5hbWUYASABKAkSDwoHdmVyc2lvbhgCIAEoCRIYCgtkZXNjcmlwdGlvbhgDIAEoCUgAiAEBEhcKD2RlZmluaXRpb25faGFzaBgEIAEoCRINCgVzdGVwcxgFIAMoCRINCgV0YXNrcxgGIAMoCUIOCgxfZGVzY3JpcHRpb24iVAoSR2V0V29ya2Zsb3dSZXF1ZXN0EgwKBG5hbWUYASABKAkSFAoHdmVyc2lvbhgCIAEoCUgAiAEBEg4KBnNvdXJjZRgDIAEoCEIKCghfdmVyc2lvbiJfChNHZXRXb3JrZmxvd1Jlc3BvbnNlEgwKBG5hbWUYASABKAkSDwoHdmVyc2lvbhgCIAEoCRIXCg9kZWZpbml0aW9uX2hhc2gYAyABKAkSEAoIZG9jdW1lbnQYBCABKAki1gEKFVN0YXJ0RXhlY3V0aW9uUmVxdWVzdBIQCgh3b3JrZmxvdxgBIAEoCRIUCgd2ZXJzaW9uGAIgASgJSACIAQESDQoFaW5wdXQYAyABKAwSGQoMZXhlY3V0aW9uX2lkGAQgASgJSAGIAQESGQoMZmFpcm5lc3Nfa2V5GAUgASgJSAKIAQESFQoIcHJpb3JpdHkYBiABKA1IA4gBAUIKCghfdmVyc2lvbkIPCg1fZXhlY3V0aW9uX2lkQg8KDV9mYWlybmVzc19rZXlCCwoJX3ByaW9yaXR5IkwKFlN0YXJ0RXhlY3V0aW9uUmVzcG9uc2USFAoMZXhlY3V0aW9uX2lkGAEgASgJEgsKA3J1bhgCIAEoDRIPCgdjcmVhdGVkGAMgASgIIqQDChVMaXN0RXhlY3V0aW9uc1JlcXVlc3QSEwoGc3RhdHVzGAEgASgJSACIAQESFQoId29ya2Zsb3cYAiABKAlIAYgBARISCgVsaW1pdBgDIAEoDUgCiAEBEhMKBmN1cnNvchgEIAEoCUgDiAEBEhQKB3ZlcnNpb24YBSABKAlIBIgBARIVCghzaW5jZV9tcxgGIAEoBEgFiAEBEhUKCHVudGlsX21zGAcgASgESAaIAQESEQoJYXR0ZW50aW9uGAggASgIEkcKCmF0dHJpYnV0ZXMYCSADKAsyMy5vcmJpdC5hcGkudjEuTGlzdEV4ZWN1dGlvbnNSZXF1ZXN0LkF0dHJpYnV0ZXNFbnRyeRIQCghzdGF0dXNlcxgKIAMoCRoxCg9BdHRyaWJ1dGVzRW50cnkSCwoDa2V5GAEgASgJEg0KBXZhbHVlGAIgASgJOgI4AUIJCgdfc3RhdHVzQgsKCV93b3JrZmxvd0IICgZfbGltaXRCCQoHX2N1cnNvckIKCghfdmVyc2lvbkILCglfc2luY2VfbXNCCwoJX3VudGlsX21zIogBChZMaXN0RXhlY3V0aW9uc1Jlc3BvbnNlEjIKCmV4ZWN1dGlvbnMYASADKAsyHi5vcmJpdC5hcGkudjEuRXhlY3V0aW9uU3VtbWFyeRIYCgtuZXh0X2N1cnNvchgCIAEoCUgAiAEBEhAKCGFzX29mX21zGAMgASgEQg4KDF9uZXh0X2N1cnNvciKqAgoQRXhlY3V0aW9uU3VtbWFyeRIUCgxleGVjdXRpb25faWQYASABKAkSCwoDcnVuGAIgASgNEhAKCHdvcmtmbG93GAMgASgJEg8KB3ZlcnNpb24YBCABKAkSFwoPZGVmaW5pdGlvbl9oYXNoGAUgASgJEg4KBnN0YXR1cxgGIAEoCRIRCglhdHRlbnRpb24YByABKAQSFQoNY3JlYXRlZF9hdF9tcxgIIAEoBBIVCg11cGRhdGVkX2F0X21zGAkgASgEEhsKDmZpbmlzaGVkX2F0X21zGAogASgESACIAQESEgoKYXR0cmlidXRlcxgLIAEoDBIiCgVlcnJvchgMIAEoCzITLm9yYml0LmFwaS52MS5FcnJvckIRCg9fZmluaXNoZWRfYXRfbXMiJgoFRXJyb3ISDAoEY29kZRgBIAEoCRIPCgdtZXNzYWdlGAIgASgJIkUKE0dldEV4ZWN1dGlvblJlcXVlc3QSFAoMZXhlY3V0aW9uX2lkGAEgASgJEhAKA3J1bhgCIAEoDUgAiAEBQgYKBF9ydW4idAoORXhlY3V0aW9uU3RhdGUSLwoHc3VtbWFyeRgBIAEoCzIeLm9yYml0LmFwaS52MS5FeGVjdXRpb25TdW1tYXJ5Eg0KBXN0YXRlGAIgASgMEhUKCHRyYWNlX2lkGAMgASgJSACIAQFCCwoJX3RyYWNlX2lkIn0KEUdldEhpc3RvcnlSZXF1ZXN0EhQKDGV4ZWN1dGlvbl9pZBgBIAEoCRIQCgNydW4YAiABKA1IAIgBARIRCgRmcm9tGAMgASgESAGIAQESEgoFbGltaXQYBCABKA1IAogBAUIGCgRfcnVuQgcKBV9mcm9tQggKBl9saW1pdCJjChJHZXRIaXN0b3J5UmVzcG9uc2USFAoMZXhlY3V0aW9uX2lkGAEgASgJEgsKA3J1bhgCIAEoDRIOCgZldmVudHMYAyADKAwSEQoEbmV4dBgEIAEoBEgAiAEBQgcKBV9uZXh0IlQKFFdhaXRFeGVjdXRpb25SZXF1ZXN0EhQKDGV4ZWN1dGlvbl9pZBgBIAEoCRIXCgp0aW1lb3V0X21zGAIgASgESACIAQFCDQoLX3RpbWVvdXRfbXMiTQoWQ2FuY2VsRXhlY3V0aW9uUmVxdWVzdBIUCgxleGVjdXRpb25faWQYASABKAkSDgoGcmVhc29uGAIgASgJEg0KBWZvcmNlGAMgASgIIp0BChZTaWduYWxFeGVjdXRpb25SZXF1ZXN0EhQKDGV4ZWN1dGlvbl9pZBgBIAEoCRIOCgZzaWduYWwYAiABKAkSDwoHcGF5bG9hZBgDIAEoDBIVCghkZWR1cF9pZBgEIAEoCUgAiAEBEigKBXN0YXJ0GAUgASgLMhkub3JiaXQuYXBpLnYxLlNpZ25hbFN0YXJ0QgsKCV9kZWR1cF9pZCJQCgtTaWduYWxTdGFydBIQCgh3b3JrZmxvdxgBIAEoCRIUCgd2ZXJzaW9uGAIgASgJSACIAQESDQoFaW5wdXQYAyABKAxCCgoIX3ZlcnNpb24ijQEKF1NpZ25hbEV4ZWN1dGlvblJlc3BvbnNlEhQKDGV4ZWN1dGlvbl9pZBgBIAEoCRILCgNydW4YAiABKA0SDgoGc2lnbmFsGAMgASgJEhAKCGFjY2VwdGVkGAQgASgIEgsKA3NlcRgFIAEoBBIUCgdjcmVhdGVkGAYgASgISACIAQFCCgoIX2NyZWF0ZWQiXgoVUXVlcnlFeGVjdXRpb25SZXF1ZXN0EhQKDGV4ZWN1dGlvbl9pZBgBIAEoCRINCgVxdWVyeRgCIAEoCRIUCgd3YWl0X21zGAMgASgESACIAQFCCgoIX3dhaXRfbXMiXQoWUXVlcnlFeGVjdXRpb25SZXNwb25zZRIUCgxleGVjdXRpb25faWQYASABKAkSDQoFcXVlcnkYAiABKAkSDQoFdmFsdWUYAyABKAwSDwoHb21pdHRlZBgEIAMoCSItChVQYXVzZUV4ZWN1dGlvblJlcXVlc3QSFAoMZXhlY3V0aW9uX2lkGAEgASgJIi4KFlJlc3VtZUV4ZWN1dGlvblJlcXVlc3QSFAoMZXhlY3V0aW9uX2lkGAEgASgJIn4KF1JlZHJpdmVFeGVjdXRpb25SZXF1ZXN0EhQKDGV4ZWN1dGlvbl9pZBgBIAEoCRINCgVzdGVwcxgCIAMoCRITCgZhY3Rpb24YAyABKAlIAIgBARITCgZvdXRwdXQYBCABKAxIAYgBAUIJCgdfYWN0aW9uQgkKB19vdXRwdXQiLgoWRGVsZXRlRXhlY3V0aW9uUmVxdWVzdBIUCgxleGVjdXRpb25faWQYASABKAkiGQoXRGVsZXRlRXhlY3V0aW9uUmVzcG9uc2UiyAIKD0V4ZWN1dGlvbkZpbHRlchITCgZzdGF0dXMYASABKAlIAIgBARIVCgh3b3JrZmxvdxgCIAEoCUgBiAEBEhQKB3ZlcnNpb24YAyABKAlIAogBARIVCghzaW5jZV9tcxgEIAEoBEgDiAEBEhUKCHVudGlsX21zGAUgASgESASIAQESEQoJYXR0ZW50aW9uGAYgASgIEkEKCmF0dHJpYnV0ZXMYByADKAsyLS5vcmJpdC5hcGkudjEuRXhlY3V0aW9uRmlsdGVyLkF0dHJpYnV0ZXNFbnRyeRoxCg9BdHRyaWJ1dGVzRW50cnkSCwoDa2V5GAEgASgJEg0KBXZhbHVlGAIgASgJOgI4AUIJCgdfc3RhdHVzQgsKCV93b3JrZmxvd0IKCghfdmVyc2lvbkILCglfc2luY2VfbXNCCwoJX3VudGlsX21zIsICChFTdGFydEJhdGNoUmVxdWVzdBItCgZmaWx0ZXIYASABKAsyHS5vcmJpdC5hcGkudjEuRXhlY3V0aW9uRmlsdGVyEg4KBmFjdGlvbhgCIAEoCRIPCgdkcnlfcnVuGAMgASgIEhMKBnJlYXNvbhgEIAEoCUgAiAEBEhIKBWZvcmNlGAUgASgISAGIAQESDQoFc3RlcHMYBiADKAkSGwoOcmVkcml2ZV9hY3Rpb24YByABKAlIAogBARITCgZvdXRwdXQYCCABKAxIA4gBARITCgZzaWduYWwYCSABKAlIBIgBARIUCgdwYXlsb2FkGAogASgMSAWIAQFCCQoHX3JlYXNvbkIICgZfZm9yY2VCEQoPX3JlZHJpdmVfYWN0aW9uQgkKB19vdXRwdXRCCQoHX3NpZ25hbEIKCghfcGF5bG9hZCJZChJTdGFydEJhdGNoUmVzcG9uc2USFQoIYmF0Y2hfaWQYASABKAlIAIgBARINCgV0b3RhbBgCIAEoBBIQCghhdF9sZWFzdBgDIAEoCEILCglfYmF0Y2hfaWQiIwoPR2V0QmF0Y2hSZXF1ZXN0EhAKCGJhdGNoX2lkGAEgASgJIiQKEFN0b3BCYXRjaFJlcXVlc3QSEAoIYmF0Y2hfaWQYASABKAki+gEKBUJhdGNoEhAKCGJhdGNoX2lkGAEgASgJEg4KBmFjdGlvbhgCIAEoCRIOCgZzdGF0dXMYAyABKAkSDwoHc3RvcHBlZBgEIAEoCBINCgV0b3RhbBgFIAEoBBIQCghhdF9sZWFzdBgGIAEoCBIMCgRkb25lGAcgASgEEg4KBmZhaWxlZBgIIAEoBBIoCgZlcnJvcnMYCSADKAsyGC5vcmJpdC5hcGkudjEuQmF0Y2hGYXVsdBIVCg1jcmVhdGVkX2F0X21zGAogASgEEhsKDmZpbmlzaGVkX2F0X21zGAsgASgESACIAQFCEQoPX2ZpbmlzaGVkX2F0X21zIkEKCkJhdGNoRmF1bHQSFAoMZXhlY3V0aW9uX2lkGAEgASgJEgwKBGNvZGUYAiABKAkSDwoHbWVzc2FnZRgDIAEoCSITChFHZXRDbHVzdGVyUmVxdWVzdCJUCgdDbHVzdGVyEg8KB2NsdXN0ZXIYASABKAkSKAoFbm9kZXMYAiADKAsyGS5vcmJpdC5hcGkudjEuQ2x1c3Rlck5vZGUSDgoGZm9ybWF0GAMgASgNIvQBCgtDbHVzdGVyTm9kZRIKCgJpZBgBIAEoBBIMCgRuYW1lGAIgASgJEg8KB2FkZHJlc3MYAyABKAkSDwoHaXNfdGhpcxgEIAEoCBINCgVsZWFkcxgFIAEoBBIUCgxqb2luZWRfYXRfbXMYBiABKAQSDwoHbGVhdmluZxgHIAEoCBIzCgljb25kaXRpb24YCCABKAsyGy5vcmJpdC5hcGkudjEuTm9kZUNvbmRpdGlvbkgAiAEBEg8KB3ZlcnNpb24YCSABKAkSDgoGZm9ybWF0GAogASgNEg8KB2Fuc3dlcnMYCyABKAhCDAoKX2NvbmRpdGlvbiJ5Cg1Ob2RlQ29uZGl0aW9uEgwKBGRpc2sYASABKAkSFwoPZGlza191c2VkX3JhdGlvGAIgASgBEhsKDmNsb2NrX2FoZWFkX21zGAMgASgSSACIAQESEQoJY2xvY2tfb2ZmGAQgASgIQhEKD19jbG9ja19haGVhZF9tcyJHChVHZXRDbHVzdGVyUGxhblJlcXVlc3QSFAoHd2l0aG91dBgBIAEoBEgAiAEBEgwKBGxvc3QYAiABKAhCCgoIX3dpdGhvdXQipwEKC0NsdXN0ZXJQbGFuEhQKB3dpdGhvdXQYASABKARIAIgBARIUCgdyZWZ1c2VkGAIgASgJSAGIAQESKAoFbW92ZXMYAyADKAsyGS5vcmJpdC5hcGkudjEuUGxhbm5lZE1vdmUSKgoEaGVsZBgEIAMoCzIcLm9yYml0LmFwaS52MS5IZWxkTGVhZGVyc2hpcEIKCghfd2l0aG91dEIKCghfcmVmdXNlZCLCAQoLUGxhbm5lZE1vdmUSEgoFc2hhcmQYASABKA1IAIgBARIMCgRraW5kGAIgASgJEg0KBW5vZGVzGAMgAygEEhwKD2VudHJpZXNfbWlzc2luZxgEIAEoBEgBiAEBEhQKB3BlcmNlbnQYBSABKA1IAogBARIWCgl3YWl0c19mb3IYBiABKAlIA4gBAUIICgZfc2hhcmRCEgoQX2VudHJpZXNfbWlzc2luZ0IKCghfcGVyY2VudEIMCgpfd2FpdHNfZm9yIlIKDkhlbGRMZWFkZXJzaGlwEhIKBXNoYXJkGAEgASgNSACIAQESDAoEbm9kZRgCIAEoBBIUCgxyZW1haW5pbmdfbXMYAyABKARCCAoGX3NoYXJkImcKGVRyYW5zZmVyTGVhZGVyc2hpcFJlcXVlc3QSEgoFc2hhcmQYASABKA1IAIgBARIKCgJ0bxgCIAEoBBIUCgdob2xkX21zGAMgASgESAGIAQFCCAoGX3NoYXJkQgoKCF9ob2xkX21zImUKGlRyYW5zZmVyTGVhZGVyc2hpcFJlc3BvbnNlEhIKBXNoYXJkGAEgASgNSACIAQESDAoEZnJvbRgCIAEoBBIKCgJ0bxgDIAEoBBIPCgdob2xkX21zGAQgASgEQggKBl9zaGFyZCImChNSYWlzZUNsdXN0ZXJSZXF1ZXN0Eg8KB2RyeV9ydW4YASABKAgiQAoUUmFpc2VDbHVzdGVyUmVzcG9uc2USDAoEZnJvbRgBIAEoDRIKCgJ0bxgCIAEoDRIOCgZyYWlzZWQYAyABKAgiNAoTTGVhdmVDbHVzdGVyUmVxdWVzdBIPCgdub2RlX2lkGAEgASgEEgwKBGxvc3QYAiABKAgiEgoQRHJhaW5Ob2RlUmVxdWVzdCITChFEcmFpbk5vZGVSZXNwb25zZSIzChNDaGVja0NsdXN0ZXJSZXF1ZXN0EhIKBXNoYXJkGAEgASgNSACIAQFCCAoGX3NoYXJkIk8KC0NoZWNrUmVwb3J0EhYKDmZpbmRpbmdzX3RvdGFsGAEgASgEEigKBnNoYXJkcxgCIAMoCzIYLm9yYml0LmFwaS52MS5TaGFyZENoZWNrIucBCgpTaGFyZENoZWNrEg0KBXNoYXJkGAEgASgNEgwKBG5vZGUYAiABKAQSDQoFaW5kZXgYAyABKAQSEgoKZXhlY3V0aW9ucxgEIAEoBBIMCgRydW5zGAUgASgEEg4KBmV2ZW50cxgGIAEoBBIMCgRyb3dzGAcgASgEEicKCGZpbmRpbmdzGAggAygLMhUub3JiaXQuYXBpLnYxLkZpbmRpbmcSFgoOZmluZGluZ3NfdG90YWwYCSABKAQSLAoIcmVwbGljYXMYCiADKAsyGi5vcmJpdC5hcGkudjEuUmVwbGljYUNoZWNrIp0BCgdGaW5kaW5nEgwKBHJ1bGUYASABKAkSGQoMZXhlY3V0aW9uX2lkGAIgASgJSACIAQESEAoDcnVuGAMgASgNSAGIAQESDQoFcGxhY2UYBCABKAkSDQoFZm91bmQYBSABKAkSEAoIZXhwZWN0ZWQYBiABKAkSDgoGYWR2aWNlGAcgASgJQg8KDV9leGVjdXRpb25faWRCBgoEX3J1biJyCgxSZXBsaWNhQ2hlY2sSDAoEbm9kZRgBIAEoBBIMCgRuYW1lGAIgASgJEhEKBGhhc2gYAyABKAlIAIgBARIZCgxub3RfY29tcGFyZWQYBCABKAlIAYgBAUIHCgVfaGFzaEIPCg1fbm90X2NvbXBhcmVkIlkKFkNvdW50RXhlY3V0aW9uc1JlcXVlc3QSLQoGZmlsdGVyGAEgASgLMh0ub3JiaXQuYXBpLnYxLkV4ZWN1dGlvbkZpbHRlchIQCghzdGF0dXNlcxgCIAMoCSI6ChdDb3VudEV4ZWN1dGlvbnNSZXNwb25zZRINCgVjb3VudBgBIAEoBBIQCghhdF9sZWFzdBgCIAEoCCJyChBMaXN0VW5pdHNSZXF1ZXN0EhQKDGV4ZWN1dGlvbl9pZBgBIAEoCRIQCgNydW4YAiABKA1IAIgBARIOCgZwcmVmaXgYAyABKAkSEwoGY3Vyc29yGAQgASgJSAGIAQFCBgoEX3J1bkIJCgdfY3Vyc29yIkwKEUxpc3RVbml0c1Jlc3BvbnNlEg0KBXVuaXRzGAEgASgMEhgKC25leHRfY3Vyc29yGAIgASgJSACIAQFCDgoMX25leHRfY3Vyc29yImEKD0xpc3RSdW5zUmVxdWVzdBIUCgxleGVjdXRpb25faWQYASABKAkSEQoEZnJvbRgCIAEoDUgAiAEBEhIKBWxpbWl0GAMgASgNSAGIAQFCBwoFX2Zyb21CCAoGX2xpbWl0IlYKEExpc3RSdW5zUmVzcG9uc2USJgoEcnVucxgBIAMoCzIYLm9yYml0LmFwaS52MS5SdW5TdW1tYXJ5EhEKBG5leHQYAiABKA1IAIgBAUIHCgVfbmV4dCJwCgpSdW5TdW1tYXJ5EgsKA3J1bhgBIAEoDRIOCgZzdGF0dXMYAiABKAkSFQoNY3JlYXRlZF9hdF9tcxgDIAEoBBIbCg5maW5pc2hlZF9hdF9tcxgEIAEoBEgAiAEBQhEKD19maW5pc2hlZF9hdF9tcyIUChJMaXN0V29ya2Vyc1JlcXVlc3QiQwoTTGlzdFdvcmtlcnNSZXNwb25zZRIsCgd3b3JrZXJzGAEgAygLMhsub3JiaXQuYXBpLnYxLldvcmtlclN1bW1hcnkiyQEKDVdvcmtlclN1bW1hcnkSEQoJd29ya2VyX2lkGAEgASgJEg8KB3J1bnRpbWUYAiABKAkSEAoDc2RrGAMgASgJSACIAQESLwoJY29udHJhY3RzGAQgAygLMhwub3JiaXQuYXBpLnYxLldvcmtlckNvbnRyYWN0Eg4KBm9ubGluZRgFIAEoCBIQCghzZXNzaW9ucxgGIAEoDRIRCglpbl9mbGlnaHQYByABKAQSFAoMbGFzdF9zZWVuX21zGAggASgEQgYKBF9zZGsiPQoOV29ya2VyQ29udHJhY3QSEQoJdGFza19uYW1lGAEgASgJEhgKEGNvbnRyYWN0X3ZlcnNpb24YAiABKAkiEwoRTGlzdFF1ZXVlc1JlcXVlc3QiWwoSTGlzdFF1ZXVlc1Jlc3BvbnNlEioKBnF1ZXVlcxgBIAMoCzIaLm9yYml0LmFwaS52MS5RdWV1ZVN1bW1hcnkSGQoRdW5yZWFjaGFibGVfbm9kZXMYAiADKAQi2AEKDFF1ZXVlU3VtbWFyeRIRCgl0YXNrX25hbWUYASABKAkSHQoQY29udHJhY3RfdmVyc2lvbhgCIAEoCUgAiAEBEhUKCGxhbmd1YWdlGAMgASgJSAGIAQESDwoHYmFja2xvZxgEIAEoBBIQCghhdF9sZWFzdBgFIAEoCBIVCg1vbGRlc3RfYWdlX21zGAYgASgEEg8KB3dvcmtlcnMYByABKAQSEgoKZnJlZV9zbG90cxgIIAEoBEITChFfY29udHJhY3RfdmVyc2lvbkILCglfbGFuZ3VhZ2UiFAoSSW5pdENsdXN0ZXJSZXF1ZXN0Ik0KE0luaXRDbHVzdGVyUmVzcG9uc2USDwoHY2x1c3RlchgBIAEoCRIPCgdub2RlX2lkGAIgASgEEhQKDHNpbGVudF9zZWVkcxgDIAMoCSIjChJKb2luQ2x1c3RlclJlcXVlc3QSDQoFc2VlZHMYASADKAkiJAoTSm9pbkNsdXN0ZXJSZXNwb25zZRINCgVzZWVkcxgBIAMoCSIyChJTZXRMb2dMZXZlbFJlcXVlc3QSEgoFbGV2ZWwYASABKAlIAIgBAUIICgZfbGV2ZWwiJAoTU2V0TG9nTGV2ZWxSZXNwb25zZRINCgVsZXZlbBgBIAEoCSITChFHZXRNZXRyaWNzUmVxdWVzdCIiChJHZXRNZXRyaWNzUmVzcG9uc2USDAoEdGV4dBgBIAEoCTLGFgoMT3JiaXRTZXJ2aWNlEmQKEVJlZ2lzdGVyV29ya2Zsb3dzEiYub3JiaXQuYXBpLnYxLlJlZ2lzdGVyV29ya2Zsb3dzUmVxdWVzdBonLm9yYml0LmFwaS52MS5SZWdpc3RlcldvcmtmbG93c1Jlc3BvbnNlElgKDUxpc3RXb3JrZmxvd3MSIi5vcmJpdC5hcGkudjEuTGlzdFdvcmtmbG93c1JlcXVlc3QaIy5vcmJpdC5hcGkudjEuTGlzdFdvcmtmbG93c1Jlc3BvbnNlElIKC0dldFdvcmtmbG93EiAub3JiaXQuYXBpLnYxLkdldFdvcmtmbG93UmVxdWVzdBohLm9yYml0LmFwaS52MS5HZXRXb3JrZmxvd1Jlc3BvbnNlElsKDlN0YXJ0RXhlY3V0aW9uEiMub3JiaXQuYXBpLnYxLlN0YXJ0RXhlY3V0aW9uUmVxdWVzdBokLm9yYml0LmFwaS52MS5TdGFydEV4ZWN1dGlvblJlc3BvbnNlElsKDkxpc3RFeGVjdXRpb25zEiMub3JiaXQuYXBpLnYxLkxpc3RFeGVjdXRpb25zUmVxdWVzdBokLm9yYml0LmFwaS52MS5MaXN0RXhlY3V0aW9uc1Jlc3BvbnNlEk8KDEdldEV4ZWN1dGlvbhIhLm9yYml0LmFwaS52MS5HZXRFeGVjdXRpb25SZXF1ZXN0Ghwub3JiaXQuYXBpLnYxLkV4ZWN1dGlvblN0YXRlEk8KCkdldEhpc3RvcnkSHy5vcmJpdC5hcGkudjEuR2V0SGlzdG9yeVJlcXVlc3QaIC5vcmJpdC5hcGkudjEuR2V0SGlzdG9yeVJlc3BvbnNlElEKDVdhaXRFeGVjdXRpb24SIi5vcmJpdC5hcGkudjEuV2FpdEV4ZWN1dGlvblJlcXVlc3QaHC5vcmJpdC5hcGkudjEuRXhlY3V0aW9uU3RhdGUSVQoPQ2FuY2VsRXhlY3V0aW9uEiQub3JiaXQuYXBpLnYxLkNhbmNlbEV4ZWN1dGlvblJlcXVlc3QaHC5vcmJpdC5hcGkudjEuRXhlY3V0aW9uU3RhdGUSXgoPU2lnbmFsRXhlY3V0aW9uEiQub3JiaXQuYXBpLnYxLlNpZ25hbEV4ZWN1dGlvblJlcXVlc3QaJS5vcmJpdC5hcGkudjEuU2lnbmFsRXhlY3V0aW9uUmVzcG9uc2USWwoOUXVlcnlFeGVjdXRpb24SIy5vcmJpdC5hcGkudjEuUXVlcnlFeGVjdXRpb25SZXF1ZXN0GiQub3JiaXQuYXBpLnYxLlF1ZXJ5RXhlY3V0aW9uUmVzcG9uc2USUwoOUGF1c2VFeGVjdXRpb24SIy5vcmJpdC5hcGkudjEuUGF1c2VFeGVjdXRpb25SZXF1ZXN0Ghwub3JiaXQuYXBpLnYxLkV4ZWN1dGlvblN0YXRlElUKD1Jlc3VtZUV4ZWN1dGlvbhIkLm9yYml0LmFwaS52MS5SZXN1bWVFeGVjdXRpb25SZXF1ZXN0Ghwub3JiaXQuYXBpLnYxLkV4ZWN1dGlvblN0YXRlElcKEFJlZHJpdmVFeGVjdXRpb24SJS5vcmJpdC5hcGkudjEuUmVkcml2ZUV4ZWN1dGlvblJlcXVlc3QaHC5vcmJpdC5hcGkudjEuRXhlY3V0aW9uU3RhdGUSXgoPRGVsZXRlRXhlY3V0aW9uEiQub3JiaXQuYXBpLnYxLkRlbGV0ZUV4ZWN1dGlvblJlcXVlc3QaJS5vcmJpdC5hcGkudjEuRGVsZXRlRXhlY3V0aW9uUmVzcG9uc2USTwoKU3RhcnRCYXRjaBIfLm9yYml0LmFwaS52MS5TdGFydEJhdGNoUmVxdWVzdBogLm9yYml0LmFwaS52MS5TdGFydEJhdGNoUmVzcG9uc2USPgoIR2V0QmF0Y2gSHS5vcmJpdC5hcGkudjEuR2V0QmF0Y2hSZXF1ZXN0GhMub3JiaXQuYXBpLnYxLkJhdGNoEkAKCVN0b3BCYXRjaBIeLm9yYml0LmFwaS52MS5TdG9wQmF0Y2hSZXF1ZXN0GhMub3JiaXQuYXBpLnYxLkJhdGNoEkQKCkdldENsdXN0ZXISHy5vcmJpdC5hcGkudjEuR2V0Q2x1c3RlclJlcXVlc3QaFS5vcmJpdC5hcGkudjEuQ2x1c3RlchJQCg5HZXRDbHVzdGVyUGxhbhIjLm9yYml0LmFwaS52MS5HZXRDbHVzdGVyUGxhblJlcXVlc3QaGS5vcmJpdC5hcGkudjEuQ2x1c3RlclBsYW4SZwoSVHJhbnNmZXJMZWFkZXJzaGlwEicub3JiaXQuYXBpLnYxLlRyYW5zZmVyTGVhZGVyc2hpcFJlcXVlc3QaKC5vcmJpdC5hcGkudjEuVHJhbnNmZXJMZWFkZXJzaGlwUmVzcG9uc2USSAoMTGVhdmVDbHVzdGVyEiEub3JiaXQuYXBpLnYxLkxlYXZlQ2x1c3RlclJlcXVlc3QaFS5vcmJpdC5hcGkudjEuQ2x1c3RlchJVCgxSYWlzZUNsdXN0ZXISIS5vcmJpdC5hcGkudjEuUmFpc2VDbHVzdGVyUmVxdWVzdBoiLm9yYml0LmFwaS52MS5SYWlzZUNsdXN0ZXJSZXNwb25zZRJMCglEcmFpbk5vZGUSHi5vcmJpdC5hcGkudjEuRHJhaW5Ob2RlUmVxdWVzdBofLm9yYml0LmFwaS52MS5EcmFpbk5vZGVSZXNwb25zZRJMCgxDaGVja0NsdXN0ZXISIS5vcmJpdC5hcGkudjEuQ2hlY2tDbHVzdGVyUmVxdWVzdBoZLm9yYml0LmFwaS52MS5DaGVja1JlcG9ydBJeCg9Db3VudEV4ZWN1dGlvbnMSJC5vcmJpdC5hcGkudjEuQ291bnRFeGVjdXRpb25zUmVxdWVzdBolLm9yYml0LmFwaS52MS5Db3VudEV4ZWN1dGlvbnNSZXNwb25zZRJMCglMaXN0VW5pdHMSHi5vcmJpdC5hcGkudjEuTGlzdFVuaXRzUmVxdWVzdBofLm9yYml0LmFwaS52MS5MaXN0VW5pdHNSZXNwb25zZRJJCghMaXN0UnVucxIdLm9yYml0LmFwaS52MS5MaXN0UnVuc1JlcXVlc3QaHi5vcmJpdC5hcGkudjEuTGlzdFJ1bnNSZXNwb25zZRJSCgtMaXN0V29ya2VycxIgLm9yYml0LmFwaS52MS5MaXN0V29ya2Vyc1JlcXVlc3QaIS5vcmJpdC5hcGkudjEuTGlzdFdvcmtlcnNSZXNwb25zZRJPCgpMaXN0UXVldWVzEh8ub3JiaXQuYXBpLnYxLkxpc3RRdWV1ZXNSZXF1ZXN0GiAub3JiaXQuYXBpLnYxLkxpc3RRdWV1ZXNSZXNwb25zZRJSCgtJbml0Q2x1c3RlchIgLm9yYml0LmFwaS52MS5Jbml0Q2x1c3RlclJlcXVlc3QaIS5vcmJpdC5hcGkudjEuSW5pdENsdXN0ZXJSZXNwb25zZRJSCgtKb2luQ2x1c3RlchIgLm9yYml0LmFwaS52MS5Kb2luQ2x1c3RlclJlcXVlc3QaIS5vcmJpdC5hcGkudjEuSm9pbkNsdXN0ZXJSZXNwb25zZRJSCgtTZXRMb2dMZXZlbBIgLm9yYml0LmFwaS52MS5TZXRMb2dMZXZlbFJlcXVlc3QaIS5vcmJpdC5hcGkudjEuU2V0TG9nTGV2ZWxSZXNwb25zZRJPCgpHZXRNZXRyaWNzEh8ub3JiaXQuYXBpLnYxLkdldE1ldHJpY3NSZXF1ZXN0GiAub3JiaXQuYXBpLnYxLkdldE1ldHJpY3NSZXNwb25zZTKvAQoOUGF5bG9hZFNlcnZpY2USTQoIR2V0SW5wdXQSHy5vcmJpdC5hcGkudjEuR2V0UGF5bG9hZFJlcXVlc3QaIC5vcmJpdC5hcGkudjEuR2V0UGF5bG9hZFJlc3BvbnNlEk4KCUdldE91dHB1dBIfLm9yYml0LmFwaS52MS5HZXRQYXlsb2FkUmVxdWVzdBogLm9yYml0LmFwaS52MS5HZXRQYXlsb2FkUmVzcG9uc2ViBnByb3RvMw");
 
 /**
  * @generated from message orbit.api.v1.GetPayloadRequest
@@ -128,6 +128,137 @@ export const RegisteredWorkflowSchema: GenMessage<RegisteredWorkflow> = /*@__PUR
   messageDesc(file_orbit_api_v1_orbit, 4);
 
 /**
+ * @generated from message orbit.api.v1.ListWorkflowsRequest
+ */
+export type ListWorkflowsRequest = Message<"orbit.api.v1.ListWorkflowsRequest"> & {
+};
+
+/**
+ * Describes the message orbit.api.v1.ListWorkflowsRequest.
+ * Use `create(ListWorkflowsRequestSchema)` to create a new message.
+ */
+export const ListWorkflowsRequestSchema: GenMessage<ListWorkflowsRequest> = /*@__PURE__*/
+  messageDesc(file_orbit_api_v1_orbit, 5);
+
+/**
+ * @generated from message orbit.api.v1.ListWorkflowsResponse
+ */
+export type ListWorkflowsResponse = Message<"orbit.api.v1.ListWorkflowsResponse"> & {
+  /**
+   * @generated from field: repeated orbit.api.v1.WorkflowSummary workflows = 1;
+   */
+  workflows: WorkflowSummary[];
+};
+
+/**
+ * Describes the message orbit.api.v1.ListWorkflowsResponse.
+ * Use `create(ListWorkflowsResponseSchema)` to create a new message.
+ */
+export const ListWorkflowsResponseSchema: GenMessage<ListWorkflowsResponse> = /*@__PURE__*/
+  messageDesc(file_orbit_api_v1_orbit, 6);
+
+/**
+ * @generated from message orbit.api.v1.WorkflowSummary
+ */
+export type WorkflowSummary = Message<"orbit.api.v1.WorkflowSummary"> & {
+  /**
+   * @generated from field: string name = 1;
+   */
+  name: string;
+
+  /**
+   * @generated from field: string version = 2;
+   */
+  version: string;
+
+  /**
+   * @generated from field: optional string description = 3;
+   */
+  description?: string | undefined;
+
+  /**
+   * @generated from field: string definition_hash = 4;
+   */
+  definitionHash: string;
+
+  /**
+   * @generated from field: repeated string steps = 5;
+   */
+  steps: string[];
+
+  /**
+   * @generated from field: repeated string tasks = 6;
+   */
+  tasks: string[];
+};
+
+/**
+ * Describes the message orbit.api.v1.WorkflowSummary.
+ * Use `create(WorkflowSummarySchema)` to create a new message.
+ */
+export const WorkflowSummarySchema: GenMessage<WorkflowSummary> = /*@__PURE__*/
+  messageDesc(file_orbit_api_v1_orbit, 7);
+
+/**
+ * @generated from message orbit.api.v1.GetWorkflowRequest
+ */
+export type GetWorkflowRequest = Message<"orbit.api.v1.GetWorkflowRequest"> & {
+  /**
+   * @generated from field: string name = 1;
+   */
+  name: string;
+
+  /**
+   * @generated from field: optional string version = 2;
+   */
+  version?: string | undefined;
+
+  /**
+   * @generated from field: bool source = 3;
+   */
+  source: boolean;
+};
+
+/**
+ * Describes the message orbit.api.v1.GetWorkflowRequest.
+ * Use `create(GetWorkflowRequestSchema)` to create a new message.
+ */
+export const GetWorkflowRequestSchema: GenMessage<GetWorkflowRequest> = /*@__PURE__*/
+  messageDesc(file_orbit_api_v1_orbit, 8);
+
+/**
+ * @generated from message orbit.api.v1.GetWorkflowResponse
+ */
+export type GetWorkflowResponse = Message<"orbit.api.v1.GetWorkflowResponse"> & {
+  /**
+   * @generated from field: string name = 1;
+   */
+  name: string;
+
+  /**
+   * @generated from field: string version = 2;
+   */
+  version: string;
+
+  /**
+   * @generated from field: string definition_hash = 3;
+   */
+  definitionHash: string;
+
+  /**
+   * @generated from field: string document = 4;
+   */
+  document: string;
+};
+
+/**
+ * Describes the message orbit.api.v1.GetWorkflowResponse.
+ * Use `create(GetWorkflowResponseSchema)` to create a new message.
+ */
+export const GetWorkflowResponseSchema: GenMessage<GetWorkflowResponse> = /*@__PURE__*/
+  messageDesc(file_orbit_api_v1_orbit, 9);
+
+/**
  * @generated from message orbit.api.v1.StartExecutionRequest
  */
 export type StartExecutionRequest = Message<"orbit.api.v1.StartExecutionRequest"> & {
@@ -167,7 +298,7 @@ export type StartExecutionRequest = Message<"orbit.api.v1.StartExecutionRequest"
  * Use `create(StartExecutionRequestSchema)` to create a new message.
  */
 export const StartExecutionRequestSchema: GenMessage<StartExecutionRequest> = /*@__PURE__*/
-  messageDesc(file_orbit_api_v1_orbit, 5);
+  messageDesc(file_orbit_api_v1_orbit, 10);
 
 /**
  * @generated from message orbit.api.v1.StartExecutionResponse
@@ -194,7 +325,96 @@ export type StartExecutionResponse = Message<"orbit.api.v1.StartExecutionRespons
  * Use `create(StartExecutionResponseSchema)` to create a new message.
  */
 export const StartExecutionResponseSchema: GenMessage<StartExecutionResponse> = /*@__PURE__*/
-  messageDesc(file_orbit_api_v1_orbit, 6);
+  messageDesc(file_orbit_api_v1_orbit, 11);
+
+/**
+ * @generated from message orbit.api.v1.ListExecutionsRequest
+ */
+export type ListExecutionsRequest = Message<"orbit.api.v1.ListExecutionsRequest"> & {
+  /**
+   * @generated from field: optional string status = 1;
+   */
+  status?: string | undefined;
+
+  /**
+   * @generated from field: optional string workflow = 2;
+   */
+  workflow?: string | undefined;
+
+  /**
+   * @generated from field: optional uint32 limit = 3;
+   */
+  limit?: number | undefined;
+
+  /**
+   * @generated from field: optional string cursor = 4;
+   */
+  cursor?: string | undefined;
+
+  /**
+   * @generated from field: optional string version = 5;
+   */
+  version?: string | undefined;
+
+  /**
+   * @generated from field: optional uint64 since_ms = 6;
+   */
+  sinceMs?: bigint | undefined;
+
+  /**
+   * @generated from field: optional uint64 until_ms = 7;
+   */
+  untilMs?: bigint | undefined;
+
+  /**
+   * @generated from field: bool attention = 8;
+   */
+  attention: boolean;
+
+  /**
+   * @generated from field: map<string, string> attributes = 9;
+   */
+  attributes: { [key: string]: string };
+
+  /**
+   * @generated from field: repeated string statuses = 10;
+   */
+  statuses: string[];
+};
+
+/**
+ * Describes the message orbit.api.v1.ListExecutionsRequest.
+ * Use `create(ListExecutionsRequestSchema)` to create a new message.
+ */
+export const ListExecutionsRequestSchema: GenMessage<ListExecutionsRequest> = /*@__PURE__*/
+  messageDesc(file_orbit_api_v1_orbit, 12);
+
+/**
+ * @generated from message orbit.api.v1.ListExecutionsResponse
+ */
+export type ListExecutionsResponse = Message<"orbit.api.v1.ListExecutionsResponse"> & {
+  /**
+   * @generated from field: repeated orbit.api.v1.ExecutionSummary executions = 1;
+   */
+  executions: ExecutionSummary[];
+
+  /**
+   * @generated from field: optional string next_cursor = 2;
+   */
+  nextCursor?: string | undefined;
+
+  /**
+   * @generated from field: uint64 as_of_ms = 3;
+   */
+  asOfMs: bigint;
+};
+
+/**
+ * Describes the message orbit.api.v1.ListExecutionsResponse.
+ * Use `create(ListExecutionsResponseSchema)` to create a new message.
+ */
+export const ListExecutionsResponseSchema: GenMessage<ListExecutionsResponse> = /*@__PURE__*/
+  messageDesc(file_orbit_api_v1_orbit, 13);
 
 /**
  * @generated from message orbit.api.v1.ExecutionSummary
@@ -266,7 +486,7 @@ export type ExecutionSummary = Message<"orbit.api.v1.ExecutionSummary"> & {
  * Use `create(ExecutionSummarySchema)` to create a new message.
  */
 export const ExecutionSummarySchema: GenMessage<ExecutionSummary> = /*@__PURE__*/
-  messageDesc(file_orbit_api_v1_orbit, 7);
+  messageDesc(file_orbit_api_v1_orbit, 14);
 
 /**
  * @generated from message orbit.api.v1.Error
@@ -288,7 +508,7 @@ export type Error = Message<"orbit.api.v1.Error"> & {
  * Use `create(ErrorSchema)` to create a new message.
  */
 export const ErrorSchema: GenMessage<Error> = /*@__PURE__*/
-  messageDesc(file_orbit_api_v1_orbit, 8);
+  messageDesc(file_orbit_api_v1_orbit, 15);
 
 /**
  * @generated from message orbit.api.v1.GetExecutionRequest
@@ -310,7 +530,7 @@ export type GetExecutionRequest = Message<"orbit.api.v1.GetExecutionRequest"> & 
  * Use `create(GetExecutionRequestSchema)` to create a new message.
  */
 export const GetExecutionRequestSchema: GenMessage<GetExecutionRequest> = /*@__PURE__*/
-  messageDesc(file_orbit_api_v1_orbit, 9);
+  messageDesc(file_orbit_api_v1_orbit, 16);
 
 /**
  * @generated from message orbit.api.v1.ExecutionState
@@ -325,6 +545,11 @@ export type ExecutionState = Message<"orbit.api.v1.ExecutionState"> & {
    * @generated from field: bytes state = 2;
    */
   state: Uint8Array;
+
+  /**
+   * @generated from field: optional string trace_id = 3;
+   */
+  traceId?: string | undefined;
 };
 
 /**
@@ -332,7 +557,71 @@ export type ExecutionState = Message<"orbit.api.v1.ExecutionState"> & {
  * Use `create(ExecutionStateSchema)` to create a new message.
  */
 export const ExecutionStateSchema: GenMessage<ExecutionState> = /*@__PURE__*/
-  messageDesc(file_orbit_api_v1_orbit, 10);
+  messageDesc(file_orbit_api_v1_orbit, 17);
+
+/**
+ * @generated from message orbit.api.v1.GetHistoryRequest
+ */
+export type GetHistoryRequest = Message<"orbit.api.v1.GetHistoryRequest"> & {
+  /**
+   * @generated from field: string execution_id = 1;
+   */
+  executionId: string;
+
+  /**
+   * @generated from field: optional uint32 run = 2;
+   */
+  run?: number | undefined;
+
+  /**
+   * @generated from field: optional uint64 from = 3;
+   */
+  from?: bigint | undefined;
+
+  /**
+   * @generated from field: optional uint32 limit = 4;
+   */
+  limit?: number | undefined;
+};
+
+/**
+ * Describes the message orbit.api.v1.GetHistoryRequest.
+ * Use `create(GetHistoryRequestSchema)` to create a new message.
+ */
+export const GetHistoryRequestSchema: GenMessage<GetHistoryRequest> = /*@__PURE__*/
+  messageDesc(file_orbit_api_v1_orbit, 18);
+
+/**
+ * @generated from message orbit.api.v1.GetHistoryResponse
+ */
+export type GetHistoryResponse = Message<"orbit.api.v1.GetHistoryResponse"> & {
+  /**
+   * @generated from field: string execution_id = 1;
+   */
+  executionId: string;
+
+  /**
+   * @generated from field: uint32 run = 2;
+   */
+  run: number;
+
+  /**
+   * @generated from field: repeated bytes events = 3;
+   */
+  events: Uint8Array[];
+
+  /**
+   * @generated from field: optional uint64 next = 4;
+   */
+  next?: bigint | undefined;
+};
+
+/**
+ * Describes the message orbit.api.v1.GetHistoryResponse.
+ * Use `create(GetHistoryResponseSchema)` to create a new message.
+ */
+export const GetHistoryResponseSchema: GenMessage<GetHistoryResponse> = /*@__PURE__*/
+  messageDesc(file_orbit_api_v1_orbit, 19);
 
 /**
  * @generated from message orbit.api.v1.WaitExecutionRequest
@@ -354,7 +643,7 @@ export type WaitExecutionRequest = Message<"orbit.api.v1.WaitExecutionRequest"> 
  * Use `create(WaitExecutionRequestSchema)` to create a new message.
  */
 export const WaitExecutionRequestSchema: GenMessage<WaitExecutionRequest> = /*@__PURE__*/
-  messageDesc(file_orbit_api_v1_orbit, 11);
+  messageDesc(file_orbit_api_v1_orbit, 20);
 
 /**
  * @generated from message orbit.api.v1.CancelExecutionRequest
@@ -381,7 +670,7 @@ export type CancelExecutionRequest = Message<"orbit.api.v1.CancelExecutionReques
  * Use `create(CancelExecutionRequestSchema)` to create a new message.
  */
 export const CancelExecutionRequestSchema: GenMessage<CancelExecutionRequest> = /*@__PURE__*/
-  messageDesc(file_orbit_api_v1_orbit, 12);
+  messageDesc(file_orbit_api_v1_orbit, 21);
 
 /**
  * @generated from message orbit.api.v1.SignalExecutionRequest
@@ -418,7 +707,7 @@ export type SignalExecutionRequest = Message<"orbit.api.v1.SignalExecutionReques
  * Use `create(SignalExecutionRequestSchema)` to create a new message.
  */
 export const SignalExecutionRequestSchema: GenMessage<SignalExecutionRequest> = /*@__PURE__*/
-  messageDesc(file_orbit_api_v1_orbit, 13);
+  messageDesc(file_orbit_api_v1_orbit, 22);
 
 /**
  * @generated from message orbit.api.v1.SignalStart
@@ -445,7 +734,7 @@ export type SignalStart = Message<"orbit.api.v1.SignalStart"> & {
  * Use `create(SignalStartSchema)` to create a new message.
  */
 export const SignalStartSchema: GenMessage<SignalStart> = /*@__PURE__*/
-  messageDesc(file_orbit_api_v1_orbit, 14);
+  messageDesc(file_orbit_api_v1_orbit, 23);
 
 /**
  * @generated from message orbit.api.v1.SignalExecutionResponse
@@ -487,7 +776,7 @@ export type SignalExecutionResponse = Message<"orbit.api.v1.SignalExecutionRespo
  * Use `create(SignalExecutionResponseSchema)` to create a new message.
  */
 export const SignalExecutionResponseSchema: GenMessage<SignalExecutionResponse> = /*@__PURE__*/
-  messageDesc(file_orbit_api_v1_orbit, 15);
+  messageDesc(file_orbit_api_v1_orbit, 24);
 
 /**
  * @generated from message orbit.api.v1.QueryExecutionRequest
@@ -514,7 +803,7 @@ export type QueryExecutionRequest = Message<"orbit.api.v1.QueryExecutionRequest"
  * Use `create(QueryExecutionRequestSchema)` to create a new message.
  */
 export const QueryExecutionRequestSchema: GenMessage<QueryExecutionRequest> = /*@__PURE__*/
-  messageDesc(file_orbit_api_v1_orbit, 16);
+  messageDesc(file_orbit_api_v1_orbit, 25);
 
 /**
  * @generated from message orbit.api.v1.QueryExecutionResponse
@@ -546,7 +835,1468 @@ export type QueryExecutionResponse = Message<"orbit.api.v1.QueryExecutionRespons
  * Use `create(QueryExecutionResponseSchema)` to create a new message.
  */
 export const QueryExecutionResponseSchema: GenMessage<QueryExecutionResponse> = /*@__PURE__*/
-  messageDesc(file_orbit_api_v1_orbit, 17);
+  messageDesc(file_orbit_api_v1_orbit, 26);
+
+/**
+ * @generated from message orbit.api.v1.PauseExecutionRequest
+ */
+export type PauseExecutionRequest = Message<"orbit.api.v1.PauseExecutionRequest"> & {
+  /**
+   * @generated from field: string execution_id = 1;
+   */
+  executionId: string;
+};
+
+/**
+ * Describes the message orbit.api.v1.PauseExecutionRequest.
+ * Use `create(PauseExecutionRequestSchema)` to create a new message.
+ */
+export const PauseExecutionRequestSchema: GenMessage<PauseExecutionRequest> = /*@__PURE__*/
+  messageDesc(file_orbit_api_v1_orbit, 27);
+
+/**
+ * @generated from message orbit.api.v1.ResumeExecutionRequest
+ */
+export type ResumeExecutionRequest = Message<"orbit.api.v1.ResumeExecutionRequest"> & {
+  /**
+   * @generated from field: string execution_id = 1;
+   */
+  executionId: string;
+};
+
+/**
+ * Describes the message orbit.api.v1.ResumeExecutionRequest.
+ * Use `create(ResumeExecutionRequestSchema)` to create a new message.
+ */
+export const ResumeExecutionRequestSchema: GenMessage<ResumeExecutionRequest> = /*@__PURE__*/
+  messageDesc(file_orbit_api_v1_orbit, 28);
+
+/**
+ * @generated from message orbit.api.v1.RedriveExecutionRequest
+ */
+export type RedriveExecutionRequest = Message<"orbit.api.v1.RedriveExecutionRequest"> & {
+  /**
+   * @generated from field: string execution_id = 1;
+   */
+  executionId: string;
+
+  /**
+   * @generated from field: repeated string steps = 2;
+   */
+  steps: string[];
+
+  /**
+   * @generated from field: optional string action = 3;
+   */
+  action?: string | undefined;
+
+  /**
+   * @generated from field: optional bytes output = 4;
+   */
+  output?: Uint8Array | undefined;
+};
+
+/**
+ * Describes the message orbit.api.v1.RedriveExecutionRequest.
+ * Use `create(RedriveExecutionRequestSchema)` to create a new message.
+ */
+export const RedriveExecutionRequestSchema: GenMessage<RedriveExecutionRequest> = /*@__PURE__*/
+  messageDesc(file_orbit_api_v1_orbit, 29);
+
+/**
+ * @generated from message orbit.api.v1.DeleteExecutionRequest
+ */
+export type DeleteExecutionRequest = Message<"orbit.api.v1.DeleteExecutionRequest"> & {
+  /**
+   * @generated from field: string execution_id = 1;
+   */
+  executionId: string;
+};
+
+/**
+ * Describes the message orbit.api.v1.DeleteExecutionRequest.
+ * Use `create(DeleteExecutionRequestSchema)` to create a new message.
+ */
+export const DeleteExecutionRequestSchema: GenMessage<DeleteExecutionRequest> = /*@__PURE__*/
+  messageDesc(file_orbit_api_v1_orbit, 30);
+
+/**
+ * @generated from message orbit.api.v1.DeleteExecutionResponse
+ */
+export type DeleteExecutionResponse = Message<"orbit.api.v1.DeleteExecutionResponse"> & {
+};
+
+/**
+ * Describes the message orbit.api.v1.DeleteExecutionResponse.
+ * Use `create(DeleteExecutionResponseSchema)` to create a new message.
+ */
+export const DeleteExecutionResponseSchema: GenMessage<DeleteExecutionResponse> = /*@__PURE__*/
+  messageDesc(file_orbit_api_v1_orbit, 31);
+
+/**
+ * @generated from message orbit.api.v1.ExecutionFilter
+ */
+export type ExecutionFilter = Message<"orbit.api.v1.ExecutionFilter"> & {
+  /**
+   * @generated from field: optional string status = 1;
+   */
+  status?: string | undefined;
+
+  /**
+   * @generated from field: optional string workflow = 2;
+   */
+  workflow?: string | undefined;
+
+  /**
+   * @generated from field: optional string version = 3;
+   */
+  version?: string | undefined;
+
+  /**
+   * @generated from field: optional uint64 since_ms = 4;
+   */
+  sinceMs?: bigint | undefined;
+
+  /**
+   * @generated from field: optional uint64 until_ms = 5;
+   */
+  untilMs?: bigint | undefined;
+
+  /**
+   * @generated from field: bool attention = 6;
+   */
+  attention: boolean;
+
+  /**
+   * @generated from field: map<string, string> attributes = 7;
+   */
+  attributes: { [key: string]: string };
+};
+
+/**
+ * Describes the message orbit.api.v1.ExecutionFilter.
+ * Use `create(ExecutionFilterSchema)` to create a new message.
+ */
+export const ExecutionFilterSchema: GenMessage<ExecutionFilter> = /*@__PURE__*/
+  messageDesc(file_orbit_api_v1_orbit, 32);
+
+/**
+ * @generated from message orbit.api.v1.StartBatchRequest
+ */
+export type StartBatchRequest = Message<"orbit.api.v1.StartBatchRequest"> & {
+  /**
+   * @generated from field: orbit.api.v1.ExecutionFilter filter = 1;
+   */
+  filter?: ExecutionFilter | undefined;
+
+  /**
+   * @generated from field: string action = 2;
+   */
+  action: string;
+
+  /**
+   * @generated from field: bool dry_run = 3;
+   */
+  dryRun: boolean;
+
+  /**
+   * @generated from field: optional string reason = 4;
+   */
+  reason?: string | undefined;
+
+  /**
+   * @generated from field: optional bool force = 5;
+   */
+  force?: boolean | undefined;
+
+  /**
+   * @generated from field: repeated string steps = 6;
+   */
+  steps: string[];
+
+  /**
+   * @generated from field: optional string redrive_action = 7;
+   */
+  redriveAction?: string | undefined;
+
+  /**
+   * @generated from field: optional bytes output = 8;
+   */
+  output?: Uint8Array | undefined;
+
+  /**
+   * @generated from field: optional string signal = 9;
+   */
+  signal?: string | undefined;
+
+  /**
+   * @generated from field: optional bytes payload = 10;
+   */
+  payload?: Uint8Array | undefined;
+};
+
+/**
+ * Describes the message orbit.api.v1.StartBatchRequest.
+ * Use `create(StartBatchRequestSchema)` to create a new message.
+ */
+export const StartBatchRequestSchema: GenMessage<StartBatchRequest> = /*@__PURE__*/
+  messageDesc(file_orbit_api_v1_orbit, 33);
+
+/**
+ * @generated from message orbit.api.v1.StartBatchResponse
+ */
+export type StartBatchResponse = Message<"orbit.api.v1.StartBatchResponse"> & {
+  /**
+   * @generated from field: optional string batch_id = 1;
+   */
+  batchId?: string | undefined;
+
+  /**
+   * @generated from field: uint64 total = 2;
+   */
+  total: bigint;
+
+  /**
+   * @generated from field: bool at_least = 3;
+   */
+  atLeast: boolean;
+};
+
+/**
+ * Describes the message orbit.api.v1.StartBatchResponse.
+ * Use `create(StartBatchResponseSchema)` to create a new message.
+ */
+export const StartBatchResponseSchema: GenMessage<StartBatchResponse> = /*@__PURE__*/
+  messageDesc(file_orbit_api_v1_orbit, 34);
+
+/**
+ * @generated from message orbit.api.v1.GetBatchRequest
+ */
+export type GetBatchRequest = Message<"orbit.api.v1.GetBatchRequest"> & {
+  /**
+   * @generated from field: string batch_id = 1;
+   */
+  batchId: string;
+};
+
+/**
+ * Describes the message orbit.api.v1.GetBatchRequest.
+ * Use `create(GetBatchRequestSchema)` to create a new message.
+ */
+export const GetBatchRequestSchema: GenMessage<GetBatchRequest> = /*@__PURE__*/
+  messageDesc(file_orbit_api_v1_orbit, 35);
+
+/**
+ * @generated from message orbit.api.v1.StopBatchRequest
+ */
+export type StopBatchRequest = Message<"orbit.api.v1.StopBatchRequest"> & {
+  /**
+   * @generated from field: string batch_id = 1;
+   */
+  batchId: string;
+};
+
+/**
+ * Describes the message orbit.api.v1.StopBatchRequest.
+ * Use `create(StopBatchRequestSchema)` to create a new message.
+ */
+export const StopBatchRequestSchema: GenMessage<StopBatchRequest> = /*@__PURE__*/
+  messageDesc(file_orbit_api_v1_orbit, 36);
+
+/**
+ * @generated from message orbit.api.v1.Batch
+ */
+export type Batch = Message<"orbit.api.v1.Batch"> & {
+  /**
+   * @generated from field: string batch_id = 1;
+   */
+  batchId: string;
+
+  /**
+   * @generated from field: string action = 2;
+   */
+  action: string;
+
+  /**
+   * @generated from field: string status = 3;
+   */
+  status: string;
+
+  /**
+   * @generated from field: bool stopped = 4;
+   */
+  stopped: boolean;
+
+  /**
+   * @generated from field: uint64 total = 5;
+   */
+  total: bigint;
+
+  /**
+   * @generated from field: bool at_least = 6;
+   */
+  atLeast: boolean;
+
+  /**
+   * @generated from field: uint64 done = 7;
+   */
+  done: bigint;
+
+  /**
+   * @generated from field: uint64 failed = 8;
+   */
+  failed: bigint;
+
+  /**
+   * @generated from field: repeated orbit.api.v1.BatchFault errors = 9;
+   */
+  errors: BatchFault[];
+
+  /**
+   * @generated from field: uint64 created_at_ms = 10;
+   */
+  createdAtMs: bigint;
+
+  /**
+   * @generated from field: optional uint64 finished_at_ms = 11;
+   */
+  finishedAtMs?: bigint | undefined;
+};
+
+/**
+ * Describes the message orbit.api.v1.Batch.
+ * Use `create(BatchSchema)` to create a new message.
+ */
+export const BatchSchema: GenMessage<Batch> = /*@__PURE__*/
+  messageDesc(file_orbit_api_v1_orbit, 37);
+
+/**
+ * @generated from message orbit.api.v1.BatchFault
+ */
+export type BatchFault = Message<"orbit.api.v1.BatchFault"> & {
+  /**
+   * @generated from field: string execution_id = 1;
+   */
+  executionId: string;
+
+  /**
+   * @generated from field: string code = 2;
+   */
+  code: string;
+
+  /**
+   * @generated from field: string message = 3;
+   */
+  message: string;
+};
+
+/**
+ * Describes the message orbit.api.v1.BatchFault.
+ * Use `create(BatchFaultSchema)` to create a new message.
+ */
+export const BatchFaultSchema: GenMessage<BatchFault> = /*@__PURE__*/
+  messageDesc(file_orbit_api_v1_orbit, 38);
+
+/**
+ * @generated from message orbit.api.v1.GetClusterRequest
+ */
+export type GetClusterRequest = Message<"orbit.api.v1.GetClusterRequest"> & {
+};
+
+/**
+ * Describes the message orbit.api.v1.GetClusterRequest.
+ * Use `create(GetClusterRequestSchema)` to create a new message.
+ */
+export const GetClusterRequestSchema: GenMessage<GetClusterRequest> = /*@__PURE__*/
+  messageDesc(file_orbit_api_v1_orbit, 39);
+
+/**
+ * @generated from message orbit.api.v1.Cluster
+ */
+export type Cluster = Message<"orbit.api.v1.Cluster"> & {
+  /**
+   * @generated from field: string cluster = 1;
+   */
+  cluster: string;
+
+  /**
+   * @generated from field: repeated orbit.api.v1.ClusterNode nodes = 2;
+   */
+  nodes: ClusterNode[];
+
+  /**
+   * @generated from field: uint32 format = 3;
+   */
+  format: number;
+};
+
+/**
+ * Describes the message orbit.api.v1.Cluster.
+ * Use `create(ClusterSchema)` to create a new message.
+ */
+export const ClusterSchema: GenMessage<Cluster> = /*@__PURE__*/
+  messageDesc(file_orbit_api_v1_orbit, 40);
+
+/**
+ * @generated from message orbit.api.v1.ClusterNode
+ */
+export type ClusterNode = Message<"orbit.api.v1.ClusterNode"> & {
+  /**
+   * @generated from field: uint64 id = 1;
+   */
+  id: bigint;
+
+  /**
+   * @generated from field: string name = 2;
+   */
+  name: string;
+
+  /**
+   * @generated from field: string address = 3;
+   */
+  address: string;
+
+  /**
+   * @generated from field: bool is_this = 4;
+   */
+  isThis: boolean;
+
+  /**
+   * @generated from field: uint64 leads = 5;
+   */
+  leads: bigint;
+
+  /**
+   * @generated from field: uint64 joined_at_ms = 6;
+   */
+  joinedAtMs: bigint;
+
+  /**
+   * @generated from field: bool leaving = 7;
+   */
+  leaving: boolean;
+
+  /**
+   * @generated from field: optional orbit.api.v1.NodeCondition condition = 8;
+   */
+  condition?: NodeCondition | undefined;
+
+  /**
+   * @generated from field: string version = 9;
+   */
+  version: string;
+
+  /**
+   * @generated from field: uint32 format = 10;
+   */
+  format: number;
+
+  /**
+   * @generated from field: bool answers = 11;
+   */
+  answers: boolean;
+};
+
+/**
+ * Describes the message orbit.api.v1.ClusterNode.
+ * Use `create(ClusterNodeSchema)` to create a new message.
+ */
+export const ClusterNodeSchema: GenMessage<ClusterNode> = /*@__PURE__*/
+  messageDesc(file_orbit_api_v1_orbit, 41);
+
+/**
+ * @generated from message orbit.api.v1.NodeCondition
+ */
+export type NodeCondition = Message<"orbit.api.v1.NodeCondition"> & {
+  /**
+   * @generated from field: string disk = 1;
+   */
+  disk: string;
+
+  /**
+   * @generated from field: double disk_used_ratio = 2;
+   */
+  diskUsedRatio: number;
+
+  /**
+   * @generated from field: optional sint64 clock_ahead_ms = 3;
+   */
+  clockAheadMs?: bigint | undefined;
+
+  /**
+   * @generated from field: bool clock_off = 4;
+   */
+  clockOff: boolean;
+};
+
+/**
+ * Describes the message orbit.api.v1.NodeCondition.
+ * Use `create(NodeConditionSchema)` to create a new message.
+ */
+export const NodeConditionSchema: GenMessage<NodeCondition> = /*@__PURE__*/
+  messageDesc(file_orbit_api_v1_orbit, 42);
+
+/**
+ * @generated from message orbit.api.v1.GetClusterPlanRequest
+ */
+export type GetClusterPlanRequest = Message<"orbit.api.v1.GetClusterPlanRequest"> & {
+  /**
+   * @generated from field: optional uint64 without = 1;
+   */
+  without?: bigint | undefined;
+
+  /**
+   * @generated from field: bool lost = 2;
+   */
+  lost: boolean;
+};
+
+/**
+ * Describes the message orbit.api.v1.GetClusterPlanRequest.
+ * Use `create(GetClusterPlanRequestSchema)` to create a new message.
+ */
+export const GetClusterPlanRequestSchema: GenMessage<GetClusterPlanRequest> = /*@__PURE__*/
+  messageDesc(file_orbit_api_v1_orbit, 43);
+
+/**
+ * @generated from message orbit.api.v1.ClusterPlan
+ */
+export type ClusterPlan = Message<"orbit.api.v1.ClusterPlan"> & {
+  /**
+   * @generated from field: optional uint64 without = 1;
+   */
+  without?: bigint | undefined;
+
+  /**
+   * @generated from field: optional string refused = 2;
+   */
+  refused?: string | undefined;
+
+  /**
+   * @generated from field: repeated orbit.api.v1.PlannedMove moves = 3;
+   */
+  moves: PlannedMove[];
+
+  /**
+   * @generated from field: repeated orbit.api.v1.HeldLeadership held = 4;
+   */
+  held: HeldLeadership[];
+};
+
+/**
+ * Describes the message orbit.api.v1.ClusterPlan.
+ * Use `create(ClusterPlanSchema)` to create a new message.
+ */
+export const ClusterPlanSchema: GenMessage<ClusterPlan> = /*@__PURE__*/
+  messageDesc(file_orbit_api_v1_orbit, 44);
+
+/**
+ * @generated from message orbit.api.v1.PlannedMove
+ */
+export type PlannedMove = Message<"orbit.api.v1.PlannedMove"> & {
+  /**
+   * @generated from field: optional uint32 shard = 1;
+   */
+  shard?: number | undefined;
+
+  /**
+   * @generated from field: string kind = 2;
+   */
+  kind: string;
+
+  /**
+   * @generated from field: repeated uint64 nodes = 3;
+   */
+  nodes: bigint[];
+
+  /**
+   * @generated from field: optional uint64 entries_missing = 4;
+   */
+  entriesMissing?: bigint | undefined;
+
+  /**
+   * @generated from field: optional uint32 percent = 5;
+   */
+  percent?: number | undefined;
+
+  /**
+   * @generated from field: optional string waits_for = 6;
+   */
+  waitsFor?: string | undefined;
+};
+
+/**
+ * Describes the message orbit.api.v1.PlannedMove.
+ * Use `create(PlannedMoveSchema)` to create a new message.
+ */
+export const PlannedMoveSchema: GenMessage<PlannedMove> = /*@__PURE__*/
+  messageDesc(file_orbit_api_v1_orbit, 45);
+
+/**
+ * @generated from message orbit.api.v1.HeldLeadership
+ */
+export type HeldLeadership = Message<"orbit.api.v1.HeldLeadership"> & {
+  /**
+   * @generated from field: optional uint32 shard = 1;
+   */
+  shard?: number | undefined;
+
+  /**
+   * @generated from field: uint64 node = 2;
+   */
+  node: bigint;
+
+  /**
+   * @generated from field: uint64 remaining_ms = 3;
+   */
+  remainingMs: bigint;
+};
+
+/**
+ * Describes the message orbit.api.v1.HeldLeadership.
+ * Use `create(HeldLeadershipSchema)` to create a new message.
+ */
+export const HeldLeadershipSchema: GenMessage<HeldLeadership> = /*@__PURE__*/
+  messageDesc(file_orbit_api_v1_orbit, 46);
+
+/**
+ * @generated from message orbit.api.v1.TransferLeadershipRequest
+ */
+export type TransferLeadershipRequest = Message<"orbit.api.v1.TransferLeadershipRequest"> & {
+  /**
+   * @generated from field: optional uint32 shard = 1;
+   */
+  shard?: number | undefined;
+
+  /**
+   * @generated from field: uint64 to = 2;
+   */
+  to: bigint;
+
+  /**
+   * @generated from field: optional uint64 hold_ms = 3;
+   */
+  holdMs?: bigint | undefined;
+};
+
+/**
+ * Describes the message orbit.api.v1.TransferLeadershipRequest.
+ * Use `create(TransferLeadershipRequestSchema)` to create a new message.
+ */
+export const TransferLeadershipRequestSchema: GenMessage<TransferLeadershipRequest> = /*@__PURE__*/
+  messageDesc(file_orbit_api_v1_orbit, 47);
+
+/**
+ * @generated from message orbit.api.v1.TransferLeadershipResponse
+ */
+export type TransferLeadershipResponse = Message<"orbit.api.v1.TransferLeadershipResponse"> & {
+  /**
+   * @generated from field: optional uint32 shard = 1;
+   */
+  shard?: number | undefined;
+
+  /**
+   * @generated from field: uint64 from = 2;
+   */
+  from: bigint;
+
+  /**
+   * @generated from field: uint64 to = 3;
+   */
+  to: bigint;
+
+  /**
+   * @generated from field: uint64 hold_ms = 4;
+   */
+  holdMs: bigint;
+};
+
+/**
+ * Describes the message orbit.api.v1.TransferLeadershipResponse.
+ * Use `create(TransferLeadershipResponseSchema)` to create a new message.
+ */
+export const TransferLeadershipResponseSchema: GenMessage<TransferLeadershipResponse> = /*@__PURE__*/
+  messageDesc(file_orbit_api_v1_orbit, 48);
+
+/**
+ * @generated from message orbit.api.v1.RaiseClusterRequest
+ */
+export type RaiseClusterRequest = Message<"orbit.api.v1.RaiseClusterRequest"> & {
+  /**
+   * @generated from field: bool dry_run = 1;
+   */
+  dryRun: boolean;
+};
+
+/**
+ * Describes the message orbit.api.v1.RaiseClusterRequest.
+ * Use `create(RaiseClusterRequestSchema)` to create a new message.
+ */
+export const RaiseClusterRequestSchema: GenMessage<RaiseClusterRequest> = /*@__PURE__*/
+  messageDesc(file_orbit_api_v1_orbit, 49);
+
+/**
+ * @generated from message orbit.api.v1.RaiseClusterResponse
+ */
+export type RaiseClusterResponse = Message<"orbit.api.v1.RaiseClusterResponse"> & {
+  /**
+   * @generated from field: uint32 from = 1;
+   */
+  from: number;
+
+  /**
+   * @generated from field: uint32 to = 2;
+   */
+  to: number;
+
+  /**
+   * @generated from field: bool raised = 3;
+   */
+  raised: boolean;
+};
+
+/**
+ * Describes the message orbit.api.v1.RaiseClusterResponse.
+ * Use `create(RaiseClusterResponseSchema)` to create a new message.
+ */
+export const RaiseClusterResponseSchema: GenMessage<RaiseClusterResponse> = /*@__PURE__*/
+  messageDesc(file_orbit_api_v1_orbit, 50);
+
+/**
+ * @generated from message orbit.api.v1.LeaveClusterRequest
+ */
+export type LeaveClusterRequest = Message<"orbit.api.v1.LeaveClusterRequest"> & {
+  /**
+   * @generated from field: uint64 node_id = 1;
+   */
+  nodeId: bigint;
+
+  /**
+   * @generated from field: bool lost = 2;
+   */
+  lost: boolean;
+};
+
+/**
+ * Describes the message orbit.api.v1.LeaveClusterRequest.
+ * Use `create(LeaveClusterRequestSchema)` to create a new message.
+ */
+export const LeaveClusterRequestSchema: GenMessage<LeaveClusterRequest> = /*@__PURE__*/
+  messageDesc(file_orbit_api_v1_orbit, 51);
+
+/**
+ * @generated from message orbit.api.v1.DrainNodeRequest
+ */
+export type DrainNodeRequest = Message<"orbit.api.v1.DrainNodeRequest"> & {
+};
+
+/**
+ * Describes the message orbit.api.v1.DrainNodeRequest.
+ * Use `create(DrainNodeRequestSchema)` to create a new message.
+ */
+export const DrainNodeRequestSchema: GenMessage<DrainNodeRequest> = /*@__PURE__*/
+  messageDesc(file_orbit_api_v1_orbit, 52);
+
+/**
+ * @generated from message orbit.api.v1.DrainNodeResponse
+ */
+export type DrainNodeResponse = Message<"orbit.api.v1.DrainNodeResponse"> & {
+};
+
+/**
+ * Describes the message orbit.api.v1.DrainNodeResponse.
+ * Use `create(DrainNodeResponseSchema)` to create a new message.
+ */
+export const DrainNodeResponseSchema: GenMessage<DrainNodeResponse> = /*@__PURE__*/
+  messageDesc(file_orbit_api_v1_orbit, 53);
+
+/**
+ * @generated from message orbit.api.v1.CheckClusterRequest
+ */
+export type CheckClusterRequest = Message<"orbit.api.v1.CheckClusterRequest"> & {
+  /**
+   * @generated from field: optional uint32 shard = 1;
+   */
+  shard?: number | undefined;
+};
+
+/**
+ * Describes the message orbit.api.v1.CheckClusterRequest.
+ * Use `create(CheckClusterRequestSchema)` to create a new message.
+ */
+export const CheckClusterRequestSchema: GenMessage<CheckClusterRequest> = /*@__PURE__*/
+  messageDesc(file_orbit_api_v1_orbit, 54);
+
+/**
+ * @generated from message orbit.api.v1.CheckReport
+ */
+export type CheckReport = Message<"orbit.api.v1.CheckReport"> & {
+  /**
+   * @generated from field: uint64 findings_total = 1;
+   */
+  findingsTotal: bigint;
+
+  /**
+   * @generated from field: repeated orbit.api.v1.ShardCheck shards = 2;
+   */
+  shards: ShardCheck[];
+};
+
+/**
+ * Describes the message orbit.api.v1.CheckReport.
+ * Use `create(CheckReportSchema)` to create a new message.
+ */
+export const CheckReportSchema: GenMessage<CheckReport> = /*@__PURE__*/
+  messageDesc(file_orbit_api_v1_orbit, 55);
+
+/**
+ * @generated from message orbit.api.v1.ShardCheck
+ */
+export type ShardCheck = Message<"orbit.api.v1.ShardCheck"> & {
+  /**
+   * @generated from field: uint32 shard = 1;
+   */
+  shard: number;
+
+  /**
+   * @generated from field: uint64 node = 2;
+   */
+  node: bigint;
+
+  /**
+   * @generated from field: uint64 index = 3;
+   */
+  index: bigint;
+
+  /**
+   * @generated from field: uint64 executions = 4;
+   */
+  executions: bigint;
+
+  /**
+   * @generated from field: uint64 runs = 5;
+   */
+  runs: bigint;
+
+  /**
+   * @generated from field: uint64 events = 6;
+   */
+  events: bigint;
+
+  /**
+   * @generated from field: uint64 rows = 7;
+   */
+  rows: bigint;
+
+  /**
+   * @generated from field: repeated orbit.api.v1.Finding findings = 8;
+   */
+  findings: Finding[];
+
+  /**
+   * @generated from field: uint64 findings_total = 9;
+   */
+  findingsTotal: bigint;
+
+  /**
+   * @generated from field: repeated orbit.api.v1.ReplicaCheck replicas = 10;
+   */
+  replicas: ReplicaCheck[];
+};
+
+/**
+ * Describes the message orbit.api.v1.ShardCheck.
+ * Use `create(ShardCheckSchema)` to create a new message.
+ */
+export const ShardCheckSchema: GenMessage<ShardCheck> = /*@__PURE__*/
+  messageDesc(file_orbit_api_v1_orbit, 56);
+
+/**
+ * @generated from message orbit.api.v1.Finding
+ */
+export type Finding = Message<"orbit.api.v1.Finding"> & {
+  /**
+   * @generated from field: string rule = 1;
+   */
+  rule: string;
+
+  /**
+   * @generated from field: optional string execution_id = 2;
+   */
+  executionId?: string | undefined;
+
+  /**
+   * @generated from field: optional uint32 run = 3;
+   */
+  run?: number | undefined;
+
+  /**
+   * @generated from field: string place = 4;
+   */
+  place: string;
+
+  /**
+   * @generated from field: string found = 5;
+   */
+  found: string;
+
+  /**
+   * @generated from field: string expected = 6;
+   */
+  expected: string;
+
+  /**
+   * @generated from field: string advice = 7;
+   */
+  advice: string;
+};
+
+/**
+ * Describes the message orbit.api.v1.Finding.
+ * Use `create(FindingSchema)` to create a new message.
+ */
+export const FindingSchema: GenMessage<Finding> = /*@__PURE__*/
+  messageDesc(file_orbit_api_v1_orbit, 57);
+
+/**
+ * @generated from message orbit.api.v1.ReplicaCheck
+ */
+export type ReplicaCheck = Message<"orbit.api.v1.ReplicaCheck"> & {
+  /**
+   * @generated from field: uint64 node = 1;
+   */
+  node: bigint;
+
+  /**
+   * @generated from field: string name = 2;
+   */
+  name: string;
+
+  /**
+   * @generated from field: optional string hash = 3;
+   */
+  hash?: string | undefined;
+
+  /**
+   * @generated from field: optional string not_compared = 4;
+   */
+  notCompared?: string | undefined;
+};
+
+/**
+ * Describes the message orbit.api.v1.ReplicaCheck.
+ * Use `create(ReplicaCheckSchema)` to create a new message.
+ */
+export const ReplicaCheckSchema: GenMessage<ReplicaCheck> = /*@__PURE__*/
+  messageDesc(file_orbit_api_v1_orbit, 58);
+
+/**
+ * @generated from message orbit.api.v1.CountExecutionsRequest
+ */
+export type CountExecutionsRequest = Message<"orbit.api.v1.CountExecutionsRequest"> & {
+  /**
+   * @generated from field: orbit.api.v1.ExecutionFilter filter = 1;
+   */
+  filter?: ExecutionFilter | undefined;
+
+  /**
+   * @generated from field: repeated string statuses = 2;
+   */
+  statuses: string[];
+};
+
+/**
+ * Describes the message orbit.api.v1.CountExecutionsRequest.
+ * Use `create(CountExecutionsRequestSchema)` to create a new message.
+ */
+export const CountExecutionsRequestSchema: GenMessage<CountExecutionsRequest> = /*@__PURE__*/
+  messageDesc(file_orbit_api_v1_orbit, 59);
+
+/**
+ * @generated from message orbit.api.v1.CountExecutionsResponse
+ */
+export type CountExecutionsResponse = Message<"orbit.api.v1.CountExecutionsResponse"> & {
+  /**
+   * @generated from field: uint64 count = 1;
+   */
+  count: bigint;
+
+  /**
+   * @generated from field: bool at_least = 2;
+   */
+  atLeast: boolean;
+};
+
+/**
+ * Describes the message orbit.api.v1.CountExecutionsResponse.
+ * Use `create(CountExecutionsResponseSchema)` to create a new message.
+ */
+export const CountExecutionsResponseSchema: GenMessage<CountExecutionsResponse> = /*@__PURE__*/
+  messageDesc(file_orbit_api_v1_orbit, 60);
+
+/**
+ * @generated from message orbit.api.v1.ListUnitsRequest
+ */
+export type ListUnitsRequest = Message<"orbit.api.v1.ListUnitsRequest"> & {
+  /**
+   * @generated from field: string execution_id = 1;
+   */
+  executionId: string;
+
+  /**
+   * @generated from field: optional uint32 run = 2;
+   */
+  run?: number | undefined;
+
+  /**
+   * @generated from field: string prefix = 3;
+   */
+  prefix: string;
+
+  /**
+   * @generated from field: optional string cursor = 4;
+   */
+  cursor?: string | undefined;
+};
+
+/**
+ * Describes the message orbit.api.v1.ListUnitsRequest.
+ * Use `create(ListUnitsRequestSchema)` to create a new message.
+ */
+export const ListUnitsRequestSchema: GenMessage<ListUnitsRequest> = /*@__PURE__*/
+  messageDesc(file_orbit_api_v1_orbit, 61);
+
+/**
+ * @generated from message orbit.api.v1.ListUnitsResponse
+ */
+export type ListUnitsResponse = Message<"orbit.api.v1.ListUnitsResponse"> & {
+  /**
+   * @generated from field: bytes units = 1;
+   */
+  units: Uint8Array;
+
+  /**
+   * @generated from field: optional string next_cursor = 2;
+   */
+  nextCursor?: string | undefined;
+};
+
+/**
+ * Describes the message orbit.api.v1.ListUnitsResponse.
+ * Use `create(ListUnitsResponseSchema)` to create a new message.
+ */
+export const ListUnitsResponseSchema: GenMessage<ListUnitsResponse> = /*@__PURE__*/
+  messageDesc(file_orbit_api_v1_orbit, 62);
+
+/**
+ * @generated from message orbit.api.v1.ListRunsRequest
+ */
+export type ListRunsRequest = Message<"orbit.api.v1.ListRunsRequest"> & {
+  /**
+   * @generated from field: string execution_id = 1;
+   */
+  executionId: string;
+
+  /**
+   * @generated from field: optional uint32 from = 2;
+   */
+  from?: number | undefined;
+
+  /**
+   * @generated from field: optional uint32 limit = 3;
+   */
+  limit?: number | undefined;
+};
+
+/**
+ * Describes the message orbit.api.v1.ListRunsRequest.
+ * Use `create(ListRunsRequestSchema)` to create a new message.
+ */
+export const ListRunsRequestSchema: GenMessage<ListRunsRequest> = /*@__PURE__*/
+  messageDesc(file_orbit_api_v1_orbit, 63);
+
+/**
+ * @generated from message orbit.api.v1.ListRunsResponse
+ */
+export type ListRunsResponse = Message<"orbit.api.v1.ListRunsResponse"> & {
+  /**
+   * @generated from field: repeated orbit.api.v1.RunSummary runs = 1;
+   */
+  runs: RunSummary[];
+
+  /**
+   * @generated from field: optional uint32 next = 2;
+   */
+  next?: number | undefined;
+};
+
+/**
+ * Describes the message orbit.api.v1.ListRunsResponse.
+ * Use `create(ListRunsResponseSchema)` to create a new message.
+ */
+export const ListRunsResponseSchema: GenMessage<ListRunsResponse> = /*@__PURE__*/
+  messageDesc(file_orbit_api_v1_orbit, 64);
+
+/**
+ * @generated from message orbit.api.v1.RunSummary
+ */
+export type RunSummary = Message<"orbit.api.v1.RunSummary"> & {
+  /**
+   * @generated from field: uint32 run = 1;
+   */
+  run: number;
+
+  /**
+   * @generated from field: string status = 2;
+   */
+  status: string;
+
+  /**
+   * @generated from field: uint64 created_at_ms = 3;
+   */
+  createdAtMs: bigint;
+
+  /**
+   * @generated from field: optional uint64 finished_at_ms = 4;
+   */
+  finishedAtMs?: bigint | undefined;
+};
+
+/**
+ * Describes the message orbit.api.v1.RunSummary.
+ * Use `create(RunSummarySchema)` to create a new message.
+ */
+export const RunSummarySchema: GenMessage<RunSummary> = /*@__PURE__*/
+  messageDesc(file_orbit_api_v1_orbit, 65);
+
+/**
+ * @generated from message orbit.api.v1.ListWorkersRequest
+ */
+export type ListWorkersRequest = Message<"orbit.api.v1.ListWorkersRequest"> & {
+};
+
+/**
+ * Describes the message orbit.api.v1.ListWorkersRequest.
+ * Use `create(ListWorkersRequestSchema)` to create a new message.
+ */
+export const ListWorkersRequestSchema: GenMessage<ListWorkersRequest> = /*@__PURE__*/
+  messageDesc(file_orbit_api_v1_orbit, 66);
+
+/**
+ * @generated from message orbit.api.v1.ListWorkersResponse
+ */
+export type ListWorkersResponse = Message<"orbit.api.v1.ListWorkersResponse"> & {
+  /**
+   * @generated from field: repeated orbit.api.v1.WorkerSummary workers = 1;
+   */
+  workers: WorkerSummary[];
+};
+
+/**
+ * Describes the message orbit.api.v1.ListWorkersResponse.
+ * Use `create(ListWorkersResponseSchema)` to create a new message.
+ */
+export const ListWorkersResponseSchema: GenMessage<ListWorkersResponse> = /*@__PURE__*/
+  messageDesc(file_orbit_api_v1_orbit, 67);
+
+/**
+ * @generated from message orbit.api.v1.WorkerSummary
+ */
+export type WorkerSummary = Message<"orbit.api.v1.WorkerSummary"> & {
+  /**
+   * @generated from field: string worker_id = 1;
+   */
+  workerId: string;
+
+  /**
+   * @generated from field: string runtime = 2;
+   */
+  runtime: string;
+
+  /**
+   * @generated from field: optional string sdk = 3;
+   */
+  sdk?: string | undefined;
+
+  /**
+   * @generated from field: repeated orbit.api.v1.WorkerContract contracts = 4;
+   */
+  contracts: WorkerContract[];
+
+  /**
+   * @generated from field: bool online = 5;
+   */
+  online: boolean;
+
+  /**
+   * @generated from field: uint32 sessions = 6;
+   */
+  sessions: number;
+
+  /**
+   * @generated from field: uint64 in_flight = 7;
+   */
+  inFlight: bigint;
+
+  /**
+   * @generated from field: uint64 last_seen_ms = 8;
+   */
+  lastSeenMs: bigint;
+};
+
+/**
+ * Describes the message orbit.api.v1.WorkerSummary.
+ * Use `create(WorkerSummarySchema)` to create a new message.
+ */
+export const WorkerSummarySchema: GenMessage<WorkerSummary> = /*@__PURE__*/
+  messageDesc(file_orbit_api_v1_orbit, 68);
+
+/**
+ * @generated from message orbit.api.v1.WorkerContract
+ */
+export type WorkerContract = Message<"orbit.api.v1.WorkerContract"> & {
+  /**
+   * @generated from field: string task_name = 1;
+   */
+  taskName: string;
+
+  /**
+   * @generated from field: string contract_version = 2;
+   */
+  contractVersion: string;
+};
+
+/**
+ * Describes the message orbit.api.v1.WorkerContract.
+ * Use `create(WorkerContractSchema)` to create a new message.
+ */
+export const WorkerContractSchema: GenMessage<WorkerContract> = /*@__PURE__*/
+  messageDesc(file_orbit_api_v1_orbit, 69);
+
+/**
+ * @generated from message orbit.api.v1.ListQueuesRequest
+ */
+export type ListQueuesRequest = Message<"orbit.api.v1.ListQueuesRequest"> & {
+};
+
+/**
+ * Describes the message orbit.api.v1.ListQueuesRequest.
+ * Use `create(ListQueuesRequestSchema)` to create a new message.
+ */
+export const ListQueuesRequestSchema: GenMessage<ListQueuesRequest> = /*@__PURE__*/
+  messageDesc(file_orbit_api_v1_orbit, 70);
+
+/**
+ * @generated from message orbit.api.v1.ListQueuesResponse
+ */
+export type ListQueuesResponse = Message<"orbit.api.v1.ListQueuesResponse"> & {
+  /**
+   * @generated from field: repeated orbit.api.v1.QueueSummary queues = 1;
+   */
+  queues: QueueSummary[];
+
+  /**
+   * @generated from field: repeated uint64 unreachable_nodes = 2;
+   */
+  unreachableNodes: bigint[];
+};
+
+/**
+ * Describes the message orbit.api.v1.ListQueuesResponse.
+ * Use `create(ListQueuesResponseSchema)` to create a new message.
+ */
+export const ListQueuesResponseSchema: GenMessage<ListQueuesResponse> = /*@__PURE__*/
+  messageDesc(file_orbit_api_v1_orbit, 71);
+
+/**
+ * @generated from message orbit.api.v1.QueueSummary
+ */
+export type QueueSummary = Message<"orbit.api.v1.QueueSummary"> & {
+  /**
+   * @generated from field: string task_name = 1;
+   */
+  taskName: string;
+
+  /**
+   * @generated from field: optional string contract_version = 2;
+   */
+  contractVersion?: string | undefined;
+
+  /**
+   * @generated from field: optional string language = 3;
+   */
+  language?: string | undefined;
+
+  /**
+   * @generated from field: uint64 backlog = 4;
+   */
+  backlog: bigint;
+
+  /**
+   * @generated from field: bool at_least = 5;
+   */
+  atLeast: boolean;
+
+  /**
+   * @generated from field: uint64 oldest_age_ms = 6;
+   */
+  oldestAgeMs: bigint;
+
+  /**
+   * @generated from field: uint64 workers = 7;
+   */
+  workers: bigint;
+
+  /**
+   * @generated from field: uint64 free_slots = 8;
+   */
+  freeSlots: bigint;
+};
+
+/**
+ * Describes the message orbit.api.v1.QueueSummary.
+ * Use `create(QueueSummarySchema)` to create a new message.
+ */
+export const QueueSummarySchema: GenMessage<QueueSummary> = /*@__PURE__*/
+  messageDesc(file_orbit_api_v1_orbit, 72);
+
+/**
+ * @generated from message orbit.api.v1.InitClusterRequest
+ */
+export type InitClusterRequest = Message<"orbit.api.v1.InitClusterRequest"> & {
+};
+
+/**
+ * Describes the message orbit.api.v1.InitClusterRequest.
+ * Use `create(InitClusterRequestSchema)` to create a new message.
+ */
+export const InitClusterRequestSchema: GenMessage<InitClusterRequest> = /*@__PURE__*/
+  messageDesc(file_orbit_api_v1_orbit, 73);
+
+/**
+ * @generated from message orbit.api.v1.InitClusterResponse
+ */
+export type InitClusterResponse = Message<"orbit.api.v1.InitClusterResponse"> & {
+  /**
+   * @generated from field: string cluster = 1;
+   */
+  cluster: string;
+
+  /**
+   * @generated from field: uint64 node_id = 2;
+   */
+  nodeId: bigint;
+
+  /**
+   * @generated from field: repeated string silent_seeds = 3;
+   */
+  silentSeeds: string[];
+};
+
+/**
+ * Describes the message orbit.api.v1.InitClusterResponse.
+ * Use `create(InitClusterResponseSchema)` to create a new message.
+ */
+export const InitClusterResponseSchema: GenMessage<InitClusterResponse> = /*@__PURE__*/
+  messageDesc(file_orbit_api_v1_orbit, 74);
+
+/**
+ * @generated from message orbit.api.v1.JoinClusterRequest
+ */
+export type JoinClusterRequest = Message<"orbit.api.v1.JoinClusterRequest"> & {
+  /**
+   * @generated from field: repeated string seeds = 1;
+   */
+  seeds: string[];
+};
+
+/**
+ * Describes the message orbit.api.v1.JoinClusterRequest.
+ * Use `create(JoinClusterRequestSchema)` to create a new message.
+ */
+export const JoinClusterRequestSchema: GenMessage<JoinClusterRequest> = /*@__PURE__*/
+  messageDesc(file_orbit_api_v1_orbit, 75);
+
+/**
+ * @generated from message orbit.api.v1.JoinClusterResponse
+ */
+export type JoinClusterResponse = Message<"orbit.api.v1.JoinClusterResponse"> & {
+  /**
+   * @generated from field: repeated string seeds = 1;
+   */
+  seeds: string[];
+};
+
+/**
+ * Describes the message orbit.api.v1.JoinClusterResponse.
+ * Use `create(JoinClusterResponseSchema)` to create a new message.
+ */
+export const JoinClusterResponseSchema: GenMessage<JoinClusterResponse> = /*@__PURE__*/
+  messageDesc(file_orbit_api_v1_orbit, 76);
+
+/**
+ * @generated from message orbit.api.v1.SetLogLevelRequest
+ */
+export type SetLogLevelRequest = Message<"orbit.api.v1.SetLogLevelRequest"> & {
+  /**
+   * @generated from field: optional string level = 1;
+   */
+  level?: string | undefined;
+};
+
+/**
+ * Describes the message orbit.api.v1.SetLogLevelRequest.
+ * Use `create(SetLogLevelRequestSchema)` to create a new message.
+ */
+export const SetLogLevelRequestSchema: GenMessage<SetLogLevelRequest> = /*@__PURE__*/
+  messageDesc(file_orbit_api_v1_orbit, 77);
+
+/**
+ * @generated from message orbit.api.v1.SetLogLevelResponse
+ */
+export type SetLogLevelResponse = Message<"orbit.api.v1.SetLogLevelResponse"> & {
+  /**
+   * @generated from field: string level = 1;
+   */
+  level: string;
+};
+
+/**
+ * Describes the message orbit.api.v1.SetLogLevelResponse.
+ * Use `create(SetLogLevelResponseSchema)` to create a new message.
+ */
+export const SetLogLevelResponseSchema: GenMessage<SetLogLevelResponse> = /*@__PURE__*/
+  messageDesc(file_orbit_api_v1_orbit, 78);
+
+/**
+ * @generated from message orbit.api.v1.GetMetricsRequest
+ */
+export type GetMetricsRequest = Message<"orbit.api.v1.GetMetricsRequest"> & {
+};
+
+/**
+ * Describes the message orbit.api.v1.GetMetricsRequest.
+ * Use `create(GetMetricsRequestSchema)` to create a new message.
+ */
+export const GetMetricsRequestSchema: GenMessage<GetMetricsRequest> = /*@__PURE__*/
+  messageDesc(file_orbit_api_v1_orbit, 79);
+
+/**
+ * @generated from message orbit.api.v1.GetMetricsResponse
+ */
+export type GetMetricsResponse = Message<"orbit.api.v1.GetMetricsResponse"> & {
+  /**
+   * @generated from field: string text = 1;
+   */
+  text: string;
+};
+
+/**
+ * Describes the message orbit.api.v1.GetMetricsResponse.
+ * Use `create(GetMetricsResponseSchema)` to create a new message.
+ */
+export const GetMetricsResponseSchema: GenMessage<GetMetricsResponse> = /*@__PURE__*/
+  messageDesc(file_orbit_api_v1_orbit, 80);
 
 /**
  * @generated from service orbit.api.v1.OrbitService
@@ -561,6 +2311,22 @@ export const OrbitService: GenService<{
     output: typeof RegisterWorkflowsResponseSchema;
   },
   /**
+   * @generated from rpc orbit.api.v1.OrbitService.ListWorkflows
+   */
+  listWorkflows: {
+    methodKind: "unary";
+    input: typeof ListWorkflowsRequestSchema;
+    output: typeof ListWorkflowsResponseSchema;
+  },
+  /**
+   * @generated from rpc orbit.api.v1.OrbitService.GetWorkflow
+   */
+  getWorkflow: {
+    methodKind: "unary";
+    input: typeof GetWorkflowRequestSchema;
+    output: typeof GetWorkflowResponseSchema;
+  },
+  /**
    * @generated from rpc orbit.api.v1.OrbitService.StartExecution
    */
   startExecution: {
@@ -569,12 +2335,28 @@ export const OrbitService: GenService<{
     output: typeof StartExecutionResponseSchema;
   },
   /**
+   * @generated from rpc orbit.api.v1.OrbitService.ListExecutions
+   */
+  listExecutions: {
+    methodKind: "unary";
+    input: typeof ListExecutionsRequestSchema;
+    output: typeof ListExecutionsResponseSchema;
+  },
+  /**
    * @generated from rpc orbit.api.v1.OrbitService.GetExecution
    */
   getExecution: {
     methodKind: "unary";
     input: typeof GetExecutionRequestSchema;
     output: typeof ExecutionStateSchema;
+  },
+  /**
+   * @generated from rpc orbit.api.v1.OrbitService.GetHistory
+   */
+  getHistory: {
+    methodKind: "unary";
+    input: typeof GetHistoryRequestSchema;
+    output: typeof GetHistoryResponseSchema;
   },
   /**
    * @generated from rpc orbit.api.v1.OrbitService.WaitExecution
@@ -608,6 +2390,190 @@ export const OrbitService: GenService<{
     input: typeof QueryExecutionRequestSchema;
     output: typeof QueryExecutionResponseSchema;
   },
+  /**
+   * @generated from rpc orbit.api.v1.OrbitService.PauseExecution
+   */
+  pauseExecution: {
+    methodKind: "unary";
+    input: typeof PauseExecutionRequestSchema;
+    output: typeof ExecutionStateSchema;
+  },
+  /**
+   * @generated from rpc orbit.api.v1.OrbitService.ResumeExecution
+   */
+  resumeExecution: {
+    methodKind: "unary";
+    input: typeof ResumeExecutionRequestSchema;
+    output: typeof ExecutionStateSchema;
+  },
+  /**
+   * @generated from rpc orbit.api.v1.OrbitService.RedriveExecution
+   */
+  redriveExecution: {
+    methodKind: "unary";
+    input: typeof RedriveExecutionRequestSchema;
+    output: typeof ExecutionStateSchema;
+  },
+  /**
+   * @generated from rpc orbit.api.v1.OrbitService.DeleteExecution
+   */
+  deleteExecution: {
+    methodKind: "unary";
+    input: typeof DeleteExecutionRequestSchema;
+    output: typeof DeleteExecutionResponseSchema;
+  },
+  /**
+   * @generated from rpc orbit.api.v1.OrbitService.StartBatch
+   */
+  startBatch: {
+    methodKind: "unary";
+    input: typeof StartBatchRequestSchema;
+    output: typeof StartBatchResponseSchema;
+  },
+  /**
+   * @generated from rpc orbit.api.v1.OrbitService.GetBatch
+   */
+  getBatch: {
+    methodKind: "unary";
+    input: typeof GetBatchRequestSchema;
+    output: typeof BatchSchema;
+  },
+  /**
+   * @generated from rpc orbit.api.v1.OrbitService.StopBatch
+   */
+  stopBatch: {
+    methodKind: "unary";
+    input: typeof StopBatchRequestSchema;
+    output: typeof BatchSchema;
+  },
+  /**
+   * @generated from rpc orbit.api.v1.OrbitService.GetCluster
+   */
+  getCluster: {
+    methodKind: "unary";
+    input: typeof GetClusterRequestSchema;
+    output: typeof ClusterSchema;
+  },
+  /**
+   * @generated from rpc orbit.api.v1.OrbitService.GetClusterPlan
+   */
+  getClusterPlan: {
+    methodKind: "unary";
+    input: typeof GetClusterPlanRequestSchema;
+    output: typeof ClusterPlanSchema;
+  },
+  /**
+   * @generated from rpc orbit.api.v1.OrbitService.TransferLeadership
+   */
+  transferLeadership: {
+    methodKind: "unary";
+    input: typeof TransferLeadershipRequestSchema;
+    output: typeof TransferLeadershipResponseSchema;
+  },
+  /**
+   * @generated from rpc orbit.api.v1.OrbitService.LeaveCluster
+   */
+  leaveCluster: {
+    methodKind: "unary";
+    input: typeof LeaveClusterRequestSchema;
+    output: typeof ClusterSchema;
+  },
+  /**
+   * @generated from rpc orbit.api.v1.OrbitService.RaiseCluster
+   */
+  raiseCluster: {
+    methodKind: "unary";
+    input: typeof RaiseClusterRequestSchema;
+    output: typeof RaiseClusterResponseSchema;
+  },
+  /**
+   * @generated from rpc orbit.api.v1.OrbitService.DrainNode
+   */
+  drainNode: {
+    methodKind: "unary";
+    input: typeof DrainNodeRequestSchema;
+    output: typeof DrainNodeResponseSchema;
+  },
+  /**
+   * @generated from rpc orbit.api.v1.OrbitService.CheckCluster
+   */
+  checkCluster: {
+    methodKind: "unary";
+    input: typeof CheckClusterRequestSchema;
+    output: typeof CheckReportSchema;
+  },
+  /**
+   * @generated from rpc orbit.api.v1.OrbitService.CountExecutions
+   */
+  countExecutions: {
+    methodKind: "unary";
+    input: typeof CountExecutionsRequestSchema;
+    output: typeof CountExecutionsResponseSchema;
+  },
+  /**
+   * @generated from rpc orbit.api.v1.OrbitService.ListUnits
+   */
+  listUnits: {
+    methodKind: "unary";
+    input: typeof ListUnitsRequestSchema;
+    output: typeof ListUnitsResponseSchema;
+  },
+  /**
+   * @generated from rpc orbit.api.v1.OrbitService.ListRuns
+   */
+  listRuns: {
+    methodKind: "unary";
+    input: typeof ListRunsRequestSchema;
+    output: typeof ListRunsResponseSchema;
+  },
+  /**
+   * @generated from rpc orbit.api.v1.OrbitService.ListWorkers
+   */
+  listWorkers: {
+    methodKind: "unary";
+    input: typeof ListWorkersRequestSchema;
+    output: typeof ListWorkersResponseSchema;
+  },
+  /**
+   * @generated from rpc orbit.api.v1.OrbitService.ListQueues
+   */
+  listQueues: {
+    methodKind: "unary";
+    input: typeof ListQueuesRequestSchema;
+    output: typeof ListQueuesResponseSchema;
+  },
+  /**
+   * @generated from rpc orbit.api.v1.OrbitService.InitCluster
+   */
+  initCluster: {
+    methodKind: "unary";
+    input: typeof InitClusterRequestSchema;
+    output: typeof InitClusterResponseSchema;
+  },
+  /**
+   * @generated from rpc orbit.api.v1.OrbitService.JoinCluster
+   */
+  joinCluster: {
+    methodKind: "unary";
+    input: typeof JoinClusterRequestSchema;
+    output: typeof JoinClusterResponseSchema;
+  },
+  /**
+   * @generated from rpc orbit.api.v1.OrbitService.SetLogLevel
+   */
+  setLogLevel: {
+    methodKind: "unary";
+    input: typeof SetLogLevelRequestSchema;
+    output: typeof SetLogLevelResponseSchema;
+  },
+  /**
+   * @generated from rpc orbit.api.v1.OrbitService.GetMetrics
+   */
+  getMetrics: {
+    methodKind: "unary";
+    input: typeof GetMetricsRequestSchema;
+    output: typeof GetMetricsResponseSchema;
+  },
 }> = /*@__PURE__*/
   serviceDesc(file_orbit_api_v1_orbit, 0);
 
@@ -615,6 +2581,14 @@ export const OrbitService: GenService<{
  * @generated from service orbit.api.v1.PayloadService
  */
 export const PayloadService: GenService<{
+  /**
+   * @generated from rpc orbit.api.v1.PayloadService.GetInput
+   */
+  getInput: {
+    methodKind: "unary";
+    input: typeof GetPayloadRequestSchema;
+    output: typeof GetPayloadResponseSchema;
+  },
   /**
    * @generated from rpc orbit.api.v1.PayloadService.GetOutput
    */

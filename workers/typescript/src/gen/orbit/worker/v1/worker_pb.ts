@@ -10,7 +10,7 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file orbit/worker/v1/worker.proto.
  */
 export const file_orbit_worker_v1_worker: GenFile = /*@__PURE__*/
-  fileDesc("ChxvcmJpdC93b3JrZXIvdjEvd29ya2VyLnByb3RvEg9vcmJpdC53b3JrZXIudjEiOwoMVGFza0NvbnRyYWN0EhEKCXRhc2tfbmFtZRgBIAEoCRIYChBjb250cmFjdF92ZXJzaW9uGAIgASgJIuUBCg9SZWdpc3RlclJlcXVlc3QSEQoJd29ya2VyX2lkGAEgASgJEg8KB3J1bnRpbWUYAiABKAkSEAoDc2RrGAMgASgJSACIAQESMAoJY29udHJhY3RzGAQgAygLMh0ub3JiaXQud29ya2VyLnYxLlRhc2tDb250cmFjdBISCgVzbG90cxgFIAEoDUgBiAEBEg4KBnRva2VucxgGIAMoCRIeChF3b3JrZXJfc2Vzc2lvbl9pZBgHIAEoCUgCiAEBQgYKBF9zZGtCCAoGX3Nsb3RzQhQKEl93b3JrZXJfc2Vzc2lvbl9pZCKMAQoQUmVnaXN0ZXJSZXNwb25zZRIQCghhY2NlcHRlZBgBIAEoCBIZChF3b3JrZXJfc2Vzc2lvbl9pZBgCIAEoCRIdChVoZWFydGJlYXRfaW50ZXJ2YWxfbXMYAyABKAQSGgoSc2Vzc2lvbl90aW1lb3V0X21zGAQgASgEEhAKCHdhcm5pbmdzGAUgAygJIhgKBlRva2VucxIOCgZ0b2tlbnMYASADKAki5wMKBFRhc2sSDQoFdG9rZW4YASABKAkSFAoMZXhlY3V0aW9uX2lkGAIgASgJEgsKA3J1bhgDIAEoDRIQCgh3b3JrZmxvdxgEIAEoCRIYChB3b3JrZmxvd192ZXJzaW9uGAUgASgJEg8KB3N0ZXBfaWQYBiABKAkSEQoJdGFza19uYW1lGAcgASgJEhgKEGNvbnRyYWN0X3ZlcnNpb24YCCABKAkSDQoFaW5wdXQYCSABKAwSFwoPaWRlbXBvdGVuY3lfa2V5GAogASgJEg8KB2F0dGVtcHQYCyABKA0SEgoKcmVkZWxpdmVyeRgMIAEoCBIYCgtkZWFkbGluZV9tcxgNIAEoBEgAiAEBEhcKCnRpbWVvdXRfbXMYDiABKARIAYgBARIhChRoZWFydGJlYXRfdGltZW91dF9tcxgPIAEoBEgCiAEBEiMKFmxhc3RfaGVhcnRiZWF0X2RldGFpbHMYECABKAxIA4gBARIYCgt0cmFjZXBhcmVudBgRIAEoCUgEiAEBQg4KDF9kZWFkbGluZV9tc0INCgtfdGltZW91dF9tc0IXChVfaGVhcnRiZWF0X3RpbWVvdXRfbXNCGQoXX2xhc3RfaGVhcnRiZWF0X2RldGFpbHNCDgoMX3RyYWNlcGFyZW50Io4BCg9Db21wbGV0ZVJlcXVlc3QSDQoFdG9rZW4YASABKAkSDgoGb3V0cHV0GAIgASgMEh4KEXdvcmtlcl9zZXNzaW9uX2lkGAMgASgJSACIAQESFwoKZnJlZV9zbG90cxgEIAEoDUgBiAEBQhQKEl93b3JrZXJfc2Vzc2lvbl9pZEINCgtfZnJlZV9zbG90cyKPAgoLRmFpbFJlcXVlc3QSDQoFdG9rZW4YASABKAkSEgoKZXJyb3JfY29kZRgCIAEoCRIVCg1lcnJvcl9tZXNzYWdlGAMgASgJEhYKCXJldHJ5YWJsZRgEIAEoCEgAiAEBEhQKB3Vua25vd24YBSABKAhIAYgBARIUCgdkZXRhaWxzGAYgASgMSAKIAQESHgoRd29ya2VyX3Nlc3Npb25faWQYByABKAlIA4gBARIXCgpmcmVlX3Nsb3RzGAggASgNSASIAQFCDAoKX3JldHJ5YWJsZUIKCghfdW5rbm93bkIKCghfZGV0YWlsc0IUChJfd29ya2VyX3Nlc3Npb25faWRCDQoLX2ZyZWVfc2xvdHMiRwoUVGFza0hlYXJ0YmVhdFJlcXVlc3QSDQoFdG9rZW4YASABKAkSFAoHZGV0YWlscxgCIAEoDEgAiAEBQgoKCF9kZXRhaWxzIi4KEVVucmVnaXN0ZXJSZXF1ZXN0EhkKEXdvcmtlcl9zZXNzaW9uX2lkGAEgASgJIiYKElVucmVnaXN0ZXJSZXNwb25zZRIQCghhY2NlcHRlZBgBIAEoCCL3AQoNV29ya2VyTWVzc2FnZRIvCgVoZWxsbxgBIAEoCzIgLm9yYml0Lndvcmtlci52MS5SZWdpc3RlclJlcXVlc3QSDQoFc2xvdHMYAiABKA0SEAoIcmVjZWlwdHMYAyADKAkSKAoHcmVzdWx0cxgEIAMoCzIXLm9yYml0Lndvcmtlci52MS5SZXN1bHQSKgoJaGVhcnRiZWF0GAUgASgLMhcub3JiaXQud29ya2VyLnYxLlRva2VucxI+Cg90YXNrX2hlYXJ0YmVhdHMYBiADKAsyJS5vcmJpdC53b3JrZXIudjEuVGFza0hlYXJ0YmVhdFJlcXVlc3QidgoGUmVzdWx0EjQKCGNvbXBsZXRlGAEgASgLMiAub3JiaXQud29ya2VyLnYxLkNvbXBsZXRlUmVxdWVzdEgAEiwKBGZhaWwYAiABKAsyHC5vcmJpdC53b3JrZXIudjEuRmFpbFJlcXVlc3RIAEIICgZyZXN1bHQiqgEKC05vZGVNZXNzYWdlEjIKB3dlbGNvbWUYASABKAsyIS5vcmJpdC53b3JrZXIudjEuUmVnaXN0ZXJSZXNwb25zZRIkCgV0YXNrcxgCIAMoCzIVLm9yYml0Lndvcmtlci52MS5UYXNrEg4KBmNhbmNlbBgDIAMoCRIiCgRhY2tzGAQgAygLMhQub3JiaXQud29ya2VyLnYxLkFjaxINCgVkcmFpbhgFIAEoCCJuCgNBY2sSDQoFdG9rZW4YASABKAkSEAoIYWNjZXB0ZWQYAiABKAgSEwoGcmVhc29uGAMgASgJSACIAQESFwoKZXJyb3JfY29kZRgEIAEoCUgBiAEBQgkKB19yZWFzb25CDQoLX2Vycm9yX2NvZGUysAEKDVdvcmtlclNlcnZpY2USVQoKVW5yZWdpc3RlchIiLm9yYml0Lndvcmtlci52MS5VbnJlZ2lzdGVyUmVxdWVzdBojLm9yYml0Lndvcmtlci52MS5VbnJlZ2lzdGVyUmVzcG9uc2USSAoEV29yaxIeLm9yYml0Lndvcmtlci52MS5Xb3JrZXJNZXNzYWdlGhwub3JiaXQud29ya2VyLnYxLk5vZGVNZXNzYWdlKAEwAWIGcHJvdG8z");
+  fileDesc("ChxvcmJpdC93b3JrZXIvdjEvd29ya2VyLnByb3RvEg9vcmJpdC53b3JrZXIudjEiOwoMVGFza0NvbnRyYWN0EhEKCXRhc2tfbmFtZRgBIAEoCRIYChBjb250cmFjdF92ZXJzaW9uGAIgASgJIuUBCg9SZWdpc3RlclJlcXVlc3QSEQoJd29ya2VyX2lkGAEgASgJEg8KB3J1bnRpbWUYAiABKAkSEAoDc2RrGAMgASgJSACIAQESMAoJY29udHJhY3RzGAQgAygLMh0ub3JiaXQud29ya2VyLnYxLlRhc2tDb250cmFjdBISCgVzbG90cxgFIAEoDUgBiAEBEg4KBnRva2VucxgGIAMoCRIeChF3b3JrZXJfc2Vzc2lvbl9pZBgHIAEoCUgCiAEBQgYKBF9zZGtCCAoGX3Nsb3RzQhQKEl93b3JrZXJfc2Vzc2lvbl9pZCLCAQoQUmVnaXN0ZXJSZXNwb25zZRIQCghhY2NlcHRlZBgBIAEoCBIZChF3b3JrZXJfc2Vzc2lvbl9pZBgCIAEoCRIdChVoZWFydGJlYXRfaW50ZXJ2YWxfbXMYAyABKAQSGgoSc2Vzc2lvbl90aW1lb3V0X21zGAQgASgEEhAKCHdhcm5pbmdzGAUgAygJEhkKEW1heF9tZXNzYWdlX2J5dGVzGAYgASgEEhkKEW1heF9wYXlsb2FkX2J5dGVzGAcgASgEIhgKBlRva2VucxIOCgZ0b2tlbnMYASADKAki5wMKBFRhc2sSDQoFdG9rZW4YASABKAkSFAoMZXhlY3V0aW9uX2lkGAIgASgJEgsKA3J1bhgDIAEoDRIQCgh3b3JrZmxvdxgEIAEoCRIYChB3b3JrZmxvd192ZXJzaW9uGAUgASgJEg8KB3N0ZXBfaWQYBiABKAkSEQoJdGFza19uYW1lGAcgASgJEhgKEGNvbnRyYWN0X3ZlcnNpb24YCCABKAkSDQoFaW5wdXQYCSABKAwSFwoPaWRlbXBvdGVuY3lfa2V5GAogASgJEg8KB2F0dGVtcHQYCyABKA0SEgoKcmVkZWxpdmVyeRgMIAEoCBIYCgtkZWFkbGluZV9tcxgNIAEoBEgAiAEBEhcKCnRpbWVvdXRfbXMYDiABKARIAYgBARIhChRoZWFydGJlYXRfdGltZW91dF9tcxgPIAEoBEgCiAEBEiMKFmxhc3RfaGVhcnRiZWF0X2RldGFpbHMYECABKAxIA4gBARIYCgt0cmFjZXBhcmVudBgRIAEoCUgEiAEBQg4KDF9kZWFkbGluZV9tc0INCgtfdGltZW91dF9tc0IXChVfaGVhcnRiZWF0X3RpbWVvdXRfbXNCGQoXX2xhc3RfaGVhcnRiZWF0X2RldGFpbHNCDgoMX3RyYWNlcGFyZW50Io4BCg9Db21wbGV0ZVJlcXVlc3QSDQoFdG9rZW4YASABKAkSDgoGb3V0cHV0GAIgASgMEh4KEXdvcmtlcl9zZXNzaW9uX2lkGAMgASgJSACIAQESFwoKZnJlZV9zbG90cxgEIAEoDUgBiAEBQhQKEl93b3JrZXJfc2Vzc2lvbl9pZEINCgtfZnJlZV9zbG90cyKPAgoLRmFpbFJlcXVlc3QSDQoFdG9rZW4YASABKAkSEgoKZXJyb3JfY29kZRgCIAEoCRIVCg1lcnJvcl9tZXNzYWdlGAMgASgJEhYKCXJldHJ5YWJsZRgEIAEoCEgAiAEBEhQKB3Vua25vd24YBSABKAhIAYgBARIUCgdkZXRhaWxzGAYgASgMSAKIAQESHgoRd29ya2VyX3Nlc3Npb25faWQYByABKAlIA4gBARIXCgpmcmVlX3Nsb3RzGAggASgNSASIAQFCDAoKX3JldHJ5YWJsZUIKCghfdW5rbm93bkIKCghfZGV0YWlsc0IUChJfd29ya2VyX3Nlc3Npb25faWRCDQoLX2ZyZWVfc2xvdHMiRwoUVGFza0hlYXJ0YmVhdFJlcXVlc3QSDQoFdG9rZW4YASABKAkSFAoHZGV0YWlscxgCIAEoDEgAiAEBQgoKCF9kZXRhaWxzIjkKFVRhc2tIZWFydGJlYXRSZXNwb25zZRIQCghhY2NlcHRlZBgBIAEoCBIOCgZjYW5jZWwYAiABKAgiLgoRVW5yZWdpc3RlclJlcXVlc3QSGQoRd29ya2VyX3Nlc3Npb25faWQYASABKAkiJgoSVW5yZWdpc3RlclJlc3BvbnNlEhAKCGFjY2VwdGVkGAEgASgIIvcBCg1Xb3JrZXJNZXNzYWdlEi8KBWhlbGxvGAEgASgLMiAub3JiaXQud29ya2VyLnYxLlJlZ2lzdGVyUmVxdWVzdBINCgVzbG90cxgCIAEoDRIQCghyZWNlaXB0cxgDIAMoCRIoCgdyZXN1bHRzGAQgAygLMhcub3JiaXQud29ya2VyLnYxLlJlc3VsdBIqCgloZWFydGJlYXQYBSABKAsyFy5vcmJpdC53b3JrZXIudjEuVG9rZW5zEj4KD3Rhc2tfaGVhcnRiZWF0cxgGIAMoCzIlLm9yYml0Lndvcmtlci52MS5UYXNrSGVhcnRiZWF0UmVxdWVzdCJ2CgZSZXN1bHQSNAoIY29tcGxldGUYASABKAsyIC5vcmJpdC53b3JrZXIudjEuQ29tcGxldGVSZXF1ZXN0SAASLAoEZmFpbBgCIAEoCzIcLm9yYml0Lndvcmtlci52MS5GYWlsUmVxdWVzdEgAQggKBnJlc3VsdCLMAQoLTm9kZU1lc3NhZ2USMgoHd2VsY29tZRgBIAEoCzIhLm9yYml0Lndvcmtlci52MS5SZWdpc3RlclJlc3BvbnNlEiQKBXRhc2tzGAIgAygLMhUub3JiaXQud29ya2VyLnYxLlRhc2sSDgoGY2FuY2VsGAMgAygJEiIKBGFja3MYBCADKAsyFC5vcmJpdC53b3JrZXIudjEuQWNrEg0KBWRyYWluGAUgASgIEhQKB3dhcm5pbmcYBiABKAlIAIgBAUIKCghfd2FybmluZyJuCgNBY2sSDQoFdG9rZW4YASABKAkSEAoIYWNjZXB0ZWQYAiABKAgSEwoGcmVhc29uGAMgASgJSACIAQESFwoKZXJyb3JfY29kZRgEIAEoCUgBiAEBQgkKB19yZWFzb25CDQoLX2Vycm9yX2NvZGUykAIKDVdvcmtlclNlcnZpY2USXgoNVGFza0hlYXJ0YmVhdBIlLm9yYml0Lndvcmtlci52MS5UYXNrSGVhcnRiZWF0UmVxdWVzdBomLm9yYml0Lndvcmtlci52MS5UYXNrSGVhcnRiZWF0UmVzcG9uc2USVQoKVW5yZWdpc3RlchIiLm9yYml0Lndvcmtlci52MS5VbnJlZ2lzdGVyUmVxdWVzdBojLm9yYml0Lndvcmtlci52MS5VbnJlZ2lzdGVyUmVzcG9uc2USSAoEV29yaxIeLm9yYml0Lndvcmtlci52MS5Xb3JrZXJNZXNzYWdlGhwub3JiaXQud29ya2VyLnYxLk5vZGVNZXNzYWdlKAEwAWIGcHJvdG8z");
 
 /**
  * @generated from message orbit.worker.v1.TaskContract
@@ -109,6 +109,16 @@ export type RegisterResponse = Message<"orbit.worker.v1.RegisterResponse"> & {
    * @generated from field: repeated string warnings = 5;
    */
   warnings: string[];
+
+  /**
+   * @generated from field: uint64 max_message_bytes = 6;
+   */
+  maxMessageBytes: bigint;
+
+  /**
+   * @generated from field: uint64 max_payload_bytes = 7;
+   */
+  maxPayloadBytes: bigint;
 };
 
 /**
@@ -339,6 +349,28 @@ export const TaskHeartbeatRequestSchema: GenMessage<TaskHeartbeatRequest> = /*@_
   messageDesc(file_orbit_worker_v1_worker, 7);
 
 /**
+ * @generated from message orbit.worker.v1.TaskHeartbeatResponse
+ */
+export type TaskHeartbeatResponse = Message<"orbit.worker.v1.TaskHeartbeatResponse"> & {
+  /**
+   * @generated from field: bool accepted = 1;
+   */
+  accepted: boolean;
+
+  /**
+   * @generated from field: bool cancel = 2;
+   */
+  cancel: boolean;
+};
+
+/**
+ * Describes the message orbit.worker.v1.TaskHeartbeatResponse.
+ * Use `create(TaskHeartbeatResponseSchema)` to create a new message.
+ */
+export const TaskHeartbeatResponseSchema: GenMessage<TaskHeartbeatResponse> = /*@__PURE__*/
+  messageDesc(file_orbit_worker_v1_worker, 8);
+
+/**
  * @generated from message orbit.worker.v1.UnregisterRequest
  */
 export type UnregisterRequest = Message<"orbit.worker.v1.UnregisterRequest"> & {
@@ -353,7 +385,7 @@ export type UnregisterRequest = Message<"orbit.worker.v1.UnregisterRequest"> & {
  * Use `create(UnregisterRequestSchema)` to create a new message.
  */
 export const UnregisterRequestSchema: GenMessage<UnregisterRequest> = /*@__PURE__*/
-  messageDesc(file_orbit_worker_v1_worker, 8);
+  messageDesc(file_orbit_worker_v1_worker, 9);
 
 /**
  * @generated from message orbit.worker.v1.UnregisterResponse
@@ -370,7 +402,7 @@ export type UnregisterResponse = Message<"orbit.worker.v1.UnregisterResponse"> &
  * Use `create(UnregisterResponseSchema)` to create a new message.
  */
 export const UnregisterResponseSchema: GenMessage<UnregisterResponse> = /*@__PURE__*/
-  messageDesc(file_orbit_worker_v1_worker, 9);
+  messageDesc(file_orbit_worker_v1_worker, 10);
 
 /**
  * @generated from message orbit.worker.v1.WorkerMessage
@@ -412,7 +444,7 @@ export type WorkerMessage = Message<"orbit.worker.v1.WorkerMessage"> & {
  * Use `create(WorkerMessageSchema)` to create a new message.
  */
 export const WorkerMessageSchema: GenMessage<WorkerMessage> = /*@__PURE__*/
-  messageDesc(file_orbit_worker_v1_worker, 10);
+  messageDesc(file_orbit_worker_v1_worker, 11);
 
 /**
  * @generated from message orbit.worker.v1.Result
@@ -441,7 +473,7 @@ export type Result = Message<"orbit.worker.v1.Result"> & {
  * Use `create(ResultSchema)` to create a new message.
  */
 export const ResultSchema: GenMessage<Result> = /*@__PURE__*/
-  messageDesc(file_orbit_worker_v1_worker, 11);
+  messageDesc(file_orbit_worker_v1_worker, 12);
 
 /**
  * @generated from message orbit.worker.v1.NodeMessage
@@ -471,6 +503,11 @@ export type NodeMessage = Message<"orbit.worker.v1.NodeMessage"> & {
    * @generated from field: bool drain = 5;
    */
   drain: boolean;
+
+  /**
+   * @generated from field: optional string warning = 6;
+   */
+  warning?: string | undefined;
 };
 
 /**
@@ -478,7 +515,7 @@ export type NodeMessage = Message<"orbit.worker.v1.NodeMessage"> & {
  * Use `create(NodeMessageSchema)` to create a new message.
  */
 export const NodeMessageSchema: GenMessage<NodeMessage> = /*@__PURE__*/
-  messageDesc(file_orbit_worker_v1_worker, 12);
+  messageDesc(file_orbit_worker_v1_worker, 13);
 
 /**
  * @generated from message orbit.worker.v1.Ack
@@ -510,12 +547,20 @@ export type Ack = Message<"orbit.worker.v1.Ack"> & {
  * Use `create(AckSchema)` to create a new message.
  */
 export const AckSchema: GenMessage<Ack> = /*@__PURE__*/
-  messageDesc(file_orbit_worker_v1_worker, 13);
+  messageDesc(file_orbit_worker_v1_worker, 14);
 
 /**
  * @generated from service orbit.worker.v1.WorkerService
  */
 export const WorkerService: GenService<{
+  /**
+   * @generated from rpc orbit.worker.v1.WorkerService.TaskHeartbeat
+   */
+  taskHeartbeat: {
+    methodKind: "unary";
+    input: typeof TaskHeartbeatRequestSchema;
+    output: typeof TaskHeartbeatResponseSchema;
+  },
   /**
    * @generated from rpc orbit.worker.v1.WorkerService.Unregister
    */
