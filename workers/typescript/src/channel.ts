@@ -1,28 +1,39 @@
-import { readFileSync } from "node:fs";
 import { create, fromBinary, toBinary } from "@bufbuild/protobuf";
 import type { DescMessage, DescMethod, MessageInitShape, MessageShape } from "@bufbuild/protobuf";
 import * as grpc from "@grpc/grpc-js";
 import { OrbitError } from "./errors.js";
-import type { ConnectionOptions } from "./options.js";
+import type { TlsOptions } from "./options.js";
+import { proxyFor } from "./proxy.js";
 
 export type Method<I extends DescMessage, O extends DescMessage> = DescMethod & { input: I; output: O };
 
 export interface UnaryOptions {
   timeoutMs: number;
   signal?: AbortSignal;
-  traceparent?: string;
+  token?: string;
+  metadata?: Readonly<Record<string, string>>;
 }
 
-/** An authenticated gRPC channel to one node. */
+/** A status without Orbit's error code, which comes from the network or a proxy. */
+export class TransportError extends OrbitError {
+  /** Only gRPC's message tells that a request was never sent. Any other wording counts as an unknown outcome. */
+  get notSent(): boolean {
+    return /^UNAVAILABLE: (No connection established|Name resolution failed)/.test(this.message);
+  }
+}
+
+/** A gRPC channel to one node. */
 export class Channel {
   readonly #client: grpc.Client;
-  readonly #options: ConnectionOptions;
+  readonly #proxy?: string;
 
-  constructor(address: string, options: ConnectionOptions) {
-    const { tls } = options;
+  constructor(
+    readonly address: string,
+    tls?: TlsOptions,
+  ) {
     const [ca, key, cert] = [tls?.ca, tls?.key, tls?.cert].map((pem) => (pem ? Buffer.from(pem) : null));
     const credentials = tls ? grpc.credentials.createSsl(ca, key, cert) : grpc.credentials.createInsecure();
-    this.#options = options;
+    this.#proxy = proxyFor(address);
     this.#client = new grpc.Client(address, credentials, {
       // The node's payload limit is configurable, and older nodes do not bound their messages.
       "grpc.max_receive_message_length": -1,
@@ -31,6 +42,7 @@ export class Channel {
       "grpc.keepalive_time_ms": 10_000,
       "grpc.keepalive_timeout_ms": 10_000,
       "grpc.max_reconnect_backoff_ms": 2_000,
+      "grpc.enable_http_proxy": this.#proxy ? 1 : 0,
       "grpc.enable_retries": 0,
       "grpc.enable_channelz": 0,
       "grpc.service_config_disable_resolution": 1,
@@ -40,44 +52,60 @@ export class Channel {
   unary<I extends DescMessage, O extends DescMessage>(
     method: Method<I, O>,
     request: MessageInitShape<I>,
-    { timeoutMs, signal, traceparent }: UnaryOptions,
+    { timeoutMs, signal, token, metadata: headers }: UnaryOptions,
   ): Promise<MessageShape<O>> {
     return new Promise((resolve, reject) => {
       signal?.throwIfAborted();
-      const metadata = this.#metadata();
-      if (traceparent) metadata.set("traceparent", traceparent);
+      const metadata = toMetadata(token, headers);
+      const [path, serialize, deserialize] = marshal(method);
+      // gRPC would report an invalid request as a transient error.
+      const bytes = serialize(request);
       const cancel = (): void => call.cancel();
       const options = { deadline: Date.now() + timeoutMs };
-      const call = this.#client.makeUnaryRequest(...marshal(method), request, metadata, options, (error, response) => {
-        signal?.removeEventListener("abort", cancel);
-        if (error) reject(new OrbitError(codeOf(error) ?? grpc.status[error.code], error.details));
-        else resolve(response!);
-      });
+      const call = this.#client.makeUnaryRequest(
+        path,
+        () => bytes,
+        deserialize,
+        request,
+        metadata,
+        options,
+        (error, response) => {
+          signal?.removeEventListener("abort", cancel);
+          if (error) reject(this.#error(error));
+          else resolve(response!);
+        },
+      );
       signal?.addEventListener("abort", cancel);
     });
   }
 
   stream<I extends DescMessage, O extends DescMessage>(
     method: Method<I, O>,
+    token?: string,
   ): grpc.ClientDuplexStream<MessageInitShape<I>, MessageShape<O>> {
-    const metadata = this.#metadata();
-    return this.#client.makeBidiStreamRequest(...marshal(method), metadata);
+    return this.#client.makeBidiStreamRequest(...marshal(method), toMetadata(token));
   }
 
   close(): void {
     this.#client.close();
   }
 
-  #metadata(): grpc.Metadata {
-    const metadata = new grpc.Metadata();
-    const { token, tokenFile } = this.#options;
-    const bearer = (tokenFile ? readFileSync(tokenFile, "utf8").split("\n")[0] : token)?.trim();
-    if (bearer === undefined) return metadata;
-    // gRPC's own error would quote the token.
-    if (!/^[!-~]+$/.test(bearer)) throw new TypeError("the token must be non-empty printable ASCII without spaces");
-    metadata.set("authorization", `Bearer ${bearer}`);
-    return metadata;
+  /** The message of a status. It names the proxy if that may be the cause. */
+  describe(status: grpc.StatusObject): string {
+    return this.#proxy && !codeOf(status) ? `${status.details} (${this.#proxy})` : status.details;
   }
+
+  #error(status: grpc.StatusObject): OrbitError {
+    const [code, message] = [codeOf(status), this.describe(status)];
+    return code ? new OrbitError(code, message) : new TransportError(grpc.status[status.code], message);
+  }
+}
+
+function toMetadata(token?: string, headers: Readonly<Record<string, string>> = {}): grpc.Metadata {
+  const metadata = new grpc.Metadata();
+  if (token) metadata.set("authorization", `Bearer ${token}`);
+  for (const [key, value] of Object.entries(headers)) metadata.set(key, value);
+  return metadata;
 }
 
 /** Orbit's error code. A network or proxy failure has none. */

@@ -1,27 +1,22 @@
 import { randomUUID } from "node:crypto";
-import { setTimeout as sleep } from "node:timers/promises";
-import { backoffMs } from "./backoff.js";
-import { ExecutionError, OrbitError } from "./errors.js";
+import { Execution } from "./execution.js";
 import { Failover } from "./failover.js";
-import { OrbitService, PayloadService } from "./gen/orbit/api/v1/orbit_pb.js";
-import { decode, encode } from "./json.js";
-import { checkInteger, type ConnectionOptions, connectionOptions, MAX_TIMER_MS, parseAddresses } from "./options.js";
-import { type Schema, validate } from "./schema.js";
+import { OrbitService } from "./gen/orbit/api/v1/orbit_pb.js";
+import type { Interceptor } from "./interceptor.js";
+import { encode } from "./json.js";
+import { encodeFilter, executionSummary } from "./listing.js";
+import type { Count, ExecutionSummary, Filter, Page } from "./listing.js";
+import { checkInteger, connectionOptions, MAX_TIMER_MS, parseAddresses } from "./options.js";
+import type { CallOptions, ConnectionOptions } from "./options.js";
+import { createStub, type Stub } from "./stub.js";
 
 const api = OrbitService.method;
-const LONG_POLL_MS = 20_000;
-const UNFINISHED = new Set(["RUNNING", "PAUSED", "CONTINUED"]);
 
 export interface ClientOptions extends ConnectionOptions {
   /** Time for which a request is retried after its first transient error. Defaults to 30,000. */
   retryForMs?: number;
-}
-
-export interface CallOptions {
-  /** Aborts the call, not the execution. */
-  signal?: AbortSignal;
-  /** W3C trace context of the caller. */
-  traceparent?: string;
+  /** Wrap each request. The first is the outermost. */
+  interceptors?: readonly Interceptor[];
 }
 
 export interface StartOptions extends CallOptions {
@@ -34,23 +29,42 @@ export interface StartOptions extends CallOptions {
   fairnessKey?: string;
 }
 
-/** The document that `GET /v1/executions/{id}` returns. */
-export interface ExecutionState {
-  status: string;
-  run: number;
-  output?: unknown;
-  error?: { code: string; message: string; details?: unknown };
-  omitted?: string[];
-  [field: string]: unknown;
+export interface SignalWithStartOptions extends CallOptions {
+  id: string;
+  /** Name of the workflow's signal. */
+  signalName: string;
+  payload?: unknown;
+  /** Signals with the same id are delivered once. Defaults to a random UUID. */
+  dedupId?: string;
+  /** Defaults to the latest version. */
+  version?: string;
 }
 
-/** Deploys workflows and starts executions. */
+export interface ListOptions extends CallOptions {
+  /** Defaults to 50. The maximum is 1,000. */
+  pageSize?: number;
+  /** The `nextCursor` of an earlier page with the same filter. */
+  cursor?: string;
+}
+
+/** Deploys workflows, and starts and finds executions. */
 export class Client {
+  /**
+   * The whole gRPC API, on this client's connections, credentials and interceptors.
+   * A call has no timeout but its `signal`. A write is retried only if it had no effect.
+   *
+   * @example
+   * const { queues } = await client.stub.listQueues({});
+   */
+  readonly stub: Stub;
   readonly #nodes: Failover;
 
   constructor(addresses: string | readonly string[], options: ClientOptions = {}) {
     const retryForMs = checkInteger("retryForMs", options.retryForMs ?? 30_000, 0, MAX_TIMER_MS);
-    this.#nodes = new Failover(parseAddresses(addresses), connectionOptions(options), retryForMs);
+    this.#nodes = new Failover(parseAddresses(addresses), connectionOptions(options), retryForMs, [
+      ...(options.interceptors ?? []),
+    ]);
+    this.stub = createStub(this.#nodes);
   }
 
   /** Registers the workflows of a YAML source and returns the node's warnings. */
@@ -64,8 +78,44 @@ export class Client {
     const { id = randomUUID(), version, priority, fairnessKey } = options;
     if (priority !== undefined) checkInteger("priority", priority, 1, 5);
     const request = { workflow, version, priority, fairnessKey, executionId: id, input: encode(input) };
-    await this.#nodes.call(api.startExecution, request, options);
-    return this.execution(id);
+    const { created } = await this.#nodes.call(api.startExecution, request, options);
+    return new Execution(id, this.#nodes, created || options.id === undefined);
+  }
+
+  /** Sends a signal, and atomically starts the execution first if it does not exist. */
+  async signalWithStart(workflow: string, input: unknown, options: SignalWithStartOptions): Promise<Execution> {
+    const { id, signalName, payload = {}, dedupId = randomUUID(), version } = options;
+    const start = { workflow, version, input: encode(input === undefined ? {} : input) };
+    const request = { executionId: id, signal: signalName, payload: encode(payload), dedupId, start };
+    const { created } = await this.#nodes.call(api.signalExecution, request, options);
+    return new Execution(id, this.#nodes, created);
+  }
+
+  /** Yields the matching executions, newest first. It fetches pages as needed. */
+  async *listExecutions(filter: Filter = {}, options: ListOptions = {}): AsyncGenerator<ExecutionSummary, void> {
+    let { cursor } = options;
+    do {
+      const page = await this.listPage(filter, { ...options, cursor });
+      yield* page.executions;
+      cursor = page.nextCursor;
+    } while (cursor !== undefined);
+  }
+
+  /** One page of `listExecutions`. */
+  async listPage(filter: Filter = {}, options: ListOptions = {}): Promise<Page> {
+    const { fields, statuses } = encodeFilter(filter);
+    const request = { ...fields, statuses, cursor: options.cursor, limit: options.pageSize };
+    const { executions, nextCursor } = await this.#nodes.call(api.listExecutions, request, options);
+    // Nodes up to 0.7.0 ignore `statuses`.
+    const matches = executions.filter(({ status }) => statuses.length === 0 || statuses.includes(status));
+    return { executions: matches.map(executionSummary), nextCursor };
+  }
+
+  /** Counts the matching executions. */
+  async countExecutions(filter: Filter = {}, options: CallOptions = {}): Promise<Count> {
+    const { fields, statuses } = encodeFilter(filter);
+    const { count, atLeast } = await this.#nodes.call(api.countExecutions, { filter: fields, statuses }, options);
+    return { count: Number(count), atLeast };
   }
 
   /** A handle for an existing execution. */
@@ -76,75 +126,5 @@ export class Client {
   /** Closes the connections and rejects pending calls. */
   close(): void {
     this.#nodes.close();
-  }
-}
-
-/** A handle for one execution. */
-export class Execution {
-  readonly id: string;
-  readonly #nodes: Failover;
-
-  /** @internal */
-  constructor(id: string, nodes: Failover) {
-    this.id = id;
-    this.#nodes = nodes;
-  }
-
-  /** Sends a signal. `dedupId` defaults to a random UUID, so the client's retries deliver it once. */
-  async signal(name: string, payload: unknown = {}, options: CallOptions & { dedupId?: string } = {}): Promise<void> {
-    const dedupId = options.dedupId ?? randomUUID();
-    const request = { executionId: this.id, signal: name, payload: encode(payload), dedupId };
-    await this.#nodes.call(api.signalExecution, request, options);
-  }
-
-  /** Evaluates a query, waiting up to `waitMs` for a non-null value. */
-  async query<T>(name: string, schema?: Schema<T>, options: CallOptions & { waitMs?: number } = {}): Promise<T> {
-    const waitMs = BigInt(checkInteger("waitMs", options.waitMs ?? 0, 0, 300_000));
-    const request = { executionId: this.id, query: name, waitMs };
-    const { value, omitted } = await this.#nodes.call(api.queryExecution, request, options);
-    if (omitted.length > 0) throw new OrbitError("PAYLOAD_TOO_LARGE", `query ${name} must return less data`);
-    return validate(schema, decode(value), name);
-  }
-
-  /** Requests cancellation. `force` skips the compensations. */
-  async cancel(options: CallOptions & { reason?: string; force?: boolean } = {}): Promise<void> {
-    const { reason, force } = options;
-    await this.#nodes.call(api.cancelExecution, { executionId: this.id, reason, force }, options);
-  }
-
-  /** The state of the latest run. */
-  async state(options: CallOptions = {}): Promise<ExecutionState> {
-    const { state } = await this.#nodes.call(api.getExecution, { executionId: this.id }, options);
-    return decode(state) as ExecutionState;
-  }
-
-  /** Waits for the output of the last run. Throws an ExecutionError if the execution does not complete. */
-  async result<T>(schema?: Schema<T>, options: CallOptions = {}): Promise<T> {
-    const state = await this.#wait(options);
-    if (state.status !== "COMPLETED") throw new ExecutionError(this.id, state.status, state.error);
-    const output = state.omitted?.includes("output") ? await this.#output(state.run, options) : state.output;
-    return validate(schema, output ?? null, "output");
-  }
-
-  async #wait(options: CallOptions): Promise<ExecutionState> {
-    const request = { executionId: this.id, timeoutMs: BigInt(LONG_POLL_MS) };
-    for (;;) {
-      const response = await this.#nodes.call(api.waitExecution, request, { ...options, waitMs: LONG_POLL_MS });
-      const state = decode(response.state) as ExecutionState;
-      if (!UNFINISHED.has(state.status)) return state;
-      // A node that is shutting down responds immediately.
-      await sleep(backoffMs(0));
-    }
-  }
-
-  async #output(run: number, options: CallOptions): Promise<unknown> {
-    try {
-      const request = { executionId: this.id, run };
-      return decode((await this.#nodes.call(PayloadService.method.getOutput, request, options)).payload);
-    } catch (error) {
-      if (!(error instanceof OrbitError && error.code === "METHOD_NOT_ALLOWED")) throw error;
-      const route = `GET /v1/executions/${this.id}/output`;
-      throw new OrbitError("PAYLOAD_TOO_LARGE", `this node is too old to send the output over gRPC; use ${route}`);
-    }
   }
 }

@@ -1,4 +1,4 @@
-import { inspect } from "node:util";
+import { types } from "node:util";
 
 export interface FailureOptions extends ErrorOptions {
   /** Defaults to the code. */
@@ -60,7 +60,32 @@ export class ExecutionError extends Error {
   }
 }
 
-/** The message of any thrown value. */
+/** The result of `read`, or undefined if it throws. Getters and proxies can make any access to an error throw. */
+export function attempt<T>(read: () => T): T | undefined {
+  try {
+    return read();
+  } catch {
+    return undefined;
+  }
+}
+
+/** Also recognises the errors of other realms, such as those of Node.js itself under Jest. */
+export function isError(value: unknown): value is Error {
+  return types.isNativeError(value) || attempt(() => value instanceof Error) === true;
+}
+
+/** The type of any thrown value. Never throws. */
+export function typeOf(value: unknown): string {
+  if (value === null) return "null";
+  if (typeof value !== "object") return typeof value;
+  const name = attempt(() => isError(value) && value.name !== "Error" && value.name);
+  const names = [name, attempt(() => (Object.getPrototypeOf(value) as object).constructor.name)];
+  return names.find((candidate): candidate is string => typeof candidate === "string" && candidate !== "") ?? "Object";
+}
+
+/** The message of any thrown value. An object that is not an error gives only its type. Never throws. */
 export function messageOf(error: unknown): string {
-  return error instanceof Error ? error.message : inspect(error);
+  if (Object(error) !== error) return String(error);
+  const message = attempt(() => isError(error) && error.message);
+  return typeof message === "string" ? message : typeOf(error);
 }

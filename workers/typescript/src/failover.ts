@@ -1,15 +1,18 @@
 import { setTimeout as sleep } from "node:timers/promises";
-import type { DescMessage, MessageInitShape, MessageShape } from "@bufbuild/protobuf";
+import { create, type DescMessage, type Message, type MessageInitShape, type MessageShape } from "@bufbuild/protobuf";
 import { backoffMs } from "./backoff.js";
-import { Channel, type Method } from "./channel.js";
+import { Channel, type Method, TransportError } from "./channel.js";
 import { OrbitError } from "./errors.js";
-import type { ConnectionOptions } from "./options.js";
+import type { Call, Interceptor } from "./interceptor.js";
+import type { CallOptions, ConnectionOptions } from "./options.js";
+import { TokenSource } from "./token.js";
 
 const REQUEST_TIMEOUT_MS = 15_000;
 const OVERLOADED_PAUSE_MS = 1_000;
+/** Codes with which a node refuses a request before it has any effect. */
+const REFUSED = new Set(["NO_LEADER", "OVERLOADED"]);
 const TRANSIENT = new Set([
-  "NO_LEADER",
-  "OVERLOADED",
+  ...REFUSED,
   "OUTCOME_UNKNOWN",
   "INTERNAL",
   "STORAGE_ERROR",
@@ -19,37 +22,47 @@ const TRANSIENT = new Set([
   "UNKNOWN",
 ]);
 
-/** Sends idempotent requests, and retries transient errors on the next node. */
+interface RequestPolicy {
+  /** Time for which the node may hold the request. */
+  waitMs?: number;
+  /** Defaults to true. Other requests are retried only if they had no effect. */
+  idempotent?: boolean;
+}
+
+/** Sends a client's requests through its interceptors, and retries transient errors on the next node. */
 export class Failover {
   readonly #channels: Channel[];
-  readonly #retryForMs: number;
+  readonly #tokens: TokenSource;
   readonly #calls = new Set<AbortController>();
   #preferred = 0;
   #closed = false;
 
-  constructor(addresses: string[], options: ConnectionOptions, retryForMs: number) {
-    this.#channels = addresses.map((address) => new Channel(address, options));
-    this.#retryForMs = retryForMs;
+  constructor(
+    addresses: string[],
+    options: ConnectionOptions,
+    private readonly retryForMs: number,
+    private readonly interceptors: readonly Interceptor[],
+  ) {
+    this.#channels = addresses.map((address) => new Channel(address, options.tls));
+    this.#tokens = new TokenSource(options);
   }
 
-  /** `waitMs` is the time for which the node may hold the request. */
   async call<I extends DescMessage, O extends DescMessage>(
     method: Method<I, O>,
     request: MessageInitShape<I>,
-    options: { signal?: AbortSignal; traceparent?: string; waitMs?: number },
+    options: CallOptions,
+    policy: RequestPolicy = {},
   ): Promise<MessageShape<O>> {
-    if (this.#closed) throw new Error("the client is closed");
-    const controller = new AbortController();
-    const signal = options.signal ? AbortSignal.any([options.signal, controller.signal]) : controller.signal;
-    const unary = { signal, traceparent: options.traceparent, timeoutMs: REQUEST_TIMEOUT_MS + (options.waitMs ?? 0) };
-    this.#calls.add(controller);
-    try {
-      return await this.#retry((channel) => channel.unary(method, request, unary), signal);
-    } catch (error) {
-      throw signal.aborted ? signal.reason : error;
-    } finally {
-      this.#calls.delete(controller);
-    }
+    const send = this.interceptors.reduceRight<(call: Call) => Promise<Message>>(
+      (next, interceptor) => async (call) => (interceptor.call ? interceptor.call(call, next) : next(call)),
+      (call) => this.#send(method, call, options.signal, policy),
+    );
+    const response = await send({
+      method: `${method.parent.typeName}/${method.name}`,
+      request: create<I>(method.input, request),
+      metadata: options.traceparent ? { traceparent: options.traceparent } : {},
+    });
+    return response as MessageShape<O>;
   }
 
   close(): void {
@@ -58,20 +71,73 @@ export class Failover {
     for (const channel of this.#channels) channel.close();
   }
 
-  async #retry<T>(send: (channel: Channel) => Promise<T>, signal: AbortSignal): Promise<T> {
+  async #send(
+    method: Method<DescMessage, DescMessage>,
+    { request, metadata }: Call,
+    callerSignal: AbortSignal | undefined,
+    { waitMs = 0, idempotent = true }: RequestPolicy,
+  ): Promise<Message> {
+    if (this.#closed) throw new Error("the client is closed");
+    const controller = new AbortController();
+    const signal = callerSignal ? AbortSignal.any([callerSignal, controller.signal]) : controller.signal;
+    const unary = { signal, metadata, timeoutMs: REQUEST_TIMEOUT_MS + waitMs };
+    this.#calls.add(controller);
+    try {
+      return await this.#retry(
+        (channel, token) => channel.unary(method, request, { ...unary, token }),
+        signal,
+        idempotent,
+      );
+    } catch (error) {
+      throw signal.aborted ? signal.reason : error;
+    } finally {
+      this.#calls.delete(controller);
+    }
+  }
+
+  async #retry<T>(
+    send: (channel: Channel, token?: string) => Promise<T>,
+    signal: AbortSignal,
+    idempotent: boolean,
+  ): Promise<T> {
     let giveUpAt: number | undefined;
+    let tokenRetried = false;
+    let token = await this.#readToken(signal);
     for (let retries = 0; ; retries++) {
       const index = this.#preferred;
       try {
-        return await send(this.#channels[index]!);
+        return await send(this.#channels[index]!, token);
       } catch (error) {
-        if (signal.aborted || !(error instanceof OrbitError && TRANSIENT.has(error.code))) throw error;
+        if (signal.aborted || !(error instanceof OrbitError)) throw error;
+        const fromNode = !(error instanceof TransportError);
+        if (fromNode && error.code === "UNAUTHENTICATED" && !tokenRetried) {
+          const rejected = token;
+          token = await this.#readToken(signal);
+          tokenRetried = true;
+          if (token !== rejected) continue;
+        }
+        if (fromNode && !TRANSIENT.has(error.code)) throw error;
         this.#preferred = (index + 1) % this.#channels.length;
-        giveUpAt ??= performance.now() + this.#retryForMs;
+        if (!idempotent && !(error instanceof TransportError ? error.notSent : REFUSED.has(error.code))) throw error;
+        giveUpAt ??= performance.now() + this.retryForMs;
         if (performance.now() >= giveUpAt) throw error;
         const pauseMs = backoffMs(retries) + (error.code === "OVERLOADED" ? OVERLOADED_PAUSE_MS : 0);
         await sleep(pauseMs, undefined, { signal });
+        token = await this.#readToken(signal);
       }
     }
+  }
+
+  /** A token function that hangs must not prevent an abort. */
+  #readToken(signal: AbortSignal): Promise<string | undefined> {
+    return new Promise((resolve, reject) => {
+      signal.throwIfAborted();
+      const abort = (): void => reject(signal.reason as Error);
+      signal.addEventListener("abort", abort);
+      void this.#tokens
+        .read()
+        .then(resolve, reject)
+        .finally(() => signal.removeEventListener("abort", abort));
+    });
   }
 }

@@ -1,6 +1,8 @@
 // JSON with exact integers. Node.js 20 gives a reviver no access to a number's text and has no JSON.rawJSON,
 // so large integers pass through the built-in parser as strings with an unguessable prefix.
 import { randomUUID } from "node:crypto";
+import { types } from "node:util";
+import { isError, typeOf } from "./errors.js";
 
 const PREFIX = randomUUID();
 const PREFIXED_INTEGER = new RegExp(`"${PREFIX}(-?\\d+)"`, "g");
@@ -26,9 +28,10 @@ export function encode(value: unknown): Uint8Array {
   return encoder.encode(JSON.stringify(value ?? null, replacer).replace(PREFIXED_INTEGER, "$1"));
 }
 
-function replacer(key: string, value: unknown): unknown {
+function replacer(this: Record<string, unknown>, key: string, value: unknown): unknown {
   if (typeof value === "bigint") return `${PREFIX}${value}`;
-  const kind = unsupportedKind(value);
+  // The value has passed through toJSON, which turns an invalid date into null.
+  const kind = value === null && types.isDate(this[key]) ? "an invalid Date" : unsupportedKind(value);
   if (kind) throw new TypeError(`${key ? `"${key}"` : "the value"} is ${kind}, which JSON cannot represent`);
   return value;
 }
@@ -36,6 +39,25 @@ function replacer(key: string, value: unknown): unknown {
 function unsupportedKind(value: unknown): string | undefined {
   if (typeof value === "number" && !Number.isFinite(value)) return String(value);
   if (typeof value === "function" || typeof value === "symbol") return `a ${typeof value}`;
-  if (value instanceof Map || value instanceof Set || value instanceof Promise) return `a ${value.constructor.name}`;
-  return undefined;
+  if (typeof value !== "object" || value === null) return undefined;
+  if (types.isBoxedPrimitive(value)) return unsupportedKind(value.valueOf());
+  if (Array.isArray(value)) {
+    return value.length === 0 && Object.keys(value).length > 0 ? "an array with only named properties" : undefined;
+  }
+  return hidesContent(value) ? `an instance of ${typeOf(value)}` : undefined;
+}
+
+/** True for an object whose content is not in its enumerable properties, which are all that JSON keeps. */
+function hidesContent(value: object): boolean {
+  if (isError(value) || ArrayBuffer.isView(value) || types.isMap(value) || types.isSet(value)) return true;
+  if (Symbol.asyncIterator in value || typeof (value as { then?: unknown }).then === "function") return true;
+  if (Object.keys(value).length > 0) return false;
+  return Object.prototype.toString.call(value) !== "[object Object]" || Symbol.iterator in value || hasGetters(value);
+}
+
+function hasGetters(value: object): boolean {
+  const prototype = Object.getPrototypeOf(value) as object | null;
+  if (!prototype) return false;
+  const members = Object.entries(Object.getOwnPropertyDescriptors(prototype));
+  return members.some(([name, member]) => name !== "__proto__" && "get" in member) || hasGetters(prototype);
 }

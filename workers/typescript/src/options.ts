@@ -10,10 +10,20 @@ export interface TlsOptions {
 export interface ConnectionOptions {
   /** Turns on TLS. */
   tls?: TlsOptions;
-  /** Bearer token. */
-  token?: string;
+  /**
+   * Bearer token, or a function that is called for each request or stream.
+   * If a node rejects the token and it has changed since, the request is retried once.
+   */
+  token?: string | (() => string | Promise<string>);
   /** File whose first line is the bearer token. It is read for each call, so the token can be rotated. */
   tokenFile?: string;
+}
+
+export interface CallOptions {
+  /** Aborts the call, not the execution. */
+  signal?: AbortSignal;
+  /** W3C trace context of the caller. */
+  traceparent?: string;
 }
 
 export interface Logger {

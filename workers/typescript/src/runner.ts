@@ -1,86 +1,92 @@
+import { Attempt } from "./attempt.js";
 import { BlockMonitor } from "./block-monitor.js";
 import type { Task } from "./gen/orbit/worker/v1/worker_pb.js";
-import { decode, encode } from "./json.js";
 import type { Logger, Metric } from "./options.js";
 import { type Outcome, sdkFailure } from "./outcome.js";
 import type { Command } from "./session/messages.js";
-import { type Context, execute, type TaskDefinition } from "./task.js";
+import type { CancelReason, ExecuteOptions, TaskDefinition } from "./task.js";
 
-interface RunnerOptions {
+interface RunnerOptions extends ExecuteOptions {
   /** Keyed by `name@version`. */
   tasks: ReadonlyMap<string, TaskDefinition>;
+  /** The end of all attempts so far, by idempotency key. It outlives the runner, as handlers can. */
+  busyKeys: Map<string, Promise<unknown>>;
   slots: number;
   logger: Logger;
   record: (metric: Metric) => void;
   send: (command: Command) => void;
 }
 
-/** Runs handlers on the application's thread. */
+/** Runs handlers on the application's thread, one at a time for each idempotency key. */
 export class Runner {
-  readonly #running = new Map<string, { name: string; controller: AbortController }>();
+  readonly #running = new Map<string, Attempt>();
   readonly #monitor = new BlockMonitor(
-    () => [...this.#running.values()].map(({ name }) => name),
+    () => [...this.#running.values()].map(({ ctx }) => ctx.task),
     (message) => this.options.logger.warn(message),
   );
+  #shuttingDown = false;
 
   constructor(private readonly options: RunnerOptions) {}
 
+  get running(): number {
+    return this.#running.size;
+  }
+
   async run(task: Task): Promise<void> {
-    const { slots, logger, record, send } = this.options;
+    const { slots, logger, record, send, interceptors, stackTraces } = this.options;
     const { token, taskName: name } = task;
-    const controller = new AbortController();
+    const attempt = new Attempt(task, {
+      interceptors,
+      stackTraces,
+      heartbeat: (details) => send({ type: "heartbeat", token, details }),
+      warn: (message) => logger.warn(message),
+    });
+    if (this.#shuttingDown) attempt.announceShutdown();
     const started = performance.now();
     this.#monitor.check();
-    this.#running.set(token, { name, controller });
+    this.#running.set(token, attempt);
     record({ type: "slots", busy: this.#running.size, total: slots });
 
-    const outcome = await this.#execute(task, controller.signal);
+    const outcome = await this.#execute(task, attempt);
     send({ type: "result", token, outcome });
 
     this.#monitor.check();
     this.#running.delete(token);
     const failure = "output" in outcome ? undefined : outcome;
-    if (failure?.errorCode === "UNHANDLED_ERROR") logger.warn(`task ${name} threw ${failure.errorMessage}`);
+    if (failure?.errorCode === "UNHANDLED_ERROR") {
+      attempt.inScope(() => logger.warn(`task ${name} threw ${failure.stack ?? failure.errorMessage}`));
+    }
     record({ type: "task", task: name, durationMs: performance.now() - started, errorCode: failure?.errorCode });
     record({ type: "slots", busy: this.#running.size, total: slots });
   }
 
-  cancel(token: string, reason: string): void {
-    this.#running.get(token)?.controller.abort(new DOMException(reason, "AbortError"));
+  cancel(token: string, reason: CancelReason): void {
+    this.#running.get(token)?.cancel(reason);
+  }
+
+  announceShutdown(): void {
+    this.#shuttingDown = true;
+    for (const attempt of this.#running.values()) attempt.announceShutdown();
   }
 
   close(): void {
     this.#monitor.close();
-    for (const token of this.#running.keys()) this.cancel(token, "the worker has stopped");
+    for (const attempt of this.#running.values()) attempt.cancel("shutdown");
   }
 
-  async #execute(task: Task, signal: AbortSignal): Promise<Outcome> {
-    const key = `${task.taskName}@${task.contractVersion}`;
-    const definition = this.options.tasks.get(key);
-    if (!definition) return sdkFailure("NO_HANDLER", `this worker has no handler for ${key}`);
-    return execute(definition, task.input, this.#context(task, signal));
-  }
-
-  #context(task: Task, signal: AbortSignal): Context {
-    return {
-      executionId: task.executionId,
-      run: task.run,
-      workflow: task.workflow,
-      workflowVersion: task.workflowVersion,
-      stepId: task.stepId,
-      idempotencyKey: task.idempotencyKey,
-      attempt: task.attempt,
-      redelivery: task.redelivery,
-      traceparent: task.traceparent,
-      deadline: task.deadlineMs === undefined ? undefined : new Date(Number(task.deadlineMs)),
-      get lastDetails() {
-        return task.lastHeartbeatDetails && decode(task.lastHeartbeatDetails);
-      },
-      signal,
-      heartbeat: (value) => {
-        const details = value === undefined ? undefined : encode(value);
-        this.options.send({ type: "heartbeat", token: task.token, details });
-      },
-    };
+  async #execute(task: Task, attempt: Attempt): Promise<Outcome> {
+    const { tasks, busyKeys } = this.options;
+    const contract = `${task.taskName}@${task.contractVersion}`;
+    const definition = tasks.get(contract);
+    if (!definition) return sdkFailure("NO_HANDLER", `this worker has no handler for ${contract}`);
+    const key = task.idempotencyKey || task.token;
+    const predecessor = busyKeys.get(key);
+    const outcome = attempt.run(definition, predecessor);
+    // An attempt that is cancelled while it waits ends before its predecessor.
+    const end = Promise.all([predecessor, outcome]).then(() => {
+      if (busyKeys.get(key) === end) busyKeys.delete(key);
+    });
+    busyKeys.set(key, end);
+    return outcome;
   }
 }

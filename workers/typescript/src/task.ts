@@ -1,10 +1,25 @@
-import { inspect } from "node:util";
 import { Failure, messageOf } from "./errors.js";
+import type { Interceptor } from "./interceptor.js";
 import { decode, encode } from "./json.js";
 import { type FailureReport, type Outcome, sdkFailure } from "./outcome.js";
 import { type Schema, validate, ValidationError } from "./schema.js";
+import { declaredFailure, describe, stackOf } from "./thrown.js";
+
+/** @internal Time that a cancelled handler gets before the worker gives up on it. */
+export const CLEANUP_MS = 2_000;
+
+/**
+ * The cause of an aborted `signal`:
+ * - `timeout`: the attempt's time is up.
+ * - `requested`: the node cancelled the task for any other reason.
+ * - `shutdown`: the grace period ended, or a node refused the worker. The handler has 2 seconds for a last `heartbeat`.
+ * - `uncaught`: a callback of the handler threw, or a promise that it did not await was rejected.
+ */
+export type CancelReason = "timeout" | "requested" | "shutdown" | "uncaught";
 
 export interface TaskInfo {
+  /** Task name. */
+  readonly task: string;
   readonly executionId: string;
   readonly run: number;
   readonly workflow: string;
@@ -27,6 +42,10 @@ export interface TaskInfo {
 export interface Context extends TaskInfo {
   /** Aborted on cancellation, on timeout and at the end of the shutdown grace period. */
   readonly signal: AbortSignal;
+  /** Set when `signal` is aborted. The first reason stays. */
+  readonly cancelReason?: CancelReason;
+  /** Aborted when the shutdown grace period begins. It cancels nothing. */
+  readonly shuttingDown: AbortSignal;
   /** Resets the task's heartbeat timeout and optionally records a checkpoint. */
   readonly heartbeat: (details?: unknown) => void;
 }
@@ -40,20 +59,29 @@ export interface TaskDefinition<I = unknown, O = unknown> {
   handler(input: I, ctx: Context): O | Promise<O>;
 }
 
+export interface ExecuteOptions {
+  /** Wrap each attempt. The first is the outermost. */
+  interceptors?: readonly Interceptor[];
+  /** Puts up to 8 KiB of an unhandled error's stack trace into the failure's `details`. Defaults to true. */
+  stackTraces?: boolean;
+}
+
 /** Runs one attempt. Every error becomes a failure report. */
-export async function execute(task: TaskDefinition, payload: Uint8Array, ctx: Context): Promise<Outcome> {
-  let input: unknown;
+export async function execute(
+  task: TaskDefinition,
+  payload: Uint8Array,
+  ctx: Context,
+  options: ExecuteOptions,
+): Promise<Outcome> {
+  const handle = (options.interceptors ?? []).reduceRight<(input: unknown) => Promise<unknown>>(
+    (next, interceptor) => async (input) => (interceptor.task ? interceptor.task(input, ctx, next) : next(input)),
+    async (input) => task.handler(await checkInput(() => validate(task.input, input, "input")), ctx),
+  );
   let output: unknown;
   try {
-    input = await validate(task.input, decode(payload), "input");
+    output = await handle(await checkInput(() => decode(payload)));
   } catch (error) {
-    const invalid = error instanceof ValidationError || error instanceof SyntaxError;
-    return invalid ? sdkFailure("INVALID_INPUT", error.message) : report(error, ctx.signal);
-  }
-  try {
-    output = await task.handler(input, ctx);
-  } catch (error) {
-    return report(error, ctx.signal);
+    return report(error, ctx.signal, options);
   }
   try {
     return { output: encode(output) };
@@ -62,13 +90,25 @@ export async function execute(task: TaskDefinition, payload: Uint8Array, ctx: Co
   }
 }
 
-function report(error: unknown, signal: AbortSignal): FailureReport {
-  if (!(error instanceof Failure)) {
-    if (signal.aborted) return sdkFailure("STOPPED", messageOf(signal.reason));
-    // An error's other properties can hold credentials, which must not reach the history.
-    return sdkFailure("UNHANDLED_ERROR", error instanceof Error ? String(error.stack ?? error) : inspect(error));
+async function checkInput(read: () => unknown): Promise<unknown> {
+  try {
+    return await read();
+  } catch (error) {
+    if (!(error instanceof ValidationError || error instanceof SyntaxError)) throw error;
+    throw new Failure("INVALID_INPUT", { message: error.message, retryable: false });
   }
-  const { code, message, retryable, unknown, details } = error;
+}
+
+/** The failure to report for a thrown value. Never throws. */
+export function report(error: unknown, signal: AbortSignal, { stackTraces = true }: ExecuteOptions): FailureReport {
+  const declared = declaredFailure(error);
+  if (!declared) {
+    if (signal.aborted) return sdkFailure("STOPPED", messageOf(signal.reason));
+    const stack = stackOf(error);
+    const details = stack && stackTraces ? encode({ stack }) : undefined;
+    return { ...sdkFailure("UNHANDLED_ERROR", describe(error)), details, stack };
+  }
+  const { code, message, retryable, unknown, details } = declared;
   const failure = { errorCode: code, errorMessage: message, retryable, unknown };
   try {
     return details === undefined ? failure : { ...failure, details: encode(details) };

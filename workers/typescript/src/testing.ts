@@ -1,13 +1,20 @@
 import { Failure } from "./errors.js";
 import { decode, encode } from "./json.js";
-import { type Context, execute, type TaskDefinition } from "./task.js";
+import { scope } from "./scope.js";
+import { type Context, execute, type ExecuteOptions, type TaskDefinition } from "./task.js";
 
 /**
  * Runs a task without a node. Input, output and details pass through JSON and validation as in a worker.
  * Returns the output, or throws the Failure that the worker would report.
  */
-export async function run(task: TaskDefinition, input: unknown, context: Partial<Context> = {}): Promise<unknown> {
-  const outcome = await execute(task, encode(input), {
+export async function run(
+  task: TaskDefinition,
+  input: unknown,
+  context: Partial<Context> = {},
+  options: ExecuteOptions = {},
+): Promise<unknown> {
+  const ctx: Context = {
+    task: task.name,
     executionId: "test",
     run: 1,
     workflow: "test",
@@ -17,12 +24,14 @@ export async function run(task: TaskDefinition, input: unknown, context: Partial
     attempt: 1,
     redelivery: false,
     signal: new AbortController().signal,
+    shuttingDown: new AbortController().signal,
     ...context,
     heartbeat: (details) => {
       const stored = details === undefined ? undefined : decode(encode(details));
       context.heartbeat?.(stored);
     },
-  });
+  };
+  const outcome = await scope.run({ ctx }, () => execute(task, encode(input), ctx, options));
   if ("output" in outcome) return decode(outcome.output);
   const { errorCode, errorMessage, retryable, unknown, details } = outcome;
   throw new Failure(errorCode, { message: errorMessage, retryable, unknown, details: details && decode(details) });

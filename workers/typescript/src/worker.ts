@@ -1,15 +1,19 @@
 import { on } from "node:events";
 import { hostname } from "node:os";
+import { join } from "node:path";
 import { Worker as Thread } from "node:worker_threads";
-import { messageOf, OrbitError } from "./errors.js";
+import { attempt, messageOf, OrbitError } from "./errors.js";
 import { checkInteger, connectionOptions, MAX_TIMER_MS, parseAddresses } from "./options.js";
 import type { ConnectionOptions, Logger, Metric } from "./options.js";
 import { Runner } from "./runner.js";
 import type { Schema } from "./schema.js";
-import type { Command, SessionConfig, SessionEvent } from "./session/messages.js";
-import type { Handler, TaskDefinition } from "./task.js";
+import { containUncaughtErrors } from "./scope.js";
+import type { Command, SessionConfig, SessionEvent, TokenReply } from "./session/messages.js";
+import type { ExecuteOptions, Handler, TaskDefinition } from "./task.js";
+import { checkToken } from "./token.js";
+import { describe } from "./thrown.js";
 
-export interface WorkerOptions extends ConnectionOptions {
+export interface WorkerOptions extends ConnectionOptions, ExecuteOptions {
   /** Stable across restarts. Defaults to the host name. */
   id?: string;
   /** Maximum number of concurrent tasks. Defaults to 8. */
@@ -26,6 +30,11 @@ export interface RunOptions {
   graceMs?: number;
   /** Starts the shutdown. Without it, SIGTERM and SIGINT do. */
   signal?: AbortSignal;
+  /**
+   * Time after `run` returns at which the process exits, if a handler that ignores its cancellation is still running.
+   * It applies only after SIGTERM or SIGINT, not with `signal`. Defaults to 5,000; `Infinity` turns it off.
+   */
+  exitAfterMs?: number;
 }
 
 const STDERR_LOGGER: Logger = {
@@ -33,24 +42,39 @@ const STDERR_LOGGER: Logger = {
   warn: (message) => console.error(`WARN orbit: ${message}`),
 };
 
-/** Runs task handlers. The connection has its own thread, so heartbeats continue while a handler blocks. */
+/**
+ * Runs task handlers. The connection has its own thread, so heartbeats continue while a handler blocks.
+ *
+ * An attempt waits while a handler with the same idempotency key is still running in this worker.
+ * An exception in a handler's callback, or a rejection that it leaves unhandled, fails the attempt and aborts its
+ * signal. The process keeps running, and its own `uncaughtException` listeners still see the error.
+ */
 export class Worker {
   readonly #tasks = new Map<string, TaskDefinition>();
   readonly #config: Omit<SessionConfig, "contracts">;
   readonly #logger: Logger;
-  readonly #onMetric: WorkerOptions["onMetric"];
+  readonly #options: WorkerOptions;
+  readonly #busyKeys = new Map<string, Promise<unknown>>();
   #running = false;
 
   constructor(addresses: string | readonly string[], options: WorkerOptions = {}) {
+    const { token, ...connection } = connectionOptions(options);
+    const remoteToken = typeof token === "function";
     this.#config = {
       addresses: parseAddresses(addresses),
-      connection: connectionOptions(options),
+      connection: { ...connection, token: remoteToken ? undefined : token },
+      remoteToken,
       id: options.id ?? hostname(),
       slots: checkInteger("slots", options.slots ?? 8, 1, 10_000),
       sessionFile: options.sessionFile,
     };
-    this.#logger = options.logger ?? STDERR_LOGGER;
-    this.#onMetric = options.onMetric;
+    const logger = options.logger ?? STDERR_LOGGER;
+    // A logger that throws must not cost a slot.
+    this.#logger = {
+      info: (message) => attempt(() => logger.info(message)),
+      warn: (message) => attempt(() => logger.warn(message)),
+    };
+    this.#options = { ...options, interceptors: [...(options.interceptors ?? [])] };
   }
 
   /** Adds the handler for one version of a task. The returned definition can be run by `orbit-sdk/testing`. */
@@ -69,20 +93,41 @@ export class Worker {
     return definition;
   }
 
+  /** @internal A worker with the same handlers and hooks for a test node. */
+  copyFor(address: string): Worker {
+    const unset = { tls: undefined, token: undefined, tokenFile: undefined, sessionFile: undefined };
+    const copy = new Worker(address, { ...this.#options, ...unset });
+    for (const [key, definition] of this.#tasks) copy.#tasks.set(key, definition);
+    return copy;
+  }
+
   /** Runs until shutdown. Rejects with an OrbitError if a node refuses the worker. */
-  async run({ graceMs = 30_000, signal }: RunOptions = {}): Promise<void> {
+  async run({ graceMs = 30_000, signal, exitAfterMs = 5_000 }: RunOptions = {}): Promise<void> {
     checkInteger("graceMs", graceMs, 0, MAX_TIMER_MS);
+    if (exitAfterMs !== Infinity) checkInteger("exitAfterMs", exitAfterMs, 0, MAX_TIMER_MS);
     if (this.#tasks.size === 0) throw new Error("add at least one task before calling run()");
     if (this.#running) throw new Error("the worker is already running");
     if (signal?.aborted) return;
 
     const contracts = [...this.#tasks.values()].map((task) => ({ taskName: task.name, contractVersion: task.version }));
     const workerData: SessionConfig = { ...this.#config, contracts };
-    const thread = new Thread(new URL("./session/thread.js", import.meta.url), { workerData, execArgv: [] });
+    const thread = new Thread(join(__dirname, "session/thread.js"), { workerData, execArgv: [] });
     const send = (command: Command): void => thread.postMessage(command);
-    const stop = (): void => send({ type: "stop", graceMs });
-    const record = (metric: Metric): void => this.#record(metric);
-    const runner = new Runner({ tasks: this.#tasks, slots: workerData.slots, logger: this.#logger, record, send });
+    const runner = new Runner({
+      tasks: this.#tasks,
+      busyKeys: this.#busyKeys,
+      slots: workerData.slots,
+      interceptors: this.#options.interceptors,
+      stackTraces: this.#options.stackTraces,
+      logger: this.#logger,
+      record: (metric) => this.#record(metric),
+      send,
+    });
+    const stop = (): void => {
+      send({ type: "stop", graceMs });
+      runner.announceShutdown();
+    };
+    containUncaughtErrors();
     this.#running = true;
     if (signal) signal.addEventListener("abort", stop);
     else process.on("SIGTERM", stop).on("SIGINT", stop);
@@ -95,6 +140,25 @@ export class Worker {
       process.off("SIGTERM", stop).off("SIGINT", stop);
       this.#running = false;
     }
+    if (!signal && exitAfterMs !== Infinity && runner.running > 0) this.#exitIfStuck(runner, exitAfterMs);
+  }
+
+  /** Node.js cannot stop a handler, and its timers and sockets would keep the process alive. */
+  #exitIfStuck(runner: Runner, delayMs: number): void {
+    setTimeout(() => {
+      if (runner.running === 0 || this.#running) return;
+      this.#logger.warn(`exiting; handlers that ignored their cancellation: ${runner.running}`);
+      process.exit();
+    }, delayMs).unref();
+  }
+
+  async #readToken(id: number): Promise<TokenReply> {
+    try {
+      const { token } = this.#options;
+      return { type: "token", id, token: checkToken(typeof token === "function" ? await token() : token) };
+    } catch (error) {
+      return { type: "token", id, error: describe(error) };
+    }
   }
 
   async #serve(thread: Thread, runner: Runner): Promise<void> {
@@ -105,6 +169,9 @@ export class Worker {
           break;
         case "cancel":
           runner.cancel(event.token, event.reason);
+          break;
+        case "token":
+          void this.#readToken(event.id).then((reply) => thread.postMessage(reply));
           break;
         case "log":
           this.#logger[event.level](event.message);
@@ -123,7 +190,7 @@ export class Worker {
 
   #record(metric: Metric): void {
     try {
-      this.#onMetric?.(metric);
+      this.#options.onMetric?.(metric);
     } catch (error) {
       this.#logger.warn(`onMetric threw: ${messageOf(error)}`);
     }

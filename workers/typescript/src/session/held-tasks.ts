@@ -8,11 +8,14 @@ import type { Emit } from "./messages.js";
 
 const RETRYABLE_ACKS = new Set(["NO_LEADER", "OVERLOADED", "OUTCOME_UNKNOWN"]);
 const MAX_THROTTLE_MS = 1_000;
+/** The node's timer starts earlier than ours, so its cancel can arrive just before the local timeout. */
+const TIMEOUT_SLACK_MS = 250;
 
 interface HeldTask {
   readonly token: string;
   readonly name: string;
   readonly throttleMs: number;
+  readonly timeoutAt: number;
   outcome?: Outcome;
   /** The outcome is a substitute for one that the node could not parse. */
   replaced?: boolean;
@@ -51,13 +54,28 @@ export class HeldTasks {
   start(task: Task): void {
     const { token, timeoutMs } = task;
     const throttleMs = Math.min(MAX_THROTTLE_MS, Number(task.heartbeatTimeoutMs ?? Infinity) / 4);
-    const held: HeldTask = { token, name: task.taskName, throttleMs, retries: 0 };
+    const timeoutAt = performance.now() + Number(timeoutMs ?? Infinity);
+    const held: HeldTask = { token, name: task.taskName, throttleMs, timeoutAt, retries: 0 };
     this.#tasks.set(token, held);
     this.running++;
     if (timeoutMs !== undefined) this.#timeOutAfter(held, Number(timeoutMs));
     // Posting a view would copy the whole message that it points into.
     const lastHeartbeatDetails = task.lastHeartbeatDetails && new Uint8Array(task.lastHeartbeatDetails);
     this.emit({ type: "task", task: { ...task, input: new Uint8Array(task.input), lastHeartbeatDetails } });
+  }
+
+  cancel(token: string): void {
+    const held = this.#tasks.get(token);
+    if (!held) return;
+    const reason = performance.now() >= held.timeoutAt - TIMEOUT_SLACK_MS ? "timeout" : "requested";
+    this.emit({ type: "cancel", token, reason });
+  }
+
+  /** The newest heartbeat details of each task that has any. */
+  checkpoints(): { token: string; details: Uint8Array }[] {
+    return [...this.#tasks.values()].flatMap(({ token, heartbeat }) =>
+      heartbeat?.details ? [{ token, details: heartbeat.details }] : [],
+    );
   }
 
   heartbeat(token: string, details?: Uint8Array): void {
@@ -78,8 +96,6 @@ export class HeldTasks {
     if (!held) return;
     clearTimeout(held.timer);
     clearTimeout(held.heartbeat?.timer);
-    // Only a retry needs the checkpoint.
-    if ("output" in outcome) held.heartbeat = undefined;
     held.outcome = outcome;
     this.running--;
     this.#markDue(held);
@@ -120,7 +136,9 @@ export class HeldTasks {
 
   drainInto(batch: Batch): void {
     for (const { token, name, heartbeat, outcome } of this.#due) {
-      if (heartbeat && !batch.taskHeartbeat(token, heartbeat.details)) {
+      // Only a retry needs the checkpoint.
+      const completed = outcome && "output" in outcome;
+      if (heartbeat && !completed && !batch.taskHeartbeat(token, heartbeat.details)) {
         heartbeat.details = undefined;
         this.emit({ type: "log", level: "warn", message: `dropped heartbeat details of ${name}: too large` });
       }
@@ -137,7 +155,7 @@ export class HeldTasks {
   #timeOutAfter(held: HeldTask, ms: number): void {
     const expire = (): void => {
       if (ms > MAX_TIMER_MS) this.#timeOutAfter(held, ms - MAX_TIMER_MS);
-      else this.emit({ type: "cancel", token: held.token, reason: "the task timed out" });
+      else this.emit({ type: "cancel", token: held.token, reason: "timeout" });
     };
     held.timer = setTimeout(expire, Math.min(ms, MAX_TIMER_MS));
   }

@@ -1,24 +1,35 @@
 import { randomInt } from "node:crypto";
-import { createRequire } from "node:module";
 import { backoffMs } from "../backoff.js";
 import { Channel } from "../channel.js";
 import { messageOf } from "../errors.js";
 import { type NodeMessage, type RegisterResponse, type Task, WorkerService } from "../gen/orbit/worker/v1/worker_pb.js";
+import { CLEANUP_MS } from "../task.js";
+import { TokenSource } from "../token.js";
+import { version } from "../version.js";
+import { deferred, within } from "../wait.js";
 import { Batch } from "./batch.js";
 import { HeldTasks } from "./held-tasks.js";
 import type { Command, Emit, SessionConfig } from "./messages.js";
+import { RemoteToken } from "./remote-token.js";
 import { loadSessionId, saveSessionId } from "./session-file.js";
 import { Stream, type StreamListener } from "./stream.js";
+import { UnaryCalls } from "./unary.js";
 
-const { version } = createRequire(import.meta.url)("../../../package.json") as { version: string };
 /** A stream that lasts this long resets the backoff. */
 const STABLE_MS = 30_000;
+const CHECKPOINT_TIMEOUT_MS = 2_000;
 const UNREGISTER_TIMEOUT_MS = 5_000;
 const REFUSALS = new Set(["INVALID_REQUEST", "RESERVED_TASK", "UNAUTHENTICATED", "FORBIDDEN"]);
 
 /** A worker session across streams: registration, reconnects, slots and shutdown. */
 export class Session implements StreamListener {
   readonly #held: HeldTasks;
+  readonly #tokens: TokenSource;
+  readonly #remoteToken: RemoteToken;
+  /** Resolves when the session has stopped and its last handler has returned. */
+  readonly #idle = deferred();
+  /** The first refusal for a bad token since the last welcome. Only a different token is worth another hello. */
+  #rejected?: { token?: string; message: string };
   #state: "running" | "stopping" | "stopped" = "running";
   #id?: string;
   /** The stream in use. After a drain, it stays in use until another stream is welcomed. */
@@ -28,6 +39,8 @@ export class Session implements StreamListener {
   #lastAddress?: string;
   #nextAddress: number;
   #retries = 0;
+  /** A connection attempt is waiting for its backoff or its token. */
+  #connecting = true;
   #reconnectTimer?: NodeJS.Timeout;
   #flushRequested = false;
 
@@ -38,18 +51,25 @@ export class Session implements StreamListener {
     this.#held = new HeldTasks(emit, () => this.#requestFlush());
     this.#id = config.sessionFile ? loadSessionId(config.sessionFile) : undefined;
     this.#nextAddress = randomInt(config.addresses.length);
-    this.#connect();
+    this.#remoteToken = new RemoteToken(emit);
+    this.#tokens = new TokenSource(config.remoteToken ? { token: () => this.#remoteToken.read() } : config.connection);
+    this.#tokens.check();
+    // Unusable TLS credentials end the thread here instead of failing every attempt to connect.
+    new Channel(config.addresses[0]!, config.connection.tls).close();
+    void this.#connect();
   }
 
   handle(command: Command): void {
     if (command.type === "result") this.#held.finish(command.token, command.outcome);
     else if (command.type === "heartbeat") this.#held.heartbeat(command.token, command.details);
+    else if (command.type === "token") this.#remoteToken.onReply(command);
     else if (this.#state === "running") {
       this.#state = "stopping";
       this.#log("info", `stopping; unfinished tasks: ${this.#held.size}`);
       setTimeout(() => void this.#shutDown(), command.graceMs);
       this.#requestFlush();
     }
+    if (this.#state === "stopped" && this.#held.running === 0) this.#idle.resolve();
   }
 
   tokens(): string[] {
@@ -61,7 +81,7 @@ export class Session implements StreamListener {
     if (stream !== this.#active) return;
     if (message.warning) this.#log("warn", `the node warns: ${message.warning}`);
     for (const task of message.tasks) this.#onTask(stream, task);
-    for (const token of message.cancel) this.emit({ type: "cancel", token, reason: "the task was cancelled" });
+    for (const token of message.cancel) this.#held.cancel(token);
     for (const ack of message.acks) this.#held.acknowledge(ack);
     if (message.drain && !stream.draining) {
       stream.draining = true;
@@ -75,8 +95,12 @@ export class Session implements StreamListener {
     const refused = stream === this.#pending && REFUSALS.has(code);
     // The session file may come from another worker or cluster.
     const storedId = this.#id !== undefined && !this.#lastAddress;
-    if (refused && !storedId) return this.#refuse(code, message);
-    if (refused || (code === "UNKNOWN_SESSION" && !stream.draining)) this.#id = undefined;
+    if (refused && code === "UNAUTHENTICATED") {
+      if (this.#rejected) return void this.#refuse(code, message);
+      this.#rejected = { token: stream.token, message };
+      this.#remoteToken.invalidate(stream.token);
+    } else if (refused && !storedId) return void this.#refuse(code, message);
+    else if (refused || (code === "UNKNOWN_SESSION" && !stream.draining)) this.#id = undefined;
     if (stream === this.#pending) this.#pending = undefined;
     else this.#active = undefined;
     this.#log("info", `no connection to ${stream.address}: ${code}: ${message}`);
@@ -84,34 +108,42 @@ export class Session implements StreamListener {
     this.#requestFlush();
   }
 
-  #connect(): void {
+  async #connect(): Promise<void> {
+    try {
+      const token = await this.#tokens.read().finally(() => (this.#connecting = false));
+      if (this.#state === "stopped") return;
+      const rejected = this.#rejected;
+      if (rejected && rejected.token === token) await this.#refuse("UNAUTHENTICATED", rejected.message);
+      else this.#sendHello(token);
+    } catch (error) {
+      this.#log("warn", `cannot connect: ${messageOf(error)}`);
+      this.#reconnect();
+    }
+  }
+
+  #sendHello(token?: string): void {
     const { addresses, connection, id, contracts, slots } = this.config;
     const next = (): string => addresses[this.#nextAddress++ % addresses.length]!;
     let address = next();
     // Skips a draining node, unless it is the only address, which may be a load balancer.
     if (address === this.#active?.address) address = next();
     const worker = { workerId: id, runtime: "typescript", sdk: `orbit-sdk-typescript/${version}`, contracts, slots };
-    this.#pending = new Stream(address, connection, this);
+    this.#pending = new Stream(address, connection.tls, token, this);
     this.#pending.send({ hello: { ...worker, tokens: this.tokens(), workerSessionId: this.#id } });
   }
 
   #reconnect(previous?: Stream): void {
-    if (this.#pending || this.#reconnectTimer) return;
+    if (this.#pending || this.#connecting || this.#state === "stopped") return;
     if (previous && performance.now() - previous.openedAt >= STABLE_MS) this.#retries = 0;
-    this.#reconnectTimer = setTimeout(() => {
-      this.#reconnectTimer = undefined;
-      try {
-        this.#connect();
-      } catch (error) {
-        // The token file can be missing while it is rotated.
-        this.#log("warn", `cannot connect: ${messageOf(error)}`);
-        this.#reconnect();
-      }
-    }, backoffMs(this.#retries++));
+    this.#connecting = true;
+    this.#reconnectTimer = setTimeout(() => void this.#connect(), backoffMs(this.#retries++));
   }
 
   #onWelcome(stream: Stream, welcome: RegisterResponse): void {
-    if (!welcome.accepted) return this.#refuse("FORBIDDEN", ["the worker was refused", ...welcome.warnings].join("; "));
+    if (!welcome.accepted) {
+      return void this.#refuse("FORBIDDEN", ["the worker was refused", ...welcome.warnings].join("; "));
+    }
+    this.#rejected = undefined;
     const reconnect = this.#lastAddress !== undefined;
     this.#active?.close();
     this.#active = stream;
@@ -162,29 +194,33 @@ export class Session implements StreamListener {
     // Disconnecting first keeps the cancelled tasks unreported, so they return with the same attempt number.
     this.#disconnect();
     if (this.#held.size > 0) this.#log("warn", `the grace period ended; abandoned tasks: ${this.#held.size}`);
-    for (const token of this.tokens()) this.emit({ type: "cancel", token, reason: "the worker has stopped" });
+    await this.#cancelHandlers();
     if (this.#id && this.#lastAddress) await this.#unregister(this.#id, this.#lastAddress);
     this.emit({ type: "stopped" });
   }
 
-  async #unregister(workerSessionId: string, lastAddress: string): Promise<void> {
-    const deadline = performance.now() + UNREGISTER_TIMEOUT_MS;
-    for (const address of new Set([lastAddress, ...this.config.addresses])) {
-      const channel = new Channel(address, this.config.connection);
-      try {
-        const timeoutMs = deadline - performance.now();
-        await channel.unary(WorkerService.method.unregister, { workerSessionId }, { timeoutMs });
-        return this.#saveId("");
-      } catch (error) {
-        this.#log("info", `cannot unregister at ${address}: ${messageOf(error)}`);
-      } finally {
-        channel.close();
-      }
-    }
+  async #cancelHandlers(): Promise<void> {
+    for (const token of this.tokens()) this.emit({ type: "cancel", token, reason: "shutdown" });
+    if (this.#held.running > 0) await within(CLEANUP_MS, this.#idle.promise);
   }
 
-  #refuse(code: string, message: string): void {
+  /** Saves the checkpoints first, because unregistering redelivers the tasks. */
+  async #unregister(workerSessionId: string, lastAddress: string): Promise<void> {
+    const { taskHeartbeat, unregister } = WorkerService.method;
+    const calls = new UnaryCalls({
+      addresses: new Set([lastAddress, ...this.config.addresses]),
+      tls: this.config.connection.tls,
+      tokens: this.#tokens,
+      log: (message) => this.#log("info", message),
+    });
+    await Promise.all(this.#held.checkpoints().map((beat) => calls.send(taskHeartbeat, beat, CHECKPOINT_TIMEOUT_MS)));
+    if (await calls.send(unregister, { workerSessionId }, UNREGISTER_TIMEOUT_MS)) this.#saveId("");
+    calls.close();
+  }
+
+  async #refuse(code: string, message: string): Promise<void> {
     this.#disconnect();
+    await this.#cancelHandlers();
     this.emit({ type: "refused", code, message });
   }
 

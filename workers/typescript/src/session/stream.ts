@@ -7,7 +7,7 @@ import {
   type WorkerMessageSchema,
   WorkerService,
 } from "../gen/orbit/worker/v1/worker_pb.js";
-import type { ConnectionOptions } from "../options.js";
+import type { TlsOptions } from "../options.js";
 import type { Limits } from "./batch.js";
 
 const WELCOME_TIMEOUT_MS = 10_000;
@@ -39,11 +39,12 @@ export class Stream {
 
   constructor(
     readonly address: string,
-    options: ConnectionOptions,
+    tls: TlsOptions | undefined,
+    readonly token: string | undefined,
     private readonly listener: StreamListener,
   ) {
-    this.#channel = new Channel(address, options);
-    this.#call = this.#channel.stream(WorkerService.method.work);
+    this.#channel = new Channel(address, tls);
+    this.#call = this.#channel.stream(WorkerService.method.work, token);
     this.#timer = setTimeout(() => this.#end("UNAVAILABLE", "no response to the hello"), WELCOME_TIMEOUT_MS);
     this.#call.on("metadata", (headers: Metadata) => {
       this.#answersHeartbeats = headers.get("orbit-max-message-bytes").length > 0;
@@ -62,7 +63,7 @@ export class Stream {
     this.#call.on("error", () => {});
     this.#call.on("status", (status: StatusObject) => {
       // Messages that arrived before the status may still be buffered.
-      setImmediate(() => this.#end(codeOf(status) ?? "UNAVAILABLE", status.details));
+      setImmediate(() => this.#end(codeOf(status) ?? "UNAVAILABLE", this.#channel.describe(status)));
     });
   }
 

@@ -1,0 +1,103 @@
+import type { Task } from "./gen/orbit/worker/v1/worker_pb.js";
+import { decode, encode } from "./json.js";
+import type { Outcome } from "./outcome.js";
+import { scope } from "./scope.js";
+import { type CancelReason, CLEANUP_MS, type Context, execute, type ExecuteOptions, report } from "./task.js";
+import type { TaskDefinition } from "./task.js";
+import { describe } from "./thrown.js";
+import { deferred, within } from "./wait.js";
+
+const ABORT_MESSAGES: Record<CancelReason, string> = {
+  timeout: "the task timed out",
+  requested: "the task was cancelled",
+  shutdown: "the worker has stopped",
+  uncaught: "the handler left an error uncaught",
+};
+
+interface AttemptOptions extends ExecuteOptions {
+  heartbeat: (details?: Uint8Array) => void;
+  warn: (message: string) => void;
+}
+
+/** One delivery of a task: its context, its cancellation and its uncaught errors. */
+export class Attempt {
+  readonly ctx: Context;
+  readonly #cancel = new AbortController();
+  readonly #shutdown = new AbortController();
+  readonly #cancelled = deferred();
+  readonly #uncaught = deferred();
+  #uncaughtOutcome?: Outcome;
+  #cancelReason?: CancelReason;
+  #finished = false;
+
+  constructor(
+    private readonly task: Task,
+    private readonly options: AttemptOptions,
+  ) {
+    this.ctx = this.#context();
+  }
+
+  /** Runs the handler after `predecessor`, unless the attempt is cancelled first. */
+  async run(definition: TaskDefinition, predecessor?: Promise<unknown>): Promise<Outcome> {
+    if (predecessor) await Promise.race([predecessor, this.#cancelled.promise]);
+    const { signal } = this.ctx;
+    if (signal.aborted) return report(signal.reason, signal, this.options);
+    const handler = this.inScope(() => execute(definition, this.task.input, this.ctx, this.options));
+    // A callback that threw may have been the one to settle the handler's promise.
+    const outcome = await Promise.race([handler, this.#uncaught.promise.then(() => within(CLEANUP_MS, handler))]);
+    this.#finished = true;
+    return this.#uncaughtOutcome ?? outcome!;
+  }
+
+  cancel(reason: CancelReason): void {
+    this.#cancelReason ??= reason;
+    if (reason === "shutdown") this.announceShutdown();
+    this.inScope(() => this.#cancel.abort(new DOMException(ABORT_MESSAGES[reason], "AbortError")));
+    this.#cancelled.resolve();
+  }
+
+  announceShutdown(): void {
+    this.inScope(() => this.#shutdown.abort(new DOMException("the worker is shutting down", "AbortError")));
+  }
+
+  /** Gives `work` the attempt's log fields, and attributes its uncaught errors to the attempt. */
+  inScope<T>(work: () => T): T {
+    return scope.run({ ctx: this.ctx, onUncaught: (error) => this.#onUncaught(error) }, work);
+  }
+
+  #onUncaught(error: unknown): void {
+    this.options.warn(`task ${this.task.taskName} left an error uncaught: ${describe(error)}`);
+    if (this.#finished) return;
+    // The rest of the handler was still running, so its side effect may have happened.
+    this.#uncaughtOutcome ??= { ...report(error, this.ctx.signal, this.options), unknown: true };
+    this.#uncaught.resolve();
+    this.cancel("uncaught");
+  }
+
+  #context(): Context {
+    const { task } = this;
+    const cancelReason = (): CancelReason | undefined => this.#cancelReason;
+    return {
+      task: task.taskName,
+      executionId: task.executionId,
+      run: task.run,
+      workflow: task.workflow,
+      workflowVersion: task.workflowVersion,
+      stepId: task.stepId,
+      idempotencyKey: task.idempotencyKey,
+      attempt: task.attempt,
+      redelivery: task.redelivery,
+      traceparent: task.traceparent,
+      deadline: task.deadlineMs === undefined ? undefined : new Date(Number(task.deadlineMs)),
+      get lastDetails() {
+        return task.lastHeartbeatDetails && decode(task.lastHeartbeatDetails);
+      },
+      get cancelReason() {
+        return cancelReason();
+      },
+      signal: this.#cancel.signal,
+      shuttingDown: this.#shutdown.signal,
+      heartbeat: (value) => this.options.heartbeat(value === undefined ? undefined : encode(value)),
+    };
+  }
+}

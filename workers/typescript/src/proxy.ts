@@ -1,0 +1,21 @@
+import { BlockList, isIPv4, isIPv6 } from "node:net";
+
+/** In gRPC's order of precedence. */
+const VARIABLES = ["grpc_proxy", "https_proxy", "http_proxy"];
+const LOOPBACK = new BlockList();
+LOOPBACK.addSubnet("127.0.0.0", 8);
+LOOPBACK.addAddress("::1", "ipv6");
+
+/** Describes the proxy setting for an address, without credentials. Only `grpc_proxy` applies to loopback. */
+export function proxyFor(address: string, env = process.env): string | undefined {
+  const variable = VARIABLES.slice(0, isLoopback(address) ? 1 : undefined).find((name) => env[name]);
+  if (!variable) return undefined;
+  const proxy = env[variable]!.replace(/^.*@/s, "");
+  return `${variable} names the proxy ${proxy}, which applies unless no_proxy lists the node`;
+}
+
+function isLoopback(address: string): boolean {
+  const host = address.replace(/^\[|\]?:\d+$/g, "");
+  if (isIPv4(host)) return LOOPBACK.check(host);
+  return isIPv6(host) ? LOOPBACK.check(host, "ipv6") : /(^|\.)localhost\.?$/i.test(host);
+}
