@@ -3,6 +3,8 @@ import { decode, encode } from "./json.js";
 import { scope } from "./scope.js";
 import { type Context, execute, type ExecuteOptions, type TaskDefinition } from "./task.js";
 
+export { DevNode, type DevNodeOptions } from "./dev-node.js";
+
 /**
  * Runs a task without a node. Input, output and details pass through JSON and validation as in a worker.
  * Returns the output, or throws the Failure that the worker would report.
