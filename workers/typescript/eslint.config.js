@@ -4,7 +4,7 @@ import globals from "globals";
 import typescript from "typescript-eslint";
 
 export default defineConfig(
-  { ignores: ["dist", "src/gen"] },
+  { ignores: ["dist", "src/gen", "test/commonjs"] },
   js.configs.recommended,
   {
     languageOptions: { globals: globals.node },

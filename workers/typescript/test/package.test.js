@@ -1,11 +1,11 @@
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
-import { readFileSync, writeFileSync } from "node:fs";
+import { cpSync, readFileSync, writeFileSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { test } from "node:test";
 import { launch, startNode, tempDir } from "./support.js";
 
-test("the README's examples type-check and run in an empty project with the packed SDK", async (t) => {
+test("the README's examples and a CommonJS program type-check and run with the packed SDK", async (t) => {
   const node = await startNode();
   t.after(() => node.stop());
   const options = { cwd: tempDir(), env: { ...process.env, ORBIT_ADDRESSES: node.address } };
@@ -22,8 +22,18 @@ test("the README's examples type-check and run in an empty project with the pack
   const flags = ["--noEmit", "--strict", "--checkJs", "--skipLibCheck", "--module", "nodenext"];
   exec(resolve("node_modules/.bin/tsc"), ...flags, ...examples.map(([, name]) => name));
   exec(process.execPath, "double.test.mjs");
+  exec(process.execPath, "workflow.test.mjs");
   const worker = launch(process.execPath, ["worker.mjs"], options);
   t.after(() => worker.stop());
   assert.equal(exec(process.execPath, "start.mjs"), "charged 4500");
   assert.equal(await worker.stop("SIGINT"), 0);
+
+  cpSync("test/commonjs", options.cwd, { recursive: true });
+  const generate = ["node_modules/.bin/orbit-types", ["contracts.yaml", "--out", "tasks.ts"]];
+  assert.throws(() => execFileSync(...generate, { ...options, stdio: "pipe" }), /npm install --save-dev/);
+  // NODE_PATH stands in for installing the optional peer dependencies.
+  execFileSync(...generate, { ...options, env: { ...process.env, NODE_PATH: resolve("node_modules") } });
+  const commonjs = ["--strict", "--skipLibCheck", "--module", "commonjs", "--target", "es2022"];
+  exec(resolve("node_modules/.bin/tsc"), ...commonjs, "app.ts");
+  assert.equal(exec(process.execPath, "app.js"), 'OrbitService {"charge":5}');
 });
