@@ -26,7 +26,7 @@ export function tracingInterceptor(provider: TracerProvider = trace.getTracerPro
         "orbit.attempt": ctx.attempt,
       };
       const span = tracer.startSpan(
-        `task ${ctx.task}`,
+        `task ${ctx.task ?? ctx.stepId}`,
         { kind: SpanKind.CONSUMER, attributes },
         parse(ctx.traceparent),
       );

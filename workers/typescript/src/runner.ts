@@ -21,7 +21,7 @@ interface RunnerOptions extends ExecuteOptions {
 export class Runner {
   readonly #running = new Map<string, Attempt>();
   readonly #monitor = new BlockMonitor(
-    () => [...this.#running.values()].map(({ ctx }) => ctx.task),
+    () => [...this.#running.values()].map(({ ctx }) => ctx.task ?? ctx.stepId),
     (message) => this.options.logger.warn(message),
   );
   #shuttingDown = false;

@@ -25,7 +25,7 @@ export function logFields(): Record<string, string | number> {
   const ctx = currentContext();
   if (!ctx) return {};
   const { workflow, executionId, run, stepId, task, attempt } = ctx;
-  return { workflow, execution: executionId, run, step: stepId, task, attempt };
+  return { workflow, execution: executionId, run, step: stepId, task: task ?? "", attempt };
 }
 
 /**

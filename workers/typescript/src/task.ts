@@ -18,8 +18,8 @@ export const CLEANUP_MS = 2_000;
 export type CancelReason = "timeout" | "requested" | "shutdown" | "uncaught";
 
 export interface TaskInfo {
-  /** Task name. */
-  readonly task: string;
+  /** Task name. The SDK always sets it; a context that a test builds may omit it. */
+  readonly task?: string;
   readonly executionId: string;
   readonly run: number;
   readonly workflow: string;
@@ -44,8 +44,8 @@ export interface Context extends TaskInfo {
   readonly signal: AbortSignal;
   /** Set when `signal` is aborted. The first reason stays. */
   readonly cancelReason?: CancelReason;
-  /** Aborted when the shutdown grace period begins. It cancels nothing. */
-  readonly shuttingDown: AbortSignal;
+  /** Aborted when the shutdown grace period begins. It cancels nothing. The SDK always sets it. */
+  readonly shuttingDown?: AbortSignal;
   /** Resets the task's heartbeat timeout and optionally records a checkpoint. */
   readonly heartbeat: (details?: unknown) => void;
 }
