@@ -1,4 +1,4 @@
-//! Tells a release which commit it was built from, when it was built in a checkout.
+//! Embeds the commit hash in a release build that is made in a git checkout.
 
 use std::path::Path;
 use std::process::Command;
@@ -6,7 +6,7 @@ use std::process::Command;
 fn main() {
     println!("cargo::rerun-if-changed=build.rs");
     let version = env!("CARGO_PKG_VERSION");
-    // What is built for tests would be compiled anew after every commit.
+    // Only in release builds, because test builds would otherwise be recompiled after every commit.
     let release = std::env::var("OPT_LEVEL").is_ok_and(|level| level == "3");
     let commit = if release { git(&["rev-parse", "--short=12", "HEAD"]) } else { None };
     let Some(commit) = commit else {
@@ -14,7 +14,8 @@ fn main() {
         return;
     };
     println!("cargo::rustc-env=ORBIT_VERSION={version} ({commit})");
-    // The log of HEAD grows with every commit and checkout; a file that is not there would build anew every time.
+    // The reflog of HEAD grows with every commit and checkout. Watching a missing file would force a rebuild every
+    // time.
     for file in ["HEAD", "logs/HEAD"] {
         if let Some(path) = git(&["rev-parse", "--git-path", file]).filter(|path| Path::new(path).exists()) {
             println!("cargo::rerun-if-changed={path}");

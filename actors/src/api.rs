@@ -1,6 +1,6 @@
-//! What can be asked of a node, and what it answers: the words of every surface.
+//! Request and response types, shared by the HTTP and gRPC APIs.
 //!
-//! Answers serialize as the JSON of the HTTP surface; payloads are embedded byte for byte.
+//! Responses serialize as the JSON of the HTTP API. Payloads are embedded byte for byte.
 
 use std::collections::BTreeMap;
 
@@ -27,15 +27,15 @@ pub use runs::RunPage;
 pub struct StartExecution {
     /// The workflow's name.
     pub workflow: String,
-    /// Its version; the latest if absent.
+    /// The workflow's version; the latest if absent.
     pub version: Option<String>,
-    /// JSON.
+    /// The workflow's input.
     pub input: Payload,
-    /// Made up if absent.
+    /// Generated if absent.
     pub execution_id: Option<String>,
-    /// Shares a priority by turns.
+    /// Tasks of the same priority are dispatched round-robin by this key.
     pub fairness_key: Option<String>,
-    /// 1 to 5, 1 first.
+    /// From 1 (highest) to 5.
     pub priority: Option<u8>,
     /// W3C trace context of the caller.
     pub traceparent: Option<String>,
@@ -44,15 +44,15 @@ pub struct StartExecution {
 /// A started execution.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Started {
-    /// Its id.
+    /// The execution's id.
     pub execution_id: String,
-    /// Its run.
+    /// The run number.
     pub run: u32,
-    /// Whether it is new.
+    /// True if this request created the execution.
     pub created: bool,
 }
 
-/// Most bytes of the name of a signal or query, and of a sender's name for a signal.
+/// Maximum length in bytes of a signal name, a query name or a signal's deduplication id.
 pub const SIGNAL_NAME_BYTES_MAX: usize = 200;
 
 /// Sends a signal to an execution.
@@ -62,62 +62,62 @@ pub struct SendSignal {
     pub execution_id: String,
     /// The signal's name.
     pub signal: String,
-    /// JSON.
+    /// The signal's payload.
     pub payload: Payload,
-    /// The sender's name for it: a repetition is answered as the first time.
+    /// Deduplication id. A repeated request gets the response of the first.
     pub dedup_id: Option<String>,
-    /// The execution is started if it is not there; its id is the one above.
+    /// Starts the execution, with the id `execution_id`, if it does not exist.
     pub start: Option<StartExecution>,
 }
 
-/// A signal that is in the history.
+/// A signal that was recorded in the history.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Signalled {
     /// The execution.
     pub execution_id: String,
-    /// The run that got it.
+    /// The run that received the signal.
     pub run: u32,
-    /// Its name.
+    /// The signal's name.
     pub signal: String,
     /// Always true.
     #[serde(default)]
     pub accepted: bool,
-    /// The place of its event.
+    /// The sequence number of the signal's event.
     pub seq: u64,
-    /// Whether the execution is new, if a start was asked for.
+    /// True if this request created the execution. Present only if the request had `start`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub created: Option<bool>,
 }
 
-/// Lets a failed execution go on, or moves suspended units.
+/// Resumes a failed execution, or acts on suspended units.
 #[derive(Clone, Debug, Default)]
 pub struct Redrive {
     /// The execution.
     pub execution_id: String,
-    /// Which units, by key; all that failed, were cancelled or are suspended if absent.
+    /// The keys of the units. If absent, all failed, cancelled and suspended units.
     pub steps: Option<Vec<String>>,
     /// `retry`, `resolve` or `fail`; `retry` if absent.
     pub action: Option<String>,
-    /// What resolved ones yield; null if absent.
+    /// The output of resolved units; null if absent.
     pub output: Option<Payload>,
 }
 
-/// The answer of a query.
+/// The result of a query.
 #[derive(Clone, Debug, PartialEq, Serialize)]
 pub struct QueryAnswer {
     /// The execution.
     pub execution_id: String,
     /// The query's name.
     pub query: String,
-    /// What its expression gives now, if that is at most 3 MiB of JSON.
+    /// The current value of the query's expression, if it is at most 3 MiB of JSON.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub value: Option<Value>,
-    /// What was left out because the answer would be too large.
+    /// Fields that were omitted because the response would be too large.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub omitted: Vec<&'static str>,
 }
 
-/// Status of an execution or unit as it stands on the wire: upper case.
+/// The status of an execution or unit in its wire form, in upper case.
 pub type StatusWord = &'static str;
 
 /// An execution in a list.
@@ -130,7 +130,7 @@ pub struct Summary {
     pub version: String,
     pub definition_hash: String,
     pub status: StatusWord,
-    /// Suspended units.
+    /// Number of suspended units.
     pub attention: u64,
     pub created_at_ms: u64,
     pub updated_at_ms: u64,
@@ -145,17 +145,18 @@ pub struct Summary {
     pub error: Option<ErrorSummary>,
 }
 
-/// Why an execution failed, in short.
+/// A summary of the error of a failed execution.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ErrorSummary {
-    /// For programs.
+    /// Machine-readable error code.
     pub code: String,
-    /// For people.
+    /// Human-readable message.
     #[serde(default)]
     pub message: String,
 }
 
-/// The state of an execution. At most 3 MiB as JSON: `omitted` says what was left out, `units_omitted` how many units.
+/// The state of an execution, at most 3 MiB as JSON. `omitted` lists the fields that did not fit, and `units_omitted`
+/// counts the units that did not.
 #[derive(Clone, Debug, PartialEq, Serialize)]
 #[allow(missing_docs)] // as in docs/api.md
 pub struct ExecutionState {
@@ -165,7 +166,7 @@ pub struct ExecutionState {
     pub input: Option<Payload>,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub output: Option<Payload>,
-    /// The whole error; that of the summary is left out.
+    /// The full error. It replaces the error of the summary.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub error: Option<TaskError>,
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -174,8 +175,8 @@ pub struct ExecutionState {
     #[serde(skip_serializing_if = "Option::is_none")]
     pub units_omitted: Option<u64>,
     pub waiting_for: Vec<String>,
-    /// It met an error inside the runtime: nothing happens to it until its shard has another leader or the node starts
-    /// again.
+    /// Set after an internal error. The execution makes no progress until its shard changes leader or the node
+    /// restarts.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub internal_error: Option<ErrorSummary>,
     pub last_seq: u64,
@@ -215,7 +216,7 @@ pub struct UnitState {
 pub struct UnitPage {
     /// The units by key.
     pub units: BTreeMap<String, UnitState>,
-    /// For the next page.
+    /// The cursor of the next page.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub next_cursor: Option<String>,
 }
@@ -231,26 +232,26 @@ pub struct RunSummary {
     pub finished_at_ms: Option<u64>,
 }
 
-/// Which executions are wanted.
+/// The filter and paging of an execution list.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct ListExecutions {
-    /// In upper case.
+    /// A status, in upper case.
     pub status: Option<StatusWord>,
     /// A workflow's name.
     pub workflow: Option<String>,
     /// A workflow's version.
     pub version: Option<String>,
-    /// Created at or after this, ms.
+    /// Only executions created at or after this time.
     pub since_ms: Option<u64>,
-    /// Created before this, ms.
+    /// Only executions created before this time.
     pub until_ms: Option<u64>,
-    /// Only those with suspended units.
+    /// Only executions with suspended units.
     pub attention: bool,
-    /// Only those whose attributes have these values, as text.
+    /// Only executions whose attributes have these values, compared as text.
     pub attributes: BTreeMap<String, String>,
-    /// How many at most.
+    /// Maximum number of executions in the page.
     pub limit: usize,
-    /// Where the page before ended.
+    /// The cursor returned with the previous page.
     pub cursor: Option<String>,
 }
 
@@ -259,10 +260,10 @@ pub struct ListExecutions {
 pub struct ExecutionPage {
     /// Newest first.
     pub executions: Vec<Summary>,
-    /// For the next page. A short page with a cursor is not the end.
+    /// The cursor of the next page. If it is present, the list continues even after a short page.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub next_cursor: Option<String>,
-    /// As of when, ms.
+    /// The time of the list: the earliest current time among the shards.
     pub as_of_ms: u64,
 }
 
@@ -271,27 +272,27 @@ pub struct ExecutionPage {
 pub struct HistoryPage {
     /// The execution.
     pub execution_id: String,
-    /// Its run.
+    /// The run number.
     pub run: u32,
-    /// Events in order; tokens without their random part.
+    /// The events in order. Their tokens lack the random part.
     pub events: Vec<workflow::event::Recorded>,
-    /// The next event to ask for; absent at the end.
+    /// The first event of the next page; absent on the last page.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub next: Option<u64>,
 }
 
-/// What became of a document.
+/// The result of deploying a document.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct RegisteredWorkflow {
-    /// Its name.
+    /// The workflow's name.
     pub name: String,
-    /// Its version.
+    /// The workflow's version.
     pub version: String,
-    /// Its hash.
+    /// The hash of the definition.
     pub definition_hash: String,
-    /// Whether it is new.
+    /// True if this request created the version.
     pub created: bool,
-    /// What is allowed and probably not meant.
+    /// Warnings about constructs that are valid but probably mistakes.
     #[serde(default)]
     pub warnings: Vec<String>,
 }
@@ -314,15 +315,15 @@ pub struct WorkflowSummary {
 /// A registered definition.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct StoredWorkflow {
-    /// Its name.
+    /// The workflow's name.
     pub name: String,
-    /// Its version.
+    /// The workflow's version.
     pub version: String,
-    /// Its hash.
+    /// The hash of the definition.
     pub definition_hash: String,
     /// The normal form, canonical JSON.
     pub normal_form: String,
-    /// The author's text as it came, with all documents of its source.
+    /// The source text as submitted, including any other documents in it.
     pub source: String,
 }
 
@@ -335,26 +336,26 @@ pub struct TaskVersion {
     pub contract_version: String,
 }
 
-/// Makes a worker known, or resumes its session.
+/// Registers a worker, or resumes its session.
 #[derive(Clone, Debug, Default)]
 pub struct Register {
-    /// Who it is.
+    /// The worker's id.
     pub worker_id: String,
-    /// Its language.
+    /// The worker's language.
     pub runtime: String,
-    /// Its library.
+    /// The worker's SDK.
     pub sdk: Option<String>,
-    /// What it can carry out.
+    /// The task versions that the worker can run.
     pub contracts: Vec<TaskVersion>,
-    /// How many tasks it takes at a time, for display.
+    /// Number of tasks that the worker runs concurrently. For display only.
     pub slots: Option<u32>,
-    /// All tokens that it holds.
+    /// The tokens of all tasks that the worker holds.
     pub tokens: Vec<String>,
-    /// An earlier session.
+    /// The id of the session to resume.
     pub worker_session_id: Option<String>,
 }
 
-/// A session.
+/// A registered worker session.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[allow(missing_docs)] // as in docs/api.md
 pub struct Registered {
@@ -368,17 +369,17 @@ pub struct Registered {
     pub warnings: Vec<String>,
 }
 
-/// What a worker hears back from a heartbeat.
+/// The response to a session heartbeat.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Alive {
-    /// Whether the session is known.
+    /// True if the session is known.
     pub accepted: bool,
     /// Listed tokens that are no longer live.
     #[serde(default)]
     pub cancel: Vec<String>,
 }
 
-/// A unit handed to a worker.
+/// A unit dispatched to a worker.
 #[derive(Clone, Debug, PartialEq, Serialize)]
 #[allow(missing_docs)] // as in docs/api.md
 pub struct Task {
@@ -406,60 +407,60 @@ pub struct Task {
     pub traceparent: Option<String>,
 }
 
-/// A success.
+/// Reports that a task succeeded.
 #[derive(Clone, Debug, Default)]
 pub struct Complete {
-    /// The hand-over.
+    /// The token of the dispatch.
     pub token: String,
-    /// JSON.
+    /// The task's output.
     pub output: Payload,
-    /// Who takes more work with the answer.
+    /// The session that takes further tasks with the response.
     pub worker_session_id: Option<String>,
-    /// How many more.
+    /// Maximum number of further tasks.
     pub free_slots: u32,
 }
 
-/// A failure.
+/// Reports that a task failed.
 #[derive(Clone, Debug)]
 pub struct Fail {
-    /// The hand-over.
+    /// The token of the dispatch.
     pub token: String,
-    /// For programs.
+    /// Machine-readable error code.
     pub error_code: String,
-    /// For people.
+    /// Human-readable message.
     pub error_message: String,
-    /// Whether another try may help.
+    /// True if a retry may succeed.
     pub retryable: bool,
-    /// Whether it may have happened all the same.
+    /// True if the task may have taken effect despite the failure.
     pub unknown: bool,
     /// Any JSON.
     pub details: Option<Payload>,
-    /// Who takes more work with the answer.
+    /// The session that takes further tasks with the response.
     pub worker_session_id: Option<String>,
-    /// How many more.
+    /// Maximum number of further tasks.
     pub free_slots: u32,
 }
 
-/// What became of a result.
+/// The response to a task result.
 #[derive(Clone, Debug, PartialEq, Serialize)]
 pub struct ResultAnswer {
-    /// Whether it counts.
+    /// True if the result was accepted.
     pub accepted: bool,
-    /// Why not.
+    /// The reason why the result was not accepted.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub reason: Option<String>,
-    /// Further tasks, if a session and a free slot were named.
+    /// Further tasks, if the request named a session and had a free slot.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub tasks: Option<Vec<Task>>,
 }
 
-/// What a worker hears about one task.
+/// The response to a task heartbeat.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct TaskAlive {
-    /// Whether the hand-over is live.
+    /// True if the dispatch is still live.
     #[serde(default)]
     pub accepted: bool,
-    /// Stop that work.
+    /// True if the worker must cancel the task.
     pub cancel: bool,
 }
 
@@ -482,13 +483,13 @@ pub struct WorkerSummary {
     pub last_seen_ms: u64,
 }
 
-/// What goes out to a worker on its stream.
+/// A message to a worker on its stream.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Delivery {
-    /// A task for one of its slots. It needs a receipt.
+    /// A task for one of the worker's slots. The worker must acknowledge it.
     Task(Box<Task>),
-    /// Stop the work under this token.
+    /// Cancels the task with this token.
     Cancel(String),
-    /// The node goes away.
+    /// The node is shutting down.
     Drain,
 }

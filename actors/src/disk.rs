@@ -1,24 +1,24 @@
-//! How full the disk of a node is, and when that counts.
+//! Disk usage levels of a node, and their effects.
 //!
 //! ```text
 //!   used   0 ───────────── warn ───────── full ───────── read-only ─────── 100 %
 //!            ok              warning        full           critical
-//!                            said           no starts,     no writes, once a quorum of
-//!                                           no leading     a shard's nodes is there
+//!                            logged         no starts,     no writes, once a quorum of
+//!                                           no leadership  a shard's nodes is critical
 //! ```
 //!
-//! A level is left again [`HYSTERESIS_PERCENT`] below where it begins: what is removed frees room in leaps, and a node
-//! must not go to and fro.
+//! A level ends [`HYSTERESIS_PERCENT`] below its threshold. Deletions free space in bursts, and the level must not
+//! flap.
 
 use std::fmt;
 use std::sync::Arc;
 
-/// A level is left this far below where it begins.
+/// A level ends this far below its threshold.
 const HYSTERESIS_PERCENT: f64 = 3.0;
-/// A disk with so much left is not short of room, however large it is: a twentieth of a large one is a lot.
+/// A disk with this much free space is never full, because 5 % of a large disk is still plenty.
 const PLENTY_BYTES: u64 = 4 << 30;
 
-/// What a disk has.
+/// The used and available space of a disk.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct DiskSpace {
     /// Bytes that are in use.
@@ -28,7 +28,7 @@ pub struct DiskSpace {
 }
 
 impl DiskSpace {
-    /// How much of what this process could have is in use, 0 to 1.
+    /// The used fraction of the space that this process can use, from 0 to 1.
     #[must_use]
     pub fn used_ratio(&self) -> f64 {
         let (used, available) = (self.used_bytes as f64, self.available_bytes as f64);
@@ -36,7 +36,7 @@ impl DiskSpace {
     }
 }
 
-/// Asks the machine what the disk of the data has; may block for a moment.
+/// Measures the disk that holds the data directory. May block briefly.
 #[derive(Clone)]
 pub struct DiskProbe(pub Arc<dyn Fn() -> std::io::Result<DiskSpace> + Send + Sync>);
 
@@ -47,20 +47,20 @@ impl fmt::Debug for DiskProbe {
 }
 
 impl Default for DiskProbe {
-    /// A disk without an end, for engines that keep their data in memory.
+    /// An unlimited disk, for engines that keep their data in memory.
     fn default() -> Self {
         Self(Arc::new(|| Ok(DiskSpace { used_bytes: 0, available_bytes: u64::MAX })))
     }
 }
 
-/// Where the levels begin, in percent of the disk; each not before the one above it.
+/// The thresholds of the levels, in percent of the disk. Each is at least as high as the previous one.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct DiskLimits {
-    /// From here on it is said.
+    /// Above this, the node logs a warning.
     pub warn_percent: u8,
-    /// Over this, and with less than 4 GiB left, a node takes no starts and leads nothing.
+    /// Above this, and with less than 4 GiB free, the node refuses starts and gives up leadership.
     pub full_percent: u8,
-    /// A shard of whose nodes a quorum is over this, with less than 4 GiB left, is read-only.
+    /// A shard is read-only while a quorum of its nodes is above this, with less than 4 GiB free.
     pub read_only_percent: u8,
 }
 
@@ -70,25 +70,25 @@ impl Default for DiskLimits {
     }
 }
 
-/// How full a disk is.
+/// The usage level of a disk.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub enum DiskLevel {
-    /// There is room.
+    /// Enough space is free.
     #[default]
     Ok,
-    /// It is said.
+    /// The node logs a warning.
     Warning,
-    /// No starts, no leaderships.
+    /// The node refuses starts and gives up leadership.
     Full,
-    /// No writes, once a quorum of a shard's nodes is there.
+    /// A shard refuses writes once a quorum of its nodes is at this level.
     Critical,
 }
 
 impl DiskLevel {
-    /// All of them, by their number.
+    /// All levels, indexed by their number.
     pub const ALL: [Self; 4] = [Self::Ok, Self::Warning, Self::Full, Self::Critical];
 
-    /// As callers see it.
+    /// The level's name in the API.
     #[must_use]
     pub fn as_str(self) -> &'static str {
         match self {
@@ -99,14 +99,14 @@ impl DiskLevel {
         }
     }
 
-    /// The level with this number; one that a newer node knows counts as the highest of these.
+    /// The level with this number. An unknown number from a newer node maps to the highest level.
     pub(crate) fn of_number(number: u32) -> Self {
         let last = Self::ALL.len() - 1;
         Self::ALL[usize::try_from(number).map_or(last, |number| number.min(last))]
     }
 }
 
-/// The level of a disk over time.
+/// Tracks the level of a disk, with hysteresis.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Gauge {
     limits: DiskLimits,
@@ -118,7 +118,7 @@ impl Gauge {
         Self { limits, level: DiskLevel::Ok }
     }
 
-    /// The level now.
+    /// Records a measurement and returns the new level.
     pub(crate) fn measured(&mut self, space: DiskSpace) -> DiskLevel {
         let percent = space.used_ratio() * 100.0;
         let most = if space.available_bytes < PLENTY_BYTES { DiskLevel::Critical } else { DiskLevel::Warning };

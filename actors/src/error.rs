@@ -1,4 +1,4 @@
-//! Why an operation did not do what was asked.
+//! Errors of operations.
 
 use std::fmt;
 
@@ -43,7 +43,7 @@ pub enum Code {
 }
 
 impl Code {
-    /// All of them.
+    /// All codes.
     const ALL: [Self; 32] = [
         Self::InvalidRequest,
         Self::InvalidIr,
@@ -79,13 +79,13 @@ impl Code {
         Self::OutcomeUnknown,
     ];
 
-    /// The code of a text as it stands on the wire.
+    /// Parses the wire name of a code.
     #[must_use]
     pub fn of_wire(text: &str) -> Option<Self> {
         Self::ALL.into_iter().find(|code| code.as_str() == text)
     }
 
-    /// As it stands on the wire.
+    /// The code's wire name.
     #[must_use]
     pub fn as_str(self) -> &'static str {
         match self {
@@ -131,32 +131,32 @@ impl fmt::Display for Code {
     }
 }
 
-/// Why an operation did not do what was asked. Unless the code is [`Code::OutcomeUnknown`], nothing was done.
+/// The error of an operation. Unless the code is [`Code::OutcomeUnknown`], the operation had no effect.
 #[derive(Clone, Debug, PartialEq, thiserror::Error)]
 #[error("{code}: {message}")]
 pub struct Error {
-    /// For programs.
+    /// Machine-readable error code.
     pub code: Code,
-    /// For people: what is wrong and what to do.
+    /// Human-readable message with the problem and its remedy.
     pub message: String,
-    /// More for programs, say `faults`.
+    /// Machine-readable details, such as `faults`.
     pub details: Option<Box<Value>>,
 }
 
 impl Error {
-    /// Without details.
+    /// Creates an error without details.
     pub fn new(code: Code, message: impl Into<String>) -> Self {
         Self { code, message: message.into(), details: None }
     }
 
-    /// With details, an object.
+    /// Adds details, which are a JSON object.
     #[must_use]
     pub fn with_details(self, details: Value) -> Self {
         Self { details: Some(Box::new(details)), ..self }
     }
 }
 
-/// What an operation gives.
+/// The result of an operation.
 pub type Result<T, E = Error> = std::result::Result<T, E>;
 
 #[cfg(test)]

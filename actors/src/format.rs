@@ -44,7 +44,7 @@ pub(crate) const INPUT_ROWS: u32 = 3;
 /// all rules that its runs may use.
 const RULES_KNOWN: [u32; 1] = [RULES];
 
-/// The tables and the format that brings each.
+/// Each table's id, and the format that introduced it.
 const TABLES: [(u8, u32); 21] = [
     (1, 1),
     (2, 1),
@@ -66,7 +66,7 @@ const TABLES: [(u8, u32); 21] = [
     (33, 1),
     (34, 1),
     (35, CLUSTERS),
-    // A cache that may be missing. Earlier releases of this format replicate it and never read it.
+    // Cached registrations, which may be missing. Earlier releases of this format replicate them without reading them.
     (36, CLUSTERS),
 ];
 

@@ -225,7 +225,7 @@ pub(crate) enum StartPolicy {
     Accept,
     /// Another node is about to take over.
     Redirect,
-    /// The disk is full, and nobody takes over.
+    /// The disk is full, and no other node takes over.
     Reject,
 }
 
@@ -275,7 +275,7 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn unhealthy_node_does_not_lead_and_silent_node_is_no_transfer_target() {
+    async fn unhealthy_node_does_not_lead_and_silent_node_is_not_a_transfer_target() {
         let health = ClusterHealth::new(NodeId(1), DiskLimits::default());
         let (voters, now) = (set(&[1, 2, 3]), Instant::now());
         assert_eq!((health.unhealthy(&voters, now), health.healthy_peers(&voters, now)), (set(&[]), set(&[])));

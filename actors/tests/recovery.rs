@@ -73,7 +73,8 @@ fn last_indexes(data: &Path) -> Vec<u64> {
     (0..=SHARDS).map(|group| u64::from_be_bytes(*last_key(group).last_chunk().unwrap())).collect()
 }
 
-/// The state of a node before a scenario, with its log after it.
+/// A data directory whose state store predates a scenario and whose log includes it. `before` and `after` hold each
+/// group's last log index.
 struct Recording {
     dir: TempDir,
     before: Vec<u64>,

@@ -23,7 +23,7 @@ pub(crate) fn escape(text: &str) -> String {
     escaped
 }
 
-/// Like [`escape`], for text whose line breaks and indentation are its own, such as JSON.
+/// Like [`escape`], but keeps line breaks and tabs, for formatted text such as JSON.
 pub(crate) fn escape_keeping_layout(text: &str) -> String {
     let line = |line: &str| line.split('\t').map(escape).collect::<Vec<_>>().join("\t");
     // JSON has carriage returns only between its tokens.

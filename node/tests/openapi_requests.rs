@@ -30,7 +30,7 @@ fn check_schemas(path: &str, value: &Value) {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn the_document_avoids_what_breaks_generators() {
+async fn document_avoids_constructs_that_break_generators() {
     let (node, document) = start().await;
     check_schemas("", &document);
     assert_eq!(document["servers"][0]["url"], "http://127.0.0.1:7400");

@@ -60,7 +60,7 @@ fn registrations_do_not_wait_for_a_silent_peer() {
     silent.signal(Signal::STOP);
     let contracts = [json!({"task_name": "work", "contract_version": "1.0.0"})];
     let body = json!({"worker_id": "w", "runtime": "shell", "contracts": contracts}).to_string();
-    // With a broadcast timeout for each, they would outlast the test's patience.
+    // If each waited for a broadcast timeout, the test would time out.
     let mut left = 150;
     eventually("the registrations", || {
         node.ok(Ask::new("POST", "/v1/workers/register").json(&body));

@@ -89,7 +89,7 @@ impl PeerClockVerdict {
         Some(i64::try_from(-behind).unwrap_or(if behind < 0 { i64::MAX } else { i64::MIN }))
     }
 
-    /// Offsets of the peers' one or two middle clocks from this node's, in microseconds.
+    /// The lower and upper median of the peers' clock offsets, in microseconds. They are equal for an odd peer count.
     fn middle_us(&self) -> Option<(i128, i128)> {
         match *self {
             PeerClockVerdict::Alone | PeerClockVerdict::Silent => None,

@@ -85,7 +85,7 @@ pub enum Error {
     Damaged {
         /// The file or database.
         path: PathBuf,
-        /// What is wrong.
+        /// A description of the problem.
         reason: String,
     },
     /// The data belongs to another cluster.

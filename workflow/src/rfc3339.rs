@@ -108,7 +108,7 @@ mod tests {
         }
 
         #[test]
-        fn a_foreign_character_anywhere_is_rejected(at in 0_usize..29, foreign in "[a-s/ä€😀]") {
+        fn unexpected_character_anywhere_is_rejected(at in 0_usize..29, foreign in "[a-s/ä€😀]") {
             let mut text = "2026-01-31T12:00:00.123+02:00".to_owned();
             text.replace_range(at..=at, &foreign);
             prop_assert_eq!(parse_rfc3339_ms(&text), None, "{}", text);

@@ -212,7 +212,7 @@ fn long_keys_and_separators_are_paid_for() {
 }
 
 #[test]
-fn a_shared_list_beside_a_view_is_paid_for_while_it_is_counted() {
+fn measuring_a_shared_list_next_to_a_view_hits_the_cost_limit() {
     under_memory_cap(|| {
         let expression = "[range(200000)].map(row, [execution, row.map(i, row)] == 1)";
         assert_starts(&value(expression, &json!({})), "EXPRESSION_ERROR: too costly");
@@ -253,7 +253,7 @@ fn names_are_not_compared_with_every_declared_one() {
     });
 }
 
-/// 0.7.0 gave for `input` what is given today for `stand_in`.
+/// In 0.7.0, `input` produced the result that `stand_in` produces today.
 #[test]
 fn histories_with_the_earlier_costs_still_replay() {
     for (expression, input, stand_in) in [

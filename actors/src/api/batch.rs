@@ -5,18 +5,18 @@ use workflow::value::Payload;
 
 use super::ListExecutions;
 
-/// Begins an action on many executions.
+/// Starts an action on many executions.
 #[derive(Clone, Debug)]
 pub struct StartBatch {
-    /// Which; `limit` and `cursor` do not count.
+    /// Selects the executions. `limit` and `cursor` are ignored.
     pub filter: ListExecutions,
-    /// What.
+    /// The action to apply.
     pub action: BatchAction,
-    /// They are only counted.
+    /// Only counts the matching executions.
     pub dry_run: bool,
 }
 
-/// What is done to each execution of a batch.
+/// The action that a batch applies to each execution.
 #[derive(Clone, Debug)]
 #[allow(missing_docs)] // as the operations on one execution
 pub enum BatchAction {
@@ -28,20 +28,20 @@ pub enum BatchAction {
     Delete,
 }
 
-/// A batch that has begun.
+/// A started batch.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct BatchStarted {
-    /// Its id; none if the executions were only counted.
+    /// The batch's id; absent in a dry run.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub batch_id: Option<String>,
-    /// How many executions fit.
+    /// Number of matching executions.
     pub total: u64,
-    /// There are more: counting stopped.
+    /// True if counting stopped early, so that `total` is a lower bound.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub at_least: bool,
 }
 
-/// How far a batch is.
+/// The progress of a batch.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 #[allow(missing_docs)] // as in docs/api.md
 pub struct BatchState {
@@ -51,13 +51,13 @@ pub struct BatchState {
     pub status: &'static str,
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub stopped: bool,
-    /// How many fitted when it began.
+    /// Number of matching executions when the batch started.
     pub total: u64,
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub at_least: bool,
     pub done: u64,
     pub failed: u64,
-    /// The first hundred of those.
+    /// The first hundred failures.
     pub errors: Vec<BatchFault>,
     pub created_at_ms: u64,
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -67,11 +67,11 @@ pub struct BatchState {
 /// An execution that a batch could not act on.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct BatchFault {
-    /// Which.
+    /// The execution.
     pub execution_id: String,
-    /// For programs.
+    /// Machine-readable error code.
     pub code: String,
-    /// For people.
+    /// Human-readable message.
     #[serde(default)]
     pub message: String,
 }

@@ -1,59 +1,59 @@
-//! What a check of the cluster found.
+//! The report of a cluster consistency check.
 
 use serde::{Deserialize, Serialize};
 
-/// What a check found.
+/// The result of a consistency check.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
 pub struct CheckReport {
-    /// Everything that is not as it must be, also what is not listed.
+    /// Total number of findings, including those that are not listed.
     pub findings_total: u64,
     /// Each shard that was checked.
     pub shards: Vec<ShardCheck>,
 }
 
-/// A shard as of one entry of its log.
+/// The check of one shard at one log index.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
 pub struct ShardCheck {
     /// The shard.
     pub shard: u16,
     /// The node whose replica was read row by row.
     pub node: u64,
-    /// The entry behind which it was read.
+    /// The log index at which the replica was read.
     pub index: u64,
-    /// Executions looked at.
+    /// Number of executions checked.
     pub executions: u64,
-    /// … their runs.
+    /// Number of runs checked.
     pub runs: u64,
-    /// … the events of these, all of which were folded.
+    /// Number of events in those runs. All of them were folded.
     pub events: u64,
-    /// Rows that were hashed.
+    /// Number of rows hashed.
     pub rows: u64,
     /// The first findings.
     pub findings: Vec<Finding>,
-    /// All of them.
+    /// Total number of findings, including those that are not listed.
     pub findings_total: u64,
     /// The replicas, by node.
     pub replicas: Vec<ReplicaCheck>,
 }
 
-/// Something is not as it must be.
+/// An inconsistency.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct Finding {
-    /// Which rule is broken; see [`crate::api::CHECK_RULES`].
+    /// The violated rule; see [`crate::api::CHECK_RULES`].
     pub rule: &'static str,
-    /// The execution, if it is about one.
+    /// The affected execution, if any.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub execution_id: Option<String>,
-    /// … and its run.
+    /// The affected run, if any.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub run: Option<u32>,
-    /// Where: a row, a unit, a node.
+    /// The location: a row, a unit or a node.
     pub place: String,
-    /// What is there.
+    /// The actual value.
     pub found: String,
-    /// What must be there.
+    /// The expected value.
     pub expected: String,
-    /// What to do.
+    /// The recommended action.
     pub advice: &'static str,
 }
 
@@ -62,16 +62,16 @@ pub struct Finding {
 pub struct ReplicaCheck {
     /// The node.
     pub node: u64,
-    /// What it is called.
+    /// The node's name.
     pub name: String,
-    /// The hash of its rows, if it came to the entry in time.
+    /// The hash of the replica's rows, if it reached the log index in time.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub hash: Option<String>,
-    /// Why it was not compared.
+    /// The reason why the replica was not compared.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub not_compared: Option<String>,
 }
 
-/// The rules, as findings name them, in the order in which they are documented.
+/// The rule names that findings use, in the order of the documentation.
 pub const CHECK_RULES: [&str; 12] =
     ["history", "fold", "state", "cause", "ready", "timers", "held", "list", "outbox", "inbox", "awaited", "replicas"];

@@ -4,17 +4,17 @@ use serde::{Deserialize, Serialize};
 
 use crate::health::NodeHealth;
 
-/// How a node is.
+/// The health of a node.
 #[derive(Clone, Debug, PartialEq, Serialize)]
 pub struct NodeCondition {
-    /// `ok`, `warning`, `full` (it begins no executions and leads nothing) or `critical`.
+    /// `ok`, `warning`, `full` (the node starts no executions and gives up leadership) or `critical`.
     pub disk: &'static str,
-    /// How much of its disk is in use, 0 to 1.
+    /// The used fraction of the disk, from 0 to 1.
     pub disk_used_ratio: f64,
-    /// By how much its clock is ahead of the median of all nodes, ms; absent without others.
+    /// Offset of the node's clock from the median of all nodes, positive if ahead. Absent without peers.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub clock_ahead_ms: Option<i64>,
-    /// Whether its clock is too far off to lead.
+    /// True if the clock skew is too large for the node to lead.
     pub clock_off: bool,
 }
 
@@ -32,60 +32,60 @@ impl From<NodeHealth> for NodeCondition {
 /// A node of the cluster.
 #[derive(Clone, Debug, PartialEq, Serialize)]
 pub struct NodeSummary {
-    /// Its number, which no other node ever gets.
+    /// The node's id, which is never reused.
     pub id: u64,
-    /// What it is called.
+    /// The node's name.
     pub name: String,
-    /// Where its peers reach it.
+    /// The node's peer address.
     pub address: String,
-    /// Whether it is the one that answers.
+    /// True for the responding node.
     pub is_this: bool,
-    /// How many shards it leads, as far as the one that answers knows.
+    /// Number of shards that the node leads, as known to the responding node.
     pub leads: u64,
-    /// Whether it answered when this was asked.
+    /// True if the node was reachable during this request.
     pub answers: bool,
-    /// How it is; absent while the one that answers has not heard of it lately.
+    /// The node's health; absent if the responding node has no recent report.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub condition: Option<NodeCondition>,
-    /// It has left, and some groups still count on it: it may not be stopped yet.
+    /// True if the node has left but is still a member of some groups. It must not be stopped yet.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub leaving: bool,
-    /// When it was taken in.
+    /// The time at which the node joined.
     pub joined_at_ms: u64,
-    /// The version of its binary, as it last said.
+    /// The binary version that the node last announced.
     pub version: String,
-    /// The newest format of a cluster that it knows, as it last said.
+    /// The newest cluster format that the node supports, as last announced.
     pub format: u32,
 }
 
-/// Where a shard stands.
+/// The replication status of a shard.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct ShardHealth {
-    /// Its number.
+    /// The shard's id.
     pub id: u16,
     /// `leader`, `follower` or `stopped`.
     pub role: &'static str,
     /// The node that leads it, if known.
     pub leader: Option<u64>,
-    /// The last entry applied.
+    /// The index of the last applied entry.
     pub applied: u64,
     /// Entries that are committed and not yet applied.
     pub lag: u64,
-    /// Whether it takes deletions only: the disks of a quorum of its nodes are nearly used up.
+    /// True if the shard accepts only deletions, because the disks of a quorum of its nodes are nearly full.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub read_only: bool,
 }
 
-/// What the groups have yet to do until they are what the nodes of the cluster want of them.
+/// The pending membership and leadership moves that reconcile the groups with the cluster's node list.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct ClusterPlan {
-    /// As if this node left.
+    /// The node that the plan assumes to leave, if any.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub without: Option<u64>,
-    /// Why that node may not leave now.
+    /// The reason why that node cannot leave now.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub refused: Option<String>,
-    /// The moves, group by group, those of a group in their order.
+    /// The moves by group. The moves of one group are in execution order.
     pub moves: Vec<PlannedMove>,
     /// Leaderships that stay where an operator put them.
     pub held: Vec<HeldLeadership>,
@@ -99,15 +99,15 @@ pub struct PlannedMove {
     pub shard: Option<u16>,
     /// `learn`, `catch_up`, `vote`, `stop_voting`, `remove`, `lead` or `finish_change`.
     pub kind: &'static str,
-    /// Whom it is about: one node; of `finish_change` all that vote then.
+    /// The node that the move affects. For `finish_change`, all voters of the resulting membership.
     pub nodes: Vec<u64>,
-    /// Entries that the node lacks.
+    /// Number of log entries that the node lacks.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub entries_missing: Option<u64>,
-    /// How much of the log it has.
+    /// The percentage of the log that the node has.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub percent: Option<u32>,
-    /// What stands in the way.
+    /// The condition that blocks the move.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub waits_for: Option<String>,
 }
@@ -118,22 +118,22 @@ pub struct HeldLeadership {
     /// The shard, or `None` for the metadata group.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub shard: Option<u16>,
-    /// Who leads it.
+    /// The leader.
     pub node: u64,
-    /// For how much longer, unless the node stops or is not well before.
+    /// The remaining time of the hold. It ends early if the node stops or becomes unhealthy.
     pub remaining_ms: u64,
 }
 
-/// A leadership that was given to a node.
+/// The result of a leadership transfer.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Transferred {
     /// The shard, or `None` for the metadata group.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub shard: Option<u16>,
-    /// Who led it before.
+    /// The previous leader.
     pub from: u64,
-    /// Who leads it now.
+    /// The new leader.
     pub to: u64,
-    /// For how long it stays there, unless the node stops or is not well before.
+    /// The duration for which the new leader is held. The hold ends early if the node stops or becomes unhealthy.
     pub hold_ms: u64,
 }

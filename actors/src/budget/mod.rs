@@ -94,7 +94,7 @@ mod tests {
     const LEASE: Duration = Duration::from_secs(1);
 
     #[tokio::test(start_paused = true)]
-    async fn a_share_returns_with_its_last_clone_or_when_it_expires() {
+    async fn share_is_released_when_its_last_clone_drops_or_it_expires() {
         let (pool, began) = (Pool::new(4, LEASE), Instant::now());
         let first = pool.acquire(100).await;
         let clone = first.clone();

@@ -265,7 +265,7 @@ mod tests {
     }
 
     #[test]
-    fn shutdown_during_a_decision_is_no_crash() {
+    fn shutdown_during_a_decision_does_not_count_as_a_crash() {
         let dir = tempfile::tempdir().unwrap();
         let journal = CrashJournal::open(dir.path());
         std::mem::forget(journal.record("slow", TIMER));

@@ -79,7 +79,7 @@ impl HeartbeatTimeouts {
         });
     }
 
-    /// Whether a task from [`Self::take_due`] times out. It does not if a heartbeat was queued ahead of the timeout.
+    /// True if a task from [`Self::take_due`] times out. It does not if a heartbeat was queued ahead of the timeout.
     pub(crate) fn confirm(&self, token: &Token) -> bool {
         let text = token.to_string();
         self.with(|watched| {
@@ -127,7 +127,7 @@ mod tests {
     }
 
     #[test]
-    fn a_sign_of_life_gives_the_whole_time_anew() {
+    fn heartbeat_restarts_the_full_timeout() {
         let silence = HeartbeatTimeouts::default();
         silence.watch(&token(1), 100, 0);
         silence.watch(&token(2), 100, 0);

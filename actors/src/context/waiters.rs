@@ -78,7 +78,7 @@ mod tests {
     use super::*;
 
     #[tokio::test]
-    async fn everybody_is_woken_and_nobody_is_left_behind() {
+    async fn waiters_are_woken_and_leave_no_entries() {
         let waiters = Waiters::default();
         let id: Arc<str> = Arc::from("x");
         let (mut one, two) = (waiters.wait(&id), waiters.wait(&id));

@@ -122,7 +122,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_digest_sees_what_is_said_and_not_how() {
+    fn digest_ignores_key_order_and_number_notation() {
         let payload = |text: &str| Payload::parse(text).unwrap();
         let one = digest(&payload(r#"{"a": 1, "b": [1.5, 9007199254740993]}"#));
         assert_eq!(one, digest(&payload(r#"{"b":[15e-1,9007199254740993],"a":1.0}"#)));

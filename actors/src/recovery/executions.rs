@@ -24,7 +24,7 @@ use crate::storage::rows::RunRows;
 use crate::storage::{awaited, table};
 
 pub(super) const DEFINITION_LOST: &str = "definition_lost";
-/// How far the times of two shards can differ.
+/// Maximum difference between the times of two shards.
 const CLOCK_SKEW_MS: u64 = 1_000;
 
 /// Resends lost messages, and returns the executions affected, by id.

@@ -82,7 +82,7 @@ impl Recovery {
         Ok(Self { report: report?, copy })
     }
 
-    /// What the recovery does.
+    /// The report of the changes that this recovery makes.
     #[must_use]
     pub fn report(&self) -> &Report {
         &self.report

@@ -3,7 +3,7 @@
 use serde::Serialize;
 use uuid::Uuid;
 
-/// What a recovery changes, and what may be lost.
+/// The changes that a recovery makes, and the possible data loss.
 #[derive(Clone, Debug, Serialize)]
 #[non_exhaustive]
 pub struct Report {
@@ -19,7 +19,7 @@ pub struct Report {
     pub affected: Vec<AffectedExecution>,
 }
 
-/// Where the survivor's replica of a group ends.
+/// The end of the survivor's replica of a group.
 #[derive(Clone, Debug, Serialize)]
 #[non_exhaustive]
 pub struct GroupReport {
@@ -37,8 +37,8 @@ pub struct GroupReport {
 pub struct AffectedExecution {
     /// The execution.
     pub execution_id: String,
-    /// A code for programs.
+    /// Machine-readable reason code.
     pub reason: &'static str,
-    /// What happened, and what follows from it.
+    /// A description of the inconsistency and its consequences.
     pub message: String,
 }

@@ -39,7 +39,7 @@ fn admits(reason: &Reason, input: &Input) -> bool {
         _ if input.is_forced_cancel() || input.is_removal() => true,
         // The actor takes messages only if the execution does not exist, so that a parent learns why.
         Input::Request(Request::Messages(_)) => !reason.is_temporary(),
-        // Nobody would send a timer again.
+        // A timer has no sender that would retry it.
         _ => reason.is_temporary() && input.for_retry().is_some(),
     }
 }

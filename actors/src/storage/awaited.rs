@@ -118,7 +118,7 @@ impl WaitingUnit {
             return self.answer_in_outbox(reader);
         };
         let state = state(reader, &self.target, position.run, None)?;
-        // The next run of one that continues may begin in a commit of its own.
+        // After a run that continues, the next run may begin in a separate commit.
         let goes_on = |state: &Execution| !state.is_over() || state.head.status == RunStatus::Continued;
         let ours = state.filter(goes_on).and_then(|state| state.head.parent);
         let ours = ours.is_some_and(|parent| {

@@ -9,13 +9,13 @@ use toml::{Table, Value};
 pub struct Config(Table);
 
 impl Config {
-    /// An empty one.
+    /// An empty configuration.
     #[must_use]
     pub fn new() -> Self {
         Self::default()
     }
 
-    /// Sets a key. A dot in it leads into a table; what is no table there is replaced by one.
+    /// Sets a key. A dotted key addresses nested tables, and replaces any other value on its path with a table.
     #[must_use]
     pub fn with(mut self, key: &str, value: impl Into<Value>) -> Self {
         self.set(key, value);
@@ -37,7 +37,7 @@ impl Config {
         table.insert(last.to_owned(), value.into());
     }
 
-    /// Reads a text.
+    /// Reads a string value.
     #[must_use]
     pub fn text(&self, key: &str) -> Option<&str> {
         let (table, last) = match key.rsplit_once('.') {
@@ -50,14 +50,14 @@ impl Config {
         table.get(last)?.as_str()
     }
 
-    /// Takes a key of the first level away, with all that is below it.
+    /// Removes a top-level key and everything below it.
     #[must_use]
     pub fn without(mut self, key: &str) -> Self {
         self.0.remove(key);
         self
     }
 
-    /// Adds everything that `other` says; what both say, it says.
+    /// Merges `other` into this configuration. `other` wins if both set a key.
     #[must_use]
     pub fn and(mut self, other: &Self) -> Self {
         merge(&mut self.0, &other.0);
@@ -74,7 +74,7 @@ fn merge(into: &mut Table, from: &Table) {
     }
 }
 
-/// TOML.
+/// Formats the configuration as TOML.
 impl fmt::Display for Config {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         self.0.fmt(f)

@@ -148,7 +148,7 @@ mod tests {
     }
 
     #[test]
-    fn stalls_neither_hide_nor_imitate_backoff() {
+    fn backoff_detection_is_not_misled_by_stalls() {
         for (pauses, expected) in [
             ([100, 200, 400, 800, 1600], true),
             ([5000, 4000, 3000, 2000, 2000], true),

@@ -68,7 +68,8 @@ fn signal(client: &ClientScope) -> Result<(), String> {
     })
 }
 
-/// Other tasks, and all computed names, must be among the declared `tasks`, which are checked.
+/// Checks a step that uses the built-in HTTP task. Other tasks and computed names need no check here: they must be
+/// among the declared `tasks`, which are checked separately.
 fn task(client: &ClientScope, task: &Task) -> Result<(), String> {
     if task.name.constant().and_then(|name| name.as_str()) != Some(HTTP_TASK) {
         return Ok(());

@@ -57,14 +57,14 @@ const OLD: &str = "
     enum Mood { UNKNOWN = 0; GOOD = 1; }
     service Desk { rpc Get(Ask) returns (Answer); rpc Watch(Ask) returns (stream Answer); }";
 
-/// What is broken when `from` becomes `to` in the old file.
+/// The promises that are broken by replacing `from` with `to` in the old file.
 fn broken_by(from: &str, to: &str) -> Vec<String> {
     assert_eq!(OLD.matches(from).count(), 1, "{from}");
     compatible(&descriptors(OLD), &descriptors(&OLD.replace(from, to)))
 }
 
 #[test]
-fn what_is_only_added_breaks_nothing() {
+fn additions_are_compatible() {
     assert_eq!(compatible(&descriptors(OLD), &descriptors(OLD)), Vec::<String>::new());
     let more = [
         ("string key = 1;", "string key = 1; string more = 5;"),
@@ -108,7 +108,7 @@ fn every_broken_promise_is_listed() {
 }
 
 #[test]
-fn a_removed_message_enum_or_service_is_listed_with_all_that_was_in_it() {
+fn removed_message_enum_or_service_is_listed_with_its_members() {
     let service = "service Desk { rpc Get(Ask) returns (Answer); rpc Watch(Ask) returns (stream Answer); }";
     assert_eq!(broken_by(service, ""), ["a.Desk: removed", "a.Desk.Get: removed", "a.Desk.Watch: removed"]);
     let mood = "enum Mood { UNKNOWN = 0; GOOD = 1; }";
@@ -118,7 +118,7 @@ fn a_removed_message_enum_or_service_is_listed_with_all_that_was_in_it() {
 }
 
 #[test]
-fn the_proto_files_keep_what_each_release_promised() {
+fn proto_files_are_compatible_with_each_release() {
     let compat = Path::new(env!("CARGO_MANIFEST_DIR")).join("../compat");
     let mut releases = 0;
     for version in std::fs::read_dir(compat).unwrap() {

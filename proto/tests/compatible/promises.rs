@@ -1,4 +1,4 @@
-//! What a release promises about its messages: nothing that has a name and a number is ever removed or changed.
+//! The compatibility promises of a release's messages: nothing with a name and a number is ever removed or changed.
 
 use std::collections::BTreeMap;
 
@@ -9,7 +9,7 @@ use prost_types::{
     MethodDescriptorProto, ServiceDescriptorProto,
 };
 
-/// Every promise by its name, with what is promised.
+/// Maps the name of each promised item to its definition.
 pub type Promises = BTreeMap<String, String>;
 
 /// All promises of an encoded `FileDescriptorSet`.
@@ -22,7 +22,7 @@ pub fn promises(descriptors: &[u8]) -> Promises {
     promises
 }
 
-/// Every promise of `old` that `new` breaks. More promises are welcome.
+/// Every promise of `old` that `new` breaks. Additions are allowed.
 pub fn broken(old: &Promises, new: &Promises) -> Vec<String> {
     old.iter()
         .filter_map(|(name, before)| match new.get(name) {
@@ -56,7 +56,7 @@ fn add_message(parent: &str, message: &DescriptorProto, promises: &mut Promises)
     for field in &message.field {
         promises.insert(format!("{name}.{}", field.name()), field_text(message, field));
     }
-    // Ends are exclusive here. Each number alone, so that ranges may grow.
+    // Range ends are exclusive here. Each number is a separate promise, so that ranges may grow.
     for number in message.reserved_range.iter().flat_map(|range| range.start()..range.end().min(range.start() + 1_000))
     {
         promises.insert(format!("{name}.{number}"), "reserved".to_owned());
@@ -72,7 +72,7 @@ fn add_message(parent: &str, message: &DescriptorProto, promises: &mut Promises)
     }
 }
 
-/// As in the `.proto` file: whether it is there, its type, its number, and the `oneof` around it.
+/// A field as written in the `.proto` file: its label, type, number and enclosing `oneof`.
 fn field_text(message: &DescriptorProto, field: &FieldDescriptorProto) -> String {
     let presence = match field.label() {
         Label::Repeated => "repeated ",

@@ -138,7 +138,7 @@ impl<'s> Compiler<'s, '_, '_> {
         parent.get(keyword).map(|json| self.child(parent, json)).transpose()
     }
 
-    /// As [`one`](Self::one), but a value that is no schema is ignored.
+    /// Like [`one`](Self::one), but ignores a value that is not a schema.
     fn one_if_schema(&mut self, parent: &Subschema<'s>, keyword: &str) -> Result<Option<NodeId>> {
         let is_schema = parent.get(keyword).is_some_and(|json| json.is_object() || json.is_boolean());
         if is_schema { self.one(parent, keyword) } else { Ok(None) }

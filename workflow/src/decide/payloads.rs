@@ -13,7 +13,7 @@ use crate::value::{Digits, Payload, Source, Strings, Value, has_large_double};
 /// Work for looking up large doubles in one payload.
 const SOURCE_COST: u64 = 50;
 
-/// Selects between the corrected decisions and those that older histories hold (decision 0210).
+/// Selects the current behaviour, or that of an older release for replaying its histories (decision 0210).
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) enum Corrections {
     #[default]

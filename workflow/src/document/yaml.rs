@@ -1,8 +1,8 @@
-//! YAML 1.2 (core schema) to marked trees.
+//! Parses YAML 1.2 (core schema) into marked trees.
 //!
-//! Read event by event, so that depth, the size of expanded aliases and repeated keys are judged before anything is
-//! built: no input can make this recurse or grow without bound. Plain scalars mean what the core schema says: `yes` and
-//! `on` are texts.
+//! The source is read event by event, so that depth, the size of expanded aliases and duplicate keys are checked before
+//! anything is built. No input can cause unbounded recursion or memory use. Plain scalars follow the core schema: `yes`
+//! and `on` are strings.
 
 use std::collections::{HashMap, HashSet};
 
@@ -11,10 +11,10 @@ use saphyr_parser::{Event, Parser, ScalarStyle, Span, StrInput, Tag};
 use super::fault::Fault;
 use super::marked::{Entry, Marked, NESTING_MAX, Notation, Numbers, SourcePosition, Tree, integer, number};
 
-/// What aliases may add to a source in all, counted as bytes of text and 64 for each value.
+/// Maximum total size that aliases may add to a source, counted as the bytes of text plus 64 per value.
 const ALIAS_BYTES_MAX: usize = 1 << 20;
 
-/// Reads every document of `source`; empty ones are left out. A fault of the text itself ends the reading.
+/// Reads every non-empty document of `source`. Stops at the first syntax fault.
 pub(super) fn read(source: &str, numbers: Numbers) -> Result<Vec<Marked>, Fault> {
     let mut reader = Reader {
         rest: (0, source),
@@ -36,7 +36,7 @@ pub(super) fn read(source: &str, numbers: Numbers) -> Result<Vec<Marked>, Fault>
 }
 
 struct Reader<'a> {
-    /// What of the source has not been passed yet, and how many characters have: spans count characters.
+    /// The number of characters consumed, and the remaining source. The parser's spans count characters, not bytes.
     rest: (usize, &'a str),
     parser: Parser<'a, StrInput<'a>>,
     open: Vec<Container>,
@@ -111,7 +111,7 @@ impl<'a> Reader<'a> {
         self.put(Marked::new(tree, container.place), container.anchor)
     }
 
-    /// A key, which may have a tag (it is a text, whatever it looks like) and an anchor like any other text.
+    /// Reads a key, which may have a tag and an anchor. A key is always a string, whatever it looks like.
     fn anchored_key(
         &mut self,
         text: &str,
@@ -165,7 +165,7 @@ impl<'a> Reader<'a> {
         Ok(())
     }
 
-    /// What aliases of this anchor stand for.
+    /// Stores the value of an anchor for later aliases.
     fn remember(&mut self, anchor: usize, value: &Marked) -> Result<(), Fault> {
         let bytes = bytes_of(value);
         self.charge(bytes, value.place)?;
@@ -229,7 +229,7 @@ impl<'a> Reader<'a> {
         Ok(Marked { inside, notation, ..Marked::new(tree, place) })
     }
 
-    /// Where the text itself begins, when the source shows it letter by letter.
+    /// The position of a scalar's first character, if the source contains its text verbatim.
     fn inside(&mut self, text: &str, style: ScalarStyle, span: &Span) -> Option<SourcePosition> {
         let quotes = match style {
             ScalarStyle::Plain => 0,
@@ -247,7 +247,7 @@ impl<'a> Reader<'a> {
         rest[start..].starts_with(text).then(|| place(span).moved(to_u32(quotes)))
     }
 
-    /// The JSON pointer of what is being read.
+    /// The JSON pointer of the current value.
     fn path(&self) -> String {
         let mut path = String::new();
         for container in &self.open {
@@ -261,7 +261,7 @@ impl<'a> Reader<'a> {
     }
 }
 
-/// A plain scalar by the core schema.
+/// Resolves a plain scalar according to the core schema.
 fn core(text: &str) -> Result<Tree, &'static str> {
     match text {
         "" | "~" | "null" | "Null" | "NULL" => return Ok(Tree::Null),
@@ -323,7 +323,7 @@ fn collection_tag(tag: Option<&Tag>, wanted: &str, place: SourcePosition) -> Res
 /// The type that a tag of the core schema names.
 fn scalar_tag(tag: Option<&Tag>, place: SourcePosition) -> Result<Option<&'static str>, Fault> {
     let Some(tag) = tag else { return Ok(None) };
-    // The tag `!` alone says "a text".
+    // The non-specific tag `!` means a string.
     if tag.handle.is_empty() && tag.suffix == "!" {
         return Ok(Some("str"));
     }
@@ -362,11 +362,11 @@ fn to_u32(number: usize) -> u32 {
     u32::try_from(number).unwrap_or(u32::MAX)
 }
 
-/// A scanner's error, in words that help.
+/// Converts a scanner error into a fault with a helpful message.
 fn scan_fault(source: &str, error: &saphyr_parser::ScanError) -> Fault {
     let mark = error.marker();
     let place = SourcePosition { line: to_u32(mark.line()), column: to_u32(mark.col()).saturating_add(1) };
-    // The scanner notices a tab only when it stumbles over what follows: look at its line and the ones just before.
+    // The scanner reports a tab only at a later token, so also search the lines just before the error.
     let lines: Vec<&str> = source.lines().take(mark.line()).collect();
     for index in mark.line().saturating_sub(2)..lines.len() {
         let line = lines[index];
@@ -385,8 +385,8 @@ fn scan_fault(source: &str, error: &saphyr_parser::ScanError) -> Fault {
     Fault::new(place, "", format!("invalid YAML: {}{}", error.info(), eaten(line)))
 }
 
-/// Whether what follows `lines`, with so many spaces in front, belongs to a text that one of them opens with `|` or
-/// `>`: a tab there is a letter like any other.
+/// True if the line after `lines`, indented by `spaces`, is inside a block scalar (`|` or `>`). A tab is an ordinary
+/// character there.
 fn is_in_block_scalar(lines: &[&str], spaces: usize) -> bool {
     let mut indent = spaces;
     for line in lines.iter().rev().filter(|line| !line.trim().is_empty()) {
@@ -404,7 +404,7 @@ fn is_in_block_scalar(lines: &[&str], spaces: usize) -> bool {
     false
 }
 
-/// What helps when the line holds an expression of which the scanner has taken a part for its own.
+/// A hint for a line with an expression that the scanner partly read as YAML syntax.
 fn eaten(line: &str) -> &'static str {
     const EXPRESSIONS: [&str; 7] = ["when:", "compute:", "each:", "until:", "done_when:", "where:", "value:"];
     let spliced = line.contains("\"${");
@@ -419,7 +419,7 @@ fn eaten(line: &str) -> &'static str {
     }
 }
 
-/// A text short enough for a message.
+/// Truncates a text for use in a message.
 pub(super) fn shortened(text: &str) -> String {
     match text.char_indices().nth(60) {
         Some((end, _)) => format!("{}…", &text[..end]),

@@ -1,4 +1,4 @@
-//! Which units are compensated, in which order, and that none is compensated twice (L6).
+//! The selection and order of compensated units. No unit is compensated twice (L6).
 
 use super::support::{Play, shows};
 

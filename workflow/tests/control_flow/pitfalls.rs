@@ -226,7 +226,7 @@ result: '${steps.wait.output}'";
 }
 
 #[test]
-fn error_inside_on_failure_when_is_no_match() {
+fn error_inside_on_failure_when_counts_as_no_match() {
     for condition in ["error.details.no.such > 1", "1 / 0 == 1", "error.code"] {
         let steps = format!(
             "steps: [{{id: a, task: t.a, retry: {{max_attempts: 1}}, on_failure: [{{when: \"{condition}\",
@@ -240,7 +240,7 @@ fn error_inside_on_failure_when_is_no_match() {
 }
 
 #[test]
-fn error_inside_where_is_no_match() {
+fn error_inside_where_counts_as_no_match() {
     let steps = "
 signals: {s: {type: object}}
 steps: [{id: wait, await: {signal: s, where: 'payload.n > 1'}}]

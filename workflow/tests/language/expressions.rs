@@ -179,7 +179,7 @@ steps:
 }
 
 #[test]
-fn error_in_where_or_on_failure_is_no_match() {
+fn error_in_where_or_on_failure_counts_as_no_match() {
     let body = r#"
 signals: {s: {}}
 steps: [{id: x, await: {signal: s, where: "payload.n > 1"}}]

@@ -58,7 +58,7 @@ fn pair(a: &str, b: &str) -> String {
 }
 
 #[test]
-fn a_comparison_that_rounding_may_have_decided_names_a_field() {
+fn comparison_that_may_depend_on_rounding_names_a_field() {
     for (a, b) in [(MAX, BELOW), ("-9223372036854775809", "-9223372036854775808"), ("10000000000000000001", "1e19")] {
         for condition in EQUALITIES {
             let error = result(condition, &pair(a, b));

@@ -22,7 +22,7 @@ pub(super) enum Damage {
     ZeroTail,
     /// A sector of the record was not written, but data follows the record.
     ZeroSector,
-    /// An incomplete write does not explain it.
+    /// Damage that an incomplete write cannot have caused.
     Corrupt,
 }
 
@@ -95,7 +95,7 @@ mod tests {
     }
 
     #[test]
-    fn padding_is_no_damage() {
+    fn padding_does_not_count_as_damage() {
         for padding in 0..=HEADER {
             assert_eq!(first_damage(&file(&[BLOCK - HEADER - padding, 9, 9]).0), None);
         }
