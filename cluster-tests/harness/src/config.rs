@@ -86,7 +86,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn dotted_keys_become_tables_and_the_later_counts() {
+    fn dotted_keys_become_tables_and_the_later_value_wins() {
         let seeds = vec!["10.77.0.11:7402", "10.77.0.12:7402"];
         let base = Config::new().with("node.name", "n1").with("cluster.seeds", seeds).with("cluster.shards", 4);
         let config = base.and(&Config::new().with("cluster.shards", 8).with("retention", "1d"));

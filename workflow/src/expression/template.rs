@@ -38,7 +38,7 @@ struct LocatedExpression {
     expression: Expression,
 }
 
-/// A text of a template cannot be compiled.
+/// A compile error in one string of a template.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("{message}")]
 pub struct TemplateFault {

@@ -1,4 +1,4 @@
-//! Numbers keep their digits, required properties get their defaults, and histories from before still replay.
+//! Numbers keep their digits, required properties get their defaults, and histories of older releases still replay.
 
 use workflow::command::{CarriedSignal, Refusal, SendSignal, Start};
 use workflow::decide::BlockScope;

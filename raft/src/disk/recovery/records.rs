@@ -126,7 +126,7 @@ mod tests {
         }
 
         #[test]
-        fn arbitrary_bytes_are_damage(bytes in vec(prop_oneof![Just(0), any::<u8>()], 1..2_000)) {
+        fn arbitrary_bytes_are_reported_as_damage(bytes in vec(prop_oneof![Just(0), any::<u8>()], 1..2_000)) {
             prop_assert!(matches!(first_damage(&bytes), Some((0, _))));
         }
     }
