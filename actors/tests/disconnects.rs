@@ -178,7 +178,7 @@ async fn a_dropped_result_does_not_lose_the_next_task() {
 }
 
 #[tokio::test]
-async fn a_dropped_registration_or_its_end_reaches_every_node() {
+async fn dropped_register_and_unregister_calls_reach_every_node() {
     let cluster = cluster().await;
     let everywhere = async |id: &str, online: bool| {
         for number in 1..=3 {

@@ -312,8 +312,8 @@ impl GroupClock {
         GroupClock { group, me, clocks, peers: AtomicUsize::new(UNKNOWN), time: Mutex::new(time) }
     }
 
-    /// Sets the group's voters. Only their number matters: a quorum of voters can make progress, so that many clocks
-    /// must be enough, however many other nodes are down. The clocks may be those of any nodes.
+    /// Sets the group's voters. Only their number matters. A quorum of voters can make progress, so readings from that
+    /// many clocks must suffice even if all other nodes are down. The readings may come from any nodes.
     pub(crate) fn set_voters(&self, voters: &BTreeSet<NodeId>) {
         let others = voters.iter().filter(|voter| **voter != self.me).count();
         self.peers.store(if voters.is_empty() { UNKNOWN } else { others }, Ordering::Relaxed);

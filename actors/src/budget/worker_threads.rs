@@ -15,7 +15,7 @@ const WATCHDOG_INTERVAL: Duration = Duration::from_millis(50);
 
 #[derive(Debug)]
 pub(super) struct WorkerThreads {
-    /// Decisions that run on a worker.
+    /// Number of decisions that are running on the runtime's worker threads.
     occupied: Arc<AtomicUsize>,
     watchdog: Once,
 }

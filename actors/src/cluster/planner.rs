@@ -52,7 +52,7 @@ pub(crate) struct NodeSets {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Move {
     AddLearner(NodeId),
-    /// A member replicates this many missing entries.
+    /// A member catches up on the log. Holds the number of entries that it lacks.
     CatchUp(NodeId, u64),
     /// A learner becomes a voter.
     Promote(NodeId),

@@ -146,7 +146,7 @@ impl CrashJournal {
         tokio::time::timeout(TURN_TIMEOUT, self.turn.acquire()).await.ok()?.ok()
     }
 
-    /// Records a decision until the entry is dropped. Both write to a file.
+    /// Records a decision until the returned entry is dropped. This call and the drop each write to a file.
     pub(crate) fn record<'j>(&'j self, id: &'j str, kinds: InputKinds) -> Option<Entry<'j>> {
         let (journal, _) = self.files.as_ref()?;
         let length = u16::try_from(id.len()).ok().filter(|_| id.len() + 3 <= SLOT_BYTES)?;

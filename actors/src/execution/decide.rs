@@ -88,8 +88,8 @@ impl<E: Environment> ExecutionActorState<E> {
         }
     }
 
-    /// Continues a decision that was split over commits, or makes the first decision of a new run. An interrupt
-    /// comes before that decision.
+    /// Continues a decision that was split over commits, or makes the first decision of a new run. A cancel or pause in
+    /// `interrupt` is applied before that first decision.
     pub(super) fn proceed(&mut self, commit: &mut CommitBatch, interrupt: Option<Interrupt>) {
         let now_ms = self.context.group.now_ms();
         let Some(loaded) = self.loaded.as_mut() else { return };

@@ -452,7 +452,7 @@ impl<E: Environment> ExecutionActorState<E> {
             Flush::No => Eviction::Later,
         };
         let rest = ShardMsg::Idle { actor: myself.get_id(), handled: self.handled, bytes, eviction };
-        // A shard that is gone takes its executions with it.
+        // If the shard actor has stopped, its execution actors stop too.
         let _ = self.shard.cast(rest);
     }
 }

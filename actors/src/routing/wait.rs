@@ -27,7 +27,7 @@ const REMOTE_WAIT_MAX: Duration = Duration::from_secs(30);
 pub(crate) enum WaitCondition {
     /// The execution has ended.
     End,
-    /// Its history position differs from this one.
+    /// The execution's history is no longer at the given position.
     Change(Position),
 }
 

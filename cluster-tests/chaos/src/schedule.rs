@@ -181,7 +181,7 @@ mod tests {
     }
 
     #[test]
-    fn a_pair_starts_in_family_order() {
+    fn nemeses_of_a_phase_are_sorted_by_family() {
         assert_eq!("Partition-One + kill".parse::<Phase>().unwrap().to_string(), "kill+partition-one");
     }
 

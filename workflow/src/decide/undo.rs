@@ -30,7 +30,8 @@ pub(crate) struct UndoProgress {
 #[derive(Debug)]
 struct Item {
     key: Key,
-    /// The outermost `for` inside the closing, and its element. Different elements are compensated concurrently.
+    /// The outermost `for` that contains this unit within the closing scope, and the element that contains it.
+    /// Different elements are compensated concurrently.
     lane: Option<(Key, Key)>,
 }
 

@@ -347,7 +347,7 @@ impl<'a> Checker<'_, 'a> {
             let place = place_inside(node, start + offset);
             let Some(target) = self.target(id, place, path, at) else { continue };
             let Some(block) = at.block else { continue };
-            // One byte more than a fault shows, so that it still ends in an ellipsis.
+            // Keep one byte more than a fault displays, so that a truncated path still gets its ellipsis.
             let path = path[..path.floor_char_boundary(TEXT_MAX + 1)].to_owned();
             let found = Use { block, by: at.by, target, place, path, orders: at.orders };
             if names.step_outputs.contains_key(id) && !names.guarded_steps.contains(id) {
