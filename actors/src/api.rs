@@ -274,7 +274,7 @@ pub struct HistoryPage {
     pub execution_id: String,
     /// The run number.
     pub run: u32,
-    /// The events in order. Their tokens lack the random part.
+    /// The events in order. The random part of each task token is removed.
     pub events: Vec<workflow::event::Recorded>,
     /// The first event of the next page; absent on the last page.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -414,7 +414,7 @@ pub struct Complete {
     pub token: String,
     /// The task's output.
     pub output: Payload,
-    /// The session that takes further tasks with the response.
+    /// The session for which the response should carry further tasks.
     pub worker_session_id: Option<String>,
     /// Maximum number of further tasks.
     pub free_slots: u32,
@@ -435,7 +435,7 @@ pub struct Fail {
     pub unknown: bool,
     /// Any JSON.
     pub details: Option<Payload>,
-    /// The session that takes further tasks with the response.
+    /// The session for which the response should carry further tasks.
     pub worker_session_id: Option<String>,
     /// Maximum number of further tasks.
     pub free_slots: u32,

@@ -86,7 +86,7 @@ impl<E: Environment> Definitions<E> {
         self.peers.read_index(&self.meta, None).await.map(drop)
     }
 
-    /// The definition with a hash, if this node has it.
+    /// The definition with the given hash, if this node has it.
     pub(crate) fn by_hash(&self, hash: &str) -> Result<Option<Arc<Definition>>> {
         if let Some(known) = self.cached(hash) {
             return Ok(Some(known));
@@ -100,7 +100,7 @@ impl<E: Environment> Definitions<E> {
         }
     }
 
-    /// A definition by name; without a version the latest one.
+    /// Finds a definition by name and version. Without a version, returns the latest.
     pub(crate) async fn resolve(&self, name: &str, version: Option<&str>) -> Result<Arc<Definition>> {
         if let Some(version) = version
             && let Some(known) = self.local(name, version)?
@@ -147,7 +147,7 @@ impl<E: Environment> Definitions<E> {
     fn latest(&self, name: &str) -> Result<Option<String>> {
         let versions =
             self.registered(Some(name))?.into_iter().filter_map(|(_, version)| version.parse::<Version>().ok());
-        // A pre-release only where there is no release (L1).
+        // A pre-release counts as the latest version only if there is no release (L1).
         Ok(versions.max_by_key(|version| (version.pre.is_empty(), version.clone())).map(|version| version.to_string()))
     }
 
@@ -257,7 +257,7 @@ impl<E: Environment> Definitions<E> {
         warnings: &impl Fn(&Definition) -> Vec<String>,
     ) -> Result<Option<Vec<RegisteredWorkflow>>> {
         self.catch_up().await?;
-        // Read after the catch-up, so that a format upgrade through any node counts at once.
+        // Read after catching up, so that a format upgrade made through any node takes effect immediately.
         let cluster = self.meta.read(|reader| reader.get(&table::cluster())).map_err(of_storage)?;
         let (mut part, mut registered) = (Part { kind: PartKind::Definitions.into(), ..Part::default() }, Vec::new());
         for document in compiled {
@@ -288,7 +288,7 @@ impl<E: Environment> Definitions<E> {
         }
         let applied = self.peers.propose(&self.meta, "", vec![part]).await?;
         if applied.iter().all(|applied| *applied) {
-            // Make it visible to the next read on this node.
+            // Make the new definitions visible to the next read on this node.
             self.catch_up().await?;
             return Ok(Some(registered));
         }

@@ -34,7 +34,8 @@ pub mod wire {
     use crate::api;
     use crate::routing::wire::{decode_register, encode_task};
 
-    /// Converts between the released and the current type of one message. They share an encoding, so it cannot fail.
+    /// Converts between the released and the current type of one message. Both types have the same encoding, so this
+    /// cannot fail.
     fn transcode<T: Message + Default>(message: &impl Message) -> T {
         T::decode(message.encode_to_vec().as_slice()).unwrap_or_default()
     }

@@ -1,7 +1,8 @@
 //! Cancellation safety.
 //!
-//! A caller that disconnects drops its request's future at any await point. Most writes are safe without help: they
-//! are one message to an actor or one proposal, which goes on alone. A write with steps after that uses [`detached`].
+//! A caller that disconnects drops its request's future at any await point. Most writes are safe anyway: they consist
+//! of one actor message or one proposal, which completes without the caller. A write that has further steps uses
+//! [`detached`].
 
 use tracing::Instrument;
 

@@ -158,7 +158,7 @@ mod tests {
             (92.5, Critical),
             (92.0, Full),
             (99.9, Critical),
-            // All of it is freed at once.
+            // A large amount of space is freed at once.
             (10.0, Ok),
             (78.0, Ok),
         ] {

@@ -12,7 +12,8 @@
 //! then, nodes can be rolled back. A node that does not support the format of its data exits, and peers reject it.
 //!
 //! Add each new table to `TABLES` with the format that introduces it. `Formats` checks every proposal against that
-//! list. Code that writes or sends anything new must first call `Formats::allows`, and do without it if that fails.
+//! list. Code that writes or sends anything new must first call `Formats::allows`, and fall back to the old behaviour
+//! if the call fails.
 
 use std::sync::Arc;
 
@@ -70,7 +71,7 @@ const TABLES: [(u8, u32); 21] = [
     (36, CLUSTERS),
 ];
 
-/// The leading byte of a format 1 record. Later ones use [`FENCED`], which versions that predate formats reject.
+/// The leading byte of a format 1 record. Later formats use [`FENCED`], which versions that predate formats reject.
 const PLAIN: u8 = 1;
 /// The leading byte of the cluster record from format 2 on. It never changes, so that any later version can read the
 /// format number and report what to do.

@@ -60,7 +60,7 @@ pub fn event(value: &Bytes) -> bool {
     is_stable(value.clone(), |value| history::decode(1, &value).ok().map(|event| history::encode(&event)))
 }
 
-/// Decodes a key as that of every index. Returns true if it is the key of a ready task or a timer.
+/// Decodes a key with the decoder of every index. Returns true if it is the key of a ready task or a timer.
 pub fn key(key: &[u8]) -> bool {
     let _ = (table::outbox_parts(key), table::inbox_parts(key), table::list_parts(key), table::definition_parts(key));
     let _ = (table::batch_id(key), table::in_flight_id(key), table::unfinished_id(key));
@@ -136,7 +136,7 @@ mod tests {
     }
 
     fn golden_state_rows() -> Vec<Vec<u8>> {
-        // First results are read by the commands that need them, not through a table of the run.
+        // `FirstResult` rows are skipped: commands read them directly, not through a table of the run.
         let lines = include_str!("../../workflow/tests/golden/rows.txt").lines();
         let rows = lines.filter(|line| !line.starts_with("FirstResult")).filter_map(|line| line.rsplit(' ').next());
         rows.map(hex::decode).collect::<Result<_, _>>().unwrap()

@@ -42,7 +42,7 @@ pub struct NodeHealth {
     pub clock_off: bool,
     /// The node is shutting down.
     pub draining: bool,
-    /// Most peers that it reaches cannot reach it.
+    /// Most of the peers that this node reaches cannot reach this node.
     pub unreached: bool,
 }
 
@@ -133,7 +133,7 @@ impl ClusterHealth {
         self.with(|state| state.own.now.draining = true);
     }
 
-    /// `answered` peers responded to this node, and `by` of them can reach it.
+    /// Records that `answered` peers responded to this node, and that `by` of those peers can reach this node.
     pub(crate) fn record_reachability(&self, answered: usize, by: usize) {
         self.with(|State { own, .. }| {
             own.missed = if 2 * by < answered { own.missed.saturating_add(1) } else { 0 };
@@ -141,7 +141,7 @@ impl ClusterHealth {
         });
     }
 
-    /// True if an election needs this node's vote, but peers cannot reach it to request one.
+    /// True if an election needs this node's vote, but peers cannot reach this node to request the vote.
     pub(crate) fn is_needed(&self, voters: &BTreeSet<NodeId>, now: Instant) -> bool {
         self.own().unreached && 2 * self.healthy_peers(voters, now).len() <= voters.len()
     }

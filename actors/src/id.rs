@@ -15,11 +15,11 @@ pub(crate) type ShardId = u16;
 pub(crate) fn shard_of(id: &str, shards: u16) -> ShardId {
     let slot = u32::from(orbit_raft::state_store::key::slot_of(id.as_bytes()));
     let slots = u32::from(orbit_raft::state_store::key::SLOTS);
-    // Below the number of shards, so it fits.
+    // The result is below the number of shards, so it fits in a `u16`.
     (slot * u32::from(shards) / slots) as u16
 }
 
-/// Also accepts derived child ids, which may be longer than caller-chosen ones.
+/// Validates an execution id. Derived child ids are accepted too, and may be longer than caller-chosen ones.
 pub(crate) fn valid_id(id: String) -> Result<String> {
     of_length(id, DERIVED_ID_MAX)
 }

@@ -165,7 +165,7 @@ impl<E: Environment> PeerClient<E> {
         self.propose_with(group, id, parts, |parts| group.propose(parts)).await
     }
 
-    /// Like [`Self::propose`], with another way to propose on this node.
+    /// Like [`Self::propose`], but uses the given function to propose if this node is the leader.
     pub(crate) async fn propose_with<F: Future<Output = Result<Applied, ProposeError>>>(
         &self,
         group: &Group<E>,
@@ -184,7 +184,7 @@ impl<E: Environment> PeerClient<E> {
                 let question = Propose { group: u32::from(group.id().get()), parts: parts.clone() };
                 match self.call(leader, question::What::Propose(question)).await {
                     Ok(answer::What::Propose(answer)) => return Ok(answer.applied),
-                    // The leader's own error lacks the id.
+                    // Build the error here, because the leader's error lacks the id.
                     Ok(_) | Err(RpcError::Unknown | RpcError::Fault(Error { code: Code::OutcomeUnknown, .. })) => {
                         return Err(outcome_unknown(id));
                     }

@@ -76,10 +76,10 @@ pub struct ShardHealth {
     pub read_only: bool,
 }
 
-/// The pending membership and leadership moves that reconcile the groups with the cluster's node list.
+/// The pending membership and leadership moves that bring the Raft groups in line with the cluster's node list.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct ClusterPlan {
-    /// The node that the plan assumes to leave, if any.
+    /// The node whose removal the plan simulates, if any.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub without: Option<u64>,
     /// The reason why that node cannot leave now.
@@ -134,6 +134,6 @@ pub struct Transferred {
     pub from: u64,
     /// The new leader.
     pub to: u64,
-    /// The duration for which the new leader is held. The hold ends early if the node stops or becomes unhealthy.
+    /// How long the new leader keeps the leadership. The hold ends early if the node stops or becomes unhealthy.
     pub hold_ms: u64,
 }

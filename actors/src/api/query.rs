@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use super::{ListExecutions, StatusWord};
 
-/// A [`ListExecutions`] and the filters that this released struct cannot hold.
+/// A [`ListExecutions`] plus newer filters, which cannot be added to that struct because it is released API.
 #[derive(Clone, Debug, Default)]
 pub struct ExecutionQuery {
     /// The other filters, the page size and the cursor.
@@ -36,7 +36,7 @@ impl ExecutionQuery {
         given.is_empty() || given.contains(&status)
     }
 
-    /// True if it filters by a column of the status index: status, workflow or version.
+    /// True if the query filters by a column of the status index: status, workflow or version.
     pub(crate) fn uses_status_index(&self) -> bool {
         !self.given_statuses().is_empty() || self.filter.workflow.is_some() || self.filter.version.is_some()
     }

@@ -32,6 +32,6 @@ pub struct QueueSummary {
     pub oldest_age_ms: u64,
     /// Worker sessions that serve the queue.
     pub workers: u64,
-    /// Their idle slots. A slot counts for every queue that its worker serves.
+    /// The idle slots of those sessions. A slot counts for every queue that its worker serves.
     pub free_slots: u64,
 }

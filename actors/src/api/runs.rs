@@ -16,6 +16,6 @@ pub struct RunPage {
 }
 
 impl RunPage {
-    /// Runs read for one page. The response size limit ends a page before this does.
+    /// Maximum runs read for one page. In practice, a page reaches the response size limit first.
     pub const RUNS_MAX: usize = 50_000;
 }

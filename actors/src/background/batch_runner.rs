@@ -28,13 +28,13 @@ use crate::storage::{batch, table};
 
 /// Executions per chunk.
 const CHUNK_SIZE: usize = 50;
-/// Per batch.
+/// Maximum concurrent actions per batch.
 const CONCURRENT_ACTIONS: usize = 8;
-/// Per shard.
+/// Maximum concurrent batches per shard.
 const CONCURRENT_BATCHES: usize = 8;
-/// Errors that are kept; the rest is only counted.
+/// Maximum errors stored per batch. Further errors are only counted.
 const ERRORS_MAX: usize = 100;
-/// Doubles after each failed attempt.
+/// Delay before the first retry. It doubles after each failed attempt.
 const INITIAL_BACKOFF: Duration = Duration::from_millis(200);
 /// Maximum attempts per action.
 const TRIES: u32 = 6;

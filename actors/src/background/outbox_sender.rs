@@ -21,7 +21,7 @@ use crate::storage::table::{self, MessageNumber};
 
 /// Approximate maximum bytes per batch.
 const BYTES_MAX: usize = 1 << 20;
-/// The receiver may be stuck in a decision. It deduplicates the messages that are then sent again.
+/// Timeout for one delivery, since the receiver may be stuck in a decision. The receiver deduplicates resent messages.
 const SEND_TIMEOUT: Duration = Duration::from_secs(15);
 const RETRY_DELAY: Duration = Duration::from_millis(200);
 
@@ -54,7 +54,7 @@ impl<E: Environment> OutboxSender<E> {
         }
         let (mut under_way, mut busy) = (FuturesUnordered::new(), HashSet::new());
         loop {
-            // A busy slot is checked again when its delivery ends.
+            // A slot with a delivery in progress is checked again when that delivery ends.
             for slot in outbox.take().into_iter().filter(|slot| !busy.contains(slot)).collect::<Vec<_>>() {
                 match self.next_batch(slot) {
                     Ok(None) => {}

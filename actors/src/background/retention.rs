@@ -33,7 +33,7 @@ const PAUSE: Duration = Duration::from_millis(100);
 const IDLE: Duration = Duration::from_secs(1);
 /// Interval between scans from the start of the expiry index.
 const RESCAN_INTERVAL: Duration = Duration::from_secs(600);
-/// Allowed delay between deciding and committing a row. A later row waits for the next full scan.
+/// Allowed delay between deciding and committing an expiry row. A row that takes longer waits for the next full scan.
 const COMMIT_LAG_MS: u64 = 5_000;
 /// Executions indexed at a time.
 const BACKFILL_CHUNK_SIZE: usize = 100;
@@ -106,7 +106,8 @@ async fn expire_chunk<E: Environment>(shard: &Arc<Shard<E>>, from: &[u8], now_ms
     Ok(last)
 }
 
-/// Removes the subject of a hint, unless the hint is stale. Returns writes to commit with the hint's deletion.
+/// Removes the data that an expiry hint refers to, unless the hint is stale. Returns the writes to commit together with
+/// the hint's deletion.
 async fn expire<E: Environment>(shard: &Arc<Shard<E>>, key: &Bytes, value: &Bytes) -> Result<Vec<Write>> {
     let subject = expiry::subject(key).ok_or_else(|| of_storage("an expiry key is corrupt"))?;
     let ExpiryRow { of_ms } = table::decode("expiry index", value).map_err(of_storage)?;
@@ -122,7 +123,7 @@ async fn expire<E: Environment>(shard: &Arc<Shard<E>>, key: &Bytes, value: &Byte
             let stored = shard.context.group.read(|reader| reader.get(&row)).map_err(of_storage)?;
             let Some(stored) = stored else { return Ok(Vec::new()) };
             let record: SignalRecord = table::decode("signals", &stored).map_err(of_storage)?;
-            // The id may belong to another execution by now, which got a signal of the same name.
+            // The execution id may have been reused, and the new execution may have received the same signal.
             let is_that = record.received_at_ms == of_ms;
             Ok(if is_that { vec![table::delete(row)] } else { Vec::new() })
         }

@@ -1,4 +1,4 @@
-//! Follows the applied log of a shard while this node leads it, and exports the spans that end there.
+//! Follows the applied log of a shard while this node leads it, and exports the spans that its entries end.
 //!
 //! The engine never waits for this task: the log is its queue. After an export it appends a checkpoint, a part that
 //! writes no rows. The next leader resumes from the last checkpoint, so spans may be repeated but are not skipped.
@@ -62,7 +62,7 @@ async fn follow<E: Environment>(context: &Context<E>, tracing: &Tracing) -> Resu
         blocking::<E, _>(move || Ok(Cursor { next: resume_index(&group)?, group, runs, has_news: true })).await?;
     let mut end = 0;
     loop {
-        // A checkpoint does not cause another one, so an idle shard writes nothing.
+        // Reading a checkpoint does not trigger another checkpoint, so an idle shard writes nothing.
         if cursor.has_news && !context.is_read_only() {
             cursor.has_news = context.group.propose(vec![encode_checkpoint(cursor.next)]).await.is_err();
         }
@@ -121,7 +121,8 @@ impl<E: Environment> Cursor<E> {
     }
 }
 
-/// The index in the last checkpoint. If there is none, tracing was off until now, and starts with the current term.
+/// The log index stored in the last checkpoint. Without a checkpoint, tracing was off until now, and the export starts
+/// with the current term.
 fn resume_index<E: Environment>(group: &Group<E>) -> Result<u64> {
     let last = applied(group)?;
     let retained = group.status().purged.map_or(0, |purged| purged.index + 1);

@@ -17,7 +17,7 @@ const IDLE_CONCURRENCY: u32 = 512;
 const BUSY_CONCURRENCY: u32 = 64;
 /// A node counts as busy for this long after a request.
 const BUSY_FOR: Duration = Duration::from_secs(5);
-/// Longer than a healthy commit.
+/// Time after which a share of this budget expires. Longer than a healthy commit takes.
 const LEASE: Duration = Duration::from_millis(250);
 
 /// Limits the concurrent background operations of a node.

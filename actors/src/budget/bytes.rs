@@ -15,13 +15,14 @@ use super::{Pool, Share};
 
 /// The largest request payload or commit that is not counted.
 pub(super) const SMALL_BYTES: usize = 16 << 10;
-/// Payloads that are being decided or committed. More than this adds no throughput, and delays Raft heartbeats.
+/// Maximum bytes of payloads being decided or committed. More would add no throughput and delay Raft heartbeats.
 const REQUEST_BYTES: u32 = 2 << 20;
-/// Commits that are being replicated. A larger commit runs alone.
+/// Maximum bytes of commits being replicated. A commit above this size runs alone.
 const COMMIT_BYTES: u32 = 2 << 20;
-/// Payloads and commits that are waiting or in progress, beyond which new work is rejected.
+/// Maximum bytes of payloads and commits that are waiting or in progress. Beyond this, new work is rejected.
 const BACKLOG_BYTES: usize = 32 << 20;
-/// Longer than the largest commit takes on an overloaded node. An earlier expiry would add to the overload.
+/// Time after which a share of this budget expires. It is longer than the largest commit takes on an overloaded node,
+/// because an earlier expiry would add to the overload.
 const LEASE: Duration = Duration::from_secs(5);
 
 /// Limits the bytes that the shard leaders on a node process at a time.

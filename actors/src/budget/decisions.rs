@@ -1,4 +1,4 @@
-//! The budget for decisions. Each one occupies a thread, and a slow one keeps it.
+//! The budget for decisions. Each decision occupies a thread for as long as it runs.
 
 use std::collections::HashMap;
 use std::sync::{Arc, Mutex, PoisonError};
@@ -9,7 +9,7 @@ use super::worker_threads::WorkerThreads;
 use super::{acquire, with_permit};
 
 const DECISIONS_MAX: usize = 128;
-/// One faulty workflow can thus take only a quarter of those threads.
+/// Limits one faulty workflow to a quarter of the threads that run decisions.
 const PER_WORKFLOW_MAX: usize = DECISIONS_MAX / 4;
 
 /// Limits the concurrent decisions of a node, and of each version of a workflow.

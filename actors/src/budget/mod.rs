@@ -6,8 +6,8 @@
 //! - `parsing`: large JSON in requests
 //! - `reads`: reads of stored state
 //!
-//! All shards use the same budgets, so a shard that cannot commit must not keep its share. A share of the first two
-//! therefore expires, and the work continues without it.
+//! All shards use the same budgets, so a shard that cannot commit must not keep its share. A share of the `background`
+//! or `bytes` budget therefore expires, and the work continues without it.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -56,7 +56,7 @@ impl Pool {
         Self { permits: Arc::new(Semaphore::new(capacity as usize)), capacity, lease }
     }
 
-    /// Waits for `amount` permits, or for all of them if there are fewer.
+    /// Waits for `amount` permits, or for the whole pool if it is smaller than `amount`.
     async fn acquire(&self, amount: usize) -> Share {
         let amount = u32::try_from(amount).unwrap_or(u32::MAX).min(self.capacity);
         // The semaphore is never closed.

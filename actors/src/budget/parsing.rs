@@ -1,7 +1,7 @@
 //! The budget for parsing large payloads.
 //!
 //! Parsing 2 MiB of JSON takes tens of milliseconds, and precedes admission. Without a limit, many such requests occupy
-//! every worker of the runtime, and Raft heartbeats wait behind them.
+//! every worker thread of the runtime, and Raft heartbeats wait behind them.
 
 use std::sync::LazyLock;
 use std::thread::available_parallelism;
@@ -11,13 +11,13 @@ use tokio::sync::Semaphore;
 use super::bytes::SMALL_BYTES;
 use super::with_permit;
 
-/// One permit for every two cores, which all nodes in a process share.
+/// One permit for every two cores. All nodes in a process share these permits.
 static PERMITS: LazyLock<Semaphore> =
     LazyLock::new(|| Semaphore::new(available_parallelism().map_or(1, |cores| cores.get().div_ceil(2))));
 
 /// Runs `parse` for an input of `bytes`. A large input waits until few others are being parsed.
 ///
-/// A waiting call holds up the calls after it until it is polled again, or dropped.
+/// A waiting future blocks later calls until it is polled again or dropped.
 pub async fn parse_within_budget<T>(bytes: usize, parse: impl FnOnce() -> T) -> T {
     if bytes <= SMALL_BYTES { parse() } else { with_permit(&PERMITS, parse).await }
 }

@@ -1,6 +1,6 @@
 //! Lets decisions use half of the runtime's worker threads, and keeps the runtime alive if they get stuck there.
 //!
-//! Handing a worker's tasks to another thread for every decision would cost a quarter of the throughput.
+//! Handing a worker thread's tokio tasks to another thread for every decision would cost a quarter of the throughput.
 
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, Once, Weak};
@@ -26,7 +26,7 @@ impl Default for WorkerThreads {
     }
 }
 
-/// Frees a worker's place, also if the decision panics.
+/// Decrements the count of occupied worker threads when dropped, even if the decision panics.
 struct Occupation<'w>(&'w AtomicUsize);
 
 impl Drop for Occupation<'_> {
@@ -36,7 +36,8 @@ impl Drop for Occupation<'_> {
 }
 
 impl WorkerThreads {
-    /// Runs `decide` on this worker, or off the workers if half of them are deciding.
+    /// Runs `decide` on this worker thread, or outside the worker threads if half of them are already running
+    /// decisions.
     pub(super) fn run<T>(&self, decide: impl FnOnce() -> T) -> T {
         let Some(runtime) = multi_thread_runtime() else { return decide() };
         let places = runtime.metrics().num_workers() / 2;
@@ -56,7 +57,7 @@ impl WorkerThreads {
     }
 }
 
-/// The other workers may all be asleep, and then nobody polls for I/O and timers. A new task wakes one.
+/// The other worker threads may all be parked, and then none polls for I/O and timers. Spawning a task wakes one.
 fn watch(occupied: &Weak<AtomicUsize>, runtime: &Handle) {
     while let Some(count) = occupied.upgrade().map(|occupied| occupied.load(Ordering::Relaxed)) {
         if count > 0 {
@@ -66,15 +67,15 @@ fn watch(occupied: &Weak<AtomicUsize>, runtime: &Handle) {
     }
 }
 
-/// Call this before running rules. The task that a worker has woken last is in its LIFO slot, where no other worker can
-/// steal it. An empty task takes its place.
+/// Call this before running workflow rules. Tokio keeps the task that this thread woke last in a LIFO slot, where no
+/// other thread can steal it. Spawning an empty task pushes that task out of the slot.
 pub(crate) fn share_woken_task() {
     if let Some(runtime) = multi_thread_runtime() {
         runtime.spawn(async {});
     }
 }
 
-/// The runtime, if this thread is one of several workers. A simulation has only one.
+/// The current runtime, if it has several worker threads. A simulation has only one thread.
 fn multi_thread_runtime() -> Option<Handle> {
     worker_index()?;
     Handle::try_current().ok().filter(|runtime| runtime.runtime_flavor() == RuntimeFlavor::MultiThread)

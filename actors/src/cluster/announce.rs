@@ -7,7 +7,8 @@
 //! ```
 //!
 //! The leader cannot reach a node whose address changed, so that node's replica is stale and peers forward its
-//! announcement. Since its copy of its own row may be stale too, a node always announces itself once after starting.
+//! announcement. Because a node's copy of its own row may be stale too, the node always announces itself once after
+//! starting.
 
 use std::sync::Arc;
 use std::time::Duration;

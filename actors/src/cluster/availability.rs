@@ -7,7 +7,8 @@
 //! ```
 //!
 //! A starting node must also catch up, or a rolling restart would stop the next voter too early. It skips only
-//! *stalled* groups: those that had no quorum for [`STALL_TIME`], even counting the nodes that only its peers reach.
+//! *stalled* groups: those that had no quorum for [`STALL_TIME`], even counting voters that only this node's peers can
+//! reach.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
@@ -24,7 +25,7 @@ const STALL_TIME: Duration = Duration::from_secs(10);
 /// The voter sets of each group. All sets of a group need a majority; there are two during joint consensus.
 pub(super) type Voters = BTreeMap<GroupId, Vec<BTreeSet<NodeId>>>;
 
-/// The groups of which a node reaches no quorum.
+/// The groups in which this node cannot reach a quorum.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Outage {
@@ -58,12 +59,13 @@ pub(crate) struct Availability {
     pub(super) is_total_outage: bool,
     /// The groups that a starting node does not wait for.
     pub(crate) stalled: BTreeSet<GroupId>,
-    /// The time since which no node is known to reach a quorum of a group.
+    /// For each group, the time since which no node is known to reach a quorum of its voters.
     lost_since: BTreeMap<GroupId, Instant>,
 }
 
 impl Availability {
-    /// This node reaches the nodes in `live`, and its peers reach those in `reached_by_peers`.
+    /// Records a round of probes. This node reaches the nodes in `live`, and its peers reach those in
+    /// `reached_by_peers`.
     pub(super) fn update(
         &mut self,
         groups: &Voters,
@@ -137,7 +139,7 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn a_group_stalls_only_after_a_lasting_outage_that_the_peers_share() {
+    async fn a_group_stalls_only_after_a_long_outage_that_the_peers_also_see() {
         let (mut availability, start) = (Availability::default(), Instant::now());
         let mut stalled = |periods: u32, live: &[u64], reached_by_peers: &[u64]| {
             availability.update(&groups(), &set(live), &set(reached_by_peers), start + STALL_TIME * periods);

@@ -1,4 +1,4 @@
-//! Opening the groups of a node, and creating a cluster of one. Others join it.
+//! Opens the Raft groups of a node, and bootstraps a single-node cluster that other nodes can join.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -29,7 +29,7 @@ pub(crate) struct Groups<E: Environment> {
 }
 
 /// Opens the groups. `create` bootstraps a single-node cluster if there is none. The first node resumes an interrupted
-/// bootstrap even without it.
+/// bootstrap even without `create`.
 pub(crate) async fn open<E: Environment>(
     node: &RaftNode<E>,
     settings: &Settings,
@@ -43,7 +43,7 @@ pub(crate) async fn open<E: Environment>(
     node.set_format_gate(Arc::new(formats.clone()));
     validate_data(node, settings)?;
     let meta = open_group(node, META).await?;
-    // After a crash, the rows may exist only now that the log has been replayed.
+    // Validate again: after a crash, the rows may have been missing until the log was replayed.
     validate_data(node, settings)?;
     let create = match create {
         None if is_bootstrapping(node, &meta).await? => settings.address.clone(),
@@ -72,12 +72,12 @@ pub(crate) async fn open<E: Environment>(
     Ok(Groups { meta, shards })
 }
 
-/// True on the first node until another joins, which happens only after bootstrap is complete.
+/// True on the first node until a second node joins. Nodes can join only after bootstrap is complete.
 async fn is_bootstrapping<E: Environment>(node: &RaftNode<E>, meta: &Group<E>) -> Result<bool> {
     if node.identity().node != FIRST_NODE {
         return Ok(false);
     }
-    // The group's membership is loaded once this returns.
+    // Called only to wait until the group's membership is loaded.
     meta.is_initialized().await.map_err(of_storage)?;
     Ok(meta.members().keys().all(|member| *member == FIRST_NODE))
 }
@@ -150,7 +150,7 @@ async fn ensure_record<E: Environment>(meta: &Group<E>, settings: &Settings) -> 
         writes: vec![table::put(table::cluster(), format::encode(&record))],
         ..Part::default()
     };
-    // A concurrently written record wins.
+    // If another record was written concurrently, that record is kept.
     meta.propose(vec![part]).await.map_err(|error| of_proposal("", &error))?;
     read(meta, &settings.knows)?.ok_or_else(|| of_storage("the cluster record is missing"))
 }

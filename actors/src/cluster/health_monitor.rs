@@ -16,7 +16,7 @@ use crate::disk::{DiskLevel, DiskProbe};
 use crate::health::{ClusterHealth, NodeHealth};
 
 const INTERVAL: Duration = Duration::from_secs(1);
-/// Timeout for a peer, which is polled again in the next round.
+/// Timeout for a peer's response. A peer that misses it is polled again in the next round.
 const ANSWER_WAIT: Duration = Duration::from_millis(500);
 
 /// Runs until the engine aborts it.
@@ -92,14 +92,14 @@ async fn poll_peers<E: Environment>(cluster: &Cluster<E>) -> Vec<StandingAnswer>
 fn check_reachability<E: Environment>(cluster: &Cluster<E>, heard: &[StandingAnswer]) {
     let me = cluster.peers.me.0;
     let by = heard.iter().filter(|standing| standing.reaches.contains(&me)).count();
-    // If the peers have no quorum without this node, it must remain eligible to lead.
+    // If the peers have no quorum without this node, this node must remain eligible to lead.
     let nodes = cluster.meta().members().len();
     let enough = 2 * heard.len() > nodes;
     cluster.peers.health.record_reachability(if enough { heard.len() } else { 0 }, by);
 }
 
-/// Learns of leaders from status responses. Otherwise a deposed leader that its successor cannot reach would never step
-/// down.
+/// Learns the current leaders from status responses. Without this, a deposed leader would never step down if the new
+/// leader cannot reach it.
 async fn learn_leaders<E: Environment>(cluster: &Cluster<E>, heard: &[StandingAnswer]) {
     let leads = heard.iter().flat_map(|standing| standing.leads.iter().map(|led| (NodeId(standing.node_id), led)));
     let told = leads.filter_map(|(node, led)| {

@@ -23,13 +23,13 @@ pub struct JoinResponse {
 /// The status of the node at a seed address.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct SeedStatus {
-    /// Its cluster, if it belongs to one.
+    /// The cluster that the seed belongs to, if any.
     pub cluster: Option<Uuid>,
-    /// Its node id in that cluster.
+    /// The seed's node id in that cluster.
     pub node: NodeId,
     /// The node's name.
     pub name: String,
-    /// True if it is about to bootstrap a cluster.
+    /// True if the seed is about to bootstrap a cluster.
     pub makes_a_cluster: bool,
 }
 

@@ -50,14 +50,14 @@ impl<E: Environment> Cluster<E> {
         }
     }
 
-    /// Marks a node as left, unless it already is. The write is conditional on the node list, so one of two concurrent
-    /// removals is refused.
+    /// Marks a node as left, unless it is already marked. The write is conditional on the node list, so one of two
+    /// concurrent removals is refused.
     async fn begin_leave(&self, node: NodeId, lost: bool) -> Result<()> {
         let meta = self.meta();
         for _ in 0..TRIES {
             let current = self.peers.read_index(meta, None).await;
             let nodes = members::nodes(meta)?;
-            // Checked first: without a leader, this error names the nodes to bring back.
+            // Checked first, because if there is no leader, this check's error names the nodes to bring back.
             self.may_leave(&nodes, &self.cluster_view(&nodes).await, node, lost)?;
             current?;
             if nodes.get(&node).is_none_or(|record| record.left_at_ms.is_some()) {

@@ -108,7 +108,7 @@ pub(crate) async fn admit<E: Environment>(
             JoinPlan::Unchanged(number) => return Ok(number),
             JoinPlan::Write(number, check, joined_at_ms) => (number, check, request.record(joined_at_ms)),
         };
-        // A concurrent format upgrade forces a retry.
+        // The write is conditional on the cluster record, so a concurrent format upgrade forces a retry.
         let cluster_row = RowEquals { key: table::cluster().into(), value: format::encode(&record) };
         if write(peers, meta, vec![check, Check::RowEquals(cluster_row)], number, &row).await? {
             return Ok(number);

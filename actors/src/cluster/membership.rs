@@ -130,7 +130,7 @@ impl<E: Environment> Cluster<E> {
         };
         let mut listed: Vec<_> = listed.into_iter().map(node).collect();
         if listed.is_empty() {
-            // Format 1 has no node rows and only this node.
+            // A cluster in format 1 consists of this node alone and has no node rows.
             listed.push(self.own_summary(led(self.peers.me)));
         }
         Ok(listed)
@@ -167,7 +167,7 @@ impl<E: Environment> Cluster<E> {
 impl<E: Environment> Cluster<E> {
     /// True if a node has left and is no longer a member of any group.
     pub(crate) fn is_removed(&self, node: NodeId) -> Result<bool> {
-        // Checked first, so that the health probes of members never wait for the disk.
+        // Check the groups first, so that health probes from members never wait for a disk read.
         if self.groups().any(|group| group.members().contains_key(&node)) {
             return Ok(false);
         }

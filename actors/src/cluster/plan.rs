@@ -17,7 +17,8 @@ use crate::settings::millis;
 
 /// The groups as reported by their leaders.
 pub(super) struct ClusterView {
-    /// All groups, the metadata group first. If a leader does not respond, this has the local view without a leader.
+    /// All groups, the metadata group first. If a leader does not respond, its group has this node's view, with no
+    /// leader set.
     pub(super) views: Vec<GroupView>,
     /// Remaining leadership hold per group, in ms.
     held: BTreeMap<u16, u64>,
@@ -59,7 +60,7 @@ impl<E: Environment> Cluster<E> {
         });
         let (held, mut planned) = (held.collect(), Vec::new());
         let node_sets = gathered.node_sets(present, self.unhealthy(&nodes));
-        // Format 1 has no node rows and only this node.
+        // A cluster in format 1 consists of this node alone and has no node rows.
         let views = gathered.views.into_iter().filter(|_| !node_sets.present.is_empty());
         for view in views {
             let (group, last) = (view.group, view.last_index);
@@ -182,7 +183,7 @@ impl<E: Environment> Cluster<E> {
         }
         let left = nodes.iter().filter(|(_, record)| record.left_at_ms.is_some()).map(|(node, _)| *node);
         let leaving: Vec<_> = left.filter(|node| gathered.groups_with(*node) > 0).collect();
-        // Lost nodes are exempt, because they may be blocking the other removal.
+        // A lost node may be removed during another removal, because it may be what blocks that removal.
         if let Some(other) = leaving.first().filter(|_| lives || !lost) {
             return refused(format!("node {other} is leaving; wait until `orbit cluster` does not show it any more"));
         }

@@ -1,5 +1,5 @@
 //! Computes the moves that take a group to its target members and leader. The leader performs [`next`]. [`plan`]
-//! repeats [`next`] for operators, so the plan shows what will be done.
+//! simulates repeated calls of [`next`], so operators see what the leader will do.
 //!
 //! ```text
 //!   a node joins  ─▶ learner ─▶ catches up ─▶ promoted, if it should vote      one change at a time
@@ -167,7 +167,8 @@ pub(crate) fn next(view: &GroupView, node_sets: &NodeSets) -> Option<Step> {
 }
 
 /// The voters after the next move, if it changes them. The move is recomputed from `answering`, the nodes that respond
-/// right now, and may differ: a leaving node has no health reports but still responds.
+/// right now. It may differ from the move based on health reports, because a leaving node sends none but still
+/// responds.
 pub(crate) fn next_voters(
     view: &GroupView,
     node_sets: &NodeSets,
@@ -192,7 +193,7 @@ fn candidates(view: &GroupView, node_sets: &NodeSets) -> Vec<Step> {
     if let [.., wanted] = view.majorities.as_slice()
         && view.majorities.len() > 1
     {
-        // Joint consensus must end first. It reverts if the new voters have no live majority.
+        // Joint consensus must end first. The change is reverted if the new voters have no live majority.
         let can = |voters: &&BTreeSet<NodeId>| quorum_margin(node_sets, voters) >= 0;
         let end = view.majorities.iter().rev().find(can).unwrap_or(wanted);
         return vec![transfer_first(view, node_sets, change(view, node_sets, Move::Finish(end.clone())))];
@@ -259,8 +260,8 @@ fn change_of_voters(view: &GroupView, node_sets: &NodeSets, wanted: &BTreeSet<No
     }
 }
 
-/// Prefers the move that leaves the larger quorum margin. On a tie the promotion goes first, unless the old voter is
-/// lost: a majority is then easier to reach without it.
+/// True if the demotion should precede the promotion. The move that leaves the larger quorum margin goes first. On a
+/// tie the promotion does, unless the old voter is lost: a majority is easier to reach without a lost voter.
 fn demotes_first(view: &GroupView, node_sets: &NodeSets, more: &Step, fewer: &Step) -> bool {
     if more.waits_for.is_some() != fewer.waits_for.is_some() {
         return more.waits_for.is_some();
@@ -281,7 +282,8 @@ fn demotion(
     let mut surplus: Vec<_> = voters.difference(wanted).copied().collect();
     surplus.sort_by_key(|node| (view.leader == Some(*node), node_sets.live.contains(node)));
     let node = *surplus.first()?;
-    // It votes until its replacement is ready, unless it has left and is lost, which only hinders the quorum.
+    // A surplus voter stays until its replacement is ready. The exception is a voter that has left and is lost, because
+    // it only makes a quorum harder to reach.
     let in_vain = !node_sets.present.contains(&node) && !node_sets.live.contains(&node);
     if !missing.is_empty() && voters.len() <= wanted.len() && !in_vain {
         return None;
@@ -323,7 +325,7 @@ pub(crate) fn target_leader(group: u16, voters: &BTreeSet<NodeId>, unhealthy: &B
     first.or_else(|| preferred_leader(group, &voters.difference(unhealthy).copied().collect()))
 }
 
-/// A live target voter that does not vote yet. Until it does, one more failure may lose the quorum.
+/// A live target voter that does not vote yet. Until it is promoted, one more failure may lose the quorum.
 pub(crate) fn missing_voter(view: &GroupView, node_sets: &NodeSets) -> Option<NodeId> {
     let (voters, wanted) = (view.voters(), members::voters(view.group, &node_sets.present));
     wanted.into_iter().find(|node| node_sets.live.contains(node) && !voters.contains(node))

@@ -133,7 +133,7 @@ fn joint_membership_is_reverted_if_finishing_it_would_block_the_plan() {
     half.majorities.push(set([1, 4]));
     let lost = node_sets(&[1, 4, 5], &[3, 4, 5]);
     assert_eq!(next(&half, &lost), Some(unblocked(Move::Finish(set([1, 3, 4])))));
-    // Such a change is not started either: the leaving node votes until its successor is ready.
+    // A change that would block the plan is not started either: the leaving node votes until its successor is ready.
     let present = [1, 4, 5];
     let group = (1..100).find(|group| members::voters(*group, &set(present)) == set(present)).unwrap();
     let steps = plan(view(group, &[3, 1, 4], &[]), &node_sets(&present, &[1, 3, 4]));

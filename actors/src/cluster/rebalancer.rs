@@ -2,7 +2,7 @@
 //! [move](crate::cluster::planner) at a time and resumes interrupted ones.
 //!
 //! An unhealthy node ([`NodeHealth`](crate::health::NodeHealth)) transfers its leaderships to healthy voters, and does
-//! not stand for election while one of them can.
+//! not stand for election while a healthy voter could lead instead.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -24,8 +24,8 @@ const TENURE_MIN: Duration = Duration::from_secs(3);
 const TRANSFER_BACKOFF: Duration = Duration::from_secs(5);
 /// Delay between transfer attempts of an unhealthy leader.
 const STEP_DOWN_BACKOFF: Duration = Duration::from_secs(1);
-/// After this long without a leader, even an unhealthy node stands for election. It may be the only one with an
-/// up-to-date log.
+/// After this long without a leader, even an unhealthy node stands for election. That node may be the only voter with
+/// an up-to-date log.
 const LEADERLESS_MAX: Duration = Duration::from_secs(3);
 /// Timeout for a membership change.
 const CHANGE_WAIT: Duration = Duration::from_secs(5);
@@ -101,7 +101,7 @@ impl<E: Environment> Rebalancer<E> {
                     self.transfer_if_healthy(cluster, to).await;
                 }
             }
-            // Replication handles catching up.
+            // A lagging member catches up through normal replication.
             Move::Lead(_) | Move::CatchUp(..) => {}
             Move::Promote(_) | Move::Demote(_) | Move::Finish(_) => {
                 // Probe first: a change that loses the quorum cannot be reverted.
@@ -184,7 +184,7 @@ impl<E: Environment> Rebalancer<E> {
     async fn transfer(&mut self, to: NodeId) {
         self.transfer_at = Instant::now() + TRANSFER_BACKOFF;
         tracing::info!(group = %self.group.id(), %to, "transferring leadership");
-        // The outcome shows up as a leadership change.
+        // The result is ignored: a successful transfer is observed as a leadership change.
         let _ = self.group.transfer_leadership(to).await;
     }
 }

@@ -28,7 +28,7 @@ use crate::settings::millis;
 const HOLD_MAX: Duration = Duration::from_secs(7 * 24 * 3600);
 /// A hold is dropped if leadership does not arrive within this time.
 const PENDING_HOLD_TTL: Duration = Duration::from_secs(10);
-/// When leadership ends, a hold younger than this is kept: it belongs to the next transfer.
+/// When a leadership ends, a hold younger than this is kept, because it was recorded for the next transfer.
 const NEW_HOLD_GRACE: Duration = Duration::from_secs(1);
 const TRANSFER_TIMEOUT: Duration = Duration::from_secs(2);
 
@@ -57,7 +57,7 @@ impl Holds {
         Some(until.saturating_duration_since(now)).filter(|remaining| !remaining.is_zero())
     }
 
-    /// Expires the hold of a group that this node does not lead. `led`: it did until now.
+    /// Expires the hold of a group that this node does not lead. `led` is true if this node led the group until now.
     pub(super) fn not_leader(&self, group: u16, led: bool, now: Instant) {
         self.with(|holds| {
             let limit = if led { NEW_HOLD_GRACE } else { PENDING_HOLD_TTL };
@@ -167,7 +167,7 @@ impl<E: Environment> Cluster<E> {
             Ok(_) | Err(_) => return refused(format!("node {to} is unreachable; nothing was done")),
         }
         tracing::info!(group = %group.id(), %to, hold_ms = question.hold_ms, "manual leadership transfer");
-        // The outcome shows up as a leadership change.
+        // The result is ignored: a successful transfer is observed as a leadership change.
         let _ = group.transfer_leadership(to).await;
         let known = group.wait_for(|now| now.leader.is_some_and(|leader| leader != me));
         match tokio::time::timeout(TRANSFER_TIMEOUT, known).await {

@@ -43,7 +43,7 @@ const LINGER_WAIT: Duration = Duration::from_secs(10);
 /// Waiting units checked at a time.
 const AWAITED_CHUNK: usize = 256;
 
-/// Another node, and why its replica is not compared, if that is known.
+/// A replica on another node, and the reason why it is not compared, if already known.
 struct PeerReplica {
     node: NodeId,
     name: String,
@@ -88,7 +88,7 @@ impl<E: Environment> Checker<E> {
         let meta = router.definitions.meta().clone();
         router.peers.read_index(&meta, None).await?;
         let nodes = members::present(&members::nodes(&meta)?);
-        // Holding these would delay shutdown.
+        // Holding the router and the metadata group during the check would delay shutdown.
         drop((router, meta));
         let mut report = CheckReport::default();
         for number in shard.map_or(0..count, |shard| shard..shard + 1) {
@@ -160,7 +160,8 @@ impl<E: Environment> Checker<E> {
         Ok(marks)
     }
 
-    /// Has all replicas watch for a log barrier, proposes it, and returns the local snapshot at that entry.
+    /// Asks all replicas to watch for a log barrier, proposes the barrier, and returns the local snapshot at that
+    /// entry.
     async fn take_snapshot(
         &self,
         number: u16,
@@ -233,7 +234,7 @@ impl<E: Environment> Checker<E> {
         Ok(())
     }
 
-    /// Groups units by the shard of an execution that they name.
+    /// Groups waiting units by shard, using an execution id taken from each unit.
     fn by_shard(
         &self,
         units: Vec<WaitingUnit>,

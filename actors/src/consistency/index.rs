@@ -1,7 +1,7 @@
 //! Checks that the index tables of a shard match the states of its executions exactly.
 //!
-//! Every expected row is looked up. They are distinct, so a table with the same row count has no others. Only a table
-//! with more rows is searched for orphans. The check therefore keeps just a few counters per shard.
+//! Every expected row is looked up. The expected rows are distinct, so a table with exactly that many rows has no extra
+//! ones. Only a table with more rows is searched for orphans. The check therefore keeps just a few counters per shard.
 
 use std::collections::BTreeSet;
 use std::ops::ControlFlow;

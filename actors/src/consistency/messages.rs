@@ -21,8 +21,8 @@ use crate::storage::table::{self, MessageNumber};
 
 /// Maximum messages per batch: see `background::outbox_sender`.
 const BATCH_MAX: usize = crate::execution::outbox::MESSAGES_MAX;
-/// Maximum delivered messages whose deletion is verified later. Enough for one batch per slot, so for all on a
-/// consistent shard.
+/// Maximum number of delivered messages whose deletion is verified later. This allows one batch per slot, which is the
+/// most that a consistent shard can have.
 const LINGERING_MAX: usize = 100_000;
 
 #[derive(Debug, Default)]
@@ -35,7 +35,7 @@ pub(crate) struct MessageCheck {
     pub(crate) received: BTreeMap<u16, (MessageNumber, u16)>,
 }
 
-/// The entry that numbered a message.
+/// The log index of the entry that gave a message its number.
 pub(crate) fn index_of(number: &MessageNumber) -> u64 {
     number.first_chunk::<8>().map_or(0, |index| u64::from_be_bytes(*index))
 }

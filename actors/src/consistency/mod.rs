@@ -25,7 +25,7 @@ mod scan;
 pub(crate) use checker::Checker;
 pub(crate) use replica_hash::Replicas;
 
-/// Findings of a shard that are listed; the rest is only counted.
+/// Maximum findings listed per shard. Further findings are only counted.
 const LISTED_MAX: usize = 50;
 /// Maximum length of each text in a finding.
 const TEXT_BYTES_MAX: usize = 400;
@@ -33,17 +33,17 @@ const TEXT_BYTES_MAX: usize = 400;
 /// A checked invariant, with a name and advice for violations.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Rule {
-    /// Events are numbered 1..n and can be read; the position says n.
+    /// Events are numbered 1..n and can be read, and the stored history position is n.
     History,
-    /// Head, units and all other rows of a run are the fold of its history.
+    /// The head, units and all other rows of a run equal the result of folding its history.
     Fold,
     /// Counters and timers of a state agree with its units.
     State,
     /// Every running execution waits for something and has no decision left to make.
     Cause,
-    /// The queues hold exactly the tasks that wait.
+    /// The queues hold exactly the tasks that are waiting for a worker.
     Ready,
-    /// The timers are exactly those that run.
+    /// The timer table holds exactly the active timers.
     Timers,
     /// The in-flight rows match the dispatched units exactly.
     InFlight,

@@ -43,7 +43,7 @@ pub(super) struct RunCheck {
     /// The folded state and the run record, if the history is complete.
     pub(super) state: Option<(Execution, RunRecord)>,
     pub(super) events: u64,
-    /// Its units that wait for another execution.
+    /// The run's units that wait for another execution.
     pub(super) awaited: Vec<WaitingUnit>,
 }
 
@@ -102,7 +102,7 @@ struct Folded {
     rules: u32,
 }
 
-/// Place, found, expected.
+/// The location of a fault, the value found and the value expected.
 type Fault = (String, String, String);
 
 /// Folds the history of a run, event by event.

@@ -44,10 +44,10 @@ pub(crate) struct Scan {
     pub(crate) findings: Findings,
     /// Units that wait for another execution. The caller checks and clears them after each chunk.
     pub(crate) awaited: Vec<WaitingUnit>,
-    /// The parent units of running children. The caller checks and clears them likewise.
+    /// The parent units of running children. The caller checks and clears them after each chunk.
     pub(crate) parents: Vec<WaitingUnit>,
     pub(crate) messages: MessageCheck,
-    /// Counted so far.
+    /// Number of executions scanned so far.
     pub(crate) executions: u64,
     pub(crate) runs: u64,
     pub(crate) events: u64,

@@ -22,14 +22,15 @@ use tokio::sync::{Semaphore, SemaphorePermit};
 
 use crate::settings::millis;
 
-/// The decisions in progress. It is never synced: the page cache outlives the process.
+/// The file that lists decisions in progress. It is never synced, because the page cache survives a process crash.
 const JOURNAL_FILE: &str = "decisions.journal";
 const VERDICTS_FILE: &str = "set-aside.json";
 
 /// A slot holds the input kinds (1 byte, 0 if free), the length of the id (2 bytes, big-endian) and the id.
 const SLOT_BYTES: usize = 4_096;
 const SUSPECTS_MAX: usize = 1_000;
-/// The time of a file may be rounded down, and a shard's clock may be ahead of this node's.
+/// Tolerance for comparing times: a file's timestamp may be rounded down, and a shard's clock may be ahead of this
+/// node's.
 const CLOCK_SLACK: Duration = Duration::from_secs(2);
 /// A suspect waits this long for the decisions of other suspects.
 const TURN_TIMEOUT: Duration = Duration::from_secs(5);
@@ -39,10 +40,10 @@ pub(crate) type InputKinds = u8;
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 struct Verdicts {
-    /// Another version of Orbit may have fixed the cause, so it starts afresh.
+    /// The Orbit version that wrote the verdicts. Another version ignores them, because it may have fixed the cause.
     version: String,
     suspects: BTreeMap<String, InputKinds>,
-    /// With the time of the last crash, in ms since 1970.
+    /// The culprits by execution id, each with the time of its last crash in ms since 1970.
     culprits: BTreeMap<String, u64>,
 }
 
@@ -72,7 +73,8 @@ impl Default for CrashJournal {
 }
 
 impl CrashJournal {
-    /// Judges the decisions that the last process left unfinished, and starts an empty journal.
+    /// Updates the suspects and culprits from the decisions that the last process left unfinished, and starts an empty
+    /// journal.
     pub(crate) fn open(data_dir: &Path) -> Self {
         Self::try_open(data_dir).unwrap_or_else(|error| {
             tracing::warn!(%error, "{JOURNAL_FILE} cannot be used; executions that crash this node are not detected");
@@ -86,7 +88,7 @@ impl CrashJournal {
         let written = fs::metadata(&journal_path).and_then(|metadata| metadata.modified()).ok();
         let crashed_at =
             written.and_then(|time| time.duration_since(UNIX_EPOCH).ok()).unwrap_or_default() + CLOCK_SLACK;
-        // Emptied first, so that one crash is never counted twice.
+        // The journal is emptied first, so that one crash is never counted twice.
         let journal = File::create(&journal_path)?;
         if !unfinished.is_empty() {
             journal.sync_all()?;
@@ -129,7 +131,7 @@ impl CrashJournal {
         self.lock().verdicts.culprits.clone()
     }
 
-    /// Forgets a culprit that has ended or is gone.
+    /// Forgets a culprit whose execution has ended or no longer exists.
     pub(crate) fn release(&self, id: &str) {
         let was_culprit = self.lock().verdicts.culprits.remove(id).is_some();
         if was_culprit {
@@ -161,7 +163,7 @@ impl CrashJournal {
         Some(Entry { journal: self, id, kinds, offset })
     }
 
-    /// Empties the journal at shutdown. A decision that is still running did not cause that.
+    /// Empties the journal at shutdown, so that a decision that is still running is not blamed for a crash.
     pub(crate) fn close(&self) {
         if let Some((journal, _)) = &self.files {
             let _ = block_in_place(|| journal.set_len(0));
@@ -241,7 +243,7 @@ mod tests {
     const TIMER: InputKinds = 1;
     const RESULT: InputKinds = 2;
 
-    /// One run of a process, which dies during the decisions in `unfinished`.
+    /// Simulates one process lifetime, which ends in a crash during the decisions in `unfinished`.
     fn run(dir: &Path, finished: &[(&str, InputKinds)], unfinished: &[(&str, InputKinds)]) -> Vec<String> {
         let journal = CrashJournal::open(dir);
         finished.iter().for_each(|(id, kinds)| drop(journal.record(id, *kinds)));
@@ -250,10 +252,10 @@ mod tests {
     }
 
     #[test]
-    fn second_crash_on_the_same_kind_of_input_makes_a_culprit() {
+    fn second_crash_on_the_same_kind_of_input_marks_the_execution_as_culprit() {
         let dir = tempfile::tempdir().unwrap();
         run(dir.path(), &[], &[("poison", RESULT), ("bystander", RESULT), ("unlucky", TIMER)]);
-        // Other input does not clear a suspect.
+        // A finished decision on another kind of input does not clear a suspect.
         let finished = [("poison", TIMER), ("bystander", RESULT)];
         assert!(
             run(dir.path(), &finished, &[("poison", RESULT), ("bystander", RESULT), ("unlucky", RESULT)]).is_empty()

@@ -1,6 +1,6 @@
 //! Heartbeat timeouts of in-flight tasks.
 //!
-//! They exist only in the leader's memory, so each restarts in full after a leader change.
+//! The timeouts exist only in the leader's memory, so each restarts in full after a leader change.
 //!
 //! Shard time also passes while the machine sleeps or the process is stopped, when no heartbeat can arrive. After
 //! such a stall, no task times out until the node has run again for as long as it stalled, or for its full timeout.
@@ -13,7 +13,7 @@ use workflow::command::Token;
 use crate::dispatch::STALL_MIN;
 use crate::settings::millis;
 
-/// Maximum interval between checks while any timeout runs. A much longer one reveals a stall.
+/// Maximum interval between checks while any timeout is active. A much longer gap means that the node has stalled.
 const CHECK_INTERVAL_MS: u64 = 250;
 
 #[derive(Debug, Default)]
@@ -24,7 +24,7 @@ struct Deadlines {
     by_token: HashMap<String, (u64, u64, Token)>,
     by_time: BTreeSet<(u64, String)>,
     checked_at_ms: u64,
-    /// The limits of tasks that are due, until their execution handles the timeout.
+    /// The timeout lengths of overdue tasks, kept until their execution handles the timeout.
     due: HashMap<String, u64>,
 }
 
@@ -79,7 +79,8 @@ impl HeartbeatTimeouts {
         });
     }
 
-    /// True if a task from [`Self::take_due`] times out. It does not if a heartbeat was queued ahead of the timeout.
+    /// True if a task from [`Self::take_due`] has really timed out. False if a heartbeat was queued ahead of the
+    /// timeout.
     pub(crate) fn confirm(&self, token: &Token) -> bool {
         let text = token.to_string();
         self.with(|watched| {
@@ -160,7 +161,7 @@ mod tests {
     }
 
     #[test]
-    fn a_stall_postpones_a_timeout_by_at_most_its_length() {
+    fn a_stall_postpones_a_timeout_by_at_most_the_timeout_length() {
         // The node stalls from time 0 until `wakes_ms`.
         for (wakes_ms, due_ms) in [(0, 10_000), (2_000, 10_000), (8_000, 16_000), (3_600_000, 3_610_000)] {
             let timeouts = HeartbeatTimeouts::default();

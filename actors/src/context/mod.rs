@@ -45,7 +45,8 @@ pub(crate) use set_aside::{Reason, SLOW_DECISION};
 
 /// The worker sessions of other nodes.
 pub(crate) trait RemoteSessions: Send + Sync {
-    /// Tells the dispatcher which tasks they hold. A new leader needs this to tell in-flight tasks from lost ones.
+    /// Tells the dispatcher which tasks the remote sessions hold. A new leader needs this to distinguish in-flight
+    /// tasks from lost ones.
     fn refresh(&self) -> BoxFuture<'_, ()>;
 }
 
@@ -116,7 +117,7 @@ impl<E: Environment> Context<E> {
         services: &Services<E>,
         settings: &Settings,
     ) -> Self {
-        // A series that starts at zero lets `increase` see the first change.
+        // Start the series at zero, so that Prometheus's `increase` sees the first leader change.
         services.telemetry.metrics.count_leader_changes(shard, 0);
         Self {
             shard,
@@ -181,7 +182,7 @@ impl<E: Environment> Context<E> {
         }
     }
 
-    /// A run was removed because its retention had passed.
+    /// Counts a run that was removed because its retention had passed.
     pub(crate) fn count_removed(&self) {
         self.removed.fetch_add(1, Ordering::Relaxed);
     }

@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use crate::error::{Code, Error};
 
-/// Maximum entries. An execution that is not recorded is retried on its next input.
+/// Maximum executions set aside per shard. An execution beyond this limit is retried on its next input.
 const MAX: usize = 1_000;
 
 /// An execution is set aside while one decision takes longer than this.
@@ -15,15 +15,15 @@ pub(crate) const SLOW_DECISION: Duration = Duration::from_secs(10);
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Reason {
-    /// A decision is still running. The execution continues if it ends.
+    /// A decision is still running. The execution continues if the decision ends.
     Slow,
-    /// A decision is waiting for a thread. The execution continues when it gets one.
+    /// A decision is waiting for a thread. The execution continues once a thread is free.
     Starved,
-    /// A decision was given up for a forced cancel, which has not been committed yet.
+    /// A decision was abandoned in favour of a forced cancel, and the cancel is not committed yet.
     Abandoned,
-    /// Its actor failed with this error.
+    /// The execution's actor failed with this error.
     Panicked(String),
-    /// The process died during its decisions; see [`super::CrashJournal`].
+    /// The process died during the execution's decisions; see [`super::CrashJournal`].
     KilledNode,
 }
 
@@ -90,7 +90,7 @@ impl SetAside {
         self.reason(id).filter(|reason| !reason.is_temporary())
     }
 
-    /// In ascending order.
+    /// The ids of the executions that are set aside, in ascending order.
     pub(crate) fn ids(&self) -> Vec<Arc<str>> {
         self.lock().keys().cloned().collect()
     }

@@ -36,15 +36,15 @@ impl Default for Timers {
 
 #[derive(Debug, Default)]
 struct TimerState {
-    /// All rows below this key have fired. `None` before the first.
+    /// The timers of all rows below this key have fired. `None` until the first one fires.
     cursor: Option<Vec<u8>>,
-    /// Armed behind the cursor. Bounded by what commits arm within a moment.
+    /// Timers armed behind the cursor. The set stays small, because it holds only timers from the latest commits.
     behind: BTreeSet<Timer>,
-    /// The due time of the first row in front of the cursor, if there is one and it is known.
+    /// The due time of the first row after the cursor, if there is such a row and its time is known.
     next_ms: Option<u64>,
     /// Identifies the scan whose result is still wanted.
     scan_id: u64,
-    /// Timers armed during the current scan, which may miss them. `None` between scans.
+    /// Timers armed during the current scan, which the scan may miss. `None` between scans.
     deferred: Option<Vec<Timer>>,
 }
 
@@ -95,7 +95,7 @@ impl Timers {
         act(&mut self.state.lock().unwrap_or_else(PoisonError::into_inner))
     }
 
-    /// A timer has been written.
+    /// Records a timer whose row has been written.
     pub(crate) fn arm(&self, timer: Timer) {
         if self.with(|armed| armed.arm(timer)) {
             self.changed.notify_one();

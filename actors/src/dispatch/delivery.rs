@@ -25,7 +25,7 @@ pub(super) enum PollStatus {
     Done(Vec<Task>),
     /// Nothing yet.
     Pending,
-    /// The poll is closing, but slots are still reserved. `tasks` is true if it has buffered tasks.
+    /// The poll is closing, but slots are still reserved. `tasks` is true if the poll has buffered tasks.
     Settling { tasks: bool },
 }
 
@@ -85,7 +85,7 @@ impl State {
         self.send_out(&reserved, shard, token, task, now);
     }
 
-    /// Delivers a peer's dispatch, unless this node now leads the shard and has declared it lost.
+    /// Delivers a peer's dispatch, unless this node now leads the shard and has declared the dispatch lost.
     pub(super) fn deliver_fetched(&mut self, ticket: ReservationId, task: Task, now: Instant) {
         let fits = self.charge_fetched(ticket, task.bytes());
         let Some(reserved) = self.unreserve(ticket) else { return };
@@ -94,7 +94,7 @@ impl State {
             self.refund(reserved.channel, reserved.bytes);
             return self.offer_slots(reserved.channel, 1);
         };
-        // It may already have been restored from rows.
+        // The dispatch may already have been restored from the shard's rows.
         let known = self.forget(&token);
         if !fits {
             self.report_lost(known.and_then(|known| known.shard), (*token).clone(), NEVER_SENT);

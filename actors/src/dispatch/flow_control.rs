@@ -1,4 +1,4 @@
-//! Bounds the bytes that are on their way to a worker, and suspends streams that do not confirm their tasks.
+//! Bounds the bytes in transit to a worker, and suspends streams that do not confirm their tasks.
 //!
 //! A task is charged to its poll or stream before its dispatch is committed. If it does not fit, it stays queued.
 //! A task from another node is charged on arrival, after its commit. If it does not fit, it is requeued.
@@ -18,10 +18,10 @@ pub(crate) const SPARE_BYTES: usize = 32 << 10;
 pub(super) const POLL_BYTES_MAX: usize = 3 << 20;
 /// Size limit of the tasks sent on a stream since its last receipt.
 const STREAM_BYTES_MAX: usize = 16 << 20;
-/// The same limit for tasks that another node has already committed.
+/// Like [`STREAM_BYTES_MAX`], for tasks whose dispatch another node has already committed.
 const FETCHED_BYTES_MAX: usize = 64 << 20;
 
-/// The reason recorded for a task that was never sent. It is the only one that does not count towards `WORKER_LOST`.
+/// The reason recorded for a task that was never sent. It is the only reason that does not count towards `WORKER_LOST`.
 pub(super) const NEVER_SENT: UncertainReason = UncertainReason::Unregistered;
 
 /// An upper estimate of a task's encoded size. The ids also appear in its token and idempotency key.
@@ -36,7 +36,7 @@ impl Task {
 }
 
 impl State {
-    /// Charges a task to the channel of a reserved slot. If it does not fit, the channel stops offering slots.
+    /// Charges a task to the channel of a reserved slot. If the task does not fit, the channel stops offering slots.
     pub(super) fn charge(&mut self, ticket: ReservationId, bytes: usize) -> bool {
         let Some(reserved) = self.reserved.get_mut(&ticket) else { return false };
         let id = reserved.channel;
@@ -61,7 +61,8 @@ impl State {
         false
     }
 
-    /// Like [`Self::charge`], for a committed task. A suspended stream still takes it, which avoids a redelivery.
+    /// Like [`Self::charge`], for a committed task. A suspended stream still accepts the task, which avoids a
+    /// redelivery.
     pub(super) fn charge_fetched(&mut self, ticket: ReservationId, bytes: usize) -> bool {
         if self.charge(ticket, bytes) {
             return true;
@@ -89,7 +90,8 @@ impl State {
         }
     }
 
-    /// Called on a receipt or an offer of slots. A heartbeat is not enough: a stopping worker sends those too.
+    /// Resumes a suspended stream after a receipt or an offer of slots. A heartbeat does not resume it, because a
+    /// worker that is stopping also sends heartbeats.
     pub(super) fn resume(&mut self, id: ChannelId) {
         let Some(channel) = self.channels.get_mut(&id) else { return };
         channel.bytes = 0;

@@ -37,7 +37,7 @@ impl Dispatcher {
     }
 
     /// Records a heartbeat, optionally with all of the session's tokens. After a restart, the token list resumes a
-    /// session known only from rows. It must still register before polling.
+    /// session known only from rows. That session must still register before it can poll.
     pub(crate) fn heartbeat(&self, session: &str, tokens: Option<&[String]>, now: Instant) -> Result<Alive> {
         let tokens = tokens.map(parse_tokens).transpose()?;
         self.with(|state| {
@@ -50,7 +50,7 @@ impl Dispatcher {
         })
     }
 
-    /// Records any other activity of a session.
+    /// Records activity of a session other than a heartbeat.
     pub(crate) fn touch(&self, session: &str, now: Instant) {
         self.with(|state| state.touch(session, now));
     }
@@ -75,8 +75,8 @@ impl Dispatcher {
         });
     }
 
-    /// Opens a poll for up to `max_tasks`. For a result with free slots, open it before the result is decided, so that
-    /// the next dispatch shares the commit.
+    /// Opens a poll for up to `max_tasks`. If a task result offers free slots, open the poll before the result is
+    /// decided, so that the next dispatch shares the commit.
     pub(crate) fn open_poll(&self, session: &str, max_tasks: u32, now: Instant) -> Result<Poll> {
         let poll = self.poll(session, max_tasks, Origin::Worker, now)?;
         self.touch(session, now);
@@ -179,7 +179,7 @@ impl Dispatcher {
         session.is_some_and(|session| session.state == SessionState::Resumed)
     }
 
-    /// Gives such a session its stored registration, and leaves its tasks as they are.
+    /// Restores the stored registration of a session that lacks its contracts. The session's tasks are unchanged.
     pub(crate) fn restore_contracts(&self, name: &str, stored: Register, now: Instant) -> Result<()> {
         let request = Registration::try_from(stored)?;
         self.with(|state| {
@@ -231,8 +231,8 @@ impl Dispatcher {
         self.with(super::state::State::drain);
     }
 
-    /// Sets whether this node is cut off and cannot serve workers. They are told to move repeatedly, because new ones
-    /// may connect meanwhile. Call it about once a second.
+    /// Sets whether this node is cut off and cannot serve workers. Workers are repeatedly told to move to another node,
+    /// because new workers may connect meanwhile. Call this about once a second.
     pub(crate) fn set_cut_off(&self, cut_off: bool, now: Instant) {
         self.with(|state| state.set_cut_off(cut_off, now));
     }

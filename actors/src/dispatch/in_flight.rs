@@ -1,8 +1,8 @@
 //! Tracks which session holds each dispatch.
 //!
-//! A dispatch is reported by its shard, from rows, and by the session that holds it. Either may come first after a
-//! restart or a leader change. `shard` is set once the shard has reported it; until then it is only the session's
-//! claim.
+//! A dispatch is reported twice: by its shard, from stored rows, and by the session that holds it. After a restart or a
+//! leader change, either report may come first. `shard` is set once the shard has reported; until then the dispatch is
+//! only a claim by the session.
 //!
 //! ```text
 //!   Expected (restored) ─────────────────────────── listed ────────────┐
@@ -29,16 +29,16 @@ pub(super) struct Dispatch {
     pub(super) shard: Option<ShardId>,
     pub(super) holder: SessionNo,
     pub(super) phase: Phase,
-    /// The time it was sent or, if this node learned of it later, that time.
+    /// The time when the task was sent, or when this node learned of the dispatch if that was later.
     pub(super) sent_at: Instant,
     /// The worker should stop.
     pub(super) stop: bool,
-    /// The timer that requeues it unless it is confirmed.
+    /// The timer that requeues the task unless the worker confirms it.
     pub(super) timer: Option<TimerKey>,
 }
 
 impl Dispatch {
-    /// True if only its session reported it, because another node leads the shard.
+    /// True if only the session has reported this dispatch, because another node leads the shard.
     pub(super) fn is_claim(&self) -> bool {
         self.shard.is_none() && self.phase == Phase::Received
     }
@@ -61,11 +61,11 @@ pub(super) enum Phase {
 /// The meaning of a token's absence from a session's list.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Unlisted {
-    /// The worker is registering and does not hold it.
+    /// The worker is registering, so an unlisted task is one that it does not hold.
     Lost,
-    /// It may be in transit, if it was sent recently.
+    /// An unlisted task may still be in transit, if it was sent recently.
     InTransit,
-    /// No meaning: the list is incomplete.
+    /// The list is incomplete, so a missing token means nothing.
     Unknown,
 }
 
@@ -131,7 +131,7 @@ impl State {
         }
     }
 
-    /// Handles a receipt. It counts only on the stream that sent the task.
+    /// Handles a receipt. A receipt counts only on the stream that sent the task.
     pub(super) fn received(&mut self, channel: ChannelId, token: &Token) {
         if self.in_flight.get(token).is_some_and(|dispatch| dispatch.phase == Phase::Sent(channel)) {
             self.confirm(token);
@@ -230,7 +230,8 @@ impl State {
         owners.next().map(|(shard, _)| *shard)
     }
 
-    /// Returns true if a claimed token is dead. Remembers it, because it may be live if this leader was deposed.
+    /// Returns true if a claimed token is dead. The session remembers the token, because it may still be live if this
+    /// leader was deposed.
     fn reject_if_dead(&mut self, no: SessionNo, token: &Arc<Token>) -> bool {
         let owner = self.restored_shard_of(token);
         if let (Some(shard), Some(session)) = (owner, self.sessions.get_mut(no)) {
@@ -243,16 +244,16 @@ impl State {
         let Some(dispatch) = self.in_flight.get_mut(token) else { return };
         let age = now.saturating_duration_since(dispatch.sent_at);
         match dispatch.phase {
-            // Not sent yet, so it cannot be listed.
+            // The task is not sent yet, so the worker cannot list it.
             Phase::Buffered(_) => {}
-            // Only the session had claimed it.
+            // The dispatch was only a claim by the session; no local shard reported it.
             Phase::Received if dispatch.shard.is_none() => drop(self.forget(token)),
             // The worker has stopped as requested, so there is no need to wait.
             Phase::Received if dispatch.stop => self.requeue(token, UncertainReason::Stopped),
             _ if rest == Unlisted::Lost || age > self.settings.receipt_timeout => {
                 self.requeue(token, UncertainReason::NotReceived);
             }
-            // The session is online now; its next list decides.
+            // The session is online now; its next token list decides whether the task is lost.
             Phase::Expected => {
                 dispatch.phase = Phase::Polled;
                 if let Some(due) = dispatch.timer.take() {
@@ -314,7 +315,7 @@ impl State {
             {
                 no
             }
-            // The session has already listed its tokens, without this one.
+            // The session has already listed its tokens, and this token was not among them.
             Some(_) => return self.report_lost(Some(shard), (*token).clone(), UncertainReason::NotReceived),
         };
         let shard = Some(shard);

@@ -93,8 +93,8 @@ pub(crate) struct DispatcherSettings {
 /// The dispatcher's handle to a shard leader. Implementations must only send to a channel: calls are made in order, one
 /// at a time, and may block the dispatcher's caller.
 pub(crate) trait ShardHandle: Send + Sync + fmt::Debug {
-    /// Offers a slot for the oldest unit, which leaves its queue. Before dropping the slot, report the outcome with
-    /// [`Dispatcher::dispatched`], [`Dispatcher::enqueue`] (still waiting) or [`Dispatcher::withdraw`] (no longer
+    /// Offers a slot for the oldest unit, which is removed from its queue. Before dropping the slot, report the outcome
+    /// with [`Dispatcher::dispatched`], [`Dispatcher::enqueue`] (still waiting) or [`Dispatcher::withdraw`] (no longer
     /// waiting). Otherwise the queue's rows are read again after a second.
     fn offer(&self, ready: Ready, slot: Slot);
 
@@ -105,7 +105,8 @@ pub(crate) trait ShardHandle: Send + Sync + fmt::Debug {
     /// newer task is dispatched.
     fn refill(&self, queue: Queue);
 
-    /// True if the execution belongs to this shard. Runs under the dispatcher's lock, so it must not call back.
+    /// True if the execution belongs to this shard. Runs under the dispatcher's lock, so it must not call the
+    /// dispatcher.
     fn owns(&self, execution_id: &str) -> bool;
 }
 
@@ -137,7 +138,7 @@ impl fmt::Debug for Dispatcher {
     }
 }
 
-/// Calls from shard leaders. Each shard makes them in commit order.
+/// Calls from shard leaders. Each shard makes these calls in commit order.
 impl Dispatcher {
     pub(crate) fn new(settings: DispatcherSettings) -> Self {
         let settings = DispatcherSettings { window_max: settings.window_max.max(1), ..settings };
@@ -153,7 +154,7 @@ impl Dispatcher {
         });
     }
 
-    /// Removes a shard that this node no longer leads. It still receives messages that are already queued.
+    /// Removes a shard that this node no longer leads. The shard still receives messages that are already queued.
     pub(crate) fn resign(&self, shard: ShardId) {
         self.with(|state| state.resign(shard));
     }
@@ -226,8 +227,8 @@ impl Dispatcher {
         });
     }
 
-    /// Tells the worker to stop: on its stream now, and in reply to each heartbeat that lists the token. Call it before
-    /// [`settled`](Self::settled), which forgets the holder.
+    /// Tells the worker to stop: on its stream now, and in reply to each heartbeat that lists the token. Call this
+    /// before [`settled`](Self::settled), which forgets which session holds the task.
     pub(crate) fn cancel(&self, shard: ShardId, token: &Token) {
         self.with(|state| {
             if state.in_flight.get(token).is_some_and(|dispatch| dispatch.shard == Some(shard)) {
@@ -296,7 +297,7 @@ impl OutboxFlush<'_> {
         if self.messages.is_empty() {
             let mut state = self.dispatcher.lock();
             self.messages = std::mem::take(&mut state.outbox);
-            // Cleared under the same lock, so the next caller flushes its own messages.
+            // The flag is cleared under the same lock, so the next caller flushes its own messages.
             state.flushing = !self.messages.is_empty();
         }
         self.messages.pop_front()
@@ -304,7 +305,7 @@ impl OutboxFlush<'_> {
 }
 
 impl Drop for OutboxFlush<'_> {
-    /// Messages remain only if a handle panicked. The next caller sends them.
+    /// Messages remain only if a call to a shard or peer handle panicked. The next caller sends them.
     fn drop(&mut self) {
         if !self.messages.is_empty() {
             let mut state = self.dispatcher.lock();

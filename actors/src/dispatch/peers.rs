@@ -7,9 +7,9 @@
 //!   the committed dispatch ──────── task ───────────▶ is delivered through the slot, like a local one
 //! ```
 //!
-//! Every node knows the contracts and tokens of every session. Each detects lost dispatches of its own shards, by the
-//! same rules as for local workers. Failed deliveries and stream cancellations are forwarded, because only the worker's
-//! node has the connection.
+//! Every node knows the contracts and tokens of every session. Each node detects lost dispatches of its own shards, by
+//! the same rules as for local workers. Failed deliveries and stream cancellations are forwarded, because only the
+//! worker's node has the connection.
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::fmt;
@@ -115,7 +115,8 @@ impl Dispatcher {
         });
     }
 
-    /// After a short fetch, clears a peer's demand for the session's queues until its next report.
+    /// Clears a peer's demand for the session's queues until its next report. Called when a fetch returned fewer tasks
+    /// than requested.
     pub(crate) fn clear_peer_demand(&self, node: NodeId, session: &str) {
         self.with(|state| {
             let Some(session) = state.sessions.find(session).and_then(|no| state.sessions.get(no)) else { return };
@@ -126,8 +127,8 @@ impl Dispatcher {
         });
     }
 
-    /// Reserves a slot of the token's session, to send with its result to the leader `node`. Returns `None` if a third
-    /// node has older demand.
+    /// Reserves a slot of the token's session, to send with the task's result to the leader `node`. Returns `None` if a
+    /// third node has older demand.
     pub(crate) fn lend_slot(&self, token: &Token, node: NodeId) -> Option<(Arc<str>, Slot)> {
         let (name, grant) = self.with(|state| {
             let no = state.in_flight.get(token)?.holder;
@@ -217,8 +218,8 @@ impl Dispatcher {
         })
     }
 
-    /// Records a peer's report of live sessions. Returns those that it must send in full: their contracts are unknown,
-    /// or their tokens are stale because the peer did not respond earlier.
+    /// Records a peer's report of live sessions. Returns the sessions that the peer must send in full: their contracts
+    /// are unknown, or their tokens are stale because the peer did not respond earlier.
     pub(crate) fn touch_remote(&self, from: NodeId, sessions: &[String], now: Instant) -> Vec<String> {
         self.with(|state| {
             let mut unknown = Vec::new();
@@ -292,7 +293,7 @@ impl State {
         self.sessions.get(no).is_some_and(|session| session.state == SessionState::Registered)
     }
 
-    /// Records the peer that reported the session. It may also be connected to this node.
+    /// Records the peer that reported the session. The session may also be connected to this node.
     fn set_home(&mut self, no: SessionNo, node: NodeId) {
         if let Some(session) = self.sessions.get_mut(no) {
             session.home = Some(node);
@@ -300,8 +301,8 @@ impl State {
         }
     }
 
-    /// Tokens of remotely led shards that the worker recently claimed here. A list relayed by a peer may be older even
-    /// if it arrives later.
+    /// Tokens of remotely led shards that the worker recently claimed here. A token list relayed by a peer may predate
+    /// these claims even if it arrives later.
     fn recent_claims(&self, name: &str, now: Instant) -> Vec<Arc<Token>> {
         let session = self.sessions.find(name).and_then(|no| self.sessions.get(no));
         let lately = |at: Instant| now.saturating_duration_since(at) <= self.settings.heartbeat_interval;
@@ -342,7 +343,7 @@ impl State {
                 task_queue.served(no);
             }
             if self.next_slot_is_lent(no) {
-                // The round-robin has passed every session once it returns to this one without finding a slot.
+                // The round-robin has tried every session once it reaches a skipped session for the second time.
                 if skipped.insert(no) {
                     continue;
                 }
@@ -395,7 +396,7 @@ impl State {
     }
 
     /// Reports a lost dispatch to its remote leader. Session timeouts are not reported: the leader may still hear from
-    /// the worker by another path, and detects them itself.
+    /// the worker by another path, and detects timeouts itself.
     pub(super) fn requeue_remote(&mut self, token: Token, reason: UncertainReason) {
         if reason == UncertainReason::WorkerLost {
             return;

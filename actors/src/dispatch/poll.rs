@@ -11,7 +11,8 @@ use super::delivery::{PollMode, PollStatus};
 use super::session::ChannelId;
 use crate::api::Task;
 
-/// Time that a poll with a task waits for its other reserved slots to commit. Later tasks are requeued.
+/// Time that a poll which already has a task waits for the dispatches of its other reserved slots to commit. Tasks that
+/// commit later are requeued.
 const LINGER: Duration = Duration::from_millis(50);
 
 /// An open poll. Dropping it withdraws its slots and requeues its undelivered tasks.

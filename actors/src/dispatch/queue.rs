@@ -19,8 +19,8 @@ pub(super) struct TaskQueue {
     windows: BTreeMap<ShardId, Window>,
     /// The front of each window. Unread rows block newer tasks of every shard.
     fronts: BTreeSet<(QueuePosition, Front, ShardId)>,
-    /// Sessions that may have an idle slot. A busy one is removed lazily and returns with its next idle slot, so a
-    /// session with many queues does not update them all for each task.
+    /// Sessions that may have an idle slot. A busy session is removed lazily and added again when it has an idle slot,
+    /// so a session with many queues need not update every queue for each task.
     maybe_idle: BTreeSet<SessionNo>,
     /// Round-robin cursor: the session served last.
     served: SessionNo,

@@ -46,7 +46,7 @@ impl State {
         new_session_id: impl FnOnce() -> String,
     ) -> Result<(SessionNo, Registered, Vec<String>)> {
         let Registration { worker_id, runtime, sdk, contracts, tokens, session } = request;
-        // A session that belongs to another worker is not touched.
+        // A session that belongs to another worker is neither resumed nor changed.
         let earlier = session.as_deref().and_then(|name| self.sessions.find(name));
         let own = |no: &SessionNo| self.sessions.get(*no).is_some_and(|session| *session.worker_id == *worker_id);
         let no = match earlier.filter(own) {
@@ -97,7 +97,7 @@ impl State {
         let runtime = session.runtime.clone();
         let before = std::mem::take(&mut session.queues);
         session.busy_queues.clear();
-        // A worker serves tasks for any language and tasks for its own.
+        // A worker serves tasks that require no particular language, and tasks that require its language.
         let queues: BTreeSet<Queue> = contracts
             .iter()
             .flat_map(|contract| {

@@ -23,20 +23,20 @@ pub(super) type ChannelId = u64;
 pub(super) enum SessionState {
     /// Known only from a shard's rows.
     Expected,
-    /// It has listed its tokens, but its contracts are unknown.
+    /// The session has listed its tokens, but its contracts are unknown.
     Resumed,
-    /// Its contracts are known, so it can take tasks.
+    /// The session's contracts are known, so it can take tasks.
     Registered,
 }
 
 #[derive(Debug)]
 pub(super) struct Session {
-    /// Its public id.
+    /// The session's public id.
     pub(super) name: Arc<str>,
     pub(super) worker_id: Arc<str>,
     pub(super) runtime: String,
     pub(super) sdk: Option<String>,
-    /// Predicts how many tasks fit into the next poll.
+    /// Size of the last task, used to predict how many tasks fit into the next poll.
     pub(super) last_task_bytes: usize,
     pub(super) contracts: Vec<TaskVersion>,
     pub(super) state: SessionState,
@@ -44,15 +44,16 @@ pub(super) struct Session {
     pub(super) last_seen: Instant,
     /// Time of its last direct contact with this node.
     pub(super) contacted: Option<Instant>,
-    /// The peer that it was last known to be connected to.
+    /// The peer that the worker was last known to be connected to.
     pub(super) home: Option<NodeId>,
-    /// Its tokens may be out of date, for example because that peer is unreachable.
+    /// The session's token list may be out of date, for example because its `home` peer is unreachable.
     pub(super) stale: bool,
-    /// Listed tokens that locally led shards consider dead. A deposed leader is wrong about newer tokens.
+    /// Listed tokens that locally led shards consider dead. They are kept because a deposed leader wrongly considers
+    /// newer tokens dead.
     pub(super) rejected: BTreeMap<ShardId, Vec<Arc<Token>>>,
     /// The queues it serves.
     pub(super) queues: Vec<QueueId>,
-    /// The queues that marked it busy.
+    /// The queues that have marked this session as busy.
     pub(super) busy_queues: Vec<QueueId>,
     /// Its polls and its stream.
     pub(super) channels: BTreeSet<ChannelId>,
@@ -63,9 +64,9 @@ pub(super) struct Session {
     pub(super) idle: usize,
     /// Total reserved slots.
     pub(super) reserved: usize,
-    /// Its expiry timer is scheduled.
+    /// True if the session's expiry timer is scheduled.
     pub(super) has_timer: bool,
-    /// Tokens that it holds or is about to receive.
+    /// Tokens that the session holds or is about to receive.
     pub(super) in_flight: HashSet<Arc<Token>>,
 }
 
@@ -100,7 +101,7 @@ impl Session {
         self.state != SessionState::Expected
     }
 
-    /// True if there is no current report of its tokens.
+    /// True if there is no current report of the session's tokens.
     pub(super) fn has_unknown_tokens(&self) -> bool {
         !self.is_online() || self.stale
     }
@@ -171,7 +172,7 @@ pub(super) struct WorkerChannel {
     pub(super) bytes: usize,
     /// The slots that a suspended stream gets back when it resumes.
     pub(super) suspended_slots: Option<usize>,
-    /// Its slots belong to a worker that is connected to a peer.
+    /// The channel's slots belong to a worker that is connected to a peer.
     pub(super) lent: bool,
 }
 
@@ -191,8 +192,8 @@ impl WorkerChannel {
         }
     }
 
-    /// Sends a notice on a stream, unless the capacity is needed for tasks. Dropping it is safe, because heartbeat
-    /// responses repeat it.
+    /// Sends a notice on a stream, unless the capacity is needed for tasks. Dropping a notice is safe, because
+    /// heartbeat responses repeat it.
     pub(super) fn notify(&self, notice: Delivery) {
         if let Transport::Stream(out) = &self.transport
             && out.capacity() > self.idle + self.reserved

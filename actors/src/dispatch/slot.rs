@@ -35,7 +35,7 @@ impl Slot {
     }
 
     pub(super) fn consume(mut self) -> ReservationId {
-        // Ids start at 1. The default is unreachable, because this takes `self` by value.
+        // The ticket is always present, because this takes `self` by value. The default, 0, is not a valid id.
         self.ticket.take().unwrap_or_default()
     }
 }

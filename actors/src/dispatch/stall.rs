@@ -1,7 +1,8 @@
 //! The dispatcher's timer loop, and its handling of stalls.
 //!
-//! A node that was suspended or stopped could not hear its workers, so their silence proves nothing. After a stall, no
-//! session or receipt times out until the node has run again for as long as it stalled, or for a full session timeout.
+//! A node that was suspended or stopped could not receive its workers' calls, so missing heartbeats do not mean that
+//! they are lost. After a stall, no session or receipt times out until the node has run again for as long as it
+//! stalled, or for a full session timeout.
 
 use std::time::Duration;
 

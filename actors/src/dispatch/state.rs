@@ -57,7 +57,7 @@ pub(super) struct State {
 #[derive(Debug)]
 pub(super) struct LedShard {
     pub(super) handle: Arc<dyn ShardHandle>,
-    /// Its dispatches are restored, so unknown tokens are dead.
+    /// The shard's dispatches have been restored, so its unknown tokens are dead.
     pub(super) restored: bool,
 }
 

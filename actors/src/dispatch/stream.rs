@@ -17,8 +17,8 @@ pub struct Connection {
     pub session: Registered,
     /// Messages for the worker, in order. Bounded; closes when the session ends or another stream replaces this one.
     pub deliveries: mpsc::Receiver<Delivery>,
-    /// Listed tokens that this dispatcher considers dead. A deposed leader is wrong about newer tokens, so leadership
-    /// must be confirmed before calling [`stop`](Self::stop).
+    /// Listed tokens that this dispatcher considers dead. A deposed leader wrongly considers newer tokens dead, so
+    /// leadership must be confirmed before calling [`stop`](Self::stop).
     pub(crate) dead: Vec<String>,
     dispatcher: Dispatcher,
     channel: ChannelId,

@@ -29,7 +29,7 @@ pub(super) struct Window {
     ready: BTreeMap<QueuePosition, u32>,
     /// Lower bound of the units that are only on disk.
     rest: Option<QueuePosition>,
-    /// A refill request is outstanding.
+    /// A refill has been requested and has not arrived yet.
     refilling: bool,
     /// All refilled rows are already offered, so another refill is useless until an offer settles.
     stalled: bool,

@@ -12,7 +12,8 @@ use crate::detach::detached;
 use crate::error::Result;
 
 impl<E: Environment> Engine<E> {
-    /// All nodes, by id. Without a leader it returns the local view, since outages are when it is needed most.
+    /// All nodes, by id. Without a leader, this returns the local view, because operators need the list most during an
+    /// outage.
     ///
     /// # Errors
     /// The node is shutting down, or its data cannot be read.
@@ -28,11 +29,11 @@ impl<E: Environment> Engine<E> {
         self.running()?.cluster.plan(without, lost).await
     }
 
-    /// Removes a node permanently. Returns once it is in no group and its replacements vote. Only then may it be
-    /// stopped, and only then can the cluster tolerate another failure.
+    /// Removes a node permanently. Returns once the node is in no group and its replacements are voters. Only then may
+    /// the node be stopped, and only then can the cluster tolerate another failure.
     ///
-    /// Without `lost` the node must respond, which guards against a mistyped id. This call only marks its row. The
-    /// group leaders do the rest, even if this node stops.
+    /// Without `lost` the node must respond, which guards against a mistyped id. This call only marks the node's row.
+    /// The group leaders do the rest, even if this node stops.
     ///
     /// # Errors
     /// `NOT_FOUND`; `INVALID_REQUEST` if too few nodes would remain, another node is leaving, or `node` is this node;
@@ -42,7 +43,7 @@ impl<E: Environment> Engine<E> {
     }
 
     /// Transfers leadership of a shard or the metadata group to a voter, which may be the current leader. The voter
-    /// keeps it for `hold`, while it is healthy and running.
+    /// keeps the leadership for `hold`, as long as it stays healthy and running.
     ///
     /// # Errors
     /// `NOT_FOUND`: no such shard; `INVALID_REQUEST`: the node is not a voter, lags, or is unhealthy or unreachable;

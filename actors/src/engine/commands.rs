@@ -22,7 +22,8 @@ impl<E: Environment> Engine<E> {
     ///
     /// # Errors
     /// `NOT_FOUND`, `UNKNOWN_SIGNAL`, `INVALID_SIGNAL`, `EXECUTION_FINISHED`, `DEDUP_CONFLICT`, `OVERLOADED` if too
-    /// many signals are buffered. With `start`, also its errors, and `EXECUTION_EXISTS` if the workflow differs.
+    /// many signals are buffered. With `start`, also the errors of a start, and `EXECUTION_EXISTS` if the workflow
+    /// differs.
     pub async fn signal(&self, request: SendSignal) -> Result<Signalled> {
         let router = self.router()?;
         let id = match request.start.is_some() {
@@ -56,7 +57,7 @@ impl<E: Environment> Engine<E> {
         self.show(id, None).await
     }
 
-    /// Resumes a paused execution. Has no effect on others.
+    /// Resumes a paused execution. Has no effect if the execution is not paused.
     ///
     /// # Errors
     /// `NOT_FOUND`.
@@ -89,7 +90,7 @@ impl<E: Environment> Engine<E> {
             if value != Value::Null || Instant::now() >= until {
                 return Ok(answer(id, query, value));
             }
-            // At the time-out it is evaluated once more.
+            // After the timeout, the query is evaluated once more.
             shard.wait_for(&key, WaitCondition::Change(seen), until).await?;
         }
     }

@@ -53,7 +53,7 @@ impl<E: Environment> Engine<E> {
     /// A page of executions, newest first.
     ///
     /// # Errors
-    /// `INVALID_REQUEST` for a cursor of another list.
+    /// `INVALID_REQUEST` for a cursor that was issued for a different filter.
     pub async fn list(&self, request: ListExecutions) -> Result<ExecutionPage> {
         self.search(&request.into()).await
     }

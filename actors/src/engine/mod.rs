@@ -56,7 +56,7 @@ pub struct Engine<E: Environment>(Arc<Inner<E>>);
 
 struct Inner<E: Environment> {
     node: Mutex<Option<RaftNode<E>>>,
-    /// Gone once the engine is shut down.
+    /// `None` once the engine is shut down.
     running: RwLock<Option<Arc<Running<E>>>>,
     random: RandomSource,
     checker: Checker<E>,
@@ -68,7 +68,7 @@ struct Inner<E: Environment> {
     stale: watch::Receiver<Option<String>>,
 }
 
-/// Everything that ends with the engine.
+/// The state that is dropped when the engine shuts down.
 struct Running<E: Environment> {
     router: Arc<Router<E>>,
     cluster: Arc<Cluster<E>>,
@@ -98,8 +98,8 @@ impl<E: Environment> fmt::Debug for Engine<E> {
 }
 
 impl<E: Environment> Engine<E> {
-    /// Becomes true once every shard has a leader, except those that have long been without a quorum. Earlier reads
-    /// and writes wait.
+    /// Becomes true once every shard has a leader, except those that have long been without a quorum. Reads and writes
+    /// that arrive before then wait.
     pub fn ready(&self) -> watch::Receiver<bool> {
         self.0.ready.subscribe()
     }
@@ -108,7 +108,7 @@ impl<E: Environment> Engine<E> {
     /// peers remember.
     pub async fn must_stop(&self) -> Error {
         let (mut incompatible, mut stale) = (self.0.incompatible.subscribe(), self.0.stale.clone());
-        // Their senders live as long as the engine.
+        // The senders of both channels live as long as the engine.
         let error = tokio::select! {
             incompatible = incompatible.wait_for(Option::is_some) => incompatible.ok().and_then(|error| error.clone()),
             stale = stale.wait_for(Option::is_some) => {

@@ -32,7 +32,7 @@ impl<E: Environment> Engine<E> {
         self.running().ok()?.cluster.cut_off.borrow().clone()
     }
 
-    /// The groups of which this node reaches no quorum, if any. Internal.
+    /// The groups in which this node cannot reach a quorum, if any. Internal.
     #[doc(hidden)]
     pub fn outage(&self) -> Option<Outage> {
         self.running().ok()?.cluster.availability.borrow().outage.clone()
@@ -85,7 +85,7 @@ impl<E: Environment> Engine<E> {
         self.router().map_or(0, |router| router.local_shards().iter().map(|shard| shard.context.active()).sum())
     }
 
-    /// Executions in memory, which are busy or were recently. The others are only on disk.
+    /// Number of executions in memory: those that are busy or were busy recently. The others are only on disk.
     pub fn awake_executions(&self) -> u64 {
         self.router().map_or(0, |router| router.local_shards().iter().map(|shard| shard.context.resident()).sum())
     }

@@ -39,7 +39,7 @@ pub(crate) fn registry_warnings<E: Environment>(
     warnings.iter().map(|warning| format!("{}: {}", warning.path, warning.message)).collect()
 }
 
-/// Warnings about versions that no definition uses.
+/// Warnings about a worker's task versions that no definition uses.
 pub(crate) fn unused_contracts<E: Environment>(
     contracts: &[TaskVersion],
     definitions: &Definitions<E>,

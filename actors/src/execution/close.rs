@@ -51,7 +51,7 @@ impl<E: Environment> ExecutionActorState<E> {
         let mut writes = std::mem::take(&mut commit.extra_writes);
         writes.extend(commit.watermarks.drain().map(|(key, number)| table::put_watermark(key, number)));
         let Some(loaded) = self.loaded.as_mut() else {
-            // Messages for a missing execution: it must still be absent when they are applied.
+            // The writes come from messages for a missing execution, which must still be missing when they are applied.
             if !writes.is_empty() {
                 commit.parts.push(self.part(1, ExpectedPosition::Absent, Vec::new(), writes));
             }
@@ -142,7 +142,7 @@ impl<E: Environment> ExecutionActorState<E> {
         let retention_ms = self.context.retention_ms;
         list_writes(&id, loaded, events, writes);
         let state = loaded.run.state();
-        // Even if it had finished before: a redriven run may finish again immediately.
+        // Write a hint even if the run had finished before: a redriven run may finish again immediately.
         if state.is_over() && !events.is_empty() {
             let retention_ms = loaded.run.definition().retention_ms.unwrap_or(retention_ms);
             writes.push(expiry_write(&id, state, retention_ms));
@@ -234,7 +234,7 @@ fn expiry_write(id: &str, state: &Execution, retention_ms: u64) -> Write {
     expiry::hint(ended_at_ms.saturating_add(retention_ms), &subject, ended_at_ms)
 }
 
-/// The record of a run, when it begins.
+/// The write that stores a run's record when the run begins.
 fn record_write(run: &Run, created: &WorkflowCreated) -> Write {
     let attributes = match created.attributes.is_empty() {
         true => bytes::Bytes::new(),

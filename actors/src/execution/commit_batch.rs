@@ -62,16 +62,16 @@ pub(crate) struct CommitBatch {
     pub(crate) inputs: usize,
     /// Approximate size of the events.
     pub(crate) bytes: usize,
-    /// It continues a decision that was split over commits.
+    /// True if this batch continues a decision that was split over commits.
     pub(crate) continues_decision: bool,
-    /// Set if its only input is one that runs no rules.
+    /// Set if the batch's only input is a forced cancel or a removal, which run no workflow rules.
     pub(crate) ending: Option<Ending>,
     /// Write heartbeat details even without events.
     pub(crate) flush: bool,
     /// Set if the decisions must not be committed.
     pub(crate) error: Option<Error>,
     pub(crate) effects: Effects,
-    /// The parent of its spans, if it is sampled.
+    /// The parent span of this batch's spans, if the batch is sampled.
     pub(crate) span: Option<tracing::Span>,
 }
 
@@ -106,7 +106,7 @@ impl CommitBatch {
         self.inputs >= INPUTS_MAX || self.bytes >= BYTES_MAX
     }
 
-    /// Queues a response, which is sent after the commit unless that fails.
+    /// Queues a response, which is sent once the commit has succeeded.
     pub(crate) fn respond(&mut self, reply: Option<Reply>, response: Result<Response, Error>) {
         self.responses.extend(reply.map(|reply| (reply, response)));
     }

@@ -38,7 +38,7 @@ impl<E: Environment> ExecutionActorState<E> {
         if let Err(error) = self.load() {
             tracing::error!(execution = %self.id, %error, "an execution cannot be read");
             commit.error = Some(error.clone());
-            // An offer is dropped with its slot, and the dispatcher rereads the queue later.
+            // If the input is an offer, dropping it frees its slot, and the dispatcher rereads the queue later.
             return commit.respond(reply, Err(error));
         }
         match input {
@@ -95,7 +95,7 @@ impl<E: Environment> ExecutionActorState<E> {
         let Some(loaded) = self.loaded.as_mut() else { return };
         (loaded.unfinished, loaded.begun) = (false, false);
         if loaded.run.state().head.status == RunStatus::Continued {
-            // Up to 0.3.0 the end of a run could be stored before the next one had begun.
+            // Versions up to 0.3.0 could store the end of a run before the next run had begun.
             return self.next_run(commit);
         }
         let interrupted = interrupt.and_then(|interrupt| match interrupt {
@@ -180,7 +180,7 @@ impl<E: Environment> ExecutionActorState<E> {
         if self.load()?.is_none_or(|loaded| loaded.number != token.run) {
             return Ok(gone);
         }
-        // Unwritten details share one commit, so they are flushed before they outgrow a log entry.
+        // Unwritten heartbeat details share one commit, so they are flushed before they exceed a log entry's size.
         let pending = if self.has_unwritten_details() { self.details_bytes } else { 0 };
         // A read-only shard cannot flush, so it keeps the older details.
         let details = details.filter(|_| pending < BYTES_MAX || !self.context.is_read_only());
@@ -196,7 +196,7 @@ impl<E: Environment> ExecutionActorState<E> {
         Ok(answer)
     }
 
-    /// A slot that the dispatcher has reserved for a task of this execution.
+    /// Handles a slot that the dispatcher has reserved for a task of this execution.
     fn handle_offer(&mut self, commit: &mut CommitBatch, ready: Ready, slot: Slot) {
         let waits = |loaded: &mut LoadedRun| {
             let state = loaded.run.state();
@@ -206,7 +206,7 @@ impl<E: Environment> ExecutionActorState<E> {
         };
         // If the task is no longer ready, dropping the slot frees it.
         if self.load().is_ok_and(|loaded| loaded.is_some_and(waits)) {
-            // Should the commit fail, the dispatcher has the rows of the queue read again.
+            // If the commit fails, the dispatcher rereads the queue's rows.
             if self.fits(&slot, &ready.unit.unit) {
                 self.count_rewrite(commit, &ready.unit.unit);
                 self.dispatch(commit, &ready.unit.unit, slot);
@@ -233,7 +233,8 @@ impl<E: Environment> ExecutionActorState<E> {
         slot.charge(task_bytes(&self.id, unit, [self.input_of(unit), details]))
     }
 
-    /// Any change to a task rewrites its row, which holds its input. That counts towards the size of the commit.
+    /// Adds a task's input to the size of the commit, because any change to a task rewrites the row that holds its
+    /// input.
     fn count_rewrite(&self, commit: &mut CommitBatch, unit: &Key) {
         commit.bytes += self.input_of(unit).map_or(0, Payload::len);
     }
@@ -251,7 +252,7 @@ impl<E: Environment> ExecutionActorState<E> {
             worker_session: slot.session_id(),
             nonce: self.context.random.eight_bytes(),
         };
-        // Refused when it is paused or closing: the slot is free again.
+        // The dispatch is refused if the run is paused or the unit is closing. The slot is then free again.
         let Ok((token, batch)) = loaded.run.handle(now_ms, taken) else { return };
         loaded.unfinished = batch.unfinished;
         commit.extend(batch.events);
@@ -338,8 +339,8 @@ impl<E: Environment> ExecutionActorState<E> {
         let next = LoadedRun::new(self.with_limits(Run::new(definition, &*self.id)), number, expected);
         self.loaded = Some(LoadedRun { list_row: listed, attributes, ..next });
         commit.effects.active_delta += 1;
-        // A workflow may continue forever without waiting, so further runs decide in their own commits.
-        // If each run needs several commits, a queued interrupt gets its only chance here.
+        // A workflow may continue as new forever without waiting, so further runs decide in their own commits. If each
+        // run needs several commits, this is the only point where a queued cancel or pause can apply.
         let stops_early = commit.runs_begun > 1 || (self.busy_commits > 0 && !self.queue.is_empty());
         let begun = if stops_early { self.begin_only(commit, command) } else { self.command(commit, command) };
         if let Err(error) = begun {

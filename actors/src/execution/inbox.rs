@@ -80,7 +80,7 @@ impl<E: Environment> ExecutionActorState<E> {
         let (run, step, attempt) = (parent.run, parent.step.to_string(), parent.attempt);
         let stop_reason = self.context.set_aside.stop_reason(&self.id);
         let refused = match self.load()? {
-            // The start itself is the faulty decision. Failing the parent's step ends the resends.
+            // The execution was set aside while deciding its start. Failing the parent's step stops the resends.
             None if stop_reason.is_some() => stop_reason.map(|reason| Error::new(Code::Internal, reason.cause())),
             Some(loaded) if loaded.run.state().head.parent.as_ref() == Some(&parent) => {
                 // After a recovery, the parent may have lost both its request and the result.

@@ -1,8 +1,8 @@
 //! Runs an execution's rules so that they cannot stall the node (decision 0483).
 //!
-//! Budgets bound the cost of the rules. In case they miss something, decisions get only some of the threads, the shard
-//! can watch and abandon them, and the crash journal records them. A forced cancel and a removal run no rules, so they
-//! need none of that.
+//! Budgets bound the cost of the rules. In case a budget misses something, decisions get only some of the threads, the
+//! shard can watch and abandon them, and the crash journal records them. A forced cancel and a removal run no rules, so
+//! they need none of that.
 
 use std::sync::Arc;
 
@@ -99,14 +99,14 @@ impl<E: Environment> ExecutionActorState<E> {
         });
     }
 
-    /// Cancels a run in the middle of a split decision, whose rest is never made.
+    /// Cancels a run in the middle of a split decision. The rest of that decision is never made.
     fn cancel_unfinished(&mut self, commit: &mut CommitBatch, cancel: Cancel) -> crate::error::Result<()> {
-        // The caller is told if the commit fails, and the decision then continues.
+        // If the commit fails, the caller gets the error and the split decision continues.
         commit.continues_decision = true;
         match self.loaded.as_ref().map(|loaded| loaded.run.state().head.status) {
             Some(RunStatus::Running) => {}
             Some(RunStatus::Continued) => {
-                // The next run must begin, which evaluates its attributes. Counting a run makes it stop there.
+                // The next run must begin, which evaluates its attributes. The extra count stops it before it decides.
                 commit.runs_begun += 1;
                 block_in_place(|| self.proceed(commit, None));
             }
@@ -120,8 +120,8 @@ impl<E: Environment> ExecutionActorState<E> {
         Ok(())
     }
 
-    /// Lets an execution that was set aside take requests again, once it has ended. If it was never stored, only a
-    /// removal does that: after a cancel, its parent would send the faulty start again.
+    /// Lets an execution that was set aside take requests again once it has ended. An execution that was never stored
+    /// is released only by a removal, because after a cancel its parent would resend the faulty start.
     pub(super) fn release_if_ended(&self, ending: Ending) {
         let has_ended = self.loaded.as_ref().map_or(ending == Ending::Removal, |loaded| has_ended(loaded.run.state()));
         if has_ended && self.context.set_aside.remove(&self.id) == Some(Reason::KilledNode) {

@@ -36,7 +36,7 @@ impl ExpectedPosition {
 #[derive(Debug)]
 pub(crate) struct LoadedRun {
     pub(crate) run: Run,
-    /// Its number, from 1.
+    /// The run number, starting at 1.
     pub(crate) number: u32,
     pub(crate) expected: ExpectedPosition,
     /// The last decision was split over commits and is incomplete.
@@ -45,7 +45,7 @@ pub(crate) struct LoadedRun {
     pub(crate) stored_unfinished: bool,
     /// The run has begun but has made no decision yet.
     pub(crate) begun: bool,
-    /// Its rows; absent until something of it is stored.
+    /// The reader of the run's stored rows. `None` until the run is first stored.
     pub(crate) rows: Option<Arc<dyn ReadRows>>,
     pub(crate) index: Index,
     /// The stored `(paused, finished)` flags.

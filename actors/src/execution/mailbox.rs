@@ -54,7 +54,7 @@ impl Input {
         matches!(self, Self::Request(Request::Cancel { force: true, .. }))
     }
 
-    /// Its kind in the crash journal.
+    /// The kind of this input, as recorded in the crash journal.
     pub(crate) fn kind(&self) -> InputKinds {
         1 << match self {
             Self::Request(Request::Start(_)) => 0,
@@ -85,7 +85,7 @@ impl Input {
     }
 }
 
-/// Counts an input towards its limits until it is handled.
+/// Counts an input towards the queue limits until the input is handled.
 #[derive(Debug)]
 pub(crate) struct Permit {
     _of_shard: OwnedSemaphorePermit,
@@ -148,8 +148,8 @@ impl ShardMsg {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Eviction {
     Now,
-    /// A worker holds one of its tasks, so a result is expected soon.
+    /// A worker holds one of the execution's tasks, so a result is expected soon.
     Later,
-    /// It has heartbeat details to write, and reports again afterwards.
+    /// The execution has heartbeat details to write, and reports itself idle again afterwards.
     Never,
 }

@@ -6,8 +6,8 @@
 //!                └───── fills while the commit is in flight ◀───┘
 //! ```
 //!
-//! It decides only from applied state, so never while a commit is in flight. A failed commit discards its decisions and
-//! the resulting state.
+//! The actor decides only from applied state, so it never decides while a commit is in flight. A failed commit discards
+//! its decisions and the resulting state.
 
 use std::marker::PhantomData;
 use std::sync::Arc;
@@ -52,7 +52,7 @@ pub(crate) use request::{FreeSlots, Request, Response};
 
 /// Heartbeat details are written with the next commit, or after this delay at the latest.
 const FLUSH_DELAY: Duration = Duration::from_secs(5);
-/// Queued requests are rejected after this many consecutive commits that could take no input.
+/// Queued requests are rejected after this many consecutive commits that had no room for a queued input.
 const BUSY_COMMITS_MAX: u32 = 200;
 /// A large commit is discarded after waiting this long for the node's byte budget.
 const BUDGET_TIMEOUT: Duration = Duration::from_secs(10);
@@ -112,14 +112,14 @@ pub(crate) struct ExecutionActorState<E: Environment> {
     pub(super) started: Option<orbit_wire::engine::StartRecord>,
     /// Inputs handled since the actor started.
     handled: u64,
-    /// Consecutive commits that could take no input.
+    /// Consecutive commits that had no room for a queued input.
     busy_commits: u32,
     flush: Flush,
     /// The time of the scheduled attempt to continue a split decision whose commit failed.
     continues_at: Option<Instant>,
     /// Waiting for the shard to become writable.
     blocked: bool,
-    /// Another node leads its shard, or the shard has abandoned it.
+    /// Another node now leads the shard, or the shard has abandoned this actor.
     resigned: bool,
 }
 
@@ -229,8 +229,8 @@ impl<E: Environment> ExecutionActorState<E> {
         }
     }
 
-    /// A split decision cannot continue while the shard is read-only, and no input may overtake it. The shard resumes
-    /// it once it is writable.
+    /// A split decision cannot continue while the shard is read-only, and no input may overtake it. The decision
+    /// resumes once the shard is writable.
     fn is_blocked(&mut self) -> bool {
         let was = self.blocked;
         self.blocked = self.must_proceed() && self.context.is_read_only();
@@ -265,7 +265,7 @@ impl<E: Environment> ExecutionActorState<E> {
         }
     }
 
-    /// Rejects queued requests that an execution that never waits would otherwise starve.
+    /// Rejects queued requests that would otherwise starve because the execution never stops deciding.
     fn reject_starved(&mut self) {
         self.busy_commits += 1;
         if self.busy_commits < BUSY_COMMITS_MAX {
@@ -315,7 +315,8 @@ impl<E: Environment> ExecutionActorState<E> {
             let outcome = match tokio::time::timeout(BUDGET_TIMEOUT, context.budgets.bytes.reserve_commit(bytes)).await
             {
                 Ok(reservation) => {
-                    // An overdue commit leaves the backlog, so that a stalled shard does not fill it.
+                    // An overdue commit stops counting towards the byte backlog, so that a stalled shard cannot fill
+                    // it.
                     let late = || drop((reservation, myself.cast(Msg::CommitOverdue)));
                     context.group.propose_in(term, parts, late).await
                 }
@@ -339,8 +340,8 @@ impl<E: Environment> ExecutionActorState<E> {
         }
     }
 
-    /// Responds with `OUTCOME_UNKNOWN`. The commit's effects still run once it is applied, because no other node
-    /// performs them while this one leads.
+    /// Responds with `OUTCOME_UNKNOWN`. The commit's effects still run once the commit is applied, because no other
+    /// node performs them while this node leads.
     fn report_overdue(&mut self) {
         let Some(commit) = &mut self.in_flight else { return };
         commit.send_responses(Some(&outcome_unknown(&self.id)));

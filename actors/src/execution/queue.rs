@@ -1,7 +1,7 @@
 //! The inputs that wait for an execution.
 //!
-//! The shard actor shares the queue with the execution's actor. It can take inputs back from an actor that is stuck
-//! in a decision.
+//! The shard actor shares the queue with the execution's actor. The shard actor can thus take inputs back from an actor
+//! that is stuck in a decision.
 
 use std::collections::VecDeque;
 use std::sync::{Mutex, MutexGuard, PoisonError};
@@ -78,7 +78,7 @@ impl InputQueue {
         taken
     }
 
-    /// Lets the queued inputs leave the shard's limits, which they would otherwise use up while the actor is stuck.
+    /// Stops counting the queued inputs towards the shard's limits, which they would use up while the actor is stuck.
     pub(crate) fn release_permits(&self) {
         self.inputs().iter_mut().for_each(|envelope| envelope.permit = None);
     }

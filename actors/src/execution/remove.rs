@@ -1,7 +1,7 @@
 //! Removes finished runs and executions, on request or when their retention has passed.
 //!
-//! A removal is one atomic part, conditional on the history position. The execution actor decides it, so no other input
-//! can interleave.
+//! A removal is one atomic part, conditional on the history position. The execution actor decides the removal, so no
+//! other input can interleave.
 
 use std::ops::ControlFlow;
 
@@ -50,7 +50,7 @@ impl<E: Environment> ExecutionActorState<E> {
             }
             Removal::Execution => true,
             Removal::Run { run, ended_at_ms: wanted } if *run == newest => {
-                // It has been redriven, or the id belongs to another execution by now.
+                // The run has been redriven, or the id belongs to another execution by now.
                 if !is_over || ended_at_ms != *wanted {
                     return Ok(false);
                 }

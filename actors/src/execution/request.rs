@@ -85,7 +85,7 @@ impl Request {
                 optional(payload)
             }
             Self::Messages(batch) => batch.messages.iter().map(|(_, message)| message.encoded_len()).sum(),
-            // Details stay in memory until the next commit, and a heartbeat must not wait.
+            // Heartbeat details count as empty: they stay in memory until the next commit, and must not wait.
             Self::TaskHeartbeat { .. } => 0,
             Self::Cancel { .. } | Self::Pause | Self::Resume | Self::Remove | Self::Requeue { .. } => 0,
         }

@@ -53,7 +53,7 @@ impl<E: Environment> ExecutionActorState<E> {
         commit.effects.active_delta += 1;
         let first = self.loaded.as_ref().filter(|loaded| loaded.number == 1);
         let input = first.and_then(|loaded| loaded.run.state().head.input.clone());
-        // A first run that never waits has already continued as new.
+        // The first run may already have continued as new, if it never waited. Its input is then recomputed.
         let input = input.or_else(|| with_defaults(&start.definition, &request.input)).unwrap_or_default();
         let record = engine::StartRecord {
             workflow: start.definition.name.clone(),
@@ -95,7 +95,7 @@ impl<E: Environment> ExecutionActorState<E> {
         if request.version.as_ref().is_some_and(|version| *version != record.version) {
             return Ok(Some("version"));
         }
-        // With the defaults of the definition that the execution began with.
+        // Compare the inputs using the defaults of the definition that the execution began with.
         let Some(definition) = self.context.definitions.by_hash(&record.definition_hash)? else {
             return Err(of_storage("the definition of the first run is missing"));
         };

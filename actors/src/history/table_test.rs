@@ -42,7 +42,7 @@ fn messages_have_the_fields_of_the_proto_file() {
 }
 
 #[test]
-fn kinds_have_the_numbers_of_the_proto_file() {
+fn event_types_have_the_numbers_of_the_proto_file() {
     let mut ours: Members = TABLE.iter().map(|(kind, name, _)| (*kind as i32, snake(name))).collect();
     ours.insert(super::TIMESTAMP_MS as i32, "timestamp_ms".to_owned());
     let file = file();

@@ -1,4 +1,4 @@
-//! Repairs the links between executions on shards that have stopped at different points.
+//! Repairs the links between executions on shards whose logs end at different points.
 //!
 //! A request or its answer is lost if the sender has deleted it and the receiver has lost its effect. Requests are
 //! therefore sent again. A child that exists ignores a repeated start, or repeats its result. No execution is
@@ -106,7 +106,8 @@ impl<'a> Repairs<'a> {
         self.resends.entry(self.shard(&message.from)).or_default().push(row);
     }
 
-    /// A watermark covers a whole slot, so this can also report a neighbour of the execution that got the message.
+    /// A watermark covers a whole slot, so this can also report executions that only share a slot with the message's
+    /// receiver.
     fn check_received(&mut self, id: &str, state: &Execution, source: ShardId) {
         if state.head.updated_at_ms + CLOCK_SKEW_MS >= self.shards[usize::from(source)].last_write_ms {
             let message = format!(
@@ -156,11 +157,12 @@ impl<'a> Repairs<'a> {
         Ok(())
     }
 
-    /// A parent that starts again is another execution, so it cannot take back the children of the lost one.
+    /// Reports a finished child whose parent was lost. A parent that is started again is a new execution, so it cannot
+    /// adopt the children of the lost parent.
     fn check_finished_child(&mut self, id: &str, parent: &Parent) -> Result<()> {
         let parent_id = &parent.execution_id;
         let last_write_ms = self.shards[usize::from(self.shard(parent_id))].last_write_ms;
-        // An older parent that is missing was deleted, not lost.
+        // A missing parent that was created well before the shard's last write was deleted, not lost.
         if parent.created_at_ms + CLOCK_SKEW_MS >= last_write_ms
             && self.group(parent_id).read(|reader| reader.position(parent_id.as_bytes())).map_err(of_storage)?.is_none()
         {

@@ -1,4 +1,4 @@
-//! Makes outboxes and inboxes agree after shards have stopped at different points.
+//! Makes outboxes and inboxes agree when the shards' logs end at different points.
 //!
 //! Messages are numbered by the sender's log. A sender that lost entries uses their numbers again, and a receiver that
 //! has seen those numbers would drop the new messages as duplicates.
@@ -14,7 +14,7 @@ use crate::id::ShardId;
 use crate::storage::read;
 use crate::storage::table::{self, MessageNumber};
 
-/// Executions in `slot` have received messages whose sending the shard `source` has lost.
+/// Executions in `slot` have received messages that the shard `source` no longer has a record of sending.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct LostSend {
     pub(super) slot: u16,

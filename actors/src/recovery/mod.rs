@@ -58,7 +58,7 @@ pub struct Recovery {
     report: Report,
 }
 
-/// A group of the copy, and where its log ended in the old cluster.
+/// A Raft group in the copied data, and the point where its log ended in the old cluster.
 struct Replica {
     group: Group,
     last_index: u64,

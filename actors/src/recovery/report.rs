@@ -9,13 +9,13 @@ use uuid::Uuid;
 pub struct Report {
     /// The id of the new cluster.
     pub cluster: Uuid,
-    /// The id of the survivor, which it keeps.
+    /// The node id of the survivor, which is unchanged in the new cluster.
     pub node: u64,
     /// The other members of the old cluster.
     pub removed_nodes: Vec<u64>,
     /// The metadata group, then the shards.
     pub groups: Vec<GroupReport>,
-    /// Executions that disagree with another shard. Those that only lost their last writes cannot be known.
+    /// Executions that disagree with another shard. Executions that only lost their last writes cannot be detected.
     pub affected: Vec<AffectedExecution>,
 }
 
@@ -25,9 +25,9 @@ pub struct Report {
 pub struct GroupReport {
     /// `None` for the metadata group.
     pub shard: Option<u16>,
-    /// The time of its last write, or 0 if it has none. Any later write is lost.
+    /// The time of the replica's last write, or 0 if it has none. Any later write is lost.
     pub last_write_ms: u64,
-    /// Other groups hold proof that it has lost writes.
+    /// True if other groups hold proof that this replica has lost writes.
     pub known_incomplete: bool,
 }
 

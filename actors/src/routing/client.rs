@@ -39,7 +39,7 @@ impl<E: Environment> ShardClient<E> {
 
     /// Delivers messages from an outbox.
     pub(crate) async fn send_messages(&self, id: &str, batch: MessageBatch) -> Result<()> {
-        // A remote leader does this on receipt.
+        // A remote leader waits for the definitions itself when it receives the messages.
         if self.local.is_leader() {
             self.await_child_definitions(&batch).await?;
         }

@@ -1,8 +1,8 @@
 //! Forwards a request to the shard leader.
 //!
-//! A request goes to the last known leader. A non-leader refuses it without effect, and it is retried on the next known
-//! leader until the deadline. The receiver never forwards it again, so it cannot loop. If a response is lost, only
-//! idempotent requests are retried; the others have an unknown outcome.
+//! A request goes to the last known leader. A non-leader refuses it without effect, and the request is retried on the
+//! next known leader until the deadline. The receiver never forwards it again, so it cannot loop. If a response is
+//! lost, only idempotent requests are retried; the others have an unknown outcome.
 
 use orbit_raft::{Leadership, NodeId};
 use orbit_wire::node::answer;
@@ -42,7 +42,8 @@ enum Attempt {
     Unknown,
 }
 
-/// Sends a request to the leader. Once it may have been applied, no error claims that it had no effect.
+/// Sends a request to the leader. If an attempt may have been applied, the caller never gets an error that promises no
+/// effect.
 pub(super) async fn forward_to_leader(
     route: &impl Route,
     id: &str,
@@ -102,17 +103,17 @@ mod tests {
     /// A node's scripted reaction to a request.
     #[derive(Clone, Copy, Debug)]
     enum Fate {
-        /// It is the leader and applies the request.
+        /// The node is the leader and applies the request.
         Done,
-        /// It applies the request, but the response is lost.
+        /// The node applies the request, but the response is lost.
         Lost,
-        /// It is not the leader or its commit was refused, so the request has no effect.
+        /// The node is not the leader or its commit was refused, so the request has no effect.
         Refused,
-        /// It is the leader and is overloaded.
+        /// The node is the leader and is overloaded.
         Full,
-        /// It cannot be reached.
+        /// The node cannot be reached.
         Away,
-        /// It never responds.
+        /// The node never responds.
         Silent,
     }
 
@@ -304,8 +305,8 @@ mod tests {
         assert_eq!(cluster.send(often()).await, Err(Code::Overloaded));
     }
 
-    /// Nodes 1 and 2 each believe that the other leads. Node 2 refuses instead of forwarding, so the request neither
-    /// returns nor is applied.
+    /// Nodes 1 and 2 each believe that the other leads. Node 2 refuses instead of forwarding, so the request does not
+    /// come back to node 1 and is not applied.
     #[tokio::test(start_paused = true)]
     async fn request_does_not_loop_between_nodes_that_name_each_other_as_leader() {
         let cluster = FakeCluster::new(2, [(1, &[Done]), (2, &[Refused])]);

@@ -23,11 +23,11 @@ impl<E: Environment> ShardClient<E> {
         let node::Ask { execution_id: id, what } = forwarded;
         let what = what.ok_or_else(|| Error::new(Code::InvalidRequest, "the request is empty"))?;
         let definitions = &self.router.definitions;
-        // Heartbeats must stay timely and in order.
+        // Heartbeats bypass the parsing budget, because they must stay timely and in order.
         let bytes = if matches!(what, node::ask::What::TaskHeartbeat(_)) { 0 } else { what.encoded_len() };
         let decode = || wire::decode_request(what.clone(), &id, definitions);
         let request = match parse_within_budget(bytes, decode).await {
-            // It was deployed a moment ago, through another node.
+            // The workflow may have just been deployed through another node.
             Err(error) if error.code == Code::WorkflowNotFound => {
                 definitions.catch_up().await?;
                 parse_within_budget(bytes, decode).await?
@@ -42,8 +42,8 @@ impl<E: Environment> ShardClient<E> {
 
     /// Handles a request, or returns `NO_LEADER` on a follower.
     ///
-    /// A response without a commit comes from memory, which is stale on a deposed leader. It is therefore sent only
-    /// after a quorum has confirmed the leadership.
+    /// A response without a commit comes from memory, which is stale on a deposed leader. Such a response is therefore
+    /// sent only after a quorum has confirmed the leadership.
     pub(super) async fn handle_as_leader(&self, id: &str, request: Request) -> Result<Response> {
         let may_be_no_op = matches!(
             request,
@@ -88,7 +88,8 @@ impl<E: Environment> ShardClient<E> {
         Ok(())
     }
 
-    /// The trace of the parent, if the batch starts a child. A failed lookup only detaches the child's trace.
+    /// The trace of the parent, if the batch starts a child. A failed lookup only separates the child's trace from the
+    /// parent's.
     async fn parent_trace(&self, batch: &MessageBatch) -> Option<TraceId> {
         self.local.context.telemetry.tracing.as_ref()?;
         let parent = batch.child_starts().find_map(|start| start.parent.as_ref())?;

@@ -36,7 +36,7 @@ impl<E: Environment> Router<E> {
         self.budgets.reads.for_client(count).await
     }
 
-    /// A list entry, and true if it needs attention only because it is set aside.
+    /// A list entry, and a flag that is true if the execution needs attention only because it is set aside.
     fn summary(self: &Arc<Self>, id: &str, set_aside: &BTreeSet<Arc<str>>) -> Result<(Summary, bool)> {
         let stored = read::load(self.shard(id).group(), id, None, None)?;
         // Lists are ordered by the creation of the first run.
@@ -59,7 +59,7 @@ impl<E: Environment> Router<E> {
                 Ok((summary, true)) if read::matches(query, &summary) => {
                     matches.push(ListPosition::new(summary.created_at_ms, id));
                 }
-                // Its start may never have been committed.
+                // The execution's start may never have been committed.
                 Err(error) if error.code != Code::NotFound => return Err(error),
                 _ => {}
             }

@@ -22,7 +22,7 @@ impl<E: Environment> Router<E> {
             }
         }
         let (sessions, unreachable_nodes) = self.workers.all_sessions().await;
-        // A session appears once for each node that it has contacted.
+        // Merge duplicates: every node that a session has contacted reports that session.
         let mut merged = BTreeMap::new();
         for session in &sessions {
             merged.entry(&session.worker_session_id).or_insert((session, 0)).1 += u64::from(session.slots.unwrap_or(0));

@@ -119,7 +119,8 @@ impl<E: Environment> ShardClient<E> {
 
     /// Reads data that never changes, so only a miss needs an up-to-date replica.
     ///
-    /// It takes no permit. A worker stream stops polling while its worker does not read, and would keep the permit.
+    /// This takes no read permit: a worker stream stops polling this future while its worker is not reading, and would
+    /// hold the permit all that time.
     async fn read_immutable<T>(&self, lookup: impl Fn() -> Result<Option<T>>) -> Result<Option<T>> {
         if let Some(found) = lookup()? {
             return Ok(Some(found));
@@ -153,7 +154,7 @@ impl<E: Environment> ShardClient<E> {
 
     // ---- batches
 
-    /// A batch as stored, for [`Self::write_batch`], and decoded.
+    /// A batch record, both as stored bytes for [`Self::write_batch`] and in decoded form.
     pub(crate) async fn batch(&self, id: &str) -> Result<(Bytes, BatchRecord)> {
         self.read(|group| batch::read(group, id)).await
     }

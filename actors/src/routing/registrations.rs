@@ -1,7 +1,8 @@
 //! Caches the registrations of polling workers in the metadata group.
 //!
-//! After every node has restarted, a heartbeat resumes a session but does not list its tasks. The cache does.
-//! Without an entry, the worker's next poll gets `UNKNOWN_SESSION`, and it registers again.
+//! After every node has restarted, a heartbeat resumes a session but does not say which task versions the worker can
+//! run. The cache supplies them. Without an entry, the worker's next poll gets `UNKNOWN_SESSION`, and it registers
+//! again.
 
 use std::collections::BTreeSet;
 use std::ops::ControlFlow;
@@ -18,7 +19,7 @@ use crate::error::Result;
 use crate::failure::of_storage;
 use crate::storage::table;
 
-/// A registration succeeds after this time, even if it is not stored yet.
+/// Time that a registration waits to be stored. It then succeeds even if the write has not finished.
 const STORE_TIMEOUT: Duration = Duration::from_millis(500);
 /// Keeps one deletion below the size limit of a log entry.
 const DELETIONS_MAX: usize = 20_000;
@@ -33,7 +34,7 @@ impl<E: Environment> Router<E> {
         }
     }
 
-    /// Completes a session that a heartbeat has resumed.
+    /// Restores the cached contracts of a session that a heartbeat has resumed.
     pub(crate) async fn restore_registration(&self, session: &str) -> Result<()> {
         if !self.dispatcher.lacks_contracts(session) {
             return Ok(());
@@ -47,7 +48,8 @@ impl<E: Environment> Router<E> {
         self.dispatcher.restore_contracts(session, stored, Instant::now())
     }
 
-    /// Deletes the entries whose sessions were unknown at the last call and still are. Returns those unknown now.
+    /// Deletes the entries whose sessions were unknown at the last call and still are. Returns the sessions that are
+    /// unknown now.
     pub(crate) async fn prune_registrations(&self, before: &BTreeSet<Vec<u8>>) -> Result<BTreeSet<Vec<u8>>> {
         let mut unknown = BTreeSet::new();
         let scanned = self.definitions.meta().read(|reader| {

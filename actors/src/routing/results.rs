@@ -53,7 +53,7 @@ impl<E: Environment> Router<E> {
             self.dispatcher.touch(session, Instant::now());
         }
         let wanted = session.filter(|_| slots > 0);
-        // A stream's slots are on this node, so send one with the result.
+        // A stream's slots are tracked on this node, so lend one slot to the leader along with the result.
         let lent = if wanted.is_none() { self.dispatcher.lend_slot(&token, node) } else { None };
         let free = match (&wanted, &lent) {
             (Some(session), _) => Some(FreeSlots { session: session.clone(), slots }),
@@ -74,7 +74,7 @@ impl<E: Environment> Router<E> {
         let Some(session) = wanted else { return Ok(ResultAnswer { tasks: None, ..answer }) };
         let mut tasks = answer.tasks.unwrap_or_default();
         let rest = slots.saturating_sub(u32::try_from(tasks.len()).unwrap_or(u32::MAX));
-        // A local poll may fill a whole response by itself.
+        // Poll locally only if the response is almost empty, because that poll may fill a whole response.
         let has_room = tasks.iter().map(Task::bytes).sum::<usize>() <= SPARE_BYTES;
         if has_room && let Some(mut poll) = open_poll(&self.dispatcher, Some(&session), rest)? {
             tasks.extend(poll.next(Instant::now()).await);

@@ -95,7 +95,8 @@ impl<E: Environment> WorkerDirectory<E> {
         self.broadcast_within(what, |_| wait).await
     }
 
-    /// A broadcast that a worker's call waits for. Silent peers are sent the message too, but are not waited for.
+    /// A broadcast that a worker's call waits for. Peers that missed their last probe are sent the message too, but are
+    /// not waited for.
     async fn announce(&self, what: &workers::What) -> Vec<(NodeId, Option<node::WorkersAnswer>)> {
         let wait = |node| if self.peers.health.is_silent(node) { Duration::ZERO } else { BROADCAST_TIMEOUT };
         self.broadcast_within(what, wait).await
@@ -271,7 +272,7 @@ impl<E: Environment> WorkerDirectory<E> {
         for task in tasks {
             match slots.next() {
                 Some(slot) => self.dispatcher.deliver_fetched(slot, task),
-                // The peer requeues it when the session does not list it.
+                // The peer requeues the task once the session's token list omits it.
                 None => tracing::error!("a peer dispatched a task that was not requested"),
             }
         }
@@ -303,7 +304,7 @@ impl<E: Environment> Peers for DirectoryPeers<E> {
         let Some(router) = self.0.upgrade().and_then(|workers| workers.router.get()?.upgrade()) else { return };
         tokio::spawn(async move {
             let id = token.execution_id.clone();
-            // If no leader is reached, the next one refreshes the sessions' tokens.
+            // If no leader is reached, the next leader refreshes the sessions' tokens.
             let _ = router.shard(&id).request(&id, Request::Requeue { token, reason }).await;
         });
     }
@@ -352,8 +353,8 @@ fn decode_demand(demand: node::QueueDemand) -> Demand {
 // ---- calls from peers
 
 impl<E: Environment> Router<E> {
-    /// Keeps the dead tokens that are malformed or belong to shards whose leadership this node can confirm. A deposed
-    /// leader does not know newer tokens.
+    /// Filters tokens that seem dead, keeping those that are malformed or belong to a shard whose leadership this node
+    /// can confirm. A deposed leader would wrongly consider newer tokens dead.
     pub(crate) async fn confirm_dead_tokens(self: &Arc<Self>, dead: Vec<String>) -> Vec<String> {
         let (mut sure, mut judged) = (Vec::new(), BTreeMap::new());
         for text in dead {

@@ -20,14 +20,15 @@ use crate::execution::{Envelope, Input, Request, ShardMsg};
 use crate::id::shard_of;
 use crate::storage::read;
 
-/// A forced cancel waits this long for a decision. Most end sooner, and abandoning one wastes its work.
+/// A forced cancel waits this long for a decision. Most decisions end sooner, and abandoning a decision wastes its
+/// work.
 const CANCEL_PATIENCE: Duration = Duration::from_secs(1);
 
-/// Returns the input unless its execution is set aside and must not get it.
+/// Returns the input, unless the execution is set aside and must not receive this input.
 pub(super) fn admit<E: Environment>(context: &Context<E>, id: &str, envelope: Envelope) -> Option<Envelope> {
     match context.set_aside.reason(id) {
         None => return Some(envelope),
-        // It may wait for a long time, so it does not count towards the shard's limits.
+        // The input may wait for a long time, so it does not count towards the shard's limits.
         Some(reason) if admits(&reason, &envelope.input) => return Some(Envelope { permit: None, ..envelope }),
         Some(reason) => reject(context, &reason, envelope),
     }
@@ -37,7 +38,8 @@ pub(super) fn admit<E: Environment>(context: &Context<E>, id: &str, envelope: En
 fn admits(reason: &Reason, input: &Input) -> bool {
     match input {
         _ if input.is_forced_cancel() || input.is_removal() => true,
-        // The actor takes messages only if the execution does not exist, so that a parent learns why.
+        // The actor handles messages only if the execution does not exist, so that the parent learns why the start
+        // failed.
         Input::Request(Request::Messages(_)) => !reason.is_temporary(),
         // A timer has no sender that would retry it.
         _ => reason.is_temporary() && input.for_retry().is_some(),
@@ -55,7 +57,7 @@ fn reject<E: Environment>(context: &Context<E>, reason: &Reason, envelope: Envel
     envelope.reject(reason.error());
 }
 
-/// Sets aside the executions of this shard that have killed this node, unless another leader has ended them.
+/// Sets aside this shard's executions that have crashed this node, unless another leader has ended them.
 pub(super) fn restore_culprits<E: Environment>(context: &Context<E>) {
     let culprits = context.journal.culprits().into_iter();
     for (id, crashed_at_ms) in culprits.filter(|(id, _)| shard_of(id, context.shards) == context.shard) {
@@ -109,7 +111,7 @@ impl<E: Environment> ShardState<E> {
         if recovered.is_empty() {
             return;
         }
-        // Their tasks were withdrawn from the queues in memory.
+        // The tasks of these executions were withdrawn from the in-memory queues, so the queues are reread.
         match read::queues(&self.context.group) {
             Ok(queues) => queues.iter().for_each(|queue| self.context.dispatcher.reread(self.context.shard, queue)),
             Err(error) => tracing::error!(shard = self.context.shard, %error, "the queues cannot be read"),

@@ -1,7 +1,7 @@
 //! The shard actor: follows the leadership of its group and, while leader, routes each input to its execution.
 //!
-//! Execution actors are its children. It spawns them on demand, evicts idle ones, and stops all when leadership ends. A
-//! crash of one affects neither the shard nor the others.
+//! The shard actor spawns execution actors on demand as its children, evicts idle ones, and stops them all when
+//! leadership ends. A crash of one execution actor affects neither the shard nor the other executions.
 
 use std::marker::PhantomData;
 use std::sync::Arc;
@@ -35,8 +35,8 @@ pub(crate) use replica::Shard;
 const SWEEP_INTERVAL: Duration = Duration::from_secs(1);
 /// Time that a new leader waits for missing definitions.
 const CATCH_UP_TIMEOUT: Duration = Duration::from_millis(300);
-/// A new leader records decisions in the crash journal for this long. It then repeats the inputs that may have killed
-/// the last leader.
+/// A new leader records decisions in the crash journal for this long, because this is when it repeats the inputs that
+/// may have crashed the previous leader.
 const JOURNAL_TIME: Duration = Duration::from_secs(60);
 /// Queued inputs per execution, beyond which new work is rejected.
 const WAITING_MAX: u64 = 1_000;
@@ -244,7 +244,7 @@ impl<E: Environment> ShardState<E> {
         self.context.dispatcher.resign(self.context.shard);
         self.context.heartbeats.clear();
         self.context.set_aside.clear();
-        // The next leader counts them, so a sum over all nodes includes none twice.
+        // The next leader counts the active executions, so a sum over all nodes includes none twice.
         self.context.set_active(0);
         self.context.waiters.wake_all();
         self.context.changes.wake_all();

@@ -8,7 +8,7 @@
 //!   slot offers                          discarded: the dispatcher offers again
 //! ```
 //!
-//! Only inputs that were already in transit are deferred here. Later ones wait at their source.
+//! Only inputs that were already in transit are deferred here. Later inputs wait at their source.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -21,7 +21,8 @@ use crate::error::Result;
 use crate::execution::{Envelope, Input, Request, ShardMsg};
 use crate::failure;
 
-/// Time for which a result is held. It slows down the resends of workers, whatever their backoff.
+/// Time for which a task result is held before it is rejected. This slows down workers' resends, whatever their
+/// backoff.
 const HOLD_TIME: Duration = Duration::from_secs(3);
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -48,7 +49,7 @@ pub(crate) fn policy_for(input: &Input) -> ReadOnlyPolicy {
     }
 }
 
-/// Waits until the shard is writable. An input that is only held is rejected after [`HOLD_TIME`].
+/// Waits until the shard is writable. An input with the `Hold` policy is rejected after [`HOLD_TIME`].
 pub(super) async fn until_writable<E: Environment>(context: &Context<E>, policy: ReadOnlyPolicy) -> Result<()> {
     let writable = context.until_writable();
     if policy == ReadOnlyPolicy::Hold {

@@ -65,7 +65,7 @@ impl<E: Environment> Shard<E> {
         if self.context.is_read_only() {
             match policy_for(&input) {
                 ReadOnlyPolicy::Reject => return Err(failure::read_only()),
-                // Wait before taking a permit, because deletions need one.
+                // Wait before taking a permit, so that waiting requests do not use up the permits that deletions need.
                 policy @ (ReadOnlyPolicy::Hold | ReadOnlyPolicy::Defer) => self.until_writable(policy).await?,
                 ReadOnlyPolicy::Accept | ReadOnlyPolicy::Discard => {}
             }

@@ -65,8 +65,8 @@ impl Residents {
         if let Some(place) = awake.idle_key.take() {
             self.idle.remove(&place);
         }
-        // An actor is removed here before it stops, unless it crashed. Then the reply is dropped, and the caller gets
-        // `OUTCOME_UNKNOWN`.
+        // An actor is removed from this map before it stops, unless it crashed. After a crash, the reply is dropped and
+        // the caller gets `OUTCOME_UNKNOWN`.
         awake.queue.push(envelope);
         let _ = awake.actor.cast(Msg::Queued);
     }
@@ -89,12 +89,12 @@ impl Residents {
         slow.map(|(id, awake)| (Arc::clone(id), Arc::clone(&awake.queue))).collect()
     }
 
-    /// Forgets an abandoned actor. It stops by itself if its decision ever ends.
+    /// Forgets an abandoned actor. The actor stops by itself if its decision ever ends.
     pub(crate) fn forget(&mut self, id: &str) {
         self.remove(id);
     }
 
-    /// An execution says that nothing waits. It may be wrong by now.
+    /// Handles an actor's report that its queue is empty. New inputs may have arrived since the report.
     pub(crate) fn mark_idle(&mut self, actor: ActorId, handled: u64, bytes: usize, eviction: Eviction) {
         // An actor of an earlier term may report late.
         let Some(id) = &self.ids.get(&actor).cloned() else { return };

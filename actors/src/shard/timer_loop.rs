@@ -9,7 +9,7 @@ use ractor::ActorRef;
 use crate::context::Context;
 use crate::execution::{Input, Permit, ShardMsg};
 
-/// Timers that take the node's background budget together, and so tend to share a log entry.
+/// Number of timers that acquire the background budget together, and so tend to share a log entry.
 const CHUNK_SIZE: usize = 32;
 /// The log clock is checked at least this often.
 const SLEEP_MAX: Duration = Duration::from_secs(60);
@@ -23,7 +23,7 @@ pub(crate) async fn run<E: Environment>(context: Arc<Context<E>>, shard: ActorRe
         let now_ms = context.group.now_ms();
         let limit = timers.permits.available_permits().min(CHUNK_SIZE);
         let Some(due) = timers.take_due(&context.group, now_ms, limit) else {
-            // If this loop was aborted, yielding ends it before it takes the timers of a new term.
+            // If this loop was aborted, the yield ends the loop before it can take the timers of a new term.
             tokio::task::yield_now().await;
             continue;
         };

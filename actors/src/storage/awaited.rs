@@ -66,14 +66,14 @@ pub(crate) fn of(reader: &Reader<'_>, id: &Arc<str>, run: u32, state: &Execution
 }
 
 impl WaitingUnit {
-    /// The parent's unit that must be waiting for a run, if that is a running child.
+    /// The parent unit that must be waiting for `child`, if `child` is a running child execution.
     pub(crate) fn of_child(id: &str, child: &Execution) -> Option<Self> {
         let parent = child.head.parent.as_ref().filter(|_| !child.is_over())?;
         let (run, unit, attempt) = (parent.run, parent.step.to_string(), parent.attempt);
         Some(Self { id: Arc::from(&*parent.execution_id), run, unit, attempt, target: id.to_owned() })
     }
 
-    /// Orphan step 2, on the parent's shard: true if it neither waits for the child nor is about to stop it.
+    /// Orphan step 2, on the parent's shard: true if the parent is neither waiting for the child nor about to stop it.
     pub(crate) fn has_left_child(&self, reader: &Reader<'_>) -> Result<bool> {
         let stops = |message: &Message| {
             (&*message.from, &message.to) == (&*self.id, &self.target) && matches!(message.body, Some(Body::Stop(_)))
@@ -81,7 +81,7 @@ impl WaitingUnit {
         Ok(!self.still_waits(reader)? && !any_message(reader, &self.target, stops)?)
     }
 
-    /// Orphan step 3, on the child's shard: true if it still runs for this unit.
+    /// Orphan step 3, on the child's shard: true if the child still runs for this unit.
     pub(crate) fn child_still_runs(&self, reader: &Reader<'_>) -> Result<bool> {
         let Some(position) = reader.position(self.target.as_bytes()).map_err(of_storage)? else { return Ok(false) };
         let child = state(reader, &self.target, position.run, None)?;
@@ -118,7 +118,7 @@ impl WaitingUnit {
             return self.answer_in_outbox(reader);
         };
         let state = state(reader, &self.target, position.run, None)?;
-        // After a run that continues, the next run may begin in a separate commit.
+        // When a run continues as new, the next run may begin in a separate commit.
         let goes_on = |state: &Execution| !state.is_over() || state.head.status == RunStatus::Continued;
         let ours = state.filter(goes_on).and_then(|state| state.head.parent);
         let ours = ours.is_some_and(|parent| {

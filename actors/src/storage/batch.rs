@@ -16,7 +16,7 @@ use crate::api::{BatchAction, BatchFault, BatchState, ListExecutions};
 use crate::error::{Code, Error, Result};
 use crate::failure::of_storage;
 
-/// A batch as stored, for a conditional write, and decoded.
+/// A batch record, both as stored bytes for a conditional write and in decoded form.
 pub(crate) fn read<E: Environment>(group: &Group<E>, id: &str) -> Result<(Bytes, BatchRecord)> {
     let stored = group.read(|reader| reader.get(&table::batch(id))).map_err(of_storage)?;
     let stored = stored.ok_or_else(|| Error::new(Code::NotFound, format!("there is no batch {id}; check the id")))?;

@@ -6,8 +6,8 @@
 //!   due u64 │ 03 │ id                               a finished batch            ExpiryRow
 //! ```
 //!
-//! A hint becomes stale when an execution is redriven or its id is reused. Its value holds the subject's timestamp,
-//! which detects this.
+//! A hint becomes stale when an execution is redriven or its id is reused. The hint's value holds the subject's
+//! timestamp, so a stale hint can be detected.
 
 use orbit_raft::Write;
 use orbit_raft::disk::KeyRange;

@@ -19,11 +19,11 @@ pub(crate) const DEFAULT_PRIORITY: u8 = 3;
 /// The index entries of one unit.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub(crate) struct UnitEntries {
-    /// It waits in this queue.
+    /// The queue in which the unit waits, with its order and attempt.
     pub(crate) ready: Option<(Queue, Order, u32)>,
-    /// Its attempt will time out, in the queue or with a worker.
+    /// The timeout of the unit's attempt, whether it is queued or with a worker.
     pub(crate) timer: Option<(u64, TimerKind)>,
-    /// The sequence number of its in-flight dispatch.
+    /// The sequence number of the unit's in-flight dispatch.
     pub(crate) in_flight: Option<Seq>,
 }
 
@@ -41,9 +41,9 @@ pub(crate) struct Index {
 /// A change of the index tables.
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) enum Change {
-    /// A task waits now.
+    /// A task has entered its queue.
     Ready(Ready),
-    /// A task waits no longer.
+    /// A task has left its queue.
     NotReady(Queue, Order, UnitRef),
     /// A task was dispatched.
     InFlight(Key, Seq),
@@ -128,7 +128,7 @@ impl Index {
             set.extend(std::str::from_utf8(&change.key).ok().map(Key::from));
         }
         if everything {
-            // A resolved unit has no entries. One that this commit resolves is among the changes.
+            // A resolved unit has no entries. A unit that this commit resolves is already among the changes.
             units.extend(self.units.keys().cloned());
             units.extend(after.units.unresolved().map(|(key, _)| key.clone()));
             timers.extend(self.timers.keys().cloned());

@@ -41,7 +41,7 @@ pub(crate) struct RunRows<E: Environment> {
 }
 
 impl<E: Environment> RunRows<E> {
-    /// To be shared by all tables of the run.
+    /// Creates a reader that all tables of the run share.
     pub(crate) fn shared(group: Group<E>, id: Arc<str>, run: u32) -> Arc<dyn ReadRows> {
         Arc::new(Self { group, id, run, failure: Failure::default() })
     }

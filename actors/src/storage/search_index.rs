@@ -120,7 +120,7 @@ pub(crate) fn attribute(name: &str, value: &Value) -> Option<Prefix> {
     let (kind, text) = match value {
         Value::String(text) => (b's', text.to_string()),
         Value::Bool(value) => (b'b', value.to_string()),
-        // A time is an integer; a whole number is one too, whatever its declared type.
+        // Times are integers. A whole number is indexed as an integer too, whatever its declared type.
         Value::Int(_) | Value::Double(_) => (b'n', value.to_string()),
         _ => return None,
     };
@@ -141,7 +141,7 @@ fn attribute_of(name: &str, kind: u8, text: &str) -> Prefix {
     ordered(SEARCH, &[&[ATTRIBUTE], name.as_bytes(), &[0, kind], &len, value].concat())
 }
 
-/// All executions whose attribute looks like this text: as a string, a number, a boolean, or a time.
+/// The key prefixes of all attribute values that this text can denote: a string, a number, a boolean or a time.
 pub(crate) fn attribute_like(name: &str, text: &str) -> Vec<Prefix> {
     let mut prefixes = vec![attribute_of(name, b's', text)];
     let scalar = match text {
@@ -167,7 +167,7 @@ pub(crate) fn rows(listed: &ListRow, place: &ListPosition) -> BTreeSet<Vec<u8>> 
     std::iter::once(standing).chain(attention).map(|prefix| key(&prefix, place)).collect()
 }
 
-/// The rows of its attributes.
+/// The index keys of an execution's attributes.
 pub(crate) fn attribute_rows(attributes: &BTreeMap<String, Value>, place: &ListPosition) -> BTreeSet<Vec<u8>> {
     let prefixes = attributes.iter().filter_map(|(name, value)| attribute(name, value));
     prefixes.map(|prefix| key(&prefix, place)).collect()
@@ -179,7 +179,7 @@ pub(crate) fn move_rows(before: &BTreeSet<Vec<u8>>, after: &BTreeSet<Vec<u8>>, w
     writes.extend(after.difference(before).cloned().map(|key| table::put(key, vec![1])));
 }
 
-/// The execution of a key of [`everything`].
+/// The execution id in a key from the [`everything`] range.
 pub(crate) fn execution_of(row: &[u8]) -> Option<String> {
     let start = ordered(SEARCH, &[]).len();
     let (&kind, rest) = row.get(start..)?.split_first()?;

@@ -115,7 +115,7 @@ pub(crate) fn slot(id: &str) -> u16 {
     slot_of(id.as_bytes())
 }
 
-/// A message of the outbox: its number comes from the log.
+/// The write that adds a message to the outbox. The message's number comes from the log.
 pub(crate) fn put_message(to: &str, value: Bytes) -> Write {
     let key = ordered(OUTBOX, &slot_of(to.as_bytes()).to_be_bytes());
     Write { op: Some(write::Op::Put(Put { key: key.into(), value, numbered: true })) }
@@ -214,7 +214,7 @@ pub(crate) fn signals(id: &str) -> KeyRange {
     KeyRange::prefix(&hashed(SIGNAL, id.as_bytes(), &[]))
 }
 
-/// One action on many executions.
+/// The key of a batch operation.
 pub(crate) fn batch(id: &str) -> Vec<u8> {
     hashed(BATCH, id.as_bytes(), &[])
 }
@@ -276,7 +276,7 @@ fn unit_bytes(unit: &UnitRef) -> Vec<u8> {
     bytes
 }
 
-/// A task that waits.
+/// The key of a task that waits for a worker.
 pub(crate) fn ready(queue: &Queue, order: &Order, unit: &UnitRef) -> Vec<u8> {
     let mut rest = queue_bytes(queue);
     rest.push(order.priority);

@@ -18,7 +18,7 @@ pub(crate) struct UnitRef {
 pub(crate) struct Order {
     /// 1 to 5, 1 first.
     pub priority: u8,
-    /// Shares a priority between fairness keys; 0 if it is not shared.
+    /// The round-robin turn that interleaves the fairness keys of one priority; 0 if the priority is not shared.
     pub turn: u64,
     /// The time when the task became ready. A redelivery keeps it.
     pub ready_at_ms: u64,

@@ -20,7 +20,7 @@ use crate::storage::{search_index, table};
 
 /// A reading is reused for at least this long, so that all gauges of one collection share it.
 const REUSE_MIN: Duration = Duration::from_millis(100);
-/// A reading is also reused for this multiple of its own duration, which bounds the cost of frequent scrapes.
+/// A reading is also reused for this multiple of the time it took, which bounds the cost of frequent scrapes.
 const REUSE_FACTOR: u32 = 20;
 /// Rows counted per shard in the outbox and the index of suspended executions.
 const ROWS_MAX: u64 = 100_000;
@@ -71,7 +71,8 @@ impl Backlog {
         Ok(())
     }
 
-    /// A message's number starts with its log index. If that entry is purged, the oldest one gives a lower bound.
+    /// A message's number starts with its log index. If that entry is purged, the oldest remaining entry gives a lower
+    /// bound.
     fn add_outbox<E: Environment>(&mut self, group: &Group<E>, last_index: u64) -> Result<()> {
         let mut oldest = u64::MAX;
         self.messages += count(group, &table::outbox(), |key| {

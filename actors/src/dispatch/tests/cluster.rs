@@ -1,7 +1,7 @@
 //! Random interleavings of three dispatchers and their messages, checked against a model of the shards' commits and the
 //! workers' tasks.
 //!
-//! Messages are ordered only per pair of nodes. A broken connection loses them, and a crashed node loses its
+//! Messages are ordered only per pair of nodes. A broken connection loses its messages, and a crashed node loses its
 //! dispatcher. Leaders change, and a deposed one may not know it yet.
 //!
 //! After each step: a leader tracks exactly the dispatches in flight; no task is delivered twice; no slot is used
@@ -162,7 +162,7 @@ struct Node {
     others: Arc<FakePeers>,
     sinks: BTreeMap<ShardId, Arc<Shard>>,
     draining: bool,
-    /// Its last demand report was not empty.
+    /// The node's last demand report was not empty.
     told: bool,
     /// Logical time of its newest token list from each worker.
     known: [u64; WORKERS],
@@ -189,7 +189,7 @@ struct Offer {
     ready: Ready,
     slot: Slot,
     row: bool,
-    /// The last operation created it.
+    /// True if the last operation created this offer.
     fresh: bool,
 }
 
@@ -203,12 +203,12 @@ struct Flight {
 
 #[derive(Default)]
 struct Worker {
-    /// The node that it is connected to.
+    /// The node that the worker is connected to.
     home: usize,
     stream: Option<Connection>,
     /// Slots offered on the stream, minus the tasks read from it.
     credit: u32,
-    /// The tokens that it holds, each with the logical time at which it first confirmed it.
+    /// The tokens that the worker holds, each with the logical time of its first confirmation.
     hand: BTreeMap<String, Option<u64>>,
     /// Time of its last token list or receipt, on any node.
     said: Option<Instant>,
@@ -233,7 +233,7 @@ struct World {
     /// Units whose offer was dropped silently. The dispatcher does not know them until it rereads the rows.
     doubted: BTreeSet<String>,
     workers: Vec<Worker>,
-    /// Broken streams that their node has not noticed yet.
+    /// Broken streams whose node has not noticed the break yet.
     ghosts: Vec<(usize, Connection)>,
     polls: Vec<Polling>,
     network: network::Network,
@@ -346,7 +346,7 @@ impl World {
 
     async fn advance(&mut self, time: Duration) {
         if time > RECEIPT + RECEIPT {
-            // No message is delayed for that long.
+            // Deliver everything first: the model never delays a message for this long.
             self.deliver_all();
         }
         tokio::time::advance(time).await;
@@ -361,7 +361,7 @@ impl World {
 }
 
 /// Regression in the model: it took a deposed leader's offer as proof that the current leader had reread a silently
-/// dropped unit. It then wrongly reported that an older unit had been skipped.
+/// dropped unit. The model then wrongly reported that an older unit had been skipped.
 #[test]
 fn offer_of_a_deposed_leader_is_not_attributed_to_its_successor() {
     play(vec![
@@ -382,10 +382,10 @@ fn offer_of_a_deposed_leader_is_not_attributed_to_its_successor() {
     ]);
 }
 
-/// Regression: a deposed leader that did not know it yet considered a listed token dead and forgot it. The next leader
-/// asked it for the worker's tokens, missed this one and dispatched the task again.
+/// Regression: a leader that did not know it was deposed considered a listed token dead and forgot it. The next leader
+/// asked that node for the worker's tokens, did not get this token, and dispatched the task again.
 #[test]
-fn deposed_leader_hides_no_held_task_from_its_successor() {
+fn deposed_leader_reports_every_held_task_to_its_successor() {
     play(vec![
         Op::Connect { worker: 0, at: 2, ghost: false },
         Op::Move { shard: 1, to: 2, known: false },
@@ -400,8 +400,8 @@ fn deposed_leader_hides_no_held_task_from_its_successor() {
     ]);
 }
 
-/// Regression: a worker listed its task on a second node. Its older list from the first node arrived there later, and
-/// was treated as the newer one.
+/// Regression: a worker listed its task on a second node. The worker's older token list, relayed by the first node,
+/// reached the second node later and was treated as the newer list.
 #[test]
 fn stale_report_from_another_node_requeues_nothing() {
     play(vec![

@@ -77,7 +77,7 @@ struct Offer {
     ready: Ready,
     slot: Slot,
     row: bool,
-    /// The last operation created it.
+    /// True if the last operation created this offer.
     fresh: bool,
 }
 
@@ -92,7 +92,7 @@ struct Worker {
     stream: Option<Connection>,
     /// Slots offered on the stream, minus the tasks read from it.
     credit: u32,
-    /// The tokens that it holds, each with true if it has confirmed it.
+    /// The tokens that the worker holds. The value is true once the worker has confirmed the token.
     hand: BTreeMap<String, bool>,
     seen: Option<Instant>,
 }

@@ -80,7 +80,7 @@ async fn fetched_task_that_was_already_declared_lost_is_not_delivered() {
     dispatcher.deliver_fetched(slot, task(&late));
     assert_eq!(delivered(&mut worker), []);
     assert!(!dispatcher.is_in_flight(&late));
-    // Its slot is idle again.
+    // The task's slot is idle again.
     dispatcher.enqueue(1, ready("pay", "1/next", 2));
     assert_eq!(shard.names(), ["1/next"]);
 }
@@ -103,8 +103,8 @@ async fn fetched_task_that_arrives_before_the_restore_is_kept() {
     assert_eq!(shard.lost(), [(token, UncertainReason::NotReceived)], "without a receipt its own shard hears of it");
 }
 
-/// Regression: a restored row of a session in doubt waits one session timeout. The task arrived and was confirmed
-/// meanwhile, but the timer still fired and requeued it from a live worker.
+/// Regression: a restored dispatch waits, if its session's tokens are unknown, for one session timeout. The task
+/// arrived and was confirmed meanwhile, but the timer still fired and requeued it from a live worker.
 #[tokio::test(start_paused = true)]
 async fn fetched_task_cancels_the_timeout_of_its_restored_row() {
     let (dispatcher, others) = one_of_several();
@@ -128,7 +128,7 @@ async fn fetched_task_cancels_the_timeout_of_its_restored_row() {
 }
 
 /// Regression: a worker moved to a node that the leader could reach but this node could not. This node reported the
-/// worker as lost, and the leader redispatched its task although it was still in contact.
+/// worker as lost, and the leader redispatched its task although the worker was still in contact.
 #[tokio::test(start_paused = true)]
 async fn follower_does_not_report_a_silent_worker() {
     let (dispatcher, others) = one_of_several();
@@ -167,10 +167,10 @@ async fn task_dispatched_between_two_leaderships_is_kept_after_resigning() {
     assert_eq!((first.lost(), second.lost()), (vec![], vec![]));
 }
 
-/// Regression: a deposed leader that did not know it yet considered a worker's newest token dead and forgot it. On
-/// leading again, it declared that task lost, although the worker had listed it.
+/// Regression: a leader that did not know it was deposed considered a worker's newest token dead and forgot it. When
+/// the node became leader again, it declared that task lost, although the worker had listed it.
 #[tokio::test(start_paused = true)]
-async fn token_that_a_deposed_leader_considered_dead_is_in_doubt() {
+async fn token_that_a_deposed_leader_considered_dead_is_kept_until_the_next_token_list() {
     let (dispatcher, _) = one_of_several();
     lead(&dispatcher, 1);
     dispatcher.restore_in_flight(1, vec![], Instant::now());
@@ -181,7 +181,7 @@ async fn token_that_a_deposed_leader_considered_dead_is_in_doubt() {
     let shard = lead(&dispatcher, 1);
     dispatcher.restore_in_flight(1, vec![held(&token, "w")], Instant::now());
     assert_eq!(shard.lost(), []);
-    // The worker's next list decides.
+    // The worker's next token list decides whether the task is lost.
     dispatcher.register_remote(HOME, session("w", &[]), true, Instant::now()).unwrap();
     assert_eq!(shard.lost(), [(token, UncertainReason::NotReceived)]);
 }
@@ -225,9 +225,10 @@ async fn session_known_only_by_its_tokens_is_served_after_remote_registration() 
 }
 
 /// Regression: a node missed a new leader's request for its sessions' tokens, and then reported the sessions as alive.
-/// That counted as the response. The worker sent no token lists, so it lost its tasks after one session timeout.
+/// The leader took that report as the response to its request. The worker sent no token lists, so it lost its tasks
+/// after one session timeout.
 #[tokio::test(start_paused = true)]
-async fn session_in_doubt_is_registered_again() {
+async fn session_with_unknown_tokens_is_registered_again() {
     let (dispatcher, _) = one_of_several();
     introduce(&dispatcher, session("w", &[]));
     dispatcher.mark_unreachable(HOME);
@@ -269,8 +270,8 @@ async fn freed_slot_goes_to_the_node_with_the_oldest_task() {
     assert_eq!(order, [3, 1, 2]);
 }
 
-/// In a bridge partition, the bridge passed a slot from one side on to a leader on the other side. The worker got the
-/// task but could not report its result, so the task waited for a whole session timeout.
+/// In a partial partition, the node that reached both sides passed a slot from one side to a leader on the other side.
+/// The worker got the task but could not report its result, so the task waited for a whole session timeout.
 #[tokio::test(start_paused = true)]
 async fn slot_lent_by_a_peer_is_not_passed_on() {
     const THIRD: NodeId = NodeId(3);

@@ -61,7 +61,7 @@ fn worker_gets_only_tasks_that_match_its_contracts() {
     assert!(
         dispatcher.is_served("pay", "1") && !dispatcher.is_served("pay", "2") && !dispatcher.is_served("ship", "1")
     );
-    // After it registers for `ship`, the waiting task takes one of its existing slots.
+    // After the worker registers for `ship`, the waiting task takes one of its existing slots.
     dispatcher
         .register(Register { worker_session_id: Some(session), ..worker("w", &["ship"]) }, Instant::now(), String::new)
         .unwrap();
@@ -170,7 +170,7 @@ fn task_of_a_failed_offer_keeps_its_queue_position() {
     dispatcher.enqueue(1, a);
     drop(slot);
     assert_eq!(shard.names(), ["1/a"]);
-    // Once it is withdrawn, the next task gets the slot.
+    // Once the first task is withdrawn, the next task gets the slot.
     let (a, slot) = shard.offered().unwrap();
     dispatcher.withdraw(1, &a.queue, &a.order, &a.unit);
     drop(slot);
@@ -179,8 +179,8 @@ fn task_of_a_failed_offer_keeps_its_queue_position() {
 }
 
 /// Regression: a unit was enqueued again and offered a second slot before the first was dropped. Dropping the first
-/// ended the second offer. When the second slot was then dropped silently, the rows were not reread and the unit waited
-/// forever.
+/// slot ended the second offer. When the second slot was then dropped silently, the rows were not reread and the unit
+/// waited forever.
 #[tokio::test(start_paused = true)]
 async fn dropping_the_slot_of_an_older_offer_does_not_end_a_newer_one() {
     let (dispatcher, [shard]) = dispatcher([1]);

@@ -103,7 +103,7 @@ async fn draining_node_notifies_streams_and_sends_no_more_tasks() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn unread_stream_holds_no_more_than_its_slots() {
+async fn unread_stream_buffers_no_more_tasks_than_it_has_slots() {
     let (dispatcher, [shard]) = dispatcher([1]);
     let mut connection = stream(&dispatcher, "w", &["pay"], u32::MAX);
     let max = super::super::SLOTS_MAX;

@@ -53,12 +53,12 @@ pub(crate) fn stop_request(id: &str, state: &Execution, step: &str) -> Option<Me
     (is_closing || force).then(|| message(id, stop(&Key::from(step), &child.id, force)))
 }
 
-/// The message with the result of a finished child.
+/// The message that carries the result of a finished child to its parent.
 pub(crate) fn result(run: &Run) -> Option<Message> {
     end(run).map(|body| message(run.execution_id(), body))
 }
 
-/// A message that answers another.
+/// Builds the reply to a message.
 pub(crate) fn answer(
     from: &str,
     to: &str,
@@ -93,7 +93,7 @@ fn delivery(id: &str, state: &Execution, step: &str, attempt: u32) -> Option<(St
         Work::Signal(target) => {
             let to = target.execution.clone();
             if !is_id(&to) {
-                // The target id is invalid, so the sender answers itself.
+                // The target id is invalid, so the sending execution addresses the failure to itself.
                 let result = Err(undeliverable(Code::NotFound.as_str(), &to, NO_SUCH_EXECUTION));
                 let body = Body::Answer(answer_body(head.run, step, attempt, result));
                 return Some((id.to_owned(), body));

@@ -12,7 +12,7 @@ use crate::storage::search_index::{self, ListPosition};
 
 /// Approximate maximum bytes of summaries per page.
 const BYTES_MAX: usize = ANSWER_BYTES_MAX / 2;
-/// The workflows of a scope share the rows that a search may read, but each gets this many.
+/// The workflows in a scope split the row limit of a search, but each may read at least this many rows.
 const ROWS_PER_WORKFLOW_MIN: usize = 200;
 
 /// Searches one shard. If the query is limited to some workflows, it searches each of them.
@@ -32,7 +32,8 @@ fn find<E: Environment>(
         let filter = ListExecutions { workflow: Some(name.clone()), ..filter.clone() };
         let query = ExecutionQuery { filter, statuses: statuses.clone(), workflows: None };
         let SearchResult { hits, mut upto } = search(&query, rows_max)?;
-        // The search may have stopped outside the scope. The cursor omits that id, unless it could then not advance.
+        // The search may have stopped at an execution outside the scope. The cursor omits that execution's id, unless
+        // the cursor would not advance without it.
         let advances = |upto: &ListPosition| after.is_none_or(|after| after.newest_first < upto.newest_first);
         upto.iter_mut().filter(|upto| hits.last() != Some(upto) && advances(upto)).for_each(|upto| upto.id.clear());
         all.upto = all.upto.into_iter().chain(upto).min();
@@ -72,7 +73,7 @@ pub(crate) fn page<'g, E: Environment>(
             break;
         }
         match summarize(&hit.id) {
-            // It may have changed since it was found.
+            // The execution may have changed since the search found it.
             Ok(summary) if still_matches(query, &summary) => {
                 bytes += json_bytes(&summary);
                 summaries.push(summary);

@@ -20,7 +20,7 @@ use crate::storage::table;
 pub(super) const SCANNED_MAX: usize = 10_000;
 /// Rows counted per candidate to find the most selective.
 const PROBED_MAX: usize = 1_000;
-/// Maximum ranges to merge for each status of a query. Beyond it, the whole list is scanned.
+/// Maximum ranges to merge for each status of a query. With more ranges, the whole list is scanned.
 const MERGED_MAX: usize = 64;
 /// Rows read at a time.
 const CHUNK: usize = 256;

@@ -25,7 +25,7 @@ impl Budget {
         self.0.checked_sub(json_bytes(value) + 1).map(|left| self.0 = left).is_some()
     }
 
-    /// The number of leading items that fit. It includes the first, so that paging always advances.
+    /// The number of leading items that fit. The first item always counts, so that paging always advances.
     pub(super) fn leading<T: Serialize>(items: impl IntoIterator<Item = T>) -> usize {
         let (mut budget, mut items) = (Self::new(), items.into_iter());
         match items.next() {

@@ -40,7 +40,7 @@ pub(crate) struct RunView {
     pub(crate) run: u32,
     pub(crate) record: RunRecord,
     pub(crate) state: Execution,
-    /// Identifies open units that are waits. Without it they show as `RUNNING`.
+    /// The definition, which shows which open units are wait steps. Without it, those units show as `RUNNING`.
     pub(crate) definition: Option<Arc<Definition>>,
     /// There are further units.
     more: bool,
@@ -350,7 +350,7 @@ pub(crate) fn run_number<E: Environment>(group: &Group<E>, id: &str, run: Option
     let found = group.read(|reader| {
         let Some(position) = reader.position(id.as_bytes())? else { return Ok(None) };
         let number = run.unwrap_or(position.run);
-        // An older one may have been removed.
+        // An older run may have been removed.
         Ok(reader.get(&table::run(id, number))?.map(|_| number))
     });
     let found: std::result::Result<_, orbit_raft::state_store::Error> = found;

@@ -21,7 +21,8 @@ const EVENTS_MAX: usize = 32;
 #[derive(Debug)]
 struct OpenUnit {
     span: SpanData,
-    /// The number in the ids of units that open inside it. A redrive changes it, since their old spans are exported.
+    /// The number used in the span ids of nested units. A redrive changes it, because their old spans are already
+    /// exported.
     generation: Seq,
     /// The error with which the current attempt of a block is closing.
     failure: Option<TaskError>,
@@ -157,7 +158,8 @@ impl SpanBuilder {
         }
     }
 
-    /// The open unit at `key`. It starts now if it is not open, as do its ancestors: block attempts have no event.
+    /// The open unit at `key`. If the unit or its ancestors are not open, they start now, because no event marks the
+    /// start of a block attempt.
     fn unit(&mut self, key: &str) -> (&SpanFactory, &mut OpenUnit) {
         let parent = (key != ROOT && !self.open.contains_key(key)).then(|| {
             let (_, parent) = self.unit(parent_of(key));
@@ -312,7 +314,7 @@ fn first_event(state: &Execution, definition: &Definition, key: &str) -> Option<
     if key::is_undo(key) {
         return Some(state.unit(key)?.since);
     }
-    // The redrive of a suspended unit changes the ids inside it, and may reset its `since`.
+    // The redrive of a suspended unit changes the span ids of its nested units, and may reset the unit's `since`.
     let can_suspend = |key: &&str| {
         let step = definition.step_named(key::last_segment(key).id);
         step.is_some_and(|step| step.on_failure.iter().any(|rule| rule.then == OnFailure::Suspend))

@@ -38,7 +38,7 @@ impl RunIds {
         Self { trace: TraceId::from(hash), execution: hash as u64, run }
     }
 
-    /// A child stores its parent's context as `traceparent`. Without one, the parent is taken as top-level.
+    /// A child stores its parent's context as `traceparent`. Without a `traceparent`, the parent is taken as top-level.
     pub(super) fn new(id: &str, created_at_ms: u64, run: u32, parent: Option<&Parent>, stored: Option<&str>) -> Self {
         let own = Self::top_level(id, created_at_ms, run);
         let Some(parent) = parent else { return own };

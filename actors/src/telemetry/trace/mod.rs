@@ -54,7 +54,7 @@ impl Tracing {
         Self { sink, sample_ratio: 1.0, payloads: false, interval: Duration::from_secs(1) }
     }
 
-    /// The decision depends only on the id, so all shards agree on it.
+    /// True if a trace is sampled. This depends only on the trace id, so all shards agree.
     pub(crate) fn samples(&self, trace: TraceId) -> bool {
         orbit_raft::telemetry::is_sampled(u128::from_be_bytes(trace.to_bytes()) as u64, self.sample_ratio)
     }

@@ -129,7 +129,7 @@ impl<E: Environment> ActiveRuns<E> {
                 Execution::asleep(&rows).map_err(of_storage)?.map_or(1, |state| builder.replay_from(&state, events));
         }
         if needed < run.from {
-            // At least doubling the window keeps the total cost linear.
+            // The replayed range at least doubles each time, which keeps the total cost linear.
             run.from = needed.min(run.from.saturating_sub(run.next - run.from)).max(1);
             builder.reset();
             let mut seq = run.from;

@@ -159,7 +159,7 @@ impl SpanFactory {
                 word
             }
             Outcome::Failure { outcome, code, message } => {
-                // Messages often quote the data that caused the error.
+                // Error messages are treated like payloads, because they often quote the data that caused the error.
                 span.status =
                     Status::error(truncated(if self.payloads && !message.is_empty() { message } else { code }));
                 span.attributes.push(KeyValue::new("error.type", code.to_owned()));

@@ -147,7 +147,7 @@ fn spans_form_one_tree_that_covers_every_dispatch_and_timer() {
         }
         for (recorded, spans) in case.history.iter().zip(case.spans(&case.history)) {
             let has_timer = spans.iter().any(|span| span.name.starts_with("timer"));
-            // The timers of iterations and block attempts can outlive them.
+            // A timer can outlive the iteration or block attempt that it belongs to.
             if !matches!(&recorded.event, Event::TimerFired(timer) if key::element_of(&timer.step) != &*timer.step) {
                 assert_eq!(has_timer, matches!(recorded.event, Event::TimerFired(_)), "seed {seed}: {recorded:?}");
             }

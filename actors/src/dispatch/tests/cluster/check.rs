@@ -103,7 +103,7 @@ impl World {
         let told = evidence.min(self.nodes[judge].known[worker]);
         let long_ago = |at: Option<Instant>| at.is_none_or(|at| at + SESSION <= Instant::now());
         match reason {
-            // Workers list their tokens several times per session timeout. After that long, a confirmation expires.
+            // Workers list their tokens several times per session timeout, so an older confirmation has expired.
             UncertainReason::NotReceived => {
                 assert!(said > told || long_ago(self.workers[worker].said), "it said that it has it: {token:?}");
             }
@@ -145,7 +145,7 @@ impl World {
             self.advance(DEMAND_EVERY).await;
         }
         self.clear();
-        // Their rows have been reread by now.
+        // The rows of silently dropped offers have been reread by now.
         self.doubted.clear();
         self.check_rest();
     }

@@ -14,7 +14,7 @@ impl World {
         self.leads[&shard_of_ready(&offer.ready)] == (Some(offer.node), offer.term)
     }
 
-    /// Makes a node the leader of a shard. It fetches its peers' session tokens and reads the rows.
+    /// Makes a node the leader of a shard. The node fetches its peers' session tokens and reads the rows.
     pub(super) fn lead(&mut self, shard: ShardId, node: usize) {
         let term = self.leads[&shard].1 + 1;
         self.leads.insert(shard, (Some(node), term));

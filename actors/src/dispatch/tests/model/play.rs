@@ -41,7 +41,7 @@ impl World {
     pub(super) fn offer(&mut self, worker: usize, slots: u32) {
         let Some(stream) = &self.workers[worker].stream else { return self.connect(worker, slots) };
         if self.dispatcher.lock().sessions.find(&format!("s{worker}")).is_none() {
-            // The session ended, and the stream with it.
+            // The session has ended, which also closed its stream.
             return self.connect(worker, slots);
         }
         stream.offer_slots(slots);
