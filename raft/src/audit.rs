@@ -1,7 +1,7 @@
 //! Compares the state with the retained log, to find applied writes that the state has lost.
 //!
-//! A part that appends events expects its execution at a certain position. Either the part was applied or another one
-//! had moved the execution on, so the stored position must be greater, unless the execution was deleted later.
+//! A part that appends events expects its execution at a certain position. Either the part was applied or another part
+//! had already advanced that position, so the stored position must be greater, unless the execution was deleted later.
 
 use std::collections::BTreeMap;
 
@@ -46,7 +46,7 @@ pub(crate) async fn lost_writes<L: Disk, S: StateDisk>(
 struct Audit {
     next: u64,
     end: u64,
-    /// By the key of the position row, whose deletion clears the suspicion.
+    /// Possibly lost writes, by the key of the execution's position row. A later deletion of that row clears the entry.
     suspects: BTreeMap<Vec<u8>, LostWrite>,
 }
 
@@ -54,7 +54,7 @@ impl Audit {
     fn chunk<L: Disk>(&mut self, log: &GroupLog<L>, state: &Reader<'_>) -> Result<(), Error> {
         let entries = log.read_some(self.next, self.end, CHUNK_BYTES)?;
         if entries.first().is_none_or(|first| first.log_id.index != self.next) {
-            // The entries that were purged meanwhile may have deleted the suspects.
+            // Entries that were purged meanwhile may have deleted the suspected executions.
             self.suspects.clear();
         }
         self.next = entries.last().map_or(self.end, |last| last.log_id.index + 1);

@@ -22,8 +22,9 @@
 //! continues from the log's time until a majority of clocks, including its own, agree: a clock that is an hour ahead
 //! would otherwise fire an hour's worth of timers. However, log time lags by the time for which all nodes were down, so
 //! a timer started then would fire early once the log catches up. A new leader therefore waits, for a limited time,
-//! until its clock is confirmed ([`ClockWait`]). After that it uses the median of all clocks. If there are only two and
-//! they differ, either may be wrong. It then uses the earlier one, unless that is before the log's time.
+//! until its clock is confirmed ([`ClockWait`]). If the wait times out, the leader uses the median of all clocks. If
+//! there are only two and they differ, either may be wrong. The leader then uses the earlier clock, unless that clock
+//! is before the log's time.
 //!
 //! [`LogClock`] is pure: each call passes in both clocks and the peers' verdict. [`ClockSkew`], which detects that the
 //! node's own clock is wrong, is also pure.
@@ -64,7 +65,7 @@ pub enum PeerClockVerdict {
     Alone,
     /// Too few peers have replied recently.
     Silent,
-    /// One peer replied, and forms a majority with this node. If they differ, either may be wrong.
+    /// One peer replied, and forms a majority with this node. If the two clocks differ, either may be wrong.
     Other {
         /// Offset of the peer's wall clock from this node's, in microseconds; positive if the peer is ahead.
         us: i128,
@@ -243,7 +244,7 @@ impl LogClock {
             return self.fresh || stands;
         }
         // One agreeing middle clock is enough for a persistent jump: otherwise a peer with a wrong clock would block
-        // every correction. It is also enough after a start, when there is no trusted reading to contradict it.
+        // every correction. One is also enough after a restart, when there is no trusted reading to contradict it.
         let is_the_median = peers.ahead_us().is_some_and(|us| near(us.into()));
         let all_agree = peers.middle_us().is_some_and(|(low_us, high_us)| near(low_us) && near(high_us));
         all_agree || is_the_median && (self.fresh || stands)
@@ -259,7 +260,8 @@ impl LogClock {
     }
 }
 
-/// Maximum lead of the log over a correct clock. It comes from earlier leaders whose clocks were slightly ahead.
+/// Maximum time by which the log can be ahead of a correct clock, due to earlier leaders whose clocks were slightly
+/// fast.
 const LOG_AHEAD_MAX: Duration = Duration::from_secs(5);
 
 /// Estimates the time, in microseconds, for a restarted node whose clock is unconfirmed. Never earlier than `log`.
@@ -374,8 +376,8 @@ impl GroupClock {
 /// Maximum time that a restarted node, once elected, waits for its peers to confirm its clock.
 pub(crate) const SETTLE_MAX: Duration = Duration::from_secs(5);
 
-/// Delays a new leader until its clock is confirmed, for at most [`SETTLE_MAX`] and once per process. After that it
-/// leads with an estimated time.
+/// Delays a new leader until its clock is confirmed, for at most [`SETTLE_MAX`] and once per process. After the
+/// timeout, the node leads with an estimated time.
 #[derive(Debug)]
 pub(crate) struct ClockWait {
     clock: Arc<GroupClock>,

@@ -197,10 +197,10 @@ fn restart_with_peers_continues_from_the_log_until_they_confirm_the_wall_clock()
     let mut clock = LogClock::new(at(WALL + HOUR, 0), WALL);
     assert_eq!(clock.now_ms(at(WALL + HOUR + 100, 100), || PeerClockVerdict::Silent), WALL + 100);
     assert_eq!(clock.now_ms(at(WALL + HOUR + 200, 200), || median(-3_600_000_000)), WALL + 200);
-    // It continues from the entries that another leader has written meanwhile.
+    // The node continues from the time of the entries that another leader has written meanwhile.
     clock.observe(at(WALL + HOUR + 300, 300), WALL + 60_000);
     assert_eq!(clock.now_ms(at(WALL + HOUR + 400, 400), || PeerClockVerdict::Silent), WALL + 60_100);
-    // Time alone does not confirm the clock.
+    // Waiting does not confirm the clock, however much time passes.
     assert_eq!(clock.now_ms(at(WALL + 2 * HOUR, HOUR), || PeerClockVerdict::Silent), WALL + 60_000 + HOUR - 300);
 
     // All nodes were down for an hour, and their clocks agree.
@@ -224,7 +224,7 @@ fn restart_trusts_the_wall_clock_when_one_of_two_peers_agrees() {
 }
 
 /// Only two nodes return after a power cut, one with a wrong clock. The log lags by the eight-second outage, so
-/// executions started by its time would age eight seconds as soon as that clock is corrected.
+/// executions started at log time would suddenly age eight seconds when the wrong clock is corrected.
 #[test]
 fn restart_with_two_differing_clocks_uses_the_earliest_not_before_the_log() {
     const OFF: u64 = 8_000;

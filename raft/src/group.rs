@@ -270,7 +270,7 @@ impl<E: Environment> Group<E> {
         loop {
             let error = match attempt().await {
                 Ok(done) if done.membership.is_some() => return Ok(()),
-                // This result belongs to another entry that replaced the change, as can happen to proposals.
+                // This result belongs to another entry that replaced the membership change in the log.
                 Ok(_) => return Err(MembershipError::OutcomeUnknown),
                 Err(error) => error,
             };
@@ -377,8 +377,8 @@ impl<E: Environment> Group<E> {
     /// Triggers a heartbeat if this node leads. Never blocks.
     pub(crate) fn beat(&self) {
         if self.0.raft.metrics().borrow_watched().state == ServerState::Leader {
-            // Bypass Tokio's cooperative budget. With many groups it would run out, and the rest would send no
-            // heartbeat.
+            // Bypass Tokio's cooperative budget. With many groups the budget would run out, and the remaining groups
+            // would send no heartbeat.
             let _ = tokio::task::unconstrained(self.0.raft.trigger().heartbeat()).now_or_never();
         }
     }

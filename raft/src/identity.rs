@@ -140,7 +140,7 @@ pub enum Error {
     },
 }
 
-/// The reason of [`Error::Damaged`] while a recovery is half done. The released enum cannot have a variant for it.
+/// The reason of [`Error::Damaged`] while a recovery is half done. A new variant would break the released enum.
 const INTERRUPTED_RECOVERY: &str = "a recovery was interrupted";
 
 fn describe_damage(reason: &str) -> String {
@@ -344,8 +344,8 @@ fn parse(bytes: &[u8]) -> Result<Identity, &'static str> {
     identity_of(&record).ok_or("it is not complete")
 }
 
-/// Entries that an otherwise empty directory may contain. The file system creates the first, and a node that is waiting
-/// to join a cluster writes the others.
+/// Entries that an otherwise empty directory may contain. The file system creates the first entry, and a node that is
+/// waiting to join a cluster writes the others.
 const IGNORED_ENTRIES: [&str; 5] =
     ["lost+found", "addresses.json", "addresses.json.new", "joining.json", "joining.json.new"];
 

@@ -3,8 +3,8 @@
 //! openraft counts only entries, and 100,000 entries may be gigabytes. A task per group therefore watches the applied
 //! and snapshot indexes and triggers snapshots and purges itself. It never purges beyond the durable state.
 //!
-//! A follower that receives a snapshot needs the entries after it. They are pinned during the transfer and briefly
-//! afterwards, whatever their size. openraft itself keeps entries that it is replicating.
+//! A follower that receives a snapshot needs the entries after it. Those entries are pinned during the transfer and
+//! briefly afterwards, whatever their size. openraft itself keeps entries that it is replicating.
 //!
 //! ```text
 //!   purged … │ kept ………………… durable │ not durable yet … applied … last │
@@ -106,7 +106,7 @@ impl<E: Environment> LogRetention<E> {
 
     /// Spawns the retention task, which ends when the group stops or is dropped.
     pub(crate) fn start(mut self, group: &Group<E>) {
-        // Unlike the metrics, these do not change while the group is idle.
+        // Unlike openraft's full metrics, these two watches do not change while the group is idle.
         let (mut applied, mut snapshot) = (group.raft().watch_apply_progress(), group.raft().watch_snapshot_progress());
         let group = group.downgrade();
         drop(E::Runtime::spawn(async move {

@@ -250,7 +250,7 @@ impl<E: Environment> RaftNode<E> {
         self.stale.subscribe()
     }
 
-    /// Reads a group's stored state, even before the group is opened. It sends and writes nothing.
+    /// Reads a group's stored state, even before the group is opened. This sends nothing to peers and writes nothing.
     pub fn read<R>(&self, group: GroupId, reader: impl FnOnce(&Reader<'_>) -> R) -> R {
         self.state.read(|view| reader(&Reader::new(group, view)))
     }

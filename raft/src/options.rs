@@ -1,4 +1,4 @@
-//! Per-node options that the released structs cannot hold.
+//! Per-node options that cannot be added to the structs of the released API.
 
 use crate::network::GrpcConnector;
 use crate::telemetry::Instruments;

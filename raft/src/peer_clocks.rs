@@ -51,7 +51,7 @@ impl PeerClocks {
         PeerClocks { clock: Arc::new(clock), measured: Arc::default() }
     }
 
-    /// Compares this node's current wall clock with the peers'. `peers` is their number.
+    /// Compares this node's current wall clock with the peers'. `peers` is the number of peers.
     #[must_use]
     pub fn judge(&self, peers: usize) -> PeerClockVerdict {
         self.verdict(self.read(), peers)
@@ -76,13 +76,14 @@ impl PeerClocks {
         true
     }
 
-    /// Discards a peer's measurement. Another node may now serve its address, and that clock must not count twice.
+    /// Discards a peer's measurement. Another node may now serve its address, and that node's clock must not count
+    /// under two ids.
     pub(crate) fn forget(&self, peer: NodeId) {
         self.measured.lock().unwrap_or_else(PoisonError::into_inner).remove(&peer);
     }
 
-    /// Compares the wall clock in `now` with the peers'. `peers` is their number. The verdict is `Silent` unless this
-    /// node and the recently measured peers form a majority.
+    /// Compares the wall clock in `now` with the peers'. `peers` is the number of peers. The verdict is `Silent` unless
+    /// this node and the recently measured peers form a majority.
     pub(crate) fn verdict(&self, now: Reading, peers: usize) -> PeerClockVerdict {
         let own_us = i128::from(micros(now.wall)) - i128::from(micros(now.monotonic));
         let measured = self.measured.lock().unwrap_or_else(PoisonError::into_inner);

@@ -162,7 +162,7 @@ impl Proposals {
     }
 
     /// Proposes parts in a term and waits for the outcome without a time limit. `late` is called once when the deadline
-    /// passes. An entry that openraft refuses is not resubmitted once all its proposers are late.
+    /// passes. An entry that openraft refuses is not resubmitted once the deadlines of all its proposers have passed.
     pub(crate) async fn propose_in<RT: Runtime>(
         &self,
         term: Term,
@@ -345,8 +345,8 @@ impl<RT: Runtime, D: StateDisk> Proposer<RT, D> {
 impl ProposalBatch {
     /// Sends each proposer the outcomes of its parts in the entry at `log_id`.
     ///
-    /// After a leader change, `log_id` may be the next leader's entry, which replaced this one. That is typically a
-    /// blank entry without parts, and so without failures, which must not be mistaken for success.
+    /// After a leader change, `log_id` may be the next leader's entry, which replaced this one. The replacement is
+    /// typically a blank entry. It has no parts and so reports no failures, which must not be mistaken for success.
     fn end(self, log_id: LogId, reply: Reply) {
         if log_id.term != self.term.0 {
             return self.fail(&ProposeError::NotLeader { leader: None });
@@ -402,7 +402,8 @@ async fn finish<RT: Runtime>(entry: InFlightBatch<RT>) -> Option<ProposalBatch> 
 mod tests {
     use super::*;
 
-    /// The outcomes of two proposers, with two parts and one, whose term-3 entry is answered by an entry of `term`.
+    /// The results that two proposers get (one with two parts, one with a single part) when their term-3 entry is
+    /// answered by an entry of `term`.
     fn heard(term: u64, outcomes: usize) -> Vec<Result<usize, ProposeError>> {
         let (replies, heard): (Vec<_>, Vec<_>) = (0..2).map(|_| oneshot::channel()).unzip();
         let proposed = |reply| Responder { reply, late: Arc::default() };

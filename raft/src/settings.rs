@@ -12,7 +12,8 @@ use crate::identity::Start;
 pub struct Settings {
     /// Interval between a leader's heartbeats. Must be less than `election_min`.
     pub heartbeat: Duration,
-    /// Minimum election timeout. A follower campaigns after `election_max` plus a random time between the two.
+    /// Minimum election timeout. A follower campaigns after `election_max` plus a random time between `election_min`
+    /// and `election_max`.
     pub election_min: Duration,
     /// Maximum election timeout, and the duration of a leader's lease.
     pub election_max: Duration,
@@ -78,8 +79,8 @@ impl Settings {
         let config = Config {
             cluster_name: "orbit".into(),
             // The node sends the heartbeats of all its groups together. `heartbeat_interval` then only sets the time
-            // limit of an append message and, at a fifth of it, how often a group checks its election timeout. It is
-            // long because those checks would otherwise dominate the cost of idle groups.
+            // limit of an append message and, at a fifth of it, how often a group checks its election timeout. The
+            // interval is long because those checks would otherwise dominate the cost of idle groups.
             enable_heartbeat: false,
             heartbeat_interval: ms(self.election_min * 4 / 5),
             election_timeout_min: ms(self.election_min),
@@ -98,8 +99,8 @@ impl Settings {
             // A restarted leader must be elected again: only then is its state known to be up to date.
             enable_leader_restore: Some(false),
             // A follower whose log shrinks has lost acknowledged entries. The handshake rejects a stale copy of the
-            // data (`network::peer_identities`). If it misses one, the group must still make progress: without this
-            // option, the leader would resend the same entries forever.
+            // data (`network::peer_identities`). If the handshake misses a stale copy, the group must still make
+            // progress: without this option, the leader would resend the same entries forever.
             allow_log_reversion: Some(true),
             ..Config::default()
         };

@@ -27,7 +27,7 @@ pub(crate) async fn start<E: Environment>(
     let Some(term) = led_term::<E>(group.raft()).await? else { return Ok(()) };
     group.raft().trigger().transfer_leader(target).await.map_err(|_| MembershipError::Stopped)?;
     let (id, group) = (group.id(), group.downgrade());
-    // A task, because the caller may stop waiting.
+    // Run this in its own task, because the caller may stop waiting.
     drop(E::Runtime::spawn(async move {
         E::Runtime::sleep(deadline).await;
         let Some(raft) = group.upgrade().map(|group| group.raft().clone()) else { return };
@@ -54,7 +54,7 @@ async fn step_down_and_campaign<E: Environment>(raft: &Raft<E>, term: u64, targe
     let mut request = VoteRequest::new(RaftVote::new(term + 1, target), Some(after_own_log));
     request.leadership_transfer = true;
     if raft.vote(request).await.is_ok_and(|response| response.vote_granted) {
-        // With a pre-vote, in case the target has won meanwhile. Fails only if the group has stopped.
+        // Campaign with a pre-vote, in case the target has won meanwhile. Fails only if the group has stopped.
         let _ = raft.trigger().elect(true).await;
     }
 }

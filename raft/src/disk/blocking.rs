@@ -1,12 +1,14 @@
-//! Keeps disk waits off the runtime's workers, which also send and answer Raft heartbeats.
+//! Keeps disk waits off the runtime's worker threads, which also send and answer Raft heartbeats.
 
 use tokio::runtime::{Handle, RuntimeFlavor, worker_index};
 
 use super::Error;
 
-/// Runs slow work on the calling thread. If that is one of the runtime's workers, another thread takes over its tasks.
+/// Runs slow work on the calling thread. If the caller is a worker thread of the runtime, another thread takes over its
+/// tokio tasks.
 pub fn block_in_place<R>(job: impl FnOnce() -> R) -> R {
-    // Tokio panics on a current-thread runtime, and in a `LocalSet`, which does not run on a worker.
+    // Tokio's `block_in_place` panics on a current-thread runtime, and in a `LocalSet`, which is not on a worker
+    // thread.
     let is_multi_thread = || Handle::try_current().is_ok_and(|it| it.runtime_flavor() == RuntimeFlavor::MultiThread);
     if worker_index().is_some() && is_multi_thread() { tokio::task::block_in_place(job) } else { job() }
 }

@@ -37,7 +37,7 @@ impl FatalHook {
         }))
     }
 
-    /// Calls `hook` instead, for a simulation whose nodes share a process.
+    /// Calls `hook` instead of exiting the process, for a simulation whose nodes share one process.
     pub fn new(hook: impl Fn(&str) + Send + Sync + 'static) -> Self {
         FatalHook(Arc::new(hook))
     }

@@ -104,8 +104,8 @@ pub trait StateDisk: Disk {
     /// Calls `reader` with a point-in-time view.
     fn read<R>(&self, reader: impl FnOnce(&dyn View) -> R) -> R;
 
-    /// Writes a batch that can be rebuilt from the Raft log. Until the next sync, a crash of the process may lose it,
-    /// but only together with all such batches after it.
+    /// Writes a batch that can be rebuilt from the Raft log. Until the next sync, a crash of the process may lose the
+    /// batch, in which case all later replayable batches are lost too.
     fn write_replayable(&self, batch: Batch) -> Result<(), Error> {
         self.write(batch)
     }

@@ -19,7 +19,7 @@ const LARGE_ROWS: &str = "block_based_table_factory={block_size_deviation=99;ind
 pub(crate) static DEFAULT_STATE_CACHE_BYTES: AtomicUsize = AtomicUsize::new(64 << 20);
 
 /// Sizes RocksDB's process-wide thread pools. A database runs at most one flush and one compaction at a time, so with
-/// one thread per database in each pool, neither waits for the other.
+/// one thread per database in each pool, neither database waits for the other.
 pub(super) fn size_thread_pools() -> Result<(), Error> {
     let mut env = Env::new().map_err(|error| Error::failed("starting background threads", error))?;
     env.set_high_priority_background_threads(DATABASES);
@@ -34,7 +34,7 @@ pub(super) fn options(role: RocksRole, storage: StorageOptions) -> Result<Option
     options.set_max_background_jobs(2);
     options.set_keep_log_file_num(4);
     options.set_max_open_files(512);
-    // Otherwise the last reader of a compacted table deletes it, on a runtime thread.
+    // Without this option, the last reader of a compacted table would delete the file on a runtime thread.
     options.set_avoid_unnecessary_blocking_io(true);
     options.set_bytes_per_sync(1 << 20);
     let mut table = BlockBasedOptions::default();

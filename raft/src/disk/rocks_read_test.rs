@@ -1,4 +1,4 @@
-//! Reads that miss RocksDB's caches release the runtime's worker, and return the same rows as cached reads.
+//! Reads that miss RocksDB's caches release the runtime's worker thread, and return the same rows as cached reads.
 
 use std::collections::BTreeMap;
 use std::ops::ControlFlow;
@@ -43,7 +43,7 @@ fn rows(view: &dyn View, range: &KeyRange, limit: usize) -> Vec<(Vec<u8>, Vec<u8
     rows
 }
 
-/// Returns true if another thread takes over the tasks of a runtime's only worker during `read`.
+/// Returns true if another thread takes over the tasks of a runtime's only worker thread during `read`.
 fn releases_the_worker(disk: &RocksDisk, read: fn(&RocksDisk)) -> bool {
     let threads = Arc::new(AtomicUsize::new(0));
     let (started, disk) = (Arc::clone(&threads), disk.clone());
@@ -116,7 +116,8 @@ fn a_file_can_be_read_on_a_current_thread_runtime_and_in_a_local_set() {
     }
 }
 
-/// Keys of one to three bytes. Some are another key followed by a zero, which is where a scan continues.
+/// Keys of one to three bytes. Some are another key followed by a zero, which is the key at which an interrupted scan
+/// resumes.
 fn random_key(random: &mut SmallRng) -> Vec<u8> {
     let mut key = vec![random.random_range(0..40)];
     key.resize(random.random_range(1..4), 0);

@@ -147,8 +147,8 @@ impl<D: Disk> GroupLog<D> {
 
     /// Removes everything up to `upto`, inclusive. The caller has made the state that covers it durable.
     ///
-    /// The removal is synced in order with all other writes. It is not awaited, because the group answers no heartbeat
-    /// until this returns.
+    /// The removal is synced in order with all other writes. The sync is not awaited, because the group answers no
+    /// heartbeat until this returns.
     pub(crate) async fn purge(&self, upto: RaftLogId) -> Result<(), Error> {
         let mut batch = Batch::default();
         {
@@ -188,7 +188,7 @@ impl<D: Disk> GroupLog<D> {
 
     /// Reads entries with `from <= index < to`, up to about `bytes_max`. Returns at least one if any exists.
     pub(crate) fn read_some(&self, from: u64, to: u64, bytes_max: usize) -> Result<Vec<RaftEntry>, Error> {
-        // Purged entries stay on disk until the writer gets to them.
+        // Purged entries stay on disk until the log writer has processed the purge.
         let from = from.max(self.purged().map_or(0, |id| id.index + 1));
         let (disk_end, newest) = self.lock().tail.read(from, to);
         let mut room = ByteBudget(bytes_max);

@@ -66,7 +66,7 @@ impl<RT: Runtime, D: Disk> RaftLogReader<Types<RT>> for GroupLog<D> {
     async fn limited_get_log_entries(&mut self, start: u64, end: u64) -> Result<Vec<RaftEntry>, io::Error> {
         let stable_end = end.min(next_index(self.committed())).min(next_index(self.last()));
         match self.read_existing(start, end, READ_BYTES) {
-            // A purge or truncation can overtake the replication task of a former leader. It must get no entries
+            // A purge or truncation can overtake the replication task of a former leader. That task must get no entries
             // rather than later ones, which it would send as if they began at `start`.
             Err(Error::Hole { index, .. }) if !(next_index(self.purged())..stable_end).contains(&index) => {
                 Ok(Vec::new())

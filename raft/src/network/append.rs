@@ -64,8 +64,8 @@ async fn append<E: Environment>(port: Raft<E>, frame: Frame) -> Frame {
     }
 }
 
-/// Checks all that the response to a heartbeat asserts: the leader's vote and its log up to `prev` are synced here, and
-/// this node has accepted no later vote.
+/// Checks everything that a heartbeat response promises: the leader's vote and its log up to `prev` are synced here,
+/// and this node has accepted no later vote.
 ///
 /// openraft also waits for the entries after `prev`, so a sync slower than the lease would depose the leader.
 async fn follows_durably<E: Environment>(raft: &Raft<E>, vote: RaftVote, prev: Option<RaftLogId>) -> bool {
@@ -75,8 +75,8 @@ async fn follows_durably<E: Environment>(raft: &Raft<E>, vote: RaftVote, prev: O
             return false;
         }
     }
-    // Linearizable reads rely on this answer, so it must come from the core and not from a published copy.
-    // `with_raft_state` would log an error whenever the regular response arrives first.
+    // Linearizable reads rely on this answer, so it must come from openraft's core task and not from a published copy
+    // of its state. `with_raft_state` would log an error whenever the regular response arrives first.
     let (reply, current) = oneshot::channel();
     let asked = raft.external_request(move |state| reply.send(*state.vote_ref()).unwrap_or_default()).await;
     asked.is_ok() && current.await == Ok(vote)

@@ -39,7 +39,8 @@ const FRAME_BYTES: usize = 4 << 20;
 const APPEND_TIMEOUT: Duration = Duration::from_secs(5);
 /// Delay before the first retry to an unreachable peer.
 const BACKOFF: Duration = Duration::from_millis(200);
-/// Longest delay between snapshot attempts. Each attempt writes out the whole group, so the delay doubles up to this.
+/// Longest delay between snapshot attempts. Each attempt writes out the group's whole state, so the delay doubles after
+/// each failure.
 const SNAPSHOT_BACKOFF_MAX: Duration = Duration::from_secs(3);
 /// Size of a snapshot chunk.
 const CHUNK_BYTES: usize = 1 << 20;
@@ -134,7 +135,7 @@ impl<T: Transport, D: StateDisk> Client<T, D> {
         }
     }
 
-    /// Sends an append, in several frames if it is large. The result awaits the replies.
+    /// Sends an append, in several frames if it is large. The returned value is used to await the replies.
     async fn start_append<RT: Runtime>(
         &self,
         request: AppendEntriesRequest<Types<RT>>,

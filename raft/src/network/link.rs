@@ -27,7 +27,8 @@ const BATCH_BYTES: usize = 1 << 20;
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(2);
 /// Delay before reconnecting.
 const RECONNECT_AFTER: Duration = Duration::from_millis(50);
-/// A connection with pending requests is closed after two such intervals without a message.
+/// Interval between liveness checks. A connection with pending requests is closed after two intervals without a
+/// message.
 const LIVENESS_INTERVAL: Duration = Duration::from_secs(1);
 
 /// Receives the response to a request.

@@ -39,7 +39,8 @@ impl PeerIdentity {
         Self { incarnation, starts, process }
     }
 
-    /// Returns true if the sender does not descend from this start: it is an older copy or a duplicate.
+    /// Returns true if the sender's data does not descend from this recorded start, so the sender is an older copy or a
+    /// duplicate.
     fn is_missing_in(&self, hello: &Hello) -> bool {
         let Some(later) = hello.starts.checked_sub(self.starts + 1) else { return true };
         let then = usize::try_from(later).ok().and_then(|later| hello.processes_before.get(later));

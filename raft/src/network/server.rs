@@ -46,7 +46,7 @@ pub struct PeerServer<E: Environment> {
     /// Throttles warnings about refused peers.
     log_throttle: LogThrottle,
     /// The node's groups and storage. Open connections can keep the server alive after the node stops, so the node
-    /// clears this to release them.
+    /// clears this field to release the groups and storage.
     open: RwLock<Option<ServerState<E>>>,
     /// Ends all connections when it is dropped or set.
     closing: watch::Sender<bool>,

@@ -30,7 +30,7 @@ const GROUP_MAX: u16 = key::SLOTS;
 #[derive(Debug)]
 pub struct StagedCopy {
     data_dir: PathBuf,
-    /// Open, so that the node cannot start meanwhile.
+    /// The original data, kept open so that the node cannot start meanwhile.
     original: Option<Storage>,
     identity: Identity,
     last_indexes: BTreeMap<GroupId, u64>,
@@ -68,7 +68,7 @@ impl StagedCopy {
         let mut log_rows = Batch::default();
         log_rows.put(key::identity(), encode(&identity::record(&self.identity)));
         let mut state_rows = log_rows.clone();
-        // If the survivor missed a join, the new cluster assigns that node id again.
+        // Forget the peer identities: if the survivor missed a join, the new cluster will reuse that node id.
         state_rows.delete_range(key::peers());
         let mut last_indexes = BTreeMap::new();
         for group in (0..=GROUP_MAX).filter_map(GroupId::new) {
@@ -106,7 +106,7 @@ impl StagedCopy {
 
 impl Drop for StagedCopy {
     fn drop(&mut self) {
-        // Without the old identity, the swap has begun and the copy is the only complete data.
+        // If the old identity file is gone, the swap has begun and the copy is the only complete data.
         if self.original.is_some() && self.data_dir.join("IDENTITY").exists() {
             // The next recovery deletes whatever remains.
             let _ = fs::remove_dir_all(self.path());

@@ -12,7 +12,7 @@ use crate::identity::{Error, Identity, read_identity};
 /// The directory of the copy, inside the data directory.
 pub(super) const STAGING: &str = "recovery";
 
-/// Keeps the old data. Each recovery has its own.
+/// The directory that keeps the old data. Each recovery has its own directory.
 fn backup(data_dir: &Path, new: &Identity) -> PathBuf {
     data_dir.join(format!("before-recovery-{}", new.cluster))
 }

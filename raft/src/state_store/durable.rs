@@ -1,8 +1,8 @@
 //! Tracks the log index up to which a group's state is durable.
 //!
 //! At startup, openraft reapplies committed entries and then asks for the current snapshot. Those entries are written
-//! but not synced, so openraft's snapshot index can be ahead of the durable state. Only this index is a safe limit for
-//! purging the log.
+//! but not synced, so openraft's snapshot index can be ahead of the durable state. Only the durable index is a safe
+//! limit for purging the log.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};

@@ -17,7 +17,7 @@ use xxhash_rust::xxh3::xxh3_64;
 
 use crate::disk::Error;
 
-/// Updates of the marker per sync of it.
+/// The marker file is synced once per this many updates.
 const SYNC_EVERY: u64 = 256;
 
 /// The open marker file, locked so that recovery never inspects a database that is in use.
@@ -38,7 +38,7 @@ impl SyncMarker {
         }
     }
 
-    /// The sequence number, unless the file is new or was torn itself.
+    /// The stored sequence number, or `None` if the marker file is new or torn.
     pub(in crate::disk) fn read(&self) -> Result<Option<u64>, Error> {
         let mut fields = [[0; 8]; 2];
         match self.file.read_exact_at(fields.as_flattened_mut(), 0) {
@@ -60,7 +60,7 @@ impl SyncMarker {
 
 impl Drop for SyncMarker {
     fn drop(&mut self) {
-        // Closing is not enough while a forked child still shares the descriptor.
+        // Unlock explicitly: closing does not release the lock while a forked child shares the descriptor.
         let _ = self.file.unlock();
     }
 }

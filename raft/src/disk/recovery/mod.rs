@@ -1,8 +1,8 @@
 //! Opens a RocksDB database after a crash.
 //!
 //! A power cut can leave the unsynced end of a WAL or manifest truncated or filled with zeros. That data was never
-//! acknowledged and is dropped. All other corruption is refused. No recovery mode of RocksDB draws this line, so two
-//! checks choose the mode:
+//! acknowledged and is dropped. All other corruption is refused. No recovery mode of RocksDB distinguishes these two
+//! cases, so two checks choose the mode:
 //!
 //! - [`records`]: the damage must look like an incomplete write;
 //! - [`marker`]: the writes that remain must reach the last sync on record.

@@ -10,7 +10,7 @@ const BLOCK: usize = 32 << 10;
 const HEADER: usize = 7;
 /// Smallest unit that a disk writes atomically.
 const SECTOR: usize = 512;
-/// Zeros at the end of a sector that mark it as incompletely written. Keys contain shorter runs.
+/// Number of trailing zero bytes that mark a sector as incompletely written. Runs of zeros in keys are shorter.
 const ZERO_RUN: usize = 16;
 
 /// Reason why a record is invalid.
@@ -37,7 +37,7 @@ pub(super) fn first_damage(file: &[u8]) -> Option<(usize, Damage)> {
         }
         let Some(header) = file[start..].first_chunk::<HEADER>() else { return Some((start, Damage::Truncated)) };
         let end = start + HEADER + usize::from(u16::from_le_bytes([header[4], header[5]]));
-        // Zeros can only make a length smaller.
+        // An incomplete write leaves zeros, which can only make a length smaller, so this is corruption.
         if end > block_end {
             return Some((start, Damage::Corrupt));
         }
