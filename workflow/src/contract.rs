@@ -54,8 +54,8 @@ const MESSAGE_MAX: usize = 300;
 /// Maximum patterns in all schemas of one document.
 pub(crate) const PATTERNS_MAX: usize = schema::PATTERNS_MAX;
 
-/// Rounds of filling required properties. A default can make another property required, through `if` or
-/// `dependentRequired`.
+/// Maximum rounds of filling required properties. Several may be needed, because a default can make another property
+/// required through `if` or `dependentRequired`.
 const FILL_ROUNDS_MAX: usize = 8;
 
 /// The meaning of the `format` keyword.
@@ -256,7 +256,8 @@ impl Contract {
             Ok(self.fill_json(&mut copy, only)?.then_some(copy))
         };
         let required = fill::required_names(&self.inner.schema);
-        // Optional defaults are not kept, so their size must not reject the payload.
+        // If all defaults exceed a limit, retry with only the required ones. Optional defaults are not kept, so their
+        // size must not reject the payload.
         copy_with(None).or_else(|_: Exceeded| copy_with(Some(&required)))
     }
 
@@ -290,7 +291,7 @@ impl Contract {
         self.faults(value)?.map_or(Ok(()), Err)
     }
 
-    /// `None` if the value is valid.
+    /// The faults of a value, or `None` if it is valid.
     fn faults(&self, value: &Json) -> Result<Option<Vec<ValueFault>>, Exceeded> {
         self.inner.recursion.stack_for(value).run(|| {
             let mut validation = Validation::new(&self.inner.graph, self.limits);
@@ -319,7 +320,7 @@ impl fmt::Debug for Contract {
     }
 }
 
-/// serde_json has already parsed every payload, and the text is unchanged (L12), so this cannot fail.
+/// Parses a payload. This cannot fail: serde_json has already parsed it once, and the text is unchanged (L12).
 fn read(payload: &Payload) -> Json {
     serde_json::from_str(payload.as_str()).unwrap_or(Json::Null)
 }

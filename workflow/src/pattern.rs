@@ -60,7 +60,7 @@ pub(crate) struct Groups([u32; 20]);
 impl Groups {
     const UNSET: u32 = u32::MAX;
 
-    /// None for a group that did not take part in the match.
+    /// The range of a group, or `None` if it did not take part in the match.
     pub(crate) fn get(&self, group: usize) -> Option<Range<usize>> {
         let (start, end) = (*self.0.get(2 * group)?, *self.0.get(2 * group + 1)?);
         (start != Self::UNSET && end != Self::UNSET).then_some(start as usize..end as usize)

@@ -119,10 +119,10 @@ struct Replayer<'a> {
     definition: &'a Definition,
     execution_id: &'a str,
     work_queue: WorkQueue,
-    /// A queue for each of [`EARLIER`], from the first difference on. A node that produces no event today has left
-    /// `work_queue`, but may have produced one then.
+    /// A queue for each release in [`EARLIER`], created at the first difference. `work_queue` cannot be shared: it
+    /// drops a node that produces no event under today's rules, but that node may have produced one in that release.
     earlier: [Option<WorkQueue>; 2],
-    /// Events since the last walk.
+    /// Events since the last full walk.
     since: usize,
 }
 

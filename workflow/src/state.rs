@@ -139,7 +139,7 @@ pub struct Head {
     pub traceparent: Option<String>,
     /// Number of the run, from 1.
     pub run: u32,
-    /// One more than the number of times that a redrive has reopened the finished run.
+    /// The number of the run's current or next end: 1, plus 1 for each redrive that reopened the finished run.
     pub ends: u32,
     /// The parent, if this is a child execution.
     pub parent: Option<Parent>,

@@ -204,7 +204,7 @@ impl fmt::Display for Value {
 impl Serialize for Value {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
         if !serializer.is_human_readable() {
-            // A binary format that is not self-describing could not deserialize the tree.
+            // Write the JSON text: a binary format that is not self-describing could not deserialize the tree.
             return serializer.serialize_str(&self.to_json());
         }
         match self {

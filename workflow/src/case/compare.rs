@@ -35,12 +35,12 @@ pub(super) fn compare(case: &Case, mut world: World<'_>) -> Report {
                 differences.push(Difference::new("runs", expected.to_string(), runs.len().to_string()));
             }
         }
-        // Any further differences would only be consequences of the rejected start.
+        // Report nothing more: any further differences would only be consequences of the rejected start.
         None if world.start_refused => {
             let World { timeline, .. } = world;
             return Report { name: case.name.clone(), differences, notes, timeline, events, simulated_ms };
         }
-        // Every start was rejected, as expected.
+        // Nothing to compare: every start was rejected, as expected.
         None if !expect.is_about_an_execution() => {}
         None => differences.push(Difference::new("the end", format!("an execution {id}"), "none")),
     }

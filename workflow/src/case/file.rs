@@ -125,7 +125,7 @@ pub(super) struct ExpectedReply {
     pub(super) answer: Option<Value>,
 }
 
-/// Declares script steps. Each has its own fields, plus a time and an expected reply.
+/// Declares the types of scripted requests. Each has its own fields, plus a time and an expected reply.
 macro_rules! steps {
     ($($(#[$doc:meta])* $name:ident { $($(#[$attr:meta])* $field:ident: $type:ty,)* })*) => { $(
         $(#[$doc])*

@@ -48,7 +48,7 @@ pub(super) enum MessageId {
     Delivery(Key, u32),
     /// A stop request to a child.
     Stop(Key, u32),
-    /// The run's end, numbered because a redriven run ends again.
+    /// The notification of the run's end. It is numbered, because a redriven run ends again.
     End(u32),
 }
 
@@ -68,7 +68,7 @@ pub(super) struct LiveRun {
     touched: BTreeSet<Key>,
     /// Timers started since the last scan.
     new_timers: Vec<Key>,
-    /// The next scan must cover everything, after a resume, a redrive or the start of a closing.
+    /// The next scan must cover all units and timers. Set by a resume, a redrive or the start of a closing.
     look_at_all: bool,
     /// Units that are scheduled or dispatched.
     in_work: BTreeSet<Key>,
@@ -146,7 +146,7 @@ impl LiveRun {
         names.into_iter().filter_map(timer).collect()
     }
 
-    /// Active units that may need an action, ordered by first event. Ends the scan, so handle the timers first.
+    /// Active units that may need an action, ordered by first event. This ends the scan, so call `timers_to_arm` first.
     pub(super) fn units_to_serve(&mut self) -> Vec<(Key, Unit)> {
         let touched = std::mem::take(&mut self.touched);
         for key in &touched {

@@ -76,7 +76,7 @@ impl World<'_> {
     }
 
     pub(super) fn answer(&mut self, at: RunIndex, key: &Key, attempt: u32, result: Result<Payload, TaskError>) {
-        // The engine rejects a result that is no longer awaited, which has no effect.
+        // Ignore a rejection: it only means that the result is no longer awaited.
         let _ = self.give(at, DeliveryResult { unit: key, attempt, result });
         self.effects(at);
     }

@@ -76,7 +76,8 @@ impl Step {
         format!("{what} at {}", report::duration(self.at_ms))
     }
 
-    /// True if an unexpected rejection fails the case. Signals and cancels may arrive after the execution's end.
+    /// True if an unexpected rejection fails the case. A signal or cancel is allowed to arrive after the execution's
+    /// end.
     fn must_succeed(&self, refused: Option<&str>) -> bool {
         !matches!(self.what, CallerAction::Signal(_) | CallerAction::Cancel(_)) || refused != Some("EXECUTION_FINISHED")
     }
@@ -92,7 +93,7 @@ fn payload(sent: Option<&Sent>) -> Payload {
 }
 
 impl World<'_> {
-    /// Runs step `index` of the script.
+    /// Sends request `index` of the script.
     pub(super) fn play(&mut self, index: usize) {
         let step = self.script[index].clone();
         let answer = match &step.what {
@@ -138,7 +139,7 @@ impl World<'_> {
             let known: Vec<_> = self.definitions.iter().map(|definition| definition.name.as_str()).collect();
             Rejection::because("WORKFLOW_NOT_FOUND", format!("the documents here are {}", known.join(", ")))
         })?;
-        // YAML reads `input:` without a value as null.
+        // Treat null as an omitted input, because YAML reads `input:` without a value as null.
         let input = payload(step.input.as_ref().filter(|sent| !sent.0.is_null()));
         self.start(&step.id, &definition, input, None).map(|()| Value::Null)
     }

@@ -163,7 +163,7 @@ impl World<'_> {
             live.deferred.push(Action::Lose { at, token, reason });
             return;
         }
-        // The engine rejects this if the dispatch is no longer in flight, which is harmless.
+        // Ignore a rejection: it only means that the dispatch is no longer in flight.
         let _ = self.give(at, Uncertain { token: &token, reason });
         self.effects(at);
     }

@@ -23,7 +23,7 @@ use crate::value::{Payload, Value};
 const STEPS_MAX: usize = if cfg!(test) { 5_000 } else { 400_000 };
 /// Maximum runs per case, over all executions.
 const RUNS_MAX: usize = 10_000;
-/// Maximum events per case, over all executions. It exceeds the limit of a million for one history.
+/// Maximum events per case, over all executions. It is above a million, so that one run can reach its own limit.
 const EVENTS_MAX: usize = 1_200_000;
 /// Maximum event batches per command.
 const BATCHES_MAX: usize = 2_000;
@@ -158,11 +158,11 @@ impl<'c> World<'c> {
     fn due(&mut self, at: RunIndex, cause: Cause) {
         let live = &mut self.lives[at.0];
         if live.is_paused() {
-            // It is scheduled again on resume (L10).
+            // Drop the timer while the run is paused. It is scheduled again on resume (L10).
             live.armed.remove(&cause);
             return;
         }
-        // The engine rejects a command that has become obsolete, which has no effect.
+        // Rejections are ignored below: they only mean that the timer has become obsolete.
         match &cause {
             Cause::Timer(timer, _) => drop(self.give(at, TimerDue { timer })),
             Cause::Timeout(_) => drop(self.give(at, TimeoutDue)),

@@ -25,12 +25,13 @@ impl Command for Cancel {
             _ => return Err(Refusal::Finished),
         }
         let paused = state.head.paused;
-        // A root that closes to continue as new does not end the execution, so the cancel applies to the next run.
+        // Record the cancel even if the root is closing to continue as new. That does not end the execution, so the
+        // cancel applies to the next run.
         let ends = state.closing(ROOT).is_some_and(|closing| closing.reason != CloseReason::Continued);
         if self.force || !ends && state.head.cancel.is_none() {
             context.emit(CancelRequested { reason: self.reason, force: self.force });
         }
-        // A forced cancel is followed directly by the terminal event (L16).
+        // Resume a paused run, unless the cancel is forced: the terminal event must then follow directly (L16).
         if paused && !self.force {
             context.emit(WorkflowResumed {});
         }

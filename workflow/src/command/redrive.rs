@@ -47,7 +47,7 @@ impl Command for Redrive {
             return Err(Refusal::NotRedrivable("the execution has finished; only a suspended step can be failed"));
         }
         if self.steps.is_none() && !retries {
-            // One output for every failed or cancelled unit is unlikely to be intended.
+            // Require step names: the operator is unlikely to want the same output for every failed or cancelled unit.
             return Err(Refusal::NotRedrivable("the execution has finished; name the steps to resolve"));
         }
         let by_hand = if retries { Vec::new() } else { outermost(self.steps.unwrap_or_default()) };

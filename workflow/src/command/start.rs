@@ -134,7 +134,7 @@ impl Command for Start {
             fairness_key: self.fairness_key,
         });
         for CarriedSignal { signal, payload, dedup_id } in self.carried {
-            // A signal sent with the start has been validated, but has not been given its defaults yet.
+            // Fill in defaults here: a signal sent with the start has been validated, but has no defaults yet.
             let accepted = definition.signals.get(&signal).and_then(|contract| contract.accept(payload.clone()).ok());
             let payload = accepted.unwrap_or(payload);
             context.emit(SignalReceived { signal, payload, dedup_id });

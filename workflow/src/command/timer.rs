@@ -56,7 +56,8 @@ pub enum Expiry {
     Queue,
 }
 
-/// Times out an attempt. The shard must not send this before the due time, which for heartbeats only the shard knows.
+/// Times out an attempt. The shard must not send this before the due time. Only the shard knows the due time of a
+/// heartbeat timeout.
 #[derive(Debug)]
 pub struct Expire<'a> {
     /// The unit's key.

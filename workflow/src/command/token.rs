@@ -82,7 +82,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn token_has_exactly_one_text(
+        fn token_has_exactly_one_encoding(
             (execution_id, run, seq, nonce) in any::<(String, u32, u64, [u8; 8])>(),
             (at, replacement) in (any::<prop::sample::Index>(), "[ -~ä]{0,2}"),
         ) {

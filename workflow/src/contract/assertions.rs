@@ -28,10 +28,10 @@ const KEYWORDS: [&str; 17] = [
     "dependentRequired",
     "format",
 ];
-/// Annotations, except in drafts 6 and 7.
+/// Keywords that are assertions in drafts 6 and 7, and only annotations in the other drafts.
 const CONTENT_KEYWORDS: [&str; 2] = ["contentEncoding", "contentMediaType"];
 
-/// `multipleOf` with a fraction computes with big numbers. Each bit of the exponents adds a step.
+/// The base cost of a fractional `multipleOf`, which uses big numbers. Each bit of the exponents adds a step.
 const DIVISION_STEPS: usize = 20;
 /// Comparisons with the values of an `enum` that count as one step.
 const COMPARISONS_PER_STEP: usize = 4;
@@ -40,9 +40,9 @@ pub(super) struct Assertions {
     validator: Validator,
     /// The cost of comparing a scalar with the values of `const` and `enum`.
     scalar_steps: usize,
-    /// The cost of comparing an array or object with them.
+    /// The cost of comparing an array or object with the values of `const` and `enum`.
     container_steps: usize,
-    /// An `enum` of only strings or only integers is searched, not scanned.
+    /// A value is looked up in an `enum` of only strings or only integers, instead of being compared with each entry.
     is_enum_of_strings: bool,
     is_enum_of_integers: bool,
     /// The cost of looking up the required properties.
@@ -68,8 +68,8 @@ impl Assertions {
 
     /// Compiles the result of [`select`](Self::select).
     pub(super) fn compile(keywords: &Json, draft: Draft, formats: Formats) -> Result<Self, ValidationError<'static>> {
-        // Behind a reference, the keywords are not checked against the meta-schema again. Subschemas under unknown
-        // keywords never were, and may list a required property twice, for example.
+        // Put the keywords behind a `$ref`, so that the library does not check them against the meta-schema. Subschemas
+        // under unknown keywords were never checked, and may list a required property twice, for example.
         let validator = jsonschema::options()
             .with_draft(if draft == Draft::Unknown { Draft::Draft202012 } else { draft })
             .offline()

@@ -5,7 +5,8 @@ use crate::decide::PAYLOAD_BYTES_MAX;
 /// Maximum nesting of applied subschemas. It bounds the stack.
 pub(super) const NESTING_MAX: usize = 50_000;
 
-/// Instrumented code is about this much slower. Smaller budgets let the fuzzer's time limit find only uncounted work.
+/// Divides the budgets in fuzzing builds, which are about this much slower. The fuzzer then times out only on work that
+/// no budget counts.
 #[allow(unexpected_cfgs, reason = "cargo-fuzz sets it")]
 pub(super) const SLOWDOWN: u64 = if cfg!(fuzzing) { 20 } else { 1 };
 
@@ -27,7 +28,7 @@ impl Limits {
     pub(crate) const CURRENT: Self =
         Self { steps: 50_000_000 / SLOWDOWN, pattern_work: 500_000_000 / SLOWDOWN, filled_bytes: PAYLOAD_BYTES_MAX };
 
-    /// For replay. Releases before 0.8.0 were limited only by the size of a Raft log entry.
+    /// The limits for replaying releases before 0.8.0, which were limited only by the size of a Raft log entry.
     pub(crate) const BEFORE_0_8_0: Self =
         Self { steps: Self::CURRENT.steps * 20, pattern_work: Self::CURRENT.pattern_work * 100, filled_bytes: 8 << 20 };
 }
@@ -42,7 +43,7 @@ pub(super) enum Exceeded {
 }
 
 impl Exceeded {
-    /// Histories record these messages.
+    /// The error message. Do not reword it: histories record it.
     pub(super) fn message(self) -> String {
         match self {
             Self::Steps => format!(

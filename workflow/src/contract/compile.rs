@@ -63,7 +63,7 @@ impl<'s> Subschema<'s> {
         self.members.get(keyword).filter(|_| self.draft.is_known_keyword(keyword))
     }
 
-    /// Only a bundled meta-schema can switch a vocabulary off.
+    /// True if the vocabulary is enabled. Only a bundled meta-schema can disable one.
     fn has_vocabulary(&self, vocabulary: &Vocabulary) -> bool {
         self.draft != Draft::Unknown || {
             let resource = self.resolver.lookup("").map_or(self.json, |resolved| resolved.contents());
@@ -113,7 +113,8 @@ impl<'s> Compiler<'s, '_, '_> {
         Ok(id)
     }
 
-    /// The resources in the dynamic scope, outermost first. Entering one again changes no dynamic reference.
+    /// The resources in the dynamic scope, outermost first. Repeats are omitted, because entering a resource again does
+    /// not change the target of any dynamic reference.
     fn dynamic_scope(&mut self, resolver: &Resolver<'s>) -> Vec<String> {
         let (mut scope, uris) = (Vec::new(), resolver.dynamic_scope());
         if self.is_dynamic {
@@ -153,7 +154,7 @@ impl<'s> Compiler<'s, '_, '_> {
     fn named(&mut self, parent: &Subschema<'s>, keyword: &str) -> Result<Vec<(&'s str, NodeId)>> {
         let Some(json) = parent.get(keyword) else { return Ok(Vec::new()) };
         let members = json.as_object().ok_or_else(|| self.fault(json, "expected an object of schemas"))?;
-        // The arrays in `dependencies` are assertions.
+        // Skip the arrays in `dependencies`: they are assertions, not schemas.
         let schemas = members.iter().filter(|(_, member)| !(keyword == "dependencies" && member.is_array()));
         schemas.map(|(name, member)| Ok((name.as_str(), self.child(parent, member)?))).collect()
     }
@@ -258,7 +259,7 @@ impl<'s> Compiler<'s, '_, '_> {
         if let Some(not) = self.one(schema, "not")? {
             keywords.push(Keyword::Not { schema: not, text: short(schema.json["not"].to_string()) });
         }
-        // Alone, `if` matters only to `unevaluatedProperties` and `unevaluatedItems`.
+        // An `if` without `then` or `else` matters only to `unevaluatedProperties` and `unevaluatedItems`.
         let has_effect = self.has_unevaluated || schema.get("then").or(schema.get("else")).is_some();
         if has_effect && let Some(condition) = self.one_if_schema(schema, "if")? {
             let then = self.one(schema, "then")?.unwrap_or(ANYTHING);

@@ -8,10 +8,10 @@ use super::graph::Graph;
 use super::pattern::SchemaPattern;
 use crate::pattern::OverBudget;
 
-/// In the units of [`crate::pattern`].
+/// Maximum work for compiling patterns, in the units of [`crate::pattern`].
 const PATTERN_WORK_MAX: u64 = 1_500_000_000 / SLOWDOWN;
 
-/// Subschemas that may apply to one value, counted along every path of references.
+/// Maximum subschemas that may apply to one value, counted along every path of references.
 const VISITS_MAX: u64 = 10_000_000;
 
 /// With dynamic anchors, a subschema is compiled once per dynamic scope. This limits the size of those copies.

@@ -24,7 +24,7 @@ fn compare(schema: &Json, values: impl IntoIterator<Item = Json>) -> (usize, usi
             let (path, message) = (error.instance_path().as_str(), short(error.masked_with("this").to_string()));
             // We word these messages more helpfully in some cases.
             let is_reworded = ["False schema", "None of"].iter().any(|it| message.starts_with(it));
-            // Inside a cycle, the library counts the valid branches one round later.
+            // Messages may also differ inside a cycle, where the library counts the valid branches one round later.
             let is_reworded = is_reworded || ours.inner.graph.reach.has_cycles;
             let is_found = faults.iter().any(|fault| fault.path == path && (fault.message == message || is_reworded));
             assert!(
@@ -66,7 +66,7 @@ fn rare_features_agree_with_the_library() {
         // Nothing under an unknown keyword is checked against the meta-schema.
         json!({"$ref": "#/items/x/y", "x": {"y": {"required": ["a", "a"], "items": [{"type": "integer"}]}}}),
         json!({"$ref": "#/items/x", "x": {"items": {"$ref": "https://json-schema.org/draft/2020-12/schema"}}}),
-        // Inheritance in OpenAPI is a cycle.
+        // OpenAPI's way of writing inheritance, which forms a reference cycle.
         json!({"$ref": "#/items/x/list", "x": {
             "list": {"items": {"$ref": "#/items/x/pet"}},
             "pet": {"oneOf": [{"$ref": "#/items/x/cat"}, {"$ref": "#/items/x/dog"}]},

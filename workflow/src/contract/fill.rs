@@ -10,7 +10,7 @@ use super::references::References;
 use super::stack::depth;
 use crate::value::DEPTH_MAX;
 
-/// Subschemas that are visited for one payload. After that, the remaining defaults are left out.
+/// Maximum subschemas visited for one payload. After that, the remaining defaults are left out.
 const VISITS_MAX: usize = 1_000_000;
 
 /// Fills `value` by `schema`, and returns true if anything was added. With `only`, other properties of `value` itself

@@ -81,7 +81,7 @@ pub(super) struct Properties {
 }
 
 impl Keyword {
-    /// The subschemas that it applies to the same value.
+    /// The subschemas that this keyword applies to the value itself, rather than to its children.
     fn in_place(&self) -> Vec<NodeId> {
         match self {
             Self::AllOf(parts) | Self::AnyOf(parts) | Self::OneOf(parts) => parts.clone(),
@@ -138,7 +138,7 @@ impl Reach {
             }
         }
         if largest.has_cycles {
-            // Each reference can enter the same subschemas again.
+            // Assume the maximum nesting, because in a cycle each reference can enter the same subschemas again.
             largest.chain = NESTING_MAX;
         }
         largest

@@ -19,7 +19,7 @@ pub(super) struct SchemaPattern {
     engine: Engine,
 }
 
-/// All but the last need no automaton, so its size limit does not apply to them.
+/// The way a pattern is matched. Only the last variant builds an automaton and is subject to its size limit.
 enum Engine {
     /// `^(a|b|c)$`, sorted.
     Words(Vec<String>),
@@ -75,7 +75,7 @@ impl SchemaPattern {
 /// An upper estimate of the work for translating a pattern from ECMA-262.
 fn translation_work(source: &str) -> u64 {
     let count = |part: &str| source.matches(part).count() as u64;
-    // The pattern is parsed again for each control escape, and moved for each other escape.
+    // The translator parses the pattern again for each control escape, and moves its text for each other escape.
     let per_byte = PARSE_WORK_PER_BYTE * (1 + count(r"\c")) + count(r"\") / 8;
     let classes = count(r"\p") + count(r"\P");
     let may_fold_case = source.split("(?").skip(1).any(|group| group.starts_with(['i', 'm', 's']));
@@ -84,7 +84,8 @@ fn translation_work(source: &str) -> u64 {
     (source.len() as u64).saturating_mul(per_byte).saturating_add(class_work).saturating_add(name_work)
 }
 
-/// An upper bound for the syntax check of ECMA-262, which compares each group and reference with the named groups.
+/// An upper bound on the name comparisons in the ECMA-262 syntax check, which compares each group and reference with
+/// the named groups.
 pub(super) fn group_name_comparisons(source: &str) -> usize {
     source.matches("(?<").count().saturating_mul(source.matches(['(', '|', '\\']).count())
 }

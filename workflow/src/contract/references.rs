@@ -15,9 +15,9 @@ type NamedSchemas<'a> = HashMap<&'a str, &'a Json>;
 pub(super) struct References<'a> {
     root: &'a Json,
     ids: OnceCell<NamedSchemas<'a>>,
-    /// Keyed by the subschema that was searched for them.
+    /// Cached anchors, keyed by the subschema that was searched for them.
     anchors: RefCell<HashMap<*const Json, NamedSchemas<'a>>>,
-    /// Keyed by the address of the reference, because its text can be long.
+    /// Cached targets, keyed by the address of the reference, because its text can be long.
     targets: RefCell<HashMap<*const str, Option<&'a Json>>>,
 }
 

@@ -17,7 +17,7 @@ use super::{MESSAGE_MAX, VALUE_FAULTS_MAX, ValueFault, short};
 
 /// Maximum characters of a fault's path. Property names can be as long as the payload.
 const PATH_MAX: usize = 4_096;
-/// Maximum visits that are remembered. Further ones may be repeated, within the budget.
+/// Maximum visits that are remembered to avoid repeating them. Further visits may be repeated, within the budget.
 const VISITS_MAX: usize = 400_000;
 /// The cost of storing one missing property.
 const MISSING_STEPS: usize = 32;
@@ -76,7 +76,7 @@ pub(super) enum Violation<'a> {
 }
 
 impl Violation<'_> {
-    /// `subject` stands for the value, which may be secret.
+    /// The messages for this violation. They call the value `subject` instead of quoting it, because it may be secret.
     fn messages(self, value: &Json, subject: &str) -> Vec<String> {
         vec![match self {
             Self::Assertions(assertions) => {
@@ -241,7 +241,7 @@ impl Validation<'_> {
         Ok(closest)
     }
 
-    /// Looks only at the value and its direct properties.
+    /// The distance of a value from one branch. Looks only at the value and its direct properties.
     fn distance(&mut self, node: NodeId, instance: Instance<'_>) -> Result<Distance, Exceeded> {
         self.budget.enter()?;
         let (graph, mut distance) = (self.graph, Distance::default());

@@ -17,7 +17,7 @@ use crate::value::DEPTH_MAX;
 const FRAME_BYTES: usize = 4 << 10;
 /// Stack that the calling thread is assumed to have left.
 const INLINE_BYTES_MAX: usize = 512 << 10;
-/// This is address space: only the pages that are touched take memory.
+/// Maximum stack size. It only reserves address space: a page takes memory once it is touched.
 const STACK_BYTES_MAX: usize = NESTING_MAX * FRAME_BYTES;
 
 const REFERENCES: [&str; 3] = ["$ref", "$dynamicRef", "$recursiveRef"];
@@ -79,7 +79,8 @@ impl Stack {
         }
         thread::scope(|scope| {
             let builder = thread::Builder::new().name("schema".to_owned()).stack_size(self.bytes + INLINE_BYTES_MAX);
-            // A panic stops one execution. A validation error would make its history depend on the machine.
+            // Panic if no thread can start, which stops only one execution. Returning a validation error instead would
+            // make the history depend on the machine.
             #[allow(clippy::expect_used)]
             let thread = builder.spawn_scoped(scope, work).expect("the system can start a thread");
             thread.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic))

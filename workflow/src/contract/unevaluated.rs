@@ -9,14 +9,14 @@ use super::graph::{ANYTHING, Keyword, NodeId, Properties};
 use super::report::Violation;
 use super::validate::{Flow, Instance, Validation};
 
-/// The cost of allocating the marks.
+/// The cost of allocating [`Marks`].
 const SETUP_STEPS: usize = 8;
 /// Marks that one step sets or tests.
 const MARKS_PER_STEP: usize = 16;
 
 /// The evaluated properties or elements of one instance.
 struct Marks {
-    /// By position in the object or array.
+    /// One mark per child, by its position in the object or array.
     evaluated: Vec<bool>,
     /// Subschemas whose marks are included.
     visited: HashSet<NodeId>,
@@ -64,7 +64,7 @@ impl Validation<'_> {
             self.mark_children(keyword, instance, &mut marks.evaluated)?;
             self.mark_in_place(keyword, instance, marks)?;
         }
-        // Last, so that they are applied only to the remaining children.
+        // Apply the `unevaluated…` keywords last, so that they see only the remaining children.
         for keyword in &graph.nodes[node] {
             if let (Keyword::UnevaluatedProperties(schema), Json::Object(members)) = (keyword, instance.value) {
                 self.mark_valid(*schema, &mut members.values(), &mut marks.evaluated)?;

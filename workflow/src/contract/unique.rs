@@ -6,13 +6,14 @@ use serde_json::{Number, Value as Json};
 
 use super::budget::text_steps;
 
-/// Returns whether all items differ, and the steps that it took. These are at most the size of the items times the
+/// Returns whether all items differ, and the cost in budget steps. The cost is at most the size of the items times the
 /// logarithm of their number.
 pub(super) fn are_unique(items: &[Json]) -> (bool, usize) {
     let (mut sorted, mut steps) = (items.iter().collect::<Vec<_>>(), 0);
     sorted.sort_unstable_by(|left, right| compare(left, right, &mut 0));
     let unique = sorted.windows(2).all(|pair| compare(pair[0], pair[1], &mut steps).is_ne());
-    // The comparisons of the sort depend on the compiler's version, so they are estimated from these.
+    // Estimate the sort's cost from the comparisons of neighbours, because the comparisons that the sort really makes
+    // depend on the compiler's version.
     let rounds = items.len().max(2).ilog2() as usize;
     let walked = if unique { steps } else { items.iter().map(super::assertions::steps_to_walk).sum() };
     (unique, (items.len() + walked) * rounds / 2)
@@ -47,7 +48,7 @@ fn compare_texts(left: &str, right: &str, steps: &mut usize) -> Ordering {
     left.cmp(right)
 }
 
-/// Doubles decide first. Integers that round to the same double are then compared exactly.
+/// Compares two numbers as doubles first. Integers that round to the same double are then compared exactly.
 fn compare_numbers(left: &Number, right: &Number) -> Ordering {
     // Adding zero turns -0 into 0.
     let rounded = |number: &Number| number.as_f64().unwrap_or_default() + 0.0;

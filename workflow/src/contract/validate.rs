@@ -79,7 +79,7 @@ impl<'g> Validation<'g> {
         }
     }
 
-    /// Gives the report its own budget, so that a costly verdict still gets one.
+    /// Resets the budget, so that a report can be built even after a costly verdict.
     pub(super) fn renew(&mut self, limits: Limits) {
         (self.budget, self.pattern_work) = (Budget::new(limits), limits.pattern_work);
     }
@@ -133,11 +133,12 @@ impl<'g> Validation<'g> {
     }
 
     fn tags(&mut self, tags: &[(String, NodeId)], instance: Instance<'_>) -> Flow {
-        // A report finds the same violations under `properties`.
+        // Skip this shortcut when building a report, which finds the same violations under `properties`.
         let (Json::Object(members), None) = (instance.value, instance.path) else { return Ok(()) };
         for (name, schema) in tags {
             self.budget.spend_on(name)?;
-            // Only the assertions: anything else would be applied twice at every level.
+            // Check only the assertions: `properties` applies this subschema too, so anything else would be applied
+            // twice at every level.
             if let (Some(value), Some(assertions)) = (members.get(name), self.graph.assertions(*schema)) {
                 self.assertions(assertions, Instance::of(value))?;
             }
@@ -303,7 +304,7 @@ impl<'g> Validation<'g> {
     }
 
     fn reference(&mut self, target: NodeId, instance: Instance<'_>) -> Flow {
-        // Inside a cycle, a verdict depends on the references that are open.
+        // Do not cache inside a cycle, where a verdict depends on the references that are being followed.
         let is_cacheable = self.open.last().is_none_or(|(_, id)| *id != instance.id);
         if !self.open_reference(target, instance)? {
             return Ok(());

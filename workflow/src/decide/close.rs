@@ -144,7 +144,7 @@ impl Walk<'_> {
             let reason = UncertainReason::Stopped;
             return next(StepAttemptUncertain { step: key.clone(), attempt: unit.attempt, reason });
         }
-        // The closing unit itself is resolved when its closing completes.
+        // Do not cancel the closing unit itself: it is resolved when its closing completes.
         if &**key == top { Ok(Stop::Gone) } else { next(StepCancelled { step: key.clone() }) }
     }
 

@@ -36,7 +36,7 @@ impl Walk<'_> {
         next(StepFailed { step, error, handled })
     }
 
-    /// All conditions share one scope, and so one budget.
+    /// The action of the first matching `on_failure` rule. All conditions share one scope, and so one budget.
     fn rule(&self, key: &str, step: &Step, error: &TaskError) -> OnFailure {
         let scope = LazyCell::new(|| self.scope(key).with_error(error));
         let rule = step.on_failure.iter().find(|rule| rule.when.as_ref().is_none_or(|w| self.matches(w, &scope)));

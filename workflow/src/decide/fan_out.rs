@@ -141,7 +141,7 @@ fn concurrency_of(value: &Value) -> Result<u32, TaskError> {
     }
 }
 
-/// A number, a percentage of the items rounded down, or `all` (L6, L16).
+/// The number of tolerated failures, from a number, a percentage of the items rounded down, or `all` (L6, L16).
 fn tolerated_of(value: &Value, items: usize) -> Result<u32, TaskError> {
     let fault = || TaskError::expression("for.max_failures: a number, a percentage or `all`");
     let items = u32::try_from(items).map_err(|_| fault())?;

@@ -6,7 +6,7 @@ use crate::event::{CloseReason, Failure, HandlerFinished, HandlerStarted};
 use crate::key::{Key, ROOT};
 
 impl Walk<'_> {
-    /// A signal with a handler starts an instance of it, unless the root is closing.
+    /// Starts a handler instance for a signal that has an event handler, unless the root is closing.
     pub(super) fn start_event_handlers(&mut self) -> WalkResult {
         let facts = self.facts;
         let seq = self.memo.waiting.oldest_of(&facts, facts.definition.handlers.event.keys());
@@ -17,7 +17,8 @@ impl Walk<'_> {
         next(HandlerStarted { step, event: Some(signal.payload.clone()), failure: None })
     }
 
-    /// A root that fails, is cancelled or times out closes running event handlers. One that succeeds waits for them.
+    /// Decides a running event handler. It is closed if the root fails, is cancelled or times out. A root that succeeds
+    /// waits for it.
     pub(super) fn visit_event_handler(&mut self, handler: &str) -> WalkResult {
         if self.state.handlers.get(handler).is_none_or(|row| row.done) {
             return Ok(());

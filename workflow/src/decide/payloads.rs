@@ -18,7 +18,8 @@ const SOURCE_COST: u64 = 50;
 pub(crate) enum Corrections {
     #[default]
     Applied,
-    /// The behaviour of 0.6.0 and 0.7.0: only steps limit an expression, and rounded integers may compare as equal.
+    /// The behaviour of 0.6.0 and 0.7.0: an expression is limited only by its number of evaluation steps, and rounded
+    /// integers may compare as equal.
     Before080,
     /// The behaviour before 0.6.0: integers beyond i64 are also rounded, and only a workflow's input gets defaults.
     Omitted,
@@ -46,7 +47,8 @@ impl Walk<'_> {
     pub(super) fn message(&self, template: &Template, scope: &StepScope<'_>) -> Result<String, TaskError> {
         let mut payload = Payload::from(self.value(template, scope)?);
         let expressions = template.expressions().map(|(_, expression)| expression);
-        // A rounded number in a message is better than losing the failure's own code.
+        // If the digits cannot be restored, keep the rounded number. An error here would replace the failure's own
+        // code.
         let rounded = payload.clone();
         let is_restored = self.restore_digits(slice::from_mut(&mut payload), expressions, scope).is_ok();
         if !is_restored && self.corrections == Corrections::Applied {
@@ -86,9 +88,9 @@ impl Walk<'_> {
         }
         let expressions: Vec<_> = expressions.into_iter().collect();
         let (sources, strings) = (scope.sources(&expressions), Expression::use_of_strings(&expressions));
-        // Evaluating the expressions again must not halve their budget.
+        // Renew the budget, because the expressions are evaluated a second time below.
         scope.budget().renew();
-        // As doubles, `x + 1` equals `x`. The digits of `x` would be wrong for it.
+        // Reject sums that equal a rounded integer: as doubles, `x + 1` equals `x`, so it would get the digits of `x`.
         for expression in expressions.iter().filter(|expression| expression.may_add()) {
             let result = Payload::from(expression.evaluate_in(scope).map_err(TaskError::expression)?);
             if has_large_double(result.as_str()) {

@@ -16,7 +16,7 @@ const JITTER: f64 = 0.1;
 const RETRY_AFTER_MS_MAX: u64 = 3_600_000;
 
 impl Walk<'_> {
-    /// Schedules the next attempt of unit `key`, if its error and its budget allow one.
+    /// Schedules the next attempt of unit `key`, if its error is retryable and it has attempts left.
     pub(super) fn retry(&mut self, key: &Key, error: &TaskError, retry: Option<&Retry>, is_task: bool) -> WalkResult {
         let Some(unit) = self.unit(key) else { return Ok(()) };
         let attempts = match retry {

@@ -26,7 +26,7 @@ pub(crate) struct StepScope<'a> {
     /// The block in which step names are looked up first.
     block: &'a str,
     extra: Vec<(&'static str, Extra)>,
-    /// The payloads behind `extra`, by their paths.
+    /// The payloads that the variables in `extra` were read from, by their paths.
     extra_payloads: Vec<Source>,
     context: Rc<ViewContext<'a>>,
 }

@@ -194,7 +194,7 @@ impl Walk<'_> {
     }
 }
 
-/// A failed compensation is recorded, or is suspended for an operator (L9).
+/// Records the failure of a compensation, or suspends the compensation for an operator (L9).
 fn undo_fails(key: &Key, undone: &Key, error: TaskError, compensate: &Compensate) -> WalkResult {
     if compensate.suspend_on_failure {
         return next(StepSuspended { step: key.clone(), error });

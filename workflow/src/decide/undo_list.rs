@@ -30,8 +30,8 @@ impl Facts<'_> {
         })
     }
 
-    /// An unsuccessful closing compensates everything. A successful one compensates units that were still open, units
-    /// inside a cancelled step, and direct steps with `always`.
+    /// True if the closing compensates this unit. An unsuccessful closing compensates everything. A successful one
+    /// compensates units that were still open, units inside a cancelled step, and direct steps with `always`.
     fn belongs_to_undo(&self, key: &str, unit: &Unit, top: &str, closing: &Closing) -> bool {
         if closing.reason.is_bad() || unit.done.is_none_or(|done| done > closing.seq) {
             return true;

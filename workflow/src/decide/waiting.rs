@@ -233,7 +233,7 @@ impl SignalMatcher {
             let pending = self.waits(facts).pending.entry(since);
             let pending = pending.or_insert_with(|| Pending { wait: key.clone(), signal: seq, taken: false });
             if pending.taken || pending.signal < seq {
-                // The wait reaches this signal after its earlier one.
+                // The wait must first finish with its earlier signal. It is tested against this one afterwards.
                 return None;
             }
             pending.signal = seq;
@@ -283,7 +283,7 @@ impl SignalMatcher {
         facts.wait_at(key).is_some_and(|wait| facts.wants(key, wait, signal, self.corrections))
     }
 
-    /// True if an older wait that has not been tested against this signal yet accepts it.
+    /// True if an older wait accepts this signal. Only waits not yet tested against the signal are considered.
     fn older_wants(&mut self, facts: &Facts<'_>, since: Seq, seq: Seq, signal: &Signal) -> bool {
         let older = self.waits(facts).pending.range(..since).filter(|(_, older)| older.signal < seq);
         let older: Vec<Key> = older.map(|(_, older)| older.wait.clone()).collect();

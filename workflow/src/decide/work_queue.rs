@@ -21,7 +21,7 @@ pub struct WorkQueue {
     corrections: Corrections,
 }
 
-/// The cost of deciding so far, in machine-independent steps.
+/// The cost of deciding so far, as counts that do not depend on the machine.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct DecisionCost {
     /// Nodes that were visited.

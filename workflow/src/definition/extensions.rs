@@ -7,7 +7,7 @@ use super::{SignalSpec, Step, Task, UndoAction};
 use crate::expression::{Expression, Template};
 
 impl Definition {
-    /// One function or syntax in the definition that releases before 0.6.0 reject, worded for a message.
+    /// Describes, for a message, one function or syntax in the definition that releases before 0.6.0 reject.
     #[must_use]
     pub fn expression_extension(&self) -> Option<&str> {
         let Handlers { failure, cancel, timeout, exit, event } = &self.handlers;

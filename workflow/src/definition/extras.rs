@@ -18,8 +18,8 @@ pub struct DefinitionExtras {
 #[derive(Debug)]
 #[non_exhaustive]
 pub struct LoadedDefinition {
-    /// The released fields.
+    /// The fields that the released API exposes.
     pub definition: Arc<Definition>,
-    /// The later fields.
+    /// The fields that were added after that release.
     pub extras: DefinitionExtras,
 }

@@ -173,7 +173,7 @@ impl Builder {
             let Some(&target) = target else { return within("depends_on", wrong(format!("unknown step {id}"))) };
             depends_on.push(target);
         }
-        // Indexes of one block ascend with the position.
+        // Sorting by index also sorts by position, because the steps of one block are stored in that order.
         depends_on.sort_unstable();
         Ok(Step {
             id: text(node, "id")?,

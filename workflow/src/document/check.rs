@@ -46,7 +46,7 @@ pub(super) struct Report {
 #[derive(Clone, Copy, Default)]
 pub(super) struct PatternBudgets {
     expressions: PatternBudget,
-    /// For plain texts that are compiled only to warn about them.
+    /// The budget for plain texts that are compiled only to warn about them.
     texts: PatternBudget,
     schemas: CompileBudget,
 }

@@ -9,13 +9,14 @@ use crate::definition::extras::DefinitionExtras;
 #[derive(Debug)]
 #[non_exhaustive]
 pub struct CompiledDocument {
-    /// The released fields.
+    /// The fields that the released API exposes.
     pub compiled: Compiled,
-    /// The later fields.
+    /// The fields that were added after that release.
     pub extras: DefinitionExtras,
 }
 
-/// Each compiled document holds a copy of the whole source. This is far more than one deployment can store.
+/// Maximum total size of the copies of the source, one per compiled document. It is far more than one deployment can
+/// store.
 const SOURCE_COPIES_BYTES_MAX: usize = 256 << 20;
 
 /// Compiles every document of a source, in source order.

@@ -201,7 +201,7 @@ const CANDIDATES_MAX: usize = 2_000;
 
 /// The closest name in `known`, if `written` looks like a misspelling of it.
 pub(crate) fn nearest<'a>(written: &str, known: impl IntoIterator<Item = &'a str>) -> Option<&'a str> {
-    // No name of the language is this long.
+    // Skip the search: no valid name is this long.
     if written.len() > 128 {
         return None;
     }

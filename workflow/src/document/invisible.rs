@@ -100,7 +100,7 @@ pub(crate) fn naming_invisible<T>(source: &str, parse: impl Fn(&str) -> Result<T
         return Err(faults);
     }
     let remaining = parse(&repair(source, &all)).err();
-    // The repair shifts columns.
+    // Compare faults by line and message only, because the repair shifts columns.
     let remains = |fault: &Fault| {
         let mut remaining = remaining.iter().flat_map(Faults::list);
         remaining.any(|other| other.line == fault.line && other.message == fault.message)

@@ -16,7 +16,7 @@ pub(super) fn find(definition: &mut Definition) {
         _ => false,
     });
     if waits {
-        // Any event may then change which wait accepts a signal.
+        // Any event may then change which wait accepts a signal, so revisit every `await` after each event.
         for (watch, step) in found.iter_mut().zip(&definition.steps) {
             watch.counts |= matches!(step.kind, Kind::Await(_));
         }
@@ -104,7 +104,8 @@ impl Watcher<'_> {
     }
 }
 
-/// The outer steps that a `done_when` references. It implies no dependency, so they may still change.
+/// The outer steps that a `done_when` references. Such a reference creates no dependency, so those steps may still
+/// change.
 fn names_others(done_when: Option<&Expression>, own: impl Fn(&str) -> bool) -> impl Iterator<Item = &String> {
     let names = done_when.into_iter().flat_map(|condition| condition.references().steps.keys());
     names.filter(move |id| !own(id))

@@ -1,7 +1,7 @@
-//! The budget that the expressions of one template, or of one step's action, share (decision 0212).
+//! The budget shared by the expressions of one template, or of one workflow step's action (decision 0212).
 //!
-//! Steps do not measure everything, and their costs cannot change, because histories record where the steps ran out. So
-//! other work and memory have separate limits. All counts are the same on every node.
+//! Evaluation steps do not measure everything, and their costs cannot change, because histories record where an
+//! expression ran out of them. So other work and memory have separate limits. All counts are the same on every node.
 
 use std::cell::Cell;
 use std::rc::Rc;
@@ -10,13 +10,13 @@ use super::EvalError;
 use super::meter::{STEP, STEPS_MAX};
 use crate::pattern::OverBudget;
 
-/// Maximum steps of all expressions together.
+/// Maximum evaluation steps of all expressions together.
 const SHARED_STEPS_MAX: u64 = 10 * STEPS_MAX;
 
-/// Work that steps do not count, such as regular expressions. A unit is about a nanosecond.
+/// Maximum work that evaluation steps do not count, such as regular expressions. A unit is about a nanosecond.
 const WORK_MAX: u64 = 500_000_000;
 
-/// Estimated bytes of the values that are read from JSON or built from state.
+/// Maximum estimated bytes of the values that are read from JSON or built from state.
 const MEMORY_MAX_BYTES: u64 = 1 << 30;
 
 /// Releases before 0.8.0 had none of these limits. A replay of their decisions multiplies the limits by this.
@@ -37,7 +37,7 @@ pub(crate) struct Budget(Rc<Remaining>);
 #[derive(Debug, Default)]
 struct Remaining {
     release: Release,
-    /// In the meter's fractions of a step.
+    /// The remaining evaluation steps, in 64ths of a step as the meter counts them.
     steps: Cell<u64>,
     work: Cell<u64>,
     memory_bytes: Cell<u64>,

@@ -137,7 +137,7 @@ impl<'e, 's> Evaluator<'e, 's> {
                 let member = view.member(name)?;
                 match &member {
                     Operand::List(elements) => self.meter.elements(elements.len())?,
-                    // A view may have built the list for this access, as it does for the outputs of a fan-out.
+                    // Charge for the list: a view may have built it for this access, as for the outputs of a fan-out.
                     Operand::Value(Value::List(values)) => self.meter.elements(values.len())?,
                     Operand::Value(_) | Operand::View(_) => {}
                 }
@@ -271,7 +271,7 @@ impl<'e, 's> Evaluator<'e, 's> {
             Operand::View(_) => Operand::Value(self.whole_value(over)?),
         };
         if let Operand::Value(Value::Map(entries)) = &over {
-            // The keys are first copied into a list.
+            // Charge for copying the keys into a list.
             self.meter.elements(entries.len())?;
         }
         let items = Items::of(&over)?;
@@ -392,7 +392,7 @@ impl Fold {
         Fold { decides, error: None }
     }
 
-    /// Returns true if this result decides the chain. An exhausted budget fails it at once.
+    /// Adds one result, and returns true if it decides the chain. An exhausted budget fails the chain at once.
     fn take(&mut self, result: Result<bool, EvalError>, meter: &Meter) -> Result<bool, EvalError> {
         match result {
             Ok(value) => Ok(value == self.decides),

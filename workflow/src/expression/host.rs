@@ -4,7 +4,7 @@ use super::budget::{Budget, Release};
 use super::{Expression, Operand, Scope};
 use crate::value::{Payload, Source};
 
-/// A scope with a budget, which knows the payloads behind its variables.
+/// A scope that also has a budget, and knows the payloads that its variables are read from.
 pub(crate) trait Host: Scope {
     fn budget(&self) -> &Budget;
 
@@ -12,7 +12,7 @@ pub(crate) trait Host: Scope {
     fn payloads(&self, expression: &Expression) -> Vec<Source>;
 }
 
-/// Any scope, with a new budget.
+/// Wraps any scope as a [`Host`] with a new budget.
 pub(crate) struct Standalone<'a> {
     scope: &'a dyn Scope,
     budget: Budget,

@@ -209,7 +209,7 @@ impl<'a> Linter<'_, 'a> {
         }
     }
 
-    /// The name at a token, continued over any hyphens.
+    /// The name that starts at a token, including any hyphenated parts that follow it.
     fn hyphenated(&self, token: usize) -> String {
         let offset = self.tokens.get(token).map_or(0, |token| token.offset);
         let rest = self.expression.text().chars().skip(offset);
@@ -317,7 +317,7 @@ impl<'a> Linter<'_, 'a> {
         }
     }
 
-    /// An optional has the type of its value here.
+    /// Infers the type of an extension macro. An optional is treated as having the type of its content.
     fn extension_macro(&mut self, Macro { kind, over, variables, filter, body, .. }: &Macro) -> Type<'a> {
         let (receiver, outer) = (self.node(over), self.locals.len());
         match (kind, variables) {

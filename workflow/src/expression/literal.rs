@@ -119,7 +119,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn numbers_are_measured() {
+    fn number_length_finds_the_end_of_a_literal() {
         for (text, expected) in [
             ("1", Some((1, false))),
             ("12.5+1", Some((4, true))),

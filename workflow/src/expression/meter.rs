@@ -20,7 +20,7 @@ pub(super) const STEP: u64 = 64;
 const ELEMENT: u64 = 16;
 const BYTE: u64 = 1;
 
-/// A lookup compares its key with a few dozen others, which may all share a prefix.
+/// Key bytes per unit of work. A lookup compares its key with a few dozen others, which may all share a prefix.
 const KEY_BYTES_PER_WORK: usize = 2;
 
 /// The remaining steps of one evaluation.

@@ -126,7 +126,7 @@ impl Expression {
         &self.0.references
     }
 
-    /// The first function or syntax in it that releases before 0.6.0 reject, worded for a message.
+    /// Describes, for a message, the first function or syntax in the expression that releases before 0.6.0 reject.
     pub(crate) fn extension(&self) -> Option<&str> {
         self.0.program.extension.as_deref()
     }

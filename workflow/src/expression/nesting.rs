@@ -5,7 +5,7 @@
 
 use super::node::Node;
 
-/// Levels that an expression may add to the values that it reads. A result has at most 127.
+/// Maximum levels of nesting that an expression may add to the values that it reads. A result has at most 127.
 pub(super) const ADDED_LEVELS_MAX: usize = 512;
 
 /// The functions whose result is one level deeper than their arguments.

@@ -13,8 +13,8 @@ pub(super) struct Program {
     pub variables: Vec<Arc<str>>,
     /// The first function or syntax that releases before 0.6.0 reject.
     pub extension: Option<String>,
-    /// Intermediate values may be too deep for the stack. Stored definitions must still load, so evaluation fails
-    /// instead of compilation.
+    /// True if intermediate values may be too deep for the stack. Stored definitions must still load, so evaluation
+    /// fails instead of compilation.
     pub nests_too_deep: bool,
 }
 

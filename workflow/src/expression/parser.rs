@@ -40,7 +40,8 @@ pub const LOOPS_MAX: usize = 16;
 pub(crate) struct PatternBudget(u64);
 
 impl PatternBudget {
-    /// For stored definitions, which must load even if a later release would reject them.
+    /// A budget without a limit. Stored definitions use it, because they must load even if a later release would reject
+    /// them.
     pub(crate) fn unlimited() -> Self {
         PatternBudget(u64::MAX)
     }
@@ -93,7 +94,7 @@ type Parsed<T = Part> = Result<T, CompileError>;
 
 impl<'t> Parser<'t> {
     fn token(&self) -> &Token<'t> {
-        // The last token is `End`, and `next` stops at it.
+        // The index is always in range: the last token is `End`, and `next` stops at it.
         &self.tokens[self.at]
     }
 

@@ -164,8 +164,8 @@ impl<'a> Operand<'a> {
     }
 }
 
-/// Charges for the elements in the outer levels of a value while counting them, because shared parts can add up to
-/// billions.
+/// Charges for the elements in the outer levels of a value. It charges as it counts, because shared parts can add up to
+/// billions of elements.
 fn pay_for_width(value: &Value, levels: usize, meter: &mut Meter) -> Result<(), EvalError> {
     meter.elements(1)?;
     match value {

@@ -30,7 +30,7 @@ const PLAIN_MEMBERS: [&str; 4] = ["status", "started_at", "finished_at", "iterat
 /// The large doubles of one evaluation that need a check.
 #[derive(Debug, Default)]
 pub(super) struct Ties {
-    /// Those that were found equal.
+    /// The doubles that compared as equal.
     tied: BTreeSet<LargeDouble>,
     /// The results of arithmetic, which may differ from the integer that they equal.
     computed: BTreeSet<LargeDouble>,
@@ -76,7 +76,7 @@ impl Ties {
         let check = |sources: &[Source]| {
             Digits::of(&self.tied, sources.iter().chain(&literals), strings).require_unique(&self.computed)
         };
-        // Try whole payloads first, because each caches the result of its search.
+        // Check against whole payloads first, which is cheap because each payload caches its large numbers.
         if check(sources).is_ok() {
             return Ok(());
         }
@@ -111,7 +111,7 @@ enum Segment<'p> {
     Index(i64),
 }
 
-/// The longest constant paths that `node` reads. It can see no data outside them.
+/// Collects the longest constant paths that `node` reads. The node can see no data outside them.
 fn collect_paths<'p>(node: &'p Node, program: &'p Program, paths: &mut BTreeSet<Vec<Segment<'p>>>) {
     match node {
         Node::Has(of, _) if path_of(of, program).is_some() => {}

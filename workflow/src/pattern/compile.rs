@@ -76,7 +76,7 @@ impl Pattern {
     }
 }
 
-/// The wording of the `regex` crate, which histories have recorded.
+/// The message for an oversized pattern. It keeps the wording of the `regex` crate, which histories have recorded.
 fn too_big() -> String {
     format!("Compiled regex exceeds size limit of {SIZE_MAX_BYTES} bytes.")
 }
@@ -94,7 +94,8 @@ fn build(hir: &Hir, bytes_max: usize, budget: &mut u64) -> Result<Option<(NFA, N
     Ok(reverse.map(|reverse| (forward, reverse)))
 }
 
-/// Each copy of a list of words is built as a trie. Repeated words add no state, so the size limit does not stop them.
+/// The cost of building tries, one for each copy of a list of words. Repeated words add no state, so the size limit
+/// does not bound this work.
 fn trie_cost(hir: &Hir, copies: u64) -> u64 {
     // Each copy takes at least one state.
     const COPIES_MAX: u64 = SIZE_MAX_BYTES as u64 / 32;

@@ -22,7 +22,7 @@ const BYTES_PER_TRANSITION_MIN: usize = 10;
 
 /// The cost of taking a known transition.
 const BYTE_COST: u64 = 5;
-/// The same in a DFA with more than this many states, which no longer fits the processor's cache.
+/// The same cost in a DFA with more than `LARGE_DFA_STATES` states, which no longer fits the processor's cache.
 const LARGE_DFA_BYTE_COST: u64 = 80;
 const LARGE_DFA_STATES: usize = 8_192;
 /// The cost of computing a transition, without the simulation. Each thread before and after it is copied or hashed.
@@ -34,7 +34,7 @@ const SKIPPED_BYTES_MAX: usize = 4_096;
 
 pub(super) enum Outcome {
     Finished(Option<usize>),
-    /// States are not reused, so the simulation is faster.
+    /// The DFA gave up: its states were rarely reused, so simulating the NFA is faster.
     GaveUp,
 }
 
@@ -107,7 +107,7 @@ impl Cache {
 }
 
 impl Dfa {
-    /// Scans to the end, or until the cache is full. Then it leaves the current threads in `progress`.
+    /// Scans to the end, or until the cache is full. In that case, it saves the current threads in `progress`.
     fn run(
         &mut self,
         scan: &Scan<'_>,
@@ -200,7 +200,7 @@ impl Dfa {
         *self.by_threads.entry(threads).or_insert_with_key(|threads| {
             *bytes += STATE_BYTES + threads.len() * ID_BYTES;
             self.states.push(State { threads: Arc::clone(threads), transitions: Vec::new() });
-            // The size of the cache keeps this far below 2^31.
+            // The cast is safe: the cache's size limit keeps the number of states far below 2^31.
             self.states.len() as u32 - 1
         })
     }

@@ -60,7 +60,7 @@ pub(super) fn large_numbers(text: &str) -> LargeNumbers {
             let is_minimum = text[..range.start].ends_with('-') && whole(-double).is_some();
             let (double, range) = if is_minimum { (-double, range.start - 1..range.end) } else { (double, range) };
             let spellings = found.entry(Value::Double(double).to_json()).or_default();
-            // Two spellings are enough to show that the double is ambiguous.
+            // Keep at most two spellings, which is enough to show that the double is ambiguous.
             let alike = || spellings.iter().filter(|known| known.in_string == in_string);
             if alike().count() < 2 && alike().all(|known| text[known.range.clone()] != text[range.clone()]) {
                 spellings.push(Spelling { range, in_string });
@@ -76,7 +76,8 @@ fn is_integer(written: &str) -> bool {
 
 /// True if a text printed from a [`Value`] may hold a double beyond i64.
 pub(crate) fn has_large_double(text: &str) -> bool {
-    // Text such as Base64 often has an `e+`, and a match makes the caller load every payload that it can read.
+    // Require digits around the `e+`. Text such as Base64 often contains one, and a false match makes the caller load
+    // every payload that the expression can read.
     let is_exponent = |(at, mark): (usize, &str)| {
         let exponent = text.as_bytes()[at + mark.len()..].first_chunk::<2>();
         text[..at].ends_with(|c: char| c.is_ascii_digit())
@@ -98,7 +99,8 @@ fn printed_doubles(text: &str) -> Vec<(Range<usize>, String)> {
     found
 }
 
-/// The ranges that a double around the start of an exponent may have. Inside a string, digits may touch either end.
+/// The candidate ranges of a double whose exponent starts at `mark`. There are several, because inside a string other
+/// digits may touch either end.
 fn candidates(text: &str, mark: Range<usize>) -> impl Iterator<Item = Range<usize>> {
     let fraction = text[..mark.start].trim_end_matches(|c: char| c.is_ascii_digit());
     let point = fraction.strip_suffix('.').map(str::len).filter(|point| mark.start - point <= DIGITS_MIN);
@@ -204,7 +206,7 @@ impl<'a> Digits<'a> {
         let mut found: BTreeMap<String, Vec<Origin<'a>>> = BTreeMap::new();
         for source in sources {
             let numbers = source.payload.large_numbers();
-            // Either side may be long, so the shorter one is iterated.
+            // Iterate over the shorter side, because either may be long.
             let shared: Vec<_> = if numbers.len() < printed.len() {
                 numbers.iter().filter(|(double, _)| printed.contains(double.as_str())).collect()
             } else {

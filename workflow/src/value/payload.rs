@@ -33,7 +33,7 @@ struct PayloadInner {
     /// The parsed text, cached by [`Payload::shared_value`].
     value: OnceLock<Value>,
     estimated_bytes: OnceLock<u32>,
-    /// Boxed, because few payloads are ever searched.
+    /// The cached numbers beyond i64. Boxed, because few payloads are ever searched for them.
     large_numbers: OnceLock<Box<LargeNumbers>>,
 }
 

@@ -1,4 +1,4 @@
-//! The payloads behind the variables of a scope.
+//! Finds the payloads that the variables of a scope are read from.
 
 use std::collections::BTreeSet;
 
@@ -32,7 +32,8 @@ impl Host for StepScope<'_> {
 
     fn payloads(&self, expression: &Expression) -> Vec<Source> {
         let mut sources = self.sources(&[expression]);
-        // Messages of restored digits call these details `failure`, and histories record them.
+        // Rename `failure` to `failure.details` only here. The errors from restoring digits must keep the short name,
+        // because histories record them.
         sources.iter_mut().filter(|source| source.name == "failure").for_each(|source| source.name += ".details");
         sources.extend(self.extra_payloads.iter().cloned());
         for (name, extra) in &self.extra {

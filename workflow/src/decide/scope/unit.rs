@@ -65,8 +65,8 @@ impl<'a> UnitView<'a> {
         Ok(if self.is_worth_caching(output) { output.shared_value() } else { output.value() })
     }
 
-    /// A step's output has many readers and an element's has few, so elements are never cached. In a long history, only
-    /// outputs that a whole fan-out reads are cached.
+    /// True if the parsed output should stay cached. A step's output has many readers and an element's has few, so
+    /// elements are never cached. In a long history, only outputs that a whole fan-out reads are cached.
     fn is_worth_caching(&self, output: &Payload) -> bool {
         let ViewContext { facts, reading, .. } = *self.context;
         let density = (output.estimated_bytes() / output.len().max(1)) as u64;

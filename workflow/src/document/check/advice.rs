@@ -55,7 +55,7 @@ fn guarded(outline: &Outline<'_>, uses: &Uses, taken: &Use, when: Option<&str>) 
     loop {
         if let Some(step) = by {
             let own = outline.steps[step].node.get("when").and_then(|node| node.text());
-            // A `when` that reads the output does not guard itself.
+            // A read inside the `when` itself is not guarded by that `when`.
             let is_when = taken.path == join(&outline.steps[step].path, "when");
             if !is_when && (uses.guards.contains(&(step, taken.target)) || (own.is_some() && own == when)) {
                 return true;

@@ -16,7 +16,7 @@ pub(super) fn bracket_form(text: &str, offset: usize) -> Option<String> {
     let length = owner.iter().rev().take_while(|c| is_name(c) || "[].'".contains(**c)).count();
     let owner: String = owner[owner.len() - length..].iter().collect();
     let owner = owner.trim_start_matches(['[', '\'']);
-    // `count-1` and `1.5-x` are subtractions, and step ids have no hyphens.
+    // Give no hint for `count-1` and `1.5-x`, which are subtractions, or for step ids, which have no hyphens.
     let (first, rest) = field.split_once('-').filter(|_| head.contains(&'-'))?;
     let has_letter = |part: &str| part.contains(|c: char| c.is_ascii_alphabetic());
     (has_letter(first) && has_letter(rest) && !rest.ends_with('-') && owner != "steps")

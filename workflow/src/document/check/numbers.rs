@@ -37,7 +37,7 @@ pub(super) fn check<'a>(outline: &Outline<'_>, json: &'a Json, shapes: &Shapes<'
 
 /// Checks the values that one subschema lists.
 pub(super) fn check_schema(schema: &Marked, path: &str, report: &mut Report) {
-    // A valid list of types is short.
+    // Ignore a long list of types: a valid one is short.
     let kinds = schema.get("type").filter(|kinds| kinds.items().len() < 10);
     let declared = serde_json::json!({ "type": kinds.map(Marked::to_json) });
     for keyword in ["default", "const", "enum"] {

@@ -131,7 +131,7 @@ fn check_subschemas(schema: &Marked, path: &str, report: &mut Report) {
 
 fn format(schema: &Marked, path: &str, report: &mut Report) {
     let Some((node, name)) = schema.get("format").and_then(|node| Some((node, node.text()?))) else { return };
-    // OpenAPI uses `format` on numbers too, where JSON Schema defines none.
+    // Do not warn about an unknown `format` on a number: JSON Schema defines none for numbers, but OpenAPI does.
     let is_number = matches!(schema.get("type").and_then(Marked::text), Some("integer" | "number"));
     let message = match report.checks_formats {
         None if is_known_format(name) && !report.is_normal_form => format!(

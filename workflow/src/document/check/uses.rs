@@ -50,7 +50,7 @@ pub(in crate::document) struct Uses {
     pub(in crate::document) output_only_undo: Vec<(usize, SourcePosition, String)>,
 }
 
-/// `json` is the document without positions.
+/// Checks all expressions and collects their step references. `json` is the document without positions.
 pub(super) fn check<'a>(
     outline: &Outline<'a>,
     json: &'a serde_json::Value,

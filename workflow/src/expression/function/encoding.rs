@@ -12,12 +12,12 @@ use crate::value::Value;
 /// Everything but the unreserved characters of RFC 3986.
 const RESERVED_IN_URLS: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'.').remove(b'_').remove(b'~');
 
-/// The padding is optional. There is no bytes type, so the result must be UTF-8.
+/// Decodes Base64, with or without padding. There is no bytes type, so the result must be UTF-8.
 pub(super) fn base64_decode(arguments: &[Value], meter: &mut Meter) -> Result<Value, EvalError> {
     let text = text_in(arguments, 0, "base64.decode")?;
     meter.text_of(text.len())?;
     let engine = if text.ends_with('=') { &STANDARD } else { &STANDARD_NO_PAD };
-    // Histories record these messages, so they do not quote the library's.
+    // Use our own messages instead of the library's, because histories record them and they must not change.
     let bytes = engine.decode(text).map_err(|_| EvalError::new("base64.decode() needs a Base64 text"))?;
     String::from_utf8(bytes).map(Value::from).map_err(|_| EvalError::new("base64.decode(): the result is not UTF-8"))
 }

@@ -88,7 +88,7 @@ fn print(clause: &Clause, value: &Value, meter: &mut Meter) -> Result<String, Ev
     match (verb, value, value.as_i64()) {
         ('s', ..) | ('d', Value::Int(_) | Value::Double(_), _) => plain(&mut text, value, DEPTH_MAX, meter)?,
         ('f' | 'e', Value::Double(double), _) if !double.is_finite() => plain(&mut text, value, 0, meter)?,
-        // Not through a double, which would change the digits of a large integer.
+        // Print the integer directly: converting a large one to a double would change its digits.
         ('f', Value::Int(integer), _) if precision == 0 => text = integer.to_string(),
         ('f', Value::Int(integer), _) => text = format!("{integer}.{}", "0".repeat(precision)),
         ('f', Value::Double(double), _) => text = format!("{double:.precision$}"),
@@ -112,7 +112,7 @@ fn print(clause: &Clause, value: &Value, meter: &mut Meter) -> Result<String, Ev
     Ok(text)
 }
 
-/// As C prints it: the exponent has a sign and at least two digits.
+/// Scientific notation as C prints it: the exponent has a sign and at least two digits.
 fn scientific(number: f64, precision: usize) -> String {
     let text = format!("{number:.precision$e}");
     let (mantissa, exponent) = text.split_once('e').unwrap_or((&text, "0"));

@@ -68,7 +68,7 @@ pub(super) fn is_sorted(arguments: &[Value], meter: &mut Meter) -> Result<Value,
     Ok(Value::Bool(is_sorted))
 }
 
-/// Notes the ties among sorted values.
+/// Records the equal neighbours among sorted values, so that `ties` can check them for rounding.
 fn note_neighbours<'v>(sorted: impl Iterator<Item = &'v Value> + Clone, meter: &mut Meter) -> Result<(), EvalError> {
     sorted.clone().zip(sorted.skip(1)).filter(|(a, b)| a == b).try_for_each(|(a, _)| meter.tie(a))
 }
@@ -143,7 +143,7 @@ pub(super) fn sets(
     let rounds = rounds(a.len() + b.len());
     a.iter().chain(b).try_for_each(|value| meter.walk(value, rounds))?;
     let (a, b): (BTreeSet<_>, BTreeSet<_>) = (a.iter().map(Ordered).collect(), b.iter().map(Ordered).collect());
-    // A tie can only make a relation hold.
+    // Record ties only if the relation holds: rounding can make a false relation true, but not the reverse.
     let holds = relation(&a, &b);
     if holds {
         a.intersection(&b).try_for_each(|common| meter.tie(common.0))?;

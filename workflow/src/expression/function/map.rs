@@ -16,7 +16,7 @@ fn map_in<'v>(arguments: &'v [Value], name: &str) -> Result<&'v Map, EvalError> 
     value.as_map().ok_or_else(|| wrong(name, "a map", value))
 }
 
-/// Later maps win.
+/// Merges maps. For a duplicate key, the later map wins.
 pub(super) fn merge(arguments: &[Value], meter: &mut Meter) -> Result<Value, EvalError> {
     let mut merged = BTreeMap::new();
     for argument in arguments {
@@ -72,7 +72,7 @@ pub(super) fn keys(arguments: &[Value], meter: &mut Meter) -> Result<Value, Eval
     Ok(Value::list(map.keys().cloned().map(Value::String)))
 }
 
-/// In the order of the keys.
+/// The values of a map, in the order of their keys.
 pub(super) fn values(arguments: &[Value], meter: &mut Meter) -> Result<Value, EvalError> {
     let map = map_in(arguments, "values")?;
     meter.list_of(map.len())?;

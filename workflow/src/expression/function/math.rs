@@ -46,8 +46,8 @@ fn extreme(arguments: &[Value], name: &str, wanted: Ordering, meter: &mut Meter)
     found.cloned().ok_or_else(|| EvalError::new(format!("{name}() needs at least one number")))
 }
 
-/// The result is a double, as in CEL, so that `math.round(x * 100) / 100` is not an integer division. An integer
-/// that no double can hold is returned as it is.
+/// Applies `round`. The result is a double, as in CEL, so that `math.round(x * 100) / 100` is not an integer division.
+/// An integer that no double can hold is returned as it is.
 pub(super) fn rounded(arguments: &[Value], name: &str, round: fn(f64) -> f64) -> Result<Value, EvalError> {
     let result = Value::Double(round(number_in(arguments, 0, name)?));
     Ok(match arguments.first() {

@@ -12,12 +12,12 @@ use crate::value::Value;
 /// Steps for parsing and printing an address.
 const PARSE_STEPS: u64 = 2;
 
-/// IPv4-mapped addresses are rejected, because they would not compare equal to their IPv4 address.
+/// Parses an address. IPv4-mapped ones are rejected, because they would not compare equal to their IPv4 address.
 fn parse_ip(text: &str) -> Option<IpAddr> {
     text.parse().ok().filter(|address: &IpAddr| address.to_canonical() == *address)
 }
 
-/// Stricter than `IpNet`'s own parser, which accepts leading zeros.
+/// Parses a CIDR range. This is stricter than `IpNet`'s own parser, which accepts leading zeros.
 fn parse_cidr(text: &str) -> Option<IpNet> {
     let (address, prefix) = text.split_once('/')?;
     let length = prefix.parse::<u8>().ok().filter(|length| length.to_string() == prefix)?;

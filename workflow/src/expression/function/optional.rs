@@ -18,7 +18,7 @@ pub(super) fn of<'a>(arguments: Vec<Operand<'a>>, _: &mut Meter) -> Evaluated<'a
     Ok(Operand::optional(arguments.into_iter().next()))
 }
 
-/// Empty for null, false, zero, and an empty string, list or map.
+/// An optional of the argument. It is empty for null, false, zero, and an empty string, list or map.
 pub(super) fn of_non_zero_value<'a>(arguments: Vec<Operand<'a>>, _: &mut Meter) -> Evaluated<'a> {
     let operand = only(arguments).without_optional();
     let is_zero = match &operand {

@@ -9,7 +9,7 @@ use crate::expression::meter::Meter;
 use crate::pattern::{Groups, Matcher, Pattern};
 use crate::value::Value;
 
-/// Before 0.8.0, each match was charged again for the rest of the text, divided by this.
+/// Before 0.8.0, each match was also charged for the length of the remaining text, divided by this constant.
 const BYTES_PER_RESCAN_COST: usize = 4;
 
 pub(in crate::expression) struct SearchArguments<'a> {
@@ -26,7 +26,7 @@ pub(in crate::expression) enum Found {
     Optional(Option<Value>),
 }
 
-/// One match. Its groups need another search, which runs when the first one is asked for.
+/// One match. Finding its groups takes another search, which runs when a group is first requested.
 struct Match<'m, 'a> {
     arguments: &'m mut SearchArguments<'a>,
     text: &'a str,
@@ -76,7 +76,7 @@ impl<'a> SearchArguments<'a> {
         Ok(())
     }
 
-    /// One group of the first `limit` matches. Group 0 is the whole match; another is left out if it is empty.
+    /// One group from each of the first `limit` matches. Group 0 is the whole match. Other groups are omitted if empty.
     fn groups(&mut self, group: usize, limit: usize, meter: &mut Meter) -> Result<Vec<Value>, EvalError> {
         let mut parts = Vec::new();
         self.each_match(limit, meter, |mut found, meter| {

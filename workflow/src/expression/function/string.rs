@@ -68,7 +68,7 @@ pub(super) fn split(arguments: &[Value], meter: &mut Meter) -> Result<Value, Eva
         return Ok(Value::list(text.chars().map(|c| Value::from(c.encode_utf8(&mut [0; 4]) as &str))));
     }
     if separator.len() > text.len() {
-        // The separator's length is not charged, so one that is too long to occur must not be read.
+        // Skip the search: the separator cannot occur, and reading it would be work that is not charged.
         return meter.list_of(1).map(|()| Value::list([Value::from(text)]));
     }
     meter.list_of(text.matches(separator).count() + 1)?;
@@ -110,7 +110,7 @@ pub(super) fn replace(arguments: &[Value], meter: &mut Meter) -> Result<Value, E
     let (part, by) = (text_in(arguments, 1, "replace")?, text_in(arguments, 2, "replace")?);
     let limit = limit_in(arguments, 3, "replace")?;
     meter.bytes(text.len())?;
-    // The search string's length is not charged, so one that is too long to occur must not be read.
+    // Skip the search if `part` is longer than the text, because reading `part` is work that is not charged.
     let count = if part.len() > text.len() { 0 } else { text.matches(part).take(limit).count() };
     meter.text_of((text.len() - count * part.len()).saturating_add(count.saturating_mul(by.len())))?;
     Ok(Value::from(if count == 0 { text.to_owned() } else { text.replacen(part, by, count) }))

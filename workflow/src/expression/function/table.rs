@@ -21,7 +21,8 @@ const fn on_operands(name: &'static str, style: Style, arguments: usize, call: O
 
 pub(super) const ANY: usize = usize::MAX;
 
-/// The functions of every cluster format. This list is closed: a node of 0.5.0 must accept each call that it allows.
+/// The functions available in every cluster format. Do not extend this list: a 0.5.0 node must accept every call that
+/// the list allows.
 pub(super) static ORIGINAL: &[Function] = &[
     entry("size", Style::Function, (1, 1), Call::Operands(convert::size)),
     entry("size", Style::Method, (0, 0), Call::Operands(convert::size)),

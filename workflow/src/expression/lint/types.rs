@@ -141,7 +141,7 @@ impl<'a> Type<'a> {
             (Type::Double, Type::Double) => Type::Double,
             (Type::Timestamp, Type::Timestamp) => Type::Timestamp,
             (Type::Number, _) | (_, Type::Number) => Type::Number,
-            // As in `coalesce(input.items, [])`.
+            // Keep the declared type if the alternative is a list or map, as in `coalesce(input.items, [])`.
             _ if matches!(other, Type::List(_) | Type::Map(_)) && matches!(self, Type::Declared(_)) => self,
             _ => Type::Unknown,
         }

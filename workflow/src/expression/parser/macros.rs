@@ -117,7 +117,7 @@ impl<'t> Parser<'t> {
         self.macro_node(form, over, parts?, offset)
     }
 
-    /// Separate from the parsing, so that its variables take no stack during the recursion.
+    /// Builds a macro's node. This is a separate function, so that its locals take no stack while the parser recurses.
     fn macro_node(&mut self, form: Form, over: Part, mut parts: Vec<Part>, offset: usize) -> Parsed {
         let depth = parts.iter().map(|part| part.depth).fold(over.depth, usize::max);
         let (body, filter) = (parts.pop().map(|part| part.node), parts.pop().map(|part| part.node));

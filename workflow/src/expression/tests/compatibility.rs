@@ -23,7 +23,7 @@ fn a_variable_may_have_the_name_of_a_namespace_or_function() {
 }
 
 #[test]
-fn a_second_name_in_map_is_still_its_condition() {
+fn map_with_three_arguments_still_reads_the_second_as_a_filter() {
     let text = "[true, false].map(x, x, 1)";
     check(&Variables::new(), &[(text, "[1]")]);
     assert_eq!(compile(text).extension(), None);
@@ -38,12 +38,13 @@ fn errors_that_a_history_may_hold_are_unchanged() {
         ("duration('2000us')", "duration() needs a text like 250ms, 1.5s or 1h30m", 2),
     ] {
         assert_eq!(evaluate(text, &none).unwrap_err().message, format!("{message} in `{text}`"));
-        // The extension may come after the call.
+        // An extension selects the new behaviour even if it comes after the call.
         assert_eq!(evaluate(&format!("{text} + math.abs(0)"), &none), Ok(Value::Int(with_an_extension)));
     }
 }
 
-/// The largest `n` for which 0.5.0 evaluates each expression. Running out of steps is part of the meaning.
+/// Each row has the largest `n` for which 0.5.0 evaluates the expression. That must not change, because running out of
+/// evaluation steps is part of an expression's meaning.
 #[test]
 fn costs_are_unchanged() {
     let scope = scope(r#"{"m": {"a": [1, 2], "s": "a,b"}}"#);
@@ -58,7 +59,7 @@ fn costs_are_unchanged() {
 }
 
 #[test]
-fn every_extension_is_named() {
+fn expression_reports_the_extension_that_it_uses() {
     for (text, extension) in [
         ("a.split(',', 1)", "`split` with 2 arguments"),
         ("a.replace('a', 'b', 1)", "`replace` with 3 arguments"),

@@ -130,7 +130,7 @@ proptest! {
     }
 
     #[test]
-    fn extensions_compile_and_are_marked(text in extended()) {
+    fn extensions_compile_and_are_reported_as_extensions(text in extended()) {
         // Every form has a bracket. Among the leaves, only strings do.
         let is_form = text.contains(['(', '[', '{']) && !text.starts_with('\'');
         prop_assert_eq!(compile(&text).extension().is_some(), is_form);
