@@ -6,7 +6,7 @@ use std::process::Command;
 fn main() {
     println!("cargo::rerun-if-changed=build.rs");
     let version = env!("CARGO_PKG_VERSION");
-    // Only in release builds, because test builds would otherwise be recompiled after every commit.
+    // Embed the hash only in release builds. Otherwise test builds would be recompiled after every commit.
     let release = std::env::var("OPT_LEVEL").is_ok_and(|level| level == "3");
     let commit = if release { git(&["rev-parse", "--short=12", "HEAD"]) } else { None };
     let Some(commit) = commit else {
@@ -14,8 +14,8 @@ fn main() {
         return;
     };
     println!("cargo::rustc-env=ORBIT_VERSION={version} ({commit})");
-    // The reflog of HEAD grows with every commit and checkout. Watching a missing file would force a rebuild every
-    // time.
+    // Watch HEAD and its reflog, which grows with every commit and checkout. Skip a missing file, because watching it
+    // would force a rebuild every time.
     for file in ["HEAD", "logs/HEAD"] {
         if let Some(path) = git(&["rev-parse", "--git-path", file]).filter(|path| Path::new(path).exists()) {
             println!("cargo::rerun-if-changed={path}");

@@ -17,8 +17,8 @@ pub enum Lifecycle {
     Closing,
 }
 
-/// Waits until the node closes its connections. Long polls end then, and not while it drains: the caller would
-/// repeat its request over the same connection.
+/// Waits until the node closes its connections. Long polls end at that point, not during the drain, because then the
+/// caller would just repeat its request over the same connection.
 pub(crate) async fn closing(mut lifecycle: watch::Receiver<Lifecycle>) {
     // A dropped sender means that the node has stopped.
     let _ = lifecycle.wait_for(|phase| *phase == Lifecycle::Closing).await;

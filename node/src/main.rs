@@ -1,8 +1,9 @@
-//! `orbit`: one binary for everything. What it can do stands in [`orbit_node::cli`], one subcommand a file.
+//! The `orbit` binary. Its commands are in [`orbit_node::cli`], one per file.
 
 use std::process::ExitCode;
 
-/// Actors and entries come and go by the thousand a second; the system's allocator spends a tenth of a node on that.
+/// jemalloc, because a node allocates and frees thousands of actors and log entries per second. The system allocator
+/// would take a tenth of the node's CPU time.
 #[global_allocator]
 static ALLOCATOR: tikv_jemallocator::Jemalloc = tikv_jemallocator::Jemalloc;
 

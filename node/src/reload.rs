@@ -1,6 +1,6 @@
 //! Reloads credentials and certificates when their files change.
 //!
-//! Contents are polled, which also sees Kubernetes swap a symlink. A change must be the same in two polls, so that a
+//! Polling the contents also detects a symlink swap by Kubernetes. A change must be the same in two polls, so that a
 //! half-written file, or a certificate without its new key, is not loaded.
 
 use std::hash::{DefaultHasher, Hash, Hasher};
@@ -54,7 +54,7 @@ pub(crate) struct Reloader {
 }
 
 impl Reloader {
-    /// Signals every successful reload.
+    /// A channel that is notified after every successful reload.
     pub(crate) fn changes(&self) -> watch::Sender<()> {
         self.changes.clone()
     }

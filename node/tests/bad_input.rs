@@ -105,7 +105,7 @@ struct Held {
 
 impl Held {
     async fn new() -> Self {
-        // The worker goes silent, and a session timeout would change the state.
+        // Use a long session timeout: the worker sends no heartbeats, and an expired session would change the state.
         let node = Node::start_with(&[("limits.session_timeout_ms", "3600000")]).await;
         let deployed = node.ask(Ask::new("POST", "/v1/workflows").body("application/yaml", DOCUMENT)).await;
         assert_eq!(deployed.status, 201, "{}", deployed.text());

@@ -203,7 +203,7 @@ async fn a_task_that_kills_its_worker_ten_times_fails() {
     node.server.stop().await.unwrap();
 }
 
-/// A waiting poll does not count as a heartbeat, so a long poll needs these to keep its session alive.
+/// Sends heartbeats to keep a session alive during a long poll, because a waiting poll does not count as one.
 async fn heartbeats(node: &Node, session: &Value) {
     let every = Duration::from_millis(session["heartbeat_interval_ms"].as_u64().unwrap());
     let mut ticks = tokio::time::interval(every);

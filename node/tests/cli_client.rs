@@ -191,7 +191,7 @@ fn drain_is_not_retried_on_another_node() {
 }
 
 #[test]
-fn request_without_effect_is_retried() {
+fn request_that_failed_without_effect_is_retried() {
     let server = Fake::new(|seen| match seen.before {
         0 => refusal(503, "NO_LEADER", "an election"),
         1 => refusal(429, "OVERLOADED", "busy"),

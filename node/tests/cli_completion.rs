@@ -83,7 +83,7 @@ fn completion_uses_the_typed_options_and_drops_unsafe_names() {
 }
 
 #[test]
-fn a_node_that_refuses_or_hangs_yields_nothing() {
+fn completion_offers_nothing_if_the_node_refuses_or_hangs() {
     let refusing = Fake::new(|_| refusal(401, "UNAUTHENTICATED", "no token"));
     let hanging = TcpListener::bind("127.0.0.1:0").unwrap();
     for address in [refusing.address, hanging.local_addr().unwrap()] {

@@ -131,7 +131,7 @@ fn several_ids_are_handled_in_turn() {
 }
 
 #[test]
-fn several_ids_print_one_value_each_and_stop_without_a_response() {
+fn several_ids_print_one_value_each_and_stop_at_an_unanswered_request() {
     let server = Fake::new(|seen| match seen.path.split('/').nth(3) {
         Some("refused") => refusal(404, "NOT_FOUND", "no"),
         Some("lost") => None,

@@ -131,7 +131,7 @@ fn completion_prints_a_script_for_each_shell() {
 }
 
 #[test]
-fn queues_are_listed_with_the_nodes_that_are_missing() {
+fn queues_lists_the_queues_and_names_unreachable_nodes() {
     let server = Fake::new(|_| {
         ok(r#"{"queues": [{"task_name": "pay", "contract_version": "1.0.0", "backlog": 7, "at_least": true,
             "oldest_age_ms": 4200, "workers": 2, "free_slots": 0}], "unreachable_nodes": [3]}"#)

@@ -280,7 +280,7 @@ fn a_cancelled_task_gets_sigterm_and_then_sigkill() {
     }
     assert_eq!(notes.read(), "one\nterm\ntwo\n");
     while node.next("/v1/workers/heartbeat")["tokens"] != serde_json::json!([]) {}
-    // A closing block may be waiting for the task. The explicit failure saves it waiting for the next heartbeat.
+    // The worker reports each stopped task as failed, so that a closing block need not wait for the next heartbeat.
     let said = node.fake.seen_at("/v1/tasks/fail");
     let said: Vec<_> = said.iter().map(|seen| serde_json::from_str::<serde_json::Value>(&seen.body).unwrap()).collect();
     let told = |said: &serde_json::Value| (said["token"].clone(), said["error_code"].clone(), said["unknown"].clone());

@@ -75,11 +75,11 @@ fn cancel_and_delete(node: &NodeProcess, id: &str) {
 fn hung_decisions_block_no_probe_execution_cancel_or_shutdown() {
     let mut node = NodeProcess::dev(POISON);
     node.deploy(WORKFLOWS);
-    // More than the runtime has threads, and more than one workflow may occupy.
+    // More executions than the runtime has threads, and than one workflow may run decisions for at once.
     let ids: Vec<_> = (0..40).map(|number| format!("hung-{number}")).collect();
     start(&node, "split", &json!({"poison": "hang", "width": 1_000}));
     assert!(reason(&node, "split").contains("is still running"));
-    // The last ones may already wait for a thread when they start.
+    // Do not wait for the responses: the last starts may block while they wait for a thread.
     let send = |id: &String| Ask::new("POST", "/v1/executions").json(&risky_start(id)).only_send(node.http);
     let _requests: Vec<_> = ids.iter().map(send).collect();
     eventually("all to be set aside", || (node.metric("orbit_broken_executions") == Some(41.0)).then_some(()));
@@ -158,7 +158,8 @@ fn execution_that_keeps_killing_the_node_is_set_aside() {
     let has_died = |node: &NodeProcess| TcpStream::connect(node.health).is_err().then_some(());
     eventually("the first crash", || has_died(&node));
     node.kill();
-    // As a supervisor would. The first restart may crash in another kind of decision than the first run did.
+    // Restart the node after each crash, as a supervisor would. The first restart may crash in a different kind of
+    // decision than the original process did.
     let mut crashes = 1;
     loop {
         let log = std::fs::File::create(node.dir.path().join("log")).unwrap();

@@ -10,7 +10,7 @@ use crate::http_task::Orbit;
 use crate::process::{Guard, eventually, free_address};
 use crate::site::{Reply, Site};
 
-/// One process, so that killing it leaves nothing behind.
+/// Runs nginx as one process, so that killing it leaves nothing behind.
 const CONFIG: &str = r#"
 daemon off;
 master_process off;

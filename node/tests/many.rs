@@ -264,7 +264,7 @@ async fn deletes_forced_cancels_and_batches_are_audited() {
     node.server.stop().await.unwrap();
     let text = String::from_utf8(LOG.lock().unwrap().clone()).unwrap();
     let lines: Vec<Value> = text.lines().map(|line| serde_json::from_str(line).unwrap()).collect();
-    // Other tests in this process write to the same log.
+    // Select lines by id, because other tests in this process write to the same log.
     let line = |action: &str, field: &str, id: &str| {
         let of = lines.iter().filter(|line| line["action"] == action && line[field] == id);
         let of: Vec<_> = of.filter(|line| line["outcome"] != "NOT_FOUND").collect();

@@ -160,7 +160,7 @@ async fn nodes(held: &mut Held) {
     held.post("/v1/cluster/drain", json!({})).await;
 }
 
-/// The operations that a node inside a test cannot complete.
+/// Uses node processes to test the operations that an in-process node cannot complete.
 async fn process(held: &mut Held) {
     let (first, mut second) = (NodeProcess::dev(""), NodeProcess::new());
     second.start("server", "");

@@ -60,7 +60,7 @@ fn registrations_do_not_wait_for_a_silent_peer() {
     silent.signal(Signal::STOP);
     let contracts = [json!({"task_name": "work", "contract_version": "1.0.0"})];
     let body = json!({"worker_id": "w", "runtime": "shell", "contracts": contracts}).to_string();
-    // If each waited for a broadcast timeout, the test would time out.
+    // Register so many times that the test would time out if each registration waited for a broadcast timeout.
     let mut left = 150;
     eventually("the registrations", || {
         node.ok(Ask::new("POST", "/v1/workers/register").json(&body));

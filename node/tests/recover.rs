@@ -100,7 +100,7 @@ fn stopped_node() -> NodeProcess {
 fn after_an_interrupted_recovery_the_node_advises_repeating_the_command() {
     let mut node = stopped_node();
     recover(&node, "--yes").unwrap();
-    // The state before the last step, which moves the new identity into place.
+    // Recreate the state before the last step of recovery, which moves the new identity into place.
     let data = node.dir.path().join("data");
     std::fs::create_dir(data.join("recovery")).unwrap();
     std::fs::rename(data.join("IDENTITY"), data.join("recovery/IDENTITY")).unwrap();

@@ -17,7 +17,7 @@ fn the_last_node_without_a_quorum_responds_to_its_waiters() {
     last.stop();
     let mut response = String::new();
     waiter.read_to_string(&mut response).unwrap();
-    // The node may still confirm a read just after its peers have died.
+    // Accept a 200 too: the node may still confirm a read just after its peers have died.
     assert!(response.contains("NO_LEADER") || response.starts_with("HTTP/1.1 200"), "{response:?}");
     assert!(!last.log().contains("closing connections that did not finish"));
 }

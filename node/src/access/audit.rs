@@ -33,7 +33,7 @@ pub(crate) struct Change {
     /// The action that a batch applies to each execution.
     pub(crate) of_each: Option<&'static str>,
     pub(crate) group: Option<String>,
-    /// A name, or the number of a transfer's target.
+    /// A node's name, or the id of the node that a leadership is transferred to.
     pub(crate) node: Value,
     pub(crate) log_level: Option<String>,
     /// Set if the request was refused before its target was known.
@@ -79,7 +79,7 @@ impl AuditLog {
         let file = append_to(&path).map_err(|error| format!("audit.file: cannot open {}: {error}", path.display()))?;
         let file = Arc::new(Mutex::new(file));
         let current = Arc::clone(&file);
-        // Reopening follows log rotation. If it fails, the old file stays in use.
+        // Reopen the file at every poll, to follow log rotation. If that fails, the old file stays in use.
         reloader.poll(move || {
             if let Ok(reopened) = append_to(&path) {
                 *current.lock().unwrap_or_else(PoisonError::into_inner) = reopened;

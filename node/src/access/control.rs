@@ -18,7 +18,7 @@ use crate::connection::Connection;
 use crate::error::{Code, Error, Result};
 use crate::operation::{Permission, Spec};
 
-/// The default lets everyone do everything.
+/// Authenticates and audits requests. The default lets everyone do everything.
 #[derive(Default)]
 pub(crate) struct AccessControl {
     pub(crate) authenticator: Option<Authenticator>,
@@ -165,7 +165,7 @@ impl Access {
         result
     }
 
-    /// For dry runs, which change nothing.
+    /// Marks the request as needing no audit record. Dry runs use this, because they change nothing.
     pub(crate) fn skip_audit(&self) {
         self.audited.store(true, Ordering::Relaxed);
     }

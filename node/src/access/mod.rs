@@ -43,7 +43,7 @@ pub(crate) struct Gateway {
     pub(crate) counters: Arc<Counters>,
     pub(crate) lifecycle: watch::Receiver<Lifecycle>,
     pub(crate) request_bytes_max: usize,
-    /// Replaces the errors for an unknown route or method.
+    /// If set, builds the error that replaces the usual one for an unknown route or method.
     pub(crate) fallback: Option<fn() -> Error>,
 }
 

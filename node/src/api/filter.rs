@@ -105,7 +105,7 @@ fn time_ms(field: &str, text: &str) -> Result<u64> {
     Ok(u64::try_from(time_ms).unwrap_or(0))
 }
 
-/// A derived implementation cannot both refuse unknown keys and accept any `attr.NAME`.
+/// Implemented by hand, because a derived one cannot both refuse unknown keys and accept any `attr.NAME`.
 impl<'de> Deserialize<'de> for Filter {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
         deserializer.deserialize_map(Reader)
@@ -145,7 +145,8 @@ impl<'de> Visitor<'de> for Reader {
                 }
                 other => {
                     let name = other.strip_prefix("attr.").ok_or_else(|| de::Error::unknown_field(other, &NAMES))?;
-                    // Null is refused: no typed client leaves this key unset, and dropping it would widen a batch.
+                    // Refuse null: typed clients never send it for this key, and ignoring the condition would make a
+                    // batch match more executions.
                     filter.add_attribute(name, members.next_value::<Scalar>()?.0)?;
                 }
             }
@@ -182,7 +183,7 @@ impl<'de> Visitor<'de> for PairsReader {
         while let Some(text) = items.next_element::<String>()? {
             pairs.extend(PairsReader.visit_str::<A::Error>(&text)?.0);
         }
-        // A list that came out empty by mistake must not widen a batch.
+        // Refuse an empty list. If it is empty by mistake, a batch would match more executions than intended.
         if pairs.is_empty() {
             return Err(de::Error::invalid_value(de::Unexpected::Other("an empty list"), &self));
         }

@@ -57,7 +57,8 @@ impl<E: Environment> Service<E> {
         state
     }
 
-    /// A source holds all documents that were deployed together. If one is out of scope, the normal form replaces it.
+    /// Hides the source if it has a document outside the caller's scope, by replacing it with the normal form. A source
+    /// holds all documents that were deployed together.
     pub(super) async fn with_visible_source(&self, mut stored: StoredWorkflow) -> StoredWorkflow {
         if !self.sees_all_workflows() {
             let source = stored.source.clone();
@@ -74,12 +75,12 @@ impl<E: Environment> Service<E> {
         let source = source.to_owned();
         let compiled = E::spawn_blocking(move || document::compile(&source, format)).await;
         let compiled = compiled.ok_or_else(|| Error::new(Code::Internal, "the document could not be compiled"))?;
-        // The engine refuses a source that does not compile, and lists its errors.
+        // Skip the check if the source does not compile: the engine will refuse it and list its errors.
         let checked = compiled.iter().flatten().try_for_each(|one| auth::deploy::check(client, &one.definition));
         checked.map_err(|what| self.access().forbidden(what))
     }
 
-    /// Checks a registration, and gives an identity a session id that no other worker can have.
+    /// Checks a registration. A worker with its own identity gets a session id that no other worker can have.
     pub(super) fn scoped_registration(&self, mut request: Register) -> Result<Register> {
         let Some(worker) = self.access().worker() else { return Ok(request) };
         if request.worker_id != worker.id {
@@ -101,12 +102,13 @@ impl<E: Environment> Service<E> {
                 Err(self.access().forbidden("use another worker's session"))
             }
             Some(session) if check_work(worker, &session.runtime, &session.contracts).is_ok() => Ok(()),
-            // A session from before the permissions were narrowed must register again, too.
+            // The session is unknown, or exceeds the worker's current permissions. Either way it must register again.
             _ => Err(Error::new(Code::UnknownSession, "this node does not know the session; register again")),
         }
     }
 
-    /// The session that may receive further tasks with a result. The result counts even if the session is unknown.
+    /// The session that may get new tasks in the response to a result. Returns `None` for an unknown session, so that
+    /// the result is still accepted.
     pub(super) fn session_for_result(&self, session: Option<String>) -> Result<Option<String>> {
         let Some(id) = session else { return Ok(None) };
         super::validate::opaque("worker_session_id", &id)?;

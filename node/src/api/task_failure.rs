@@ -52,7 +52,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_workers_details_are_kept() {
+    fn adding_the_error_code_keeps_the_workers_details() {
         for (details, expected) in [
             (r#"{"n":18446744073709551617}"#, r#"{"error_code":"e","n":18446744073709551617}"#),
             ("[1]", r#"{"details":[1],"error_code":"e"}"#),

@@ -84,7 +84,7 @@ pub(super) async fn open<E: Environment>(
     // SDKs up to 0.7.0 read the limits here.
     response.metadata_mut().insert("orbit-max-message-bytes", welcome.max_message_bytes.into());
     response.metadata_mut().insert("orbit-max-payload-bytes", welcome.max_payload_bytes.into());
-    // The channel is still empty.
+    // This cannot fail, because the channel is still empty.
     let _ = replies.try_send(Ok(NodeMessage { welcome: Some(welcome), ..NodeMessage::default() }));
     let (queued, details, in_flight) = Default::default();
     let stream = WorkerStream { service, connection, replies, queued, details, in_flight, last_warning };
@@ -94,7 +94,8 @@ pub(super) async fn open<E: Environment>(
 
 /// A part of a message that is handled asynchronously.
 enum Work {
-    /// A failure comes with any task heartbeat that is still in flight, whose details it must not overtake.
+    /// A task result. A failure also carries the task's heartbeat if one is still in flight, so that the heartbeat's
+    /// details are recorded before the failure.
     Result(WorkerResult, Option<Arc<TaskHeartbeatRequest>>),
     Heartbeat(Vec<String>),
     TaskHeartbeat(Arc<TaskHeartbeatRequest>),
@@ -223,7 +224,7 @@ impl<E: Environment> WorkerStream<E> {
         Ok(())
     }
 
-    /// The node's warning, unless the worker has already had it.
+    /// The node's warning, unless it has already been sent to the worker.
     fn new_warning(&mut self) -> Option<String> {
         let before = std::mem::replace(&mut self.last_warning, workers::warning(&self.service));
         self.last_warning.filter(|warning| Some(*warning) != before).map(str::to_owned)
@@ -283,7 +284,7 @@ fn process<E: Environment>(service: Service<E>, session: String, work: Work) -> 
             match workers::heartbeat(&service, &session, Some(&tokens)).await {
                 Ok(alive) => Reply::Heartbeat(alive.cancel),
                 Err(error) if error.code == Code::UnknownSession => Reply::Lost(error),
-                // The worker sends another one soon.
+                // Ignore a failed heartbeat: the worker sends another one soon.
                 Err(_) => Reply::Heartbeat(Vec::new()),
             }
         }
@@ -302,8 +303,8 @@ async fn task_heartbeat<E: Environment>(service: &Service<E>, heartbeat: &TaskHe
     }
 }
 
-/// Converts a result within the node's budget for parsing. A stream is not polled while its worker does not read, so a
-/// wait for the budget moves to a task of its own. Otherwise it would hold up other requests.
+/// Converts a result within the node's budget for parsing. Any wait for the budget runs in a separate task: a stream is
+/// not polled while its worker does not read, so waiting in the stream would hold up other requests.
 async fn convert_result<M: Message + 'static, T: Send + 'static>(
     result: M,
     convert: fn(M) -> Result<T, Error>,

@@ -12,7 +12,7 @@ use super::principal::{CLIENT_RIGHTS, ClientScope, Patterns, Principal, Right, R
 use crate::config::SecurityOptions;
 use crate::util::read_text;
 
-/// Digits of a digest by which it is looked up. The whole digest is then compared in constant time.
+/// Number of leading digits by which a digest is looked up. The whole digest is then compared in constant time.
 const PREFIX: usize = 16;
 
 /// SHA-256 in lower-case hexadecimal digits.
@@ -91,11 +91,11 @@ fn actions(names: &[String]) -> Result<Vec<Right>, String> {
     for name in names.iter().map(|name| name.to_lowercase()) {
         match CLIENT_RIGHTS.iter().find(|(known, _)| *known == name) {
             Some((_, action)) => actions.push(*action),
-            // `inspect` is not limited to the client's workflows, so it must be named.
+            // `*` excludes `inspect`, because that right is not limited to the client's workflows.
             None if name == "*" => {
                 actions.extend(CLIENT_RIGHTS.iter().map(|row| row.1).filter(|a| *a != Right::Inspect))
             }
-            // Reserved.
+            // This action is reserved: it is accepted but grants nothing.
             None if name == "schedule" => {}
             None => {
                 return Err(format!(
@@ -111,7 +111,7 @@ fn actions(names: &[String]) -> Result<Vec<Right>, String> {
 #[derive(Default)]
 pub(super) struct Callers {
     tokens: HashMap<String, (String, Arc<Principal>)>,
-    /// Each with its position in the file.
+    /// Principals by certificate name, each with its position in the file.
     certificates: HashMap<String, (usize, Arc<Principal>)>,
     claims: Vec<(BTreeMap<String, String>, Arc<Principal>)>,
 }
@@ -220,7 +220,7 @@ fn claim_matches(pattern: &str, claim: &Value) -> bool {
     }
 }
 
-/// The default limits do not apply to admins. Zero is no limit.
+/// Builds a principal with its limits. The default limits do not apply to admins, and zero means no limit.
 fn principal(name: String, role: Role, entry: &Entry, options: &SecurityOptions) -> Arc<Principal> {
     let limit =
         |own: Option<u32>, default| NonZeroU32::new(own.unwrap_or(if role == Role::Admin { 0 } else { default }));

@@ -10,7 +10,7 @@ use super::ClientScope;
 
 const HTTP_TASK: &str = "orbit.http.request";
 
-/// The error completes the sentence "CALLER may not …".
+/// Checks a definition against the client's scope. The error completes the sentence "CALLER may not …".
 pub(crate) fn check(client: &ClientScope, definition: &Definition) -> Result<(), String> {
     if !client.workflows.matches(&definition.name) {
         return Err(format!("deploy the workflow {}", definition.name));
@@ -57,7 +57,8 @@ fn task_name(client: &ClientScope, name: &str) -> Result<(), String> {
     require(client.tasks.matches(name), || format!("use the task {name}"))
 }
 
-/// The engine refuses a computed name that is not among the declared `workflows`, which are checked.
+/// Checks the name of a child workflow. A computed name needs no check here: the engine refuses it unless it is among
+/// the declared `workflows`, which are checked separately.
 fn child(client: &ClientScope, name: &Template) -> Result<(), String> {
     name.constant().and_then(|name| name.as_str()).map_or(Ok(()), |name| child_name(client, name))
 }
@@ -144,7 +145,7 @@ mod tests {
     }
 
     #[test]
-    fn declarations_bound_computed_names() {
+    fn computed_names_are_limited_by_the_declarations() {
         let child = "{version: 1.0.0}}, steps: [{id: a, workflow: {name: '${input.name}'}}]";
         assert_eq!(verdict(&format!("workflows: {{shop-b: {child}")), "allowed");
         assert_eq!(verdict(&format!("workflows: {{payroll: {child}")), "start payroll as a child");

@@ -56,13 +56,13 @@ pub(crate) struct Login {
     changes: watch::Receiver<()>,
 }
 
-/// The same for every cause, which only the log names.
+/// The error for any failed authentication. Only the log names the cause.
 fn unauthenticated() -> Error {
     Error::new(Code::Unauthenticated, "a valid credential is required")
 }
 
 impl Authenticator {
-    /// `None` if no credential is configured.
+    /// Builds the authenticator. Returns `None` if no credential is configured.
     pub(crate) fn new(
         options: &SecurityOptions,
         certificates: Option<Watched<Certificates>>,
@@ -88,7 +88,8 @@ impl Authenticator {
         !self.optional
     }
 
-    /// Authenticates a request and charges it to the caller's quota. `None`: it may proceed without a credential.
+    /// Authenticates a request and charges it to the caller's quota. Returns `None` if the request may proceed without
+    /// a credential.
     pub(crate) async fn login(&self, headers: &HeaderMap, connection: &Connection) -> Result<Option<Login>> {
         let from = connection.remote.ip();
         let login = match bearer_token(headers) {

@@ -17,7 +17,7 @@ use crate::config::SecurityOptions;
 use crate::tls::{self, pem};
 use crate::util::{causes, read_body};
 
-/// A retired key is accepted for at most this long while the issuer is reachable.
+/// Interval between key refreshes. A retired key is accepted for at most this long while the issuer is reachable.
 const REFRESH: Duration = Duration::from_secs(60);
 /// An unknown key id causes an early refresh, at most this often.
 const REFRESH_MIN: Duration = Duration::from_secs(2);
@@ -132,7 +132,7 @@ impl Issuer {
         serde_json::from_slice(&body).map_err(|_| format!("{url} did not return JSON"))
     }
 
-    /// The caller checks [`Jwt::expires`], since the result may come from the cache.
+    /// Verifies a token. The caller must check [`Jwt::expires`], because the result may come from the cache.
     pub(super) async fn verify(&self, token: &str, from: IpAddr) -> Result<Arc<Jwt>, String> {
         let (digest, mut updates) = (token_digest(token), self.keys.subscribe());
         let mut keys = Arc::clone(&updates.borrow_and_update());

@@ -16,7 +16,7 @@ pub(super) struct Quotas(Mutex<HashMap<String, Usage>>);
 #[derive(Default)]
 struct Usage {
     rate: Option<(NonZeroU32, DefaultDirectRateLimiter)>,
-    /// Each connection of the caller holds one clone.
+    /// Counts the caller's connections through its reference count: each connection holds one clone.
     connections: Arc<()>,
 }
 

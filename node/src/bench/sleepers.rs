@@ -27,7 +27,7 @@ pub(super) async fn measure(options: &Options, count: u32, node: &Target) -> Res
     let ids = |kind: &str, count: u32| {
         (0..count).map(|number| (format!("{prefix}-{kind}-{number}"), "{}".to_owned())).collect::<Vec<_>>()
     };
-    // Connections, caches and buffers belong to the empty node.
+    // Warm up first, so that the baseline memory includes connections, caches and buffers.
     start_all(&connection, options.callers, &document.name, ids("warm", WARM_UP), &tally).await;
     let empty = settled(node).await;
     let span = Span::begin(node).await?;

@@ -34,7 +34,7 @@ impl Target {
         client.send(&Call::get(["v1", "health"])).await?;
         let grpc = match external.grpc_address.as_deref() {
             None => client.grpc_address().await?,
-            // With or without the scheme, as a node prints it and as it is written in `addresses.json`.
+            // Accept the address with or without a scheme: a node prints one, but `addresses.json` has none.
             Some(given) => {
                 given.trim_start_matches("http://").trim_start_matches("https://").trim_end_matches('/').into()
             }

@@ -55,7 +55,7 @@ pub(super) async fn measure(options: &Options, shape: Shape, node: &Target) -> R
     measure_between(options, shape, node, warm_up, period).await
 }
 
-/// Runs the load. It is measured from the end of `warm_up` to the end of `period`, which starts then.
+/// Runs the load. The measurement starts when `warm_up` resolves, and ends when `period`, awaited next, resolves.
 pub(super) async fn measure_between(
     options: &Options,
     shape: Shape,
@@ -132,7 +132,7 @@ async fn window(
     span.end(node).await
 }
 
-/// Waits for the callers as long as they keep finishing.
+/// Waits for all callers to finish. Fails if none finishes within `DRAIN_STALL_MAX`.
 async fn drain(callers: &mut JoinSet<()>) -> Result<(), Elapsed> {
     while timeout(DRAIN_STALL_MAX, callers.join_next()).await?.is_some() {}
     Ok(())

@@ -97,7 +97,7 @@ struct TimerDelays {
 }
 
 impl TimerDelays {
-    /// Waits for the end of one execution after the other and reads its history.
+    /// Waits for each execution in turn to finish, and reads its history.
     async fn listen(&self, mut caller: Caller, tally: &Tally) {
         loop {
             let next = self.names.lock().unwrap_or_else(PoisonError::into_inner).next();

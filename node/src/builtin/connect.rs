@@ -129,7 +129,8 @@ impl Connector {
     }
 }
 
-/// Only the log gets the address: an operator may want to allow it, but an author could use it to map the network.
+/// The error for a forbidden address. Only the log names the address: an operator may want to allow it, but a workflow
+/// author could use it to map the network.
 fn refused(host: &str, address: IpAddr) -> Error {
     tracing::warn!(host, %address, "blocked orbit.http.request: the address is not in http_task.allow");
     Error::Refused { host: host.to_owned() }
@@ -224,7 +225,7 @@ mod tests {
         Connector::new(Rules(rules.iter().map(|rule| rule.parse().unwrap()).collect()))
     }
 
-    /// Otherwise the machine's public address would be a way around the ban on loopback.
+    /// Otherwise a workflow could bypass the ban on loopback by using the machine's public address.
     #[tokio::test]
     async fn own_address_is_refused_unless_a_rule_allows_it() {
         let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();

@@ -116,7 +116,7 @@ fn encode_body(body: &[u8], is_json: bool, redactor: &Redactor) -> Option<Body> 
 /// Parses JSON by the rules of payloads, and keeps the digits of its numbers.
 fn parse_json(text: &str) -> Result<Box<RawValue>, String> {
     let text = replace_unpaired(text);
-    // In the output, the body is one level deeper.
+    // Check the body inside an array, because it is nested one level deeper in the task's output.
     if Payload::parse(&format!("[{text}]")).is_err() {
         let reason = Payload::parse(&text).err().map(|error| error.to_string());
         return Err(reason.unwrap_or_else(|| "the body is nested too deeply".to_owned()));

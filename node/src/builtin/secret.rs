@@ -13,9 +13,9 @@ use tokio::io::AsyncReadExt;
 use super::failure::{Failure, Refusal};
 use super::surrogate::replace_unpaired;
 
-/// A shorter secret could not be told apart from ordinary text in a response.
+/// Shortest secret. A shorter one could not be told apart from ordinary text in a response.
 const BYTES_MIN: usize = 8;
-/// Servers reject longer header values.
+/// Longest secret. Servers reject longer header values.
 const BYTES_MAX: usize = 8 << 10;
 /// Longest name.
 const NAME_BYTES_MAX: usize = 100;
@@ -95,7 +95,7 @@ impl Redactor {
         // Ignore case, because `%2F` can also be written `%2f`.
         let finder =
             AhoCorasick::builder().match_kind(MatchKind::LeftmostLongest).ascii_case_insensitive(true).build(needles);
-        // A secret that cannot be redacted must not be sent.
+        // Refuse the request if the matcher cannot be built: a secret that cannot be redacted must not be sent.
         let too_many = |_| Failure::refused(Refusal::Secret, "there are too many secrets in one request");
         finder.map(|finder| Self(Some(finder))).map_err(too_many)
     }

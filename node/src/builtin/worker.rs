@@ -153,7 +153,7 @@ impl<E: Environment> WorkerLoop<E> {
 
     fn heartbeat(&mut self, connection: &Connection) {
         let tokens: Vec<_> = self.held.keys().cloned().collect();
-        // An expired session also closes the delivery channel, where the loop handles it.
+        // Ignore an expired session here. Expiry also closes the delivery channel, and the main loop handles that.
         let cancelled = connection.heartbeat(&tokens).unwrap_or_default();
         for handle in cancelled.iter().filter_map(|token| self.held.remove(token)) {
             handle.abort();

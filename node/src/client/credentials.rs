@@ -37,7 +37,7 @@ impl fmt::Debug for Credentials {
 }
 
 impl Credentials {
-    /// A file may hold several tokens during a rotation. The first is used.
+    /// The token to send. During a rotation the file may hold several, and the first is used.
     pub(crate) fn token(&self) -> Result<Option<String>, String> {
         let given = self.token.as_deref().map(str::trim).filter(|token| !token.is_empty());
         let (None, Some(file)) = (given, &self.token_file) else { return Ok(given.map(str::to_owned)) };

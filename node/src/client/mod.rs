@@ -109,7 +109,7 @@ impl Client {
         let mut backoff = Backoff::new(Instant::now() + self.retry_for);
         // An attempt with an unknown outcome must be reported, even if later ones had no effect.
         let mut unknown_outcome = None;
-        // An error response explains more than a later connection error.
+        // Keep the last error response, because it explains more than a later connection error.
         let mut refused = None;
         for tries in 1.. {
             let error = match self.once(call).await {

@@ -18,7 +18,7 @@ pub(super) fn read(path: &Path, config: &mut NodeConfig) -> Result<(), Error> {
         return Err(failed(std::io::Error::other(format!("it is longer than {FILE_BYTES_MAX} bytes"))));
     }
     let text = std::fs::read_to_string(path).map_err(failed)?;
-    // An invisible character explains an error better than the parser does.
+    // If an invisible character causes the error, name it. That is clearer than the parser's message.
     let check = |text: &str| apply(text, &shown, &mut NodeConfig::default()).map_err(|error| error.to_string());
     apply(&text, &shown, config).map_err(|error| match invisible_cause(&text, check) {
         Some(character) => Error::NotToml { path: shown.clone(), reason: character.to_string() },

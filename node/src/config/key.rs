@@ -343,7 +343,7 @@ fn names(text: &str) -> Result<Vec<String>, String> {
     .collect()
 }
 
-/// Empty text unsets it.
+/// Parses a boolean. Empty text unsets it.
 pub(super) fn switch(text: &str) -> Result<Option<bool>, String> {
     match text {
         "" => Ok(None),
@@ -365,7 +365,7 @@ pub(super) fn number(text: &str, min: u64, max: u64) -> Result<u64, String> {
     }
 }
 
-/// At least a second, so that a caller who waits for an execution can still read its result.
+/// Parses a retention of at least a second, so that a caller who waits for an execution can still read its result.
 fn retention(text: &str) -> Result<Duration, String> {
     match parse_duration_ms(text) {
         Some(ms) if ms >= 1_000 => Ok(Duration::from_millis(ms)),

@@ -104,7 +104,8 @@ pub(crate) fn parse_secrets(text: &str) -> Result<Vec<String>, String> {
     Ok(secrets)
 }
 
-/// An empty value is usually an unset shell variable. Ignoring it would leave the node open.
+/// Sets a value, which must not be empty. An empty one is usually an unset shell variable, and ignoring it would leave
+/// the node unprotected.
 fn required<T: From<String>>(field: &mut Option<T>, text: &str) -> Result<(), String> {
     if text.trim().is_empty() {
         Err("the value is empty; set it or remove the setting".to_owned())

@@ -43,7 +43,7 @@ fn every_key_can_be_set_in_all_three_places() {
         let file = file(&format!("{} = {value}", key.name));
         Config::load(Some(file.path()), &BTreeMap::new(), &Flags::default()).unwrap_or_else(|e| panic!("{e}"));
         let bad = environment(&[(&key.variable(), "\u{1} no value of any key ://")]);
-        // Any text is a directory.
+        // Skip the directory keys, which accept any text.
         if !["data_dir", "http_task.secrets_dir"].contains(&key.name) {
             let error = Config::load(None, &bad, &Flags::default()).unwrap_err().to_string();
             assert!(error.starts_with(&key.variable()), "{error}");

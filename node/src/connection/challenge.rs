@@ -22,7 +22,7 @@ pub(super) const GREETING: &[u8; 8] = b"\x00orbit/1";
 
 type Block = [u8; 32];
 
-/// Kept so that an open connection can be checked against new secrets.
+/// A dialer's proof of the secret. It is kept so that an open connection can be checked against new secrets.
 pub(super) struct Proof {
     nonces: [Block; 2],
     tag: Block,

@@ -40,7 +40,8 @@ pub(crate) struct Handshake {
 }
 
 impl Handshake {
-    /// `None` if the connection is refused, which is logged, or closed without a byte.
+    /// Performs the handshake. Returns `None` if the connection is refused or closes before sending anything. Refusals
+    /// are logged.
     pub(crate) async fn accept(&self, stream: TcpStream, connection: &Connection) -> Option<Box<dyn Stream>> {
         let mut first = [0];
         stream.peek(&mut first).await.ok().filter(|count| *count > 0)?;
@@ -69,7 +70,7 @@ impl Handshake {
     }
 
     fn warn(&self, remote: &str, error: &io::Error, message: &str) {
-        // Errors about expiry include the current time.
+        // Remove digits from the throttling key, because errors about expiry include the current time.
         if self.log.allows(&format!("{remote} {message} {}", error.to_string().replace(char::is_numeric, ""))) {
             tracing::warn!(
                 remote,
@@ -165,7 +166,7 @@ async fn connect(address: &str) -> io::Result<TcpStream> {
     Ok(stream)
 }
 
-/// Answers a plain HTTP request, and reads on so that closing does not discard the response.
+/// Answers a plain HTTP request, then keeps reading, because closing with unread data could discard the response.
 async fn ask_for_https(mut stream: TcpStream) -> io::Result<u64> {
     let body = r#"{"error":{"code":"INVALID_REQUEST","message":"this port requires TLS; use https://"}}"#;
     let head = "HTTP/1.1 400 Bad Request\r\ncontent-type: application/json\r\nconnection: close";

@@ -24,7 +24,7 @@ pub(crate) struct Connection {
     proof: OnceLock<challenge::Proof>,
     pub(crate) evicted: CancellationToken,
     authenticated: AtomicBool,
-    /// Valid until the node's certificates are reloaded.
+    /// The cached result of verifying the client certificate. Valid until the node's certificates are reloaded.
     verified: Mutex<Option<(Weak<Certificates>, Arc<ClientCertificate>)>>,
     /// The connection counters of the callers that used it.
     counters: Mutex<Vec<Arc<()>>>,

@@ -14,7 +14,7 @@ use crate::error::{Code, Error, RETRY_AFTER_SECONDS};
 const CODE_METADATA: &str = "orbit-error-code";
 /// The `domain` of `ErrorInfo`.
 const DOMAIN: &str = "orbit";
-/// Statuses travel in headers, which have little room.
+/// Longest message. Statuses are sent in headers, whose size is limited.
 const MESSAGE_BYTES_MAX: usize = 2_048;
 const DETAILS_BYTES_MAX: usize = 3_072;
 
@@ -72,7 +72,7 @@ pub(crate) fn from_transport(cause: &Status) -> Status {
             (Code::PayloadTooLarge, format!("the message is too large: {message}"))
         }
         Grpc::Cancelled => (Code::InvalidRequest, "the request was cancelled".to_owned()),
-        // Orbit's errors have a code, so this is tonic's complaint about the request.
+        // Orbit's own errors have a code, so this one comes from tonic, which could not read the request.
         _ => (Code::InvalidRequest, format!("the message cannot be read: {message}")),
     };
     status(&Error::new(code, message))

@@ -1,6 +1,6 @@
 //! Serves operations over gRPC.
 //!
-//! - `router`: routing, and the steps that every call passes
+//! - `router`: routing, and the processing common to all calls
 //! - `codec`: decodes and encodes messages and their payloads
 //! - `error`: errors as statuses
 //! - `json_text`: variants of the services with payloads as strings

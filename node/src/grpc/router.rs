@@ -1,4 +1,4 @@
-//! Routing, and the steps that every call passes.
+//! Routing, and the processing common to all calls.
 //!
 //! The generated server traits are not used. A handler is reachable only through its [`Method`], which also has the
 //! permission.

@@ -176,7 +176,7 @@ async fn read_body(headers: &HeaderMap, body: Body, bytes_max: usize) -> Result<
             if let Ok(data) = frame.into_data() {
                 length += data.len();
                 reservation = reservation.and_then(|reservation| reservation.grown(length.min(bytes_max)));
-                // The rest is still read; see `DROPPED_MAX`.
+                // Once a limit is exceeded, keep reading but discard the data; see `DROPPED_MAX`.
                 if length <= bytes_max && reservation.is_ok() {
                     taken.extend_from_slice(&data);
                 } else {

@@ -97,7 +97,7 @@ mod tests {
 
     proptest::proptest! {
         #[test]
-        fn other_entries_do_not_change_the_choice(before in "[a-f;=q0-9., ]{0,20}", after in "[a-f;=q0-9., ]{0,20}") {
+        fn unrelated_encodings_are_ignored(before in "[a-f;=q0-9., ]{0,20}", after in "[a-f;=q0-9., ]{0,20}") {
             assert_eq!(accepted(&format!("{before},{after}")), Encoding::Identity);
             assert_eq!(accepted(&format!("{before},gzip,{after}")), Encoding::Gzip);
             assert_eq!(accepted(&format!("{before},gzip;q=0,{after},*")), Encoding::Identity);
@@ -105,7 +105,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_stream_is_passed_on_at_once() {
+    async fn a_stream_is_passed_on_uncompressed_without_waiting() {
         let endless = Body::from_stream(futures::stream::pending::<io::Result<Vec<u8>>>());
         let response = futures::FutureExt::now_or_never(Encoding::Gzip.apply(Response::new(endless)));
         assert!(!response.unwrap().headers().contains_key(header::CONTENT_ENCODING));

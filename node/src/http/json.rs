@@ -43,7 +43,7 @@ impl Default for Input {
 impl<'de> Deserialize<'de> for Input {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
         let raw = Box::<RawValue>::deserialize(deserializer)?;
-        // This comes first, because it bounds the depth.
+        // Parse the payload before checking for duplicate keys, because parsing limits the nesting depth.
         let payload = Payload::parse(raw.get()).map_err(de::Error::custom)?;
         let mut reader = serde_json::Deserializer::from_str(raw.get());
         Unambiguous.deserialize(&mut reader).map_err(de::Error::custom)?;
@@ -143,7 +143,7 @@ mod tests {
     }
 
     #[test]
-    fn a_body_may_be_a_payload_itself() {
+    fn a_whole_body_can_be_read_as_a_payload() {
         for text in ["null", "\"a\"", "9007199254740993", "[1.10]", "{ \"a\": 1e2 }"] {
             assert_eq!(any::<Input>(format!(" {text}\n").as_bytes()).unwrap().0.as_str(), text);
         }

@@ -1,6 +1,6 @@
 //! Serves operations over HTTP.
 //!
-//! - `router`: routing, and the steps that every request passes
+//! - `router`: routing, and the processing common to all requests
 //! - `call`, [`json`], `query`, `number`: request parsing
 //! - [`transcode`]: protobuf messages as JSON
 //! - [`response`], `compression`: response encoding

@@ -1,4 +1,4 @@
-//! Routing, and the steps that every request passes.
+//! Routing, and the processing common to all requests.
 //!
 //! A handler is reachable only through its [`Route`], which also has the permission. So no route or method can be
 //! served without one.
@@ -100,7 +100,7 @@ fn select(routes: &[Route], path: Result<RawPathParams, RawPathParamsRejection>)
     Ok((route.clone(), path))
 }
 
-/// Removes the slash before routing, so metrics and the audit log see one path per route.
+/// Removes a trailing slash before routing, so metrics and the audit log see one path per route.
 fn accept_trailing_slash(router: Router) -> Router {
     Router::new().fallback_service(router.map_request(|mut request: Request| {
         if let Some(uri) = without_trailing_slash(request.uri()) {

@@ -37,7 +37,7 @@ pub(crate) fn start() {
 
 /// Prints the deferred lines, if there are any, and stops deferring.
 pub(crate) fn release() {
-    // The lock keeps later lines behind these.
+    // Hold the lock while printing, so that later lines cannot overtake these.
     let mut deferred = deferred();
     if let Some(lines) = deferred.take() {
         // A closed stderr cannot be reported.

@@ -25,7 +25,7 @@ struct EscapingVisitor<'w>(DefaultVisitor<'w>);
 impl Visit for EscapingVisitor<'_> {
     fn record_str(&mut self, field: &Field, value: &str) {
         match field.name() {
-            // The message is the only text without quotes.
+            // Print the message without quotes. All other strings are quoted.
             "message" => self.record_debug(field, &format_args!("{value}")),
             _ => self.record_debug(field, &value),
         }

@@ -29,7 +29,7 @@ static FILTER: OnceLock<(reload::Handle<EnvFilter, Registry>, Mutex<String>)> = 
 
 /// Starts the log of this process, unless it has one.
 pub(crate) fn start(config: &NodeConfig, mut layers: Vec<ExtraLayer>) {
-    // Validated when the configuration was read.
+    // The level is valid: it was checked when the configuration was read.
     let (filter, handle) = reload::Layer::new(filter(&config.log_level).unwrap_or_else(|| EnvFilter::new("info")));
     // An error ends the deferral, because the process may exit right after it.
     let errors = || {
@@ -55,7 +55,7 @@ pub(crate) fn level(new: Option<&str>) -> Result<String> {
     let (handle, level) = FILTER.get().ok_or_else(foreign)?;
     let mut level = level.lock().unwrap_or_else(PoisonError::into_inner);
     if let Some(new) = new {
-        // A misspelled level would be taken as a target, and silence everything else.
+        // Refuse an unknown bare word. A misspelled level would be taken as a target, and silence everything else.
         let is_plain = |part: &str| part.contains('=') || (!part.is_empty() && part.parse::<LevelFilter>().is_ok());
         let filter = (new.len() <= LEVEL_BYTES_MAX && new.split(',').all(is_plain)).then(|| filter(new)).flatten();
         let message = "`level` must be error, warn, info, debug or trace, or a filter such as info,orbit_raft=debug";

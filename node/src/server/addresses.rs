@@ -50,7 +50,7 @@ pub(super) fn advertise_grpc_port(router: Router, port: u16) -> Router {
     }))
 }
 
-/// Refuses an address other than loopback unless it needs a credential, or the exposure allows it.
+/// Refuses a non-loopback listen address, unless that listener requires a credential or the exposure allows it.
 pub(super) fn check(
     config: &NodeConfig,
     security: &Security,

@@ -31,7 +31,7 @@ use crate::api::resources::bootstrap::{self, Command, Commands, InitReply};
 use crate::config::NodeConfig;
 use crate::health::Lifecycle;
 
-/// A request has at most a list of seeds.
+/// Largest request. It holds at most a list of seeds.
 const REQUEST_BYTES_MAX: usize = 64 << 10;
 /// Interval between attempts to join.
 const SEED_POLL_INTERVAL: Duration = Duration::from_secs(1);
@@ -109,7 +109,7 @@ impl Bootstrap {
         let gateway = Gateway {
             names: is_secured.then_some(names),
             control: if is_secured { Arc::clone(control) } else { Arc::default() },
-            // Refusals while the node waits for a cluster must not raise alerts.
+            // Use counters that are not exported, so that refusals while waiting for a cluster raise no alerts.
             counters: Arc::default(),
             lifecycle: self.lifecycle.subscribe(),
             request_bytes_max: REQUEST_BYTES_MAX,

@@ -42,7 +42,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_low_limit_leaves_most_files_to_the_store() {
+    fn a_low_open_file_limit_reserves_most_files_for_the_store() {
         assert_eq!([64, 1_024, 4_096, 1 << 20].map(connections_max), [4, 64, 512, 261_632]);
     }
 }

@@ -72,8 +72,9 @@ async fn started<E: Environment>(State(service): State<ServiceCell<E>>) -> Respo
     probe_response(service.get().is_some(), "starting\n")
 }
 
-/// A node must catch up once after it starts, so that a rolling restart never stops a second node too early. It
-/// stays ready while it can serve some shard, or one lost shard would take every node out of the load balancer.
+/// The readiness probe. After a start, a node is ready only once it has caught up, so that a rolling restart never
+/// stops a second node too early. It then stays ready while it can serve any shard. Otherwise one lost shard would take
+/// every node out of the load balancer.
 async fn ready<E: Environment>(
     State(service): State<ServiceCell<E>>,
     Extension(caught_up): Extension<CaughtUp>,

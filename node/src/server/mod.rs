@@ -113,7 +113,7 @@ impl Server {
 
     /// Waits for a drain request. The caller must then stop the node.
     pub async fn drain_requested(&self) {
-        // Its sender lives as long as the server.
+        // The wait cannot fail, because the sender lives as long as the server.
         let _ = self.service.node().drain.subscribe().wait_for(|drain| *drain).await;
     }
 
@@ -144,7 +144,7 @@ impl Server {
         }
     }
 
-    /// Waits until every shard has a leader or lacks a quorum. Earlier requests wait for a leader.
+    /// Waits until every shard has a leader or lacks a quorum. Requests that arrive before then wait for a leader.
     pub async fn ready(&self) {
         // This fails only if the engine has stopped.
         let _ = self.service.engine().ready().wait_for(|ready| *ready).await;

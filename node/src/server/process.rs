@@ -84,7 +84,7 @@ async fn serve(
             started = &mut starting => started?,
             () = signals.stop() => {
                 stop.send_replace(true);
-                // A node that is opening its data may finish, but it could wait for the other nodes forever.
+                // Let the node finish opening its data, but with a timeout: it could wait for the other nodes forever.
                 tokio::time::timeout(OPENING_TIME_MAX, &mut starting).await.unwrap_or_else(|_| {
                     end_process(0, || tracing::warn!("stopped while waiting for the other nodes; no data is lost"))
                 })?

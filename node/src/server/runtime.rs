@@ -4,8 +4,8 @@ use std::{env, io, thread};
 
 use tokio::runtime::{Builder, Runtime};
 
-/// Tokio does not preempt a task that parses a large payload for tens of milliseconds. Spare threads keep Raft
-/// heartbeats running on a machine with few cores.
+/// Minimum number of runtime threads. Parsing a large payload takes tens of milliseconds, and Tokio does not preempt
+/// it. Spare threads keep Raft heartbeats running on a machine with few cores.
 const WORKER_THREADS_MIN: usize = 8;
 
 /// Runs a node to its end on a new runtime.
@@ -34,7 +34,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn tasks_that_do_not_yield_leave_room_for_others() {
+    fn tasks_that_do_not_yield_do_not_starve_other_tasks() {
         let runtime = build().unwrap();
         let (started, starts) = mpsc::channel();
         let mut releases = Vec::new();

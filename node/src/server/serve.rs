@@ -72,7 +72,7 @@ fn builder(kind: ListenerKind, handshake: &Handshake) -> Builder<TokioExecutor> 
 /// The first bytes of an HTTP/2 connection.
 const PREFACE: &[u8] = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n";
 
-/// Reads until it is clear whether the connection is HTTP/2. hyper has no timeout for this step.
+/// Reads until it is clear whether the connection is HTTP/2. hyper has no timeout for this detection.
 async fn begin(stream: impl Stream) -> io::Result<impl Stream> {
     let (mut reader, writer) = tokio::io::split(stream);
     let mut first = Vec::with_capacity(PREFACE.len());
@@ -84,7 +84,8 @@ async fn begin(stream: impl Stream) -> io::Result<impl Stream> {
     Ok(tokio::io::join(io::Cursor::new(first).chain(reader), writer))
 }
 
-/// Closes the oldest anonymous connection that is not among the `keep` newest, so that they cannot fill the listener.
+/// Closes the oldest anonymous connection that is not among the `keep` newest, so that anonymous connections cannot
+/// fill the listener.
 fn evict_anonymous(recent: &mut VecDeque<Weak<Connection>>, keep: usize) {
     while recent.len() > keep {
         if recent.pop_front().and_then(|oldest| oldest.upgrade()).is_some_and(|oldest| oldest.evict_if_anonymous()) {
@@ -139,7 +140,7 @@ pub(super) async fn serve(
         connections.spawn(connection.evicted.clone().run_until_cancelled_owned(async move {
             let _permit = permit;
             let begun = async { begin(handshake.accept(stream, &connection).await?).await.ok() };
-            // A silent client would hold its permit forever.
+            // Apply a timeout, because a silent client would otherwise hold its permit forever.
             let begun = stop.run_until_cancelled(tokio::time::timeout(BEGIN_TIME_MAX, begun)).await;
             let Some(Ok(Some(stream))) = begun else { return };
             let served = watcher.watch(builder.serve_connection(TokioIo::new(stream), service).into_owned());

@@ -55,11 +55,11 @@ impl<'a> Startup<'a> {
     /// See [`Server::start_alone`].
     pub(super) async fn standalone(self) -> Result<Server, Error> {
         let config = self.config;
-        // No other node needs the peer port.
+        // Restrict the peer port to loopback, because no other node needs it.
         addresses::check(config, &self.security, self.exposure, Exposure::Loopback)?;
         let new = || Identity { cluster: Uuid::now_v7(), node: NodeId(1), incarnation: Uuid::now_v7() };
-        // Without data, bind first, so that a failure leaves none behind. With data, open it first: binding removes
-        // the address file, which may belong to a node that is still running.
+        // If there is no data, bind first, so that a failure to bind leaves no new data directory. Otherwise open the
+        // data first: binding removes the address file, which may belong to a node that is still running.
         let early = if config.data_dir.exists() { None } else { Some(Listeners::bind(config).await?) };
         let storage = self.storage().open_or_create(&config.data_dir, new)?;
         let listeners = match early {
@@ -135,7 +135,7 @@ impl<'a> Startup<'a> {
         listeners.grpc_switch.set(grpc);
         let publish = publish_readiness(engine.ready(), service.node().grpc_health.clone());
         let readiness = tokio::spawn(join(listeners.caught_up.clone().watch(engine), publish).map(drop));
-        // Only this line sets the cell.
+        // This cannot fail, because nothing else sets the cell.
         let _ = listeners.service_cell.set(service.clone());
         let (addresses, data_dir) = (listeners.addresses, config.data_dir.clone());
         Ok(Server { addresses, service, built_in, lifecycle, readiness, listeners, data_dir })
@@ -167,7 +167,8 @@ impl<'a> Startup<'a> {
         let options = NodeOptions { instruments, connector: Some(self.security.connector.clone()) };
         let node = RaftNode::<Production>::start_with(parts, options).await?;
         let peer_router = Routes::new(GrpcPeerService::service(node.peer_server())).prepare().into_axum_router();
-        // Until the engine is open, only the bootstrap routes can tell a second `init` that a cluster is being created.
+        // During `init`, keep the bootstrap routes until the engine is open. Only they can tell a second `init` that a
+        // cluster is being created.
         if mode != StartMode::Init {
             listeners.peer_switch.set(peer_router.clone());
         }

@@ -172,7 +172,8 @@ impl Http {
     async fn send(&self, request: http::Request<Bytes>) -> Result<http::Response<Bytes>> {
         let response = self.client.execute(request.try_into()?).await.map_err(reqwest::Error::without_url)?;
         let response = read_body(response, RESPONSE_BYTES_MAX).await?;
-        // A web server on the wrong port may answer 200 with a page. Some collectors answer in JSON.
+        // Accept only protobuf, or JSON, which some collectors send. A web server on the wrong port may answer 200 with
+        // a page.
         let body = &response.body()[..];
         if response.status().is_success() && <()>::decode(body).is_err() && !body.starts_with(b"{") {
             return Err("the response is not OTLP".into());

@@ -95,7 +95,7 @@ impl Counters {
         let in_flight = in_flight.with_description("HTTP requests in flight.").build();
         in_flight.add(0, &[]);
         let rejections = counter("orbit.rejections", "Requests that ended with an error, by error code.");
-        // Alerts use these. A series that starts at zero lets `rate` see the first burst.
+        // Start the series that alerts use at zero, so that `rate` sees the first burst of errors.
         for code in [Code::Internal, Code::StorageError, Code::NoLeader, Code::OutcomeUnknown, Code::Overloaded] {
             rejections.add(0, &[KeyValue::new("reason", code.as_str())]);
         }
@@ -120,7 +120,7 @@ impl Counters {
         &self.instruments
     }
 
-    /// Sets the source of health gauges for OTLP export. The first source stays.
+    /// Sets the source of health gauges for OTLP export. Only the first call has an effect.
     pub(crate) fn observe(&self, health: impl Fn() -> Option<Health> + Send + Sync + 'static) {
         self.health.live.get_or_init(|| Box::new(health));
     }

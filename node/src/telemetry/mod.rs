@@ -6,7 +6,7 @@
 //! - [`counters`], [`gauges`]: metrics of requests, node health and storage size
 //! - [`request_span`]: spans of requests
 //!
-//! Exporters run on a thread of their own. No telemetry problem stops the node: it is logged, and the signal is lost.
+//! Exporters run on a thread of their own. No telemetry problem stops the node: it is logged, and the data is dropped.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -61,7 +61,7 @@ pub(crate) struct Exporters {
 impl Drop for Exporters {
     fn drop(&mut self) {
         if let Some(logs) = &self.logs {
-            // The records are on stderr too.
+            // Ignore a failed flush: the records are on stderr too.
             let _ = logs.shutdown_with_timeout(FLUSH_TIME_MAX);
         }
         // The SDK's threads may use the runtime until the process exits.
@@ -114,14 +114,14 @@ fn connect(
 
     if let Some(logs) = logs {
         let provider = SdkLoggerProvider::builder().with_resource(resource.clone()).with_batch_exporter(logs).build();
-        // Records of the HTTP libraries would cause further exports.
+        // Export only Orbit's and openraft's records. Those of the HTTP libraries would cause further exports.
         let ours = filter_fn(|record| ["orbit", "openraft"].iter().any(|name| record.target().starts_with(name)));
         layers.push(OpenTelemetryTracingBridge::new(&provider).with_filter(ours).boxed());
         exporters.logs = Some(provider);
     }
     let tracing = spans.map(|spans| {
         let queue = SpanQueue::start(spans, resource, counters.instruments().meter(), settings.interval);
-        // These spans are sampled before they are created.
+        // Keep every span here, because the sampling decision is made before a span is created.
         let provider = SdkTracerProvider::builder().with_sampler(Sampler::AlwaysOn).with_span_processor(queue.clone());
         let layer = tracing_opentelemetry::layer().with_tracer(provider.build().tracer("orbit.node"));
         let layer = layer.with_location(false).with_threads(false).with_target(false).with_tracked_inactivity(false);

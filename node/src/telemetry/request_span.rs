@@ -15,7 +15,8 @@ use crate::util::LogThrottle;
 
 static MALFORMED: LazyLock<LogThrottle> = LazyLock::new(LogThrottle::default);
 
-/// The span of a request, if it is sampled. A caller's `traceparent` decides that, and becomes the parent.
+/// The span of a request, if it is sampled. If the caller sent a `traceparent`, that decides the sampling and becomes
+/// the span's parent.
 fn start(counters: &Counters, headers: &HeaderMap, name: impl FnOnce() -> String) -> Option<Span> {
     let is_off = counters.sample_ratio? == 0.0;
     let header = headers.get("traceparent");
@@ -63,7 +64,7 @@ pub(crate) fn finish_grpc(span: &Span, status: tonic::Code, code: Option<&str>) 
     finish(span, code.filter(|_| is_ours));
 }
 
-/// A caller's mistake is not an error of the server span.
+/// Records the outcome of a request. Only server errors mark the span as failed; a caller's mistake does not.
 fn finish(span: &Span, server_error: Option<&str>) {
     if let Some(code) = server_error {
         span.set_attribute("error.type", code.to_owned());

@@ -26,7 +26,7 @@ pub(super) struct Settings {
     pub(super) problems: BTreeSet<String>,
 }
 
-/// The destination of one signal.
+/// The destination of one OTLP signal: traces, metrics or logs.
 #[derive(Clone, Debug)]
 pub(super) struct Target {
     pub(super) signal: &'static str,

@@ -68,7 +68,7 @@ impl Certificates {
                 format!("{} must {needs}: {error}", cert.display())
             })?;
         }
-        // A standalone node needs no CA: it has no peers.
+        // Without a CA, trust only the node's own certificate. A standalone node has no peers, so it needs no CA.
         let ca = ca.unwrap_or_else(|| pem::roots(identity.chain()[..1].to_vec()));
         let peers =
             WebPkiClientVerifier::builder(ca.clone().into()).build().map_err(|error| format!("tls.ca: {error}"))?;
@@ -124,7 +124,7 @@ fn check_node(chain: &Chain, ca: &RootCertStore, name: &ServerName<'_>) -> Resul
 fn server_config(identity: &Identity, clients: Arc<dyn ClientCertVerifier>) -> Arc<ServerConfig> {
     let mut config = ServerConfig::builder().with_client_cert_verifier(clients).with_cert_resolver(identity.resolver());
     config.alpn_protocols = vec![b"h2".to_vec(), b"http/1.1".to_vec()];
-    // A resumed session would skip the check of an expired client certificate.
+    // Disable session resumption, because a resumed session would skip the expiry check of the client certificate.
     config.session_storage = Arc::new(rustls::server::NoServerSessionStorage {});
     Arc::new(config)
 }

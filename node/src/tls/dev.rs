@@ -40,13 +40,13 @@ fn params(name: &str, hosts: Vec<String>, days: u64) -> Result<CertificateParams
     let mut params = CertificateParams::new(hosts)?;
     params.distinguished_name.push(DnType::CommonName, name);
     let now = rcgen::date_time_ymd(1970, 1, 1) + Duration::from_secs(unix_seconds());
-    // Other machines' clocks may be behind.
+    // Backdate the certificate, because other machines' clocks may be behind.
     (params.not_before, params.not_after) = (now - Duration::from_hours(1), now + Duration::from_hours(24 * days));
     params.serial_number = Some(uuid::Uuid::now_v7().as_bytes().to_vec().into());
     Ok(params)
 }
 
-/// A certificate that was deleted is issued again for its old key.
+/// Writes a key and its certificate unless they exist. A deleted certificate is issued again for the existing key.
 fn write_pair(dir: &Path, name: &str, sign: impl FnOnce(&KeyPair) -> Result<String>) -> Result<(PathBuf, bool)> {
     let (cert, key) = (dir.join(format!("{name}.pem")), dir.join(format!("{name}-key.pem")));
     if cert.exists() {

@@ -228,7 +228,7 @@ async fn store_of_0_5_0_accepts_expression_extensions_after_a_format_upgrade() {
 
 async fn goes_on(node: &Node, is_since_0_2: bool) {
     let worker = Worker::register(node).await;
-    // The same start again: it is there already. Its definition is there for new ones too.
+    // Repeating a stored start creates nothing. The stored definition can also start new executions.
     let again = start(node, "order", "order-done", order("done")).await;
     assert_eq!(again["created"], false, "{again}");
     start(node, "order", "order-new", order("new")).await;

@@ -128,7 +128,7 @@ fn a_restart_rebuilds_open_spans_and_repeats_nothing_before_the_checkpoint() {
     node.ok(start("long", "l"));
     let trace = trace_id(&node, "l");
     spans(&collector, &trace, 101);
-    // The next export begins only after the checkpoint of this one.
+    // Wait for another export. It begins only after the previous one is checkpointed.
     node.ok(start("echo", "e"));
     spans(&collector, &trace_id(&node, "e"), 2);
     node.kill();

@@ -14,7 +14,8 @@ use crate::http::transcode;
 use crate::operation::Spec;
 use crate::schema::{comment, is_required};
 
-/// A message has a schema for each side, because unset fields are null in requests and absent in responses.
+/// Request or response. A message has a schema for each, because unset fields are null in requests and absent in
+/// responses.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Side {
     Request,
@@ -89,7 +90,7 @@ impl Schemas {
         let suffix = if side == Side::Request && !message.name().ends_with("Request") { "Input" } else { "" };
         let name = format!("{}{suffix}", message.name());
         let name = if self.taken.contains(&name) { format!("{name}Message") } else { name };
-        // This also ends the recursion if a message contains itself.
+        // Return early if the schema is already known. This also ends the recursion if a message contains itself.
         match self.sources.insert(name.clone(), fields.clone()) {
             Some(known) if known == fields => return Ok(name),
             Some(_) => return Err(Error::new(Code::Internal, format!("two different schemas are named {name}"))),

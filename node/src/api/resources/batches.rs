@@ -169,7 +169,7 @@ struct StartBody {
     force: Option<bool>,
     steps: Option<Vec<String>>,
     redrive_action: Option<String>,
-    // Null is also the default output.
+    // Null can count as absent here, because the default output is null too.
     output: Option<Input>,
     signal: Option<String>,
     #[serde(default, deserialize_with = "present")]
@@ -206,7 +206,7 @@ async fn start_grpc<E: Environment>(
             action: request.action,
             reason: request.reason,
             force: request.force,
-            // A list cannot be absent in a message.
+            // Treat an empty list as absent, because protobuf cannot tell the two apart.
             steps: Some(request.steps).filter(|steps| !steps.is_empty()),
             redrive_action: request.redrive_action,
             output: request.output.as_ref().map(|output| grpc::payload("output", output, "null")).transpose()?,

@@ -34,7 +34,7 @@ const JOIN: Spec = Spec {
     errors: &[Code::ClusterExists],
 };
 
-/// A cluster member serves them too, because a caller cannot know whether a node has data.
+/// Registers both operations on a cluster member too, because a caller cannot know whether a node has data.
 pub(super) fn register<E: Environment>(registry: &mut Registry<Service<E>>) {
     registry
         .add_http(&INIT, init_member_http)

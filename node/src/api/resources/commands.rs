@@ -205,7 +205,7 @@ async fn redrive_http<E: Environment>(service: Service<E>, call: Call) -> Result
     struct Body {
         steps: Option<Vec<String>>,
         action: Option<String>,
-        // Null is also the default output.
+        // Null can count as absent here, because the default output is null too.
         output: Option<Input>,
     }
     let (Empty {}, Body { steps, action, output }) = (call.query()?, call.json().await?);
@@ -222,7 +222,7 @@ async fn redrive_grpc<E: Environment>(
         Ok(Redrive {
             output: request.output.as_ref().map(|output| grpc::payload("output", output, "null")).transpose()?,
             execution_id: request.execution_id,
-            // A list cannot be absent in a message.
+            // Treat an empty list as absent, because protobuf cannot tell the two apart.
             steps: Some(request.steps).filter(|steps| !steps.is_empty()),
             action: request.action,
         })

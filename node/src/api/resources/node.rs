@@ -94,7 +94,8 @@ async fn health_http<E: Environment>(service: Service<E>, call: Call) -> Result<
     struct Body {
         #[serde(flatten)]
         health: Health,
-        /// The groups without a quorum and the nodes that they lack, while this node serves the others.
+        /// Names the groups without a quorum and their missing nodes. Set while this node still serves the other
+        /// groups.
         #[serde(skip_serializing_if = "Option::is_none")]
         degraded: Option<String>,
         #[serde(skip_serializing_if = "Vec::is_empty")]

@@ -108,7 +108,7 @@ async fn send<E: Environment>(service: &Service<E>, request: SendSignal) -> Resu
     Ok(service.engine().signal(request).await?)
 }
 
-/// The start of a signal-with-start.
+/// Builds the start request of a signal-with-start.
 fn start<E: Environment>(
     service: &Service<E>,
     id: &str,

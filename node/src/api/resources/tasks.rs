@@ -106,7 +106,7 @@ async fn poll_http<E: Environment>(service: Service<E>, call: Call) -> Result<Re
         wait_ms: Option<Number>,
         max_tasks: Option<Number>,
     }
-    /// `json!` would parse the payloads and change their text.
+    /// The response to a poll. It is a struct because `json!` would parse the payloads and change their text.
     #[derive(Serialize)]
     struct Tasks<'a> {
         tasks: &'a [Task],
@@ -131,7 +131,8 @@ pub(crate) async fn complete<E: Environment>(service: &Service<E>, request: Comp
     service.check_task(&request.token).await?;
     let worker_session_id = service.session_for_result(request.worker_session_id)?;
     let free_slots = request.free_slots.min(TASKS_PER_RESPONSE.max as u32);
-    // The engine checks the output's size and fails the attempt (L5). A refusal here would repeat the task forever.
+    // Do not check the output's size here: the engine does, and fails the attempt (L5). Refusing the request would make
+    // the task repeat forever.
     Ok(service.engine().complete(Complete { free_slots, worker_session_id, ..request }).await?)
 }
 

@@ -27,7 +27,8 @@ pub(crate) fn parse(text: &str) -> Result<Conditions, String> {
     Ok(Conditions(conditions))
 }
 
-/// Unknown keys count too, so that a misspelt one is reported instead of becoming part of a value.
+/// True if the text starts with `NAME=`. Unknown keys count too, so that a misspelt one is reported instead of becoming
+/// part of a value.
 fn starts_condition(text: &str) -> bool {
     let is_key = |key: &str| !key.is_empty() && key.chars().all(|c| c.is_ascii_alphanumeric() || "_.-".contains(c));
     text.split_once('=').is_some_and(|(key, _)| is_key(key.trim()))

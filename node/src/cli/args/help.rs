@@ -60,7 +60,7 @@ Examples:
 
 The execution stays RUNNING until workers have run its compensations. --force skips them and ends it at once.";
 
-/// The hint for a search that suggests that the user is looking for stuck executions.
+/// The tip for users who look for stuck executions with a command, option or status that does not exist.
 pub(crate) const STUCK: &str = "\
 to find stuck executions, use `orbit list --attention` (suspended steps), `orbit queues` (tasks without a worker) or \
 `orbit list --status running --until 1h` (old ones)";
@@ -77,7 +77,7 @@ pub(crate) fn with_overview(definition: Command, groups: &[(&str, usize)]) -> Co
         let _ = write!(template, "\n{style}{heading}:{style:#}\n{}", group.render_help().ansi());
     }
     let _ = write!(template, "\n{style}Global options:{style:#}\n{{options}}{{after-help}}");
-    // One list, in the short form: the long one would push the commands off the screen.
+    // Show all options in one list with short descriptions. Long ones would push the commands off the screen.
     let definition = definition.mut_args(|option| option.help_heading(None).hide_possible_values(true));
     definition.help_template(template).mut_arg("output", |option| option.help("Output format: table, json or yaml"))
 }

@@ -62,7 +62,8 @@ impl Remote {
         }
     }
 
-    /// If the error is a refusal, shows its response, or in a table the faults that its message omits.
+    /// Prints a refusal's response as JSON or YAML. In table format, prints only the faults that its message omits.
+    /// Other errors print nothing.
     pub(crate) fn show_refusal(&self, error: &Error, output: &mut Output) {
         let Error::Client(client::Error::Refused(refusal)) = error else { return };
         match self.output {

@@ -32,7 +32,7 @@ pub(crate) fn normalize(line: &[OsString]) -> Vec<OsString> {
             globals.extend_from_slice(option);
             rest = after;
         } else if word.as_encoded_bytes().starts_with(b"-") {
-            // Only the command knows whether this option takes a value.
+            // Stop at any other option, because only the command knows whether it takes a value.
             break;
         } else {
             words.push(word.clone());

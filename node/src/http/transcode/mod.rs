@@ -81,7 +81,7 @@ fn from_text(kind: &Kind, text: &str, name: &str) -> Result<Value> {
         Kind::String => Ok(Value::String(text.to_owned())),
         Kind::Message(_) => Err(unsupported(name)),
         _ if serde_json::from_str::<&RawValue>(text).is_ok() => from_json(kind, text, at),
-        // Quoting it yields the usual message about a value of the wrong type.
+        // The text is not JSON. Pass it as a JSON string, to get the usual error for a value of the wrong type.
         _ => from_json(kind, &serde_json::Value::from(text).to_string(), at),
     }
 }

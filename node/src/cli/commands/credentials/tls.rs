@@ -50,7 +50,7 @@ fn host(text: &str) -> Result<String, &'static str> {
     name.map(|_| text.to_owned()).map_err(|_| "expected a host name or IP address, without scheme and port")
 }
 
-/// The name is also a file name.
+/// Validates a client name, which is also used as a file name.
 fn client(text: &str) -> Result<String, &'static str> {
     if !(1..=64).contains(&text.len())
         || !text.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"-_.".contains(&byte))

@@ -72,7 +72,7 @@ impl List {
     async fn page(&self, client: &Client, cursor: Option<&String>) -> Result<Response, Error> {
         let statuses = || self.status.iter().map(|status| status.trim()).collect::<Vec<_>>().join(",");
         let has_several = self.status.len() > 1;
-        // Older nodes know only `status`.
+        // Send a single status as `status`, because older nodes do not know `statuses`.
         let mut call = Call::get(["v1", "executions"])
             .query("status", self.status.first().filter(|_| !has_several))
             .query("statuses", has_several.then(statuses))
@@ -86,7 +86,7 @@ impl List {
             call = call.query(format!("attr.{name}"), Some(value));
         }
         client.send(&call.query("cursor", cursor)).await.map_err(|error| match error {
-            // With several statuses, the released exit code of an invalid cursor is that of a usage error.
+            // With several statuses, report an invalid cursor as a usage error, to keep the released exit code.
             client::Error::Refused(refusal)
                 if has_several && self.cursor.is_some() && is_about_the_cursor(&refusal) =>
             {
@@ -147,7 +147,8 @@ impl List {
     }
 }
 
-/// The error for an unknown parameter mentions the cursor too, in its list of the known ones.
+/// True if the node refused the cursor. Searching for the word is not enough: the error for an unknown parameter also
+/// lists `cursor` among the known ones.
 fn is_about_the_cursor(refusal: &ApiError) -> bool {
     refusal.code == "INVALID_REQUEST" && refusal.message.contains("cursor") && !refusal.message.contains("`statuses`")
 }

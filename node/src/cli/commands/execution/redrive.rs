@@ -75,7 +75,7 @@ impl RemoteCommand for Redrive {
             return self.bulk.act(&self.remote, client, output, &action).await;
         };
         let request = Request { steps: &self.steps, action: self.action, output: value };
-        // A retry could redrive a unit that has failed again meanwhile.
+        // Not idempotent: a retry could redrive a unit that has failed again meanwhile.
         let call = Call::post(["v1", "executions", id, "redrive"], Idempotency::NotIdempotent).json(&request);
         let next = || format!("check `orbit history {id}` for a recent WorkflowRedriven event");
         let response = client.send(&call).await.map_err(|error| Error::from(error).with_next_step(next))?;

@@ -39,7 +39,7 @@ impl Dev {
     fn serve(&self, output: &mut Output) -> Result<(), Error> {
         let environment = config::environment();
         let mut config = NodeConfig::load(self.config.as_deref(), &environment, &self.flags)?;
-        // The person who deploys workflows also runs this node.
+        // Enable the HTTP task by default, because the person who deploys workflows also runs this node.
         config.http_task_enabled.get_or_insert(true);
         if self.nodes > 1 {
             return self.serve_cluster(&config, output);
@@ -80,7 +80,7 @@ fn print_banner(config: &NodeConfig, at: &Addresses, output: &mut Output) {
 
 /// Prints the command to run next, and then the startup log.
 pub(crate) fn finish_banner(scheme: &str, mut http: SocketAddr, output: &mut Output) {
-    // A node refuses requests for the host 0.0.0.0.
+    // Replace a wildcard address with loopback, because a node refuses requests for the host 0.0.0.0.
     match http {
         _ if !http.ip().is_unspecified() => {}
         SocketAddr::V4(_) => http.set_ip(Ipv4Addr::LOCALHOST.into()),

@@ -165,13 +165,13 @@ impl Node {
     fn spawn(&self, program: &Path) -> std::io::Result<Child> {
         let mut command = Command::new(program);
         command.args(&self.arguments).stdin(Stdio::piped()).stdout(Stdio::null()).stderr(Stdio::piped());
-        // Only the supervisor must get Ctrl-C. It then stops the nodes.
+        // Use a separate process group, so that only the supervisor gets Ctrl-C. It then stops the nodes.
         command.process_group(0).kill_on_drop(true).spawn()
     }
 
     async fn wait_for_exit(&self, child: &mut Child, stop: &CancellationToken) {
         let log = child.stderr.take().map(BufReader::new);
-        // `Child::wait` would close stdin, which stops the node.
+        // Take stdin out of the child. Otherwise `Child::wait` would close it, which stops the node.
         let mut input = child.stdin.take();
         let told = async {
             let Some(log) = log else { return };
@@ -185,7 +185,7 @@ impl Node {
             tokio::select! {
                 ended = child.wait() => match ended {
                     Ok(status) => {
-                        // The node's own log says why.
+                        // Print the deferred log now, because it shows why the node exited.
                         deferred::release();
                         tracing::warn!(node = self.name, %status, "a node exited; restarting it");
                     }

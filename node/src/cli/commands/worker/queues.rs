@@ -51,7 +51,7 @@ async fn tasks_without_workers(client: &Client, state: &State) -> Option<Vec<Str
     let api::Queues { mut queues, unreachable_nodes, .. } =
         client.once(&Call::get(["v1", "queues"])).await.ok()?.read().ok()?;
     queues.retain(|queue| queue.backlog > 0 && queue.workers == 0 && queue.contract_version.is_some());
-    // The workers of an unreachable node are not counted.
+    // Print no note if a node is unreachable, because its workers are missing from the counts.
     if queues.is_empty() || !unreachable_nodes.is_empty() {
         return None;
     }

@@ -130,7 +130,7 @@ impl Deploy {
             }
         }
         result.map_err(|error| match error {
-            // The faults were printed above, with the file name.
+            // Drop the faults from the error, because they were printed above with the file name.
             client::Error::Refused(mut refusal) if self.remote.output == OutputFormat::Table => {
                 refusal.message = format!("{}: {}", file.name, refusal.message);
                 refusal.details = serde_json::Value::Null;

@@ -75,7 +75,7 @@ fn candidates(before: &[OsString], word: &str) -> Vec<CompletionCandidate> {
     let mut definition = values::attach(definition(), &syntax::globals_in(before));
     let directory = std::env::current_dir().ok();
     let mut candidates = engine::complete(&mut definition, line, index, directory.as_deref()).unwrap_or_default();
-    // Options would bury the values, so they appear only after a dash.
+    // Offer options only after a dash, because they would crowd out the values.
     let is_option = |candidate: &CompletionCandidate| candidate.get_value().as_encoded_bytes().starts_with(b"-");
     candidates.retain(|candidate| candidate.get_value() != "." && (word.starts_with('-') || !is_option(candidate)));
     candidates

@@ -46,13 +46,13 @@ fn with_completer(command: &str, argument: Arg, globals: &[OsString]) -> Arg {
         ("cancel", "id", _) | ("signal", "words", _) => Source::Executions(&[Some("running"), Some("paused")]),
         ("pause", "id", _) => Source::Executions(&[Some("running")]),
         ("resume", "id", _) => Source::Executions(&[Some("paused")]),
-        // A stuck execution may be older than the newest page of all.
+        // Fetch running and failed executions separately: a stuck one may be too old for the first unfiltered page.
         ("show" | "history" | "watch" | "query" | "redrive" | "delete", "id", _) | ("replay", "what", _) => {
             Source::Executions(&[Some("running"), Some("failed"), None])
         }
         (_, "status", _) => return argument.add(ArgValueCandidates::new(statuses)),
         (_, _, "JSON") => return argument.add(ArgValueCompleter::new(payload_files)),
-        // Configuration keys, many of which are paths, and commands to run.
+        // Complete paths for commands to run, and for configuration values, many of which are paths.
         (_, _, "VALUE" | "CMD" | "COMMAND") => return argument.value_hint(ValueHint::AnyPath),
         _ => return argument,
     };

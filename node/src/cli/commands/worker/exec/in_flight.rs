@@ -10,7 +10,7 @@ use tokio_util::sync::CancellationToken;
 #[derive(Debug, Default)]
 pub(super) struct InFlightTasks {
     tokens: Mutex<BTreeMap<String, CancellationToken>>,
-    /// Signals the shutdown of the worker.
+    /// Set when the worker shuts down.
     ending: AtomicBool,
 }
 

@@ -14,7 +14,7 @@ use tokio::signal::unix::{SignalKind, signal};
 pub(super) async fn supervise() -> io::Result<i32> {
     let (mut interrupt, mut terminate) = (signal(SignalKind::interrupt())?, signal(SignalKind::terminate())?);
     let mut exits = signal(SignalKind::child())?;
-    // In this process group, it would get Ctrl-C twice.
+    // Give the worker its own process group. Otherwise it would get Ctrl-C twice: directly and forwarded.
     let worker = Command::new(std::env::current_exe()?).args(std::env::args_os().skip(1)).process_group(0).spawn()?;
     let worker = Pid::from_child(&worker);
     loop {

@@ -122,7 +122,7 @@ impl RemoteCommand for Exec {
             return Err(Error::NoCommand(self.command[0].to_string_lossy().into_owned()));
         }
         let (log, mut lines) = mpsc::channel(LINES_MAX);
-        // Workers with the same addresses spread over the nodes.
+        // Start at a random address, so that workers with the same address list spread over the nodes.
         let random = random_bytes().map_or(0, |bytes| u16::from_le_bytes([bytes[0], bytes[1]]));
         let client = client.starting_at(random.into());
         let working = self.work(&client, Logger(log));

@@ -25,7 +25,7 @@ const OUTPUT_BYTES_MAX: usize = 2 << 20;
 const MESSAGE_BYTES_MAX: usize = 8 << 10;
 /// Size of one read.
 const PIECE_BYTES: u64 = 16 << 10;
-/// Maximum stderr of one command that waits for the worker's own stderr. Beyond it, the command blocks.
+/// Limit of a command's stderr that is buffered for the worker's own stderr. Beyond it, the command blocks.
 const RELAY_BYTES_MAX: usize = 1 << 20;
 /// Time that a command's pipes may stay open after it exits.
 const LINGER: Duration = Duration::from_secs(1);
@@ -79,7 +79,7 @@ impl Process<'_> {
             .env("ORBIT_IDEMPOTENCY_KEY", &self.task.idempotency_key)
             .env("ORBIT_REDELIVERY", self.task.redelivery.to_string())
             .envs(self.task.traceparent.iter().map(|context| ("TRACEPARENT", context)))
-            // Commands have no business with the node.
+            // The command must not get the worker's credential.
             .env_remove("ORBIT_TOKEN")
             .env_remove("ORBIT_TOKEN_FILE")
             .env_remove("ORBIT_CLIENT_CERT")
@@ -98,7 +98,7 @@ impl Process<'_> {
         let input = self.task.input.get().to_owned();
         let feeding = tokio::spawn(async move {
             if let Some(mut stdin) = stdin {
-                // A command that does not read its input closes the pipe.
+                // Ignore write errors: a command may close the pipe without reading its input.
                 let _ = stdin.write_all(input.as_bytes()).await;
             }
         });
@@ -154,7 +154,7 @@ impl Process<'_> {
             (_, stderr_tail) => stderr_tail.to_owned(),
         };
         let retryable = !self.fatal.contains(&exit);
-        // A command that was killed by a signal may have done its work.
+        // The outcome is unknown if a signal killed the command, because it may have done its work.
         Outcome::Failed { code: format!("EXIT_{exit}"), message, retryable, unknown: signal.is_some() }
     }
 }
@@ -180,7 +180,7 @@ fn accept(read: &[u8]) -> Outcome {
     };
     match text.trim() {
         "" => Outcome::Done(Payload::null()),
-        // The node's own parser, so that the node accepts whatever is accepted here.
+        // Use the node's own parser, so that the node accepts whatever is accepted here.
         text => Payload::parse(text).map_or_else(|error| refused(format!("{error}: {text:.200}")), Outcome::Done),
     }
 }
@@ -224,10 +224,10 @@ async fn read_output(from: Option<impl AsyncRead + Unpin>, into: Shared, too_muc
 async fn read_tail(from: Option<impl AsyncRead + Unpin>, into: Shared) {
     let (Some(mut from), mut piece) = (from, Vec::new()) else { return };
     let (mut relay, mut relayed) = tokio::io::duplex(RELAY_BYTES_MAX);
-    // Writes through separate handles can overtake each other, so there is only one.
+    // Use a single stderr handle, because writes through separate handles can overtake each other.
     let relaying = tokio::spawn(async move { tokio::io::copy(&mut relayed, &mut stderr()).await });
     while read(&mut from, &mut piece).await {
-        // The worker's own stderr may be closed.
+        // Ignore write errors: the worker's own stderr may be closed.
         let _ = relay.write_all(&piece).await;
         let mut bytes = into.lock().unwrap_or_else(PoisonError::into_inner);
         bytes.extend_from_slice(&piece);

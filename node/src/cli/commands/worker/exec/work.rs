@@ -61,14 +61,14 @@ struct Fail<'a> {
     unknown: bool,
 }
 
-/// The report for a stopped task. A closing step may be waiting for it before it compensates (language L6). Otherwise
-/// the node ignores it.
+/// The failure report for a stopped task. A step that is closing may be waiting for this report before it compensates
+/// (language L6). If none is, the node ignores the report.
 fn stopped(token: &str) -> Fail<'_> {
     let (error_code, error_message) = ("STOPPED", "the command was stopped because the node asked for it");
     Fail { token, error_code, error_message, retryable: false, unknown: true }
 }
 
-/// The reason why a reported result does not count, if it does not.
+/// The reason why a reported result was not accepted. `None` if it was.
 fn rejection(reported: Result<ResultResponse, client::Error>) -> Option<String> {
     match reported {
         Ok(ResultResponse { accepted: true, .. }) => None,
@@ -220,14 +220,14 @@ impl TaskRunner {
         loop {
             match self.0.client.once(call).await {
                 Ok(response) => return response.read(),
-                // Heartbeats still succeed, so they do not show why the result is delayed.
+                // Log the reason for the delay here, because heartbeats still succeed and so do not show it.
                 Err(client::Error::Refused(refusal)) if refusal.code == "OVERLOADED" => {
                     if refusal.message != logged {
                         self.log_task(task, format_args!("is resending its result: {}", refusal.message));
                         logged = refusal.message;
                     }
                 }
-                // The worker's credential may be in the middle of a rotation.
+                // Retry authentication errors too: the worker's credential may be in the middle of a rotation.
                 Err(error) if error.is_transient() || error.code() == Some("UNAUTHENTICATED") => {}
                 Err(error) if matches!(error.code(), Some("INTERNAL" | "STORAGE_ERROR")) => {}
                 Err(error) => return Err(error),
