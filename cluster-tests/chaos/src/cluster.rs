@@ -76,7 +76,7 @@ impl Cluster {
         let recorder = Recorder::timed(&world.dir().join("operations.jsonl"), move || start.elapsed())?;
         let shared = Arc::new(Shared::new(recorder, None));
         shared.at.send_replace(nodes.iter().map(Node::addresses).collect());
-        // A pooled connection can outlive its node.
+        // Disable pooling, because a pooled connection can outlive its node.
         let http = reqwest::Client::builder().no_proxy().pool_max_idle_per_host(0).timeout(REQUEST_TIMEOUT).build();
         let http = http.map_err(|error| Error::Harness(error.to_string()))?;
         let version = if schedule.upgrades() { Version::Previous } else { Version::Current };
@@ -95,7 +95,7 @@ impl Cluster {
         Deadline::after(self.settings.bound())
     }
 
-    /// A deadline for a step of an operator's procedure, which another fault may block until it is healed.
+    /// A longer deadline for one action of an operator's procedure, which may be blocked until another fault is healed.
     pub fn long_deadline(&self) -> Deadline {
         Deadline::after(3 * self.settings.bound())
     }
@@ -210,8 +210,8 @@ impl Cluster {
         }
     }
 
-    /// The names of each shard's voters. The API does not list them, but a node's removal would demote it in exactly
-    /// the shards in which it votes.
+    /// The names of each shard's voters. The API does not list voters, so they are inferred from the shards in which
+    /// removing a node would demote it.
     pub async fn voters(&self) -> Result<BTreeMap<u64, BTreeSet<String>>> {
         let deadline = self.deadline();
         loop {

@@ -19,7 +19,7 @@ pub const LEADERS_IN_MAJORITY: &str = "leaders in a majority partition";
 
 /// The minimum counts of each run.
 const RUN_MINIMUMS: [(&str, u64); 3] = [(OPERATIONS_UNDER_FAULTS, 30), (EXECUTIONS, 10), (TASK_RESULTS, 10)];
-/// The cases that a series of runs must include, besides both orders of each race.
+/// The cases that a series of runs must cover, in addition to both outcomes of each race.
 const SERIES_CASES: [&str; 6] =
     [MAJORITY_CHECKS, LEADER_CHANGES, LEADERS_HIT, LEADERS_SPARED, LEADERS_IN_MINORITY, LEADERS_IN_MAJORITY];
 
@@ -39,7 +39,7 @@ impl Coverage {
         self.0.get(name).copied().unwrap_or(0)
     }
 
-    /// Unknown if a probe failed or a count is too low.
+    /// Checks the coverage of one run. The verdict is unknown if a fault's probe failed or a count is too low.
     pub fn check(&self, windows: &[FaultWindow]) -> CheckerResult {
         let unconfirmed = windows.iter().filter(|window| !window.probe.confirmed);
         let mut gaps: Vec<_> = unconfirmed.map(|window| format!("{} had no proven effect", window.nemesis)).collect();

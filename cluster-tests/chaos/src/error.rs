@@ -17,7 +17,7 @@ pub enum Error {
     /// Orbit broke an invariant, so the verdict is invalid.
     #[error("{} {}: {}", .0.invariant, .0.subject, .0.message)]
     Violation(Violation),
-    /// A client got an impossible response, which its checker reports.
+    /// The run stopped because a client got an unexpected response. A checker reports that response.
     #[error("the run stopped after an impossible response")]
     Stopped,
 }

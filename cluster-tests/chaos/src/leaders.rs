@@ -57,7 +57,8 @@ impl Leaders {
     }
 }
 
-/// The node that claims the shard. A deposed leader may still claim it, so the one that most nodes name wins.
+/// The node that claims to lead the shard. A deposed leader may still claim it too, so this picks the claimant that the
+/// most nodes report as leader.
 fn leader_of(shard: u64, reports: &[Value]) -> Option<String> {
     let views: Vec<_> = reports
         .iter()
@@ -77,7 +78,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_deposed_leader_loses_to_the_one_with_followers() {
+    fn leader_with_followers_is_preferred_to_a_deposed_one() {
         let report = |node, role, leader| json!({"node": node, "shards": [{"id": 0, "role": role, "leader": leader}]});
         let reports = [report("n1", "leader", 1), report("n2", "follower", 1), report("n3", "leader", 3), Value::Null];
         assert_eq!(leader_of(0, &reports).as_deref(), Some("n1"));

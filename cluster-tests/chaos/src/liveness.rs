@@ -14,8 +14,8 @@ use crate::cluster::{Cluster, SHARDS, VOTERS_PER_SHARD, id_on, items, names};
 use crate::error::{Error, Result};
 use crate::nemesis::Outage;
 
-/// The checks have their own task, with a worker pinned to every node. The other workers move between nodes and may
-/// all be on the minority side.
+/// The workflow of the liveness checks. It has its own task, served by a worker pinned to each node, because the other
+/// workers move between nodes and may all be on the minority side.
 pub const DOCUMENT: &str = "
 name: liveness
 version: 1.0.0
@@ -35,7 +35,7 @@ pub struct Majority {
 }
 
 impl Majority {
-    /// Derives it from each active fault's outage and targets. Returns `None` if no progress is promised.
+    /// Derives the majority from each active fault's outage and targets. Returns `None` if no progress is promised.
     pub fn of(
         nodes: &[String],
         voters: &BTreeMap<u64, BTreeSet<String>>,
@@ -43,7 +43,7 @@ impl Majority {
     ) -> Option<Self> {
         let outages: Vec<_> = faults.iter().filter(|(outage, _)| *outage != Outage::None).collect();
         let has = |wanted| outages.iter().any(|(outage, _)| *outage == wanted);
-        // While voters change, any second outage may hit a quorum.
+        // Expect no progress if a second outage overlaps a change of voters, because it may break a quorum.
         if has(Outage::Total) || has(Outage::TargetsAndVoters) && outages.len() > 1 {
             return None;
         }
@@ -51,7 +51,7 @@ impl Majority {
         let up: BTreeSet<_> = nodes.iter().filter(is_up).cloned().collect();
         let has_quorum = |voters: &BTreeSet<String>| voters.intersection(&up).count() > VOTERS_PER_SHARD / 2;
         let shards: Vec<_> = voters.iter().filter(|(_, voters)| has_quorum(voters)).map(|(shard, _)| *shard).collect();
-        // A shard without a quorum can stall the shared clients, but not the check of the other shards.
+        // Check the shards that have a quorum. A shard without one can stall the workload, but not this check.
         (up.len() > nodes.len() / 2 && !shards.is_empty()).then_some(Self { nodes: up, shards })
     }
 
@@ -69,7 +69,8 @@ pub async fn every_node_serves(cluster: &Cluster) -> Result<()> {
     try_join_all(pairs.map(check)).await.map(drop)
 }
 
-/// Waits for the executions that no client follows, such as the children of a forced cancel.
+/// Waits until no execution is running, including those that no client waits for, such as the children of a
+/// force-cancelled parent.
 pub async fn nothing_runs(cluster: &Cluster) -> Result<()> {
     let deadline = cluster.deadline();
     loop {

@@ -212,7 +212,7 @@ fn execute(schedule: &Schedule, settings: &Settings) -> Result<Run> {
     schedule.validate(settings).map_err(Error::Harness)?;
     println!("{}", schedule.command());
     let run = run::run(schedule, settings)?;
-    // Keeps the lines of concurrent runs apart.
+    // Lock stdout, so that the output of concurrent runs does not interleave.
     let _stdout = std::io::stdout().lock();
     println!("seed {}:", schedule.seed);
     for window in &run.faults {

@@ -23,7 +23,7 @@ use crate::schedule::Schedule;
 
 /// The end of a window whose fault was never healed.
 pub const NOT_HEALED: u64 = u64::MAX;
-/// Successful operations to wait for, both between phases and under a fault that leaves a majority.
+/// Number of successful operations to wait for between phases, and during a fault that leaves a majority available.
 const OPERATIONS: u64 = 30;
 
 /// The faults of a run so far.

@@ -13,7 +13,7 @@ pub struct Planted {
     pub failpoint: &'static str,
     /// The phases of each run.
     faults: &'static str,
-    /// The invariants whose violation counts as finding it.
+    /// The failpoint counts as found if one of these invariants is violated.
     symptoms: &'static [&'static str],
 }
 

@@ -57,7 +57,7 @@ pub fn run(schedule: &Schedule, settings: &Settings) -> Result<Run> {
     })
 }
 
-/// Returns the final histories and the comparison of the replicas.
+/// Runs the phases under the workload. Returns the final histories and the result of comparing the replicas.
 async fn test(
     context: &Context<'_>,
     schedule: &Schedule,
@@ -71,7 +71,7 @@ async fn test(
         isolated(cluster, "the workflows are deployed", async move { Workload::start(&deploying, &plan).await })
             .await?;
     for index in 0..schedule.phases.len() {
-        // The run is already invalid, and further faults would only obscure the cause.
+        // Stop early: the run is already invalid, and further faults would only obscure the cause.
         if !cluster.shared.surprises().is_empty() {
             break;
         }
@@ -89,7 +89,7 @@ async fn test(
     Ok((histories, replicas))
 }
 
-/// Runs a step of the shared clients in its own task, because they panic on a response that must never occur.
+/// Runs client code in its own Tokio task, to catch the panic that a client raises on an unexpected response.
 async fn isolated<T: Send + 'static>(
     cluster: &Cluster,
     expected: &str,

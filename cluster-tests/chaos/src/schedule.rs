@@ -80,14 +80,14 @@ impl Schedule {
         let mut random = SmallRng::seed_from_u64(seed);
         let fits = |nemesis: &&Nemesis| nodes >= 5 || nemesis.requires != Some(Requirement::FiveNodes);
         let eligible: Vec<_> = available.iter().copied().filter(fits).collect();
-        // The two sizes start at different points, so that a few seeds already cover many nemeses.
+        // The two cluster sizes start the rotation at different points, so that a few seeds cover many nemeses.
         let first = (seed / 2 % eligible.len() as u64) as usize * SINGLES + if nodes >= 5 { SINGLES } else { 0 };
         let singles = eligible.iter().cycle().skip(first).take(SINGLES);
         let mut phases: Vec<_> = singles.map(|nemesis| Phase(vec![nemesis])).collect();
         let draws = std::iter::repeat_with(|| Phase::new(eligible.choose_multiple(&mut random, 2).copied().collect()));
         phases.extend(draws.flatten().take(PAIRS));
         phases.shuffle(&mut random);
-        // The cluster runs the previous release until the upgrade, and the other faults are meant for this one.
+        // Upgrade first: the cluster starts on the previous release, and the other faults should test the current one.
         phases.sort_by_key(|phase| !phase.requires(Requirement::PreviousRelease));
         Self { seed, nodes, phases, failpoint: None }
     }

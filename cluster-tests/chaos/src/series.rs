@@ -17,7 +17,7 @@ pub struct Series {
     /// The total length of the runs after the last invalid one.
     pub seconds_since_invalid: u64,
     pub verdicts: BTreeMap<Verdict, u64>,
-    /// Only faults with a proven effect in valid runs count.
+    /// Totals per nemesis. They count only faults that had a proven effect in a valid run.
     pub nemeses: BTreeMap<String, NemesisTotal>,
     pub coverage: Coverage,
     pub runs: Vec<Entry>,
@@ -53,7 +53,8 @@ pub fn seconds(nanoseconds: u64) -> u64 {
 }
 
 impl Series {
-    /// Reads a record. A missing file is an empty series, but an unreadable one is an error, so that it is not lost.
+    /// Reads a record. A missing file is an empty series. An unreadable file is an error, so that it is not
+    /// overwritten.
     pub fn load(path: &Path) -> Result<Self> {
         let unreadable = |error: &dyn std::fmt::Display| Error::Harness(format!("{}: {error}", path.display()));
         match std::fs::read(path) {

@@ -53,7 +53,8 @@ pub fn check_histories(
     ]
 }
 
-/// Runs `admin check` on each shard. It skips a replica that is behind, so it is repeated until it has compared all.
+/// Runs `admin check` on each shard. The check skips a lagging replica, so it is repeated until it has compared all
+/// replicas.
 pub async fn check_replicas(cluster: &Cluster) -> Result<CheckerResult> {
     let (deadline, mut found) = (cluster.deadline(), Vec::new());
     for (shard, node) in (0..SHARDS).zip(cluster.nodes.iter().cycle()) {
@@ -74,7 +75,7 @@ pub async fn check_replicas(cluster: &Cluster) -> Result<CheckerResult> {
     Ok(CheckerResult::new("replicas", format!("{SHARDS} shards on {} nodes", cluster.nodes.len()), found))
 }
 
-/// Clients report a response that must never occur as text, which may start with `INVARIANT ID:`.
+/// Converts a client's description of an unexpected response to a violation. The text may start with `INVARIANT ID:`.
 fn unexpected_response(text: &str) -> Violation {
     let named = text.split_once(": ").and_then(|(head, message)| {
         let (invariant, id) = head.split_once(' ')?;

@@ -23,7 +23,7 @@ pub fn offset_file(node: &Node) -> PathBuf {
 }
 
 pub fn set_offset(node: &Node, offset_ms: i64) -> Result<()> {
-    // The node has the file mapped, so it must not be truncated.
+    // Do not truncate the file, because the node has it memory-mapped.
     let file = File::options().create(true).truncate(false).write(true).open(offset_file(node))?;
     Ok(file.write_all_at(&(offset_ms * 1_000_000).to_ne_bytes(), 0)?)
 }
@@ -59,7 +59,8 @@ impl Fault for Skew {
         Ok(self.measured(context, self.offset_ms).await.map(|ms| format!("the node measures an offset of {ms} ms")))
     }
 
-    /// Waits for the measurement, so that the next phase does not meet a second clock that seems wrong.
+    /// Resets the clock and waits until the node has measured that. Otherwise a clock fault in the next phase could
+    /// make two clocks seem wrong at once.
     async fn heal(&mut self, context: &Context<'_>) -> Result<()> {
         set_offset(&self.node, 0)?;
         let deadline = context.cluster.deadline();

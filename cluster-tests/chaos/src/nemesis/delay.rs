@@ -21,7 +21,8 @@ pub const DELAY: Nemesis =
         Box::new(Delay { nodes: chooser.shuffled(), delay_ms: chooser.one_of(&[20, 80, 200]), relay: None })
     });
 
-/// Both programs exit at the end of their input, so they read from a FIFO that they also hold open for writing.
+/// The relay's two programs exit when their input ends. To prevent that, each reads from a FIFO that it also holds open
+/// for writing.
 const SWITCH: &str =
     r#"mkfifo "$1/switch-input" && exec vde_switch --hub --tap near --sock "$1/hub" <>"$1/switch-input""#;
 const FILTER: &str = r#"mkfifo "$1/input" && exec wirefilter -v "$1/hub:tap://far" -d "$2" <>"$1/input""#;

@@ -68,13 +68,13 @@ impl Fault for Full {
         let health = context.cluster.health(&self.node).await;
         let level = health["condition"]["disk"].as_str().filter(|level| ["full", "critical"].contains(level));
         if level.is_none() {
-            // The store may have released space before the node measured it.
+            // Fill the disk again: the store may have released space before the node measured it.
             self.start(context).await?;
         }
         Ok(level.map(|level| format!("the node reports the disk level {level}")))
     }
 
-    /// The node may run out of space at any time until the heal, or never.
+    /// Frees the disk, and restarts the node if it ran out of space. That may happen at any time until now, or never.
     async fn heal(&mut self, context: &Context<'_>) -> Result<()> {
         self.node.disk(|disk| disk.free())?;
         let deadline = context.cluster.deadline();
@@ -128,7 +128,7 @@ impl Fault for FailedSync {
     }
 }
 
-/// The nodes restart at once, so that their recovery meets the other fault of a pair.
+/// A power cut. The nodes restart immediately, so that their recovery overlaps the other fault of a two-fault phase.
 struct PowerCut {
     nodes: Vec<Node>,
     random: SmallRng,
@@ -144,7 +144,8 @@ impl PowerCut {
 /// Creates a durable, empty file next to the node's data, and writes to it without a sync.
 fn write_canary(node: &Node) -> Result<()> {
     let path = node.disk(|disk| Ok(disk.data().with_file_name(CANARY)))?;
-    // ext4 starts writing a truncated file back when it is closed, so an earlier canary is removed instead.
+    // Remove an earlier canary instead of truncating it, because ext4 starts writing a truncated file back when it is
+    // closed.
     if path.exists() {
         std::fs::remove_file(&path)?;
     }
@@ -173,7 +174,7 @@ impl Fault for PowerCut {
     async fn probe(&mut self, context: &Context<'_>) -> Result<Option<String>> {
         let canaries = self.damaged.iter().filter(|file| file.path.ends_with(CANARY)).count();
         if canaries == 0 {
-            // The kernel happened to write everything back just before the cut.
+            // Cut the power again, because the kernel happened to write everything back just before the cut.
             return self.start(context).await.map(|()| None);
         }
         let others = self.damaged.len() - canaries;

@@ -37,7 +37,7 @@ impl Fault for HalfOpen {
         vec![self.node.clone()]
     }
 
-    /// New connections work.
+    /// No node becomes unavailable, because new connections still work.
     fn outage(&self) -> Outage {
         Outage::None
     }
@@ -48,7 +48,7 @@ impl Fault for HalfOpen {
         Ok(())
     }
 
-    /// Destroying a connection sends one reset. Further resets answer a peer that still uses it.
+    /// Looks for extra resets. Destroying a connection sends one; any further reset answers a peer that still uses it.
     async fn probe(&mut self, _: &Context<'_>) -> Result<Option<String>> {
         let listing = self.node.namespace().output("nft", &["--json", "list counter inet half_open resets"], "")?;
         let listing: Value = serde_json::from_str(&listing)?;

@@ -50,7 +50,7 @@ pub const ALL: &[Nemesis] = &[
     partition::COMPLETE,
 ];
 
-/// Several election timeouts and peer keep-alive intervals.
+/// The default duration of a fault. It spans several election timeouts and peer keep-alive intervals.
 const DEFAULT_DURATION: Duration = Duration::from_secs(4);
 
 #[derive(Debug)]
@@ -84,8 +84,9 @@ impl Nemesis {
     }
 }
 
-/// A pair takes its nemeses from two families. They start in this order and heal in reverse, so a nemesis must be able
-/// to start, pass its probe and heal while one of an earlier family is active.
+/// A group of similar nemeses. A two-fault phase takes its nemeses from different families. They start in the order of
+/// this enum and heal in reverse, so a nemesis must be able to start, pass its probe and heal while one of an earlier
+/// family is active.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Family {
     Clock,

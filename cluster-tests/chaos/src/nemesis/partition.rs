@@ -33,13 +33,13 @@ pub const ONE_WAY: Nemesis =
         let shape = if chooser.random.random() { Shape::Outbound } else { Shape::Inbound };
         Partition::boxed(chooser, shape)
     });
-/// It outlasts the ten seconds after which a pending commit is reported as unknown.
+/// Isolates every node for longer than ten seconds, after which the outcome of a pending commit is reported as unknown.
 pub const COMPLETE: Nemesis = Nemesis::new("partition-all", "isolates every node", Family::Partition, |chooser| {
     Partition::boxed(chooser, Shape::Complete)
 })
 .lasts(Duration::from_secs(11));
 
-/// Enough for one to cross an open link that also loses packets.
+/// Datagrams per probed link. There are enough that one arrives even if the link also loses packets.
 const PROBE_DATAGRAMS: usize = 20;
 
 /// A pattern of cut links between nodes that are numbered from 0.
@@ -72,7 +72,8 @@ impl Shape {
         }
     }
 
-    /// The number of leading nodes outside the fully connected majority. It is all of them if there is none.
+    /// The number of nodes, counted from node 0, that are outside the fully connected majority. Without such a
+    /// majority, all nodes count.
     fn separated(self, nodes: usize) -> usize {
         match self {
             Self::Split { minority } => minority,
@@ -96,7 +97,7 @@ struct Partition {
 
 impl Partition {
     fn boxed(chooser: &mut Chooser, shape: Shape) -> Box<dyn Fault> {
-        // A rejection would travel in the open direction of a one-way partition and close the connection.
+        // One-way partitions drop silently: a rejection would travel in the open direction and close the connection.
         let may_reject = !matches!(shape, Shape::Outbound | Shape::Inbound);
         let cut = if chooser.random.random_ratio(1, 4) && may_reject { Cut::Rejected } else { Cut::Silent };
         Box::new(Self { nodes: chooser.shuffled(), shape, cut })

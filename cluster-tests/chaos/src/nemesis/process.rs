@@ -23,8 +23,8 @@ pub const PAUSE: Nemesis = Nemesis::new("pause", "suspends one node past its lea
 
 const SIGKILL: i32 = 9;
 
-/// A single node stays down until the heal. All nodes restart at once instead, so that their recovery meets the other
-/// fault of a pair.
+/// Kills one node or all of them. A single node stays down until the fault is healed. If all are killed, they restart
+/// immediately, so that their recovery overlaps the other fault of a two-fault phase.
 struct Kill {
     nodes: Vec<Node>,
     statuses: Vec<ExitStatus>,

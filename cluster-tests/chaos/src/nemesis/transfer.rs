@@ -36,7 +36,7 @@ struct Transfers {
     procedure: Procedure,
 }
 
-/// Rejections are expected: the target may be down, behind or not a voter.
+/// Requests transfers in a loop. Rejections are expected: the target may be down, behind or not a voter.
 async fn transfer_forever(cluster: &Cluster, ids: &[u64], mut random: SmallRng, moved: &AtomicU64) -> Result<()> {
     loop {
         // No shard means the metadata group.

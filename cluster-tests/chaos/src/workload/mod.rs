@@ -20,7 +20,7 @@ use crate::schedule::Schedule;
 mod registers;
 mod timers;
 
-/// Each client runs one execution at a time. These few leave two cores mostly idle.
+/// Number of clients, each running one execution at a time. It is low enough to leave two cores mostly idle.
 const CALLERS: usize = 3;
 const CONTESTANTS: usize = 2;
 const RANDOM_WORKFLOWS: usize = 4;
@@ -31,7 +31,7 @@ const GRACE: Duration = Duration::from_secs(10);
 pub struct Workload {
     shared: Arc<Shared>,
     clients: JoinSet<()>,
-    /// Dropping them stops the workers.
+    /// The workers' Tokio tasks. Dropping the set stops them.
     _workers: JoinSet<()>,
 }
 
@@ -63,7 +63,7 @@ impl Workload {
         Self { shared: Arc::clone(shared), clients, _workers: start_workers(shared) }
     }
 
-    /// Starts no more executions, and waits until the clients have seen the end of theirs.
+    /// Stops starting executions, and waits until each client has seen its execution end.
     pub async fn finish(&mut self, cluster: &Cluster) -> Result<()> {
         self.shared.closing.store(true, Ordering::SeqCst);
         let all = async {
@@ -71,14 +71,15 @@ impl Workload {
                 joined.unwrap_or_else(|error| self.shared.surprise(format!("a client gave up: {error}")));
             }
         };
-        // After an impossible response, a client may wait for an execution that it failed to signal.
+        // Wait only briefly after an unexpected response: a client may be waiting for an execution that it failed to
+        // signal.
         if !cluster.shared.surprises().is_empty() {
             return timeout(GRACE, all).await.map_err(|_| Error::Stopped);
         }
         let bound = cluster.settings.bound();
         timeout(bound, all).await.map_err(|_| {
             let ledger = self.shared.ledger();
-            // Registers are followed only at the end.
+            // Leave out the registers, because clients wait for them only at the very end.
             let unfinished = |id: &&String| !ledger.ends.contains_key(*id) && !id.starts_with(registers::PREFIX);
             let open: Vec<_> = ledger.starts.keys().filter(unfinished).collect();
             let subject = open.first().map_or("clients", |id| id.as_str());

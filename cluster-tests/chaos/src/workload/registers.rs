@@ -76,7 +76,7 @@ impl Registers {
             let shard = random.random_range(0..SHARDS);
             let Some(number) = self.shards().get(&shard).and_then(|state| state.newest) else { continue };
             let id = register_id(shard, number);
-            // A history shows the swaps as an append-only log.
+            // Sometimes read the history instead, which shows the swaps as an append-only log.
             let request = if random.random_ratio(1, 8) {
                 Request::get("history", &id, &format!("/v1/executions/{id}/history?limit=1000"))
             } else {
@@ -100,8 +100,8 @@ impl Registers {
         }
     }
 
-    /// Each request is repeated until it is answered, because operations with an unknown outcome make the search for a
-    /// linearization exponential.
+    /// Performs one swap. Each request is retried until it is answered, because operations with an unknown outcome make
+    /// the search for a linearization exponential.
     async fn swap(&self, client: &mut Client, nodes: &[Addresses], shard: u64) -> Result<(), String> {
         let ticket = {
             let mut shards = self.shards();
@@ -122,7 +122,7 @@ impl Registers {
         settle(client, nodes, &id, &swap).await.map(drop)
     }
 
-    /// A register that got all its swaps must complete by itself. The last one of each shard is cancelled.
+    /// Ends all registers. One that got all its swaps must complete by itself. Each shard's last register is cancelled.
     async fn finish(&self) {
         let (shards, mut client) = (self.shards().clone(), RetryingClient::of(&self.shared, 0));
         for (shard, Shard { tickets, .. }) in shards {
