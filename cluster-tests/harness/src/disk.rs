@@ -76,9 +76,10 @@ impl MountedDisk {
     ///
     /// # Errors
     ///
-    /// The disk is a plain folder, so this would fill the host's disk. Or a write fails other than for lack of space.
+    /// Fails if the disk is a plain folder, because filling it would fill the host's disk. Also fails on any write
+    /// error except lack of space.
     pub fn fill(&self) -> Result<(), Error> {
-        // Allocating is much faster than writing, but cannot take the last blocks.
+        // Allocate most of the space, which is much faster than writing. The last blocks can only be filled by writing.
         self.fill_to(96)?;
         let ballast = self.ballast();
         let mut file = File::options().append(true).open(&ballast).map_err(Error::file("opening", &ballast))?;
@@ -163,7 +164,7 @@ impl Drop for MountedDisk {
     }
 }
 
-/// Unmounts lazily, so open files do not prevent it. If it fails, the next world's sweep cleans up.
+/// Unmounts lazily, so that open files cannot block the unmount. After a failure, the next world's sweep cleans up.
 pub(crate) fn unmount(path: &Path) {
     let _ = umount2(path, MntFlags::MNT_DETACH);
 }

@@ -141,7 +141,7 @@ impl Drop for Namespace {
     fn drop(&mut self) {
         drop(self.jobs.take());
         if let Some(thread) = self.thread.take() {
-            // Panics of jobs have already reached their callers.
+            // Ignore the result: a job's panic has already been passed to its caller.
             let _ = thread.join();
         }
     }

@@ -22,8 +22,8 @@ pub const BRIDGE: &str = "bridge";
 /// Maximum number of nodes in a world.
 pub const NODES_MAX: u8 = 100;
 
-/// The firewall of a namespace, with one set of senders to drop and one to reject. Rejections themselves always pass,
-/// or two hosts that reject each other would never receive them.
+/// The firewall of a namespace, with one set of senders to drop and one to reject. Rejection packets always pass.
+/// Otherwise two hosts that reject each other would never see the rejections.
 const RULES: &str = "
 table inet orbit {
   set silent { type ipv4_addr; }
@@ -46,7 +46,8 @@ table inet orbit {
 /// The process lacks permission to create namespaces, or `ip` or `nft` is missing.
 pub fn bridge(name: &str) -> Result<Namespace, Error> {
     let namespace = Namespace::new(name)?;
-    // By default a bridge takes the MAC address of a port. Changing its ports would then invalidate the ARP caches.
+    // Give the bridge a fixed MAC address. By default it takes that of a port, so changing its ports would invalidate
+    // the ARP caches.
     namespace.ip(&format!(
         "link add {BRIDGE} address 02:00:00:00:00:01 type bridge\n\
          address add {CLIENTS}/24 brd + dev {BRIDGE}\nlink set {BRIDGE} up\n"

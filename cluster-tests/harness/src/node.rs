@@ -20,15 +20,15 @@ const POLL_INTERVAL: Duration = Duration::from_millis(20);
 /// Length of the log excerpt in an error.
 const LOG_SHOWN_BYTES: usize = 3_000;
 
-/// When the last process at an address exited. Worlds share addresses, so the key includes a world's runtime.
+/// The time of the last process exit at each address. Worlds share addresses, so the key includes the world's runtime.
 static ENDS: LazyLock<Mutex<HashMap<(runtime::Id, String), Instant>>> = LazyLock::new(Mutex::default);
 
 fn in_this_world(address: &str) -> (runtime::Id, String) {
     (runtime::Handle::current().id(), address.to_owned())
 }
 
-/// True if the process at this HTTP address has exited after `since`. Its connections are reset only once, and a busy
-/// machine may drop that packet, so a pending request can hang.
+/// True if the process at this HTTP address exited after `since`. A request to such a process can hang, because each
+/// connection is reset only once and a busy machine may drop that packet.
 pub(crate) fn has_ended_since(address: &str, since: Instant) -> bool {
     lock(&ENDS).get(&in_this_world(address)).is_some_and(|ended| *ended > since)
 }

@@ -103,7 +103,7 @@ impl Notebook {
     pub async fn progress(&self, more: u64) {
         let mut acks = self.acks.subscribe();
         let goal = acks.borrow().saturating_add(more);
-        // The sender lives as long as this notebook.
+        // The wait cannot fail, because this notebook owns the sender.
         let _ = acks.wait_for(|acks| *acks >= goal).await;
     }
 }

@@ -7,7 +7,7 @@ use serde_json::Value;
 
 use crate::Error;
 
-/// Small enough that short histories also have several pages.
+/// Events per page. It is small, so that even short histories have several pages.
 const PAGE_EVENTS: usize = 40;
 
 /// The pages of one run that have been read so far.

@@ -57,7 +57,7 @@ pub(crate) fn remove(world: &Path) -> Result<(), Error> {
         disk::unmount(&mount);
     }
     match std::fs::remove_dir_all(world) {
-        // Another test may be sweeping concurrently.
+        // Ignore `NotFound`: another test may be sweeping concurrently.
         Err(error) if error.kind() != std::io::ErrorKind::NotFound => Err(Error::file("removing", world)(error)),
         _ => Ok(()),
     }
@@ -137,8 +137,8 @@ mod tests {
             let path = root.path().join(folder(owner, 0, name));
             std::fs::create_dir(&path).unwrap();
             let orphan = Command::new("sleep").arg("1000").env(MARK, &path).spawn().unwrap();
-            // A process that is still loading has an empty environment, so the sweep would skip it. That matters only
-            // in this test, because a real world's processes die with their owner.
+            // Wait until the process has loaded. Until then its environment is empty, so the sweep would skip it. That
+            // matters only in this test, because a real world's processes die with their owner.
             while std::fs::read(format!("/proc/{}/environ", orphan.id())).unwrap().is_empty() {
                 std::thread::yield_now();
             }

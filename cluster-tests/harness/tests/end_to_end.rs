@@ -149,7 +149,7 @@ async fn at_work(client: &mut Client, node: &Addresses) {
     timeout(PATIENCE, both).await.expect("the workers did not connect");
 }
 
-/// Two independent nodes are enough to show which one the workers connect to.
+/// Uses two independent nodes, which is enough to show which node the workers connect to.
 #[test]
 fn workers_leave_a_partitioned_or_paused_node() {
     let world = World::new(env!("CARGO_TARGET_TMPDIR"), "silence").unwrap();

@@ -38,7 +38,7 @@ fn paused_node_responds_only_after_it_resumes() {
         assert!(!asked.is_finished(), "a stopped process answered");
         node.go_on().unwrap();
         assert_eq!(timeout(PATIENCE, asked).await.unwrap().unwrap().unwrap().status(), 200);
-        // Stopping a second time waits for the second stop.
+        // A second `stop` must also wait until the process has stopped.
         node.stop().unwrap();
         assert_eq!(state(&node), 'T');
         assert_eq!(node.kill().await.unwrap().code(), None);

@@ -59,7 +59,7 @@ fn power_cut_damages_only_the_unsynced_tail() {
     });
 }
 
-/// The sync of another file commits the length of the first unsynced write, but not its data.
+/// Syncing another file makes ext4 commit the length of an unsynced write, but not its data.
 #[test]
 fn length_committed_before_its_data_leaves_no_gap_within_a_sector() {
     let world = World::new(env!("CARGO_TARGET_TMPDIR"), "length").unwrap();

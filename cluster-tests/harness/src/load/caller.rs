@@ -13,7 +13,7 @@ use super::{Response, RetryingClient, Shared, workload};
 use crate::Request;
 
 const HOUR_MS: u64 = 3_600_000;
-/// Polling interval for the end of the test.
+/// Interval between checks for the end of the test.
 const POLL_INTERVAL: Duration = Duration::from_millis(200);
 
 /// Starts executions, and sometimes cancels or reads them, until the test ends.
@@ -62,7 +62,7 @@ pub async fn crowd(shared: Arc<Shared>, number: usize, asleep: u64) {
 pub async fn start(shared: &Shared, client: &mut RetryingClient, id: &str, workflow: &str, input: &Value) {
     let answer = client.call(&Request::start(workflow, id, input)).await;
     let created = answer.body["created"] == true;
-    // After a retry, an existing execution may already be in a later run.
+    // Accept any run number if the execution already existed: by the time of a retry, it may have continued as new.
     let begun = answer.body["run"] == 1 || !created && answer.body["run"].is_u64();
     if ![200, 201].contains(&answer.status) || answer.body["execution_id"] != id || !begun {
         return shared.surprise(format!("start of {id}: {answer:?}"));
@@ -106,7 +106,7 @@ pub async fn follow(shared: &Shared, client: &mut RetryingClient, id: &str) {
     while !is_over(shared, id, &client.call(&Request::wait(id, Duration::from_secs(10))).await) {}
 }
 
-/// Returns false if the response to a wait shows a running execution. Otherwise records its end.
+/// Records the execution's end if the response to a `wait` request shows one. Returns false if it is still running.
 pub(super) fn is_over(shared: &Shared, id: &str, answer: &Response) -> bool {
     let end = match (answer.status, answer.body["status"].as_str().unwrap_or_default()) {
         (200, "RUNNING") => return false,

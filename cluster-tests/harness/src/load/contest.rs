@@ -83,7 +83,7 @@ pub const TASKS: [(&str, &str); 3] = [("do.late", "1.0.0"), ("bank.book", "1.0.0
 /// The plan for a task, chosen by its unit's hash. `None` if this module has no special plan for it.
 pub(super) fn plan(job: &Job, hash: u64) -> Option<Plan> {
     match job.task_name.as_str() {
-        // Takes about as long as the heartbeat timeout. Later attempts are fast, so that the execution ends.
+        // Early attempts take about as long as the heartbeat timeout. Later ones are fast, so that the execution ends.
         "do.late" if job.attempt < 4 => {
             let work = Duration::from_millis(300 + (hash + 97 * u64::from(job.attempt)) % 400);
             Some(Plan { work, ..Plan::default() })

@@ -37,13 +37,14 @@ pub use crate::deprecated::{Answer, Patient};
 /// The time after which an operation counts as hung.
 pub const PATIENCE: Duration = Duration::from_secs(120);
 
-/// The most search steps for a linearization of the operations on one execution.
+/// Maximum number of search steps when checking one execution's operations for linearizability.
 pub const ORDER_STEPS_MAX: u64 = 1_000_000;
 
 /// State shared by all callers and workers.
 #[derive(Debug)]
 pub struct Shared {
-    /// The node addresses. A single node is listed only while it runs, and cluster nodes always are.
+    /// The node addresses. In a single-node test, the node is listed only while it runs. Cluster nodes are always
+    /// listed.
     pub at: watch::Sender<Vec<Addresses>>,
     /// The responses that clients and workers received.
     pub notebook: Arc<Notebook>,
@@ -127,7 +128,7 @@ fn workflow_of(history: &History) -> &str {
     history.events.first().map_or("", |first| first.text("workflow"))
 }
 
-/// Runs the checkers that need only one history on each history.
+/// Runs the single-history checkers on each history.
 #[must_use]
 pub fn history_faults(histories: &BTreeMap<String, History>) -> Vec<Fault> {
     let check = |history| match workflow_of(history) {

@@ -18,7 +18,8 @@ use crate::{Job, Plan, Request};
 const NAME: &str = "case-";
 /// The prefix of their execution ids.
 pub(super) const ID: &str = "x";
-/// The child workflow that they call. Some children of compensations and handlers run until they are cancelled.
+/// The child workflow that generated workflows call. When a compensation or handler calls it, it sometimes runs until
+/// it is cancelled.
 const CHILD: &str = r#"
 name: small
 version: 1.0.0
@@ -49,7 +50,7 @@ pub fn documents(seed: u64, count: usize) -> String {
     [CHILD.to_owned()].into_iter().chain((0..count).map(document)).collect::<Vec<_>>().join("\n---\n")
 }
 
-/// True for a generated workflow or their child.
+/// True for a generated workflow or the child workflow that it calls.
 pub(super) fn is_one(workflow: &str) -> bool {
     workflow.starts_with(NAME) || workflow == "small"
 }

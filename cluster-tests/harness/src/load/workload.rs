@@ -106,7 +106,7 @@ pub fn pick(rng: &mut SmallRng) -> (&'static str, Value) {
         7..9 => ("nap", json!({"ms": if rng.random_ratio(1, 3) { 3_000 } else { rng.random_range(50..=500) }})),
         9 => ("long", json!({"n": rng.random_range(0..1_000_000)})),
         10..12 => ("tree", json!({"n": rng.random_range(0..1_000_000)})),
-        // A duplicated letter would end `box` early, and sending the last letter would fail.
+        // Detects duplicate signals: a duplicate would end `box` early, so sending the last letter would fail.
         12 => ("letters", json!({"n": rng.random_range(0..1_000_000)})),
         _ => ("log", json!({"n": rng.random_range(0..1_000_000)})),
     }

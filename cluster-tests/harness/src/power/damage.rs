@@ -100,7 +100,7 @@ pub(super) fn apply(
     for entry in entries {
         let (source, path) = (written.join(entry.file_name()), entry.path());
         let after = entry.metadata().map_err(Error::file("reading", &path))?;
-        // If a removal or a rename was not durable, the name is missing or belongs to another file.
+        // Skip a name that is missing or belongs to another file, as after a removal or rename that was not durable.
         let Some(before) = source.symlink_metadata().ok().filter(|before| before.ino() == after.ino()) else {
             continue;
         };

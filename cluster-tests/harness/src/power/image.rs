@@ -14,7 +14,8 @@ use super::damage::{self, Damage, DamagedFile};
 use crate::Error;
 use crate::disk::unmount;
 
-/// Size of the volume in images: the current one, its clone, the last cut, and room for copy-on-write.
+/// Size of the volume as a multiple of the image size. It holds the current image, its clone, the image from the last
+/// cut, and room for copy-on-write.
 const VOLUME_IMAGES: u64 = 4;
 
 /// A mounted image. Dropping it unmounts the image and its volume.
@@ -69,7 +70,8 @@ impl Image {
         std::fs::remove_file(self.current()).map_err(Error::file("removing", &self.current()))?;
         self.generation.fetch_add(1, Ordering::Relaxed);
         let files = damage::apply(&old.0, &self.mount_point, damages, random)?;
-        // Everything a node reads after a reboot is durable: the next cut must not take it back.
+        // Sync the file system: everything that a node reads after a reboot is durable, so the next cut must not lose
+        // it.
         let root = File::open(&self.mount_point).map_err(Error::file("opening", &self.mount_point))?;
         rustix::fs::syncfs(root).map_err(Error::file("syncing", &self.mount_point))?;
         reflink(&self.current(), &self.volume.join("last-cut.img"))?;

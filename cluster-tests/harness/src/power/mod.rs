@@ -31,7 +31,7 @@ pub(crate) use image::Image;
 ///
 /// A node was never started, its disk is not an image, or a system call fails.
 pub async fn cut(nodes: &[Node], damages: &[Damage], random: &mut SmallRng) -> Result<Vec<DamagedFile>, Error> {
-    // The number of files depends on timing, and must not shift the caller's random sequence.
+    // Use a separate generator: the number of files depends on timing, and must not shift the caller's random sequence.
     let mut random = SmallRng::seed_from_u64(random.random());
     for node in nodes {
         node.process()?.signal(Signal::KILL)?;

@@ -16,7 +16,7 @@ use crate::{Addresses, Notebook};
 /// The long-poll timeout.
 const WAIT: Duration = Duration::from_secs(2);
 
-/// The result of a call, by kind.
+/// The result of an HTTP call, with one variant per kind of call.
 enum CallResult {
     Polled(HttpReply),
     Beat(HttpReply),

@@ -59,7 +59,7 @@ impl Stream {
     /// Opens a stream, resumes the session, lists all held tokens and resends all unanswered results.
     async fn connect(&mut self, node: &Addresses) -> Option<(Sender, Streaming<NodeMessage>)> {
         let endpoint = Endpoint::from_shared(format!("http://{}", node.grpc)).ok()?.connect_timeout(SILENCE_MAX);
-        // Only keep-alives detect a paused or partitioned node.
+        // Enable keep-alives, because nothing else detects a paused or partitioned node.
         let endpoint = endpoint.http2_keep_alive_interval(SILENCE_MAX / 3).keep_alive_timeout(SILENCE_MAX);
         let channel = self.tasks.worker.connect(endpoint.keep_alive_while_idle(true)).await?;
         let tasks = &mut self.tasks;
@@ -78,7 +78,7 @@ impl Stream {
         let (sender, messages) = mpsc::channel(256);
         let (slots, results) = (tasks.free(), tasks.outgoing().into_iter().map(wire).collect());
         let first = WorkerMessage { hello: Some(hello), slots, results, ..WorkerMessage::default() };
-        // A new channel has room.
+        // This cannot fail, because the new channel is empty.
         let _ = sender.try_send(first);
         self.draining = false;
         let mut client = WorkerServiceClient::new(channel);

@@ -110,10 +110,10 @@ impl ActiveTasks {
         tokio::spawn(async move {
             sleep(work).await;
             if let Some(mut until) = until {
-                // The sender is dropped only when the test ends.
+                // Ignore the error: the sender is dropped only when the test ends.
                 let _ = until.wait_for(|may| *may).await;
             }
-            // The worker may have been stopped meanwhile.
+            // Ignore the error: the worker may have been stopped in the meantime.
             let _ = done.send((token, report));
         });
     }
