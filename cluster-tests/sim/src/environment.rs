@@ -37,7 +37,7 @@ impl Environment for Simulated {
         Ok(())
     }
 
-    // `spawn_blocking` calls this, so both names run the job inline.
+    // `spawn_blocking` calls this method, so both run the job inline.
     async fn apart<R: Send + 'static>(job: impl FnOnce() -> R + Send + 'static) -> Option<R> {
         Some(job())
     }

@@ -202,7 +202,7 @@ pub struct World {
     latency_max: Duration,
     sync_us: u64,
     rng: SmallRng,
-    /// Counts what the faults hit.
+    /// Counts the situations that the faults produced.
     pub coverage: Coverage,
     /// Checks the samples of the replicas.
     pub watch: Watch,
@@ -364,7 +364,7 @@ impl World {
         self.count_leaders();
         self.machines.iter().flat_map(|machine| machine.replicas()).for_each(|replica| self.watch.look(replica));
         if self.healed {
-            // A graceful stop that began before healing may finish only now.
+            // Start any stopped node: a graceful stop that began before healing may have finished only now.
             (0..self.machines.len()).for_each(|node| self.start(node));
         }
     }
@@ -428,7 +428,7 @@ impl World {
         let unsynced = [disks.log.rows.unsynced_batches(), disks.state.unsynced_batches()];
         let mut kept = unsynced.map(|batches| self.rng.random_range(0..=batches));
         if !power {
-            // The log's WAL survives the process. The state has none.
+            // The log database has a WAL, so its unsynced writes survive a kill. The state database has no WAL.
             kept[0] = unsynced[0];
         }
         disks.log.rows.cut_power(kept[0]);
@@ -438,7 +438,7 @@ impl World {
 
     fn start(&mut self, node: usize) {
         let name = self.name(node).to_owned();
-        // A gracefully stopping node may still be running.
+        // Do not restart a node that is still in its graceful stop.
         if self.down.remove(&node) || !self.sim.is_host_running(name.as_str()) {
             self.machines[node].ended();
             self.sim.bounce(name.as_str());

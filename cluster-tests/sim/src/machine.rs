@@ -180,10 +180,10 @@ impl Machine {
     pub async fn run(self: Arc<Self>) -> turmoil::Result {
         let ended = Arc::clone(&self).live().await;
         if ended.is_err() {
-            // A disk error reaches its caller first, and sets `failed` a moment later.
+            // Wait for `failed` to be set, which happens a moment after a disk error reaches its caller.
             sleep(Duration::from_millis(1)).await;
             if self.failed.load(Ordering::Relaxed) {
-                // `World::supervise` kills this process.
+                // Wait until `World::supervise` kills this process.
                 return std::future::pending().await;
             }
         }
@@ -233,7 +233,7 @@ impl Machine {
             error = engine.must_stop() => {
                 tracing::error!(%error, "this node ends");
                 self.failed.store(true, Ordering::Relaxed);
-                // `World::supervise` kills this process.
+                // Wait until `World::supervise` kills this process.
                 std::future::pending::<()>().await;
             }
         }
@@ -244,12 +244,12 @@ impl Machine {
         closing.cancel();
         // Streams that do not finish in time are cut.
         let _ = timeout(DRAIN_TIME_MAX, futures::future::join_all(served)).await;
-        // Whatever is left is dropped with the process.
+        // Ignore a failed shutdown: whatever is left is dropped with the process.
         let _ = engine.shutdown().await;
         Ok(())
     }
 
-    /// The node's identity, from its disk or from joining, and true if this node bootstraps the cluster.
+    /// Returns the node's identity, from its disk or from joining. The flag is true if the node bootstraps the cluster.
     async fn identity(&self) -> (Identity, bool) {
         if let Some(known) = self.disks().identity {
             return (known, false);

@@ -16,7 +16,7 @@ use orbit_sim::{Plan, Verdict, process, run};
 use serde_json::json;
 use tracing_subscriber::EnvFilter;
 
-/// The system allocator would take a seventh of the run time.
+/// Uses jemalloc, because the system allocator would take a seventh of the run time.
 #[global_allocator]
 static ALLOCATOR: tikv_jemallocator::Jemalloc = tikv_jemallocator::Jemalloc;
 
@@ -158,7 +158,7 @@ fn run_in_child(plan: &Plan, log: Stdio, plant: Option<&str>) -> Result<Verdict,
     }))
 }
 
-/// From this many seeds on, a batch must have full coverage.
+/// A batch of at least this many seeds must have full coverage.
 const ENOUGH: usize = 50;
 
 /// Plans that run in parallel.
@@ -261,7 +261,7 @@ fn scenarios(name: Option<&str>) -> Result<bool, Failure> {
     Ok(verdicts.iter().all(|verdict| verdict.outcome == Outcome::Valid))
 }
 
-/// The failpoints that a simulation can reach. Simulations never redrive.
+/// The failpoints that a simulation can reach. Those in redrive are excluded, because simulations never redrive.
 fn bugs() -> impl Iterator<Item = &'static str> {
     let rules =
         workflow::failpoint::NAMES.map(|(name, _)| name).into_iter().filter(|name| *name != "redrive-succeeded");

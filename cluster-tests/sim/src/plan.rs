@@ -63,8 +63,8 @@ impl Plan {
             trouble_ms: FAULT_PHASE_MS,
             faults: Vec::new(),
         };
-        // At most one disk is lost, because an acknowledged write may be on only two. A node that leaves counts as a
-        // lost disk.
+        // At most one disk is lost, because an acknowledged write may be on only two disks. A node that leaves counts
+        // as a lost disk.
         let mut may_wipe = true;
         // Only one node ever has a wrong clock, because a majority of wrong clocks would define the cluster's time.
         let wrong_clock = rng.random_range(0..nodes);

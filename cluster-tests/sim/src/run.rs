@@ -29,7 +29,7 @@ use crate::faults::{Fault, JUDGE, OPERATOR, WORKERS, World};
 use crate::machine::Machine;
 use crate::verdict::{Coverage, Verdict};
 
-/// The simulation step. Halving it makes a run a fifth slower.
+/// The simulated time per simulation step. Halving it makes a run a fifth slower.
 const TICK: Duration = Duration::from_millis(2);
 /// Time limit for the cluster to become ready.
 const READY_WITHIN: Duration = Duration::from_secs(60);
@@ -173,7 +173,7 @@ async fn work(state: Arc<RunState>, count: usize) -> turmoil::Result {
         let first = number % nodes.len();
         nodes.rotate_left(first);
         let worker = Worker::new(&format!("worker-{number}"), &tasks).plan(workload::plan).through(dial());
-        // The addresses never change, so the sender is dropped.
+        // The addresses never change, so the channel's sender is not kept.
         workers.spawn(worker.stream(Arc::clone(&state.shared.notebook), watch::Sender::new(nodes).subscribe()));
     }
     // `RunState` owns the sender, so this cannot fail.
@@ -205,7 +205,7 @@ async fn operate(state: Arc<RunState>, mut orders: mpsc::UnboundedReceiver<Fault
                 Fault::Raise { .. } => ("/v1/cluster/raise", json!({})),
                 _ => ("/v1/cluster/leave", json!({ "node_id": number })),
             };
-            // A leave is refused while other nodes are down, or by the leaving node itself, so it is retried.
+            // Retry, because a leave request is refused while other nodes are down, or if it reaches the leaving node.
             for _ in 0..10 {
                 let request = Request::post("operate", "", path, body.clone());
                 let answer = RetryingClient::of(&state.shared, asks(&order, node)).call(&request).await;
@@ -288,14 +288,15 @@ impl RunState {
 
     /// Replaces lost nodes and waits for all executions to end.
     async fn end(&self, nodes: usize, callers: &mut JoinSet<()>) {
-        // Waits for pending leaves, so that those nodes are replaced too. `RunState` owns the sender.
+        // Wait for pending leave requests, so that the nodes that leave are replaced too. The wait cannot fail, because
+        // `RunState` owns the sender.
         let _ = self.operated.subscribe().wait_for(|operated| *operated).await;
         self.replace_lost_nodes(nodes).await;
         self.shared.closing.store(true, Ordering::SeqCst);
         while let Some(ended) = callers.join_next().await {
             ended.unwrap_or_else(|error| self.shared.surprise(format!("a caller gave up: {error}")));
         }
-        // No caller waits for children, and neither does a forced cancel.
+        // Wait for child executions too. Callers do not wait for them, and neither does a force-cancelled parent.
         while !self.running().await.is_empty() {
             sleep(POLL_INTERVAL).await;
         }
@@ -374,7 +375,7 @@ impl RunState {
         self.plan().await["moves"].as_array().map(Vec::len)
     }
 
-    /// Removes nodes whose disks were lost, as an operator does once the new ones have joined.
+    /// Removes the nodes whose disks were lost, as an operator would once their replacements have joined.
     async fn replace_lost_nodes(&self, nodes: usize) {
         loop {
             let cluster = self.cluster().await;

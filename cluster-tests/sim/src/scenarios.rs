@@ -142,8 +142,8 @@ fn leader_nobody_hears() -> Plan {
     plan(13, deaf)
 }
 
-/// A past Orbit bug: the successor of a leaving node came back only after the others had stopped listening to that
-/// node, so it could never finish leaving.
+/// A past Orbit bug: a node could never finish leaving, because its successor came back only after the other nodes had
+/// stopped listening to the leaving node.
 fn successor_ready_late() -> Plan {
     let faults = [
         (4_039, 8_356, Fault::Kill { node: 2 }),
@@ -181,8 +181,8 @@ fn format_raised_too_early() -> Plan {
     Plan { documents: 9, ..plan(16, upgrades.into_iter().chain(raises).chain([kill])) }
 }
 
-/// All disks stall for longer than callers wait for a commit. The leaders stay, and must still carry out the late
-/// commits.
+/// All disks stall for longer than callers wait for a commit. The leaders do not change, and must still act on the
+/// entries that commit late.
 fn commit_after_its_deadline() -> Plan {
     let stall = |at_ms| (0..3).map(move |node| (at_ms, 300, Fault::SlowDisk { node, sync_us: 11_000_000 }));
     Plan { callers: 8, trouble_ms: 33_000, ..plan(17, stall(3_000).chain(stall(18_000))) }
