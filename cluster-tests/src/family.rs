@@ -52,7 +52,7 @@ fn agree(parent: &History, call: &Event, histories: &BTreeMap<String, History>, 
         "StepAttemptUncertain" => closes,
         _ => false,
     });
-    // A child may continue as new. Its parent sees the last run.
+    // A child may continue as new, so use the end of its last run, which is what its parent sees.
     let end = runs::end(histories, id);
     // A finished parent must not leave a running child.
     if parent.end().is_some() && end.is_none() && histories.contains_key(id) {

@@ -20,7 +20,7 @@ use serde_json::Value;
 use crate::operation::{Operation, Outcome};
 use crate::report::{FaultWindow, Run};
 
-/// The history of client operations alone. Unknown outcomes complete at the greatest 64-bit time.
+/// The history of client operations alone. Operations with an unknown outcome complete at the largest 64-bit timestamp.
 #[must_use]
 pub fn history(operations: &[Operation]) -> String {
     let events = operations.iter().flat_map(|operation| client_events(operation, i64::MAX.unsigned_abs()));
@@ -114,7 +114,7 @@ fn keyword(name: &str) -> String {
     if is_plain { format!(":{name}") } else { Value::from(name).to_string() }
 }
 
-/// JSON as EDN. Clojure reads JSON's strings and numbers as they are.
+/// Formats JSON as EDN. Strings and numbers need no conversion, because Clojure reads their JSON form.
 struct Edn<'a>(&'a Value);
 
 impl Display for Edn<'_> {

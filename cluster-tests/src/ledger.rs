@@ -130,7 +130,7 @@ impl Ledger {
     fn check_redeliveries(&self) -> Vec<Fault> {
         let mut attempts: BTreeMap<_, Vec<_>> = BTreeMap::new();
         for (token, task) in &self.tasks {
-            // `check` reports malformed tokens.
+            // Skip malformed tokens, which `check` reports.
             let Some(named) = TaskToken::of(token) else { continue };
             let attempt = (named.execution_id, named.run, task.unit.as_str(), task.attempt);
             attempts.entry(attempt).or_default().push((named.seq, task.redelivery));

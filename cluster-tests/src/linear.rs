@@ -20,12 +20,12 @@ pub trait Model {
     /// The initial state.
     fn begin(&self) -> Self::State;
 
-    /// The state after a step, or `None` if its response is impossible in `state`. A step without a response is always
-    /// possible.
+    /// The state after an operation, or `None` if its response is impossible in `state`. An operation without a
+    /// response is always possible.
     fn after(&self, state: &Self::State, step: &Self::Step) -> Option<Self::State>;
 }
 
-/// A step with its call and return times.
+/// An operation with its call and return times.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Call<S> {
     /// The call time.
@@ -279,8 +279,8 @@ mod tests {
         false
     }
 
-    /// A random concurrent history of a register, and true if it is unaltered. In about half of them, one read is
-    /// altered.
+    /// Generates a random concurrent history of a register. In about half of the histories, one read is altered. The
+    /// flag is true if none is.
     fn answered(rng: &mut SmallRng) -> (Vec<Call<Step>>, bool) {
         let mut calls: Vec<(u64, Call<Step>)> = Vec::new();
         for _ in 0..rng.random_range(8..30) {

@@ -44,12 +44,12 @@ impl Model for Log {
     }
 }
 
-/// The log step for an operation, if it is one.
+/// Converts a client operation to an operation of the log model. `None` if it neither appends nor reads.
 fn step(operation: &Operation) -> Option<Step> {
     let answered = operation.outcome == Outcome::Answered;
     match operation.name.as_str() {
         "signal" if operation.may_have_happened() => Some(Step::Append(of(&operation.input))),
-        // This reads the newest run. After continue-as-new, no single run has all signals.
+        // A read returns the newest run. Skip runs after the first, because they do not have all signals.
         "history" if answered && operation.status == Some(200) && operation.output.get("next").is_none() => {
             if operation.output["run"].as_u64().is_some_and(|run| run > 1) {
                 return None;

@@ -52,11 +52,11 @@ impl Operation {
     }
 }
 
-/// Operations, each as a step of a model.
+/// Client operations, each paired with its operation in a model.
 type Steps<'a, S> = Vec<(&'a Operation, Call<S>)>;
 
 /// Checks linearizability per execution, over the operations that `step` maps to the model. Signals with equal payloads
-/// are retries: they form one step, from the first call to the first response.
+/// are retries: they count as one operation, from the first call to the first response.
 pub(crate) fn unexplained<M: Model>(
     model: &M,
     operations: &[Operation],

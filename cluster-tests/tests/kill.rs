@@ -15,7 +15,7 @@ use tokio::time::sleep;
 use crate::support::World;
 use crate::support::node::{Phases, spawn};
 
-/// Minimum hits per 200 kills on an unsynced append, an unanswered result and a snapshot.
+/// Out of every 200 kills, at least this many must interrupt an unsynced append, an unanswered result and a snapshot.
 const LEAST_OF_200: [(&str, u64); 3] = [("unsynced", 30), ("unanswered", 30), ("snapshot", 5)];
 /// Time limit for a kill to wait for its target phase.
 const AIM: Duration = Duration::from_secs(2);

@@ -172,7 +172,7 @@ fn fill(node: &Node, percent: u64) {
 fn full_disks_restrict_writes_until_freed_and_lose_nothing() {
     let world = World::new(env!("CARGO_TARGET_TMPDIR"), "disk-levels").unwrap();
     let config = Config::new().with("cluster.shards", SHARDS as i64);
-    // The store may free 25 MiB or more by itself. That would change the disk level on 512 MiB, but not on 1 GiB.
+    // Use 1 GiB disks: the store may free 25 MiB or more by itself, which would change the disk level on 512 MiB.
     let options = NodeOptions::new().disk(Disk::Tmpfs { mib: 1_024 }).config(config);
     let nodes = world.add_cluster(&["n1", "n2", "n3"], &options).unwrap();
     world.run(async |world| {

@@ -15,7 +15,7 @@ use crate::support::{PATIENCE, World, preload};
 /// The limits of `docs/limits.md`.
 const CLIENT_READS_MAX: usize = 32;
 const EXECUTION_READS_MAX: usize = 128;
-/// More than either limit.
+/// Number of executions. It exceeds both limits.
 const EXECUTIONS: usize = 160;
 const DOCUMENT: &str = r#"
 name: measure
@@ -75,7 +75,7 @@ async fn stall(reads: &UnixListener, count: usize) -> Vec<UnixStream> {
     stalled
 }
 
-/// Stores the executions and stops the node, so that the next one reads them from its files.
+/// Stores the executions and stops the node, so that it has to read them from disk after a restart.
 async fn prepare(world: &World) {
     let mut node = world.start().await;
     let api = Api::of(&node);
@@ -96,7 +96,7 @@ async fn stalled_reads_are_limited_and_do_not_block_the_node() {
         [("LD_PRELOAD", library.to_str().unwrap()), ("ORBIT_TEST_READS", &socket), ("TOKIO_WORKER_THREADS", "2")];
     let mut node = Node::start_with(&world.dir, &world.data, &variables).await.unwrap();
     let api = Api::of(&node);
-    // A count waits until every shard has applied its log.
+    // Wait until every shard has applied its log. A count request returns only then.
     api.get("/executions:count").await.unwrap();
     let reads = UnixListener::bind(format!("\0{socket}")).unwrap();
 

@@ -12,7 +12,7 @@ use crate::support::load::Load;
 
 /// Number of upgrade and rollback cycles.
 const ROUNDS: usize = 3;
-/// Acknowledgements between two steps.
+/// Number of acknowledgements to wait for between two stages of a test.
 const PROGRESS: u64 = 150;
 
 fn binary_before() -> PathBuf {
@@ -120,7 +120,7 @@ async fn roll(scene: &Scene<'_>, name: &str, version: &Launch, killed: usize) {
 #[test]
 fn three_nodes_roll_forward_and_back() {
     world("roll-three").run(async |world| {
-        // Each version must open a store whose log the other has purged.
+        // Take frequent snapshots, so that each version has to open a store whose log the other has purged.
         let [old, new] = [Launch::server(binary_before()).arg("--insecure-listen"), launch()]
             .map(|version| version.env("ORBIT_SNAPSHOT_EVERY", "100"));
         let nodes = world.add_cluster(&["n1", "n2", "n3"], &options()).unwrap();

@@ -13,8 +13,8 @@ pub(super) struct FailingWindow<'a> {
 }
 
 impl<'a> FailingWindow<'a> {
-    /// The shortest window, and the earliest of equally short ones. A violation without a span of its own extends over
-    /// the operations on its subject. Such an estimate is used only if no checker reported a span.
+    /// The shortest window that contains a violation; on a tie, the earliest. If no checker reported a time span, each
+    /// violation's window is estimated from the operations on its subject.
     pub(super) fn shortest(run: &'a Run) -> Option<Self> {
         let mut subjects: BTreeMap<&str, Span> = BTreeMap::new();
         for operation in &run.operations {

@@ -161,7 +161,7 @@ fn violations(run: &Run) -> String {
     let numbered = run.checkers.iter().flat_map(|checker| {
         checker.violations.iter().enumerate().map(move |(number, violation)| (number, checker, violation))
     });
-    // Checkers take turns, so that truncation does not hide one behind another.
+    // Interleave the checkers' violations, so that truncating the list does not hide a whole checker.
     let mut violations: Vec<_> = numbered.collect();
     violations.sort_by_key(|(number, ..)| *number);
     let rows = violations.into_iter().map(|(_, checker, violation)| {
@@ -175,7 +175,7 @@ fn violations(run: &Run) -> String {
     table([Label("Checker"), Label("Invariant"), Number("From"), Text("Description")], rows, ROWS_MAX)
 }
 
-/// `operations` are in order of invocation.
+/// Renders the section on faults. `operations` must be in order of invocation.
 fn faults(run: &Run, operations: &[&Operation]) -> String {
     let mut faults: Vec<_> = run.faults.iter().collect();
     faults.sort_by_key(|fault| fault.span.start_ns);

@@ -149,7 +149,7 @@ fn concurrent_inits_create_one_cluster() {
     });
 }
 
-/// Without this report, mistyped seeds would silently result in two clusters.
+/// If `init` did not report them, mistyped seeds would silently result in two clusters.
 #[test]
 fn init_reports_unreachable_seeds() {
     let world = world("init-alone");
@@ -177,7 +177,7 @@ fn join_with_a_duplicate_name_is_refused() {
         second.start(&launch()).unwrap();
         until("the second n1 says that it is not taken in", async || second.log().contains("join request was refused"))
             .await;
-        // A seed that is an HTTP port must produce a hint, not an HTTP/2 frame error.
+        // Using an HTTP port as a seed must produce a hint, not an HTTP/2 frame error.
         let ports: Vec<String> = scene.nodes.iter().map(|node| node.addresses().http).collect();
         let lost = world.add_node("n5", &options().config(Config::new().with("cluster.seeds", ports))).unwrap();
         lost.start(&launch()).unwrap();

@@ -120,7 +120,8 @@ impl Probe {
         seq
     }
 
-    /// Starts with the node that responded last, because a node cut off from the leader takes seconds to refuse.
+    /// Retries a request until a node responds. It tries the node that responded last first, because a node cut off
+    /// from the leader takes seconds to refuse.
     async fn settle(&mut self, nodes: &[Addresses], request: &Request) -> (u16, Value) {
         let mut client = Client::new(&self.shared.recorder).unwrap();
         let deadline = Instant::now() + PATIENCE;

@@ -56,7 +56,7 @@ fn copy(from: &Path, to: &Path) {
     assert!(Command::new("cp").arg("-r").args([from, to]).status().unwrap().success());
 }
 
-/// A node restored from an old copy would reject the same entries over and over, and stall the cluster.
+/// If it were admitted, a node restored from an old copy would keep rejecting the same entries and stall the cluster.
 #[test]
 fn stale_copy_of_a_data_directory_is_refused() {
     let world = world("copy");
@@ -76,8 +76,8 @@ fn stale_copy_of_a_data_directory_is_refused() {
         node.start(&launch()).unwrap();
         assert_eq!(node.ended().await.unwrap().code(), Some(1));
         assert!(node.log().contains("STALE_DATA: node"), "{}", node.log());
-        // A supervisor restarts the node. If failed starts raised its start counter, it would be accepted in the end,
-        // and writes acknowledged since the copy would be lost.
+        // Restart the node, as a supervisor would. Failed starts must not raise its start counter. Otherwise it would
+        // eventually be accepted, and writes acknowledged since the copy would be lost.
         node.start(&launch()).unwrap();
         assert_eq!(node.ended().await.unwrap().code(), Some(1));
 

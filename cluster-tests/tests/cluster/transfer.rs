@@ -16,9 +16,9 @@ use super::probe;
 use super::scene::{SHARDS, Scene, id_on, launch, options, until, world};
 use crate::support::{PATIENCE, caller};
 
-/// Recovery takes seconds. A stuck shard stays stuck until the target returns.
+/// Time limit for recovery, which normally takes seconds. A stuck shard would stay stuck until the target returns.
 const RECOVERY_MAX: Duration = Duration::from_secs(45);
-/// The failure races with the transfer, so a test repeats until this many rounds have interrupted one.
+/// The failure races with the transfer, so a test repeats until this many rounds have interrupted a transfer.
 const INTERRUPTED_ROUNDS: usize = 2;
 const ROUNDS_MAX: usize = 30;
 /// The leader logs this after the target has agreed and before the transfer starts.
@@ -102,7 +102,7 @@ async fn interrupt_transfers(scene: &Scene<'_>, leader: &Node, target: &Node, fa
         String::from_utf8_lossy(&logged).matches(TRANSFER_LOGGED).count() as u64
     };
     let mut transfers = std::pin::pin!(futures::future::maybe_done(transfer_all(scene, leader, target_id)));
-    // A transfer can be shorter than the resolution of a timer.
+    // Poll instead of sleeping, because a transfer can be shorter than the resolution of a timer.
     while futures::poll!(&mut transfers).is_pending() && started() == 0 {
         tokio::task::yield_now().await;
     }

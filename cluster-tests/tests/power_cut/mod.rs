@@ -26,7 +26,7 @@ use trigger::Trigger::{self, Flush, LogWrite, ManifestWrite, Progress};
 
 /// `admin check` reads the whole store, so a fresh store keeps the cuts cheap.
 const CUTS_PER_STORE: usize = 4;
-/// A test stops after this many failed stores. The harness keeps the folders of as many.
+/// A test stops after this many stores have failed. The harness keeps the same number of failed folders.
 const FAILED_STORES_MAX: u64 = 3;
 
 /// The load and the faults of one store.
@@ -42,7 +42,7 @@ struct Profile {
 
 /// Stores use these profiles in turn.
 static PROFILES: [Profile; 7] = [
-    // No zeros: a store that refused to open would hide a silent loss.
+    // Only truncate. Zeroed data could make the store refuse to open, which would hide a silent loss of data.
     Profile {
         large_inputs: true,
         snapshot_every: None,
@@ -61,7 +61,7 @@ static PROFILES: [Profile; 7] = [
         damages: Damage::ALL,
         triggers: [Progress, Flush("state"), LogWrite, ManifestWrite("state")],
     },
-    // The block device exactly as the cut left it.
+    // No added damage: the block device stays exactly as the cut left it.
     Profile {
         large_inputs: true,
         snapshot_every: Some(20),

@@ -62,7 +62,7 @@ impl<'a> Store<'a> {
         let restart = restarted.elapsed();
         figures.restart_max_ms = figures.restart_max_ms.max(restart.as_millis());
 
-        // Callers pause while they have no addresses. That leaves the CPU to the check and keeps the store small.
+        // Pause the callers by withdrawing the addresses. That leaves the CPU to the check and keeps the store small.
         let addresses = self.scene.load.shared.at.send_replace(Vec::new());
         self.scene.admin_check(&nodes[0]).await;
         self.scene.load.shared.at.send_replace(addresses);
@@ -71,7 +71,7 @@ impl<'a> Store<'a> {
         println!("  restart {restart:.1?}, check {:.1?}, total {:.1?}", restarted.elapsed() - restart, began.elapsed());
     }
 
-    /// Most cuts hit all nodes, because a surviving replica can hide a loss.
+    /// Picks the nodes to cut. Most cuts hit all nodes, because a surviving replica can hide a loss.
     fn pick_nodes(&mut self) -> Vec<Node> {
         let mut nodes = self.scene.nodes.clone();
         nodes.shuffle(&mut self.random);
@@ -85,7 +85,7 @@ impl<'a> Store<'a> {
         for DamagedFile { path, durable_bytes, unsynced_bytes, damage } in files {
             figures.unsynced_wals += usize::from(path.extension().is_some_and(|kind| kind == "log"));
             figures.unsynced_tables += usize::from(path.extension().is_some_and(|kind| kind == "sst"));
-            // RocksDB never syncs or reads its text log.
+            // Do not print RocksDB's text log, which it never syncs or reads.
             if !path.ends_with("LOG") {
                 let path = path.strip_prefix(self.scene.world.dir()).unwrap().display();
                 println!("  {path}: {damage:?} on {unsynced_bytes} unsynced bytes at offset {durable_bytes}");
@@ -95,7 +95,7 @@ impl<'a> Store<'a> {
 
     /// Lets all executions end and compares their histories with the ledgers.
     pub async fn finish(mut self, figures: &mut Figures) {
-        // The final check requires more starts than callers, also after a single cut.
+        // Wait for more starts than there are callers. The final check requires that, even after a single cut.
         until("enough starts", async || self.scene.load.shared.ledger().starts.len() > CALLERS).await;
         let large = async {
             match &self.large {

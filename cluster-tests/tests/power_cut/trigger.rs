@@ -52,7 +52,7 @@ impl Trigger {
 async fn append(database: &Path, pattern: &str) {
     let length = || Some(newest(database, pattern)?.metadata().ok()?.len());
     let before = length();
-    // A sync can be shorter than the resolution of a timer.
+    // Poll instead of sleeping, because a sync can be shorter than the resolution of a timer.
     while length() == before {
         tokio::task::yield_now().await;
     }

@@ -10,7 +10,7 @@ pub(super) const WIDTH: usize = 900;
 const MARGIN_LEFT: usize = 170;
 const MARGIN_RIGHT: usize = 30;
 const LABEL_CHARS_MAX: usize = 24;
-/// An upper estimate of the average, for layout.
+/// An upper estimate of the average character width in pixels, used for layout.
 pub(super) const CHAR_WIDTH: usize = 7;
 const VIEW_NS_MIN: u64 = 1_000_000;
 

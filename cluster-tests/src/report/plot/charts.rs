@@ -29,7 +29,7 @@ impl LatencyScale {
     fn new(panel: Panel, operations: &[&Operation]) -> Self {
         let completed = operations.iter().filter(|operation| operation.return_ns.is_some());
         let exponents = completed.map(|operation| Span::of(operation).length_ns().max(1).ilog10());
-        // At least 1 ms to 1 s, and at most 10 µs to 1,000 s.
+        // The scale always covers 1 ms to 1 s, and never extends beyond 10 µs to 1,000 s.
         let (low, high) = exponents.fold((6, 8), |(low, high), exponent| (exponent.min(low), exponent.max(high)));
         Self { panel, exponents: low.max(4)..=high.min(11) + 1 }
     }

@@ -29,7 +29,7 @@ struct Lane<'a> {
 }
 
 impl<'a> Lane<'a> {
-    /// Later intervals cover earlier ones.
+    /// Creates a lane. Where intervals overlap, the later one is drawn.
     fn new(canvas: &Canvas, name: &'a str, intervals: impl IntoIterator<Item = (Span, Style<'a>)>) -> Self {
         let mut columns = vec![None; WIDTH];
         for (span, style) in intervals {
@@ -83,7 +83,7 @@ pub(super) fn leaders(canvas: &mut Canvas, run: &Run) {
             (Span::new(sample.time_ns, end_ns), sample.leader.as_deref().map_or(NO_LEADER, style))
         });
         let mut intervals: Vec<_> = intervals.collect();
-        // Painted last, so that an election shorter than a pixel stays visible.
+        // Paint leaderless intervals last, so that an election shorter than a pixel stays visible.
         intervals.sort_by_key(|(_, style)| *style == NO_LEADER);
         lanes.push(Lane::new(canvas, name, intervals));
     }
@@ -95,7 +95,7 @@ pub(super) fn leaders(canvas: &mut Canvas, run: &Run) {
     draw(canvas, "Leaders", &legend, &lanes, shards.len());
 }
 
-/// Draws a panel of `lanes`, which are the first of `total`.
+/// Draws a panel of `lanes`. `total` is the number of lanes before the list was truncated.
 fn draw(canvas: &mut Canvas, title: &str, legend: &[(Symbol, &str)], lanes: &[Lane<'_>], total: usize) {
     let title = if total > lanes.len() { format!("{title} ({} of {total})", lanes.len()) } else { title.to_owned() };
     let panel = canvas.panel(&title, legend, lanes.len().max(1) * LANE_HEIGHT + 3);
