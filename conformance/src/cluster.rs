@@ -151,7 +151,7 @@ impl Cluster {
         }
         let index = self.streams.len();
         let session = resumed.unwrap_or_else(|| format!("session-{}", index + 1));
-        // A node without the limit headers is an old one, so it lacks the fields too.
+        // A node without the limit headers imitates an old release, so it omits the limit fields too.
         let limit = |bytes: usize| if self.policy.limit_headers { bytes as u64 } else { 0 };
         let welcome = RegisterResponse {
             accepted: true,

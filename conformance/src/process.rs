@@ -11,7 +11,7 @@ use tokio::process::{Child, Command};
 use tokio::task::JoinSet;
 
 const OUTPUT_BYTES_MAX: usize = 64 << 10;
-/// Bounds the wait for a pipe that a process outside the group holds open.
+/// Time limit for reading the remaining output, because a process outside the group may hold the pipe open.
 const OUTPUT_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// The end of a worker's stdout and stderr.

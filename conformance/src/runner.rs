@@ -23,7 +23,7 @@ pub async fn run(args: Args, out: &mut (dyn Write + Send)) -> io::Result<bool> {
         }
         return Ok(true);
     }
-    // Workers have their own process groups, so the terminal's signals do not reach them.
+    // Catch OS signals to kill the workers. They have their own process groups, so the terminal does not reach them.
     let mut interrupt = signal(SignalKind::interrupt())?;
     let mut terminate = signal(SignalKind::terminate())?;
     let mut hangup = signal(SignalKind::hangup())?;

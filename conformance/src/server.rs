@@ -15,7 +15,7 @@ use tonic::{Code, Request, Response, Status, Streaming};
 
 use crate::cluster::SharedCluster;
 
-/// Far above the announced limits, so that the report can give the size of an oversized message.
+/// The decoding limit. It is far above the announced limits, so that the report can give an oversized message's size.
 const DECODED_BYTES_MAX: usize = 64 << 20;
 
 /// A scripted node on a loopback port. Dropping it stops the server.

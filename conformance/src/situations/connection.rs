@@ -10,7 +10,7 @@ use super::Verdict;
 use crate::cluster::{Policy, status, unavailable};
 use crate::fixture::{Fixture, Step, ensure};
 
-/// Number of pauses that two processes must have alike before they count as having no jitter.
+/// Two workers count as having no jitter if this many of their reconnect pauses are alike.
 const JITTER_SAMPLES: usize = 12;
 const BACKOFF_SAMPLES: usize = 20;
 
@@ -25,10 +25,11 @@ fn differ(first: Duration, second: Duration) -> bool {
     first.abs_diff(second) > Duration::from_millis(15).max(first.max(second) / 50)
 }
 
-/// True if three of the last four pauses are clearly longer than the shortest. Fewer could be stalls.
+/// True if three of the last four pauses are clearly longer than the shortest. Fewer long pauses could be due to
+/// stalls.
 fn grown(pauses: &[Duration]) -> bool {
     let shortest = pauses.iter().min().copied().unwrap_or_default();
-    // Capped, because stalls can lengthen even the shortest pause.
+    // Cap the threshold, because stalls can lengthen even the shortest pause.
     let long = (2 * shortest).clamp(Duration::from_millis(400), Duration::from_millis(1500));
     pauses.iter().rev().take(4).filter(|pause| **pause >= long).count() >= 3
 }
@@ -41,7 +42,7 @@ pub(super) async fn no_node(kit: &mut Fixture) -> Verdict {
         fixture.cluster.lock().policy.refusal = Some(unavailable());
         fixture.spawn()?;
     }
-    // The first pause includes the warm-up of the worker's runtime.
+    // Skip the first pause, which includes the warm-up of the worker's runtime.
     for index in 1..=JITTER_SAMPLES {
         let (first, second) = (pause(kit, index).await?, pause(&mut other, index).await?);
         if differ(first, second) {
@@ -112,7 +113,7 @@ pub(super) async fn silent_stream(kit: &mut Fixture) -> Verdict {
     kit.end_stream(unavailable());
     let silence = pause(kit, silent).await?;
 
-    // Nodes without the limit headers are silent when healthy.
+    // A node without the limit headers is silent even when healthy, so the worker must stay connected to it.
     kit.cluster.lock().policy.limit_headers = false;
     kit.await_cluster("a reconnect", |cluster| (!cluster.streams.last()?.policy.limit_headers).then_some(())).await?;
     kit.skip_to_newest_stream();
@@ -140,7 +141,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn noise_is_not_jitter() {
+    fn scheduling_noise_does_not_count_as_jitter() {
         for (first, second, expected) in [(100, 110, false), (3000, 3040, false), (100, 140, true), (3000, 2800, true)]
         {
             assert_eq!(differ(Duration::from_millis(first), Duration::from_millis(second)), expected, "{second}");

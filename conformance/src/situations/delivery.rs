@@ -30,7 +30,7 @@ pub(super) async fn receipt(kit: &mut Fixture) -> Verdict {
     Err(format!("receipts took {delays:.1?}"))
 }
 
-/// Awaits the free slots. The cluster checks every message for surplus ones.
+/// Waits for the worker to offer its free slots. `Cluster` checks every message for offers of too many slots.
 pub(super) async fn slots(kit: &mut Fixture) -> Verdict {
     kit.slots = 2;
     kit.start().await?;

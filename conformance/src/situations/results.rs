@@ -11,7 +11,7 @@ use crate::fixture::{ExpectedFailure, Fixture, Step, ensure, json_equals};
 use crate::transcript::{describe_outcome, excerpt};
 
 const PAYLOAD_BYTES: usize = 256 << 10;
-/// The required 50 ms, less an allowance for coarse timers.
+/// The minimum pause before a resend: the required 50 ms, less an allowance for coarse timers.
 const RESEND_PAUSE_MIN: Duration = Duration::from_millis(40);
 const RESENDS_MAX: usize = 15;
 
@@ -46,7 +46,7 @@ pub(super) async fn retryable_ack(kit: &mut Fixture) -> Verdict {
     let task = kit.dispatch("echo", &json!("again")).await?;
     let first = kit.await_result(&task).await?;
     let mut pauses = Vec::new();
-    // A worker that resends on a periodic timer makes a short pause now and then.
+    // Allow extra rounds, because a worker that resends on a periodic timer sometimes pauses only briefly.
     for code in CODES.into_iter().cycle().take(RESENDS_MAX) {
         let (seen, rejected) = (kit.stream(|stream| stream.results.len()), Instant::now());
         kit.reject(&task, "try again", Some(code));

@@ -37,8 +37,8 @@ pub(super) async fn shutdown(kit: &mut Fixture) -> Verdict {
     Ok(format!("finished 8 tasks and unregistered; a second process abandoned its task after {elapsed:.1?}"))
 }
 
-/// No message shows when the worker has handled SIGTERM. Tasks therefore finish at growing intervals, until one does
-/// not return its slot. No later one may.
+/// Checks that the worker stops offering slots after SIGTERM. No message shows when it has handled SIGTERM, so tasks
+/// are finished at growing intervals until the worker does not offer a freed slot. From then on it must offer none.
 async fn finish_without_slots(kit: &mut Fixture, tasks: &[Task]) -> Step {
     let offered = |kit: &Fixture| kit.stream(|stream| stream.slots_offered);
     for (index, task) in tasks.iter().enumerate() {
