@@ -131,7 +131,7 @@ impl Index {
     }
 }
 
-/// Returns 0, which matches no chapter, if the number overflows.
+/// Parses a number. On overflow it returns 0, which matches no chapter.
 fn integer(digits: &str) -> u32 {
     digits.parse().unwrap_or(0)
 }

@@ -1,4 +1,4 @@
-//! One rule per file. Each is a function from the tree to its violations, with a test that contains one.
+//! One rule per file. Each is a function from the tree to its findings, and has a test with a sample violation.
 
 pub mod decisions;
 pub mod error_pages;

@@ -34,14 +34,14 @@ impl Tree {
     /// Fails if git fails or a file cannot be read.
     pub fn read(root: &Path) -> Result<Self, Error> {
         let mut tree = Self::default();
-        // Generated code is in folders named `gen` or `_gen`.
+        // Skip generated code, which is in folders named `gen` or `_gen`.
         for path in listed(root)?.into_iter().filter(|path| !path.contains("/gen/") && !path.contains("/_gen/")) {
             match std::fs::read(root.join(&path)) {
                 Ok(bytes) => {
                     let text = String::from_utf8(bytes).unwrap_or_default();
                     tree.files.insert(path, text);
                 }
-                // An uncommitted deletion, or a nested repository.
+                // Skip an uncommitted deletion or a nested repository.
                 Err(error) if !root.join(&path).is_file() => drop(error),
                 Err(source) => return Err(Error::Read { path, source }),
             }

@@ -8,7 +8,8 @@ use tidy::{
     tree::{self, Tree},
 };
 
-/// Reads the path at run time, because a cached test binary may have been compiled in another checkout.
+/// Loads the repository. Its path is read at run time, because a cached test binary may have been compiled in another
+/// checkout.
 fn repository() -> Result<Tree, tree::Error> {
     let tidy = std::env::var_os("CARGO_MANIFEST_DIR").unwrap_or_default();
     Tree::read(&Path::new(&tidy).join(".."))
@@ -25,7 +26,7 @@ fn the_house_rules_hold() {
 
 /// Prints the index's coverage. Its consistency is checked with the other house rules.
 #[test]
-fn language_index_covers() {
+fn language_index_coverage_is_printed() {
     let index = Index::read(&repository().expect("the repository is readable"));
     println!("language index: {} of {} sentences covered", index.covered(), index.len());
     assert!(index.len() > 100, "the index has only {} sentences", index.len());

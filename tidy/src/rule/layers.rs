@@ -8,7 +8,7 @@ use crate::{Finding, tree::Tree};
 
 const ROOTS: [&str; 2] = ["actors/src/", "node/src/"];
 
-/// For each module, the modules that it refers to, with one file and line that does.
+/// For each module, the modules that it refers to, each with the file and line of one such reference.
 type Imports<'t> = BTreeMap<&'t str, BTreeMap<String, (&'t str, usize)>>;
 
 /// Imports that are part of a cycle.
@@ -30,7 +30,7 @@ fn imports<'t>(tree: &'t Tree, root: &str) -> Imports<'t> {
     let mut imports = Imports::new();
     for (path, text) in tree.ending(".rs") {
         let module = path.strip_prefix(root).and_then(|file| file.split(['/', '.']).next());
-        // Aliases are re-exported at their former paths, whatever the layer.
+        // Skip `deprecated`: its aliases are re-exported at their former paths, regardless of layers.
         let Some(module) = module.filter(|module| *module != "deprecated") else { continue };
         visit_crate_paths(text.parse().unwrap_or_default(), &mut |name| {
             imports.entry(module).or_default().entry(name.to_string()).or_insert((path, name.span().start().line));

@@ -9,7 +9,7 @@ pub fn check(tree: &Tree) -> Vec<Finding> {
     undeclared.map(|(path, _)| Finding::about("test-modules", path, "is not declared in tests/main.rs")).collect()
 }
 
-/// `None` for files to which the rule does not apply.
+/// True if the test file is declared. `None` if the rule does not apply to it.
 fn is_declared(tree: &Tree, path: &str) -> Option<bool> {
     let (package, file) = path.split_once("/tests/")?;
     let main = tree.text(&format!("{package}/tests/main.rs"))?;

@@ -4,7 +4,7 @@ use crate::{Finding, tree::Tree};
 
 /// Folders whose files must be mentioned somewhere else.
 const FOLDERS: &[&str] = &["examples/", "scripts/", "ci/"];
-/// Lists scripts without using them.
+/// A list of scripts. Being listed there does not count as a use.
 const LINT_EXEMPTIONS: &str = "ci/lint-exempt.txt";
 
 /// Finds files in `examples/`, `scripts/` and `ci/` that no other file mentions, by their path or an enclosing folder.

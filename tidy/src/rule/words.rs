@@ -27,7 +27,7 @@ const BANNED: &[(&str, &str)] = &[
 const EXEMPT: &[&str] = &["Cargo.lock"];
 
 static PATTERNS: LazyLock<Vec<(Regex, &str)>> = LazyLock::new(|| {
-    // A pattern that does not compile fails every test of this file.
+    // Skip a pattern that does not compile. The tests of this file would catch that.
     BANNED.iter().filter_map(|(pattern, why)| Some((Regex::new(pattern).ok()?, *why))).collect()
 });
 
