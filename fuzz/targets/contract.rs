@@ -1,4 +1,5 @@
-//! Costly pairs of a JSON Schema and a payload. The input is a tape of choices, which expands to megabytes of either.
+//! Generates JSON Schemas and payloads that are costly to validate. The input is a tape of choices, which can expand to
+//! a schema or payload of several megabytes.
 #![no_main]
 
 use random_documents::{Tape, schema};
@@ -15,7 +16,7 @@ libfuzzer_sys::fuzz_target!(|data: &[u8]| {
         "signals": {"s": schema::costly_schema(&mut tape(0))},
         "steps": [{"id": "a", "await": {"signal": "s"}}],
     });
-    // Documents cannot hold integers beyond 2^53.
+    // Shrink the huge numbers, because documents cannot hold integers beyond 2^53.
     let source = source.to_string().replace("1844674407370955", "").replace("1e+300", "1e15");
     let Ok(compiled) = document::compile(&source, Format::Json) else { return };
     let Ok(payload) = Payload::parse(&schema::costly_payload(&mut tape(1)).to_string()) else { return };

@@ -24,7 +24,8 @@ libfuzzer_sys::fuzz_target!(|data: &[u8]| {
         Ok(expression) => check(|| SCOPE.with(|scope| expression.evaluate(scope))),
         Err(error) => assert!(error.offset <= text.chars().count(), "{error} at {}", error.offset),
     }
-    // Filters accept every time of the language, and round down instead of to the nearest millisecond.
+    // The filter parser must accept every timestamp that expressions accept. It rounds down to a millisecond, while
+    // expressions round to the nearest.
     let in_filter = workflow::internal::parse_rfc3339_ms(text);
     if let Some(ms) = workflow::expression::text::parse_timestamp_ms(text) {
         assert!(in_filter == Some(ms) || in_filter == Some(ms - 1));

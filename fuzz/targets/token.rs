@@ -1,4 +1,4 @@
-//! Task tokens: a token has exactly one text, because histories compare tokens as text.
+//! Task tokens: a token has exactly one text encoding, because histories compare tokens as text.
 #![no_main]
 
 use workflow::command::Token;
