@@ -14,7 +14,7 @@ use crate::memory_cap::under_memory_cap;
 
 const COSTLY_PATTERN: &str = "EXPRESSION_ERROR: too costly: simplify the regular expression";
 
-/// Compiles a document with these members, and with one step if they have none.
+/// Compiles a document with these top-level fields. Adds one step if `members` has no steps.
 fn compile(members: Json) -> Result<Compiled, Faults> {
     let mut document = json!({"name": "a", "version": "1.0.0", "steps": [{"id": "s", "compute": "1"}]});
     document.as_object_mut().unwrap().extend(members.as_object().unwrap().clone());
@@ -123,7 +123,7 @@ fn ordinary_patterns_work_on_large_texts() {
 }
 
 #[test]
-fn computed_patterns_pay_for_their_compilation() {
+fn compiling_computed_patterns_counts_towards_the_budget() {
     under_memory_cap(|| {
         for pattern in [r"\w".repeat(600_000), format!("(?i){}", r"[\s\S]".repeat(10_000))] {
             assert_starts(&value("'a'.matches(input.pattern)", &json!({"pattern": pattern})), COSTLY_PATTERN);
@@ -197,7 +197,7 @@ fn data_that_would_fill_the_memory_is_not_read() {
 }
 
 #[test]
-fn long_keys_and_separators_are_paid_for() {
+fn long_keys_and_separators_count_towards_the_budget() {
     under_memory_cap(|| {
         let key = "k".repeat(600_000);
         let input = json!({"key": key, "map": {&key: 1}, "pattern": format!("(?x){}", " ".repeat(100_000))});
@@ -239,7 +239,7 @@ fn expressions_below_a_long_key_do_not_each_copy_it() {
 }
 
 #[test]
-fn names_are_not_compared_with_every_declared_one() {
+fn name_lookup_does_not_scan_all_declared_names() {
     under_memory_cap(|| {
         let name = |number: usize| format!("{}{number:05}", "n".repeat(120));
         let properties: serde_json::Map<_, _> = (0..7_000).map(|number| (name(number), json!({}))).collect();
@@ -253,7 +253,7 @@ fn names_are_not_compared_with_every_declared_one() {
     });
 }
 
-/// In 0.7.0, `input` produced the result that `stand_in` produces today.
+/// Histories of 0.7.0 are imitated by running `stand_in`, which today gives the result that `input` gave then.
 #[test]
 fn histories_with_the_earlier_costs_still_replay() {
     for (expression, input, stand_in) in [

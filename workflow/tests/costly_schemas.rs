@@ -70,7 +70,7 @@ fn filter(levels: usize, field: Value) -> Value {
 }
 
 #[test]
-fn recursive_union_names_the_wrong_leaf() {
+fn recursive_union_error_names_the_invalid_leaf() {
     under_memory_cap(|| {
         let (as_input, as_task) = (with_input(&filter_schema()), with_task_input(&filter_schema()));
         let (as_input, as_task) = (compile(&as_input).unwrap(), compile(&as_task).unwrap());
@@ -88,7 +88,7 @@ fn recursive_union_names_the_wrong_leaf() {
 }
 
 #[test]
-fn violation_recorded_in_other_words_replays() {
+fn violation_recorded_with_an_older_message_replays() {
     let definition = compile(&with_task_input(&filter_schema())).unwrap();
     let history = start(&definition, &filter(2, json!(1))).unwrap();
     let edited = |from: &str, to: &str| {
@@ -102,7 +102,8 @@ fn violation_recorded_in_other_words_replays() {
     edited("INPUT_CONTRACT_VIOLATION", "EXPRESSION_ERROR").unwrap_err();
 }
 
-/// `links` definitions that each name the next twice, below a property so that only the compiler finds them.
+/// A chain of `links` definitions that each refer to the next twice. The chain is nested below a property, so that only
+/// the compiler finds it.
 fn doubling(links: usize, last: Value) -> Value {
     let link = |index: usize| json!({"$ref": format!("#/components/d{index}")});
     let mut components: Map<_, _> =
@@ -113,7 +114,7 @@ fn doubling(links: usize, last: Value) -> Value {
 }
 
 #[test]
-fn doubling_references_are_refused_at_deploy_and_validate_when_stored() {
+fn doubling_references_are_refused_at_deploy_but_work_in_stored_definitions() {
     under_memory_cap(|| {
         let schema = doubling(40, json!({"type": "object", "properties": {"n": {"type": "integer", "default": 1}}}));
         let refused = compile(&with_input(&schema)).unwrap_err().to_string();
@@ -217,14 +218,14 @@ fn largest_ordinary_payloads_are_within_the_budget() {
         for (item, value) in cases {
             Contract::compile(&json!({"items": item})).unwrap().check(&payload(&value)).unwrap();
         }
-        // These integers round to few doubles, which is what a hash table would compare.
+        // These integers round to only a few distinct doubles, so they would collide in a hash table keyed by doubles.
         let close = items(90_000, &|n| json!(u64::MAX - n as u64));
         Contract::compile(&json!({"uniqueItems": true})).unwrap().check(&payload(&close)).unwrap();
     });
 }
 
 #[test]
-fn regex_format_pays_for_comparing_group_names() {
+fn regex_format_check_is_charged_for_comparing_group_names() {
     under_memory_cap(|| {
         let mut document = with_input(&json!({"properties": {"a": {"format": "regex"}}}));
         document["check_formats"] = true.into();
@@ -246,9 +247,9 @@ fn costly_patterns_under_unknown_keywords_are_refused_at_deploy() {
     });
 }
 
-/// A seeded sample of what the `contract` fuzz target searches.
+/// Runs a seeded sample of the inputs that the `contract` fuzz target explores.
 #[test]
-fn random_costly_pairs_end() {
+fn validation_of_random_costly_schemas_and_payloads_terminates() {
     under_memory_cap(|| {
         let mut compiled = 0;
         for seed in 1..=60_u32 {

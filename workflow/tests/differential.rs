@@ -173,8 +173,8 @@ fn compare_file(seed: u32, text: &str, table: &mut Table) {
         table.runs += 1;
         let outline = &outlines[&run.run.definition().name];
         run.history.iter().for_each(|recorded| table.constructs.note(outline, &recorded.event));
-        // A full walk per event is slow. A sample of the runs is enough to find a dependency that the work queue
-        // misses.
+        // Check only a sample of the runs, because a full walk per event is slow. That is enough to find a dependency
+        // that the work queue misses.
         if seed.is_multiple_of(4) {
             run.check();
         }
@@ -195,7 +195,7 @@ fn compile(seed: u32, document: &Json) -> Option<Definition> {
     }
 }
 
-/// The model evaluates the unused `input` of a signal compensation, which may fail.
+/// Returns true if a signal compensation has an unused `input` that may fail. Only the model evaluates such an input.
 fn evaluates_an_input_in_vain(document: &Json) -> bool {
     let undo = document.get("compensate").filter(|undo| undo.get("signal").is_some());
     if undo.is_some_and(|undo| undo["input"].to_string().contains("output.n")) {

@@ -294,7 +294,7 @@ fn plain_documents_that_are_refused() -> Vec<(&'static str, String, bool)> {
 }
 
 #[test]
-fn the_compiler_and_the_loader_build_the_same_companion() {
+fn compiler_and_loader_build_the_same_definition_extras() {
     for (field, checks) in [("", false), ("check_formats: false", false), ("check_formats: true", true)] {
         let source = format!("name: w\nversion: 1.0.0\n{field}\nsteps: [{{id: one, compute: '1'}}]");
         let document = workflow::internal::compile_documents(&source, Format::Yaml).unwrap().remove(0);

@@ -119,7 +119,7 @@ impl Random {
             .map(|(c, next)| match c {
                 // The capital is part of a name, as in `lowerAscii`.
                 _ if next.is_ascii_lowercase() => c.to_string(),
-                // One in thirty has a random type.
+                // One placeholder in thirty expands to an expression of a random type.
                 'N' | 'S' | 'B' | 'L' | 'M' if self.below(30) == 0 => self.any(depth),
                 'N' => self.number(depth),
                 'S' => self.text(depth),

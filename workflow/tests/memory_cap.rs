@@ -5,7 +5,7 @@ use std::{env, thread};
 
 const IN_CHILD: &str = "ORBIT_TEST_UNDER_CAP";
 
-/// Call this from the test's own thread, which has the test's name.
+/// Reruns the calling test under the limits. Call this from the test's own thread, whose name identifies the test.
 #[allow(clippy::disallowed_methods, clippy::disallowed_types)] // the bans keep the engine pure, not its tests
 pub fn under_memory_cap(test: impl FnOnce()) {
     if env::var_os(IN_CHILD).is_some() {

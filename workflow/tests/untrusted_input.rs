@@ -12,7 +12,8 @@ use workflow::expression::Expression;
 use workflow::state::RunStatus;
 use workflow::value::{Payload, Value};
 
-/// A schema in which `d0` refers to `d1`, `d1` to `d2` and so on, each `times` times for the same value.
+/// A schema in which `d0` refers to `d1`, `d1` to `d2` and so on. Each applies the next `times` times to the same
+/// payload value.
 fn chain(length: usize, times: usize) -> serde_json::Value {
     let mut definitions = serde_json::Map::new();
     for n in 0..length {

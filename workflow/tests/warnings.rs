@@ -47,7 +47,7 @@ fn warnings(source: &str) -> Vec<Warning> {
     compiled.into_iter().flat_map(|document| document.warnings).collect()
 }
 
-/// Each step has exactly one warning, at its `§`, which contains `fix`.
+/// Asserts that each step has exactly one warning, located at its `§`, and that the warning contains `fix`.
 fn warned(fix: &str, steps: &[&str]) {
     for step in steps {
         let (source, position) = document(step);
@@ -305,7 +305,7 @@ fn examples_and_docs_have_no_warnings() {
             Some("md") => text.split("```yaml\n").skip(1).filter_map(|rest| rest.split("```").next()).collect(),
             _ => continue,
         };
-        // Test cases and excerpts are not documents.
+        // Skip sources that do not compile: they are test cases or excerpts, not documents.
         for document in sources.into_iter().filter_map(|source| compile(source, Format::Yaml).ok()).flatten() {
             documents += 1;
             found.extend(document.warnings.iter().map(|warning| format!("{}:{warning}", path.display())));

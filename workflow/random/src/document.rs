@@ -346,7 +346,7 @@ mod tests {
 
     use super::*;
 
-    /// Such a handler would trigger itself until the history is full.
+    /// A handler that sent its own signal would trigger itself until the history is full.
     #[test]
     fn handler_never_sends_its_own_signal() {
         let (mut answers, mut undone_by_signal) = (0, 0);

@@ -17,7 +17,8 @@ const PAYLOAD_BYTES_MAX: usize = 2_000_000;
 /// The size of one default, constant or chain of references.
 const PART_BYTES_MAX: usize = 50_000;
 
-/// A small schema. References to the same value point only forwards, so they form no cycle.
+/// A small schema. A reference that applies to the same payload value points only to a later definition, so such
+/// references form no cycle.
 pub fn schema(tape: &mut Tape) -> Value {
     Generator { tape, home: "$defs", is_costly: false }.document()
 }
@@ -119,7 +120,7 @@ impl Generator<'_> {
         json!({"$ref": format!("#/{}/{name}", self.home)})
     }
 
-    /// `first` is the first definition to which a reference to the same value may point.
+    /// Generates a subschema. References that apply to the same payload value point to definition `first` or later.
     fn subschema(&mut self, depth: usize, first: usize) -> Value {
         match self.tape.below(8) {
             0 => self.tape.chance(50).into(),

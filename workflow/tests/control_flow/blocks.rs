@@ -109,7 +109,7 @@ fn inner_steps_are_not_visible_outside_their_block() {
 }
 
 #[test]
-fn after_names_steps_of_the_same_block() {
+fn after_field_names_steps_of_the_same_block() {
     let same = "steps: [{id: a, compute: '1'}, {id: box, steps: [{id: b, compute: '1'}, {id: c, after: [AFTER],
         compute: '1'}]}]";
     shows(&same.replace("AFTER", "b"), "expect: {status: completed}");

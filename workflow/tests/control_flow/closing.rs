@@ -269,7 +269,7 @@ handlers: {failure: [{id: f, compute: '1'}], exit: [{id: e, compute: '1'}]}";
 }
 
 #[test]
-fn root_closes_as_continued() {
+fn continue_as_new_closes_the_root_as_continued() {
     let steps = "steps: [{id: again, when: 'input.n == null', continue_as_new: {input: {n: 1}}}]";
     let case = "expect: {status: completed, runs: 2, includes: [StepClosing (workflow) continued,
         WorkflowContinuedAsNew run=2, WorkflowCreated run=2, WorkflowCompleted]}";

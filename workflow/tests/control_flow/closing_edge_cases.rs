@@ -79,7 +79,7 @@ steps:
 }
 
 #[test]
-fn outermost_for_compensates_elements_concurrently_and_their_steps_in_sequence() {
+fn outermost_fan_out_compensates_elements_concurrently_and_their_steps_in_sequence() {
     let steps = "
 steps:
   - id: x

@@ -79,7 +79,7 @@ fn compensation_order_is_unknown_outcomes_then_successes_each_newest_first() {
 }
 
 #[test]
-fn for_elements_are_compensated_in_parallel_up_to_its_concurrency() {
+fn fan_out_compensates_elements_in_parallel_up_to_its_concurrency() {
     let steps = "
 steps:
   - {id: first, task: t.b, compensate: {task: t.undo2, input: {}}}

@@ -49,7 +49,7 @@ result: '${steps.box.output}'";
 }
 
 #[test]
-fn first_success_can_close_a_for() {
+fn first_success_can_close_a_fan_out() {
     let steps = "
 steps: [{id: ask, for: {each: '[1, 2, 3]', max_failures: all, done_when: 'succeeded == 1'}, task: t.a,
         input: {n: '${item}'},

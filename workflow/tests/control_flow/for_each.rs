@@ -3,7 +3,7 @@
 use super::support::{Play, faults, shows};
 
 #[test]
-fn each_must_yield_a_list() {
+fn each_expression_must_yield_a_list() {
     for each in ["null", "'text'", "{'a': 1}", "7"] {
         let steps = format!("steps: [{{id: x, for: {{each: \"{each}\"}}, task: t.a}}]");
         let case = "expect: {status: failed, error: EXPRESSION_ERROR, calls: {t.a: 0}, excludes: [StepFanOut]}";
@@ -28,7 +28,7 @@ steps:
 }
 
 #[test]
-fn for_output_is_read_from_its_elements_not_from_its_event() {
+fn fan_out_output_is_read_from_its_elements_not_from_its_event() {
     let mut play = Play::start("steps: [{id: x, for: {each: '[1, 2]'}, task: t.a}]\nresult: '${steps.x.output}'");
     play.succeed("x[1]", "\"b\"");
     play.succeed("x[0]", "\"a\"");
@@ -107,7 +107,7 @@ fn concurrency_is_at_most_10_000() {
 }
 
 #[test]
-fn as_defaults_to_item() {
+fn loop_variable_name_defaults_to_item() {
     let steps = "
 steps:
   - {id: x, for: {each: '[7]'}, compute: 'item'}
@@ -144,7 +144,7 @@ fn exceeding_max_failures_closes_with_the_last_error_and_its_index() {
 }
 
 #[test]
-fn done_when_of_a_for_sees_the_counts_and_the_last_element() {
+fn done_when_of_a_fan_out_sees_the_counts_and_the_last_element() {
     for done_when in [
         "succeeded == 1 && failed == 1 && total == 4",
         "last.index == 1 && last.status == 'failed' && last.error.code == 'NO' && last.output == null",

@@ -269,7 +269,7 @@ fn step_that_failed_before_dispatch_can_be_resolved() {
     assert_eq!(turn[2..], ["StepSucceeded x#1", "StepSucceeded x", "WorkflowCompleted"]);
 }
 
-/// Steps inside the block keep their outcome, even if the redrive names them too.
+/// Steps inside the resolved block keep their outcome, even if the redrive names them too.
 #[test]
 fn block_is_resolved_as_a_whole() {
     let document = "

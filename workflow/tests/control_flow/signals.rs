@@ -21,7 +21,7 @@ fn await_yields_the_payload_and_with_several_signals_the_name() {
 }
 
 #[test]
-fn where_leaves_other_signals_in_the_buffer() {
+fn where_filter_leaves_other_signals_in_the_buffer() {
     let steps = format!(
         "{TWO}steps: [{{id: a, await: {{signal: s, where: 'payload.n > 1'}}}}, {{id: b, after: [a],
         await: {{signal: s}}}}]\n\

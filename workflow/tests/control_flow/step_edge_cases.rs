@@ -105,7 +105,7 @@ handlers: {event: {note: [{id: n, task: t.b}]}}";
 }
 
 #[test]
-fn failure_is_null_on_success() {
+fn failure_variable_is_null_on_success() {
     let steps = |body: &str| {
         format!("steps: [{body}]\nhandlers: {{exit: [{{id: e, task: t.note, input: {{f: '${{failure}}'}}}}]}}")
     };
@@ -125,7 +125,7 @@ fn suspend_acts_on_the_element_or_iteration_that_failed() {
 }
 
 #[test]
-fn continue_acts_on_the_step_as_a_whole() {
+fn on_failure_continue_acts_on_the_step_as_a_whole() {
     for (around, unit, failed) in [
         ("for: {each: '[1, 2]', concurrency: 1}", "x[0]", "StepFailed x[0] NO handled=false"),
         ("repeat: {until: 'true'}", "x#1", "StepFailed x#1 NO handled=false"),
@@ -330,7 +330,7 @@ result: '${steps.box.output}'";
 }
 
 #[test]
-fn for_resolved_by_redrive_records_its_output() {
+fn fan_out_resolved_by_redrive_records_its_output() {
     let steps = "
 steps: [{id: x, for: {each: '7'}, task: t.a, on_failure: suspend}]
 result: '${steps.x.output}'";

@@ -71,12 +71,12 @@ fn decisive_operand_overrides_an_error() {
 }
 
 #[test]
-fn has_is_true_for_a_key_whose_value_is_null() {
+fn has_macro_is_true_for_a_key_whose_value_is_null() {
     yields(&[("has(input.m.k)", Some("true")), ("has(input.m.n)", Some("true")), ("has(input.m.no)", Some("false"))]);
 }
 
 #[test]
-fn steps_alone_is_not_a_value() {
+fn bare_steps_variable_is_not_a_value() {
     for expression in ["steps", "size(steps)", "steps == null", "[steps]"] {
         let faults = faults(&format!("steps: [{{id: a, compute: '1'}}, {{id: b, compute: \"{expression}\"}}]"));
         assert!(faults.contains("steps"), "{expression}: {faults}");

@@ -47,7 +47,7 @@ fn worker_cannot_use_reserved_codes() {
     assert!(driven.complete(&token, "{}").accepted);
 }
 
-/// Orbit itself runs built-in tasks.
+/// Built-in tasks may use reserved codes because Orbit itself runs them.
 #[test]
 fn built_in_task_can_use_reserved_codes() {
     let mut driven = Driven::start("steps: [{id: x, task: orbit.http.request}]\n");

@@ -275,7 +275,7 @@ fn child_and_signal_write_scheduled_and_succeeded() {
 }
 
 #[test]
-fn finished_for_writes_one_succeeded_without_output() {
+fn finished_fan_out_writes_one_succeeded_event_without_output() {
     let body = "steps: [{id: x, for: {each: '[1, 2]'}, steps: [{id: y, compute: item}]}]\n";
     assert_eq!(about_x(body, "expect: {status: completed}"), ["StepFanOut x 2 items", "StepSucceeded x"]);
     let own = Driven::start(body).history.into_iter().find(|e| e.event.to_string() == "StepSucceeded x").unwrap();

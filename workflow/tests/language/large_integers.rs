@@ -1,4 +1,4 @@
-//! A comparison of integers beyond i64 is right, or fails and names a field.
+//! A comparison of integers beyond i64 either gives the correct result or fails with an error that names a field.
 
 use workflow::command::{Refusal, SendSignal};
 use workflow::event::{Event, Recorded};
@@ -73,7 +73,7 @@ fn comparison_that_may_depend_on_rounding_names_a_field() {
 }
 
 #[test]
-fn a_comparison_that_is_certainly_right_works() {
+fn comparison_that_cannot_depend_on_rounding_succeeds() {
     for number in [MAX, "-9223372036854775808", "1e30"] {
         for condition in EQUALITIES {
             assert_eq!(result(condition, &pair(number, number)), "true", "{condition} of {number}");
@@ -132,7 +132,7 @@ fn signalled(input: &str, ids: &[&str]) -> Driven {
 }
 
 #[test]
-fn a_wait_takes_only_the_signal_with_its_own_integer() {
+fn await_consumes_only_the_signal_with_the_exact_integer() {
     assert_eq!(outcome(&signalled(&pair(MAX, BELOW), &[BELOW, MAX])), "1");
 }
 

@@ -104,7 +104,7 @@ result: ["${steps.x.output}", "${steps.y.output}", "${steps.z.output}"]
     assert_eq!(driven.lines().iter().filter(|line| line.starts_with("StepSkipped")).count(), 1);
 }
 
-/// The condition is true only before the step's first event.
+/// The `when` of `x` is true only before the step's first event, so a second evaluation would be false.
 #[test]
 fn when_is_evaluated_once_before_the_fan_out() {
     let body = r#"
@@ -152,7 +152,7 @@ steps:
 }
 
 #[test]
-fn only_non_retryable_ends_the_attempts_of_a_block() {
+fn only_the_non_retryable_list_stops_block_retries() {
     let body = r#"
 steps:
   - id: box

@@ -66,12 +66,12 @@ fn on_failure_is_allowed_except_on_fail_and_continue_as_new() {
 }
 
 #[test]
-fn for_is_allowed_on_tasks_children_blocks_awaits_and_signals() {
+fn fan_out_is_allowed_on_tasks_children_blocks_awaits_and_signals() {
     assert_eq!(row("for: {each: '[1]'}"), "● ● ● ③ ③ – –");
 }
 
 #[test]
-fn repeat_and_deadline_are_allowed_on_the_same_kinds_as_for() {
+fn repeat_and_deadline_are_allowed_on_the_same_kinds_as_fan_out() {
     assert_eq!(row("repeat: {until: 'true'}"), "③ ③ ● ③ ③ – –");
     assert_eq!(row("deadline: 1s"), "③ ③ ● ③ ③ – –");
 }

@@ -17,11 +17,11 @@ const ENOUGH: u64 = 10;
 /// The situation in which a construct is counted.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Moment {
-    /// It had an event.
+    /// The construct had an event.
     Happens,
-    /// The run was dropped between two commands while it was open.
+    /// The run was dropped between two commands while the construct was open.
     Between,
-    /// The run was dropped inside a batch while it was open.
+    /// The run was dropped inside a batch while the construct was open.
     Inside,
 }
 

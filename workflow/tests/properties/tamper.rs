@@ -144,7 +144,7 @@ fn last(history: &[Recorded]) -> Event {
     history.last().expect("a history").event.clone()
 }
 
-/// `usize::MAX` appends, and `usize::MAX - 1` inserts before the terminal event.
+/// Inserts `event` at index `at`. `usize::MAX` appends, and `usize::MAX - 1` inserts before the terminal event.
 fn insert(history: &mut Vec<Recorded>, at: usize, event: Event) {
     let at = at.min(history.len() - usize::from(at == usize::MAX - 1));
     let timestamp_ms = history[at.max(1) - 1].timestamp_ms;

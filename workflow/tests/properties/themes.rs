@@ -186,7 +186,7 @@ fn children(tape: &mut Tape) -> Json {
     ])
 }
 
-/// These steps have no compensation, because a compensated run cannot be redriven.
+/// Steps for the redrive theme. They have no compensation, because a compensated run cannot be redriven.
 fn redrive(tape: &mut Tape) -> Json {
     let mut block = json!({"id": "bl1", "after": ["t1"], "steps": [
         {"id": "t2", "task": "work"},
@@ -270,7 +270,7 @@ fn suspended(tape: &mut Tape) -> Json {
     ])
 }
 
-/// A document for `theme`. One in three also gets random steps, except for themes that those would disturb.
+/// A document for `theme`. One in three also gets random steps, unless random steps would disturb the theme.
 pub fn document(tape: &mut Tape, theme: Theme) -> Json {
     let own = theme.steps(tape);
     let own = own.as_array().expect("steps are a list").clone();
