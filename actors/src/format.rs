@@ -269,7 +269,7 @@ mod tests {
     #[test]
     fn cluster_record_of_every_format_has_fixed_bytes() {
         let first = ClusterRecord { shards: 16, ..ClusterRecord::default() };
-        // As 0.1.0 and 0.2.0 wrote it.
+        // These are the bytes that 0.1.0 and 0.2.0 wrote.
         assert_eq!(*encode(&first), [0x01, 0x08, 0x10]);
         assert_eq!(decode(&[0x01, 0x08, 0x10], &knows()).unwrap(), first);
         for (format, row) in [(2, b"\x02\x08\x10\x10\x02\x1a\x050.3.0"), (3, b"\x02\x08\x10\x10\x03\x1a\x050.6.0")] {

@@ -243,7 +243,7 @@ pub(crate) async fn wait_for_leader(mut leadership: watch::Receiver<Leadership>,
     if Instant::now() >= until || *leadership.borrow_and_update() == Leadership::Stopped {
         return Err(no_leader());
     }
-    // The caller retries even without a change.
+    // Ignore a timeout: the caller retries even if the leader has not changed.
     let _ = tokio::time::timeout(RETRY_INTERVAL, leadership.changed()).await;
     Ok(())
 }

@@ -151,7 +151,7 @@ async fn invalid_batch_requests_are_refused() {
 #[tokio::test(flavor = "multi_thread")]
 async fn batch_resumes_after_a_restart() {
     let dir = tempfile::tempdir().unwrap();
-    // Without a pause between chunks, a restart almost always interrupts one.
+    // Use a rate that leaves no pause between chunks, so that a restart almost always interrupts a chunk.
     let settings = Settings { batch_rate: 1_000_000, ..settings(4) };
     let mut node = open(dir.path(), settings.clone()).await;
     deploy(&node, WAITER).await;

@@ -22,7 +22,7 @@ async fn large_starts_beyond_the_backlog_are_rejected_without_effect() {
     let node = cluster.node(1);
     deploy(node, SLEEPER).await;
     let input = format!(r#"{{"text":"{}"}}"#, "x".repeat(1 << 20));
-    // Nothing commits, and 80 MiB are more than the backlogs of two nodes.
+    // Block all commits. The 80 MiB of starts then exceed the backlogs of both nodes together.
     cluster.wires.lose_entries();
     let starts = (0..80).map(|number| {
         let (id, input) = (format!("large-{number}"), &input);
@@ -60,7 +60,7 @@ async fn due_timers_start_only_as_the_budget_allows_while_the_node_serves_reques
     let starts =
         (0..1_000).map(|id: u32| async move { begin(nodes[0], start("sleeper", &id.to_string(), "{}")).await });
     futures::stream::iter(starts).buffer_unordered(200).count().await;
-    // Tasks with a heartbeat timeout keep the timer loops awake, so that these notice the jump in time.
+    // Tasks with a heartbeat timeout keep the timer loops awake, so that the loops notice the jump in time.
     let session = register(nodes[0], "w", &["work"]).await;
     for number in 0..WATCHERS {
         begin(nodes[0], start("watched", &format!("task-{number}"), "{}")).await;
@@ -73,7 +73,7 @@ async fn due_timers_start_only_as_the_budget_allows_while_the_node_serves_reques
     };
     eventually("eviction", async || (in_memory().await <= WATCHERS).then_some(())).await;
 
-    // Nothing commits, so 64 timers start only each time their shares expire, after 250 ms.
+    // Block all commits. Timers then start in rounds of 64, as the previous round's budget shares expire after 250 ms.
     cluster.wires.lose_entries();
     let due = Instant::now();
     [1, 2].into_iter().for_each(|number| cluster.suspend(number, 2 * HOUR_MS));

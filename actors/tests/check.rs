@@ -323,8 +323,8 @@ async fn check_finds_inconsistencies_between_shards() {
     assert_eq!(rules(&report), [("inbox", None)], "{report:#?}");
     put(&state, &key, Some(&value));
 
-    // Messages for two executions below the high-water mark, so not one outbox batch. They stay in the outbox, because
-    // nothing wakes the sender.
+    // Add messages below the high-water mark. They go to two executions, so they cannot be one outbox batch. They stay
+    // in the outbox, because nothing wakes the sender.
     let slot = u16::from_be_bytes([key[5], key[6]]);
     let source = u16::from_be_bytes([key[7], key[8]]);
     let ids: Vec<_> = (0..).map(|n| format!("z{n}")).filter(|id| slot_of(id.as_bytes()) == slot).take(2).collect();
@@ -430,7 +430,7 @@ async fn node_runs_one_check_at_a_time() {
     close(node).await;
 }
 
-/// A power cut could leave this in 0.3.1: all remaining rows are consistent, and only the log shows the loss.
+/// In 0.3.1, a power cut could erase an execution. The remaining rows are consistent, so only the log shows the loss.
 #[tokio::test(flavor = "multi_thread")]
 async fn check_finds_a_vanished_execution_in_the_log() {
     let dir = tempfile::tempdir().unwrap();

@@ -148,7 +148,7 @@ async fn cancelled_parent_waits_for_its_children() {
     node.cancel("p", "enough", false).await.unwrap();
     // The parent waits for both children. Each compensates its step before it reports its end.
     for task in &tasks {
-        // The cancel travels through the outbox. A child that completes before it arrives has nothing to undo.
+        // Wait for the cancel to arrive through the outbox. A child that completed earlier would have nothing to undo.
         eventually("the cancel of the child", async || {
             events(&node, &task.execution_id).await.into_iter().find(|event| event.starts_with("CancelRequested"))
         })
@@ -186,7 +186,7 @@ signals: {never: {type: object}}
 steps: [{id: wait, await: {signal: never}}]
 "#;
 
-/// These children need the cancel just as those of steps do, or they would keep running as orphans.
+/// Children started by compensations and handlers must be cancelled too, or they would keep running as orphans.
 #[tokio::test(flavor = "multi_thread")]
 async fn forced_cancel_reaches_children_of_compensations_and_handlers() {
     let dir = tempfile::tempdir().unwrap();

@@ -247,7 +247,7 @@ async fn query_sees_exactly_one_commit() {
             while node.show("r", None).await.unwrap().summary.status == "RUNNING" {
                 let answer = node.query("r", "wait", Duration::ZERO).await.unwrap();
                 if answer.value.as_ref().map(ToString::to_string).as_deref() != Some("\"running\"") {
-                    // Any other value is allowed only after the cancel.
+                    // The query may return any other value only once the execution is cancelled.
                     assert_eq!(node.show("r", None).await.unwrap().summary.status, "CANCELLED", "{answer:?}");
                 }
                 answers += 1;

@@ -60,7 +60,7 @@ steps: [{id: only, task: work}]
 /// `late-commit-forgotten` in `docs/simulation.md`.
 #[tokio::test(flavor = "multi_thread")]
 async fn dispatch_that_commits_after_its_deadline_is_delivered() {
-    // Each of the two leads a shard, so both vote on both.
+    // Each of the two nodes leads a shard, so both nodes are voters of both shards.
     let cluster = Cluster::start(2, settings(2)).await;
     let node = cluster.node(1);
     deploy(node, ONE).await;

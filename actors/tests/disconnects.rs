@@ -217,7 +217,7 @@ async fn a_dropped_batch_runs_if_it_is_stored() {
     deploy(&node, DOCUMENTS).await;
     for point in 1.. {
         let finished = drop_at(point, node.start_batch(pause_all())).await;
-        // This commit follows the batch's in the log.
+        // This start is a barrier: it commits after the batch's entry in the log.
         begin(&node, start("failing", &format!("barrier-{point}"), "{}")).await;
         for (key, _) in crate::check::rows(&state, 0, BATCH) {
             until_done(&node, std::str::from_utf8(&key[7..key.len() - 1]).unwrap()).await;
@@ -249,7 +249,7 @@ async fn a_batch_that_commits_after_its_caller_timed_out_runs() {
     begin(follower, start("failing", "barrier", "{}")).await;
     let id = error.details.and_then(|details| details["execution_id"].as_str().map(str::to_owned)).unwrap();
     assert!(!id.is_empty());
-    // An election may have discarded the entry.
+    // Check only a batch that was stored: an election may have discarded its entry.
     if follower.batch(&id).await.is_ok() {
         until_done(follower, &id).await;
     }

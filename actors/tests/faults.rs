@@ -124,7 +124,7 @@ async fn heartbeat_timeout_starts_another_attempt() {
         let sent = Instant::now();
         let alive = node.task_heartbeat(&first.token, Some(json(details))).await.unwrap();
         if !alive.accepted {
-            // Only a busy machine can miss the timeout of 300 ms, which the node counts in whole milliseconds.
+            // Timing out here is valid only if a busy machine delayed the heartbeat by 300 ms (counted in whole ms).
             assert!(last_sent.elapsed() >= Duration::from_millis(299), "the timeout came early");
             break;
         }
@@ -183,7 +183,7 @@ async fn stream_gets_one_task_per_slot_and_unconfirmed_tasks_are_redelivered() {
     stream.offer_slots(1);
     let Some(Delivery::Task(second)) = within(5, "a task", stream.deliveries.recv()).await else { panic!("a task") };
     drop(stream);
-    // The second was not confirmed when the stream broke; the first is still with its worker.
+    // The second task was not confirmed when the stream broke. The first task is still with its worker.
     let session = register(&node, "other", &ALL).await;
     let again = poll(&node, &session).await;
     assert_eq!((again.execution_id.as_str(), again.redelivery), (second.execution_id.as_str(), true));
@@ -361,7 +361,8 @@ async fn internal_error_stops_only_its_execution_and_is_reported() {
     close(node).await;
 }
 
-/// A fan-out of 1,100 elements waits for one that is not among the first thousand units. The state must still show it.
+/// A fan-out of 1,100 elements waits for an element beyond the first thousand units. The state must still show that
+/// element.
 #[tokio::test(flavor = "multi_thread")]
 async fn waiting_unit_is_shown_even_if_other_units_are_omitted() {
     let dir = tempfile::tempdir().unwrap();

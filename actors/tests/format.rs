@@ -104,7 +104,7 @@ async fn expression_extensions_are_deployed_only_after_the_upgrade_from_format_2
     let mut cluster = Cluster::start(3, before).await;
     for number in 1..=3 {
         restart(&mut cluster, number, knows()).await;
-        // Also when every node is new: until the upgrade, any of them may be rolled back.
+        // The deployment is refused even when every node is new: until the upgrade, any node may be rolled back.
         let error = cluster.node(number).deploy(&both, Format::Yaml).await.unwrap_err();
         assert_eq!(error.code, Code::ClusterFormat, "{error}");
         for part in ["rounds 1.0.0 uses `math.round`", "has format 2", "version 0.6.0", "orbit cluster raise"] {

@@ -240,7 +240,8 @@ async fn deleted_execution_is_gone_and_its_id_is_free() {
     assert_eq!(node.history("x", None, 1, 10).await.unwrap_err().code, Code::NotFound);
     assert_eq!(node.delete("x").await.unwrap_err().code, Code::NotFound);
     assert_eq!(ids(&node, all()).await, [""; 0]);
-    // A different input would conflict with any leftover. The idempotency keys are new too.
+    // Reuse the id with a different input, which would conflict with any leftover row. The idempotency keys are new
+    // too.
     assert!(node.start(start("order", "x", r#"{"customer":"c2"}"#)).await.unwrap().created);
     let second = poll(&node, &session).await;
     assert_ne!(first.idempotency_key, second.idempotency_key);
@@ -406,7 +407,7 @@ async fn old_runs_of_a_running_execution_expire() {
     assert_eq!(node.signal(go("one")).await.unwrap(), first);
     let of_round = |n: &str| ListExecutions { attributes: attributes(&[("round", n)]), ..all() };
     assert_eq!(ids(&node, of_round("1")).await, ["e"]);
-    // The list is ordered by creation time, so it shows that of the first run.
+    // The list is ordered by creation time, so it shows the creation time of the first run.
     let (listed, runs) =
         (node.list(of_round("1")).await.unwrap(), node.runs_page("e", 1, usize::MAX).await.unwrap().runs);
     assert_eq!(listed.executions[0].created_at_ms, runs[0].created_at_ms);

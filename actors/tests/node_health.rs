@@ -196,7 +196,7 @@ async fn shards_on_nearly_exhausted_disks_accept_only_deletes_and_lose_nothing()
     let none = within(10, "an answer", at(1).poll(&session.worker_session_id, 1, Duration::from_millis(100))).await;
     assert_eq!(none.unwrap(), []);
     refuses_on_every_node(&cluster, result(held[0].token.clone())).await;
-    // There is no event to await for a timer that must not fire.
+    // Sleep, because there is no event to await for a timer that must not fire.
     tokio::time::sleep(Duration::from_secs(2)).await;
     assert_eq!(node.show("sleeper", None).await.unwrap().summary.status, "RUNNING", "it was due a second ago");
     assert!(results.iter().all(|result| !result.is_finished()));

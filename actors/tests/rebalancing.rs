@@ -80,7 +80,7 @@ async fn node_is_added_under_load_and_rebalancing_completes() {
     nothing_to_do(cluster.node(2)).await;
     let load = Load::begin(cluster.node(1));
     cluster.add(4).await;
-    // It becomes a voter of the metadata group and of the shards that it takes over.
+    // The new node becomes a voter of the metadata group and of the shards that it takes over.
     let first = plan(cluster.node(4)).await;
     let votes = kinds(&first, "vote", 4);
     assert!(votes >= 1, "{first:#?}");

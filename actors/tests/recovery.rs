@@ -1,4 +1,4 @@
-//! Recovery from a survivor whose shards have stopped at different points.
+//! Recovery from a survivor whose shard logs end at different positions.
 
 use std::collections::BTreeSet;
 use std::path::Path;
@@ -38,7 +38,7 @@ steps: [{id: go, await: {signal: go}}]
 
 async fn signal(node: &Node, id: &str) {
     let (execution_id, signal, payload) = (id.to_owned(), "go".to_owned(), Payload::parse("{}").unwrap());
-    // The execution may have finished already.
+    // Ignore a refusal: the execution may have finished already.
     let _ = node.signal(SendSignal { execution_id, signal, payload, ..SendSignal::default() }).await;
 }
 
@@ -120,7 +120,7 @@ async fn assert_consistent(node: Node) {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn executions_finish_wherever_the_shards_have_stopped() {
+async fn executions_finish_after_recovery_from_any_log_position() {
     let prepare = async |node: &Node| {
         deploy(node, WORKFLOWS).await;
         node.start(start("parent", "p", "{}")).await.unwrap();
@@ -135,7 +135,8 @@ async fn executions_finish_wherever_the_shards_have_stopped() {
     let Recording { before, after, .. } = &recording;
     let parent = group_of("p");
     let mut reasons = BTreeSet::new();
-    // The parent's shard stops at each of its entries. The others are complete, lack their last entries, or have none.
+    // Cut the log of the parent's shard at each entry in turn. The other logs have all of the scenario's entries, lack
+    // the last three, or have none.
     for (last, lag) in (before[parent]..=after[parent]).flat_map(|last| [0, 3, u64::MAX].map(|lag| (last, lag))) {
         let mut received: Vec<_> =
             before.iter().zip(after).map(|(from, to)| to.saturating_sub(lag).max(*from)).collect();

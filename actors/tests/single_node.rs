@@ -123,7 +123,7 @@ async fn chain_costs_one_commit_per_step_and_one_for_its_start() {
     }
     assert_eq!(node.show("counted", None).await.unwrap().summary.status, "COMPLETED");
     close(node).await;
-    // The log also holds entries of the shard itself, which it commits at any time.
+    // Count only entries that name the execution: the shard may commit entries of its own at any time.
     let names_execution = |entry: &Vec<u8>| entry.windows(7).any(|bytes| bytes == b"counted");
     assert_eq!(support::log_entries(dir.path(), 0).into_iter().filter(names_execution).count(), 3);
 }

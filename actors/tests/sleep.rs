@@ -143,7 +143,7 @@ async fn an_execution_that_never_waits_can_be_paused() {
     let node = open(dir.path(), settings(1)).await;
     let again = "{id: again, continue_as_new: {input: {}}}";
     let skips = "{id: each, for: {each: 'range(1500)', as: n}, steps: [{id: skipped, when: 'false', sleep: 1s}]}";
-    // Each run of `long` takes several commits.
+    // Each run of the `long` workflow takes several commits.
     let long = format!("{skips}, {}", again.replace("id: again", "id: again, after: [each]"));
     for (name, steps) in [("short", again), ("long", &long)] {
         deploy(&node, &format!("{{name: {name}, version: 1.0.0, steps: [{steps}]}}")).await;

@@ -22,7 +22,7 @@ async fn store_split_decision(node: &Node, state: &RocksDisk) {
     deploy(node, "{name: w, version: 1.0.0, tasks: {work: {version: 1.0.0}}, steps: [{id: step, task: work}]}").await;
     node.start(start("w", "e", "{}")).await.unwrap();
     eventually("eviction", async || (node.awake_executions() == 0).then_some(())).await;
-    // The two tables have the same keys.
+    // Derive the marker's key from the run's row: the two tables have the same keys.
     let (mut marker, _) = rows(state, 0, RUNS).remove(0);
     marker[2] = UNFINISHED;
     put(state, &marker, vec![1]);

@@ -91,7 +91,7 @@ fn open_batches<E: Environment>(shard: &Shard<E>) -> Result<Vec<String>> {
 
 /// Runs a batch until it is done or stopped.
 async fn run_batch<E: Environment>(router: &Arc<Router<E>>, shard: &Shard<E>, rate: u32, id: &str) -> Result<()> {
-    // A previous leader may have applied part of the first chunk.
+    // Treat the first chunk as a retry: a previous leader may have applied part of it.
     let mut again = true;
     loop {
         let (stored, mut record) = batch::read(&shard.context.group, id)?;
@@ -108,7 +108,7 @@ async fn run_batch<E: Environment>(router: &Arc<Router<E>>, shard: &Shard<E>, ra
         record.failed += errors.len() as u64;
         record.errors.extend(errors);
         record.errors.truncate(ERRORS_MAX);
-        // The rate limit protects other traffic.
+        // Pause between chunks, so that the batch stays within its rate limit and leaves room for other traffic.
         let pause = Duration::from_secs(1) * record.under_way.len() as u32 / rate.max(1);
         let worked = !record.under_way.is_empty();
         record.under_way.clear();

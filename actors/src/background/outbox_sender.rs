@@ -138,7 +138,7 @@ impl<E: Environment> OutboxSender<E> {
             Ok(()) => {
                 let writes = keys.into_iter().map(remove).collect();
                 let part = Part { kind: PartKind::Delivered.into(), writes, ..Part::default() };
-                // If this fails, the receiver deduplicates the resent messages.
+                // If this commit fails, the messages are resent and the receiver deduplicates them.
                 self.source.context.group.propose(vec![part]).await.map(drop).map_err(|error| error.to_string())
             }
             Err(error) => Err(error.to_string()),

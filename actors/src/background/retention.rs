@@ -123,7 +123,7 @@ async fn expire<E: Environment>(shard: &Arc<Shard<E>>, key: &Bytes, value: &Byte
             let stored = shard.context.group.read(|reader| reader.get(&row)).map_err(of_storage)?;
             let Some(stored) = stored else { return Ok(Vec::new()) };
             let record: SignalRecord = table::decode("signals", &stored).map_err(of_storage)?;
-            // The execution id may have been reused, and the new execution may have received the same signal.
+            // Compare the receipt time: the id may have been reused by an execution that received the same signal.
             let is_that = record.received_at_ms == of_ms;
             Ok(if is_that { vec![table::delete(row)] } else { Vec::new() })
         }

@@ -59,7 +59,7 @@ impl Pool {
     /// Waits for `amount` permits, or for the whole pool if it is smaller than `amount`.
     async fn acquire(&self, amount: usize) -> Share {
         let amount = u32::try_from(amount).unwrap_or(u32::MAX).min(self.capacity);
-        // The semaphore is never closed.
+        // Acquiring cannot fail, because the semaphore is never closed.
         let permit = Arc::clone(&self.permits).acquire_many_owned(amount).await.ok();
         let (alive, dropped) = oneshot::channel();
         let released = tokio::time::timeout(self.lease, dropped);

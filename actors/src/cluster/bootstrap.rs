@@ -54,7 +54,7 @@ pub(crate) async fn open<E: Environment>(
         true => ensure_record(&meta, settings).await?,
         false => wait_for_record(&meta, &settings.knows).await?,
     };
-    // A node that has just joined had no record to validate earlier.
+    // Check the shard count now: a node that has just joined had no cluster record to validate earlier.
     check_shard_count(settings, &record)?;
     formats.update(&record);
     if let Some(address) = &create

@@ -36,7 +36,7 @@ pub(super) async fn run<E: Environment>(cluster: Arc<Cluster<E>>, disk: DiskProb
 
 pub(crate) async fn measure_disk<E: Environment>(disk: &DiskProbe, health: &ClusterHealth) {
     let probe = disk.0.clone();
-    // A hung file system must not block a runtime thread.
+    // Probe on a blocking thread, so that a hung file system cannot block a runtime thread.
     let space = match E::spawn_blocking(move || probe()).await {
         Some(Ok(space)) => space,
         Some(Err(error)) => return tracing::warn!(%error, "failed to read disk usage"),
@@ -106,7 +106,7 @@ async fn learn_leaders<E: Environment>(cluster: &Cluster<E>, heard: &[StandingAn
         let group = cluster.groups().find(|group| u32::from(group.id().get()) == led.group)?;
         Some(group.is_led_by(node, Term(led.term)))
     });
-    // After a timeout, the next round repeats this.
+    // Ignore a timeout: the next round repeats these calls.
     let _ = tokio::time::timeout(ANSWER_WAIT, join_all(told)).await;
 }
 

@@ -24,7 +24,8 @@ impl<E: Environment> Cluster<E> {
         let until = Instant::now() + LEAVE_WAIT;
         let meta = self.meta();
         loop {
-            // The local view may be stale or empty. Only a group's leader can confirm the change.
+            // Ask the other nodes: the local view may be stale or empty, and only a group's leader can confirm the
+            // change.
             let nodes = members::nodes(meta)?;
             let gathered = self.cluster_view(&nodes).await;
             let node_sets = gathered.node_sets(members::present(&nodes).into_keys().collect(), BTreeSet::new());

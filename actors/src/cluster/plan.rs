@@ -119,7 +119,7 @@ impl<E: Environment> Cluster<E> {
         let (mut newest, mut held) = (BTreeMap::<u16, (u64, GroupView)>::new(), BTreeMap::new());
         for (leader, groups) in answers {
             for group in groups.groups {
-                // Group ids are `u16`.
+                // The cast is lossless: group ids are `u16`.
                 let number = group.group as u16;
                 if newest.get(&number).is_some_and(|(term, _)| *term >= group.term) {
                     continue;
@@ -183,7 +183,7 @@ impl<E: Environment> Cluster<E> {
         }
         let left = nodes.iter().filter(|(_, record)| record.left_at_ms.is_some()).map(|(node, _)| *node);
         let leaving: Vec<_> = left.filter(|node| gathered.groups_with(*node) > 0).collect();
-        // A lost node may be removed during another removal, because it may be what blocks that removal.
+        // Only one node may leave at a time. A lost node is exempt, because it may be what blocks the other removal.
         if let Some(other) = leaving.first().filter(|_| lives || !lost) {
             return refused(format!("node {other} is leaving; wait until `orbit cluster` does not show it any more"));
         }

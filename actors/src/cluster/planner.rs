@@ -137,7 +137,7 @@ impl GroupView {
                 self.learners.remove(node);
             }
             Move::Lead(node) => {
-                // The previous leader has the whole log.
+                // Record the previous leader as caught up, because it has the whole log.
                 self.matched.extend(self.leader.map(|leader| (leader, self.last_index)));
                 (self.leader, self.held) = (Some(*node), false);
             }

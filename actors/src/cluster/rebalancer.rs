@@ -95,7 +95,7 @@ impl<E: Environment> Rebalancer<E> {
                 self.await_change(self.group.add_learner(node, PeerAddress(record.address.clone()))).await;
             }
             Move::Remove(node) => self.await_change(self.group.remove_learners(BTreeSet::from([node]))).await,
-            // A leaving node transfers immediately.
+            // A leaving node transfers its leadership immediately, without waiting for `TENURE_MIN`.
             Move::Lead(to) if !node_sets.present.contains(&me) || since.elapsed() >= TENURE_MIN => {
                 if Instant::now() >= self.transfer_at {
                     self.transfer_if_healthy(cluster, to).await;

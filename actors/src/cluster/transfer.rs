@@ -114,7 +114,7 @@ impl<E: Environment> Cluster<E> {
 }
 
 fn transferred(question: &node::Transfer, from: NodeId) -> Transferred {
-    // Group ids are `u16`.
+    // The cast is lossless: group ids are `u16`.
     let shard = shard_of_group(question.group as u16);
     Transferred { shard, from: from.0, to: question.to, hold_ms: question.hold_ms }
 }

@@ -174,7 +174,7 @@ impl<E: Environment> Checker<E> {
         let others = nodes.iter().filter(|(node, _)| **node != router.peers.me);
         let others = join_all(others.map(|(node, record)| watch(&router, *node, record, group, mark))).await;
         match router.peers.propose(group, "", vec![mark.part()]).await {
-            // With an unknown outcome, the barrier may still be applied.
+            // Continue after an unknown outcome, because the barrier may still be applied.
             Err(error) if error.code != Code::OutcomeUnknown => return Err(error),
             _ => {}
         }
@@ -302,7 +302,7 @@ impl<E: Environment> Checker<E> {
                 Ok(ReplicaAnswer { hash: Some(_), index, .. }) => {
                     break Err(format!("its snapshot is at index {}", index.unwrap_or_default()));
                 }
-                // Hashing has started and will finish.
+                // Extend the deadline: the replica has started hashing and will finish.
                 Ok(ReplicaAnswer { index: Some(_), .. }) => patience = Instant::now() + BEHIND_WAIT,
                 Ok(ReplicaAnswer { applied, .. }) if applied > last => {
                     (last, patience) = (applied, Instant::now() + BEHIND_WAIT);

@@ -100,7 +100,7 @@ impl Indexes {
         findings: &mut Findings,
     ) -> Result<Option<Vec<u8>>> {
         let mut range = range(table);
-        // Data from an older release is still being backfilled.
+        // Skip the search index while it is still being backfilled for data from an older release.
         if table == SEARCH && !is_searchable(reader)? {
             return Ok(None);
         }

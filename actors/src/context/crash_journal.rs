@@ -158,7 +158,7 @@ impl CrashJournal {
             state.slots = state.slots.max(slot + 1);
             slot * SLOT_BYTES as u64
         };
-        // On a full disk, the decision goes unrecorded.
+        // Ignore a write error: on a full disk, the decision goes unrecorded.
         let _ = journal.write_all_at(&[&[kinds][..], &length.to_be_bytes(), id.as_bytes()].concat(), offset);
         Some(Entry { journal: self, id, kinds, offset })
     }

@@ -162,7 +162,7 @@ impl<E: Environment> Context<E> {
     }
 
     pub(crate) async fn until_writable(&self) {
-        // The sender lives as long as `self`.
+        // The wait cannot fail, because `self` owns the sender.
         let _ = self.read_only.subscribe().wait_for(|read_only| !read_only).await;
     }
 

@@ -134,7 +134,7 @@ impl Timers {
         scan: impl FnOnce(&KeyRange, usize, &mut Vec<Timer>) -> Result<()>,
     ) -> Option<Vec<Timer>> {
         let (begun, mut stored) = (self.with(|armed| armed.begin_scan(now_ms)), Vec::new());
-        // One extra row gives the next due time.
+        // Read one extra row to learn the next due time.
         let failure = begun.as_ref().and_then(|(_, range)| scan(range, limit + 1, &mut stored).err());
         if let Some(error) = &failure {
             tracing::error!(%error, "timers cannot be read; retrying");
@@ -146,7 +146,7 @@ impl Timers {
                 None => Vec::new(),
             };
             if failure.is_some() {
-                // The unread rows may be due.
+                // Retry the failed scan after `RETRY_MS`, because the unread timers may be due.
                 armed.next_ms = armed.next_ms.into_iter().chain([now_ms + RETRY_MS]).min();
             }
             while due.len() < limit && armed.behind.first().is_some_and(|timer| timer.due_ms <= now_ms) {
@@ -190,7 +190,7 @@ mod tests {
         let timers = Timers::default();
         timers.restart();
         let arm = || [10, 20, 40].map(timer).into_iter().for_each(|timer| timers.arm(timer));
-        // The scan sees 20, and misses one timer on each side of the new cursor.
+        // The scan sees the timer at 20, and misses one timer on each side of the new cursor.
         assert_eq!(take(&timers, 30, &[20, 50], arm), Some(vec![20, 10]));
         assert_eq!(timers.next_ms(), Some(40));
         assert_eq!(take(&timers, 50, &[10, 20, 40, 50], || {}), Some(vec![40, 50]));

@@ -39,7 +39,7 @@ impl Waiters {
     /// Wakes all waiters of an execution.
     pub(crate) fn wake(&self, id: &str) {
         for (_, wake) in self.with(|(_, waiting)| waiting.remove(id)).unwrap_or_default() {
-            // The waiter may have been dropped.
+            // Ignore a failed send: the waiter may have been dropped.
             let _ = wake.send(());
         }
     }

@@ -80,7 +80,7 @@ impl State {
             self.window_of(queue, *shard, |window| window.committed(place, window_max));
         }
         let Some(token) = token_of(&task) else { return };
-        // Leadership may have moved since the commit.
+        // Record the shard only if this node still leads it: leadership may have moved since the commit.
         let shard = self.shards.contains_key(&shard).then_some(shard);
         self.send_out(&reserved, shard, token, task, now);
     }
@@ -94,7 +94,7 @@ impl State {
             self.refund(reserved.channel, reserved.bytes);
             return self.offer_slots(reserved.channel, 1);
         };
-        // The dispatch may already have been restored from the shard's rows.
+        // Remove any existing entry: the dispatch may already have been restored from the shard's rows.
         let known = self.forget(&token);
         if !fits {
             self.report_lost(known.and_then(|known| known.shard), (*token).clone(), NEVER_SENT);

@@ -122,7 +122,7 @@ impl State {
 
     pub(super) fn confirm(&mut self, token: &Token) {
         let Some(dispatch) = self.in_flight.get_mut(token) else { return };
-        // An unsent task cannot have been received.
+        // Ignore the confirmation of a buffered task: it is not sent yet, so it cannot have been received.
         if !matches!(dispatch.phase, Phase::Buffered(_)) {
             dispatch.phase = Phase::Received;
             if let Some(due) = dispatch.timer.take() {
@@ -337,7 +337,7 @@ impl State {
         for token in expected {
             self.forget(&token);
         }
-        // Rejected tokens are not tracked, but may be live.
+        // Mark sessions with rejected tokens of this shard as stale: those tokens are not tracked, but may be live.
         for session in self.sessions.all_mut() {
             session.stale |= session.rejected.remove(&shard).is_some();
         }

@@ -250,7 +250,8 @@ impl Dispatcher {
     // ---- the lock
 
     fn lock(&self) -> MutexGuard<'_, State> {
-        // A panic under the lock is a dispatcher bug, but the state is soft, so the node keeps running.
+        // Ignore poisoning: a panic under the lock is a dispatcher bug, but this is soft state, so the node keeps
+        // running.
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 

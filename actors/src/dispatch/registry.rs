@@ -219,7 +219,7 @@ impl State {
             }
         }
         let next = self.timers.first_key_value().map(|((at, _), _)| *at);
-        // Timers that are not scheduled yet cannot be due sooner than this.
+        // Wake up within the shortest timeout, because a timer that is scheduled later cannot be due any sooner.
         let soonest = self.settings.receipt_timeout.min(self.settings.session_timeout).min(TICK_MAX);
         next.map_or(now + soonest, |next| next.min(now + soonest))
     }

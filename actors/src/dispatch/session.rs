@@ -198,7 +198,7 @@ impl WorkerChannel {
         if let Transport::Stream(out) = &self.transport
             && out.capacity() > self.idle + self.reserved
         {
-            // If the stream has ended, its owner closes the channel.
+            // Ignore a failed send: if the stream has ended, its owner closes the channel.
             let _ = out.try_send(notice);
         }
     }

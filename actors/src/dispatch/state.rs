@@ -195,7 +195,7 @@ impl State {
             if let Some(queue) = self.queues.get_mut(queue) {
                 queue.close(shard);
             }
-            // Unread rows of that shard may have blocked newer tasks.
+            // Serve the queue again: unread rows of that shard may have blocked newer tasks.
             self.serve_queue(queue);
             self.queues.remove_if_unused(queue);
         }

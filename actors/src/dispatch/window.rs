@@ -167,7 +167,7 @@ impl Window {
 
     fn note_removed(&mut self, place: &QueuePosition, window_max: usize) {
         self.stalled = false;
-        // A stale row only costs an offer that the shard refuses.
+        // Remember at most `window_max` removals. A forgotten one only costs an offer that the shard refuses.
         if self.refilling && self.removed.len() < window_max {
             self.removed.insert(place.clone());
         }

@@ -108,7 +108,7 @@ impl<E: Environment> Engine<E> {
     /// peers remember.
     pub async fn must_stop(&self) -> Error {
         let (mut incompatible, mut stale) = (self.0.incompatible.subscribe(), self.0.stale.clone());
-        // The senders of both channels live as long as the engine.
+        // Neither wait can fail, because the senders of both channels live as long as the engine.
         let error = tokio::select! {
             incompatible = incompatible.wait_for(Option::is_some) => incompatible.ok().and_then(|error| error.clone()),
             stale = stale.wait_for(Option::is_some) => {
@@ -141,7 +141,7 @@ impl<E: Environment> Engine<E> {
             for shard in running.router.local_shards() {
                 let actor = shard.actor.borrow().clone();
                 if let Some(actor) = actor {
-                    // The actor may have stopped already.
+                    // Ignore the error: the actor may have stopped already.
                     let _ = actor.stop_and_wait(None, Some(Duration::from_secs(5))).await;
                 }
             }

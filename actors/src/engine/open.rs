@@ -62,7 +62,7 @@ impl<E: Environment> Engine<E> {
         let telemetry = Arc::new(Telemetry::new(node.instruments().clone(), tracing));
         let (identity, stale) = (*node.identity(), node.stale());
         let health = ClusterHealth::new(identity.node, settings.disk_limits);
-        // Measure before accepting requests or leadership.
+        // Measure the disk usage before accepting requests or leadership.
         health_monitor::measure_disk::<E>(&settings.disk, &health).await;
         let peers = PeerClient::new(node.caller(), settings.leader_timeout, health);
         let (clocks, formats) = (node.peer_clocks(), Formats::new());
@@ -132,7 +132,7 @@ fn build_router<E: Environment>(
         budgets: Arc::default(),
         journal: Arc::new(journal),
     };
-    // Shard ids are `u16`.
+    // The cast is lossless: shard ids are `u16`.
     let count = groups.shards.len() as u16;
     let contexts = (0..).zip(groups.shards).map(|(id, group)| Context::new((id, count), group, &services, settings));
     let shards = contexts.map(|context| Arc::new(Shard::new(context, settings))).collect();

@@ -35,7 +35,7 @@ pub(crate) fn registry_warnings<E: Environment>(
     definitions: &Definitions<E>,
 ) -> Vec<String> {
     let warnings = document::registry_warnings(definition, &NodeRegistry { dispatcher, definitions });
-    // A compiled definition has no line numbers.
+    // Locate each warning by its path, because a compiled definition has no line numbers.
     warnings.iter().map(|warning| format!("{}: {}", warning.path, warning.message)).collect()
 }
 

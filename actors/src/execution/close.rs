@@ -142,7 +142,7 @@ impl<E: Environment> ExecutionActorState<E> {
         let retention_ms = self.context.retention_ms;
         list_writes(&id, loaded, events, writes);
         let state = loaded.run.state();
-        // Write a hint even if the run had finished before: a redriven run may finish again immediately.
+        // Write an expiry hint even if the run had finished before: a redriven run may finish again immediately.
         if state.is_over() && !events.is_empty() {
             let retention_ms = loaded.run.definition().retention_ms.unwrap_or(retention_ms);
             writes.push(expiry_write(&id, state, retention_ms));

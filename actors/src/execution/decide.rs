@@ -261,14 +261,14 @@ impl<E: Environment> ExecutionActorState<E> {
 
     fn requeue(&mut self, commit: &mut CommitBatch, token: &Token, reason: UncertainReason) {
         if self.load().is_ok_and(|loaded| loaded.is_some_and(|loaded| loaded.number == token.run)) {
-            // Refused if the attempt has already ended, which needs no action.
+            // Ignore a refusal: it means that the attempt has already ended.
             let _ = self.command(commit, Uncertain { token, reason });
         }
     }
 
     fn heartbeat_timed_out(&mut self, commit: &mut CommitBatch, token: &Token) {
         if !self.context.heartbeats.confirm(token) {
-            // The timer loop may be asleep without a deadline for this task.
+            // Wake the timer loop, which may be asleep without a deadline for this task.
             return self.context.timers.wake();
         }
         let in_flight = |loaded: &mut LoadedRun| {

@@ -83,7 +83,7 @@ impl<E: Environment> ExecutionActorState<E> {
             // The execution was set aside while deciding its start. Failing the parent's step stops the resends.
             None if stop_reason.is_some() => stop_reason.map(|reason| Error::new(Code::Internal, reason.cause())),
             Some(loaded) if loaded.run.state().head.parent.as_ref() == Some(&parent) => {
-                // After a recovery, the parent may have lost both its request and the result.
+                // Send the result again: after a recovery, the parent may have lost both its request and the result.
                 let result = outbox::result(&loaded.run);
                 result.into_iter().for_each(|result| self.add_to_outbox(result, commit));
                 return Ok(());
@@ -129,7 +129,7 @@ impl<E: Environment> ExecutionActorState<E> {
 
     fn stop_child(&mut self, from: &str, stop: &StopChild, commit: &mut CommitBatch) -> Result<()> {
         if let Some(cancel) = self.load()?.and_then(|loaded| cancel(&loaded.run, from, stop)) {
-            // Refused if the child has finished: its result is already on the way.
+            // Ignore a refusal: the child has finished, and its result is already on the way.
             let _ = self.command(commit, cancel);
         }
         Ok(())
@@ -147,7 +147,7 @@ impl<E: Environment> ExecutionActorState<E> {
             None => return Err(of_storage("unsupported response type")),
         };
         if self.load()?.is_some_and(|loaded| loaded.number == run) {
-            // Refused without effect if the unit no longer waits.
+            // Ignore a refusal: the unit no longer waits for this result.
             let _ = self.command(commit, DeliveryResult { unit: &step, attempt, result });
         }
         Ok(())

@@ -82,7 +82,8 @@ impl<E: Environment> ExecutionActorState<E> {
 
     /// Handles one forced cancel, or else one removal.
     fn fill_without_rules(&mut self, commit: &mut CommitBatch) {
-        // The input may have arrived after the last attempt to load. A read error is reported with the input.
+        // Load the run, in case the input arrived after the last attempt. A read error is reported when the input is
+        // handled.
         let _ = self.load();
         let cancel = self.can_force_cancel().then(|| self.queue.take_first(Input::is_forced_cancel)).flatten();
         let Some(envelope) = cancel.or_else(|| self.queue.pop_if(Input::is_removal)) else { return };
@@ -106,7 +107,8 @@ impl<E: Environment> ExecutionActorState<E> {
         match self.loaded.as_ref().map(|loaded| loaded.run.state().head.status) {
             Some(RunStatus::Running) => {}
             Some(RunStatus::Continued) => {
-                // The next run must begin, which evaluates its attributes. The extra count stops it before it decides.
+                // The next run must begin, which evaluates its attributes. Counting an extra run stops it before its
+                // first decision.
                 commit.runs_begun += 1;
                 block_in_place(|| self.proceed(commit, None));
             }

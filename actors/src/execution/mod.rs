@@ -242,7 +242,8 @@ impl<E: Environment> ExecutionActorState<E> {
 
     /// Continues a split decision, or handles queued inputs.
     fn fill_batch(&mut self, commit: &mut CommitBatch) {
-        // An input may have arrived after the last attempt to load. A read error is reported with the input.
+        // Load the run, in case an input arrived after the last attempt. A read error is reported when the input is
+        // handled.
         let _ = self.load();
         if self.must_proceed() {
             commit.continues_decision = true;
@@ -323,7 +324,7 @@ impl<E: Environment> ExecutionActorState<E> {
                 Err(_) => Err(ProposeError::Overloaded),
             };
             drop(span);
-            // The actor may have stopped.
+            // Ignore a failed send: the actor may have stopped.
             let _ = myself.cast(Msg::Committed(outcome));
         });
     }
@@ -453,7 +454,7 @@ impl<E: Environment> ExecutionActorState<E> {
             Flush::No => Eviction::Later,
         };
         let rest = ShardMsg::Idle { actor: myself.get_id(), handled: self.handled, bytes, eviction };
-        // If the shard actor has stopped, its execution actors stop too.
+        // Ignore a failed send: if the shard actor has stopped, its execution actors stop too.
         let _ = self.shard.cast(rest);
     }
 }

@@ -50,7 +50,7 @@ impl<E: Environment> ExecutionActorState<E> {
         let Signal { name, payload, dedup_id, .. } = signal.clone();
         let carried = vec![CarriedSignal { signal: name, payload, dedup_id }];
         self.begin(start, Origin { carried, parent: None }, commit)?;
-        // The event after WorkflowCreated.
+        // The signal is the event right after `WorkflowCreated` in the first run.
         let (run, seq) = (1, 2);
         self.record_signal(&signal, run, seq, commit);
         Ok(self.signal_response(&signal, run, seq, Some(true)))

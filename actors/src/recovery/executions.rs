@@ -63,7 +63,7 @@ pub(super) async fn reconcile(meta: &Group, shards: &[Replica], lost: &[LostSend
 fn list(group: &Group, is_wanted: impl Fn(u64, &str, &ListRow) -> bool) -> Result<Vec<(Arc<str>, u32)>> {
     let mut found = Vec::new();
     let visit = |key: &[u8], value: &[u8]| {
-        // `admin check` reports rows that cannot be read.
+        // Skip rows that cannot be read; `admin check` reports them.
         if let (Some((created_at_ms, id)), Ok(row)) = (table::list_parts(key), table::decode::<ListRow>("list", value))
             && is_wanted(created_at_ms, id, &row)
         {
@@ -85,7 +85,7 @@ struct Repairs<'a> {
 
 impl<'a> Repairs<'a> {
     fn shard(&self, id: &str) -> ShardId {
-        // The shard count is a `u16`.
+        // The cast is lossless: the shard count is a `u16`.
         shard_of(id, self.shards.len() as u16)
     }
 

@@ -59,7 +59,7 @@ impl<E: Environment> Router<E> {
                 Ok((summary, true)) if read::matches(query, &summary) => {
                     matches.push(ListPosition::new(summary.created_at_ms, id));
                 }
-                // The execution's start may never have been committed.
+                // Ignore `NotFound`: the execution's start may never have been committed.
                 Err(error) if error.code != Code::NotFound => return Err(error),
                 _ => {}
             }

@@ -62,7 +62,7 @@ impl<E: Environment> Router<E> {
 
     /// The number of shards in the cluster.
     pub(crate) fn shard_count(&self) -> u16 {
-        // Shard ids are `u16`.
+        // The cast is lossless: shard ids are `u16`.
         self.replicas.len() as u16
     }
 

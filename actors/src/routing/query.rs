@@ -52,7 +52,7 @@ fn evaluate<E: Environment>(shard: &Shard<E>, id: &Arc<str>, query: &str) -> Res
         return Err(Error::new(Code::UnknownQuery, message));
     };
     let value = block_in_place(|| BlockScope::root(run.facts(shard.context.group.now_ms())).query(expression));
-    // To the expression, an unreadable row looks like a missing one.
+    // Check for read errors, because the expression treats an unreadable row as a missing one.
     if let Some(failure) = rows.failure() {
         return Err(of_storage(failure));
     }

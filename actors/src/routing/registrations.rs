@@ -40,7 +40,7 @@ impl<E: Environment> Router<E> {
             return Ok(());
         }
         let meta = self.definitions.meta();
-        // A heartbeat must not wait for an election, and the local replica usually has the row.
+        // Limit the wait: a heartbeat must not wait for an election, and the local replica usually has the row.
         let _ = tokio::time::timeout(STORE_TIMEOUT, self.peers.read_index(meta, None)).await;
         let row = meta.read(|reader| reader.get(&table::registration(session))).map_err(of_storage)?;
         let Some(row) = row else { return Ok(()) };

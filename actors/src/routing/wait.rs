@@ -57,7 +57,7 @@ impl<E: Environment> ShardClient<E> {
         match tokio::time::timeout_at(until, asked).await {
             Ok(Ok(_)) | Err(_) => Ok(()),
             Ok(Err(RpcError::Fault(error))) if error.code != Code::NoLeader => Err(error),
-            // The leader may have changed.
+            // Wait for a leader before retrying, because the leader may have changed.
             Ok(Err(_)) => peers.wait_for_leader(group, until).await,
         }
     }

@@ -72,7 +72,7 @@ impl<E: Environment> WorkerDirectory<E> {
 
     /// Connects the directory to the router and the dispatcher.
     pub(super) fn attach(self: &Arc<Self>, router: Weak<Router<E>>) {
-        // The router is created only once.
+        // Setting the router cannot fail, because it is created only once.
         let _ = self.router.set(router);
         // A weak reference avoids a cycle with the dispatcher.
         self.dispatcher.set_peers(Arc::new(DirectoryPeers(Arc::downgrade(self))));
@@ -149,7 +149,7 @@ impl<E: Environment> WorkerDirectory<E> {
         for some in known.chunks(SESSIONS_PER_CALL) {
             let sessions = some.iter().cloned().map(wire::encode_register).collect();
             let sessions = node::Sessions { sessions, as_the_worker_says: false };
-            // After a failure, the sessions are resent later.
+            // Ignore a failure: the sessions are resent later.
             let _ = self.call(node, workers::What::Sessions(sessions)).await;
         }
     }
@@ -313,7 +313,7 @@ impl<E: Environment> Peers for DirectoryPeers<E> {
         let Some(workers) = self.0.upgrade() else { return };
         tokio::spawn(async move {
             let stop = node::StopTask { worker_session_id: session.to_string(), token: token.to_string() };
-            // Heartbeat responses repeat the cancellation.
+            // Ignore a failure: heartbeat responses repeat the cancellation.
             let _ = workers.call(home, workers::What::StopTask(stop)).await;
         });
     }

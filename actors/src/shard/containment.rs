@@ -28,7 +28,7 @@ const CANCEL_PATIENCE: Duration = Duration::from_secs(1);
 pub(super) fn admit<E: Environment>(context: &Context<E>, id: &str, envelope: Envelope) -> Option<Envelope> {
     match context.set_aside.reason(id) {
         None => return Some(envelope),
-        // The input may wait for a long time, so it does not count towards the shard's limits.
+        // Release the permit: the input may wait for a long time, and must not count towards the shard's limits.
         Some(reason) if admits(&reason, &envelope.input) => return Some(Envelope { permit: None, ..envelope }),
         Some(reason) => reject(context, &reason, envelope),
     }
@@ -41,14 +41,14 @@ fn admits(reason: &Reason, input: &Input) -> bool {
         // The actor handles messages only if the execution does not exist, so that the parent learns why the start
         // failed.
         Input::Request(Request::Messages(_)) => !reason.is_temporary(),
-        // A timer has no sender that would retry it.
+        // Keep inputs such as timers, which have no sender that would retry them.
         _ => reason.is_temporary() && input.for_retry().is_some(),
     }
 }
 
 fn reject<E: Environment>(context: &Context<E>, reason: &Reason, envelope: Envelope) {
     match &envelope.input {
-        // Other executions get the slot.
+        // Withdraw the task, so that other executions get the slot.
         Input::Offer(ready, _) => context.dispatcher.withdraw(context.shard, &ready.queue, &ready.order, &ready.unit),
         // The worker is alive, so its task must not time out.
         Input::Request(Request::TaskHeartbeat { token, .. }) => context.heartbeats.reset(token, context.group.now_ms()),

@@ -166,7 +166,8 @@ impl<E: Environment> Actor for ShardActor<E> {
 /// Fetches definitions and the in-flight tasks of remote sessions before a new leader decides. Unresponsive nodes do
 /// not block it.
 async fn prepare<E: Environment>(context: &Context<E>) {
-    // The dispatcher may still be in an earlier term, and would treat tasks dispatched by later leaders as dead.
+    // Resign first: the dispatcher may still be in an earlier term, and would treat tasks dispatched by later leaders
+    // as dead.
     context.dispatcher.resign(context.shard);
     let current = tokio::time::timeout(CATCH_UP_TIMEOUT, context.definitions.catch_up());
     let (current, ()) = tokio::join!(current, context.remote_sessions.refresh());
@@ -244,7 +245,8 @@ impl<E: Environment> ShardState<E> {
         self.context.dispatcher.resign(self.context.shard);
         self.context.heartbeats.clear();
         self.context.set_aside.clear();
-        // The next leader counts the active executions, so a sum over all nodes includes none twice.
+        // Reset the count: the next leader counts the active executions, and a sum over all nodes must include none
+        // twice.
         self.context.set_active(0);
         self.context.waiters.wake_all();
         self.context.changes.wake_all();

@@ -69,7 +69,7 @@ pub(super) fn apply_policy<E: Environment>(
     match policy_for(&envelope.input) {
         ReadOnlyPolicy::Accept => return Some((id, envelope)),
         ReadOnlyPolicy::Reject => envelope.reject(failure::read_only()),
-        // This frees the slot, and the queue is reread shortly.
+        // Discarding an offer frees its slot, and the queue is reread shortly.
         ReadOnlyPolicy::Discard => {}
         policy @ (ReadOnlyPolicy::Hold | ReadOnlyPolicy::Defer) => {
             let (context, shard) = (Arc::clone(context), shard.clone());

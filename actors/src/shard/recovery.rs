@@ -101,7 +101,7 @@ fn resume_unfinished<E: Environment>(context: &Context<E>, shard: &ActorRef<Shar
     let range: KeyRange = table::all_unfinished();
     let rows = context.group.read(|reader| reader.range(&range, usize::MAX)).map_err(of_storage)?;
     for id in rows.iter().filter_map(|(key, _)| table::unfinished_id(key)) {
-        // The shard actor may have stopped.
+        // Ignore a failed send: the shard actor may have stopped.
         let _ = shard.cast(ShardMsg::notify(Arc::from(id), Input::Proceed, None));
     }
     Ok(())

@@ -96,7 +96,7 @@ impl Residents {
 
     /// Handles an actor's report that its queue is empty. New inputs may have arrived since the report.
     pub(crate) fn mark_idle(&mut self, actor: ActorId, handled: u64, bytes: usize, eviction: Eviction) {
-        // An actor of an earlier term may report late.
+        // Ignore an unknown actor: one from an earlier term may report late.
         let Some(id) = &self.ids.get(&actor).cloned() else { return };
         let Some(awake) = self.by_id.get_mut(id) else { return };
         awake.handled = awake.handled.max(handled);
@@ -163,7 +163,7 @@ impl Residents {
     pub(crate) fn resign(&mut self) {
         for awake in std::mem::take(self).by_id.into_values() {
             awake.queue.take_all(|_| true).into_iter().for_each(|envelope| envelope.reject(not_leader()));
-            // The actor may have stopped.
+            // Ignore a failed send: the actor may have stopped.
             let _ = awake.actor.cast(Msg::Resign);
         }
     }

@@ -136,7 +136,7 @@ fn attribute_of(name: &str, kind: u8, text: &str) -> Prefix {
             (kind.to_ascii_uppercase(), &digest[..])
         }
     };
-    // At most 200 bytes.
+    // The cast is lossless: a value has at most 200 bytes.
     let len = (value.len() as u16).to_be_bytes();
     ordered(SEARCH, &[&[ATTRIBUTE], name.as_bytes(), &[0, kind], &len, value].concat())
 }

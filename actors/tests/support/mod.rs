@@ -96,7 +96,7 @@ pub async fn open_with_state(path: &Path, settings: Settings) -> (Node, RocksDis
 /// Multiplies every time limit, so that tests do not fail on a busy machine.
 const BUSY: u64 = 6;
 
-/// Fails instead of hanging.
+/// Awaits `future` with a time limit, so that a test fails instead of hanging.
 pub async fn within<T>(seconds: u64, what: &str, future: impl Future<Output = T>) -> T {
     match tokio::time::timeout(Duration::from_secs(BUSY * seconds), future).await {
         Ok(value) => value,
@@ -133,7 +133,8 @@ pub async fn eventually<T>(what: &str, mut look: impl AsyncFnMut() -> Option<T>)
     within(20, what, looking).await
 }
 
-/// Waits for this number of active executions. The count is updated after the commit, so a waiter may see an end first.
+/// Waits for this number of active executions. The count is updated after the commit, so it can still include an
+/// execution that a test has seen end.
 pub async fn active(node: &Node, executions: u64) {
     let counted = async || (node.active_executions() == executions).then_some(());
     eventually(&format!("a count of {executions} active executions"), counted).await;
@@ -221,7 +222,7 @@ pub async fn close(node: Node) {
     node.shutdown().await.unwrap();
 }
 
-/// A listener on a loopback address of this process alone, so that no other test takes its port during a restart.
+/// Listens on a loopback address unique to this process, so that no other test takes the port during a restart.
 pub async fn private_listener() -> tokio::net::TcpListener {
     let [_, high, middle, low] = std::process::id().to_be_bytes();
     tokio::net::TcpListener::bind((std::net::Ipv4Addr::new(127, 128 | high, middle, low), 0)).await.unwrap()

@@ -73,7 +73,7 @@ pub(crate) fn page<'g, E: Environment>(
             break;
         }
         match summarize(&hit.id) {
-            // The execution may have changed since the search found it.
+            // Check the filters again: the execution may have changed since the search found it.
             Ok(summary) if still_matches(query, &summary) => {
                 bytes += json_bytes(&summary);
                 summaries.push(summary);
@@ -101,7 +101,7 @@ pub(crate) fn matches(query: &ExecutionQuery, summary: &Summary) -> bool {
 
 /// Rechecks the mutable fields against the query.
 fn still_matches(query: &ExecutionQuery, summary: &Summary) -> bool {
-    // Another run may have other attributes.
+    // Check the attributes too, because a later run may have different ones.
     let has = |(name, text): (&String, &String)| {
         let is = summary.attributes.get(name).and_then(|value| search_index::attribute(name, value));
         is.is_some_and(|is| search_index::attribute_like(name, text).contains(&is))

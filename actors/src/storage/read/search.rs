@@ -138,7 +138,7 @@ fn matches_unindexed(reader: &Reader<'_>, query: &ExecutionQuery, place: &ListPo
 fn narrowest(reader: &Reader<'_>, query: &ExecutionQuery, after: Option<&ListPosition>) -> Result<Candidate> {
     let whole = Candidate { covers: Coverage::Nothing, prefixes: vec![table::list_prefix()] };
     if reader.get(&search_index::complete_marker()).map_err(of_storage)?.is_none() {
-        // Data from an older release is still being backfilled.
+        // The index is unusable while it is still being backfilled for data from an older release.
         return Ok(Candidate { covers: Coverage::Unindexed, ..whole });
     }
     let attributes = query.filter.attributes.iter().map(|(name, text)| Candidate {

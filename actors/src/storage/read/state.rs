@@ -258,7 +258,7 @@ fn unit_state(seen: &RunView, key: &str, unit: &Unit) -> UnitState {
         status: if awaits { "WAITING" } else { unit_status_name(unit) },
         attempt: unit.attempt,
         output: unit.output.clone(),
-        // A unit that an operator resolved still stores its obsolete error.
+        // Hide the obsolete error that a unit still stores after an operator has resolved it.
         error: unit.error.clone().filter(|_| unit.status != Status::Succeeded),
         redelivery: unit.redelivery,
         worker_id: dispatch.map(|dispatch| dispatch.worker_id.clone()),
@@ -307,7 +307,7 @@ pub(crate) fn payload_of<E: Environment>(
 
 /// Up to `limit` runs of an execution, starting at run `from`.
 pub(crate) fn runs<E: Environment>(group: &Group<E>, id: &str, from: u32, limit: usize) -> Result<RunPage> {
-    // One snapshot, so that a continued run always has its successor.
+    // Read from one snapshot, so that a continued run always has its successor.
     group.read(|reader| {
         let range = KeyRange { from: table::run(id, from), ..table::runs(id) };
         let rows = reader.range(&range, limit.saturating_add(1)).map_err(of_storage)?;
@@ -350,7 +350,7 @@ pub(crate) fn run_number<E: Environment>(group: &Group<E>, id: &str, run: Option
     let found = group.read(|reader| {
         let Some(position) = reader.position(id.as_bytes())? else { return Ok(None) };
         let number = run.unwrap_or(position.run);
-        // An older run may have been removed.
+        // Check that the run exists: an older run may have been removed.
         Ok(reader.get(&table::run(id, number))?.map(|_| number))
     });
     let found: std::result::Result<_, orbit_raft::state_store::Error> = found;
