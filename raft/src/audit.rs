@@ -54,7 +54,7 @@ impl Audit {
     fn chunk<L: Disk>(&mut self, log: &GroupLog<L>, state: &Reader<'_>) -> Result<(), Error> {
         let entries = log.read_some(self.next, self.end, CHUNK_BYTES)?;
         if entries.first().is_none_or(|first| first.log_id.index != self.next) {
-            // Entries that were purged meanwhile may have deleted the suspected executions.
+            // Forget the suspects: entries that were purged meanwhile may have deleted those executions.
             self.suspects.clear();
         }
         self.next = entries.last().map_or(self.end, |last| last.log_id.index + 1);

@@ -243,8 +243,9 @@ impl LogClock {
         if peers == PeerClockVerdict::Alone {
             return self.fresh || stands;
         }
-        // One agreeing middle clock is enough for a persistent jump: otherwise a peer with a wrong clock would block
-        // every correction. One is also enough after a restart, when there is no trusted reading to contradict it.
+        // Accept a persistent jump if one of the median peer clocks agrees. Otherwise a peer with a wrong clock would
+        // block every correction. One is also enough after a restart, when there is no trusted reading to contradict
+        // it.
         let is_the_median = peers.ahead_us().is_some_and(|us| near(us.into()));
         let all_agree = peers.middle_us().is_some_and(|(low_us, high_us)| near(low_us) && near(high_us));
         all_agree || is_the_median && (self.fresh || stands)

@@ -384,7 +384,7 @@ impl<E: Environment> Group<E> {
     }
 
     pub(crate) async fn stop(&self) {
-        // A task that panicked has stopped as well.
+        // Ignore the error: a task that panicked has stopped as well.
         let _ = self.0.raft.shutdown().await;
     }
 }

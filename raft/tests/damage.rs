@@ -194,7 +194,7 @@ async fn foreign_store_is_refused_and_its_owner_is_named() {
     assert!(matches!(Storage::create(&two, other).unwrap_err(), Error::NotEmpty { .. }));
     assert!(matches!(Storage::open_or_create(&two, || other).unwrap_err(), Error::NotEmpty { .. }));
 
-    // An interrupted creation is repeated.
+    // If the creation of a store was interrupted, the store is created again.
     fs::write(two.join("CREATING"), "").unwrap();
     drop(Storage::open_or_create(&two, || other).unwrap());
     drop(Storage::open(&two, Some(other.cluster)).unwrap());

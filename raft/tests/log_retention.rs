@@ -31,8 +31,8 @@ async fn lead<E: Environment>(group: &Group<E>) {
     within(10, "an election", leads(group)).await;
 }
 
-/// The entries are large and the count limits are out of reach, so the byte limits decide. They also count the entries
-/// from before a restart.
+/// The entries are large and the count limits are out of reach, so the byte limits trigger the purge. Entries written
+/// before a restart count towards those limits too.
 #[tokio::test(flavor = "multi_thread")]
 async fn log_of_large_entries_is_limited_by_bytes() {
     let settings = Settings {
@@ -42,7 +42,7 @@ async fn log_of_large_entries_is_limited_by_bytes() {
         log_kept_bytes: 4 << 20,
         ..Settings::default()
     };
-    // 4 MiB is 16 entries. Up to two pieces fewer may remain, because sizes are tracked per piece.
+    // 4 MiB is 16 entries. Sizes are tracked per piece of the log, so the purge may remove up to two pieces more.
     let stay = 7..=16;
     let dir = tempfile::tempdir().unwrap();
     for entries in [40, 10] {

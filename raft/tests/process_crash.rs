@@ -220,8 +220,8 @@ async fn fail_a_sync(path: &Path, life: u64) {
     let acks = |lines: &[String]| -> Vec<_> {
         lines.iter().filter_map(|line| line.strip_prefix("ack ")).map(str::to_owned).collect()
     };
-    // Writes acknowledged by an earlier sync may be printed after the failure. None may come from the failed round, so
-    // all of them must be stored.
+    // Writes acknowledged by an earlier sync may be printed after the failure. No acknowledgement may come from the
+    // failed sync, so every printed write must be stored.
     let (before, after) = (acks(&lines[..failed]), acks(&lines[failed..]));
     assert!(!before.is_empty());
     assert!(

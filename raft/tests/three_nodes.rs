@@ -256,7 +256,7 @@ async fn node_that_lost_its_disk_is_refused_under_its_old_id() {
     cluster.stop(wiped).await;
     std::fs::remove_dir_all(cluster.path(wiped)).unwrap();
 
-    // The same id with a new incarnation: its peers refuse it, so it gets no entries and casts no votes.
+    // The node returns with a new incarnation. Its peers refuse it, so it gets no entries and casts no votes.
     let again = orbit_raft::Identity { incarnation: uuid::Uuid::from_u128(99), ..support::identity(wiped) };
     drop(orbit_raft::Storage::create(&cluster.path(wiped), again).unwrap());
     cluster.restart(wiped).await;

@@ -57,7 +57,7 @@ pub fn end_process(code: i32, last_words: impl FnOnce() + Send + 'static) -> ! {
     let (spoken, waiting) = mpsc::channel::<()>();
     let speak = move || {
         last_words();
-        // There is nowhere to report a failed flush.
+        // Ignore a failed flush, because there is nowhere to report it.
         let _ = io::stdout().flush();
         drop(spoken);
     };

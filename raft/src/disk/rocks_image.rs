@@ -114,7 +114,7 @@ impl SstFile {
 impl Drop for SstFile {
     fn drop(&mut self) {
         let path = std::mem::take(&mut self.path);
-        // A failed deletion only wastes space.
+        // Ignore a failed deletion, which only wastes space.
         let remove = move || drop(fs::remove_file(path));
         // Deleting a large file is slow, so keep it off the runtime's threads.
         match Handle::try_current() {

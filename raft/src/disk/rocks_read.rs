@@ -28,7 +28,7 @@ impl View for SnapshotView<'_> {
         let mut next = range.from.clone();
         let cached = self.0.raw_iterator_opt(cache_only(bounded(&next, &range.to)));
         let scanned = visit_all(cached, &mut |key, value| {
-            // The smallest key after this one.
+            // Compute the smallest key that sorts after the current one.
             next.clear();
             next.extend_from_slice(key);
             next.push(0);

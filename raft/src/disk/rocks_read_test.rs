@@ -50,7 +50,7 @@ fn releases_the_worker(disk: &RocksDisk, read: fn(&RocksDisk)) -> bool {
     let count = move || _ = started.fetch_add(1, Ordering::Relaxed);
     let runtime = Builder::new_multi_thread().worker_threads(1).on_thread_start(count).build().unwrap();
     runtime.block_on(runtime.spawn(async move { read(&disk) })).unwrap();
-    // Joins all threads.
+    // Dropping the runtime joins all its threads.
     drop(runtime);
     threads.load(Ordering::Relaxed) > 1
 }

@@ -59,7 +59,7 @@ impl<RT: Runtime, D: Disk> RaftLogReader<Types<RT>> for GroupLog<D> {
                 Some((stream::iter(entries), Some(last + 1)))
             }
         });
-        // openraft polls the stream again after its end.
+        // Fuse the stream, because openraft polls it again after its end.
         Box::pin(pieces.flatten().fuse())
     }
 

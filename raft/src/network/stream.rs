@@ -138,7 +138,7 @@ pub async fn serve_stream<E: Environment>(
                 reply = server.snapshot(ReceiverStream::new(incoming).boxed()) => reply,
                 () = take_chunks(read_all(reader), chunks, &mut writer) => return,
             };
-            // If the reply is lost, the peer retries.
+            // Ignore a write error: if the reply is lost, the peer retries.
             let _ = write_one(&mut writer, &reply).await;
         }
         Ok(INTRODUCTION) => {

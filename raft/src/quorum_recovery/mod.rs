@@ -108,7 +108,7 @@ impl Drop for StagedCopy {
     fn drop(&mut self) {
         // If the old identity file is gone, the swap has begun and the copy is the only complete data.
         if self.original.is_some() && self.data_dir.join("IDENTITY").exists() {
-            // The next recovery deletes whatever remains.
+            // Ignore a failure: the next recovery deletes whatever remains.
             let _ = fs::remove_dir_all(self.path());
         }
     }

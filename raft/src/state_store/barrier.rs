@@ -101,7 +101,7 @@ impl<D: StateDisk> Barriers<D> {
         if self.count.load(Ordering::Acquire) == 0 {
             return None;
         }
-        // An invalid entry is reported when it is applied.
+        // Skip an invalid entry here; it is reported when it is applied.
         let entry = store::Entry::decode(entry.clone()).ok()?;
         let watched = self.lock();
         entry.parts.into_iter().map(|part| part.execution_id).find(|id| watched.contains_key(id))
@@ -111,7 +111,7 @@ impl<D: StateDisk> Barriers<D> {
     pub(super) async fn hold(&self, barrier: &Bytes, disk: &D, group: GroupId, at: Option<LogId>) {
         let (Some(sender), Some(at)) = (self.take(barrier), at) else { return };
         match disk.hold().await {
-            // The watcher may have been dropped.
+            // Ignore a failed send: the watcher may have been dropped.
             Ok(held) => drop(sender.send(BarrierSnapshot { group, at, held })),
             // The watcher gets `None`, and the state machine continues.
             Err(error) => tracing::warn!(%group, %error, "failed to snapshot the state for a check"),

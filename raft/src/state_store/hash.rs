@@ -56,7 +56,7 @@ impl Hashing {
                 return ControlFlow::Break(());
             }
             bytes += key.len() + value.len();
-            // The installed-snapshot row legitimately differs between replicas.
+            // Skip the installed-snapshot row, which legitimately differs between replicas.
             if key != installed {
                 self.rows += 1;
                 for part in [key, value] {

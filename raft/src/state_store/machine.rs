@@ -189,7 +189,7 @@ impl<D: StateDisk> StateMachine<D> {
         let (_, body) = data.into_body(self.group).await?;
         self.disk.install(key::group(self.group), body).await?;
         if failpoint::is_active(Failpoint::TableNotInSnapshot) {
-            // Deduplication records of signals.
+            // Table 13 holds the deduplication records of signals.
             let [from, to] = [13, 14].map(|table| key::full(self.group, &[table]));
             let mut batch = Batch::default();
             batch.delete_range(KeyRange { from, to });

@@ -148,7 +148,7 @@ impl<'a> ApplyBatch<'a> {
             Some(Check::Absent(_)) => at.is_none(),
             Some(Check::RowEquals(row)) => self.get(&key::full(self.group, &row.key))?.as_ref() == Some(&row.value),
             Some(Check::RowAbsent(row_key)) => self.get(&key::full(self.group, row_key))?.is_none(),
-            // `validate` rejects this case.
+            // Not reached: `validate` rejects this case.
             None => false,
         })
     }
@@ -186,7 +186,7 @@ impl<'a> ApplyBatch<'a> {
                 self.ranges.push(range.clone());
                 self.batch.delete_range(range);
             }
-            // `validate` rejects this case.
+            // Not reached: `validate` rejects this case.
             None => {}
         }
     }

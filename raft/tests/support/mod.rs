@@ -145,7 +145,7 @@ pub async fn within<T>(seconds: u64, what: &str, future: impl Future<Output = T>
     }
 }
 
-/// A listener on a loopback address of this process alone, so that no other test takes its port during a restart.
+/// Listens on a loopback address unique to this process, so that no other test takes the port during a restart.
 pub async fn private_listener() -> TcpListener {
     let [_, high, middle, low] = std::process::id().to_be_bytes();
     TcpListener::bind((std::net::Ipv4Addr::new(127, 128 | high, middle, low), 0)).await.unwrap()
