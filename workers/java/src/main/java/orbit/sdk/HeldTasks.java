@@ -98,10 +98,6 @@ final class HeldTasks {
     }
 
     void acknowledge(Ack ack) {
-        if (ack.getToken().isEmpty() && !ack.hasErrorCode()) {
-            Log.warn("the node warns: " + ack.getReason());
-            return;
-        }
         HeldTask held = tasks.get(ack.getToken());
         if (held == null || held.result == null) {
             return;

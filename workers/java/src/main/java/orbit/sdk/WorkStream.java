@@ -21,8 +21,6 @@ import orbit.worker.v1.WorkerServiceGrpc;
 /** One Work call on its own connection. It sends the session heartbeats and detects a silent node. */
 final class WorkStream extends ClientCall.Listener<NodeMessage> {
     private static final long WELCOME_TIMEOUT_MS = 10_000;
-    private static final Metadata.Key<String> ACCEPT_WARNINGS =
-            Metadata.Key.of("orbit-accept-warnings", Metadata.ASCII_STRING_MARSHALLER);
 
     private final String address;
     private final EventLoop loop;
@@ -52,7 +50,6 @@ final class WorkStream extends ClientCall.Listener<NodeMessage> {
         this.loop = loop;
         this.owner = owner;
         Metadata headers = endpoint.headers();
-        headers.put(ACCEPT_WARNINGS, "true");
         channel = endpoint.open(address);
         call = channel.newCall(WorkerServiceGrpc.getWorkMethod(), CallOptions.DEFAULT.withExecutor(loop));
         call.start(this, headers);
@@ -111,7 +108,12 @@ final class WorkStream extends ClientCall.Listener<NodeMessage> {
         if (message.hasWelcome()) {
             timer.cancel(false);
             RegisterResponse welcome = message.getWelcome();
+            maxMessageBytes = welcome.getMaxMessageBytes() == 0 ? maxMessageBytes : welcome.getMaxMessageBytes();
+            maxPayloadBytes = welcome.getMaxPayloadBytes() == 0 ? maxPayloadBytes : welcome.getMaxPayloadBytes();
             scheduleHeartbeat(Math.max(10, welcome.getHeartbeatIntervalMs()), welcome.getSessionTimeoutMs() / 2);
+        }
+        if (message.hasWarning()) {
+            Log.warn("the node warns: " + message.getWarning());
         }
         owner.onMessage(this, message);
     }

@@ -53,13 +53,13 @@ class HeldTasksTest {
     }
 
     @Test
-    void warningsAndTheReasonForResendingAreLoggedOnce() throws Exception {
+    void theReasonForResendingIsLoggedOnce() throws Exception {
         Map<TaskContract, TaskDefinition<?>> tasks =
                 Map.of(WorkerConfig.contract("one", "1"), new TaskDefinition<>(Void.class, (input, ctx) -> 1));
         var config = new WorkerConfig(null, "test", 1, null, null, JacksonCodec.DEFAULT, new Metrics() {}, tasks);
         var task = Task.newBuilder().setToken("t").setTaskName("one").setContractVersion("1");
         var refusal = Ack.newBuilder().setToken("t").setErrorCode("OVERLOADED").setReason("no space");
-        var acks = List.of(Ack.newBuilder().setReason("DISK_FULL"), refusal, refusal);
+        var acks = List.of(refusal, refusal);
         var finished = new CompletableFuture<Void>();
         var loop = new EventLoop(finished::completeExceptionally);
         var logged = new ArrayList<String>();
@@ -71,7 +71,7 @@ class HeldTasksTest {
             logger.setFilter(entry -> !logged.add(entry.getMessage()));
             CompletableFuture.runAsync(() -> acks.forEach(ack -> held.acknowledge(ack.build())), loop)
                     .get();
-            assertEquals(List.of("the node warns: DISK_FULL", "resending a result of one: no space"), logged);
+            assertEquals(List.of("resending a result of one: no space"), logged);
         } finally {
             logger.setFilter(null);
             loop.close();
