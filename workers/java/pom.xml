@@ -16,7 +16,10 @@
     <maven.compiler.release>17</maven.compiler.release>
     <project.build.sourceEncoding>UTF-8</project.build.sourceEncoding>
     <grpc.version>1.85.1</grpc.version>
-    <protobuf.version>4.36.2</protobuf.version>
+    <!-- The oldest supported version. Generated code runs on newer runtimes, but not on older ones. -->
+    <protobuf.version>3.25.9</protobuf.version>
+    <jackson.version>2.23.0</jackson.version>
+    <opentelemetry.version>1.68.0</opentelemetry.version>
   </properties>
 
   <dependencies>
@@ -44,7 +47,59 @@
     <dependency>
       <groupId>com.fasterxml.jackson.core</groupId>
       <artifactId>jackson-databind</artifactId>
-      <version>2.23.0</version>
+      <version>${jackson.version}</version>
+    </dependency>
+    <dependency>
+      <groupId>com.fasterxml.jackson.datatype</groupId>
+      <artifactId>jackson-datatype-jsr310</artifactId>
+      <version>${jackson.version}</version>
+    </dependency>
+    <dependency>
+      <groupId>com.fasterxml.jackson.datatype</groupId>
+      <artifactId>jackson-datatype-jdk8</artifactId>
+      <version>${jackson.version}</version>
+    </dependency>
+    <dependency>
+      <groupId>io.opentelemetry</groupId>
+      <artifactId>opentelemetry-api</artifactId>
+      <version>${opentelemetry.version}</version>
+      <optional>true</optional>
+    </dependency>
+    <dependency>
+      <groupId>org.slf4j</groupId>
+      <artifactId>slf4j-api</artifactId>
+      <version>2.0.20</version>
+      <optional>true</optional>
+    </dependency>
+    <dependency>
+      <groupId>jakarta.validation</groupId>
+      <artifactId>jakarta.validation-api</artifactId>
+      <version>3.1.1</version>
+      <optional>true</optional>
+    </dependency>
+    <dependency>
+      <groupId>io.opentelemetry</groupId>
+      <artifactId>opentelemetry-sdk-testing</artifactId>
+      <version>${opentelemetry.version}</version>
+      <scope>test</scope>
+    </dependency>
+    <dependency>
+      <groupId>org.slf4j</groupId>
+      <artifactId>slf4j-jdk14</artifactId>
+      <version>2.0.20</version>
+      <scope>test</scope>
+    </dependency>
+    <dependency>
+      <groupId>org.hibernate.validator</groupId>
+      <artifactId>hibernate-validator</artifactId>
+      <version>9.2.0.Final</version>
+      <scope>test</scope>
+    </dependency>
+    <dependency>
+      <groupId>org.glassfish.expressly</groupId>
+      <artifactId>expressly</artifactId>
+      <version>6.0.0</version>
+      <scope>test</scope>
     </dependency>
     <dependency>
       <groupId>org.junit.jupiter</groupId>
@@ -131,6 +186,12 @@
               <test>ReadmeIT</test>
             </configuration>
           </execution>
+          <execution>
+            <id>spring-boot</id>
+            <configuration>
+              <test>SpringBootIT</test>
+            </configuration>
+          </execution>
         </executions>
       </plugin>
       <plugin>
@@ -156,6 +217,8 @@
         <version>3.11.0</version>
         <configuration>
           <includeScope>runtime</includeScope>
+          <!-- The conformance worker runs without the optional dependencies. -->
+          <excludeGroupIds>io.opentelemetry,org.slf4j,jakarta.validation</excludeGroupIds>
         </configuration>
       </plugin>
       <plugin>
@@ -166,6 +229,7 @@
           <sourceDirectories>
             <directory>src</directory>
             <directory>examples</directory>
+            <directory>spring-boot/src</directory>
             <directory>conformance</directory>
           </sourceDirectories>
         </configuration>
@@ -187,6 +251,7 @@
             <includes>
               <include>src/**/*.java</include>
               <include>examples/*.java</include>
+              <include>spring-boot/src/**/*.java</include>
               <include>conformance/*.java</include>
             </includes>
             <palantirJavaFormat>

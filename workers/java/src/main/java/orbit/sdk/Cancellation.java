@@ -1,9 +1,12 @@
 package orbit.sdk;
 
+import java.util.concurrent.CountDownLatch;
+
 /** Interrupts a handler at most once, and never after it has returned its thread to the pool. */
 final class Cancellation {
+    private final CountDownLatch shutdown = new CountDownLatch(1);
     private Thread thread;
-    private String reason;
+    private CancelReason reason;
 
     synchronized void enter() {
         thread = Thread.currentThread();
@@ -19,7 +22,7 @@ final class Cancellation {
         }
     }
 
-    synchronized void cancel(String cause) {
+    synchronized void cancel(CancelReason cause) {
         if (reason == null) {
             reason = cause;
             if (thread != null) {
@@ -28,8 +31,13 @@ final class Cancellation {
         }
     }
 
+    /** Opens when the worker's grace period begins. */
+    CountDownLatch shutdown() {
+        return shutdown;
+    }
+
     /** Null unless cancelled. */
-    synchronized String reason() {
+    synchronized CancelReason reason() {
         return reason;
     }
 }

@@ -1,16 +1,29 @@
 package orbit.sdk;
 
+import com.google.protobuf.Message;
+import io.grpc.CallOptions;
+import io.grpc.Metadata;
 import io.grpc.MethodDescriptor;
 import java.time.Duration;
 import java.util.List;
 import java.util.Objects;
+import java.util.Optional;
+import java.util.UUID;
+import java.util.concurrent.CopyOnWriteArrayList;
+import java.util.concurrent.TimeUnit;
 import java.util.function.Supplier;
+import java.util.stream.Stream;
 import orbit.api.v1.Orbit;
 import orbit.api.v1.OrbitServiceGrpc;
+import orbit.api.v1.PayloadServiceGrpc;
 
 /** Deploys workflows and starts executions. Thread-safe. A failed request throws {@link OrbitException}. */
 public final class Client implements AutoCloseable {
+    static final Metadata.Key<String> TRACEPARENT = Endpoint.header("traceparent");
+    private static final long REQUEST_TIMEOUT_MS = 15_000;
+
     private final Failover nodes;
+    private final List<Interceptor> interceptors = new CopyOnWriteArrayList<>();
     private volatile Codec codec = JacksonCodec.DEFAULT;
     private volatile Duration retryFor = Duration.ofSeconds(30);
     private volatile Supplier<String> traceparent = () -> null;
@@ -51,6 +64,12 @@ public final class Client implements AutoCloseable {
         return this;
     }
 
+    /** Adds an interceptor around each request. The first one is the outermost. */
+    public Client interceptor(Interceptor value) {
+        interceptors.add(Objects.requireNonNull(value, "interceptor"));
+        return this;
+    }
+
     /** Registers the workflows of a YAML source and returns the node's warnings. */
     public List<String> deploy(String yaml) throws InterruptedException {
         var request =
@@ -69,13 +88,98 @@ public final class Client implements AutoCloseable {
     /** Starts an execution. */
     public Execution start(String workflow, Object input, StartOptions options) throws InterruptedException {
         var request = options.newRequest().setWorkflow(workflow).setInput(Payloads.encode(codec, input));
-        call(OrbitServiceGrpc.getStartExecutionMethod(), request.build(), 0);
-        return execution(request.getExecutionId());
+        var response = call(OrbitServiceGrpc.getStartExecutionMethod(), request.build(), 0);
+        // With a random id, only an earlier attempt of this request can have created the execution.
+        return new Execution(this, response.getExecutionId(), response.getCreated() || !options.hasId());
+    }
+
+    /** Sends a signal, and atomically starts the execution first if it does not exist. */
+    public Execution signalWithStart(String workflow, Object input, StartOptions options, String signal, Object payload)
+            throws InterruptedException {
+        return signalWithStart(
+                workflow, input, options, signal, payload, UUID.randomUUID().toString());
+    }
+
+    /**
+     * A signal-with-start that is delivered once per deduplication id. The options need an id and may have a version.
+     * They cannot have a priority or a fairness key.
+     */
+    public Execution signalWithStart(
+            String workflow, Object input, StartOptions options, String signal, Object payload, String dedupId)
+            throws InterruptedException {
+        var settings = options.newRequest();
+        if (!options.hasId() || settings.hasPriority() || settings.hasFairnessKey()) {
+            throw new IllegalArgumentException("signal-with-start needs an id, and takes no priority or fairness key");
+        }
+        var start = Orbit.SignalStart.newBuilder().setWorkflow(workflow).setInput(Payloads.encode(codec, input));
+        if (settings.hasVersion()) {
+            start.setVersion(settings.getVersion());
+        }
+        var request = execution(settings.getExecutionId())
+                .signalRequest(signal, payload, dedupId)
+                .setStart(start);
+        var response = call(OrbitServiceGrpc.getSignalExecutionMethod(), request.build(), 0);
+        return new Execution(this, response.getExecutionId(), response.getCreated());
+    }
+
+    /**
+     * The matching executions, newest first. The stream fetches further pages as needed. If that is interrupted, it
+     * throws {@link OrbitException} with the code CANCELLED and keeps the thread's interrupt status.
+     */
+    public Stream<ExecutionSummary> list(ExecutionFilter filter) throws InterruptedException {
+        var request = filter.listRequest().build();
+        return Paging.pages(
+                        listPage(request.toBuilder()),
+                        page -> page.nextCursor().isEmpty()
+                                ? null
+                                : listPage(request.toBuilder()
+                                        .setCursor(page.nextCursor().get())))
+                .flatMap(page -> page.executions().stream());
+    }
+
+    /** A page of up to 1,000 executions. The cursor is null, or comes from the previous page of the same filter. */
+    public ExecutionPage listPage(ExecutionFilter filter, int pageSize, String cursor) throws InterruptedException {
+        if (pageSize < 1) {
+            throw new IllegalArgumentException("pageSize must be positive, but is " + pageSize);
+        }
+        var request = filter.listRequest().setLimit(pageSize);
+        return listPage(cursor == null ? request : request.setCursor(cursor));
+    }
+
+    private ExecutionPage listPage(Orbit.ListExecutionsRequest.Builder request) throws InterruptedException {
+        var response = call(OrbitServiceGrpc.getListExecutionsMethod(), request.build(), 0);
+        List<String> statuses = request.getStatusesList();
+        List<ExecutionSummary> executions = response.getExecutionsList().stream()
+                // Nodes up to 0.7.0 ignore a list of statuses.
+                .filter(summary -> statuses.isEmpty() || statuses.contains(summary.getStatus()))
+                .map(ExecutionSummary::new)
+                .toList();
+        return new ExecutionPage(
+                executions, Optional.of(response.getNextCursor()).filter(next -> !next.isEmpty()));
+    }
+
+    /** Counts the matching executions. */
+    public ExecutionCount count(ExecutionFilter filter) throws InterruptedException {
+        var response = call(OrbitServiceGrpc.getCountExecutionsMethod(), filter.countRequest(), 0);
+        return new ExecutionCount(response.getCount(), response.getAtLeast());
+    }
+
+    /**
+     * The generated stub, on this client's connections and with its credentials and interceptors. It throws
+     * {@link OrbitException}, and has no deadline unless you set one. A write is retried only if it had no effect.
+     */
+    public OrbitServiceGrpc.OrbitServiceBlockingStub stub() {
+        return OrbitServiceGrpc.newBlockingStub(new StubChannel(this));
+    }
+
+    /** Like {@link #stub}, for the service that reads large inputs and outputs. */
+    public PayloadServiceGrpc.PayloadServiceBlockingStub payloadStub() {
+        return PayloadServiceGrpc.newBlockingStub(new StubChannel(this));
     }
 
     /** A handle for an existing execution. */
     public Execution execution(String id) {
-        return new Execution(this, Objects.requireNonNull(id, "id"));
+        return new Execution(this, Objects.requireNonNull(id, "id"), false);
     }
 
     /** Closes the connections and fails pending calls. */
@@ -84,7 +188,35 @@ public final class Client implements AutoCloseable {
         nodes.close();
     }
 
+    /** Sends an idempotent request, which the node may hold for {@code waitMs}. */
     <Q, R> R call(MethodDescriptor<Q, R> method, Q request, long waitMs) throws InterruptedException {
-        return nodes.call(method, request, waitMs, retryFor, traceparent.get());
+        return call(method, request, new Metadata(), policy(waitMs, true));
+    }
+
+    /** Sends a request that must not take effect twice. */
+    <Q, R> R callAtMostOnce(MethodDescriptor<Q, R> method, Q request) throws InterruptedException {
+        return call(method, request, new Metadata(), policy(0, false));
+    }
+
+    @SuppressWarnings("unchecked") // Interceptors keep the types of the request and the response.
+    <Q, R> R call(MethodDescriptor<Q, R> method, Q request, Metadata metadata, Failover.Policy policy)
+            throws InterruptedException {
+        String parent = traceparent.get();
+        if (parent != null && !metadata.containsKey(TRACEPARENT)) {
+            metadata.put(TRACEPARENT, parent);
+        }
+        Call.Sender chain = call -> (Message) nodes.call(method, (Q) call.request(), call.metadata(), policy, retryFor);
+        for (int index = interceptors.size() - 1; index >= 0; index--) {
+            Interceptor interceptor = interceptors.get(index);
+            Call.Sender next = chain;
+            chain = call -> interceptor.interceptCall(call, next);
+        }
+        return (R) chain.send(new Call(method.getFullMethodName(), (Message) request, metadata));
+    }
+
+    private static Failover.Policy policy(long waitMs, boolean idempotent) {
+        return new Failover.Policy(
+                () -> CallOptions.DEFAULT.withDeadlineAfter(REQUEST_TIMEOUT_MS + waitMs, TimeUnit.MILLISECONDS),
+                idempotent);
     }
 }

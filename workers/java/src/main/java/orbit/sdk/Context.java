@@ -1,8 +1,11 @@
 package orbit.sdk;
 
 import com.google.protobuf.ByteString;
+import java.time.Duration;
 import java.time.Instant;
+import java.util.Map;
 import java.util.Optional;
+import java.util.concurrent.TimeUnit;
 import java.util.function.Consumer;
 import orbit.worker.v1.Worker.Task;
 
@@ -33,6 +36,36 @@ public final class Context {
     /** True if this attempt may have been delivered before. */
     public boolean redelivery() {
         return task.getRedelivery();
+    }
+
+    /** The task's name. */
+    public String taskName() {
+        return task.getTaskName();
+    }
+
+    /** The task's input, for an {@link Interceptor}. Throws IllegalArgumentException if it is not of that type. */
+    public <T> T input(Class<T> type) {
+        return Payloads.decode(codec, task.getInput(), type);
+    }
+
+    /**
+     * The fields workflow, execution, run, step, task and attempt. If SLF4J is on the class path, they are in the MDC
+     * of the handler's thread. Use this map for other threads and other loggers.
+     */
+    public Map<String, String> logFields() {
+        return Map.of(
+                "workflow",
+                workflow(),
+                "execution",
+                executionId(),
+                "run",
+                Integer.toString(run()),
+                "step",
+                stepId(),
+                "task",
+                taskName(),
+                "attempt",
+                Integer.toString(attempt()));
     }
 
     /** The execution's id. */
@@ -81,6 +114,21 @@ public final class Context {
     /** True after a cancellation, a timeout or the end of the shutdown grace period. */
     public boolean cancelled() {
         return cancellation.reason() != null;
+    }
+
+    /** The first reason for which the handler was cancelled. */
+    public Optional<CancelReason> cancelReason() {
+        return Optional.ofNullable(cancellation.reason());
+    }
+
+    /** True once the worker's grace period has begun. This cancels nothing; it is the time to save a checkpoint. */
+    public boolean shuttingDown() {
+        return cancellation.shutdown().getCount() == 0;
+    }
+
+    /** Waits up to the given time for the grace period to begin, and returns {@link #shuttingDown}. */
+    public boolean awaitShutdown(Duration timeout) throws InterruptedException {
+        return cancellation.shutdown().await(TimeUnit.NANOSECONDS.convert(timeout), TimeUnit.NANOSECONDS);
     }
 
     /** Resets the task's heartbeat timeout. */

@@ -1,24 +1,21 @@
 package orbit.sdk;
 
-import io.grpc.CallOptions;
 import io.grpc.Channel;
 import io.grpc.ChannelCredentials;
 import io.grpc.ClientInterceptors;
-import io.grpc.Deadline;
 import io.grpc.Grpc;
 import io.grpc.InsecureChannelCredentials;
 import io.grpc.ManagedChannel;
 import io.grpc.Metadata;
-import io.grpc.MethodDescriptor;
-import io.grpc.StatusRuntimeException;
 import io.grpc.TlsChannelCredentials;
-import io.grpc.stub.ClientCalls;
 import io.grpc.stub.MetadataUtils;
 import java.io.IOException;
+import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.List;
 import java.util.Objects;
 import java.util.concurrent.TimeUnit;
+import java.util.concurrent.atomic.AtomicReference;
 import java.util.function.Supplier;
 import java.util.regex.Matcher;
 import java.util.regex.Pattern;
@@ -79,6 +76,22 @@ public final class Endpoint {
         return new Endpoint(addresses, credentials, Objects.requireNonNull(supplier, "supplier"));
     }
 
+    /**
+     * A copy that reads a bearer token from a file for each request or stream. While the file is missing or empty, the
+     * last token stays in use. After UNAUTHENTICATED, a request is retried once if the token has changed.
+     */
+    public Endpoint withTokenFile(Path file) throws IOException {
+        var last = new AtomicReference<>(checkToken(Files.readString(file)));
+        return withToken(() -> {
+            try {
+                String text = Files.readString(file);
+                return last.updateAndGet(previous -> text.isBlank() ? previous : text);
+            } catch (IOException beingReplaced) {
+                return last.get();
+            }
+        });
+    }
+
     List<String> addresses() {
         return addresses;
     }
@@ -93,27 +106,36 @@ public final class Endpoint {
                 .build();
     }
 
-    Metadata headers() {
-        var headers = new Metadata();
-        if (token != null) {
-            headers.put(header("authorization"), "Bearer " + checkToken(token.get()));
-        }
-        return headers;
+    /** The current bearer token, or null. */
+    String readToken() {
+        return token == null ? null : checkToken(token.get());
     }
 
-    /** Sends one request. The traceparent may be null. */
-    <Q, R> R call(Channel channel, MethodDescriptor<Q, R> method, Q request, Deadline deadline, String traceparent) {
-        Metadata headers = headers();
-        if (traceparent != null) {
-            headers.put(header("traceparent"), traceparent);
-        }
-        Channel authorised = ClientInterceptors.intercept(channel, MetadataUtils.newAttachHeadersInterceptor(headers));
+    /** False if the token is the same or cannot be read. */
+    boolean tokenDiffers(String sent) {
         try {
-            return ClientCalls.blockingUnaryCall(
-                    authorised, method, CallOptions.DEFAULT.withDeadline(deadline), request);
-        } catch (StatusRuntimeException e) {
-            throw OrbitException.of(e.getStatus(), e.getTrailers());
+            return !Objects.equals(sent, readToken());
+        } catch (RuntimeException e) {
+            Log.warn("cannot read the token: " + e);
+            return false;
         }
+    }
+
+    /** A view of the channel that sends the current token. */
+    Channel authorised(Channel channel) {
+        return withHeaders(channel, headers(readToken()));
+    }
+
+    static Channel withHeaders(Channel channel, Metadata headers) {
+        return ClientInterceptors.intercept(channel, MetadataUtils.newAttachHeadersInterceptor(headers));
+    }
+
+    static Metadata headers(String bearerToken) {
+        var headers = new Metadata();
+        if (bearerToken != null) {
+            headers.put(header("authorization"), "Bearer " + bearerToken);
+        }
+        return headers;
     }
 
     static Metadata.Key<String> header(String name) {

@@ -6,6 +6,7 @@ import java.util.List;
 import java.util.Map;
 import java.util.Set;
 import java.util.UUID;
+import java.util.stream.Stream;
 import orbit.api.v1.Orbit;
 import orbit.api.v1.OrbitServiceGrpc;
 import orbit.api.v1.PayloadServiceGrpc;
@@ -18,15 +19,22 @@ public final class Execution {
 
     private final Client client;
     private final String id;
+    private final boolean created;
 
-    Execution(Client client, String id) {
+    Execution(Client client, String id, boolean created) {
         this.client = client;
         this.id = id;
+        this.created = created;
     }
 
     /** The execution id. */
     public String id() {
         return id;
+    }
+
+    /** True if the call that returned this handle started the execution. */
+    public boolean created() {
+        return created;
     }
 
     /** Sends a signal with a random deduplication id, so the client's retries deliver it once. */
@@ -36,12 +44,18 @@ public final class Execution {
 
     /** Sends a signal, which is delivered once per deduplication id. */
     public void signal(String name, Object payload, String dedupId) throws InterruptedException {
-        var request = Orbit.SignalExecutionRequest.newBuilder()
+        client.call(
+                OrbitServiceGrpc.getSignalExecutionMethod(),
+                signalRequest(name, payload, dedupId).build(),
+                0);
+    }
+
+    Orbit.SignalExecutionRequest.Builder signalRequest(String name, Object payload, String dedupId) {
+        return Orbit.SignalExecutionRequest.newBuilder()
                 .setExecutionId(id)
                 .setSignal(name)
                 .setPayload(Payloads.encode(client.codec(), payload))
                 .setDedupId(dedupId);
-        client.call(OrbitServiceGrpc.getSignalExecutionMethod(), request.build(), 0);
     }
 
     /** Evaluates a query. */
@@ -69,6 +83,72 @@ public final class Execution {
         client.call(OrbitServiceGrpc.getCancelExecutionMethod(), request.build(), 0);
     }
 
+    /** Stops the workflow from advancing. Signals and task results are still recorded. */
+    public void pause() throws InterruptedException {
+        var request = Orbit.PauseExecutionRequest.newBuilder().setExecutionId(id);
+        client.call(OrbitServiceGrpc.getPauseExecutionMethod(), request.build(), 0);
+    }
+
+    /** Continues a paused execution. */
+    public void resume() throws InterruptedException {
+        var request = Orbit.ResumeExecutionRequest.newBuilder().setExecutionId(id);
+        client.call(OrbitServiceGrpc.getResumeExecutionMethod(), request.build(), 0);
+    }
+
+    /**
+     * Runs failed or suspended units again: those with the given keys, or else all. A redrive is not idempotent, so an
+     * unknown outcome throws {@link OrbitException}; check the state before repeating it.
+     */
+    public void redrive(String... steps) throws InterruptedException {
+        redrive(Orbit.RedriveExecutionRequest.newBuilder(), steps);
+    }
+
+    /** Like {@link #redrive}, but makes the units succeed with the given output. */
+    public void resolveSteps(Object output, String... steps) throws InterruptedException {
+        var request = Orbit.RedriveExecutionRequest.newBuilder().setAction("resolve");
+        redrive(request.setOutput(Payloads.encode(client.codec(), output)), steps);
+    }
+
+    /** Like {@link #redrive}, but fails suspended units permanently. */
+    public void failSteps(String... steps) throws InterruptedException {
+        redrive(Orbit.RedriveExecutionRequest.newBuilder().setAction("fail"), steps);
+    }
+
+    private void redrive(Orbit.RedriveExecutionRequest.Builder request, String[] steps) throws InterruptedException {
+        request.setExecutionId(id).addAllSteps(List.of(steps));
+        client.callAtMostOnce(OrbitServiceGrpc.getRedriveExecutionMethod(), request.build());
+    }
+
+    /** Deletes a finished execution. An unknown outcome is not retried, because the id may be in use again. */
+    public void delete() throws InterruptedException {
+        var request = Orbit.DeleteExecutionRequest.newBuilder().setExecutionId(id);
+        client.callAtMostOnce(OrbitServiceGrpc.getDeleteExecutionMethod(), request.build());
+    }
+
+    /** The events of the latest run, with the fields of the HTTP API. It is paged like {@link Client#list}. */
+    public Stream<Map<?, ?>> history() throws InterruptedException {
+        return history(Orbit.GetHistoryRequest.newBuilder());
+    }
+
+    /** The events of a run, from the given sequence number on. Both numbers start at 1. */
+    public Stream<Map<?, ?>> history(int run, long from) throws InterruptedException {
+        return history(Orbit.GetHistoryRequest.newBuilder().setRun(run).setFrom(from));
+    }
+
+    private Stream<Map<?, ?>> history(Orbit.GetHistoryRequest.Builder request) throws InterruptedException {
+        var method = OrbitServiceGrpc.getGetHistoryMethod();
+        var first = client.call(method, request.setExecutionId(id).build(), 0);
+        request.setRun(first.getRun());
+        return Paging.pages(
+                        first,
+                        page -> page.hasNext()
+                                ? client.call(
+                                        method, request.setFrom(page.getNext()).build(), 0)
+                                : null)
+                .flatMap(page -> page.getEventsList().stream())
+                .map(event -> Payloads.decode(JacksonCodec.DEFAULT, event, Map.class));
+    }
+
     /** The state of the latest run, with the fields of the HTTP API. */
     public Map<?, ?> state() throws InterruptedException {
         var request = Orbit.GetExecutionRequest.newBuilder().setExecutionId(id);
@@ -80,7 +160,6 @@ public final class Execution {
         Orbit.ExecutionState end = awaitEnd();
         Map<?, ?> state = parse(end);
         if (!end.getSummary().getStatus().equals("COMPLETED")) {
-
             throw new ExecutionFailedException(id, end.getSummary().getStatus(), (Map<?, ?>) state.get("error"));
         }
         ByteString output = state.get("omitted") instanceof List<?> omitted && omitted.contains("output")

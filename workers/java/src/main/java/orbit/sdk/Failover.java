@@ -1,17 +1,26 @@
 package orbit.sdk;
 
+import io.grpc.Attributes;
+import io.grpc.CallOptions;
+import io.grpc.ClientStreamTracer;
 import io.grpc.Deadline;
 import io.grpc.ManagedChannel;
+import io.grpc.Metadata;
 import io.grpc.MethodDescriptor;
+import io.grpc.StatusRuntimeException;
+import io.grpc.stub.ClientCalls;
 import java.time.Duration;
 import java.util.List;
 import java.util.Set;
 import java.util.concurrent.TimeUnit;
+import java.util.function.Supplier;
 
-/** Sends idempotent requests, and retries transient errors on the next node. */
+/** Sends requests, and retries transient errors on the next node. */
 final class Failover {
-    private static final long REQUEST_TIMEOUT_MS = 15_000;
     private static final long OVERLOADED_PAUSE_MS = 1_000;
+    /** Codes with which a node refuses a request before it has any effect. */
+    private static final Set<String> REFUSED = Set.of("NO_LEADER", "OVERLOADED");
+
     private static final Set<String> TRANSIENT = Set.of(
             "NO_LEADER",
             "OVERLOADED",
@@ -27,45 +36,77 @@ final class Failover {
     private final List<ManagedChannel> channels;
     private volatile int preferred;
 
+    /** The options of each attempt. A request that is not idempotent is retried only if it had no effect. */
+    record Policy(Supplier<CallOptions> options, boolean idempotent) {}
+
     Failover(Endpoint endpoint) {
         this.endpoint = endpoint;
         this.channels = endpoint.addresses().stream().map(endpoint::open).toList();
     }
 
-    /** The node may hold the request for {@code waitMs}. */
-    <Q, R> R call(MethodDescriptor<Q, R> method, Q request, long waitMs, Duration retryFor, String traceparent)
+    <Q, R> R call(MethodDescriptor<Q, R> method, Q request, Metadata metadata, Policy policy, Duration retryFor)
             throws InterruptedException {
         var backoff = new Backoff();
         Deadline giveUp = null;
+        boolean tokenRetried = false;
         while (true) {
             int index = preferred;
             ManagedChannel channel = channels.get(index);
+            String token = endpoint.readToken();
+            Metadata headers = Endpoint.headers(token);
+            headers.merge(metadata);
+            var detector = new SendDetector();
+            OrbitException error;
             try {
-                Deadline deadline = Deadline.after(REQUEST_TIMEOUT_MS + waitMs, TimeUnit.MILLISECONDS);
-                return endpoint.call(channel, method, request, deadline, traceparent);
-            } catch (OrbitException e) {
-                if (Thread.interrupted()) {
-                    throw new InterruptedException();
-                }
-                if (channel.isShutdown()) {
-                    throw new IllegalStateException("the client is closed", e);
-                }
-                if (!TRANSIENT.contains(e.code())) {
-                    throw e;
-                }
-                preferred = (index + 1) % channels.size();
-                // gRPC's own backoff grows to two minutes.
-                channel.resetConnectBackoff();
-                giveUp = giveUp == null ? Deadline.after(retryFor.toMillis(), TimeUnit.MILLISECONDS) : giveUp;
-                if (giveUp.isExpired()) {
-                    throw e;
-                }
-                Thread.sleep(backoff.nextMs() + (e.code().equals("OVERLOADED") ? OVERLOADED_PAUSE_MS : 0));
+                CallOptions options = policy.options().get().withStreamTracerFactory(detector);
+                return ClientCalls.blockingUnaryCall(Endpoint.withHeaders(channel, headers), method, options, request);
+            } catch (StatusRuntimeException e) {
+                error = OrbitException.of(
+                        e.getStatus(), e.getTrailers(), endpoint.addresses().get(index));
             }
+            if (Thread.interrupted()) {
+                throw new InterruptedException();
+            }
+            if (channel.isShutdown()) {
+                throw new IllegalStateException("the client is closed", error);
+            }
+            if (error.unauthenticated() && !tokenRetried && endpoint.tokenDiffers(token)) {
+                tokenRetried = true;
+                continue;
+            }
+            if (error.fromNode() && !TRANSIENT.contains(error.code())) {
+                throw error;
+            }
+            preferred = (index + 1) % channels.size();
+            // gRPC's own backoff grows to two minutes.
+            channel.resetConnectBackoff();
+            giveUp = giveUp == null ? Deadline.after(retryFor.toMillis(), TimeUnit.MILLISECONDS) : giveUp;
+            boolean noEffect = REFUSED.contains(error.code())
+                    || !detector.sent && error.code().equals("UNAVAILABLE");
+            Deadline next = policy.options().get().getDeadline();
+            if (giveUp.isExpired() || next != null && next.isExpired() || !policy.idempotent() && !noEffect) {
+                throw error;
+            }
+            Thread.sleep(backoff.nextMs() + (error.code().equals("OVERLOADED") ? OVERLOADED_PAUSE_MS : 0));
         }
     }
 
     void close() {
         channels.forEach(ManagedChannel::shutdownNow);
+    }
+
+    /** Notes whether an attempt reached a connection. */
+    private static final class SendDetector extends ClientStreamTracer.Factory {
+        volatile boolean sent;
+
+        @Override
+        public ClientStreamTracer newClientStreamTracer(ClientStreamTracer.StreamInfo info, Metadata headers) {
+            return new ClientStreamTracer() {
+                @Override
+                public void streamCreated(Attributes transport, Metadata streamHeaders) {
+                    sent = true;
+                }
+            };
+        }
     }
 }

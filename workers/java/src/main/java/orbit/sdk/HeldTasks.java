@@ -2,8 +2,13 @@ package orbit.sdk;
 
 import com.google.protobuf.ByteString;
 import java.time.Duration;
+import java.util.ArrayDeque;
+import java.util.ArrayList;
+import java.util.Deque;
+import java.util.HashMap;
 import java.util.LinkedHashMap;
 import java.util.LinkedHashSet;
+import java.util.List;
 import java.util.Map;
 import java.util.Set;
 import java.util.concurrent.CompletableFuture;
@@ -16,15 +21,20 @@ import orbit.worker.v1.Worker.Ack;
 import orbit.worker.v1.Worker.FailRequest;
 import orbit.worker.v1.Worker.Result;
 import orbit.worker.v1.Worker.Task;
+import orbit.worker.v1.Worker.TaskHeartbeatRequest;
 
 /** Tasks from their arrival until their result is acknowledged. They outlive any stream. */
 final class HeldTasks {
     private static final Set<String> RETRYABLE_ACKS = Set.of("NO_LEADER", "OVERLOADED", "OUTCOME_UNKNOWN");
     private static final long MAX_THROTTLE_MS = 1_000;
+    /** The node's timer starts earlier, so its cancel can arrive shortly before the local timeout. */
+    private static final long TIMEOUT_MARGIN_MS = 250;
 
     private final Map<String, HeldTask> tasks = new LinkedHashMap<>();
     /** Tasks with a heartbeat or result to send. */
     private final Set<HeldTask> due = new LinkedHashSet<>();
+    /** Unfinished tasks by idempotency key, in order of arrival. Only the first of each key runs. */
+    private final Map<String, Deque<HeldTask>> byKey = new HashMap<>();
 
     private final WorkerConfig config;
     private final EventLoop loop;
@@ -33,6 +43,8 @@ final class HeldTasks {
     private int running;
 
     private static final class HeldTask {
+        final long arrivedAt = System.nanoTime();
+        final String key;
         final String token;
         final String name;
         final long throttleMs;
@@ -40,6 +52,8 @@ final class HeldTasks {
         final Backoff backoff = new Backoff();
         /** The timeout while the task runs, and then the pause before a resend. */
         Future<?> timer = EventLoop.NO_TIMER;
+        /** Null once the task has ended, which frees its input. */
+        Task task;
         /** Null while the task runs. */
         Result result;
         /** The result is a substitute for one that the node could not parse. */
@@ -52,11 +66,18 @@ final class HeldTasks {
         final AtomicInteger heartbeats = new AtomicInteger();
 
         HeldTask(Task task) {
+            this.task = task;
+            key = task.getIdempotencyKey().isEmpty() ? task.getToken() : task.getIdempotencyKey();
             token = task.getToken();
             name = task.getTaskName();
             throttleMs = task.hasHeartbeatTimeoutMs()
                     ? Math.min(MAX_THROTTLE_MS, task.getHeartbeatTimeoutMs() / 4)
                     : MAX_THROTTLE_MS;
+        }
+
+        ByteString checkpoint() {
+            // After a success, no retry needs the checkpoint.
+            return result != null && result.hasComplete() ? null : details.get();
         }
     }
 
@@ -81,20 +102,42 @@ final class HeldTasks {
         running++;
         config.measure(metrics -> metrics.slots(running, config.slots()));
         if (task.hasTimeoutMs()) {
-            held.timer = loop.after(task.getTimeoutMs(), () -> held.cancellation.cancel("the task timed out"));
+            held.timer = loop.after(task.getTimeoutMs(), () -> cancel(held, CancelReason.TIMEOUT));
         }
-        long started = System.nanoTime();
-        CompletableFuture.supplyAsync(() -> execute(task, held), threads)
-                // Reporting an error can itself fail, for example when memory is exhausted.
-                .exceptionally(error -> SdkFailure.UNHANDLED_ERROR.result(held.token, error.toString()))
-                .thenAccept(result -> loop.execute(() -> finish(held, result, System.nanoTime() - started)));
+        Deque<HeldTask> queue = byKey.computeIfAbsent(held.key, key -> new ArrayDeque<>());
+        queue.add(held);
+        if (queue.size() == 1) {
+            launch(held);
+        }
     }
 
     void cancel(String token) {
         HeldTask held = tasks.get(token);
-        if (held != null) {
-            held.cancellation.cancel("the task was cancelled");
+        if (held != null && held.result == null) {
+            long elapsedMs = TimeUnit.NANOSECONDS.toMillis(System.nanoTime() - held.arrivedAt);
+            boolean timedOut = held.task.hasTimeoutMs() && elapsedMs + TIMEOUT_MARGIN_MS >= held.task.getTimeoutMs();
+            cancel(held, timedOut ? CancelReason.TIMEOUT : CancelReason.REQUESTED);
         }
+    }
+
+    /** Tells the handlers that the grace period has begun. */
+    void announceShutdown() {
+        tasks.values().forEach(held -> held.cancellation.shutdown().countDown());
+    }
+
+    /** The newest heartbeat details of each task that has not succeeded. */
+    List<TaskHeartbeatRequest> checkpoints() {
+        List<TaskHeartbeatRequest> checkpoints = new ArrayList<>();
+        for (HeldTask held : tasks.values()) {
+            ByteString details = held.checkpoint();
+            if (details != null && !details.isEmpty()) {
+                checkpoints.add(TaskHeartbeatRequest.newBuilder()
+                        .setToken(held.token)
+                        .setDetails(details)
+                        .build());
+            }
+        }
+        return checkpoints;
     }
 
     void acknowledge(Ack ack) {
@@ -138,8 +181,7 @@ final class HeldTasks {
 
     void drainInto(Batch batch) {
         for (HeldTask held : due) {
-            // After a success, no retry needs the checkpoint.
-            ByteString details = held.result != null && held.result.hasComplete() ? null : held.details.get();
+            ByteString details = held.checkpoint();
             if (details != null && !batch.taskHeartbeat(held.token, details)) {
                 held.details.compareAndSet(details, ByteString.EMPTY);
                 Log.warn("dropped heartbeat details of " + held.name + ": too large");
@@ -152,7 +194,8 @@ final class HeldTasks {
     }
 
     void close() {
-        tasks.values().forEach(held -> held.cancellation.cancel("the worker has stopped"));
+        announceShutdown();
+        tasks.values().forEach(held -> held.cancellation.cancel(CancelReason.SHUTDOWN));
         threads.shutdown();
     }
 
@@ -167,6 +210,37 @@ final class HeldTasks {
         }
     }
 
+    private void launch(HeldTask held) {
+        Task task = held.task;
+        long started = System.nanoTime();
+        CompletableFuture.supplyAsync(() -> execute(task, held), threads)
+                // Reporting an error can itself fail, for example when memory is exhausted.
+                .exceptionally(error -> SdkFailure.UNHANDLED_ERROR.result(held.token, Errors.message(error)))
+                .thenAccept(result -> loop.execute(() -> {
+                    finish(held, result, System.nanoTime() - started);
+                    launchNext(held.key);
+                }));
+    }
+
+    private void launchNext(String key) {
+        Deque<HeldTask> queue = byKey.get(key);
+        queue.remove();
+        if (queue.isEmpty()) {
+            byKey.remove(key);
+        } else {
+            launch(queue.element());
+        }
+    }
+
+    private void cancel(HeldTask held, CancelReason reason) {
+        held.cancellation.cancel(reason);
+        Deque<HeldTask> queue = byKey.get(held.key);
+        if (queue.element() != held) {
+            queue.remove(held);
+            finish(held, SdkFailure.STOPPED.result(held.token, reason.message()), 0);
+        }
+    }
+
     /** Runs on the handler's thread. */
     private Result execute(Task task, HeldTask held) {
         String version = task.getContractVersion();
@@ -175,7 +249,7 @@ final class HeldTasks {
             return SdkFailure.NO_HANDLER.result(
                     held.token, "this worker has no handler for " + held.name + "@" + version);
         }
-        return definition.execute(task, config.codec(), details -> heartbeat(held, details), held.cancellation);
+        return definition.execute(task, config.taskOptions(), details -> heartbeat(held, details), held.cancellation);
     }
 
     /** Runs on the handler's thread. Coalescing here keeps a tight loop from flooding the session thread. */
@@ -202,6 +276,7 @@ final class HeldTasks {
     private void finish(HeldTask held, Result result, long nanos) {
         held.timer.cancel(false);
         held.result = result;
+        held.task = null;
         running--;
         markDue(held);
         String errorCode = result.hasFail() ? result.getFail().getErrorCode() : null;

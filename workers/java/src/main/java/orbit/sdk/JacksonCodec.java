@@ -2,15 +2,23 @@ package orbit.sdk;
 
 import com.fasterxml.jackson.core.JsonGenerator;
 import com.fasterxml.jackson.core.util.JsonGeneratorDelegate;
+import com.fasterxml.jackson.databind.BeanDescription;
 import com.fasterxml.jackson.databind.DeserializationFeature;
 import com.fasterxml.jackson.databind.JsonMappingException;
+import com.fasterxml.jackson.databind.JsonSerializer;
 import com.fasterxml.jackson.databind.MapperFeature;
 import com.fasterxml.jackson.databind.ObjectMapper;
+import com.fasterxml.jackson.databind.SerializationConfig;
 import com.fasterxml.jackson.databind.SerializationFeature;
+import com.fasterxml.jackson.databind.SerializerProvider;
 import com.fasterxml.jackson.databind.cfg.CoercionAction;
 import com.fasterxml.jackson.databind.cfg.CoercionInputShape;
 import com.fasterxml.jackson.databind.json.JsonMapper;
+import com.fasterxml.jackson.databind.module.SimpleModule;
+import com.fasterxml.jackson.databind.ser.BeanSerializerModifier;
 import com.fasterxml.jackson.databind.type.LogicalType;
+import com.fasterxml.jackson.datatype.jdk8.Jdk8Module;
+import com.fasterxml.jackson.datatype.jsr310.JavaTimeModule;
 import java.io.ByteArrayOutputStream;
 import java.io.IOException;
 import java.util.Arrays;
@@ -30,6 +38,9 @@ public final class JacksonCodec implements Codec {
     /** A new mapper that ignores unknown fields, and refuses missing primitives and values of the wrong type. */
     public static ObjectMapper defaultMapper() {
         return JsonMapper.builder()
+                // Named modules survive a shaded jar that loses the service files.
+                .addModules(new JavaTimeModule(), new Jdk8Module())
+                .addModule(new SimpleModule("orbit").setSerializerModifier(new FutureGuard()))
                 .findAndAddModules()
                 .disable(DeserializationFeature.FAIL_ON_UNKNOWN_PROPERTIES, DeserializationFeature.ACCEPT_FLOAT_AS_INT)
                 .disable(MapperFeature.ALLOW_COERCION_OF_SCALARS)
@@ -49,6 +60,8 @@ public final class JacksonCodec implements Codec {
     public byte[] encode(Object value) {
         var json = new ByteArrayOutputStream();
         try (JsonGenerator generator = new FiniteGenerator(mapper.createGenerator(json))) {
+            // Distinct map keys, such as 1 and "1", can have the same name in JSON.
+            generator.enable(JsonGenerator.Feature.STRICT_DUPLICATE_DETECTION);
             mapper.writeValue(generator, value);
         } catch (IOException e) {
             throw invalid(e);
@@ -74,6 +87,27 @@ public final class JacksonCodec implements Codec {
             path.append(step.getFieldName() == null ? "[" + step.getIndex() + "]" : "." + step.getFieldName());
         }
         return new IllegalArgumentException(path + ": " + mapping.getOriginalMessage(), error);
+    }
+
+    /** Refuses futures and publishers, for which Jackson would write properties such as {@code done}. */
+    private static final class FutureGuard extends BeanSerializerModifier {
+        private static final long serialVersionUID = 1;
+
+        @Override
+        public JsonSerializer<?> modifySerializer(
+                SerializationConfig config, BeanDescription bean, JsonSerializer<?> serializer) {
+            if (!Futures.isAsynchronous(bean.getBeanClass())) {
+                return serializer;
+            }
+            return new JsonSerializer<Object>() {
+                @Override
+                public void serialize(Object value, JsonGenerator json, SerializerProvider provider)
+                        throws IOException {
+                    throw JsonMappingException.from(
+                            json, "await the " + value.getClass().getName() + " first");
+                }
+            };
+        }
     }
 
     /** Refuses NaN and infinity, which Jackson would write as strings. */

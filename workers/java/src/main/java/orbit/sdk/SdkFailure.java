@@ -20,6 +20,10 @@ enum SdkFailure {
         this.unknown = unknown;
     }
 
+    Failure failure(String message) {
+        return new Failure(name(), message).retryable(retryable).unknown(unknown);
+    }
+
     Result result(String token, String message) {
         var fail = FailRequest.newBuilder()
                 .setToken(token)

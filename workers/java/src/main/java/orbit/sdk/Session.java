@@ -8,6 +8,7 @@ import java.util.Collections;
 import java.util.List;
 import java.util.Set;
 import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.ThreadLocalRandom;
 import java.util.concurrent.TimeUnit;
 import orbit.worker.v1.Worker.NodeMessage;
 import orbit.worker.v1.Worker.RegisterRequest;
@@ -41,6 +42,7 @@ final class Session implements WorkStream.Owner {
     /** Null before the first welcome. */
     private String lastAddress;
 
+    private boolean tokenRetried;
     private boolean draining;
     private boolean stopping;
     private boolean reconnectScheduled;
@@ -51,7 +53,7 @@ final class Session implements WorkStream.Owner {
         id = config.sessionFile().load();
         held = new HeldTasks(config, loop, this::requestFlush);
         addresses = new ArrayList<>(config.endpoint().addresses());
-        Collections.shuffle(addresses);
+        Collections.rotate(addresses, ThreadLocalRandom.current().nextInt(addresses.size()));
     }
 
     /** Callable from any thread. The future completes when the session has ended. */
@@ -64,6 +66,7 @@ final class Session implements WorkStream.Owner {
     void stop() {
         loop.execute(() -> {
             stopping = true;
+            held.announceShutdown();
             Log.info("stopping; unfinished tasks: " + tokens().size());
             loop.after(TimeUnit.MILLISECONDS.convert(config.grace()), this::shutDown);
             requestFlush();
@@ -97,6 +100,13 @@ final class Session implements WorkStream.Owner {
     @Override
     public void onEnd(WorkStream stream, OrbitException cause) {
         boolean refused = stream == pending && cause.fromNode() && REFUSALS.contains(cause.code());
+        if (refused
+                && cause.unauthenticated()
+                && !tokenRetried
+                && config.endpoint().tokenDiffers(stream.token())) {
+            tokenRetried = true;
+            refused = false;
+        }
         // The session file may come from another worker or cluster.
         boolean storedId = !id.isEmpty() && lastAddress == null;
         if (refused && !storedId) {
@@ -117,10 +127,10 @@ final class Session implements WorkStream.Owner {
     }
 
     private void connect() {
-        Collections.rotate(addresses, 1);
+        Collections.rotate(addresses, -1);
         // Skips a draining node, unless it is the only address, which may be a load balancer.
         if (active != null && active.address().equals(addresses.get(0))) {
-            Collections.rotate(addresses, 1);
+            Collections.rotate(addresses, -1);
         }
         RegisterRequest.Builder hello = config.newHello().addAllTokens(tokens());
         if (!id.isEmpty()) {
@@ -161,6 +171,7 @@ final class Session implements WorkStream.Owner {
         active = pending;
         pending = null;
         draining = false;
+        tokenRetried = false;
         lastAddress = active.address();
         if (!id.equals(welcome.getWorkerSessionId())) {
             id = welcome.getWorkerSessionId();
@@ -211,8 +222,12 @@ final class Session implements WorkStream.Owner {
             Log.warn("the grace period ended; abandoned tasks: " + tokens().size());
         }
         disconnect();
-        if (!id.isEmpty() && lastAddress != null) {
-            unregister();
+        if (lastAddress != null) {
+            Collections.swap(addresses, 0, addresses.indexOf(lastAddress));
+            Checkpoints.send(config.endpoint(), addresses, held.checkpoints());
+            if (!id.isEmpty()) {
+                unregister();
+            }
         }
         loop.close();
         done.complete(null);
@@ -221,11 +236,12 @@ final class Session implements WorkStream.Owner {
     private void unregister() {
         Deadline deadline = Deadline.after(UNREGISTER_TIMEOUT_MS, TimeUnit.MILLISECONDS);
         var request = UnregisterRequest.newBuilder().setWorkerSessionId(id).build();
-        Collections.swap(addresses, 0, addresses.indexOf(lastAddress));
         for (String address : addresses) {
             ManagedChannel channel = config.endpoint().open(address);
             try {
-                config.endpoint().call(channel, WorkerServiceGrpc.getUnregisterMethod(), request, deadline, null);
+                WorkerServiceGrpc.newBlockingStub(config.endpoint().authorised(channel))
+                        .withDeadline(deadline)
+                        .unregister(request);
                 config.sessionFile().save("");
                 return;
             } catch (RuntimeException e) {

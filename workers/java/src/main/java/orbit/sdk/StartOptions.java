@@ -37,6 +37,10 @@ public final class StartOptions {
         return this;
     }
 
+    boolean hasId() {
+        return request.hasExecutionId();
+    }
+
     Orbit.StartExecutionRequest.Builder newRequest() {
         var copy = request.clone();
         return copy.hasExecutionId()

@@ -1,11 +1,10 @@
 package orbit.sdk;
 
 import com.google.protobuf.ByteString;
-import java.io.PrintWriter;
-import java.io.StringWriter;
+import java.util.List;
+import java.util.Map;
 import java.util.Objects;
-import java.util.concurrent.CompletionException;
-import java.util.concurrent.ExecutionException;
+import java.util.concurrent.Callable;
 import java.util.function.Consumer;
 import orbit.worker.v1.Worker.CompleteRequest;
 import orbit.worker.v1.Worker.FailRequest;
@@ -20,41 +19,65 @@ record TaskDefinition<I>(Class<I> inputType, Handler<I, ?> handler) {
     }
 
     /** Runs one attempt on the calling thread. Every error becomes a failed result. */
-    Result execute(Task task, Codec codec, Consumer<ByteString> heartbeats, Cancellation cancellation) {
+    Result execute(Task task, TaskOptions options, Consumer<ByteString> heartbeats, Cancellation cancellation) {
+        var ctx = new Context(task, options.codec(), heartbeats, cancellation);
+        Runnable restoreLogContext = Libraries.SLF4J ? LogContext.enter(ctx) : () -> {};
         try {
-            return invoke(task, codec, new Context(task, codec, heartbeats, cancellation), cancellation);
+            return complete(task.getToken(), intercept(ctx, options.interceptors(), cancellation), options.codec());
         } catch (Throwable error) {
-            boolean wrapped = error instanceof CompletionException || error instanceof ExecutionException;
-            if ((wrapped ? error.getCause() : error) instanceof Failure failure) {
-                return report(task.getToken(), failure, codec);
+            Failure failure = Errors.declared(error);
+            if (failure != null) {
+                return report(task.getToken(), failure, options.codec());
             }
             if (cancellation.reason() != null) {
-                return SdkFailure.STOPPED.result(task.getToken(), cancellation.reason());
+                return SdkFailure.STOPPED.result(
+                        task.getToken(), cancellation.reason().message());
             }
-            var trace = new StringWriter();
-            error.printStackTrace(new PrintWriter(trace));
-            Log.warn("task " + task.getTaskName() + " threw " + trace);
-            return SdkFailure.UNHANDLED_ERROR.result(task.getToken(), trace.toString());
+            String stack = Errors.stack(error);
+            Log.warn("task " + task.getTaskName() + " threw " + Errors.message(error) + "\n" + stack);
+            failure = SdkFailure.UNHANDLED_ERROR
+                    .failure(Errors.message(error))
+                    .details(options.stackTraces() ? Map.of("stack", stack) : null);
+            return report(task.getToken(), failure, JacksonCodec.DEFAULT);
+        } finally {
+            restoreLogContext.run();
         }
     }
 
-    private Result invoke(Task task, Codec codec, Context ctx, Cancellation cancellation) throws Exception {
-        String token = task.getToken();
-        I input;
-        try {
-            input = Payloads.decode(codec, task.getInput(), inputType);
-        } catch (IllegalArgumentException e) {
-            return SdkFailure.INVALID_INPUT.result(token, "invalid input: " + e.getMessage());
+    private Object intercept(Context ctx, List<Interceptor> interceptors, Cancellation cancellation) throws Exception {
+        Callable<Object> chain = () -> Futures.await(handler.handle(checkedInput(ctx), ctx));
+        for (int index = interceptors.size() - 1; index >= 0; index--) {
+            Interceptor interceptor = interceptors.get(index);
+            Callable<Object> next = chain;
+            chain = () -> Futures.await(interceptor.interceptTask(ctx, next));
         }
-        if (input == null && inputType != Object.class && inputType != Void.class) {
-            return SdkFailure.INVALID_INPUT.result(token, "the input is null; expected " + inputType.getSimpleName());
-        }
-        Object output;
         cancellation.enter();
         try {
-            output = handler.handle(input, ctx);
+            return chain.call();
         } finally {
             cancellation.exit();
+        }
+    }
+
+    private I checkedInput(Context ctx) {
+        I input;
+        try {
+            input = ctx.input(inputType);
+            if (Libraries.BEAN_VALIDATION) {
+                Constraints.check(input, "$");
+            }
+        } catch (IllegalArgumentException e) {
+            throw SdkFailure.INVALID_INPUT.failure("invalid input: " + e.getMessage());
+        }
+        if (input == null && inputType != Object.class && inputType != Void.class) {
+            throw SdkFailure.INVALID_INPUT.failure("the input is null; expected " + inputType.getSimpleName());
+        }
+        return input;
+    }
+
+    private static Result complete(String token, Object output, Codec codec) {
+        if (output != null && Futures.isAsynchronous(output.getClass())) {
+            return SdkFailure.INVALID_OUTPUT.result(token, "the output is a publisher; return a value or a future");
         }
         try {
             var complete = CompleteRequest.newBuilder().setToken(token).setOutput(Payloads.encode(codec, output));

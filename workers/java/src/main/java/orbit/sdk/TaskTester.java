@@ -21,6 +21,7 @@ public final class TaskTester {
             .setStepId("test")
             .setIdempotencyKey("test")
             .setAttempt(1);
+    private final List<Interceptor> interceptors = new CopyOnWriteArrayList<>();
     private Codec codec = JacksonCodec.DEFAULT;
     private Object lastDetails;
 
@@ -65,7 +66,24 @@ public final class TaskTester {
 
     /** Cancels the task, before the run or from another thread. */
     public TaskTester cancel() {
-        cancellation.cancel("the task was cancelled");
+        return cancel(CancelReason.REQUESTED);
+    }
+
+    /** Cancels the task for the given reason. */
+    public TaskTester cancel(CancelReason reason) {
+        cancellation.cancel(reason);
+        return this;
+    }
+
+    /** Sets {@link Context#shuttingDown}, before the run or from another thread. */
+    public TaskTester shutDown() {
+        cancellation.shutdown().countDown();
+        return this;
+    }
+
+    /** Adds an interceptor. */
+    public TaskTester interceptor(Interceptor value) {
+        interceptors.add(value);
         return this;
     }
 
@@ -75,7 +93,8 @@ public final class TaskTester {
         if (lastDetails != null) {
             delivery.setLastHeartbeatDetails(Payloads.encode(codec, lastDetails));
         }
-        Result result = definition.execute(delivery.build(), codec, heartbeats::add, cancellation);
+        Result result = definition.execute(
+                delivery.build(), new TaskOptions(codec, interceptors, true), heartbeats::add, cancellation);
         if (result.hasComplete()) {
             return Payloads.decode(codec, result.getComplete().getOutput(), outputType);
         }

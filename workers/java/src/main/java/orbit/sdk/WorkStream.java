@@ -23,6 +23,7 @@ final class WorkStream extends ClientCall.Listener<NodeMessage> {
     private static final long WELCOME_TIMEOUT_MS = 10_000;
 
     private final String address;
+    private final String token;
     private final EventLoop loop;
     private final Owner owner;
     private final ManagedChannel channel;
@@ -49,10 +50,10 @@ final class WorkStream extends ClientCall.Listener<NodeMessage> {
         this.address = address;
         this.loop = loop;
         this.owner = owner;
-        Metadata headers = endpoint.headers();
+        token = endpoint.readToken();
         channel = endpoint.open(address);
         call = channel.newCall(WorkerServiceGrpc.getWorkMethod(), CallOptions.DEFAULT.withExecutor(loop));
-        call.start(this, headers);
+        call.start(this, Endpoint.headers(token));
         call.request(1);
         call.sendMessage(WorkerMessage.newBuilder().setHello(hello).build());
         timer = loop.after(WELCOME_TIMEOUT_MS, () -> timeOut("the hello"));
@@ -60,6 +61,11 @@ final class WorkStream extends ClientCall.Listener<NodeMessage> {
 
     String address() {
         return address;
+    }
+
+    /** The bearer token that was sent, or null. */
+    String token() {
+        return token;
     }
 
     Duration age() {
@@ -122,7 +128,7 @@ final class WorkStream extends ClientCall.Listener<NodeMessage> {
     public void onClose(Status status, Metadata trailers) {
         if (!closed) {
             close();
-            owner.onEnd(this, OrbitException.of(status, trailers));
+            owner.onEnd(this, OrbitException.of(status, trailers, address));
         }
     }
 

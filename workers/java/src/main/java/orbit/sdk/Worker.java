@@ -4,7 +4,9 @@ import java.net.InetAddress;
 import java.net.UnknownHostException;
 import java.nio.file.Path;
 import java.time.Duration;
+import java.util.ArrayList;
 import java.util.HashMap;
+import java.util.List;
 import java.util.Map;
 import java.util.Objects;
 import orbit.worker.v1.Worker.TaskContract;
@@ -15,6 +17,8 @@ public final class Worker {
 
     private final Map<TaskContract, TaskDefinition<?>> tasks = new HashMap<>();
     private final Endpoint endpoint;
+    private final List<Interceptor> interceptors = new ArrayList<>();
+    private boolean stackTraces = true;
     private String id;
     private int slots = 8;
     private Duration grace = Duration.ofSeconds(30);
@@ -78,7 +82,22 @@ public final class Worker {
         return this;
     }
 
-    /** Adds the handler for one version of a task. */
+    /** Adds an interceptor around each attempt. The first one is the outermost. */
+    public Worker interceptor(Interceptor value) {
+        interceptors.add(Objects.requireNonNull(value, "interceptor"));
+        return this;
+    }
+
+    /** Sets whether the details of UNHANDLED_ERROR hold a stack trace of up to 8 KiB. Defaults to true. */
+    public Worker stackTraces(boolean value) {
+        stackTraces = value;
+        return this;
+    }
+
+    /**
+     * Adds the handler for one version of a task. If a Jakarta Bean Validation provider is on the class path, an input
+     * that violates the constraints of its type fails with INVALID_INPUT.
+     */
     public <I> Worker task(String name, String version, Class<I> inputType, Handler<I, ?> handler) {
         if (tasks.putIfAbsent(WorkerConfig.contract(name, version), new TaskDefinition<>(inputType, handler)) != null) {
             throw new IllegalArgumentException("task " + name + "@" + version + " already has a handler");
@@ -113,7 +132,9 @@ public final class Worker {
         }
         String workerId = id == null ? hostName() : id;
         var file = new SessionFile(sessionFile);
-        return new Session(new WorkerConfig(endpoint, workerId, slots, grace, file, codec, metrics, Map.copyOf(tasks)));
+        var options = new TaskOptions(codec, interceptors, stackTraces);
+        return new Session(
+                new WorkerConfig(endpoint, workerId, slots, grace, file, options, metrics, Map.copyOf(tasks)));
     }
 
     private static String hostName() {

@@ -14,7 +14,7 @@ record WorkerConfig(
         int slots,
         Duration grace,
         SessionFile sessionFile,
-        Codec codec,
+        TaskOptions taskOptions,
         Metrics metrics,
         Map<TaskContract, TaskDefinition<?>> tasks) {
     static TaskContract contract(String name, String version) {

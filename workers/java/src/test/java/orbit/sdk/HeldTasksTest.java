@@ -14,6 +14,8 @@ import orbit.worker.v1.Worker.TaskHeartbeatRequest;
 import org.junit.jupiter.api.Test;
 
 class HeldTasksTest {
+    private static final TaskOptions OPTIONS = new TaskOptions(JacksonCodec.DEFAULT, List.of(), true);
+
     private final CompletableFuture<Void> firstSent = new CompletableFuture<>();
     private final CompletableFuture<Void> lastSent = new CompletableFuture<>();
     private HeldTasks held;
@@ -39,7 +41,7 @@ class HeldTasksTest {
     void throttledDetailsAreSentWhileTheHandlerRuns() throws Exception {
         Map<TaskContract, TaskDefinition<?>> tasks =
                 Map.of(WorkerConfig.contract("beat", "1"), new TaskDefinition<>(Void.class, this::beat));
-        var config = new WorkerConfig(null, "test", 1, null, null, JacksonCodec.DEFAULT, new Metrics() {}, tasks);
+        var config = new WorkerConfig(null, "test", 1, null, null, OPTIONS, new Metrics() {}, tasks);
         var task = Task.newBuilder().setTaskName("beat").setContractVersion("1");
         var loop = new EventLoop(lastSent::completeExceptionally);
         held = new HeldTasks(config, loop, this::flush);
@@ -56,7 +58,7 @@ class HeldTasksTest {
     void theReasonForResendingIsLoggedOnce() throws Exception {
         Map<TaskContract, TaskDefinition<?>> tasks =
                 Map.of(WorkerConfig.contract("one", "1"), new TaskDefinition<>(Void.class, (input, ctx) -> 1));
-        var config = new WorkerConfig(null, "test", 1, null, null, JacksonCodec.DEFAULT, new Metrics() {}, tasks);
+        var config = new WorkerConfig(null, "test", 1, null, null, OPTIONS, new Metrics() {}, tasks);
         var task = Task.newBuilder().setToken("t").setTaskName("one").setContractVersion("1");
         var refusal = Ack.newBuilder().setToken("t").setErrorCode("OVERLOADED").setReason("no space");
         var acks = List.of(refusal, refusal);

@@ -10,14 +10,22 @@ import java.util.regex.Pattern;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
-/** Needs the installed SDK: {@code mvn install surefire:test@installed}. */
+/**
+ * Needs the installed SDK: {@code mvn install surefire:test@installed}. It runs on the newest supported protobuf and
+ * without the optional dependencies; the other tests run on the oldest and with them.
+ */
 class ReadmeIT {
     private static final String POM = """
             <project>
               <modelVersion>4.0.0</modelVersion>
               <groupId>example</groupId><artifactId>shop</artifactId><version>1</version>
               <properties><maven.compiler.release>17</maven.compiler.release></properties>
-              <dependencies>%s</dependencies>
+              <dependencies>
+                %s
+                <dependency>
+                  <groupId>com.google.protobuf</groupId><artifactId>protobuf-java</artifactId><version>4.36.2</version>
+                </dependency>
+              </dependencies>
             </project>
             """;
 
