@@ -16,8 +16,9 @@
     <maven.compiler.release>17</maven.compiler.release>
     <project.build.sourceEncoding>UTF-8</project.build.sourceEncoding>
     <grpc.version>1.85.1</grpc.version>
-    <!-- The oldest supported version. Generated code runs on newer runtimes, but not on older ones. -->
-    <protobuf.version>3.25.9</protobuf.version>
+    <!-- The version that applications get. The SDK itself is built with the oldest supported one, which is set in
+         .mvn/maven.config, because generated code runs on newer runtimes but not on older ones. -->
+    <protobuf.version>4.36.2</protobuf.version>
     <jackson.version>2.23.0</jackson.version>
     <opentelemetry.version>1.68.0</opentelemetry.version>
   </properties>

@@ -1,6 +1,7 @@
 package orbit.sdk;
 
 import static org.junit.jupiter.api.Assertions.assertEquals;
+import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import java.io.IOException;
 import java.nio.file.Files;
@@ -20,12 +21,7 @@ class ReadmeIT {
               <modelVersion>4.0.0</modelVersion>
               <groupId>example</groupId><artifactId>shop</artifactId><version>1</version>
               <properties><maven.compiler.release>17</maven.compiler.release></properties>
-              <dependencies>
-                %s
-                <dependency>
-                  <groupId>com.google.protobuf</groupId><artifactId>protobuf-java</artifactId><version>4.36.2</version>
-                </dependency>
-              </dependencies>
+              <dependencies>%s</dependencies>
             </project>
             """;
 
@@ -48,6 +44,8 @@ class ReadmeIT {
         String compile = "org.apache.maven.plugins:maven-compiler-plugin:3.16.0:compile";
         String copy = "org.apache.maven.plugins:maven-dependency-plugin:3.11.0:copy-dependencies";
         Program.start(dir, "mvn", "--batch-mode", "--quiet", compile, copy).output();
+
+        assertTrue(Files.exists(dir.resolve("target/dependency/protobuf-java-4.36.2.jar")));
 
         String classPath = "target/classes:target/dependency/*";
         assertEquals("42", Program.java(dir, classPath, "Offline").output());
