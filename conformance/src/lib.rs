@@ -4,7 +4,7 @@
 //!
 //! - `args`: the command line;
 //! - `runner`: runs the selected situations and prints the report;
-//! - `situations`: the thirty scripts;
+//! - `situations`: the scripts;
 //! - `fixture`: a worker process with its nodes, and the steps that scripts are made of;
 //! - `cluster`: the state of the scripted nodes, and the rules that hold in every situation;
 //! - `server`: their listeners and gRPC service;

@@ -66,7 +66,7 @@ async fn run_all(args: &Args, out: &mut (dyn Write + Send)) -> io::Result<bool> 
     Ok(failed.is_empty())
 }
 
-/// Starts the worker once, so that a command that is not a worker gives one error instead of thirty timeouts.
+/// Starts the worker once, so that a command that is not a worker gives one error instead of many timeouts.
 async fn probe(args: &Args) -> io::Result<String> {
     let mut fixture = Fixture::new(args).await?;
     fixture.spawn().map_err(io::Error::other)?;

@@ -107,7 +107,8 @@ class Worker:
 
     def on_error(self, error: grpc.aio.AioRpcError) -> None:
         code = error.trailing_metadata().get("orbit-error-code")
-        if code == "FORBIDDEN" or DEFECT == "gives-up":
+        denied = error.code() == grpc.StatusCode.PERMISSION_DENIED
+        if code == "FORBIDDEN" or DEFECT == "gives-up" or (denied and DEFECT == "trusts-proxy"):
             print(f"giving up: {error.details()}", file=sys.stderr, flush=True)
             os._exit(0 if DEFECT == "exits-with-zero" else 1)
         if (code == "UNKNOWN_SESSION" and DEFECT != "keeps-expired-session") or DEFECT == "forgets-session":

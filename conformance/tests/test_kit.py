@@ -49,6 +49,7 @@ DEFECTS = {
     "never-unregisters": (28, "without calling Unregister"),
     "ignores-grace": (29, "waiting for the worker to exit"),
     "ignores-session-file": (30, "did not resume session-1"),
+    "trusts-proxy": (31, r"exited \(exit status: 1\)"),
 }
 
 
@@ -74,7 +75,7 @@ def runs():
 
 def test_the_correct_worker_passes(runs):
     assert runs[None].returncode == 0, runs[None].stdout + runs[None].stderr
-    assert "30 passed, 0 failed" in runs[None].stdout
+    assert "31 passed, 0 failed" in runs[None].stdout
 
 
 @pytest.mark.parametrize("defect", DEFECTS)
@@ -108,7 +109,7 @@ def test_selects_by_name_or_number():
     ("arguments", "error"),
     [
         ([], "COMMAND"),
-        (["--only", "31", "--", "true"], "a number from 1 to 30"),
+        (["--only", "32", "--", "true"], "a number from 1 to 31"),
         (["--jobs", "0", "--", "true"], "--jobs"),
         (["--time-scale", "NaN", "--", "true"], "a number from 0.01"),
         (["--", "./no-such-worker"], "cannot start ./no-such-worker: No such file"),

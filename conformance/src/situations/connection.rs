@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use orbit_wire::worker::NodeMessage;
 use serde_json::json;
-use tonic::Code;
+use tonic::{Code, Status};
 
 use super::Verdict;
 use crate::cluster::{Policy, status, unavailable};
@@ -64,6 +64,26 @@ pub(super) async fn hello_refused(kit: &mut Fixture) -> Verdict {
     ensure(exit.code().is_some_and(|code| code != 0), format!("ended with {exit}"))?;
     kit.await_until("the node's message in the worker's output", |kit| kit.output.text().contains(MESSAGE)).await?;
     Ok(format!("printed the message and ended with {exit}"))
+}
+
+/// gRPC libraries report a proxy's 401, 403, 404 and 500 pages as these statuses.
+pub(super) async fn proxy_error(kit: &mut Fixture) -> Verdict {
+    kit.start().await?;
+    let task = kit.occupy("sleep").await?;
+    for (index, code) in
+        [Code::Unauthenticated, Code::PermissionDenied, Code::Unimplemented, Code::Unknown].into_iter().enumerate()
+    {
+        kit.cluster.lock().policy.refusal = Some(Status::new(code, "refused by a proxy"));
+        let seen = kit.cluster.lock().hellos.len();
+        if index == 0 {
+            kit.end_stream(unavailable());
+        }
+        kit.await_cluster("another connection attempt", |cluster| cluster.hellos.get(seen).copied()).await?;
+    }
+    kit.cluster.lock().policy.refusal = None;
+    kit.await_resumption(&[&task]).await?;
+    kit.finish(&task).await?;
+    Ok("kept its task through four refusals by a proxy".to_owned())
 }
 
 pub(super) async fn node_killed(kit: &mut Fixture) -> Verdict {

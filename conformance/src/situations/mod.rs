@@ -1,4 +1,4 @@
-//! The thirty situations. A script returns the behaviour that it observed, as an error if that was wrong.
+//! The situations. A script returns the behaviour that it observed, as an error if that was wrong.
 //!
 //! A stall must never fail a correct worker. Scripts therefore order events with files and heartbeats, and assert only
 //! lower bounds on time. An upper bound must be met in one of [`TRIALS`] trials.
@@ -175,5 +175,10 @@ pub(crate) const SITUATIONS: &[Situation] = &[
         name: "session-file",
         expected: "resumes its session with no tokens after SIGKILL",
         script: |kit| Box::pin(shutdown::session_file(kit)),
+    },
+    Situation {
+        name: "proxy-error",
+        expected: "keeps trying after a status without an Orbit error code",
+        script: |kit| Box::pin(connection::proxy_error(kit)),
     },
 ];
