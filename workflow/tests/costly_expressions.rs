@@ -83,7 +83,7 @@ fn thousands_of_groups_take_little_memory() {
 }
 
 #[test]
-fn matches_with_thousands_of_live_states_fails() {
+fn regex_with_thousands_of_live_states_fails_as_too_costly() {
     under_memory_cap(|| {
         let input = json!({"text": noise(b"ab", 2_000_000)});
         assert_starts(&value("input.text.matches('a[ab]{5000}[^ab]') || true", &input), COSTLY_PATTERN);

@@ -49,7 +49,7 @@ fn child_writes_one_batch_and_is_killed() {
 }
 
 #[test]
-fn killed_process_loses_no_decision_of_a_cut_batch() {
+fn split_decision_resumes_after_a_kill_between_batches() {
     let dir = tempfile::tempdir().unwrap();
     let file = dir.path().join("history.jsonl");
     let child = Process::new(std::env::current_exe().unwrap())

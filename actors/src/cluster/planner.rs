@@ -166,9 +166,9 @@ pub(crate) fn next(view: &GroupView, node_sets: &NodeSets) -> Option<Step> {
     first
 }
 
-/// The voters after the next move, if it changes them. The move is recomputed from `answering`, the nodes that respond
-/// right now. It may differ from the move based on health reports, because a leaving node sends none but still
-/// responds.
+/// The voters after the next move, or `None` if no move is ready or it does not change them. Uses `answering`, the
+/// nodes that respond now, as the live set. Health reports can give a different move: a leaving node stops sending
+/// reports but still responds.
 pub(crate) fn next_voters(
     view: &GroupView,
     node_sets: &NodeSets,

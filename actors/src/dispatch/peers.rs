@@ -301,8 +301,8 @@ impl State {
         }
     }
 
-    /// Tokens of remotely led shards that the worker recently claimed here. A token list relayed by a peer may predate
-    /// these claims even if it arrives later.
+    /// Tokens that the worker recently reported directly to this node, for shards that other nodes lead. A token list
+    /// relayed by a peer may be older than this report, even if it arrives later.
     fn recent_claims(&self, name: &str, now: Instant) -> Vec<Arc<Token>> {
         let session = self.sessions.find(name).and_then(|no| self.sessions.get(no));
         let lately = |at: Instant| now.saturating_duration_since(at) <= self.settings.heartbeat_interval;

@@ -46,7 +46,7 @@ mod series;
 mod settings;
 mod workload;
 
-/// This many consecutive seeds run every nemesis, so a series of this length must have full coverage.
+/// The number of consecutive seeds that together run every nemesis. A series of this length must have full coverage.
 const FULL_SERIES: usize = 10;
 /// The most characters of a reason that are printed. The report has all of it.
 const REASON_WIDTH: usize = 400;

@@ -86,7 +86,7 @@ fn node_can_connect_to_a_listener_of_the_test() {
 }
 
 #[test]
-fn dropped_world_leaves_nothing_but_the_folder_of_a_failed_test() {
+fn dropping_a_world_cleans_up_but_keeps_the_folder_if_the_test_failed() {
     let root = root("nothing-stays");
     let _ = std::fs::remove_dir_all(&root);
     let world = World::new(&root, "well").unwrap();

@@ -1,4 +1,5 @@
-//! Makes a worker's failure report usable. Rejecting it would leave the task running until it times out.
+//! Normalizes a worker's failure report: truncates a long message and replaces an invalid code. Rejecting the report
+//! instead would leave the task running until it times out.
 
 use std::collections::BTreeMap;
 

@@ -51,7 +51,7 @@ impl Secrets {
         Ok(proof)
     }
 
-    /// The secret that the dialer has proved.
+    /// Verifies the dialer's proof and returns the matching secret. Fails if no secret matches.
     pub(super) fn verify(&self, proof: &Proof) -> io::Result<&hmac::Key> {
         let transcript = transcript("dialer", &proof.nonces);
         self.0.iter().find(|key| hmac::verify(key, &transcript, &proof.tag).is_ok()).ok_or_else(mismatch)

@@ -182,7 +182,7 @@ mod tests {
     }
 
     #[test]
-    fn keys_win_over_variables() {
+    fn config_keys_override_environment_variables() {
         let variables = "*TRACES_ENDPOINT=http://b TRACES_SAMPLER=parentbased_traceidratio TRACES_SAMPLER_ARG=0.25";
         assert_eq!(resolve(&Otlp::default(), variables).sample_ratio, 0.25);
         let keys = Otlp { endpoint: Some("http://a".to_owned()), sample_ratio: Some(0.5), ..Otlp::default() };

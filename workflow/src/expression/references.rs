@@ -18,7 +18,7 @@ pub struct References {
     pub input_members: BTreeMap<String, usize>,
     /// Members of steps that are read, as (step, member).
     pub step_members: BTreeMap<(String, String), usize>,
-    /// Members of elements of a step's `units` that are read.
+    /// Members read from a unit: the `x` in `steps.<id>.units[i].x`.
     pub unit_members: BTreeMap<String, usize>,
     /// Steps for which a member of `output` is read.
     pub output_members: BTreeMap<String, usize>,

@@ -32,7 +32,7 @@ const PLAIN_MEMBERS: [&str; 4] = ["status", "started_at", "finished_at", "iterat
 pub(super) struct Ties {
     /// The doubles that compared as equal.
     tied: BTreeSet<LargeDouble>,
-    /// The results of arithmetic, which may differ from the integer that they equal.
+    /// Large doubles produced by arithmetic. One may compare equal to an integer only because of rounding.
     computed: BTreeSet<LargeDouble>,
 }
 

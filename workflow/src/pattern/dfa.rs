@@ -166,7 +166,8 @@ impl Dfa {
         Ok(())
     }
 
-    /// Takes known transitions that end no match, between bytes where no assertion holds. Returns their number.
+    /// Fast path for positions where no assertion holds. Follows cached transitions, and stops before one that is
+    /// uncached, completes a match or reaches a dead state. Returns the number of bytes consumed.
     fn skip(&mut self, scan: &Scan<'_>, state: &mut usize, from: usize) -> usize {
         let classes = scan.nfa.byte_classes();
         let row = self.row_of(Context::default()) * classes.alphabet_len();

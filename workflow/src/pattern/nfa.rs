@@ -22,7 +22,7 @@ pub(super) enum Goal {
     AnyEnd,
     /// The end of the leftmost match.
     End,
-    /// The start of the longest match that ends with the span. This scan runs backwards.
+    /// The start of the longest match that ends at the end of the span. This scan runs backwards.
     Start,
     /// The groups of the match that starts with the span.
     Groups,

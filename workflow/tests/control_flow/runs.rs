@@ -8,7 +8,7 @@ use workflow::state::Execution;
 use super::support::{Play, json, shows};
 
 #[test]
-fn continue_as_new_closes_the_root_like_done_when_and_carries_the_next_input() {
+fn continue_as_new_closes_the_root_early_and_passes_input_to_the_next_run() {
     let steps = "
 input: {type: object, properties: {n: {default: 1}}}
 steps:

@@ -165,7 +165,7 @@ pub(crate) fn parse_status(text: &str) -> Option<StatusWord> {
     known.next()
 }
 
-/// A run in a list.
+/// Builds the summary of a run for execution listings.
 pub(crate) fn summary(id: &str, seen: &RunView) -> Result<Summary> {
     let RunView { run, record, state, .. } = seen;
     let head = &state.head;

@@ -36,8 +36,8 @@ pub async fn cut(nodes: &[Node], damages: &[Damage], random: &mut SmallRng) -> R
     for node in nodes {
         node.process()?.signal(Signal::KILL)?;
     }
-    // A killed process acknowledges nothing more, but finishes its current sync before it exits. Cloning without
-    // waiting for the exit lets the cut interrupt that sync.
+    // Clone the disks before the processes exit, so that the power cut can fall in the middle of a sync. A killed
+    // process finishes its current sync before it exits, but acknowledges no more writes.
     for node in nodes {
         node.disk(|disk| disk.image()?.capture())?;
     }

@@ -96,7 +96,7 @@ fn format_offset(seconds: i32, separator: &str) -> String {
     format!("{sign}{:02}{separator}{:02}", minutes / 60, minutes % 60)
 }
 
-/// The offset in seconds and the name of `+02:00`, `-09:30` or `02:00`.
+/// Parses a fixed-offset zone such as `+02:00`, `-09:30` or `02:00`. Returns its offset in seconds and its name.
 fn fixed_zone(zone: &str) -> Option<(i32, String)> {
     let (hours, minutes) = zone.strip_prefix(['+', '-']).unwrap_or(zone).split_once(':')?;
     let number = |digits: &str, end: i32| {
