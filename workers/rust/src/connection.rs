@@ -2,16 +2,17 @@
 
 use std::fmt;
 use std::net::IpAddr;
+use std::path::PathBuf;
 use std::time::Duration;
 
 use hyper_util::client::legacy::connect::{HttpConnector, proxy::Tunnel};
 use hyper_util::client::proxy::matcher::{Intercept, Matcher};
-use tonic::metadata::AsciiMetadataValue;
-use tonic::service::{Interceptor, interceptor::InterceptedService};
+use tonic::Status;
+use tonic::service::interceptor::InterceptedService;
 use tonic::transport::{Certificate, ClientTlsConfig, Endpoint, Identity, Uri};
-use tonic::{Request, Status};
 
 use crate::error::{Error, with_causes};
+use crate::token::Bearer;
 
 /// Settings for connecting to a cluster. A string of addresses converts to one without TLS or a token.
 #[derive(Clone)]
@@ -22,13 +23,13 @@ pub struct Connection {
     tls: bool,
     ca: Option<Certificate>,
     identity: Option<Identity>,
-    token: Option<String>,
+    bearer: Bearer,
 }
 
 impl Connection {
     /// Takes comma-separated gRPC addresses of the form `host:port`.
     pub fn new(addresses: impl Into<String>) -> Self {
-        Self { addresses: addresses.into(), tls: false, ca: None, identity: None, token: None }
+        Self { addresses: addresses.into(), tls: false, ca: None, identity: None, bearer: Bearer::default() }
     }
 
     /// Turns on TLS.
@@ -48,11 +49,26 @@ impl Connection {
 
     /// Sends a bearer token. Surrounding white space is ignored.
     pub fn token(self, token: impl Into<String>) -> Self {
-        Self { token: Some(token.into()), ..self }
+        Self { bearer: Bearer::fixed(token.into()), ..self }
+    }
+
+    /// Reads the token from the first line of a file, for each request or stream.
+    /// If the file is later missing or empty, the last token stays in use.
+    pub fn token_file(self, path: impl Into<PathBuf>) -> Self {
+        Self { bearer: Bearer::file(path.into()), ..self }
+    }
+
+    /// Calls a function for the token of each request or stream. It must not block; an error is retried.
+    ///
+    /// If a node refuses a token and the function or file then gives another, the request is repeated once.
+    pub fn token_fn<E: fmt::Display>(self, token: impl Fn() -> Result<String, E> + Send + Sync + 'static) -> Self {
+        let source = move || token().map_err(|error| format!("the token function failed: {error}"));
+        Self { bearer: Bearer::function(source), ..self }
     }
 
     /// Validates the settings. The result has at least one node.
     pub(crate) fn nodes(&self) -> Result<Vec<Node>, Error> {
+        self.bearer.check().map_err(Error::Setup)?;
         self.addresses.split(',').map(|address| self.node(address.trim())).collect()
     }
 
@@ -78,7 +94,7 @@ impl Connection {
         // Like other gRPC clients, use HTTPS_PROXY even without TLS.
         let is_loopback = host == "localhost" || host.parse().is_ok_and(|ip: IpAddr| ip.is_loopback());
         let proxy = Matcher::from_env().intercept(&https).filter(|_| !is_loopback);
-        Ok(Node { address: address.to_owned(), endpoint, proxy, bearer: Bearer::new(self.token.as_deref())? })
+        Ok(Node { address: address.to_owned(), endpoint, proxy, bearer: self.bearer.clone() })
     }
 
     fn tls_config(&self) -> Result<ClientTlsConfig, Error> {
@@ -117,10 +133,19 @@ pub(crate) struct Node {
     pub(crate) address: String,
     endpoint: Endpoint,
     proxy: Option<Intercept>,
-    bearer: Bearer,
+    pub(crate) bearer: Bearer,
 }
 
 impl Node {
+    /// Converts the status of a request to this node. A transport error names the proxy.
+    pub(crate) fn error(&self, status: &Status) -> Error {
+        match (Error::from_status(status), &self.proxy) {
+            // The matcher has removed the credentials from the URI.
+            (Error::Transport(text), Some(proxy)) => Error::Transport(format!("{text} (via proxy {})", proxy.uri())),
+            (error, _) => error,
+        }
+    }
+
     /// A channel on the current runtime that connects on first use.
     pub(crate) fn channel(&self) -> Channel {
         let channel = match &self.proxy {
@@ -139,24 +164,16 @@ impl Node {
     }
 }
 
-#[derive(Clone)]
-pub(crate) struct Bearer(Option<AsciiMetadataValue>);
+#[cfg(test)]
+mod tests {
+    use super::*;
 
-impl Bearer {
-    fn new(token: Option<&str>) -> Result<Self, Error> {
-        let Some(token) = token else { return Ok(Self(None)) };
-        let mut value = AsciiMetadataValue::try_from(format!("Bearer {}", token.trim()))
-            .map_err(|_| Error::Setup("the token must be one line of ASCII".into()))?;
-        value.set_sensitive(true);
-        Ok(Self(Some(value)))
-    }
-}
-
-impl Interceptor for Bearer {
-    fn call(&mut self, mut request: Request<()>) -> Result<Request<()>, Status> {
-        if let Some(value) = &self.0 {
-            request.metadata_mut().insert("authorization", value.clone());
-        }
-        Ok(request)
+    #[test]
+    fn a_transport_error_names_the_proxy_without_its_credentials() {
+        let matcher = Matcher::builder().all("http://ann:secret@127.0.0.1:3128").build();
+        let mut node = Connection::new("").node("127.0.0.1:1").unwrap();
+        node.proxy = matcher.intercept(node.endpoint.uri());
+        let text = node.error(&Status::unavailable("refused")).to_string();
+        assert!(text.contains("proxy http://127.0.0.1:3128") && !text.contains("secret"), "{text}");
     }
 }

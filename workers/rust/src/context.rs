@@ -9,7 +9,19 @@ use serde::{Serialize, de::DeserializeOwned};
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
-use crate::Failure;
+use crate::{Failure, json};
+
+/// The cause of a handler's cancellation.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum CancelReason {
+    /// The attempt's timeout expired.
+    Timeout,
+    /// The node cancelled the task, for example because its execution was cancelled.
+    Requested,
+    /// The grace period ended, or a node refused the worker.
+    Shutdown,
+}
 
 /// Metadata of one delivery of a task.
 #[derive(Clone, Debug, Default)]
@@ -67,7 +79,8 @@ impl Task {
 #[non_exhaustive]
 pub struct Context {
     pub(crate) task: Arc<Task>,
-    pub(crate) cancellation: CancellationToken,
+    cancellation: CancellationToken,
+    pub(crate) shutdown: CancellationToken,
     pub(crate) payload_limit: usize,
     progress: Arc<Mutex<Progress>>,
 }
@@ -78,11 +91,21 @@ pub(crate) struct Progress {
     pub(crate) heartbeat_due: bool,
     /// Start of the handler's current poll, if it is being polled.
     pub(crate) polled_at: Option<Instant>,
+    cancel_reason: Option<CancelReason>,
 }
 
 impl Context {
     pub(crate) fn new(task: Task, payload_limit: usize) -> Self {
-        Self { task: Arc::new(task), cancellation: CancellationToken::new(), payload_limit, progress: Arc::default() }
+        let (cancellation, shutdown) = (CancellationToken::new(), CancellationToken::new());
+        Self { task: Arc::new(task), cancellation, shutdown, payload_limit, progress: Arc::default() }
+    }
+
+    pub(crate) fn cancel(&self, reason: CancelReason) {
+        if reason == CancelReason::Shutdown {
+            self.shutdown.cancel();
+        }
+        self.progress().cancel_reason.get_or_insert(reason);
+        self.cancellation.cancel();
     }
 
     pub(crate) fn progress(&self) -> MutexGuard<'_, Progress> {
@@ -101,7 +124,7 @@ impl Context {
 
     /// Sends a heartbeat with a checkpoint for the next delivery. Fails if the details are not JSON or are too large.
     pub fn heartbeat_with(&self, details: impl Serialize) -> Result<(), Failure> {
-        let (details, limit) = (serde_json::to_vec(&details)?, self.payload_limit);
+        let (details, limit) = (json::encode(details)?, self.payload_limit);
         if details.len() > limit {
             return Err(format!("heartbeat details have {} bytes; the limit is {limit}", details.len()).into());
         }
@@ -123,5 +146,20 @@ impl Context {
     /// Waits until the task is cancelled. The handler is then polled once more before it is dropped.
     pub async fn cancelled(&self) {
         self.cancellation.cancelled().await;
+    }
+
+    /// The first reason for which the task was cancelled.
+    pub fn cancel_reason(&self) -> Option<CancelReason> {
+        self.progress().cancel_reason
+    }
+
+    /// True once the worker's grace period has begun. The task is not cancelled until that ends.
+    pub fn is_shutting_down(&self) -> bool {
+        self.shutdown.is_cancelled()
+    }
+
+    /// Waits until the worker's grace period begins. This is the time to save a checkpoint.
+    pub async fn shutting_down(&self) {
+        self.shutdown.cancelled().await;
     }
 }

@@ -1,5 +1,6 @@
 //! Errors of clients and workers.
 
+use std::error::Error as StdError;
 use std::time::Duration;
 
 use tonic::{Code, Status};
@@ -53,7 +54,7 @@ impl Error {
 
     pub(crate) fn from_status(status: &Status) -> Self {
         let message = status.message().to_owned();
-        match (orbit_code(status), std::error::Error::source(status)) {
+        match (orbit_code(status), StdError::source(status)) {
             (Some(code), _) => Self::Request { code: code.to_owned(), message },
             (None, Some(source)) => Self::Transport(with_causes(source)),
             (None, None) => Self::Transport(format!("{:?}: {message}", status.code())),
@@ -75,9 +76,13 @@ pub(crate) fn retry_after(status: &Status) -> Duration {
     status.get_details_retry_info().and_then(|info| info.retry_delay).unwrap_or_default()
 }
 
-pub(crate) fn with_causes(error: &dyn std::error::Error) -> String {
-    let mut texts: Vec<_> =
-        std::iter::successors(Some(error), |error| error.source()).map(ToString::to_string).collect();
+/// An error and up to eight of its causes.
+pub(crate) fn causes<'a>(error: &'a (dyn StdError + 'static)) -> impl Iterator<Item = &'a (dyn StdError + 'static)> {
+    std::iter::successors(Some(error), |error| (*error).source()).take(9)
+}
+
+pub(crate) fn with_causes(error: &(dyn StdError + 'static)) -> String {
+    let mut texts: Vec<String> = causes(error).map(|error| error.to_string().chars().take(1000).collect()).collect();
     texts.dedup();
     texts.join(": ")
 }

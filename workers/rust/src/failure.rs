@@ -1,10 +1,12 @@
 //! The error type of handlers.
 
-use std::fmt;
+use std::error::Error;
+use std::{fmt, io};
 
 use serde_json::Value;
 
-use crate::error::with_causes;
+use crate::error::{causes, with_causes};
+use crate::stack::Stack;
 
 /// A failed attempt of a task.
 ///
@@ -24,12 +26,14 @@ pub struct Failure {
     pub unknown: bool,
     /// Additional data for the workflow.
     pub details: Option<Value>,
+    pub(crate) stack: Stack,
 }
 
 impl Failure {
     /// A retryable failure that had no side effect.
     pub fn new(code: impl Into<String>, message: impl fmt::Display) -> Self {
-        Self { code: code.into(), message: message.to_string(), retryable: true, unknown: false, details: None }
+        let (code, message) = (code.into(), message.to_string());
+        Self { code, message, retryable: true, unknown: false, details: None, stack: Stack::default() }
     }
 
     /// Prevents further attempts.
@@ -46,11 +50,35 @@ impl Failure {
     pub fn details(self, details: impl Into<Value>) -> Self {
         Self { details: Some(details.into()), ..self }
     }
+
+    /// Converts to a standard error. `?` restores the failure, even from the causes of another error.
+    pub fn into_error(self) -> Box<dyn Error + Send + Sync> {
+        Box::new(Wrapped(self))
+    }
+
+    pub(crate) fn unhandled(message: String, stack: Stack) -> Self {
+        Self { stack, ..Self::new("UNHANDLED_ERROR", message).unknown() }
+    }
+
+    pub(crate) fn stopped() -> Self {
+        Self::new("STOPPED", "the task was cancelled or timed out").unknown()
+    }
 }
 
-impl<E: Into<Box<dyn std::error::Error + Send + Sync>>> From<E> for Failure {
+#[derive(Debug, thiserror::Error)]
+#[error("{0}")]
+struct Wrapped(Failure);
+
+fn unwrapped<'a>(error: &'a (dyn Error + 'static)) -> Option<&'a Wrapped> {
+    // The source of an `io::Error` skips the error that it wraps.
+    error.downcast_ref().or_else(|| unwrapped(error.downcast_ref::<io::Error>()?.get_ref()?))
+}
+
+impl<E: Into<Box<dyn Error + Send + Sync>>> From<E> for Failure {
     fn from(error: E) -> Self {
-        Self::new("UNHANDLED_ERROR", with_causes(&*error.into())).unknown()
+        let error = error.into();
+        let declared = causes(&*error).find_map(unwrapped).map(|wrapped| wrapped.0.clone());
+        declared.unwrap_or_else(|| Self::unhandled(with_causes(&*error), Stack::capture()))
     }
 }
 

@@ -1,6 +1,6 @@
 //! Runs a handler: JSON conversion, panics and cancellation.
 
-use std::panic::AssertUnwindSafe;
+use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::pin::pin;
 use std::sync::Arc;
 use std::task::Poll;
@@ -10,14 +10,16 @@ use futures::future::{BoxFuture, FutureExt, poll_fn};
 use serde::{Serialize, de::DeserializeOwned};
 use tokio::time::Instant;
 
-use crate::{Context, Failure};
+use crate::interceptor::{Interceptor, NextTask};
+use crate::stack::{Stack, recording_panics};
+use crate::{Context, Failure, json};
 
 /// The payload limit of a node that announces none.
 pub(crate) const DEFAULT_PAYLOAD_LIMIT: usize = 2 << 20;
 
 /// A serialised output, or a failure.
 pub(crate) type Outcome = Result<Bytes, Failure>;
-pub(crate) type Handler = Box<dyn Fn(Bytes, Context) -> BoxFuture<'static, Outcome> + Send + Sync>;
+pub(crate) type Handler = Arc<dyn Fn(Bytes, Context) -> BoxFuture<'static, Outcome> + Send + Sync>;
 
 /// Erases a handler's types. No user code runs until the returned handler's future is polled.
 pub(crate) fn boxed<I, O, F>(handler: impl Fn(I, Context) -> F + Send + Sync + 'static) -> Handler
@@ -27,7 +29,7 @@ where
     F: Future<Output = Result<O, Failure>> + Send + 'static,
 {
     let handler = Arc::new(handler);
-    Box::new(move |input, context| {
+    Arc::new(move |input, context| {
         let handler = Arc::clone(&handler);
         invoke(move |input, context| handler(input, context), input, context).boxed()
     })
@@ -41,13 +43,56 @@ where
 {
     let call = async {
         let input = decode(&input)?;
-        let output = serde_json::to_vec(&handler(input, context.clone()).await?)
+        let output = json::encode(handler(input, context.clone()).await?)
             .map_err(|error| Failure::new("INVALID_OUTPUT", error).non_retryable().unknown())?;
         within_limit(output.into(), context.payload_limit)
     };
-    AssertUnwindSafe(until_cancelled(call, &context)).catch_unwind().await.unwrap_or_else(|panic| {
+    guarded(call, &context).await
+}
+
+/// Runs a handler inside its interceptors.
+pub(crate) async fn intercepted(
+    handler: Handler,
+    interceptors: Arc<[Arc<dyn Interceptor>]>,
+    input: Bytes,
+    context: Context,
+) -> Outcome {
+    let next = NextTask { interceptors: &interceptors, handler: &handler, context: &context };
+    if interceptors.is_empty() {
+        return next.run(input).await;
+    }
+    let call = async {
+        let output = next.run(input).await?;
+        serde_json::from_slice::<serde::de::IgnoredAny>(&output)
+            .map_err(|error| Failure::new("INVALID_OUTPUT", error).non_retryable().unknown())?;
+        Ok(output)
+    };
+    guarded(call, &context).await
+}
+
+/// Puts the stack trace of an unhandled error or panic into its details.
+pub(crate) async fn with_stack_trace(call: impl Future<Output = Outcome>) -> Outcome {
+    let mut outcome = recording_panics(call).await;
+    if let Err(failure) = &mut outcome
+        && failure.code == "UNHANDLED_ERROR"
+        && failure.details.is_none()
+    {
+        failure.details = failure.stack.text().await.map(|stack| serde_json::json!({"stack": stack}));
+    }
+    outcome
+}
+
+/// Turns a panic or a cancellation into a failure.
+async fn guarded(call: impl Future<Output = Outcome>, context: &Context) -> Outcome {
+    AssertUnwindSafe(until_cancelled(call, context)).catch_unwind().await.unwrap_or_else(|panic| {
         let text = panic.downcast_ref::<String>().map(String::as_str).or_else(|| panic.downcast_ref().copied());
-        Err(format!("panic: {}", text.unwrap_or("no message")).into())
+        let failure = match panic.downcast_ref::<Failure>() {
+            Some(failure) => failure.clone(),
+            None => Failure::unhandled(format!("panic: {}", text.unwrap_or("no message")), Stack::of_last_panic()),
+        };
+        // The payload's destructor can panic too.
+        std::mem::forget(catch_unwind(AssertUnwindSafe(|| drop(panic))));
+        Err(failure)
     })
 }
 
@@ -66,7 +111,7 @@ async fn until_cancelled(call: impl Future<Output = Outcome>, context: &Context)
         let poll = call.as_mut().poll(waker);
         context.progress().polled_at = None;
         if poll.is_pending() && is_cancelled {
-            return Poll::Ready(Err(Failure::new("STOPPED", "the task was cancelled or timed out").unknown()));
+            return Poll::Ready(Err(Failure::stopped()));
         }
         poll
     })

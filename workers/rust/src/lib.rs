@@ -3,7 +3,8 @@
 //! - [`Worker`] runs handlers: async functions of an input and a [`Context`] that return an output or a [`Failure`].
 //! - [`Client`] starts, signals, queries and awaits executions.
 //! - [`Connection`] holds the addresses, TLS settings and token of either.
-//! - [`testing`] runs a handler without a node.
+//! - [`interceptor`] wraps handlers and client calls. The feature `opentelemetry` adds `otel::TracingInterceptor`.
+//! - [`testing`] runs a handler without a node, or workflows on a throwaway node.
 
 #![warn(missing_docs)]
 
@@ -11,15 +12,30 @@ mod backoff;
 mod client;
 mod connection;
 mod context;
+mod dev_node;
 mod error;
 mod failure;
 mod handler;
+pub mod interceptor;
+mod json;
+#[cfg(feature = "opentelemetry")]
+pub mod otel;
+mod stack;
 pub mod testing;
+mod token;
 mod worker;
 
-pub use client::{Client, Execution, Start};
+pub use client::{Client, Count, Execution, Filter, Listing, Redrive, Start, Stub, Summary};
 pub use connection::Connection;
-pub use context::{Context, Task};
+pub use context::{CancelReason, Context, Task};
 pub use error::Error;
 pub use failure::Failure;
 pub use worker::{Event, Worker};
+
+/// The generated messages of the client API, for [`Client::call`] and interceptors.
+///
+/// These types follow the current schema and carry no compatibility promise: any release can add fields and methods.
+/// Build messages with `..Default::default()`.
+pub mod api {
+    pub use orbit_wire::api::*;
+}

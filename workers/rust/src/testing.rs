@@ -1,12 +1,13 @@
-//! Runs a handler without a node.
+//! Runs a handler without a node, or whole workflows on a throwaway node.
 
 use std::sync::Arc;
 
 use serde::{Serialize, de::DeserializeOwned};
 use serde_json::Value;
 
+pub use crate::dev_node::DevNode;
 use crate::handler::{DEFAULT_PAYLOAD_LIMIT, invoke};
-use crate::{Context, Failure, Task};
+use crate::{CancelReason, Context, Failure, Task, json};
 
 /// A simulated delivery. By default it is attempt 1, with the idempotency key `test`.
 #[derive(Debug)]
@@ -35,7 +36,17 @@ impl TestTask {
 
     /// Cancels the task, before or during [`run`](Self::run).
     pub fn cancel(&self) {
-        self.0.cancellation.cancel();
+        self.cancel_with(CancelReason::Requested);
+    }
+
+    /// Like [`cancel`](Self::cancel), with another reason than [`CancelReason::Requested`].
+    pub fn cancel_with(&self, reason: CancelReason) {
+        self.0.cancel(reason);
+    }
+
+    /// Signals the start of the grace period, without cancelling the task.
+    pub fn shut_down(&self) {
+        self.0.shutdown.cancel();
     }
 
     /// The latest heartbeat details that the handler sent.
@@ -54,7 +65,7 @@ impl TestTask {
         O: Serialize,
         F: Future<Output = Result<O, Failure>>,
     {
-        let output = invoke(handler, serde_json::to_vec(&input)?.into(), self.0.clone()).await?;
+        let output = invoke(handler, json::encode(input)?.into(), self.0.clone()).await?;
         Ok(serde_json::from_slice(&output)?)
     }
 }

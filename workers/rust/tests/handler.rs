@@ -12,10 +12,36 @@ struct Input {
     mode: String,
 }
 
+#[derive(Debug)]
+struct Cyclic;
+
+impl std::fmt::Display for Cyclic {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.write_str("again")
+    }
+}
+
+impl std::error::Error for Cyclic {
+    fn source(&self) -> Option<&(dyn std::error::Error + 'static)> {
+        Some(self)
+    }
+}
+
+struct PanicsOnDrop;
+
+impl Drop for PanicsOnDrop {
+    fn drop(&mut self) {
+        panic!("dropped");
+    }
+}
+
 async fn misbehave(input: Input, context: Context) -> Result<BTreeMap<Option<u8>, String>, Failure> {
     match input.mode.as_str() {
         "typed" => Err(Failure::new("REFUSED", "no money")),
         "error" => Err(std::io::Error::other("broken").into()),
+        "wrapped" => Err(std::io::Error::other(Failure::new("REFUSED", "inner").non_retryable().into_error()).into()),
+        "cyclic" => Err(Cyclic.into()),
+        "payload" => std::panic::panic_any(PanicsOnDrop),
         "null key" => Ok([(None, String::new())].into()),
         "large" => Ok([(Some(1), "x".repeat(2 << 20))].into()),
         "details" => context.heartbeat_with("x".repeat(2 << 20)).map(|()| BTreeMap::new()),
@@ -28,6 +54,9 @@ async fn failures_are_classified() {
     for (mode, text, retryable, unknown) in [
         (json!("typed"), "REFUSED: no money", true, false),
         (json!("error"), "UNHANDLED_ERROR: broken", true, true),
+        (json!("wrapped"), "REFUSED: inner", false, false),
+        (json!("cyclic"), "UNHANDLED_ERROR: again", true, true),
+        (json!("payload"), "UNHANDLED_ERROR: panic: no message", true, true),
         (json!("panic"), "UNHANDLED_ERROR: panic: boom", true, true),
         (json!("details"), "UNHANDLED_ERROR: heartbeat details have", true, true),
         (json!("null key"), "INVALID_OUTPUT", false, true),
@@ -37,6 +66,20 @@ async fn failures_are_classified() {
         let failure = TestTask::default().run(misbehave, json!({"mode": mode})).await.unwrap_err();
         assert!(failure.to_string().starts_with(text), "{failure}");
         assert_eq!((failure.retryable, failure.unknown), (retryable, unknown), "{failure}");
+    }
+}
+
+#[tokio::test]
+async fn a_nested_number_that_json_would_lose_is_invalid_output() {
+    #[derive(serde::Serialize)]
+    enum Shape {
+        Named { values: BTreeMap<u8, Vec<(Option<f64>,)>> },
+    }
+    let output = |n| async move |(), _| Ok(Shape::Named { values: [(1, vec![(Some(n),)])].into() });
+    let task = TestTask::default();
+    assert_eq!(task.run(output(1.5), ()).await, Ok(json!({"Named": {"values": {"1": [[1.5]]}}})));
+    for number in [f64::NAN, f64::NEG_INFINITY] {
+        assert_eq!(task.run(output(number), ()).await.unwrap_err().code, "INVALID_OUTPUT");
     }
 }
 

@@ -3,7 +3,11 @@
 #![allow(clippy::unwrap_used)]
 
 mod client;
+mod connections;
 mod examples;
 mod handler;
+mod lifecycle;
+mod observability;
+mod operations;
 mod support;
 mod worker;

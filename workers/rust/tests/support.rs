@@ -3,6 +3,7 @@
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
+use orbit_sdk::testing::DevNode;
 use orbit_sdk::{Client, Connection};
 use serde_json::Value;
 use tempfile::TempDir;
@@ -23,11 +24,19 @@ steps: [{id: paid, await: {signal: paid}}]
 result: "${steps.paid.output}"
 "#;
 
-pub fn orbit(directory: &TempDir) -> Command {
+pub fn binary() -> PathBuf {
     let built = Path::new(env!("CARGO_BIN_EXE_orbit-sdk-checkout")).with_file_name("orbit");
     let binary = std::env::var_os("ORBIT_BIN").map_or(built, PathBuf::from);
     assert!(binary.is_file(), "{} is missing: test with --workspace, or set ORBIT_BIN", binary.display());
-    let mut command = Command::new(binary.canonicalize().unwrap());
+    binary.canonicalize().unwrap()
+}
+
+pub async fn dev_node() -> DevNode {
+    DevNode::start_with(binary(), &[]).await.unwrap()
+}
+
+pub fn orbit(directory: &TempDir) -> Command {
+    let mut command = Command::new(binary());
     command.current_dir(directory).env_clear().kill_on_drop(true);
     command
 }

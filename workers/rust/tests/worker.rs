@@ -12,12 +12,12 @@ use tokio::sync::{mpsc, oneshot};
 
 use crate::support::{Node, connect, orbit};
 
-fn echo(connection: impl Into<Connection>) -> Worker {
+pub fn echo(connection: impl Into<Connection>) -> Worker {
     Worker::new(connection).task("test.run", "1.0.0", |input: Value, _| ready(Ok(input)))
 }
 
 /// Runs the worker until the execution ends.
-async fn finish(worker: Worker, start: Start) -> Result<Value, Error> {
+pub async fn finish(worker: Worker, start: Start) -> Result<Value, Error> {
     let (stop, stopped) = oneshot::channel::<()>();
     let execution = async {
         let _stop = stop;

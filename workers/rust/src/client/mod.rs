@@ -1,8 +1,23 @@
-//! The client and its retry loop.
+//! The client.
+
+/// Sends a request with a method of the generated stub. The default is to retry it as idempotent.
+macro_rules! rpc {
+    ($client:expr, $method:ident, $request:expr) => {
+        rpc!($client, $method, $request, Idempotent)
+    };
+    ($client:expr, $method:ident, $request:expr, $retry:ident) => {{
+        let send = |channel, request| async { $crate::client::stub(channel).$method(request).await };
+        $client.send($crate::client::rpc::Retry::$retry, tonic::IntoRequest::into_request($request), send).await
+    }};
+}
 
 mod execution;
+mod listing;
+mod redrive;
+mod rpc;
 mod start;
 
+use std::fmt;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
@@ -10,24 +25,28 @@ use std::time::Duration;
 use orbit_wire::api::RegisterWorkflowsRequest;
 use orbit_wire::api::orbit_service_client::OrbitServiceClient;
 use serde::Serialize;
-use tokio::time::{Instant, sleep, timeout};
-use tonic::{Response, Status};
+use tonic::{Request, Response, Status};
 
 pub use self::execution::Execution;
+pub use self::listing::{Count, Filter, Listing, Summary};
+pub use self::redrive::Redrive;
+use self::rpc::Retry;
 pub use self::start::Start;
-use crate::backoff::Backoff;
 use crate::connection::{Channel, Connection, Node};
-use crate::error::{Error, is_transient, retry_after};
+use crate::interceptor::Interceptor;
+use crate::{Error, json};
 
-const ATTEMPT_TIMEOUT: Duration = Duration::from_secs(20);
+/// The generated gRPC client. Like [`api`](crate::api), it follows the current schema without a compatibility promise.
+pub type Stub = OrbitServiceClient<Channel>;
 
 /// Starts and controls executions. Clones share their connections.
-#[derive(Clone, Debug)]
+#[derive(Clone)]
 #[non_exhaustive]
 pub struct Client {
-    channels: Arc<[Channel]>,
+    nodes: Arc<[(Node, Channel)]>,
     current: Arc<AtomicUsize>,
     retry_for: Duration,
+    interceptors: Arc<[Arc<dyn Interceptor>]>,
 }
 
 impl Client {
@@ -36,8 +55,15 @@ impl Client {
     /// # Panics
     /// Outside a Tokio runtime.
     pub fn new(connection: impl Into<Connection>) -> Result<Self, Error> {
-        let channels = connection.into().nodes()?.iter().map(Node::channel).collect();
-        Ok(Self { channels, current: Arc::default(), retry_for: Duration::from_secs(30) })
+        let nodes = connection.into().nodes()?.iter().map(|node| (node.clone(), node.channel())).collect();
+        Ok(Self { nodes, current: Arc::default(), retry_for: Duration::from_secs(30), interceptors: Arc::default() })
+    }
+
+    /// Adds an interceptor around each request. The first one added is the outermost.
+    #[must_use]
+    pub fn interceptor(self, interceptor: impl Interceptor) -> Self {
+        let interceptor: Arc<dyn Interceptor> = Arc::new(interceptor);
+        Self { interceptors: self.interceptors.iter().cloned().chain([interceptor]).collect(), ..self }
     }
 
     /// Limits the retries of a request after a transient error. The default is 30 s.
@@ -48,46 +74,54 @@ impl Client {
 
     /// Registers the workflows of a YAML or JSON source. Deploying the same content again has no effect.
     pub async fn deploy(&self, source: &str) -> Result<(), Error> {
-        let request = &RegisterWorkflowsRequest { source: source.into(), format: "yaml".into() };
-        self.call(|channel| async { api(channel).register_workflows(request.clone()).await }).await.map(drop)
+        let request = RegisterWorkflowsRequest { source: source.into(), format: "yaml".into() };
+        rpc!(self, register_workflows, request).map(drop)
     }
 
     /// Prepares the start of an execution, whose input must be a JSON object. Await the result to send it.
     pub fn start(&self, workflow: &str, input: impl Serialize) -> Start {
-        Start::new(self.clone(), workflow, serde_json::to_vec(&input))
+        Start::new(self.clone(), workflow, json::encode(input))
     }
 
     /// A handle for an existing execution. Sends no request.
     pub fn execution(&self, id: impl Into<String>) -> Execution {
-        Execution { client: self.clone(), id: id.into() }
+        Execution { client: self.clone(), id: id.into(), created: false }
     }
 
-    /// Sends an idempotent request, and retries it on the next node after a transient error.
-    async fn call<T, F>(&self, send: impl Fn(Channel) -> F) -> Result<T, Error>
+    /// Calls any method of the generated stub, with this client's interceptors and failover.
+    ///
+    /// A read is retried after any transient error, and a write only if it certainly had no effect. An example of
+    /// `send` is `|mut stub, request| async move { stub.get_cluster(request).await }`.
+    pub async fn call<Q, R, F>(
+        &self,
+        request: Q,
+        send: impl Fn(Stub, Request<Q>) -> F + Send + Sync,
+    ) -> Result<R, Error>
     where
-        F: Future<Output = Result<Response<T>, Status>>,
+        Q: prost::Name + Clone + 'static,
+        R: Send + Sync + 'static,
+        F: Future<Output = Result<Response<R>, Status>> + Send,
     {
-        let (mut backoff, mut first_failure) = (Backoff::default(), None);
-        loop {
-            let node = self.current.load(Ordering::Relaxed);
-            let status = match timeout(ATTEMPT_TIMEOUT, send(self.channels[node].clone())).await {
-                Ok(Ok(response)) => return Ok(response.into_inner()),
-                Ok(Err(status)) if is_transient(&status) => status,
-                Ok(Err(status)) => return Err(Error::from_status(&status)),
-                Err(_) => Status::deadline_exceeded("the node did not answer"),
-            };
-            // A concurrent request may have moved on already.
-            let next = (node + 1) % self.channels.len();
-            let _ = self.current.compare_exchange(node, next, Ordering::Relaxed, Ordering::Relaxed);
-            if first_failure.get_or_insert_with(Instant::now).elapsed() >= self.retry_for {
-                return Err(Error::from_status(&status));
-            }
-            sleep(backoff.next_delay().max(retry_after(&status))).await;
-        }
+        let is_read = ["Get", "List", "Count", "Query", "Wait", "Check"].iter().any(|verb| Q::NAME.starts_with(verb));
+        let retry = if is_read { Retry::Idempotent } else { Retry::IfUnapplied };
+        self.send(retry, Request::new(request), |channel, request| send(stub(channel), request)).await
+    }
+
+    /// The generated stub on the current connection. It sends the token, but has no interceptors or retries.
+    /// Use it for a request that outlasts the 20 s that [`call`](Self::call) allows each attempt.
+    pub fn stub(&self) -> Stub {
+        stub(self.nodes[self.current.load(Ordering::Relaxed)].1.clone())
     }
 }
 
-fn api(channel: Channel) -> OrbitServiceClient<Channel> {
+impl fmt::Debug for Client {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let addresses: Vec<_> = self.nodes.iter().map(|(node, _)| &node.address).collect();
+        f.debug_struct("Client").field("addresses", &addresses).finish_non_exhaustive()
+    }
+}
+
+fn stub(channel: Channel) -> Stub {
     // The node enforces its own configurable limit.
     OrbitServiceClient::new(channel).max_decoding_message_size(usize::MAX)
 }

@@ -1,13 +1,14 @@
 //! The builder that starts an execution.
 
 use futures::future::BoxFuture;
-use orbit_wire::api::StartExecutionRequest;
+use orbit_wire::api::{SignalExecutionRequest, SignalStart, StartExecutionRequest};
+use serde::Serialize;
 use tonic::metadata::MetadataMap;
 use tonic::{Extensions, Request};
 use uuid::Uuid;
 
-use super::{Client, Execution, api};
-use crate::Error;
+use super::{Client, Execution};
+use crate::{Error, json};
 
 /// A request to start an execution, from [`Client::start`].
 #[derive(Debug)]
@@ -57,6 +58,30 @@ impl Start {
         }
         self
     }
+
+    /// Sends a signal, and atomically starts the execution first if its [`id`](Self::id) does not exist.
+    /// It cannot be combined with a priority or a fairness key.
+    pub async fn signal(self, name: &str, payload: impl Serialize) -> Result<Execution, Error> {
+        self.signal_once(name, payload, &Uuid::now_v7().to_string()).await
+    }
+
+    /// Like [`signal`](Self::signal), unless a signal with the same `dedup_id` was sent before.
+    pub async fn signal_once(self, name: &str, payload: impl Serialize, dedup_id: &str) -> Result<Execution, Error> {
+        let StartExecutionRequest { workflow, version, execution_id, priority, fairness_key, .. } = self.request;
+        if priority.is_some() || fairness_key.is_some() {
+            return Err(Error::Setup("a signal-with-start cannot set a priority or a fairness key".into()));
+        }
+        let message = SignalExecutionRequest {
+            execution_id: execution_id.unwrap_or_default(),
+            signal: name.into(),
+            payload: json::encode(payload)?.into(),
+            dedup_id: Some(dedup_id.into()),
+            start: Some(SignalStart { workflow, version, input: self.input?.into() }),
+        };
+        let request = Request::from_parts(self.metadata, Extensions::new(), message);
+        let reply = rpc!(self.client, signal_execution, request)?;
+        Ok(Execution { created: reply.created(), id: reply.execution_id, client: self.client })
+    }
 }
 
 impl IntoFuture for Start {
@@ -66,9 +91,9 @@ impl IntoFuture for Start {
     fn into_future(self) -> Self::IntoFuture {
         Box::pin(async move {
             let message = StartExecutionRequest { input: self.input?.into(), ..self.request };
-            let request = || Request::from_parts(self.metadata.clone(), Extensions::new(), message.clone());
-            let started = self.client.call(|channel| async { api(channel).start_execution(request()).await }).await?;
-            Ok(self.client.execution(started.execution_id))
+            let request = Request::from_parts(self.metadata, Extensions::new(), message);
+            let reply = rpc!(self.client, start_execution, request)?;
+            Ok(Execution { created: reply.created, id: reply.execution_id, client: self.client })
         })
     }
 }

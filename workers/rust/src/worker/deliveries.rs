@@ -2,24 +2,29 @@
 
 use std::collections::{HashMap, HashSet};
 use std::mem::take;
+use std::sync::Arc;
 use std::time::Duration;
 
-use futures::FutureExt;
+use bytes::Bytes;
+use futures::future::{BoxFuture, FutureExt, join_all};
 use orbit_wire::worker::{self as proto, Ack};
 use serde_json::json;
 use tokio::runtime::Handle;
 use tokio::sync::mpsc::UnboundedSender;
 use tokio::time::Instant;
+use tokio_util::sync::CancellationToken;
 use tracing::Instrument;
 
 use super::outbox::Outbox;
 use super::stream::Stream;
 use super::{Event, Worker};
 use crate::backoff::Backoff;
-use crate::handler::Outcome;
-use crate::{Context, Failure, Task};
+use crate::handler::{Outcome, intercepted, with_stack_trace};
+use crate::{CancelReason, Context, Failure, Task};
 
 const BLOCKED_AFTER: Duration = Duration::from_secs(1);
+/// A cancel this close to the deadline is a timeout, because the node's timer starts earlier.
+const TIMEOUT_MARGIN: Duration = Duration::from_millis(250);
 
 struct Delivery {
     context: Context,
@@ -51,7 +56,7 @@ impl Delivery {
 impl Drop for Delivery {
     fn drop(&mut self) {
         if self.outcome.is_none() {
-            self.context.cancellation.cancel();
+            self.context.cancel(CancelReason::Shutdown);
         }
     }
 }
@@ -62,13 +67,25 @@ pub(super) struct Deliveries<'a> {
     outcomes: UnboundedSender<(String, Outcome)>,
     by_token: HashMap<String, Delivery>,
     running: u32,
+    /// Per idempotency key, the token of each unfinished handler and a signal of its end.
+    by_key: HashMap<String, Vec<(String, CancellationToken)>>,
+    pub(super) shutdown: CancellationToken,
     /// Task names already reported as blocking.
     blocking: HashSet<String>,
 }
 
 impl<'a> Deliveries<'a> {
     pub(super) fn new(worker: &'a Worker, runtime: Handle, outcomes: UnboundedSender<(String, Outcome)>) -> Self {
-        Self { worker, runtime, outcomes, by_token: HashMap::new(), running: 0, blocking: HashSet::new() }
+        Self {
+            worker,
+            runtime,
+            outcomes,
+            by_token: HashMap::new(),
+            running: 0,
+            by_key: HashMap::new(),
+            shutdown: CancellationToken::new(),
+            blocking: HashSet::new(),
+        }
     }
 
     pub(super) fn is_empty(&self) -> bool {
@@ -95,16 +112,12 @@ impl<'a> Deliveries<'a> {
     pub(super) fn start(&mut self, mut task: proto::Task, stream: &Stream) {
         let (token, input) = (take(&mut task.token), take(&mut task.input));
         let interval_ms = task.heartbeat_timeout_ms.map_or(1000, |timeout| (timeout / 4).min(1000));
-        let context = Context::new(Task::received(task), stream.outbox.payload_limit);
-        let Task { name, version, execution_id, attempt, traceparent, .. } = context.task();
-        let span = tracing::info_span!("task", name, execution_id, attempt, traceparent);
-        let call = match self.worker.handlers.get(&(name.clone(), version.clone())) {
-            Some(handler) => handler(input, context.clone()),
-            None => {
-                let message = format!("this worker has no handler for {name}@{version}");
-                std::future::ready(Err(Failure::new("NO_HANDLER", message))).boxed()
-            }
-        };
+        let mut context = Context::new(Task::received(task), stream.outbox.payload_limit);
+        context.shutdown = self.shutdown.clone();
+        let Task { name, workflow, execution_id, run, step_id: step, attempt, traceparent, .. } = context.task();
+        let span = tracing::info_span!("task", name, workflow, execution_id, run, step, attempt, traceparent);
+        let call = self.call(input, &context);
+        let call = self.after_earlier_attempts(&token, context.clone(), call);
         let started = Instant::now();
         let delivery = Delivery {
             context,
@@ -122,15 +135,75 @@ impl<'a> Deliveries<'a> {
         self.runtime.spawn(call.instrument(span).map(move |outcome| outcomes.send((token, outcome)).ok()));
     }
 
-    pub(super) fn cancel(&self, token: &str) {
-        if let Some(delivery) = self.by_token.get(token) {
-            delivery.context.cancellation.cancel();
+    fn call(&self, input: Bytes, context: &Context) -> BoxFuture<'static, Outcome> {
+        let Task { name, version, .. } = context.task();
+        let Some(handler) = self.worker.handlers.get(&(name.clone(), version.clone())) else {
+            let message = format!("this worker has no handler for {name}@{version}");
+            return std::future::ready(Err(Failure::new("NO_HANDLER", message))).boxed();
+        };
+        let call = intercepted(Arc::clone(handler), Arc::clone(&self.worker.interceptors), input, context.clone());
+        if self.worker.stack_traces { with_stack_trace(call).boxed() } else { call.boxed() }
+    }
+
+    /// Delays `call` until the handlers that arrived earlier with the same idempotency key have ended.
+    fn after_earlier_attempts(
+        &mut self,
+        token: &str,
+        context: Context,
+        call: BoxFuture<'static, Outcome>,
+    ) -> BoxFuture<'static, Outcome> {
+        let key = &context.task.idempotency_key;
+        if key.is_empty() {
+            return call;
         }
+        let queue = self.by_key.entry(key.clone()).or_default();
+        let earlier: Vec<_> = queue.iter().map(|(_, ended)| ended.clone().cancelled_owned()).collect();
+        queue.push((token.to_owned(), CancellationToken::new()));
+        if earlier.is_empty() {
+            return call;
+        }
+        Box::pin(async move {
+            tracing::info!("waiting for an earlier attempt to end");
+            tokio::select! {
+                biased;
+                () = context.cancelled() => Err(Failure::stopped()),
+                _ = join_all(earlier) => call.await,
+            }
+        })
+    }
+
+    pub(super) fn cancel(&self, token: &str) {
+        if let Some(Delivery { context, .. }) = self.by_token.get(token) {
+            let is_due = context.task.deadline.is_some_and(|deadline| deadline <= Instant::now() + TIMEOUT_MARGIN);
+            context.cancel(if is_due { CancelReason::Timeout } else { CancelReason::Requested });
+        }
+    }
+
+    pub(super) fn cancel_all(&self) {
+        for delivery in self.by_token.values().filter(|delivery| delivery.outcome.is_none()) {
+            delivery.context.cancel(CancelReason::Shutdown);
+        }
+    }
+
+    /// The newest heartbeat details of each task that has some.
+    pub(super) fn checkpoints(&self) -> Vec<proto::TaskHeartbeatRequest> {
+        let checkpoint = |(token, delivery): (&String, &Delivery)| {
+            let details = delivery.context.progress().details.clone();
+            details.is_some().then(|| proto::TaskHeartbeatRequest { token: token.clone(), details })
+        };
+        self.by_token.iter().filter_map(checkpoint).collect()
     }
 
     pub(super) fn finish(&mut self, token: &str, outcome: Outcome, stream: Option<&mut Stream>) {
         self.set_running(self.running - 1);
         let Some(delivery) = self.by_token.get_mut(token) else { return };
+        let key = &delivery.context.task.idempotency_key;
+        if let Some(queue) = self.by_key.get_mut(key) {
+            queue.extract_if(.., |(other, _)| other == token).for_each(|(_, ended)| ended.cancel());
+            if queue.is_empty() {
+                self.by_key.remove(key);
+            }
+        }
         let (task, failure) = (delivery.context.task(), outcome.as_ref().err());
         if let Some(failure) = failure.filter(|failure| failure.code == "UNHANDLED_ERROR") {
             tracing::error!(task = task.name, execution_id = task.execution_id, %failure, "task failed");
@@ -187,7 +260,7 @@ impl<'a> Deliveries<'a> {
         for Delivery { context, .. } in self.by_token.values().filter(|delivery| delivery.outcome.is_none()) {
             let task = context.task();
             if task.deadline.is_some_and(|deadline| deadline <= now) {
-                context.cancellation.cancel();
+                context.cancel(CancelReason::Timeout);
             }
             let is_blocked = context.progress().polled_at.is_some_and(|since| since + BLOCKED_AFTER <= now);
             if is_blocked && self.blocking.insert(task.name.clone()) {

@@ -10,6 +10,7 @@ mod stream;
 use std::collections::BTreeMap;
 use std::fmt;
 use std::path::PathBuf;
+use std::sync::Arc;
 use std::time::Duration;
 
 use futures::future::{BoxFuture, FutureExt};
@@ -20,6 +21,7 @@ use tokio::sync::oneshot;
 use self::session::Session;
 use self::session_file::SessionFile;
 use crate::handler::{self, Handler};
+use crate::interceptor::Interceptor;
 use crate::{Connection, Context, Error, Failure, Task};
 
 const MAX_SLOTS: u32 = 10_000;
@@ -66,6 +68,8 @@ pub struct Worker {
     grace: Duration,
     session_file: SessionFile,
     handlers: BTreeMap<(String, String), Handler>,
+    interceptors: Arc<[Arc<dyn Interceptor>]>,
+    stack_traces: bool,
     hook: Box<dyn Fn(Event<'_>) + Send + Sync>,
 }
 
@@ -79,6 +83,8 @@ impl Worker {
             grace: Duration::from_secs(30),
             session_file: SessionFile(None),
             handlers: BTreeMap::new(),
+            interceptors: Arc::default(),
+            stack_traces: true,
             hook: Box::new(|_| {}),
         }
     }
@@ -109,7 +115,24 @@ impl Worker {
         Self { hook: Box::new(hook), ..self }
     }
 
+    /// Adds an interceptor around each attempt. The first one added is the outermost.
+    pub fn interceptor(self, interceptor: impl Interceptor) -> Self {
+        let interceptor: Arc<dyn Interceptor> = Arc::new(interceptor);
+        Self { interceptors: self.interceptors.iter().cloned().chain([interceptor]).collect(), ..self }
+    }
+
+    /// Puts up to 8 KiB of stack trace into the details of an `UNHANDLED_ERROR`. It is on by default.
+    ///
+    /// The trace shows the `?` that converted the error, or the panic. For panics, the first task installs a panic hook
+    /// that also calls the previous one.
+    pub fn stack_traces(self, stack_traces: bool) -> Self {
+        Self { stack_traces, ..self }
+    }
+
     /// Registers the handler of one task version. A cancel or timeout drops its future.
+    ///
+    /// An attempt waits until the futures of earlier ones with its idempotency key have ended. It runs in the `tracing`
+    /// span `task`, with the fields `name`, `workflow`, `execution_id`, `run`, `step`, `attempt` and `traceparent`.
     ///
     /// # Panics
     /// If this name and version already have a handler.

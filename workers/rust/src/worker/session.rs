@@ -7,7 +7,7 @@ use futures::future::{BoxFuture, OptionFuture};
 use orbit_wire::worker::{NodeMessage, RegisterRequest, TaskContract};
 use tokio::runtime::Handle;
 use tokio::sync::mpsc;
-use tokio::time::{Instant, MissedTickBehavior, interval, sleep};
+use tokio::time::{Instant, MissedTickBehavior, interval, sleep, timeout};
 use tonic::Status;
 
 use super::deliveries::Deliveries;
@@ -19,6 +19,8 @@ use crate::handler::Outcome;
 
 /// Resolution of task timeouts, task heartbeats and resends.
 const TICK: Duration = Duration::from_millis(50);
+/// Time for cancelled handlers to end before the worker does.
+const CLEANUP_TIMEOUT: Duration = Duration::from_secs(2);
 /// About a minute of attempts, which is longer than a node's restart.
 const WARN_AFTER_FAILURES: u64 = 20;
 
@@ -62,6 +64,7 @@ impl<'a> Session<'a> {
                 () = &mut stop, if !self.stopping => {
                     tracing::info!("shutting down");
                     self.stopping = true;
+                    self.deliveries.shutdown.cancel();
                     grace.set(sleep(self.worker.grace));
                 }
                 () = &mut grace => {
@@ -74,7 +77,10 @@ impl<'a> Session<'a> {
                 }
                 attempt = self.dialer.attempt(|| hello(self.worker, self.id.clone(), tokens())) => match attempt {
                     Ok(stream) => self.connected(stream),
-                    Err(status) if is_refusal(&status) => return Err(Error::from_status(&status)),
+                    Err(status) if is_refusal(&status) && !self.dialer.retries_with_new_token(&status) => {
+                        self.stop_handlers().await;
+                        return Err(Error::from_status(&status));
+                    }
                     Err(status) => self.reconnect(&status),
                 },
                 Some(message) = exchange => match message {
@@ -114,7 +120,7 @@ impl<'a> Session<'a> {
         if orbit_code(status) == Some("UNKNOWN_SESSION") {
             self.id = None;
         }
-        let (address, error) = (self.dialer.address(), Error::from_status(status));
+        let (address, error) = (self.dialer.address(), self.dialer.error(status));
         self.failures += 1;
         if self.failures.is_multiple_of(WARN_AFTER_FAILURES) {
             tracing::warn!(address, %error, "still no connection; retrying");
@@ -148,9 +154,27 @@ impl<'a> Session<'a> {
         }
     }
 
-    /// Cancels the remaining handlers and ends the session, which requeues their tasks.
-    async fn close(self) {
-        drop((self.deliveries, self.stream));
+    /// Disconnects, cancels the remaining handlers and waits briefly for them. Their results are not reported.
+    async fn stop_handlers(&mut self) {
+        self.stream = None;
+        self.dialer.hang_up();
+        self.deliveries.cancel_all();
+        let ended = async {
+            while self.deliveries.free_slots() < self.worker.slots
+                && let Some((token, outcome)) = self.outcomes.recv().await
+            {
+                self.deliveries.finish(&token, outcome, None);
+            }
+        };
+        if timeout(CLEANUP_TIMEOUT, ended).await.is_err() {
+            tracing::warn!("some cancelled handlers are still running");
+        }
+    }
+
+    /// Stops the remaining handlers, saves their checkpoints and ends the session, which requeues their tasks.
+    async fn close(mut self) {
+        self.stop_handlers().await;
+        self.dialer.save(self.deliveries.checkpoints()).await;
         let Some(id) = self.id else { return };
         if self.dialer.unregister(id).await {
             self.worker.session_file.store("");

@@ -7,11 +7,12 @@ use orbit_wire::worker::{NodeMessage, RegisterRequest, RegisterResponse, Tokens,
 use tokio::sync::mpsc;
 use tokio::time::{Instant, Interval, MissedTickBehavior};
 use tokio_stream::wrappers::ReceiverStream;
-use tonic::{Status, Streaming};
+use tonic::{Request, Status, Streaming};
 
 use super::outbox::Outbox;
 use crate::connection::Channel;
 use crate::handler::DEFAULT_PAYLOAD_LIMIT;
+use crate::token::{Header, authorized};
 
 pub(super) struct Stream {
     sender: mpsc::Sender<WorkerMessage>,
@@ -32,12 +33,13 @@ pub(super) struct Stream {
 }
 
 impl Stream {
-    pub(super) async fn open(channel: Channel, hello: RegisterRequest) -> Result<Self, Status> {
+    pub(super) async fn open(channel: Channel, token: Header, hello: RegisterRequest) -> Result<Self, Status> {
         let (sender, outgoing) = mpsc::channel(1);
         // A new channel has room.
         let _ = sender.try_send(WorkerMessage { hello: Some(hello), ..Default::default() });
         let mut client = WorkerServiceClient::new(channel).max_decoding_message_size(usize::MAX);
-        let (headers, mut incoming, _) = client.work(ReceiverStream::new(outgoing)).await?.into_parts();
+        let request = authorized(Request::new(ReceiverStream::new(outgoing)), &token);
+        let (headers, mut incoming, _) = client.work(request).await?.into_parts();
         let mut first = incoming.message().await?.unwrap_or_default();
         let welcome = first.welcome.take().filter(|welcome| welcome.accepted);
         let welcome = welcome.ok_or_else(|| Status::unavailable("the node sent no welcome"))?;
@@ -61,7 +63,7 @@ impl Stream {
             silence: Duration::ZERO,
             credit: 0,
             welcome,
-            legacy: message_limit.is_none(),
+            legacy: !headers.contains_key("orbit-max-message-bytes"),
             receipts: Vec::new(),
             outbox: Outbox::new(message_limit.unwrap_or(4 << 20), payload_limit.unwrap_or(DEFAULT_PAYLOAD_LIMIT)),
         })

@@ -1,0 +1,81 @@
+//! The client's management operations, on the public test node.
+
+use std::future::ready;
+use std::time::Duration;
+
+use orbit_sdk::interceptor::{BoxFuture, Call, Interceptor, NextCall, Reply};
+use orbit_sdk::testing::DevNode;
+use orbit_sdk::{Error, Failure, Filter, Worker, api};
+use serde_json::{Value, json};
+
+use crate::support::{binary, connect, dev_node};
+
+struct ShortPages;
+
+impl Interceptor for ShortPages {
+    fn intercept_call<'a>(&'a self, mut call: Call, next: NextCall<'a>) -> BoxFuture<'a, Result<Reply, Error>> {
+        call.request_mut::<api::GetHistoryRequest>().unwrap().limit = Some(2);
+        next.run(call)
+    }
+}
+
+#[tokio::test]
+async fn executions_are_signalled_paused_listed_and_deleted() {
+    let node = dev_node().await;
+    let client = connect(node.address()).await;
+    let start = |id| client.start("waiting", json!({})).id(id);
+    let first = start("a").await.unwrap();
+    assert!(first.created() && !start("a").await.unwrap().created());
+    first.pause().await.unwrap();
+    assert!(!start("a").signal("paid", 1).await.unwrap().created());
+    assert_eq!(first.state().await.unwrap()["status"], "PAUSED");
+    let second = start("b").signal("paid", 2).await.unwrap();
+    assert!(second.created());
+    assert_eq!(second.result::<u8>().await.unwrap(), 2);
+    assert!(matches!(start("c").priority(1).signal("paid", 3).await, Err(Error::Setup(_))));
+    assert!(matches!(first.signal("paid", f32::NAN).await, Err(Error::Json(_))));
+
+    // The search index follows the executions.
+    let both = || Filter::default().workflow("waiting").status("PAUSED").status("COMPLETED");
+    while client.count(both()).await.unwrap().count < 2 {
+        tokio::time::sleep(Duration::from_millis(20)).await;
+    }
+    assert_eq!(client.list(both().page_size(1)).into_vec().await.unwrap().len(), 2);
+    let mut paused = client.list(Filter::default().status("PAUSED"));
+    assert_eq!(paused.try_next().await.unwrap().unwrap().id, "a");
+    assert!(paused.try_next().await.unwrap().is_none());
+
+    first.resume().await.unwrap();
+    assert_eq!(first.result::<u8>().await.unwrap(), 1);
+    let events = first.history(None).into_vec().await.unwrap();
+    let paged = client.clone().interceptor(ShortPages).execution("a").history(Some(1));
+    assert!(events.len() > 4 && events == paged.into_vec().await.unwrap());
+    first.delete().await.unwrap();
+    assert_eq!(first.state().await.unwrap_err().code(), Some("NOT_FOUND"));
+
+    let request = api::GetClusterRequest::default();
+    let cluster = client.call(request, |mut stub, request| async move { stub.get_cluster(request).await });
+    assert_eq!(cluster.await.unwrap().nodes.len(), 1);
+    assert_eq!(client.stub().get_cluster(request).await.unwrap().into_inner().nodes.len(), 1);
+}
+
+#[tokio::test]
+async fn a_redrive_retries_or_resolves() {
+    let mut node = dev_node().await;
+    let refuse = |_: Value, _| ready(Err::<(), _>(Failure::new("REFUSED", "no").non_retryable()));
+    node.run(Worker::new(node.address()).task("test.run", "1.0.0", refuse));
+    let execution = connect(node.address()).await.start("one", json!({})).await.unwrap();
+    assert_eq!(execution.result::<u8>().await.unwrap_err().code(), Some("REFUSED"));
+    execution.redrive().await.unwrap();
+    let result = execution.result::<u8>().await;
+    assert!(matches!(&result, Err(Error::Execution { details, .. }) if !details.to_string().contains("stack")));
+    execution.redrive().step("work").resolve(7).await.unwrap();
+    assert_eq!(execution.result::<u8>().await.unwrap(), 7);
+    node.stop().await.unwrap();
+}
+
+#[tokio::test]
+async fn a_test_node_that_cannot_start_says_why() {
+    let error = DevNode::start_with(binary(), &["--no-such-flag"]).await.unwrap_err().to_string();
+    assert!(error.contains("--no-such-flag"), "{error}");
+}
