@@ -56,14 +56,15 @@ class Crate:
             use = item["inner"].get("use")
             if use is None:
                 yield from self._walk(item, f"{path}::{item['name']}")
-            elif not self._is_internal(item, named := f"{path}::{use['name']}"):
-                target = self._index.get(str(use["id"]))
-                if target is None:
-                    yield named, "re-export"
-                elif use["is_glob"]:
-                    yield from self._module(target["inner"]["module"], path)
-                else:
-                    yield from self._walk(target, named)
+                continue
+            named, target = f"{path}::{use['name']}", self._index.get(str(use["id"]))
+            if target is None:
+                found = [(named, "re-export")]
+            elif use["is_glob"]:
+                found = list(self._module(target["inner"]["module"], path))
+            else:
+                found = list(self._walk(target, named))
+            yield from (one for one in found if not self._is_internal(item, one[0]))
 
     def _implementation(self, block: Json, owner: Json, path: str) -> Iterator[Item]:
         inner = block["inner"]["impl"]

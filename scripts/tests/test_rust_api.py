@@ -57,3 +57,8 @@ def test_moves_and_hidden_additions_are_accepted(snapshot, tmp_path):
         #[doc(hidden)] pub mod internal {{ pub struct New; }}
     """
     assert differences(snapshot, document(source, tmp_path), may_grow=False) == []
+
+
+def test_released_items_are_found_behind_a_hidden_glob(snapshot, tmp_path):
+    source = f"mod moved {{ {RELEASED} pub struct New; }} #[doc(hidden)] pub use moved::*;"
+    assert differences(snapshot, document(source, tmp_path), may_grow=False) == []
