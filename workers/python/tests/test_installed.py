@@ -34,8 +34,8 @@ def test_readme(sandbox, address):
     assert sandbox.spawn("check", [PYTHON, "check.py"], {"ORBIT_BIN": ORBIT}).wait(TIMEOUT) == 0
 
 
-@pytest.mark.parametrize("variable", ["https_proxy", "grpc_proxy"])
-def test_readme_through_a_proxy(sandbox, variable):
+@pytest.mark.parametrize(("variable", "loopback"), [("https_proxy", True), ("http_proxy", False)])
+def test_readme_through_a_proxy(sandbox, variable, loopback):
     node = sandbox.dev(cluster_shards=1, http_names="orbit.invalid")
 
     class Tunnel(BaseHTTPRequestHandler):
@@ -49,7 +49,7 @@ def test_readme_through_a_proxy(sandbox, variable):
 
     proxy = sandbox.serve(ThreadingHTTPServer(("127.0.0.1", 0), Tunnel))
     # Nothing listens at these addresses, so only the proxy leads to the node.
-    address = sandbox.node().address("grpc") if variable == "grpc_proxy" else "orbit.invalid:7401"
+    address = sandbox.node().address("grpc") if loopback else "orbit.invalid:7401"
     run_readme(sandbox, address, {variable: f"http://127.0.0.1:{proxy.server_port}"})
 
 

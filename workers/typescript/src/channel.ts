@@ -3,7 +3,7 @@ import type { DescMessage, DescMethod, MessageInitShape, MessageShape } from "@b
 import * as grpc from "@grpc/grpc-js";
 import { OrbitError } from "./errors.js";
 import type { TlsOptions } from "./options.js";
-import { proxyFor } from "./proxy.js";
+import { proxyFor, recordFailure } from "./proxy.js";
 
 export type Method<I extends DescMessage, O extends DescMessage> = DescMethod & { input: I; output: O };
 
@@ -71,8 +71,9 @@ export class Channel {
         options,
         (error, response) => {
           signal?.removeEventListener("abort", cancel);
-          if (error) reject(this.#error(error));
-          else resolve(response!);
+          if (!error) return resolve(response!);
+          this.#onStatus(error);
+          reject(this.#error(error));
         },
       );
       signal?.addEventListener("abort", cancel);
@@ -83,7 +84,8 @@ export class Channel {
     method: Method<I, O>,
     token?: string,
   ): grpc.ClientDuplexStream<MessageInitShape<I>, MessageShape<O>> {
-    return this.#client.makeBidiStreamRequest(...marshal(method), toMetadata(token));
+    const stream = this.#client.makeBidiStreamRequest(...marshal(method), toMetadata(token));
+    return stream.on("status", (status: grpc.StatusObject) => this.#onStatus(status));
   }
 
   close(): void {
@@ -93,6 +95,10 @@ export class Channel {
   /** The message of a status. It names the proxy if that may be the cause. */
   describe(status: grpc.StatusObject): string {
     return this.#proxy && !codeOf(status) ? `${status.details} (${this.#proxy})` : status.details;
+  }
+
+  #onStatus(status: grpc.StatusObject): void {
+    if (status.code === grpc.status.UNAVAILABLE && !codeOf(status)) recordFailure(this.address, !!this.#proxy);
   }
 
   #error(status: grpc.StatusObject): OrbitError {

@@ -6,9 +6,18 @@ const LOOPBACK = new BlockList();
 LOOPBACK.addSubnet("127.0.0.0", 8);
 LOOPBACK.addAddress("::1", "ipv6");
 
-/** Describes the proxy setting for an address, without credentials. Only `grpc_proxy` applies to loopback. */
+const directFailed = new Set<string>();
+
+/** Records a failed connection, so that a loopback address is tried directly and through the proxy in turn. */
+export function recordFailure(address: string, usedProxy: boolean): void {
+  if (usedProxy) directFailed.delete(address);
+  else if (isLoopback(address) && VARIABLES.some((name) => process.env[name])) directFailed.add(address);
+}
+
+/** Describes the proxy setting for an address, without credentials. Only `grpc_proxy` always applies to loopback. */
 export function proxyFor(address: string, env = process.env): string | undefined {
-  const variable = VARIABLES.slice(0, isLoopback(address) ? 1 : undefined).find((name) => env[name]);
+  const direct = isLoopback(address) && !directFailed.has(address);
+  const variable = VARIABLES.slice(0, direct ? 1 : undefined).find((name) => env[name]);
   if (!variable) return undefined;
   const proxy = env[variable]!.replace(/^.*@/s, "");
   return `${variable} names the proxy ${proxy}, which applies unless no_proxy lists the node`;

@@ -134,7 +134,7 @@ test("an unsafe write is retried only if it had no effect", async (t) => {
   await assert.rejects(behindProxy.stub.startBatch({}), { code: "UNAVAILABLE" });
 });
 
-test("http_proxy does not apply to loopback", async (t) => {
+test("loopback is reached directly despite http_proxy", async (t) => {
   setEnv(t, "http_proxy", `http://${await closedPort(t)}`);
   await connect(t, (await mockNode(t)).address, { retryForMs: 0 }).stub.getBatch({});
   const env = { http_proxy: "http://proxy:1" };

@@ -36,8 +36,10 @@ test("the example ships one order and compensates another, through a CONNECT pro
     socket.write("HTTP/1.1 200 OK\r\n\r\n");
     pipeline(socket, connect(Number(node.address.split(":")[1]), "127.0.0.1"), socket, () => {});
   });
-  const env = { grpc_proxy: `http://${await listen(t, proxy)}` };
-  const worker = launch(process.execPath, ["dist/examples/order-fulfilment.js", node.address], { env });
+  const env = { https_proxy: `http://${await listen(t, proxy)}` };
+  // The direct connection to this loopback address fails, so the worker must try the proxy.
+  const address = node.address.replace("127.0.0.1", "127.0.0.2");
+  const worker = launch(process.execPath, ["dist/examples/order-fulfilment.js", address], { env });
   t.after(() => worker.stop());
   await client.deploy(readFileSync("../../examples/order-fulfilment/order-fulfilment.yaml", "utf8"));
   const order = { order_id: "o-1", email: "a@example.com", country: "SE", items: [{ sku: "lamp", cents: 45 }] };
@@ -48,7 +50,7 @@ test("the example ships one order and compensates another, through a CONNECT pro
   const refused = await client.start("order-fulfilment", { ...order, country: "AQ" });
   await assert.rejects(refused.result(), { name: "ExecutionError", code: "DESTINATION_REFUSED" });
   assert.equal((await refused.state()).compensation, "completed");
-  assert.deepEqual([...tunnels], [node.address]);
+  assert.deepEqual([...tunnels], [address]);
   assert.equal(await worker.stop("SIGTERM"), 0);
 });
 

@@ -63,21 +63,28 @@ class Transport:
         if token is not None and token_file is not None:
             raise ValueError("pass either token or token_file")
         self._tls, self._token = tls, token if token_file is None else TokenFile(token_file)
-        self.next_address = addresses if callable(addresses) else _rotation(_parse(addresses), random_start)
+        self._last_direct: set[str] = set()
+        self._next_address = addresses if callable(addresses) else _rotation(_parse(addresses), random_start)
         # Unusable credentials fail here instead of in every attempt to connect.
         self.credentials()
         if not callable(token):
             self.metadata()
 
+    def next_address(self) -> str:
+        """The address for the next connection. A loopback address is tried directly and through the proxy in turn."""
+        address = self._next_address()
+        self._last_direct ^= {address}
+        return address if address in self._last_direct else _ThroughProxy(address)
+
     def open(self, address: str) -> grpc.Channel:
         if credentials := self.credentials():
-            return grpc.secure_channel(address, credentials, _options(address))
-        return grpc.insecure_channel(address, _options(address))
+            return grpc.secure_channel(str(address), credentials, _options(address))
+        return grpc.insecure_channel(str(address), _options(address))
 
     def open_async(self, address: str) -> grpc.aio.Channel:
         if credentials := self.credentials():
-            return grpc.aio.secure_channel(address, credentials, _options(address))
-        return grpc.aio.insecure_channel(address, _options(address))
+            return grpc.aio.secure_channel(str(address), credentials, _options(address))
+        return grpc.aio.insecure_channel(str(address), _options(address))
 
     def credentials(self) -> grpc.ChannelCredentials | None:
         if self._tls is None:
@@ -108,6 +115,10 @@ class TokenFile:
         return self._token
 
 
+class _ThroughProxy(str):
+    """An address to which the proxy settings apply even if it is a loopback address."""
+
+
 class Backoff:
     """Exponential delays with jitter."""
 
@@ -135,13 +146,14 @@ def orbit_error(error: grpc.RpcError, address: str) -> OrbitError:
 
 
 def _proxy_variable(address: str) -> str | None:
-    """The variable that gRPC takes its proxy from. Only `grpc_proxy` applies to a loopback address."""
+    """The variable that gRPC takes its proxy from. Only `grpc_proxy` always applies to a loopback address."""
     host = address.rpartition(":")[0].strip("[]").lower()
     try:
         loopback = ipaddress.ip_address(host).is_loopback
     except ValueError:
         loopback = host == "localhost" or host.endswith(".localhost")
-    return next((name for name in PROXY_VARIABLES[: 1 if loopback else None] if os.environ.get(name)), None)
+    direct = loopback and not isinstance(address, _ThroughProxy)
+    return next((name for name in PROXY_VARIABLES[: 1 if direct else None] if os.environ.get(name)), None)
 
 
 def _options(address: str) -> tuple[tuple[str, int], ...]:
