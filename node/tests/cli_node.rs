@@ -152,8 +152,48 @@ fn a_bench_measures_large_payloads_and_timer_storms() {
     assert!(report["leader_changes"].is_u64(), "{report}");
     let (report, err, code) = bench_in(home.path(), &[&short[..], &["--timers", "300", "--within", "2s"]].concat());
     assert_eq!((err.as_str(), code, &report["timer_late_ms"]["count"]), ("", 0, &300.into()), "{report}");
-    for name in ["execution_ms", "execution_before_ms"] {
+    for name in ["execution_ms", "execution_before_ms", "sleep_late_ms"] {
         assert!(report[name]["count"].as_u64() > Some(0), "{name}: {report}");
+    }
+}
+
+#[test]
+fn a_bench_prefills_the_store_and_sends_distinct_payloads() {
+    let node = NodeProcess::dev("");
+    let json = |line: &str| {
+        let (out, err, _) = run(&mut node.client(&format!("--address {} {line} -o json", node.http)));
+        serde_json::from_str::<Value>(&out).unwrap_or_else(|_| panic!("{out}{err}"))
+    };
+    let load = "--chain 2 --callers 2 --rate 20 --executions 3 --warm-up 0 --payload-bytes 100";
+    let report = json(&format!("bench {load} --prefill-open 7 --prefill-finished 5"));
+    assert!(report["failures"] == 0 && report["executions"].as_u64() >= Some(3), "{report}");
+    let list = |workflow: &str, status: &str| {
+        let page = json(&format!("list --workflow {workflow} --status {status}"));
+        page["executions"].as_array().unwrap_or_else(|| panic!("{page}")).clone()
+    };
+    assert_eq!((list("bench-open", "RUNNING").len(), list("bench-finished", "COMPLETED").len()), (7, 5));
+    let mut payloads = std::collections::BTreeSet::new();
+    for summary in &list("bench-chain-2-payload", "COMPLETED")[..3] {
+        let state = json(&format!("describe {}", summary["execution_id"].as_str().expect("an id")));
+        payloads.extend(["input", "output"].map(|name| state[name].to_string()));
+    }
+    assert_eq!(payloads.iter().map(String::len).collect::<Vec<_>>(), [100; 6], "{payloads:?}");
+}
+
+#[test]
+fn a_bench_alternates_with_a_baseline_binary() {
+    let home = tempfile::tempdir().expect("a directory");
+    let short = "--chain 1 --shards 1 --executions 20 --warm-up 0 --settle --rounds 2 --baseline".split(' ');
+    let (reports, err, code) = bench_in(home.path(), &short.chain([env!("CARGO_BIN_EXE_orbit")]).collect::<Vec<_>>());
+    assert_eq!((err.as_str(), code), ("", 0), "{reports}");
+    for (baseline, report) in [(&reports[0], &reports[1]), (&reports[2], &reports[3])] {
+        let bytes = |report: &Value| report["settled_bytes_per_execution"].as_f64().expect("bytes");
+        let ratio = report["baseline_ratios"]["settled"].as_f64().expect("a ratio");
+        assert!((ratio - bytes(report) / bytes(baseline)).abs() < 1e-9, "{reports}");
+    }
+    for flag in ["--baseline", "--binary"] {
+        let (_, err, code) = run(orbit(&["bench", "--data-dir", ".", flag, "./missing"]).current_dir(home.path()));
+        assert!(code == 1 && err.contains("cannot run ./missing"), "{err}");
     }
 }
 

@@ -2,10 +2,6 @@
 
 use std::fmt::Write as _;
 
-use base64::prelude::{BASE64_STANDARD_NO_PAD, Engine as _};
-use bytes::Bytes;
-use ring::digest::{SHA256, digest};
-
 use super::Shape;
 
 /// The only task that the workflows use.
@@ -19,7 +15,8 @@ pub(super) struct Document {
     pub(super) source: String,
 }
 
-/// Builds a workflow of tasks in the given shape. If `passes_input` is true, each task receives the execution's input.
+/// Builds a workflow of tasks in the given shape. If `passes_input` is true, each task receives the execution's input,
+/// and the last task's output is the result.
 pub(super) fn of_tasks(shape: Shape, passes_input: bool) -> Document {
     let (suffix, input) = if passes_input { ("-payload", r#", input: "${input}""#) } else { ("", "") };
     let (name, mut steps) = match shape {
@@ -37,24 +34,41 @@ pub(super) fn of_tasks(shape: Shape, passes_input: bool) -> Document {
         }
     }
     let tasks = format!("tasks:\n  {TASK}: {{version: {TASK_VERSION}}}\n");
-    Document { source: format!("name: {name}\nversion: 1.0.0\n{tasks}steps:\n{steps}"), name }
+    // A node may hold version 1.0.0 of a payload workflow from an earlier release, which has no result.
+    let (version, result) = match shape {
+        _ if !passes_input => ("1.0.0", String::new()),
+        Shape::Chain(tasks) => ("2.0.0", format!("result: \"${{steps.s{tasks}.output}}\"\n")),
+        Shape::FanOut(tasks) => ("2.0.0", format!("result: \"${{steps.all.output[{}]}}\"\n", tasks - 1)),
+    };
+    Document { source: format!("name: {name}\nversion: {version}\n{tasks}steps:\n{steps}{result}"), name }
 }
 
-/// Builds a JSON object of `bytes` bytes, or an empty object for `None`. Its text is pseudo-random, so that compression
-/// cannot shrink it much.
-pub(super) fn payload(bytes: Option<u32>) -> Bytes {
-    const EMPTY: &str = r#"{"data":""}"#;
-    let Some(bytes) = bytes else { return Bytes::from_static(b"{}") };
-    let blocks = (0_u32..).map(|block| digest(&SHA256, &block.to_be_bytes()));
-    let text = blocks.flat_map(|block| BASE64_STANDARD_NO_PAD.encode(block).into_bytes()).map(char::from);
-    let text: String = text.take((bytes as usize).saturating_sub(EMPTY.len())).collect();
-    format!(r#"{{"data":"{text}"}}"#).into()
+/// A workflow of three steps that finishes in the commit that starts it.
+pub(super) fn finished() -> Document {
+    let name = "bench-finished".to_owned();
+    let steps =
+        r#"[{id: s1, compute: input}, {id: s2, compute: "2", after: [s1]}, {id: s3, compute: "3", after: [s2]}]"#;
+    Document { source: format!("name: {name}\nversion: 1.0.0\nsteps: {steps}\n"), name }
+}
+
+/// A workflow that stays open for longer than any benchmark.
+pub(super) fn open() -> Document {
+    sleeping("bench-open", "7d")
+}
+
+/// A workflow that sleeps briefly.
+pub(super) fn short_sleep() -> Document {
+    sleeping("bench-short-sleep", "100ms")
 }
 
 /// A workflow that sleeps for an hour.
 pub(super) fn sleeper() -> Document {
-    let name = "bench-sleeper".to_owned();
-    Document { source: format!("name: {name}\nversion: 1.0.0\nsteps:\n  - {{id: nap, sleep: 1h}}\n"), name }
+    sleeping("bench-sleeper", "1h")
+}
+
+fn sleeping(name: &str, time: &str) -> Document {
+    let source = format!("name: {name}\nversion: 1.0.0\nsteps:\n  - {{id: nap, sleep: {time}}}\n");
+    Document { source, name: name.to_owned() }
 }
 
 /// A workflow that sleeps until `input.at`.
@@ -69,22 +83,13 @@ pub(super) fn timer() -> Document {
 mod tests {
     use workflow::document::{Format, compile};
 
-    use super::{Shape, of_tasks, payload, sleeper, timer};
-
-    #[test]
-    fn a_payload_is_json_of_the_requested_size() {
-        for bytes in [16, 1_000, 2 << 20] {
-            let payload = payload(Some(bytes));
-            assert_eq!(payload.len(), bytes as usize);
-            assert!(serde_json::from_slice::<serde_json::Value>(&payload).unwrap().is_object());
-        }
-    }
+    use super::*;
 
     #[test]
     fn workflows_compile_without_warnings() {
         let shapes = [Shape::Chain(5), Shape::FanOut(100)].into_iter();
         let tasks = shapes.flat_map(|shape| [of_tasks(shape, false), of_tasks(shape, true)]);
-        for document in tasks.chain([sleeper(), timer()]) {
+        for document in tasks.chain([sleeper(), timer(), finished(), open(), short_sleep()]) {
             let compiled = compile(&document.source, Format::Yaml).expect("no fault");
             assert_eq!(compiled[0].definition.name, document.name);
             assert_eq!(compiled[0].warnings, [], "{}", document.name);

@@ -139,6 +139,18 @@ pub(super) fn cpu_time(pid: u32) -> Option<Duration> {
     Some(Duration::from_millis(ticks.iter().sum::<u64>() * 1_000 / rustix::param::clock_ticks_per_second()))
 }
 
+/// True if one of RocksDB's flush or compaction threads in a process is at work.
+pub(super) fn is_compacting(pid: u32) -> bool {
+    let threads = std::fs::read_dir(format!("/proc/{pid}/task")).into_iter().flatten().flatten();
+    let mut stats = threads.filter_map(|thread| std::fs::read_to_string(thread.path().join("stat")).ok());
+    stats.any(|stat| is_busy_rocksdb_thread(&stat))
+}
+
+/// True if a thread's `stat` has a RocksDB name, and the thread is runnable or waits for the disk.
+fn is_busy_rocksdb_thread(stat: &str) -> bool {
+    stat.rsplit_once(") ").is_some_and(|(name, fields)| name.contains("(rocksdb:") && fields.starts_with(['R', 'D']))
+}
+
 fn field(file: &str, name: &str) -> Option<u64> {
     let text = std::fs::read_to_string(file).ok()?;
     let line = text.lines().find_map(|line| line.strip_prefix(name))?;
@@ -147,7 +159,13 @@ fn field(file: &str, name: &str) -> Option<u64> {
 
 #[cfg(test)]
 mod tests {
-    use super::{cpu_time, perf_sum, rss_bytes, written_bytes};
+    use super::*;
+
+    #[test]
+    fn only_working_rocksdb_threads_count_as_compaction() {
+        let stats = ["7 (rocksdb:low) R 1", "7 (rocksdb:high) D 1", "7 (rocksdb:low) S 1", "7 (orbit) R 1"];
+        assert_eq!(stats.map(is_busy_rocksdb_thread), [true, true, false, false]);
+    }
 
     #[test]
     fn perf_counts_are_summed() {

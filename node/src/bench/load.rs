@@ -1,4 +1,7 @@
 //! The load generator. Each caller starts an execution, waits for it to finish, and starts the next.
+//!
+//! At a fixed rate, each execution has an intended start time. Latency counts from that time, so it includes any wait
+//! for a free caller.
 
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
@@ -7,12 +10,17 @@ use std::time::Duration;
 use bytes::Bytes;
 use hdrhistogram::Histogram;
 use tokio::task::JoinSet;
-use tokio::time::{Instant, sleep};
+use tokio::time::{Instant, sleep, sleep_until};
+use tokio_util::sync::CancellationToken;
 
+use super::Options;
 use super::connection::{Caller, Connection, StartError};
+use super::payload::payload;
 use super::readiness::Receipts;
 use super::report::{Percentiles, histogram, micros};
 
+/// Number of concurrent requests that start executions in preparation for a measurement.
+pub(super) const STARTERS: u32 = 256;
 /// Delay before a start is retried.
 const RETRY_DELAY: Duration = Duration::from_millis(10);
 /// Number of failure messages that are kept.
@@ -22,8 +30,10 @@ const FAILURE_MESSAGES_MAX: usize = 5;
 /// run.
 pub(super) struct Tally {
     measuring: AtomicBool,
-    stopped: AtomicBool,
+    stopped: CancellationToken,
     next: AtomicU64,
+    /// Completed executions of the whole run.
+    all_executions: AtomicU64,
     executions: AtomicU64,
     tasks: AtomicU64,
     busy: AtomicU64,
@@ -36,8 +46,9 @@ impl Tally {
     pub(super) fn new() -> Self {
         Self {
             measuring: AtomicBool::new(false),
-            stopped: AtomicBool::new(false),
+            stopped: CancellationToken::new(),
             next: AtomicU64::new(0),
+            all_executions: AtomicU64::new(0),
             executions: AtomicU64::new(0),
             tasks: AtomicU64::new(0),
             busy: AtomicU64::new(0),
@@ -55,7 +66,7 @@ impl Tally {
     /// Ends the measurement period and stops the callers.
     pub(super) fn end(&self) {
         self.measuring.store(false, Ordering::Relaxed);
-        self.stopped.store(true, Ordering::Relaxed);
+        self.stopped.cancel();
     }
 
     /// Records a failure.
@@ -80,11 +91,16 @@ impl Tally {
     }
 
     fn completed(&self, took: Duration) {
+        self.all_executions.fetch_add(1, Ordering::Relaxed);
         if self.measuring.load(Ordering::Relaxed) {
             self.executions.fetch_add(1, Ordering::Relaxed);
             let mut times = self.times.lock().unwrap_or_else(PoisonError::into_inner);
             times.saturating_record(micros(took));
         }
+    }
+
+    pub(super) fn all_executions(&self) -> u64 {
+        self.all_executions.load(Ordering::Relaxed)
     }
 
     pub(super) fn executions(&self) -> u64 {
@@ -112,29 +128,55 @@ impl Tally {
     }
 }
 
+/// The start times of executions.
+#[derive(Clone, Copy)]
+struct Pace {
+    first: Instant,
+    /// Starts per second. With `None`, each execution starts as soon as a caller is free.
+    rate: Option<u32>,
+}
+
+impl Pace {
+    /// Waits until the execution with this number is to start, and returns its intended start time.
+    async fn wait(self, number: u64) -> Instant {
+        let Some(rate) = self.rate else { return Instant::now() };
+        let intended = self.first + Duration::from_secs(number) / rate;
+        sleep_until(intended).await;
+        intended
+    }
+}
+
 /// Spawns the callers, which run until [`Tally::end`].
 pub(super) fn call(
     connection: &Connection,
-    callers: u32,
-    (workflow, input): (&str, &Bytes),
+    options: &Options,
+    workflow: &str,
     tally: &Arc<Tally>,
     receipts: &Arc<Receipts>,
 ) -> JoinSet<()> {
+    let (pace, input_bytes) = (Pace { first: Instant::now(), rate: options.rate }, options.payload_bytes);
     let mut all = JoinSet::new();
-    for number in 0..callers {
-        let (caller, workflow, input) = (connection.caller(number), workflow.to_owned(), input.clone());
+    for number in 0..options.callers {
+        let (caller, workflow) = (connection.caller(number), workflow.to_owned());
         let (tally, receipts) = (Arc::clone(tally), Arc::clone(receipts));
-        all.spawn(async move { run_caller(caller, &workflow, &input, &tally, &receipts).await });
+        all.spawn(async move { run_caller(caller, &workflow, input_bytes, pace, &tally, &receipts).await });
     }
     all
 }
 
-async fn run_caller(mut caller: Caller, workflow: &str, input: &Bytes, tally: &Tally, receipts: &Receipts) {
-    while !tally.stopped.load(Ordering::Relaxed) {
+async fn run_caller(
+    mut caller: Caller,
+    workflow: &str,
+    input_bytes: Option<u32>,
+    pace: Pace,
+    tally: &Tally,
+    receipts: &Receipts,
+) {
+    loop {
         let number = tally.next.fetch_add(1, Ordering::Relaxed);
+        let Some(began) = tally.stopped.run_until_cancelled(pace.wait(number)).await else { return };
         let id = receipts.id(number, tally.measuring.load(Ordering::Relaxed));
-        let began = Instant::now();
-        match start(&mut caller, workflow, &id, input, tally).await {
+        match start(&mut caller, workflow, &id, &payload(input_bytes, &id), tally).await {
             Ok(()) => {}
             Err(status) => {
                 tally.failed(format!("{id} was not started: {status}"));
@@ -173,10 +215,10 @@ pub(super) async fn start_all(
     connection: &Connection,
     callers: u32,
     workflow: &str,
-    ids: Vec<(String, String)>,
+    starts: impl Iterator<Item = (String, Bytes)> + Send + 'static,
     tally: &Arc<Tally>,
 ) {
-    let left = Arc::new(Mutex::new(ids.into_iter()));
+    let left = Arc::new(Mutex::new(starts));
     let mut all = JoinSet::new();
     for number in 0..callers {
         let (mut caller, workflow) = (connection.caller(number), workflow.to_owned());
@@ -185,11 +227,26 @@ pub(super) async fn start_all(
             loop {
                 let next = left.lock().unwrap_or_else(PoisonError::into_inner).next();
                 let Some((id, input)) = next else { return };
-                if let Err(status) = start(&mut caller, &workflow, &id, &input.into(), &tally).await {
+                if let Err(status) = start(&mut caller, &workflow, &id, &input, &tally).await {
                     tally.failed(format!("{id} was not started: {status}"));
                 }
             }
         });
     }
     while all.join_next().await.is_some() {}
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[tokio::test(start_paused = true)]
+    async fn latency_at_a_fixed_rate_counts_from_the_intended_start() {
+        let pace = Pace { first: Instant::now(), rate: Some(4) };
+        assert_eq!(pace.wait(2).await.elapsed(), Duration::ZERO);
+        assert_eq!(pace.first.elapsed(), Duration::from_millis(500));
+        sleep(Duration::from_secs(1)).await;
+        assert_eq!(pace.wait(3).await.elapsed(), Duration::from_millis(750));
+        assert_eq!(Pace { rate: None, ..pace }.wait(3).await.elapsed(), Duration::ZERO);
+    }
 }

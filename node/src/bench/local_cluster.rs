@@ -70,7 +70,7 @@ impl LocalCluster {
         for index in 0..ports.len() {
             let dir = local_cluster.home.0.join(format!("n{}", index + 1));
             std::fs::create_dir_all(&dir)?;
-            let child = spawn(&dir, &ports, index, options.shards, &local_cluster.setup)?;
+            let child = spawn(&dir, &ports, index, options, &local_cluster.setup)?;
             local_cluster.nodes.push(Node { child, dir, at: Addresses::default() });
         }
         for node in &mut local_cluster.nodes {
@@ -139,15 +139,10 @@ fn free_ports(count: usize) -> std::io::Result<Vec<SocketAddr>> {
     held.iter().map(TcpListener::local_addr).collect()
 }
 
-fn spawn(
-    dir: &Path,
-    ports: &[&[SocketAddr]],
-    index: usize,
-    shards: Option<u16>,
-    setup: &Setup,
-) -> Result<Child, Error> {
+fn spawn(dir: &Path, ports: &[&[SocketAddr]], index: usize, options: &Options, setup: &Setup) -> Result<Child, Error> {
     let log = File::create(dir.join("log"))?;
-    let mut command = Command::new(std::env::current_exe()?);
+    let binary = options.binary.clone().map_or_else(std::env::current_exe, Ok)?;
+    let mut command = Command::new(&binary);
     command.envs(setup.variables.clone());
     if ports.len() == 1 {
         command.arg("dev");
@@ -155,12 +150,13 @@ fn spawn(
         let seeds: Vec<_> = ports.iter().map(|ports| ports[0].to_string()).collect();
         command.args(["server", "--cluster-seeds", &seeds.join(",")]).arg(format!("--node-name=n{}", index + 1));
     }
-    command.args(shards.map(|shards| format!("--cluster-shards={shards}")));
+    command.args(options.shards.map(|shards| format!("--cluster-shards={shards}")));
     command.args(["--log-level", "warn", "--data-dir"]).arg(dir.join("data"));
     for (listener, port) in LISTENERS.iter().zip(ports[index]) {
         command.arg(format!("--{listener}-listen={port}"));
     }
-    Ok(command.stdin(Stdio::null()).stdout(log.try_clone()?).stderr(log).kill_on_drop(true).spawn()?)
+    command.stdin(Stdio::null()).stdout(log.try_clone()?).stderr(log).kill_on_drop(true);
+    command.spawn().map_err(|error| Error::Node(format!("cannot run {}: {error}", binary.display())))
 }
 
 /// The shards that a node leads and the total number of shards, if it responds.

@@ -3,16 +3,17 @@
 //! - [`target`]: the node or cluster under test
 //! - [`local_cluster`], [`variant`]: temporary node processes and their settings
 //! - [`kernel`]: kernel counters of those processes
-//! - [`documents`]: the benchmark's workflows
+//! - [`settle`]: the wait for flushes and compactions
+//! - [`documents`], [`payload`]: the benchmark's workflows and their data
 //! - [`connection`]: gRPC connections
 //! - [`worker`]: a worker that completes each task immediately
 //! - [`load`]: callers that start executions and wait for them
 //! - [`readiness`]: the dispatch delay
+//! - [`prefill`]: executions that are stored before a measurement
 //! - [`throughput`], [`sleepers`], [`timers`], [`storm`]: the workloads
-//! - [`report`]: the results
+//! - [`report`], [`ratios`](mod@ratios): the results
 //!
-//! The load is a closed loop: each caller starts its next execution when the previous one has finished. It runs on one
-//! thread, to take little CPU time from the node.
+//! The load generator runs on one thread, to take little CPU time from the node.
 
 use std::path::PathBuf;
 use std::time::Duration;
@@ -26,8 +27,12 @@ mod documents;
 mod kernel;
 mod load;
 mod local_cluster;
+mod payload;
+mod prefill;
+mod ratios;
 mod readiness;
 mod report;
+mod settle;
 mod sleepers;
 mod storm;
 mod target;
@@ -36,6 +41,8 @@ mod timers;
 mod variant;
 mod worker;
 
+pub(crate) use prefill::Prefill;
+pub(crate) use ratios::{Ratios, medians, ratios};
 pub(crate) use report::{Percentiles, Report};
 pub(crate) use variant::Variant;
 
@@ -88,11 +95,22 @@ pub(crate) struct Options {
     pub(crate) variant: Variant,
     pub(crate) callers: u32,
     pub(crate) slots: u32,
-    /// The size of the execution input, and of each task's input and output.
+    /// The size of the execution input, of each task's input and output, and of the result.
     pub(crate) payload_bytes: Option<u32>,
     pub(crate) delivery: DeliveryMode,
     pub(crate) time: Duration,
+    /// Number of executions that end the measurement, in place of `time`.
+    pub(crate) executions: Option<u64>,
     pub(crate) warm_up: Duration,
+    /// Starts per second. With `None`, the load is a closed loop.
+    pub(crate) rate: Option<u32>,
+    /// Also count the bytes written until compaction has ended.
+    pub(crate) settle: bool,
+    pub(crate) prefill: Option<Prefill>,
+    /// Time allowed for starting the timer executions, if not the default.
+    pub(crate) setup_time: Option<Duration>,
+    /// The binary of the temporary nodes, if not the running one.
+    pub(crate) binary: Option<PathBuf>,
     /// The node to measure. With `None`, temporary nodes are started.
     pub(crate) node: Option<ExternalTarget>,
     /// Number of shards of the temporary nodes, if not the default.
@@ -129,12 +147,7 @@ impl Error {
 /// Runs a benchmark against a cluster of `nodes` nodes.
 pub(crate) async fn run(options: &Options, nodes: u16) -> Result<Report, Error> {
     let node = target::Target::get(options, nodes).await?;
-    let measured = match options.what {
-        Workload::Throughput(shape) => throughput::measure(options, shape, &node).await,
-        Workload::Sleepers(count) => sleepers::measure(options, count, &node).await,
-        Workload::Timers { count, within } => timers::measure(options, count, within, &node).await,
-        Workload::Storm { shape, count, within } => storm::measure(options, shape, count, within, &node).await,
-    };
+    let measured = measure(options, &node).await;
     let version = node.version().await;
     node.stop().await;
     let mut report = measured?;
@@ -142,6 +155,24 @@ pub(crate) async fn run(options: &Options, nodes: u16) -> Result<Report, Error> 
         report.what += &format!(", with {}", options.variant);
     }
     report.server_version = version;
+    Ok(report)
+}
+
+async fn measure(options: &Options, node: &target::Target) -> Result<Report, Error> {
+    let prefilled = match options.prefill {
+        Some(prefill) => Some(prefill.store(node).await?),
+        None => None,
+    };
+    let mut report = match options.what {
+        Workload::Throughput(shape) => throughput::measure(options, shape, node).await,
+        Workload::Sleepers(count) => sleepers::measure(options, count, node).await,
+        Workload::Timers { count, within } => timers::measure(options, count, within, node).await,
+        Workload::Storm { shape, count, within } => storm::measure(options, shape, count, within, node).await,
+    }?;
+    report.prefill = options.prefill;
+    if let Some(tally) = prefilled {
+        report.add_failures(&tally);
+    }
     Ok(report)
 }
 

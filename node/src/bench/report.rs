@@ -6,7 +6,9 @@ use hdrhistogram::Histogram;
 use serde::Serialize;
 
 use super::kernel::SyncCount;
+use super::load::Tally;
 use super::target::Target;
+use super::{Prefill, Ratios};
 
 /// Largest value that a latency histogram can record: one hour.
 const TIME_US_MAX: u64 = 3_600_000_000;
@@ -70,6 +72,9 @@ pub(crate) struct Report {
     /// Delay from a timer's due time to its `TimerFired` event.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) timer_late_ms: Option<Percentiles>,
+    /// For a timer storm: the same delay for the short sleeps of another workflow.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) sleep_late_ms: Option<Percentiles>,
     /// Log entries that the shards applied.
     pub(crate) commits: u64,
     pub(crate) commits_per_execution: f64,
@@ -79,6 +84,9 @@ pub(crate) struct Report {
     /// The method that counted the syncs: `perf` (the node's own sync calls), `device` (flushes of its disk) or `none`.
     pub(crate) syncs_counted_by: &'static str,
     pub(crate) written_bytes_per_execution: Option<f64>,
+    /// Bytes written from before the warm-up until compaction has ended, per execution of that whole time.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) settled_bytes_per_execution: Option<f64>,
     /// CPU time of all nodes together.
     pub(crate) cpu_ms_per_execution: Option<f64>,
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -102,6 +110,11 @@ pub(crate) struct Report {
     pub(crate) commit: &'static str,
     pub(crate) server_version: String,
     pub(crate) cores: usize,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) prefill: Option<Prefill>,
+    /// Ratios to the baseline binary in the same round.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) baseline_ratios: Option<Ratios>,
 }
 
 impl Report {
@@ -134,6 +147,12 @@ impl Report {
         self.syncs_per_execution = counts.syncs.syncs.map(per_execution);
         self.written_bytes_per_execution = counts.written_bytes.map(per_execution);
         self.cpu_ms_per_execution = counts.cpu_time.map(|time| time.as_secs_f64() * 1e3 / executions.max(1) as f64);
+    }
+
+    /// Adds the failures of work that accompanied the measurement.
+    pub(super) fn add_failures(&mut self, tally: &Tally) {
+        self.failures += tally.failures();
+        self.failed.extend(tally.failure_messages());
     }
 
     /// The reason why the results are invalid, if any: failures, or no evidence of syncs.

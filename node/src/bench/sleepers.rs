@@ -25,7 +25,7 @@ pub(super) async fn measure(options: &Options, count: u32, node: &Target) -> Res
     let (document, tally, prefix) = (documents::sleeper(), Arc::new(Tally::new()), prefix());
     connection.caller(0).register(&document).await?;
     let ids = |kind: &str, count: u32| {
-        (0..count).map(|number| (format!("{prefix}-{kind}-{number}"), "{}".to_owned())).collect::<Vec<_>>()
+        (0..count).map(|number| (format!("{prefix}-{kind}-{number}"), "{}".into())).collect::<Vec<_>>().into_iter()
     };
     // Warm up first, so that the baseline memory includes connections, caches and buffers.
     start_all(&connection, options.callers, &document.name, ids("warm", WARM_UP), &tally).await;

@@ -1,20 +1,22 @@
 //! Measures the latency of ordinary executions while many timers are due at once, and compares it with their latency
-//! before the timers were due.
+//! before the timers were due. Also measures how late another workflow's short sleeps end meanwhile.
 
 use std::time::Duration;
 
-use tokio::time::{Instant, sleep_until};
+use tokio::time::{Instant, sleep, sleep_until};
+use tokio_util::sync::CancellationToken;
 
+use super::connection::{Caller, Connection};
+use super::load::{STARTERS, Tally, start};
 use super::report::Report;
 use super::target::Target;
 use super::timers::Timers;
-use super::{Error, Options, Shape, throughput};
+use super::{Error, Options, Shape, documents, throughput};
 
-/// Number of concurrent requests that start the timer executions. The `--callers` flag applies only to the ordinary
-/// executions.
-const STARTERS: u32 = 256;
+/// Pause between the starts of short sleeps.
+const SLEEP_INTERVAL: Duration = Duration::from_millis(100);
 /// The measurement ends once the timers with the latest due times have fired. This is the number of them to wait for.
-/// Each shard fires its timers in order of due time, so the earlier ones need no check.
+/// Each shard fires the storm's timers in order of due time, so the earlier ones need no check.
 const LAST_TIMERS: usize = 256;
 /// Number of timers that are sampled to measure the firing delay.
 const SAMPLE_SIZE: usize = 1_000;
@@ -29,6 +31,8 @@ pub(super) async fn measure(
     node: &Target,
 ) -> Result<Report, Error> {
     let timers = Timers::new(&Options { callers: STARTERS, ..options.clone() }, node).await?;
+    let (mut caller, sleeper) = (Connection::open(node, 1).await?.caller(0), documents::short_sleep());
+    caller.register(&sleeper).await?;
     let pause = options.warm_up + options.time + CHANGEOVER;
     let (ids, until_due) = timers.start(count, within, pause).await?;
     let due = Instant::now() + until_due;
@@ -41,13 +45,38 @@ pub(super) async fn measure(
     }
 
     let last = ids[ids.len().saturating_sub(LAST_TIMERS)..].to_vec();
-    let storm = async { _ = timers.delays(last).await };
+    let mut sleeps = Vec::new();
+    let storm = async |tally: &Tally| {
+        let drained = CancellationToken::new();
+        let drain = async {
+            timers.delays(last).await;
+            drained.cancel();
+        };
+        (sleeps, ()) = tokio::join!(start_sleeps(caller, &sleeper.name, &drained, tally), drain);
+    };
     let mut report = throughput::measure_between(options, shape, node, sleep_until(due), storm).await?;
     report.what += &format!(", during {count} timers within {} ms", within.as_millis());
     report.execution_before_ms = before.execution_ms;
     let step = ids.len().div_ceil(SAMPLE_SIZE);
     report.timer_late_ms = Some(timers.delays(ids.into_iter().step_by(step).collect()).await);
-    report.failures += before.failures + timers.tally.failures();
-    report.failed.extend(before.failed.into_iter().chain(timers.tally.failure_messages()));
+    report.sleep_late_ms = Some(timers.delays(sleeps).await);
+    report.failures += before.failures;
+    report.failed.extend(before.failed);
+    report.add_failures(&timers.tally);
     Ok(report)
+}
+
+/// Starts executions at intervals until `stop`, without waiting for them. Returns their ids.
+async fn start_sleeps(mut caller: Caller, workflow: &str, stop: &CancellationToken, tally: &Tally) -> Vec<String> {
+    let (prefix, mut ids) = (throughput::prefix(), Vec::new());
+    loop {
+        let id = format!("{prefix}-{}", ids.len());
+        match start(&mut caller, workflow, &id, &"{}".into(), tally).await {
+            Ok(()) => ids.push(id),
+            Err(status) => tally.failed(format!("{id} was not started: {status}")),
+        }
+        if stop.run_until_cancelled(sleep(SLEEP_INTERVAL)).await.is_none() {
+            return ids;
+        }
+    }
 }

@@ -39,6 +39,7 @@ pub(super) struct Timers {
     connection: Connection,
     callers: u32,
     workflow: String,
+    setup_time: Option<Duration>,
     pub(super) tally: Arc<Tally>,
 }
 
@@ -46,7 +47,13 @@ impl Timers {
     pub(super) async fn new(options: &Options, node: &Target) -> Result<Self, Error> {
         let (connection, document) = (Connection::open(node, options.callers).await?, documents::timer());
         connection.caller(0).register(&document).await?;
-        Ok(Self { connection, callers: options.callers, workflow: document.name, tally: Arc::new(Tally::new()) })
+        Ok(Self {
+            connection,
+            callers: options.callers,
+            workflow: document.name,
+            setup_time: options.setup_time,
+            tally: Arc::new(Tally::new()),
+        })
     }
 
     /// Starts `count` executions. Returns their ids in due order, and the time until the first timer is due, which is
@@ -58,20 +65,21 @@ impl Timers {
         pause: Duration,
     ) -> Result<(Vec<String>, Duration), Error> {
         let millis = |time: Duration| u64::try_from(time.as_millis()).unwrap_or(u64::MAX);
-        let first_ms = wall_us() / 1_000 + millis(LEAD + pause) + u64::from(count / STARTS_PER_MS);
+        let setup_ms = self.setup_time.map_or(u64::from(count / STARTS_PER_MS), millis);
+        let first_ms = wall_us() / 1_000 + millis(LEAD + pause) + setup_ms;
         let prefix = prefix();
         let starts: Vec<_> = (0..count)
             .map(|number| {
                 let at_ms = first_ms + millis(within) * u64::from(number) / u64::from(count.max(1));
-                (format!("{prefix}-{number}"), format!("{{\"at\":{at_ms}}}"))
+                (format!("{prefix}-{number}"), format!("{{\"at\":{at_ms}}}").into())
             })
             .collect();
         let ids = starts.iter().map(|(id, _)| id.clone()).collect();
-        start_all(&self.connection, self.callers, &self.workflow, starts, &self.tally).await;
+        start_all(&self.connection, self.callers, &self.workflow, starts.into_iter(), &self.tally).await;
         let left = Duration::from_millis(first_ms.saturating_sub(wall_us() / 1_000));
         if left <= pause {
             return Err(Error::TooSlow(format!(
-                "timers were due before {count} executions had started; use fewer timers"
+                "timers were due before {count} executions had started; use fewer timers or a longer --setup-time"
             )));
         }
         Ok((ids, left))

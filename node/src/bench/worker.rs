@@ -4,7 +4,6 @@ use std::collections::HashSet;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
-use bytes::Bytes;
 use orbit_wire::worker::{
     CompleteRequest, HeartbeatRequest, NodeMessage, PollRequest, RegisterRequest, RegisterResponse,
     Result as TaskResult, Task, TaskContract, Tokens, WorkerMessage, result,
@@ -16,13 +15,14 @@ use tokio_stream::wrappers::ReceiverStream;
 use super::connection::{Connection, Workers};
 use super::documents::{TASK, TASK_VERSION};
 use super::load::Tally;
+use super::payload::payload;
 use super::readiness::Receipts;
 use super::{DeliveryMode, Error};
 
 /// Capacity of the queue of outgoing messages.
 const MESSAGES_MAX: usize = 1_024;
 /// Results with a larger output are sent one per message, so that no message exceeds the size limit.
-const BATCHED_OUTPUT_BYTES_MAX: usize = 256;
+const BATCHED_OUTPUT_BYTES_MAX: u32 = 256;
 /// Error codes after which a result is resent.
 const RETRY_CODES: [&str; 3] = ["NO_LEADER", "OVERLOADED", "OUTCOME_UNKNOWN"];
 
@@ -39,8 +39,8 @@ pub(super) struct Worker {
     /// Index of the node.
     pub(super) at: usize,
     pub(super) slots: u32,
-    /// The output of every task.
-    pub(super) output: Bytes,
+    /// The size of each task's output.
+    pub(super) output_bytes: Option<u32>,
     pub(super) recorder: Recorder,
     /// The number of registered workers.
     pub(super) registered_workers: watch::Sender<usize>,
@@ -68,12 +68,12 @@ fn registration(worker: &Worker) -> RegisterRequest {
     }
 }
 
-fn success(token: String, output: &Bytes) -> CompleteRequest {
-    CompleteRequest { token, output: output.clone(), ..CompleteRequest::default() }
+fn success(token: String, output_bytes: Option<u32>) -> CompleteRequest {
+    CompleteRequest { output: payload(output_bytes, &token), token, ..CompleteRequest::default() }
 }
 
-fn succeeded(token: String, output: &Bytes) -> TaskResult {
-    TaskResult { result: Some(result::Result::Complete(success(token, output))) }
+fn succeeded(token: String, output_bytes: Option<u32>) -> TaskResult {
+    TaskResult { result: Some(result::Result::Complete(success(token, output_bytes))) }
 }
 
 /// Receives tasks over one gRPC stream. Each message that has tasks is answered with one message that confirms their
@@ -105,7 +105,9 @@ async fn stream(worker: &Worker) -> Result<(), Error> {
         let mut reply = WorkerMessage::default();
         for ack in acks {
             match ack.error_code.as_deref() {
-                Some(code) if RETRY_CODES.contains(&code) => reply.results.push(succeeded(ack.token, &worker.output)),
+                Some(code) if RETRY_CODES.contains(&code) => {
+                    reply.results.push(succeeded(ack.token, worker.output_bytes))
+                }
                 code => {
                     held.remove(&ack.token);
                     if !ack.accepted {
@@ -120,9 +122,9 @@ async fn stream(worker: &Worker) -> Result<(), Error> {
             held.insert(task.token.clone());
             reply.slots += 1;
             reply.receipts.push(task.token.clone());
-            reply.results.push(succeeded(task.token, &worker.output));
+            reply.results.push(succeeded(task.token, worker.output_bytes));
         }
-        let is_large = worker.output.len() > BATCHED_OUTPUT_BYTES_MAX;
+        let is_large = worker.output_bytes > Some(BATCHED_OUTPUT_BYTES_MAX);
         let separate = if is_large { std::mem::take(&mut reply.results) } else { Vec::new() };
         if reply.slots > 0 || !reply.results.is_empty() {
             send.send(reply).await.map_err(closed)?;
@@ -143,8 +145,8 @@ async fn poll(worker: &Worker) -> Result<(), Error> {
     let mut polling = tokio::task::JoinSet::new();
     for _ in 0..worker.slots {
         let (workers, session) = (worker.connection.workers(worker.at), session.clone());
-        let (recorder, held, output) = (worker.recorder.clone(), Arc::clone(&held), worker.output.clone());
-        polling.spawn(async move { poll_slot(workers, session, &output, &recorder, &held).await });
+        let (recorder, held, output_bytes) = (worker.recorder.clone(), Arc::clone(&held), worker.output_bytes);
+        polling.spawn(async move { poll_slot(workers, session, output_bytes, &recorder, &held).await });
     }
     let mut beat = interval(Duration::from_millis(registered.heartbeat_interval_ms.max(100)));
     loop {
@@ -168,7 +170,7 @@ async fn poll(worker: &Worker) -> Result<(), Error> {
 async fn poll_slot(
     mut workers: Workers,
     session: String,
-    output: &Bytes,
+    output_bytes: Option<u32>,
     recorder: &Recorder,
     held: &Mutex<HashSet<String>>,
 ) -> Result<(), Error> {
@@ -185,7 +187,7 @@ async fn poll_slot(
         held.lock().unwrap_or_else(PoisonError::into_inner).insert(task.token.clone());
         let token = task.token.clone();
         let (worker_session_id, free_slots) = (Some(session.clone()), Some(1));
-        let request = CompleteRequest { worker_session_id, free_slots, ..success(task.token, output) };
+        let request = CompleteRequest { worker_session_id, free_slots, ..success(task.token, output_bytes) };
         let reply = workers.complete(request).await.map_err(Error::call("a result"))?.into_inner();
         held.lock().unwrap_or_else(PoisonError::into_inner).remove(&token);
         if !reply.accepted {

@@ -3,7 +3,9 @@
 use std::path::PathBuf;
 use std::time::Duration;
 
-use crate::bench::{self, DeliveryMode, ExternalTarget, Options, Percentiles, Report, Shape, Workload};
+use crate::bench::{
+    self, DeliveryMode, ExternalTarget, Options, Percentiles, Prefill, Ratios, Report, Shape, Workload,
+};
 use crate::cli::Error;
 use crate::cli::args::remote::block_on;
 use crate::cli::args::values::duration;
@@ -33,7 +35,7 @@ pub(crate) struct Bench {
     #[arg(long, value_name = "TASKS", conflicts_with = "chain")]
     #[arg(value_parser = clap::value_parser!(u32).range(1..=100_000))]
     fan_out: Option<u32>,
-    /// Size of the execution input, and of each task's input and output; by default they are empty.
+    /// Size of the execution input, of each task's input and output, and of the result; by default they are empty.
     #[arg(long, value_name = "BYTES", conflicts_with_all = ["sleepers", "timers"])]
     #[arg(value_parser = clap::value_parser!(u32).range(16..=2_097_152))]
     payload_bytes: Option<u32>,
@@ -48,6 +50,26 @@ pub(crate) struct Bench {
     /// Time window in which all timers are due.
     #[arg(long, default_value = "10s", value_parser = duration, value_name = "DURATION", requires = "timers")]
     within: Duration,
+    /// Time allowed for starting the timers' executions; defaults to 1 ms for each.
+    #[arg(long, value_parser = duration, value_name = "DURATION", requires = "timers")]
+    setup_time: Option<Duration>,
+    /// Start this many executions per second, and measure latency from each intended start.
+    #[arg(long, value_name = "PER_SECOND", conflicts_with_all = ["sleepers", "timers"])]
+    #[arg(value_parser = clap::value_parser!(u32).range(1..))]
+    rate: Option<u32>,
+    /// Store this many sleeping executions before the measurement.
+    #[arg(long, value_name = "EXECUTIONS", default_value_t = 0)]
+    prefill_open: u32,
+    /// Store this many finished executions before the measurement.
+    #[arg(long, value_name = "EXECUTIONS", default_value_t = 0)]
+    prefill_finished: u32,
+    /// Wait for flushes and compactions, and also report the bytes written including them.
+    #[arg(long, conflicts_with_all = ["sleepers", "timers"])]
+    settle: bool,
+    /// Measure until this many executions have finished, instead of for a fixed time.
+    #[arg(long, value_name = "COUNT", conflicts_with_all = ["time", "sleepers", "timers"])]
+    #[arg(value_parser = clap::value_parser!(u64).range(1..))]
+    executions: Option<u64>,
     /// Duration of the measurement.
     #[arg(long, default_value = "10s", value_parser = duration, value_name = "DURATION")]
     time: Duration,
@@ -68,6 +90,12 @@ pub(crate) struct Bench {
     /// Number of rounds; each round measures every cluster size once.
     #[arg(long, value_name = "COUNT", default_value_t = 1, value_parser = clap::value_parser!(u16).range(1..=100))]
     rounds: u16,
+    /// The orbit binary that runs the started nodes; defaults to this one.
+    #[arg(long, value_name = "FILE", conflicts_with = "address")]
+    binary: Option<PathBuf>,
+    /// Another orbit binary to measure before each measurement; reports the ratios to it.
+    #[arg(long, value_name = "FILE", conflicts_with = "address")]
+    baseline: Option<PathBuf>,
     /// Address of a running node to measure; by default a temporary node is started.
     #[arg(long, value_name = "URL")]
     address: Option<String>,
@@ -92,27 +120,55 @@ impl Bench {
         let mut reports = Vec::new();
         let sizes = (0..self.rounds).flat_map(|_| &self.nodes);
         for (nodes, variant) in sizes.flat_map(|nodes| self.variants.iter().map(move |variant| (nodes, variant))) {
-            let report = match block_on(bench::run(&self.options(*variant), *nodes)) {
-                Ok(Ok(report)) => report,
-                Ok(Err(error)) => return vec![error.into()],
-                Err(error) => return vec![error],
-            };
-            if self.output == OutputFormat::Table {
-                print(&report, output);
-                if let Some(first) = reports.first() {
-                    compare(first, &report, output);
-                }
-                output.line("");
-                output.flush();
+            if let Err(error) = self.measure(&self.options(*variant), *nodes, &mut reports, output) {
+                return vec![error];
             }
-            reports.push(report);
         }
         match (self.output, &reports[..]) {
+            (OutputFormat::Table, _) if self.rounds > 1 => print_medians(&reports, self.rounds, output),
             (OutputFormat::Table, _) => {}
             (format, [report]) => output.value(format, report),
             (format, reports) => output.value(format, &reports),
         }
         reports.iter().filter_map(Report::fault).map(Error::Bench).collect()
+    }
+
+    /// Measures one configuration, after its baseline if there is one, and appends the reports.
+    fn measure(
+        &self,
+        options: &Options,
+        nodes: u16,
+        reports: &mut Vec<Report>,
+        output: &mut Output,
+    ) -> Result<(), Error> {
+        let mut baseline = None;
+        if self.baseline.is_some() {
+            let options = Options { binary: self.baseline.clone(), ..options.clone() };
+            let mut report = block_on(bench::run(&options, nodes))??;
+            report.what += ", baseline";
+            self.show(&report, None, output);
+            baseline = Some(report);
+        }
+        let mut report = block_on(bench::run(options, nodes))??;
+        report.baseline_ratios = baseline.as_ref().map(|baseline| bench::ratios(&report, baseline));
+        self.show(&report, reports.get(usize::from(baseline.is_some())), output);
+        reports.extend(baseline.into_iter().chain([report]));
+        Ok(())
+    }
+
+    fn show(&self, report: &Report, first: Option<&Report>, output: &mut Output) {
+        if self.output != OutputFormat::Table {
+            return;
+        }
+        print(report, output);
+        if let Some(first) = first {
+            compare(first, report, output);
+        }
+        if let Some(ratios) = &report.baseline_ratios {
+            print_ratios("relative to baseline", ratios, output);
+        }
+        output.line("");
+        output.flush();
     }
 
     fn options(&self, variant: bench::Variant) -> Options {
@@ -129,6 +185,7 @@ impl Bench {
             credentials: self.credentials.clone(),
             pid: self.server_pid,
         });
+        let prefill = Prefill { open: self.prefill_open, finished: self.prefill_finished };
         Options {
             what,
             variant,
@@ -137,7 +194,13 @@ impl Bench {
             payload_bytes: self.payload_bytes,
             delivery: if self.poll { DeliveryMode::Poll } else { DeliveryMode::Stream },
             time: self.time,
+            executions: self.executions,
             warm_up: self.warm_up,
+            rate: self.rate,
+            settle: self.settle,
+            prefill: (prefill.open > 0 || prefill.finished > 0).then_some(prefill),
+            setup_time: self.setup_time,
+            binary: self.binary.clone(),
             node,
             shards: self.shards,
             data_dir: self.data_dir.clone(),
@@ -148,6 +211,9 @@ impl Bench {
 fn print(report: &Report, output: &mut Output) {
     let mut row = |name: &str, text: String| output.line(format_args!("{name:<22}{text}"));
     row(&wording::bench_workload(), report.what.clone());
+    if let Some(Prefill { open, finished }) = report.prefill {
+        row("prefilled", format!("{open} open and {finished} finished executions"));
+    }
     row("time", format!("{:.1} s", Duration::from_millis(report.time_ms).as_secs_f64()));
     row("executions", format!("{}, {:.1} per second", report.executions, report.executions_per_s));
     if let Some(tasks) = report.tasks_per_s {
@@ -158,6 +224,7 @@ fn print(report: &Report, output: &mut Output) {
         (wording::bench_latency_before(), &report.execution_before_ms),
         (wording::bench_dispatch_delay(), &report.ready_to_worker_ms),
         (wording::bench_timer_delay(), &report.timer_late_ms),
+        ("short sleep delay".into(), &report.sleep_late_ms),
     ];
     for (name, spread) in spreads {
         if let Some(Percentiles { count, p50, p90, p99, max }) = spread {
@@ -176,6 +243,9 @@ fn print(report: &Report, output: &mut Output) {
     );
     if let Some(bytes) = report.written_bytes_per_execution {
         row("written", format!("{bytes:.0} bytes per execution"));
+    }
+    if let Some(bytes) = report.settled_bytes_per_execution {
+        row("written, settled", format!("{bytes:.0} bytes per execution"));
     }
     if let (Some(empty), Some(full), Some(each)) =
         (report.rss_empty_bytes, report.rss_bytes, report.rss_bytes_per_execution)
@@ -200,16 +270,25 @@ fn print(report: &Report, output: &mut Output) {
 
 /// Prints the ratios between a report and the first one.
 fn compare(first: &Report, report: &Report, output: &mut Output) {
-    let median = |report: &Report| report.execution_ms.as_ref().map(|spread| spread.p50);
-    let ratios = [
-        ("executions", Some(report.executions_per_s).zip(Some(first.executions_per_s))),
-        ("p50", median(report).zip(median(first))),
-        (&wording::bench_cpu(), report.cpu_ms_per_execution.zip(first.cpu_ms_per_execution)),
-        ("written", report.written_bytes_per_execution.zip(first.written_bytes_per_execution)),
-    ];
-    let ratios = ratios.iter().filter_map(|(name, figures)| {
-        let (this, first) = figures.filter(|(_, first)| *first > 0.0)?;
-        Some(format!("{name} {:.2}", this / first))
-    });
+    let ratios = bench::ratios(report, first);
+    let labels = [("executions", "executions"), ("p50", "p50"), ("cpu", &wording::bench_cpu()), ("written", "written")];
+    let ratios = labels.iter().filter_map(|(name, label)| Some(format!("{label} {:.2}", ratios.get(name)?)));
     output.line(format_args!("{:<22}{}", wording::bench_ratio(), ratios.collect::<Vec<_>>().join(", ")));
+}
+
+/// Prints the median ratios to the baseline for each configuration.
+fn print_medians(reports: &[Report], rounds: u16, output: &mut Output) {
+    let per_round = reports.len() / usize::from(rounds);
+    for (index, report) in reports[..per_round].iter().enumerate() {
+        if report.baseline_ratios.is_some() {
+            let ratios = reports[index..].iter().step_by(per_round).filter_map(|same| same.baseline_ratios.as_ref());
+            output.line(format_args!("{:<22}{}", wording::bench_workload(), report.what));
+            print_ratios("median of the ratios", &bench::medians(ratios), output);
+        }
+    }
+}
+
+fn print_ratios(label: &str, ratios: &Ratios, output: &mut Output) {
+    let ratios: Vec<_> = ratios.iter().map(|(name, ratio)| format!("{name} {ratio:.2}")).collect();
+    output.line(format_args!("{label:<22}{}", ratios.join(", ")));
 }
