@@ -8,7 +8,7 @@ use orbit_actors::error::Code;
 use tokio::time::Instant;
 
 use crate::support::nodes::Cluster;
-use crate::support::{begin, deploy, eventually, poll, register, settings, start, within};
+use crate::support::{begin, deploy, end, events, eventually, poll, register, settings, start, within};
 
 const SLEEPER: &str = "{name: sleeper, version: 1.0.0, steps: [{id: nap, sleep: 1h}]}";
 const WATCHED: &str = "{name: watched, version: 1.0.0, tasks: {work: {version: 1.0.0}},
@@ -84,6 +84,43 @@ async fn background_budget_throttles_due_timers_while_the_node_serves_requests()
     cluster.wires.heal();
     let active = || nodes[0].active_executions() + nodes[1].active_executions();
     eventually("the last timer", async || (active() <= WATCHERS).then_some(())).await;
+    cluster.end().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_short_sleep_overtakes_other_workflows_but_not_its_own_execution() {
+    const SLEEPERS: u32 = 2_000;
+    const MINUTE_MS: u64 = 60_000;
+    const MIXED: &str = "{name: mixed, version: 1.0.0, steps: [
+        {id: long, sleep: 61m}, {id: first, sleep: 58m}, {id: short, after: [first], sleep: 4m}]}";
+    let cluster = Cluster::start(1, settings(1)).await;
+    let node = cluster.node(1);
+    for source in [SLEEPER, WATCHED, MIXED] {
+        deploy(node, source).await;
+    }
+    let starts = (0..SLEEPERS).map(|id| async move { begin(node, start("sleeper", &id.to_string(), "{}")).await });
+    futures::stream::iter(starts).buffer_unordered(200).count().await;
+    begin(node, start("mixed", "mixed", "{}")).await;
+    // A task with a heartbeat timeout keeps the timer loop awake, so that it notices the jumps in time.
+    begin(node, start("watched", "task", "{}")).await;
+    poll(node, &register(node, "w", &["work"]).await).await;
+    let position = async |event: &str, step: &str| {
+        events(node, "mixed").await.iter().position(|line| line.contains(event) && line.contains(step))
+    };
+    cluster.suspend(1, 58 * MINUTE_MS);
+    eventually("the short sleep", async || position("TimerStarted", "short").await).await;
+
+    // Now all timers are due, and those of `mixed` are the last in the table.
+    cluster.suspend(1, 10 * MINUTE_MS);
+    assert_eq!(end(node, "mixed").await, "COMPLETED");
+    assert!(position("TimerFired", "long").await.unwrap() < position("TimerFired", "short").await.unwrap());
+    eventually("the last timer", async || (node.active_executions() <= 1).then_some(())).await;
+    let ended_ms = async |id: &str| node.history(id, None, 1, 100).await.unwrap().events.last().unwrap().timestamp_ms;
+    let (mixed_ms, mut overtaken) = (ended_ms("mixed").await, 0);
+    for id in 0..SLEEPERS {
+        overtaken += u32::from(ended_ms(&id.to_string()).await > mixed_ms);
+    }
+    assert!(overtaken > SLEEPERS / 2, "the short sleep overtook only {overtaken} timers");
     cluster.end().await;
 }
 

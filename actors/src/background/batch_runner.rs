@@ -67,6 +67,7 @@ async fn run_batches<E: Environment>(router: &Arc<Router<E>>, shard: &Shard<E>, 
             () = shard.context.batches.notified() => {}
             Some((id, outcome)) = under_way.next() => {
                 ids.retain(|other| *other != id);
+                shard.context.expiries.notify_one();
                 if let Err(error) = outcome {
                     tracing::warn!(batch = %id, %error, "failed to advance a batch; retrying");
                     tokio::time::sleep(INITIAL_BACKOFF).await;

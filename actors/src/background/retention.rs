@@ -1,7 +1,8 @@
 //! Deletes expired data on the shard leader. Also backfills the indexes for executions that were stored by releases
 //! without those indexes.
 //!
-//! It works in small chunks with pauses, so that requests are not delayed.
+//! It works in small chunks with pauses, so that requests are not delayed. On an idle shard it sleeps until the next
+//! row is due.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -15,6 +16,7 @@ use orbit_raft::{Environment, Part, Write};
 use orbit_wire::engine::{ExpiryRow, ListRow, RunRecord, SignalRecord};
 use orbit_wire::store::precondition::Check;
 use orbit_wire::store::{Precondition, RowEquals};
+use tokio::sync::Notify;
 use tokio::time::Instant;
 
 use crate::error::Result;
@@ -30,8 +32,10 @@ use crate::storage::table;
 const CHUNK_SIZE: usize = 64;
 /// Pause between chunks.
 const PAUSE: Duration = Duration::from_millis(100);
-/// Poll interval while nothing is due.
+/// Minimum pause once nothing is due, so that a busy shard does not scan after each commit.
 const IDLE: Duration = Duration::from_secs(1);
+/// Maximum sleep. It bounds the delay after a clock jump, and for a batch that ends without having run.
+const SLEEP_MAX: Duration = Duration::from_secs(60);
 /// Interval between scans from the start of the expiry index.
 const RESCAN_INTERVAL: Duration = Duration::from_secs(600);
 /// Margin for expiry rows that are committed after their due time. A row that is later than this is found only by the
@@ -66,7 +70,10 @@ async fn retention_loop<E: Environment>(shard: &Arc<Shard<E>>) {
             }
             Ok(None) => {
                 from = expiry::due(now_ms.saturating_sub(COMMIT_LAG_MS)).to;
-                IDLE
+                // After a read error, scan again soon. That scan reports the error if it affects a due row.
+                let due_ms = next_due_ms(shard, &from).unwrap_or(now_ms);
+                sleep_until_due(Duration::from_millis(due_ms.saturating_sub(now_ms)), &shard.context.expiries).await;
+                continue;
             }
             Err(error) => {
                 tracing::warn!(shard = shard.context.shard, %error, "failed to apply retention; retrying");
@@ -75,6 +82,24 @@ async fn retention_loop<E: Environment>(shard: &Arc<Shard<E>>) {
         };
         tokio::time::sleep(pause).await;
     }
+}
+
+/// The due time of the first expiry row at or after `from`, or `u64::MAX` if there is none.
+fn next_due_ms<E: Environment>(shard: &Shard<E>, from: &[u8]) -> Result<u64> {
+    let all = expiry::due(u64::MAX);
+    let range = KeyRange { from: from.to_vec(), to: all.to };
+    let rows = shard.context.group.read(|reader| reader.range(&range, 1)).map_err(of_storage)?;
+    let Some((key, _)) = rows.first() else { return Ok(u64::MAX) };
+    let due = key.get(all.from.len()..).and_then(<[u8]>::first_chunk);
+    due.copied().map(u64::from_be_bytes).ok_or_else(|| of_storage("an expiry key is corrupt"))
+}
+
+/// Sleeps until the next row is due, or a commit may have added an earlier one.
+async fn sleep_until_due(due_in: Duration, commits: &Notify) {
+    let due = Instant::now() + due_in.min(SLEEP_MAX);
+    tokio::time::sleep(IDLE).await;
+    // `Notify` remembers a notification sent before this wait.
+    let _ = tokio::time::timeout_at(due, commits.notified()).await;
 }
 
 /// Removes one chunk of expired data, starting at `from`. Returns the last key read if there may be more.
@@ -187,4 +212,24 @@ fn backfill_part(reader: &Reader<'_>, key: &Bytes, value: &Bytes, retention_ms: 
     let check = Check::RowEquals(RowEquals { key: key.clone(), value: value.clone() });
     let preconditions = vec![Precondition { check: Some(check) }];
     Ok(Part { kind: PartKind::Retention.into(), preconditions, writes, ..Part::default() })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[tokio::test(start_paused = true)]
+    async fn retention_sleeps_until_a_row_is_due_or_the_shard_commits() {
+        let commits = Notify::new();
+        let slept = async |due_in| {
+            let began = Instant::now();
+            sleep_until_due(due_in, &commits).await;
+            began.elapsed()
+        };
+        assert_eq!(slept(Duration::ZERO).await, IDLE);
+        assert_eq!(slept(IDLE * 20).await, IDLE * 20);
+        commits.notify_one();
+        assert_eq!(slept(Duration::MAX).await, IDLE);
+        assert_eq!(slept(Duration::MAX).await, SLEEP_MAX);
+    }
 }

@@ -1,6 +1,6 @@
 //! State that a shard actor shares with its execution actors. None of it is replicated.
 //!
-//! - `timers`, `heartbeat_timeouts`: the next deadlines
+//! - `timers`, `short_timers`, `heartbeat_timeouts`: the next deadlines
 //! - `waiters`: callers that wait for an execution to change or end
 //! - `pending_outbox`: outbox slots with unsent messages
 //! - `pause`: the pause of a restored cluster
@@ -26,6 +26,7 @@ use crate::health::{ClusterHealth, StartPolicy};
 use crate::id::ShardId;
 use crate::random::RandomSource;
 use crate::settings::{Settings, millis};
+use crate::storage::index::Change;
 use crate::telemetry::Telemetry;
 use crate::telemetry::trace::ExportProgress;
 use due_schedules::DueSchedules;
@@ -41,6 +42,7 @@ mod heartbeat_timeouts;
 mod pause;
 mod pending_outbox;
 mod set_aside;
+mod short_timers;
 mod timers;
 mod waiters;
 
@@ -96,6 +98,8 @@ pub(crate) struct Context<E: Environment> {
     pub(crate) outbox: PendingOutbox,
     /// Notified when a batch operation is created.
     pub(crate) batches: Notify,
+    /// Notified after a commit that may have written an expiry row.
+    pub(crate) expiries: Notify,
     pub(crate) due_schedules: DueSchedules,
     pub(crate) random: RandomSource,
     pub(crate) telemetry: Arc<Telemetry>,
@@ -149,6 +153,7 @@ impl<E: Environment> Context<E> {
             is_dispatching: AtomicBool::new(!services.pause.is_paused()),
             outbox: PendingOutbox::default(),
             batches: Notify::new(),
+            expiries: Notify::new(),
             due_schedules: DueSchedules::default(),
             random: settings.dice,
             telemetry: Arc::clone(&services.telemetry),
@@ -163,6 +168,12 @@ impl<E: Environment> Context<E> {
             long_histories: AtomicU64::new(0),
             resident: AtomicU64::new(0),
         }
+    }
+
+    /// Tells the timer and retention loops about an applied commit of an execution of `workflow`.
+    pub(crate) fn update_deadlines(&self, workflow: &str, changes: &[Change]) {
+        self.timers.update(workflow, changes, || self.group.now_ms());
+        self.expiries.notify_one();
     }
 
     /// True if the shard accepts only deletions.

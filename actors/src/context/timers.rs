@@ -1,8 +1,10 @@
 //! Timers: rows ordered by due time, read in chunks.
 //!
-//! Only the next due time is in memory, so pending timers cost only disk. A cursor advances over the rows, so each
-//! timer fires once. A new timer may sort before the cursor, where the scan would miss it. Such a timer is due or
-//! nearly due, so it is kept in memory.
+//! Pending timers cost only disk. A cursor advances over the rows, so each timer fires once. A new timer may sort
+//! before the cursor, where the scan would miss it. Such a timer is due or nearly due, so it is kept in memory.
+//!
+//! While the cursor lags, [short timers](ShortTimers) overtake it. Each takes the earlier timers of its execution
+//! along, so that one execution's timers stay in order.
 
 use std::collections::BTreeSet;
 use std::ops::ControlFlow;
@@ -12,14 +14,18 @@ use orbit_raft::disk::KeyRange;
 use orbit_raft::{Environment, Group};
 use tokio::sync::{Notify, Semaphore};
 
+use super::short_timers::ShortTimers;
 use crate::error::Result;
 use crate::failure::of_storage;
+use crate::storage::index::Change;
 use crate::storage::table::{self, Timer};
 
 /// Maximum rows per read, and maximum fired timers that are not handled yet.
 const IN_FLIGHT_MAX: usize = 512;
 /// Pause before a failed scan is repeated.
 const RETRY_MS: u64 = 1_000;
+/// Short timers overtake the cursor once it lags by more than this.
+const LAG_MS: u64 = 100;
 
 /// The timers of a shard.
 #[derive(Debug)]
@@ -47,6 +53,9 @@ struct TimerState {
     scan_id: u64,
     /// Timers armed during the current scan, which the scan may miss. `None` between scans.
     deferred: Option<Vec<Timer>>,
+    short: ShortTimers,
+    /// Timers that have fired ahead of the cursor, and whose rows still exist.
+    ahead: BTreeSet<Timer>,
 }
 
 impl TimerState {
@@ -56,7 +65,7 @@ impl TimerState {
             deferred.push(timer);
             return false;
         }
-        if self.cursor.as_ref().is_some_and(|cursor| timer.key() < *cursor) {
+        if self.is_behind_cursor(&timer) {
             self.behind.insert(timer);
             return true;
         }
@@ -65,6 +74,37 @@ impl TimerState {
             self.next_ms = Some(timer.due_ms);
         }
         is_next
+    }
+
+    fn is_behind_cursor(&self, timer: &Timer) -> bool {
+        self.cursor.as_ref().is_some_and(|cursor| timer.key() < *cursor)
+    }
+
+    fn has_fired(&self, timer: &Timer) -> bool {
+        self.ahead.contains(timer) || (self.is_behind_cursor(timer) && !self.behind.contains(timer))
+    }
+
+    /// Marks a timer as fired out of the table's order. Returns false if it has fired already.
+    fn claim(&mut self, timer: &Timer) -> bool {
+        !self.has_fired(timer) && (self.behind.remove(timer) || self.ahead.insert(timer.clone()))
+    }
+
+    /// Takes the next short timer that is due, if the cursor lags.
+    fn pop_short(&mut self, now_ms: u64) -> Option<Timer> {
+        self.next_ms.filter(|next_ms| now_ms.saturating_sub(*next_ms) > LAG_MS)?;
+        loop {
+            let timer = self.short.pop_due(now_ms)?;
+            if !self.has_fired(&timer) {
+                return Some(timer);
+            }
+        }
+    }
+
+    /// Fills `due` up to `limit` with due timers from behind the cursor.
+    fn take_behind(&mut self, now_ms: u64, limit: usize, due: &mut Vec<Timer>) {
+        while due.len() < limit && self.behind.first().is_some_and(|timer| timer.due_ms <= now_ms) {
+            due.extend(self.behind.pop_first());
+        }
     }
 
     /// Begins a scan if a timer row is due. Returns the scan's id and the key range to read.
@@ -76,7 +116,7 @@ impl TimerState {
         Some((self.scan_id, KeyRange { from: self.cursor.clone().unwrap_or(all.from), to: all.to }))
     }
 
-    /// Moves the cursor past the first `limit` timers of `stored` that are due, and returns them.
+    /// Moves the cursor past the first `limit` timers of `stored` that are due, and returns those that have not fired.
     fn finish_scan(&mut self, mut stored: Vec<Timer>, now_ms: u64, limit: usize) -> Vec<Timer> {
         let due = stored.partition_point(|timer| timer.due_ms <= now_ms).min(limit);
         self.next_ms = stored.get(due).map(|timer| timer.due_ms);
@@ -87,6 +127,10 @@ impl TimerState {
         for timer in self.deferred.take().into_iter().flatten().filter(|timer| !stored.contains(timer)) {
             self.arm(timer);
         }
+        stored.retain(|timer| !self.ahead.contains(timer));
+        while self.ahead.first().is_some_and(|timer| self.is_behind_cursor(timer)) {
+            self.ahead.pop_first();
+        }
         stored
     }
 }
@@ -96,9 +140,30 @@ impl Timers {
         act(&mut self.state.lock().unwrap_or_else(PoisonError::into_inner))
     }
 
-    /// Records a timer whose row has been written.
-    pub(crate) fn arm(&self, timer: Timer) {
-        if self.with(|armed| armed.arm(timer)) {
+    /// Records the timer rows that a commit of `workflow` has written and deleted.
+    pub(super) fn update(&self, workflow: &str, changes: &[Change], now_ms: impl Fn() -> u64) {
+        for change in changes {
+            match change {
+                Change::Timer(timer) => {
+                    self.with(|armed| armed.short.insert(workflow, timer, now_ms()));
+                    self.arm(timer.clone());
+                }
+                Change::NoTimer(timer) => self.with(|armed| {
+                    armed.short.remove(workflow, timer);
+                    armed.ahead.remove(timer);
+                }),
+                _ => {}
+            }
+        }
+    }
+
+    fn arm(&self, timer: Timer) {
+        let is_next = self.with(|armed| {
+            // An earlier firing may have had no effect, because the run was paused.
+            armed.ahead.remove(&timer);
+            armed.arm(timer)
+        });
+        if is_next {
             self.changed.notify_one();
         }
     }
@@ -114,6 +179,30 @@ impl Timers {
     /// Wakes the timer loop to recompute its next deadline.
     pub(crate) fn wake(&self) {
         self.changed.notify_one();
+    }
+
+    /// Takes up to `limit` timers that overtake a backlog. `of_run` reads all timers of the given timer's run, without
+    /// the lock. Returns `None` if the timers were restarted meanwhile.
+    pub(crate) fn take_overtaking(
+        &self,
+        now_ms: u64,
+        limit: usize,
+        of_run: impl Fn(&Timer) -> BTreeSet<Timer>,
+    ) -> Option<Vec<Timer>> {
+        let (scan_id, mut due) = (self.with(|armed| armed.scan_id), Vec::new());
+        for _ in 0..limit {
+            let Some(short) = self.with(|armed| armed.pop_short(now_ms)) else { break };
+            let (timers, room) = (of_run(&short), limit - due.len());
+            self.with(|armed| {
+                let is_current = armed.scan_id == scan_id;
+                let claimed = timers.range(..=&short).filter(|timer| armed.claim(timer)).take(room);
+                is_current.then(|| due.extend(claimed.cloned()))
+            })?;
+            if due.len() == limit {
+                break;
+            }
+        }
+        Some(due)
     }
 
     /// Takes up to `limit` due timers. Returns `None` if the timers were restarted meanwhile.
@@ -142,18 +231,21 @@ impl Timers {
             tracing::error!(%error, "timers cannot be read; retrying");
         }
         self.with(|armed| {
-            let mut due = match begun {
-                Some((id, _)) if id != armed.scan_id => return None,
-                Some(_) => armed.finish_scan(stored, now_ms, limit),
-                None => Vec::new(),
-            };
+            if begun.as_ref().is_some_and(|(id, _)| *id != armed.scan_id) {
+                return None;
+            }
+            // The timers behind the cursor are the oldest, so they must not wait for the end of a backlog.
+            let mut due = Vec::new();
+            armed.take_behind(now_ms, limit, &mut due);
+            if begun.is_some() {
+                due.extend(armed.finish_scan(stored, now_ms, limit - due.len()));
+            }
             if failure.is_some() {
                 // Retry the failed scan after `RETRY_MS`, because the unread timers may be due.
                 armed.next_ms = armed.next_ms.into_iter().chain([now_ms + RETRY_MS]).min();
             }
-            while due.len() < limit && armed.behind.first().is_some_and(|timer| timer.due_ms <= now_ms) {
-                due.extend(armed.behind.pop_first());
-            }
+            armed.take_behind(now_ms, limit, &mut due);
+            due.sort();
             Some(due)
         })
     }
@@ -194,7 +286,7 @@ mod tests {
         timers.restart();
         let arm = || [10, 20, 40].map(timer).into_iter().for_each(|timer| timers.arm(timer));
         // The scan sees the timer at 20, and misses one timer on each side of the new cursor.
-        assert_eq!(take(&timers, 30, &[20, 50], arm), Some(vec![20, 10]));
+        assert_eq!(take(&timers, 30, &[20, 50], arm), Some(vec![10, 20]));
         assert_eq!(timers.next_ms(), Some(40));
         assert_eq!(take(&timers, 50, &[10, 20, 40, 50], || {}), Some(vec![40, 50]));
         assert_eq!(timers.next_ms(), None);
@@ -206,6 +298,61 @@ mod tests {
         timers.restart();
         assert_eq!(take(&timers, 30, &[20], || timers.restart()), None);
         assert_eq!(take(&timers, 30, &[20], || {}), Some(vec![20]));
+    }
+
+    /// Timers whose cursor has passed 1 to 10 of the rows 1 to 19, and that know 15 as a short timer.
+    fn backlog() -> (Timers, Vec<u64>) {
+        let (timers, stored) = (Timers::default(), (1..20).collect::<Vec<_>>());
+        timers.restart();
+        timers.update("short", &[Change::Timer(timer(15))], || 0);
+        take(&timers, 20, &stored, || {});
+        (timers, stored)
+    }
+
+    fn overtake(timers: &Timers, now_ms: u64, limit: usize, of_run: &[u64]) -> Vec<u64> {
+        let due = timers.take_overtaking(now_ms, limit, |_| of_run.iter().copied().map(timer).collect());
+        due.unwrap().iter().map(|timer| timer.due_ms).collect()
+    }
+
+    #[test]
+    fn a_short_timer_overtakes_a_backlog_with_the_earlier_timers_of_its_run() {
+        let (timers, stored) = backlog();
+        assert!(overtake(&timers, 20, 5, &[15]).is_empty(), "the cursor does not lag yet");
+        assert_eq!(overtake(&timers, 500, 5, &[3, 12, 15, 18]), [12, 15]);
+        assert_eq!(take(&timers, 500, &stored, || {}), Some(vec![11, 13, 14, 16, 17, 18, 19]));
+    }
+
+    #[test]
+    fn a_short_timer_waits_if_its_run_has_too_many_earlier_timers() {
+        let (timers, stored) = backlog();
+        assert_eq!(overtake(&timers, 500, 2, &[12, 13, 14, 15]), [12, 13]);
+        assert_eq!(take(&timers, 500, &stored, || {}), Some(vec![11, 14, 15, 16, 17, 18, 19]));
+    }
+
+    #[test]
+    fn a_timer_that_is_paused_and_resumed_while_it_overtakes_fires_again() {
+        let (timers, stored) = backlog();
+        assert_eq!(overtake(&timers, 500, 5, &[15]), [15]);
+        timers.update("short", &[Change::NoTimer(timer(15)), Change::Timer(timer(15))], || 500);
+        assert!(take(&timers, 500, &stored, || {}).unwrap().contains(&15));
+    }
+
+    #[test]
+    fn overtaking_that_overlaps_a_restart_takes_no_timers() {
+        let (timers, _) = backlog();
+        let read = |short: &Timer| {
+            timers.restart();
+            BTreeSet::from([short.clone()])
+        };
+        assert_eq!(timers.take_overtaking(500, 5, read), None);
+        assert_eq!(take(&timers, 500, &[15], || {}), Some(vec![15]));
+    }
+
+    #[test]
+    fn a_timer_behind_the_cursor_fires_before_the_backlog() {
+        let (timers, _) = backlog();
+        timers.arm(timer(0));
+        assert_eq!(take(&timers, 500, &(0..99).collect::<Vec<_>>(), || {}).unwrap()[..2], [0, 11]);
     }
 
     #[test]

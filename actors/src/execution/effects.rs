@@ -27,12 +27,13 @@ impl<E: Environment> ExecutionActorState<E> {
         for (slot, task) in effects.tasks {
             dispatcher.dispatched(shard, slot, *task);
         }
+        let workflow = self.loaded.as_ref().map_or("", |loaded| &loaded.run.definition().name);
+        self.context.update_deadlines(workflow, &effects.changes);
         for change in effects.changes {
             match change {
                 Change::Ready(ready) => dispatcher.enqueue(shard, ready),
                 Change::NotReady(queue, order, unit) => dispatcher.withdraw(shard, &queue, &order, &unit),
-                Change::Timer(timer) => self.context.timers.arm(timer),
-                Change::InFlight(..) | Change::NotInFlight(..) | Change::NoTimer(_) => {}
+                Change::InFlight(..) | Change::NotInFlight(..) | Change::Timer(_) | Change::NoTimer(_) => {}
             }
         }
         for measurements in effects.measurements {

@@ -1,19 +1,28 @@
 //! Fires the timers and heartbeat timeouts of a shard while this node leads it.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
 use orbit_raft::Environment;
 use ractor::ActorRef;
+use workflow::key::Key;
+use workflow::state::Execution;
 
 use crate::context::Context;
 use crate::execution::{Input, Permit, ShardMsg};
+use crate::storage::rows::RunRows;
+use crate::storage::table::{Timer, TimerKind};
+use crate::storage::{UnitRef, index};
 
 /// Maximum number of timers that are fired together. They acquire the background budget at once, and so tend to share a
 /// log entry.
 const CHUNK_SIZE: usize = 32;
 /// Maximum sleep, so that the loop rereads the shard's clock at least this often.
 const SLEEP_MAX: Duration = Duration::from_secs(60);
+/// The timers of a run with a longer history do not overtake, because finding them reads all of its units.
+const OVERTAKING_EVENTS_MAX: u64 = 10_000;
+const OVERTAKING_BYTES_MAX: u64 = 8 << 20;
 
 /// Sends due timers to the shard actor until aborted.
 pub(crate) async fn run<E: Environment>(context: Arc<Context<E>>, shard: ActorRef<ShardMsg>) {
@@ -23,7 +32,7 @@ pub(crate) async fn run<E: Environment>(context: Arc<Context<E>>, shard: ActorRe
         context.until_writable().await;
         let now_ms = context.group.now_ms();
         let limit = timers.permits.available_permits().min(CHUNK_SIZE);
-        let Some(due) = timers.take_due(&context.group, now_ms, limit) else {
+        let Some(due) = take_chunk(&context, now_ms, limit) else {
             // The timers were restarted. Yield, so that an aborted loop ends here and takes no timers of a new term.
             tokio::task::yield_now().await;
             continue;
@@ -60,4 +69,31 @@ pub(crate) async fn run<E: Environment>(context: Arc<Context<E>>, shard: ActorRe
         // Sleep until the next deadline or a change. `Notify` remembers a notification sent before this wait.
         let _ = tokio::time::timeout(sleep.min(SLEEP_MAX), timers.changed.notified()).await;
     }
+}
+
+/// Takes up to `limit` due timers. At least half of the places go to the oldest ones, so that they cannot starve.
+fn take_chunk<E: Environment>(context: &Context<E>, now_ms: u64, limit: usize) -> Option<Vec<Timer>> {
+    let of_run = |timer: &Timer| timers_of_run(context, &timer.unit).unwrap_or_default();
+    let mut due = context.timers.take_overtaking(now_ms, limit / 2, of_run)?;
+    due.extend(context.timers.take_due(&context.group, now_ms, limit - due.len())?);
+    Some(due)
+}
+
+/// All timers of a unit's run. `None` if the run is too large or unreadable, which leaves its timers to the cursor.
+fn timers_of_run<E: Environment>(context: &Context<E>, unit: &UnitRef) -> Option<BTreeSet<Timer>> {
+    let rows = RunRows::shared(context.group.clone(), Arc::clone(&unit.execution_id), unit.run);
+    let state = Execution::asleep(&rows).ok()??;
+    if state.head.seq > OVERTAKING_EVENTS_MAX || state.head.history_bytes > OVERTAKING_BYTES_MAX {
+        return None;
+    }
+    let timer = |key: &Key, (due_ms, kind)| Timer { due_ms, kind, unit: UnitRef { unit: key.clone(), ..unit.clone() } };
+    let mut timers = BTreeSet::new();
+    for (name, _) in state.timers.iter() {
+        timers.extend(index::timer(&state, name).map(|due_ms| timer(name, (due_ms, TimerKind::Timer))));
+    }
+    for (key, _) in state.units.unresolved() {
+        timers.extend(index::unit_entries(&state, key).timer.map(|timeout| timer(key, timeout)));
+    }
+    timers.extend(index::run_timeout(&state).map(|due_ms| timer(&Key::root(), (due_ms, TimerKind::Run))));
+    rows.failure().is_none().then_some(timers)
 }
