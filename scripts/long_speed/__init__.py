@@ -1,0 +1,1 @@
+"""The speed targets, measured against a baseline binary. Run it with ci/long/speed."""

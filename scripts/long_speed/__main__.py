@@ -1,0 +1,39 @@
+"""Prints each figure beside its target. A workload that fails makes the run fail; a missed target does not."""
+
+import argparse
+import subprocess
+import sys
+from pathlib import Path
+
+from demo_stories import Failed
+from long_measure import record, set_up, version
+from long_operations import Figures
+
+from .rows import HEADING
+from .steps import STEPS, Comparison
+
+
+def main() -> None:
+    parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument("--baseline", type=Path, required=True)
+    parser.add_argument("--baseline-name", required=True)
+    options = set_up(parser, STEPS)
+    both = Comparison(options.baseline, options.orbit, options.scale, options.rounds)
+    figures: Figures = {"baseline": options.baseline_name, "baseline_version": version(options.baseline)}
+    failed = []
+    print(HEADING, flush=True)
+    for name in options.steps:
+        try:
+            for row in STEPS[name](both):
+                print(row, flush=True)
+                figures.setdefault(name, {})[row.name] = row.figures()
+        except (Failed, OSError, subprocess.TimeoutExpired) as error:
+            print(f"{name}: {error}", file=sys.stderr)
+            failed.append(name)
+        record(options, figures | {"failed": failed})
+    if failed:
+        sys.exit(f"failed steps: {' '.join(failed)}")
+
+
+if __name__ == "__main__":
+    main()
