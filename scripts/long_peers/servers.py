@@ -1,0 +1,90 @@
+"""Starts the other systems on loopback, with empty stores, synced commits and no telemetry."""
+
+import http.client
+import json
+import os
+import subprocess
+from argparse import Namespace
+from pathlib import Path
+
+from demo_stories import free_ports
+from long_operations import Run, connect, kill, require, until
+
+HOST = "127.0.0.1"
+DURABILITY = {
+    "orbit": "default: each commit is synced to the Raft log",
+    "restate": "default: the log server syncs its write-ahead log (rocksdb-disable-wal-fsync=false)",
+    "temporal": "SQLite in a file, with journal_mode=WAL and synchronous=FULL",
+}
+TEMPORAL_SETTINGS = (
+    "frontend.enableServerVersionCheck=false",
+    # Save round trips through the task queue.
+    "system.enableEagerWorkflowStart=true",
+    "system.enableActivityEagerExecution=true",
+    # With one worker, more partitions would only forward tasks to each other.
+    "matching.numTaskqueueReadPartitions=1",
+    "matching.numTaskqueueWritePartitions=1",
+    # Rate limits must not decide the result.
+    "frontend.rps=100000",
+    "frontend.namespaceRPS=100000",
+)
+
+
+def spawn(run: Run, program: Path, *arguments: str, **variables: str) -> subprocess.Popen[bytes]:
+    environment = {"PATH": os.environ["PATH"], "HOME": str(run.home), "DO_NOT_TRACK": "1", **variables}
+    with (run.home / f"{program.name}.log").open("ab") as log:
+        process = subprocess.Popen([program, *arguments], stdout=log, stderr=log, env=environment, cwd=run.home)
+    run.cleanup.callback(kill, process)
+    return process
+
+
+def until_accepted(server: subprocess.Popen[bytes], port: int, path: str, body: object = None) -> None:
+    """Repeats a GET, or a POST if there is a body, until it succeeds."""
+
+    def accepted() -> bool:
+        require(server.poll() is None, f"the server exited with {server.returncode}")
+        try:
+            with connect(f"{HOST}:{port}") as connection:
+                method, text = ("GET", None) if body is None else ("POST", json.dumps(body))
+                connection.request(method, path, text, {"content-type": "application/json"})
+                return connection.getresponse().status in (200, 201)
+        except (ConnectionError, http.client.HTTPException):
+            return False
+
+    until(f"a response to {path}", accepted)
+
+
+def restate(run: Run, programs: Namespace) -> str:
+    """Starts the server and the services, and returns the address of the ingress."""
+    node, admin, ingress, services = free_ports(4)
+    spawn(run, programs.restate_workload, f"{HOST}:{services}")
+    listen = "--listen-mode=tcp", f"--bind-ip={HOST}", f"--advertised-host={HOST}", f"--bind-port={node}"
+    server = spawn(
+        run,
+        programs.restate,
+        *listen,
+        "--log-filter=warn",
+        RESTATE_DISABLE_TELEMETRY="true",
+        RESTATE_ADMIN__BIND_PORT=str(admin),
+        RESTATE_INGRESS__BIND_PORT=str(ingress),
+    )
+    until_accepted(server, admin, "/deployments", {"uri": f"http://{HOST}:{services}"})
+    # Calls go to random partitions. This many make it likely that all 24 have a leader before the warm-up.
+    for _ in range(100):
+        until_accepted(server, ingress, "/Task/echo", {})
+    return f"{HOST}:{ingress}"
+
+
+def temporal(run: Run, programs: Namespace) -> str:
+    """Starts the development server, and returns its gRPC address."""
+    grpc, api = free_ports(2)
+    arguments = ["--headless", "--log-level=error", f"--ip={HOST}", f"--port={grpc}", f"--http-port={api}"]
+    arguments += [f"--db-filename={run.home / 'temporal.db'}"]
+    arguments += ["--sqlite-pragma=journal_mode=WAL", "--sqlite-pragma=synchronous=FULL"]
+    arguments += [f"--dynamic-config-value={setting}" for setting in TEMPORAL_SETTINGS]
+    server = spawn(run, programs.temporal, "server", "start-dev", *arguments, TEMPORAL_VERSION_CHECK_DISABLED="1")
+    until_accepted(server, api, "/api/v1/namespaces/default")
+    return f"{HOST}:{grpc}"
+
+
+SERVERS = {"restate": restate, "temporal": temporal}
