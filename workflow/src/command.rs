@@ -7,6 +7,7 @@
 //! A refused command writes nothing. If the batch of an accepted command is not committed, the run must be dropped and
 //! reloaded from storage, because its state already includes the batch.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use crate::contract::is_too_large;
@@ -14,6 +15,7 @@ use crate::decide::{DecisionCost, Facts, Limits, WorkQueue};
 use crate::definition::Definition;
 use crate::event::{Event, Recorded, Seq};
 use crate::key;
+use crate::state::references::ConsumedRows;
 use crate::state::{self, Dispatch, Execution, ReadRows, RowChange, RowError, RowKind, Table};
 use crate::value::Payload;
 
@@ -25,6 +27,7 @@ mod fail;
 mod heartbeat;
 mod pause;
 mod redrive;
+mod references;
 mod result;
 mod signal;
 mod start;
@@ -73,6 +76,8 @@ pub struct Run {
     work_queue: WorkQueue,
     limits: Limits,
     input_row: state::InputRow,
+    consumed_rows: ConsumedRows,
+    uses_references: bool,
     /// Replaces the creation time in idempotency keys. See [`key::child_key_seed`].
     key_seed: Option<u64>,
 }
@@ -186,6 +191,8 @@ pub struct CommandContext<'r> {
     now_ms: u64,
     events: Vec<Recorded>,
     bytes: usize,
+    /// Hashes of the large payloads that `bytes` includes.
+    large_payloads: BTreeSet<[u8; 32]>,
 }
 
 impl Run {
@@ -201,6 +208,8 @@ impl Run {
             work_queue: WorkQueue::default(),
             limits: Limits::default(),
             input_row: state::InputRow::Absent,
+            consumed_rows: ConsumedRows::default(),
+            uses_references: false,
             key_seed: None,
         }
     }
@@ -261,6 +270,7 @@ impl Run {
         let mut run = Self::stored(definition, execution_id, state, results, unfinished);
         run.heartbeats = state::table(RowKind::Heartbeat, rows);
         run.input_row = input_row;
+        run.consumed_rows = ConsumedRows::stored(rows);
         Ok(Some(run))
     }
 
@@ -335,7 +345,7 @@ impl Run {
     fn context(&mut self, at_ms: u64) -> CommandContext<'_> {
         // Never let a run's time go backwards, even if the caller's clock does.
         let now_ms = at_ms.max(self.state.head.updated_at_ms);
-        CommandContext { run: self, now_ms, events: Vec::new(), bytes: 0 }
+        CommandContext { run: self, now_ms, events: Vec::new(), bytes: 0, large_payloads: BTreeSet::new() }
     }
 
     /// The pinned definition.
@@ -427,10 +437,10 @@ impl CommandContext<'_> {
             let (id, run) = (&self.run.execution_id, self.run.state.head.run);
             scheduled.idempotency_key = key::idempotency_key(id, seed, run, &scheduled.step);
         }
+        self.bytes += self.batch_bytes(&mut event);
         let recorded = self.run.state.append(self.now_ms, event);
         let (facts, work_queue) = self.facts_and_queue();
         work_queue.note(&facts, &recorded);
-        self.bytes += recorded.event.weight();
         self.events.push(recorded);
     }
 

@@ -6,4 +6,7 @@ pub use crate::delay::{DelayedStart, START_TIMER, delayed_until};
 pub use crate::document::compiler::{CompiledDocument, compile_documents};
 pub use crate::document::data::yaml_payloads;
 pub use crate::document::invisible::{InvisibleCharacter, invisible_cause};
+pub use crate::envelope::{Envelope, HasPayloads, INLINE_BYTES_MAX, PayloadRef};
 pub use crate::rfc3339::parse_rfc3339_ms;
+pub use crate::state::references::RowDetail;
+pub use crate::value::payload::WeakPayload;

@@ -14,6 +14,7 @@
 //! - [`key`]: keys of units and timers, and idempotency keys
 //! - [`event`]: the events of a history
 //! - [`state`]: the state of a run, folded from its history
+//! - `envelope`: stored events and rows that refer to their large payloads
 //! - [`decide`]: the language rules, which derive the next events from a state
 //! - [`command`]: external commands and their results
 //! - [`replay`]: checks a recorded history by deciding it again
@@ -30,6 +31,7 @@ pub mod definition;
 mod delay;
 mod deprecated;
 pub mod document;
+mod envelope;
 pub mod event;
 pub mod expression;
 pub mod failpoint;

@@ -18,6 +18,7 @@ mod check;
 mod difference;
 mod evolve;
 mod redriven;
+pub(crate) mod references;
 mod rows;
 mod table;
 mod unit;

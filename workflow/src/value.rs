@@ -17,7 +17,9 @@ use serde::ser::{Serialize, Serializer};
 
 mod digits;
 mod memory;
-mod payload;
+pub(crate) mod payload;
+pub(crate) mod text;
+mod validate;
 
 pub(crate) use digits::{Digits, LargeDouble, Source, Strings, has_large_double, with_numbers_of};
 pub(crate) use memory::estimated_bytes;

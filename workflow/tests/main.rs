@@ -19,6 +19,7 @@ mod keys;
 mod language;
 mod limits;
 mod outer_done_when;
+mod payload_references;
 mod properties;
 mod queue_order;
 mod replay;

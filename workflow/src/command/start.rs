@@ -163,7 +163,7 @@ impl Command for Start {
 /// Checks the input of a workflow that has no input contract. Any object is accepted, and any other value is refused
 /// (L1).
 fn only_objects(input: Payload) -> Result<Payload, Refusal> {
-    if matches!(input.value(), Value::Map(_)) {
+    if input.as_str().trim_start().starts_with('{') {
         return Ok(input);
     }
     Err(Refusal::InvalidInput(vec![ValueFault { path: String::new(), message: "an object is needed".to_owned() }]))

@@ -143,9 +143,8 @@ impl<'a> Facts<'a> {
     }
 }
 
-/// Serializes a value, or fails if it exceeds the payload size limit.
-pub(crate) fn bounded(value: &Value) -> Result<Payload, TaskError> {
-    let payload = Payload::from(value);
+/// Fails if a payload exceeds the size limit.
+pub(crate) fn bounded(payload: Payload) -> Result<Payload, TaskError> {
     if payload.len() > super::PAYLOAD_BYTES_MAX {
         let message = format!("{} bytes, at most {} are kept", payload.len(), super::PAYLOAD_BYTES_MAX);
         return Err(TaskError::permanent("PAYLOAD_TOO_LARGE", message));

@@ -28,7 +28,7 @@ pub(crate) enum Corrections {
 impl Walk<'_> {
     /// A template's value as a payload.
     pub(super) fn payload(&self, template: &Template, scope: &StepScope<'_>) -> Result<Payload, TaskError> {
-        let mut payload = bounded(&self.value(template, scope)?)?;
+        let mut payload = bounded(scope.serialize(&self.value(template, scope)?))?;
         #[cfg(feature = "planted")]
         crate::failpoint::poison(&payload);
         let expressions = template.expressions().map(|(_, expression)| expression);
@@ -38,7 +38,7 @@ impl Walk<'_> {
 
     /// An expression's value as a payload.
     pub(super) fn computed(&self, expression: &Expression, scope: &StepScope<'_>) -> Result<Payload, TaskError> {
-        let mut payload = bounded(&expression.evaluate_in(scope).map_err(TaskError::expression)?)?;
+        let mut payload = bounded(scope.serialize(&expression.evaluate_in(scope).map_err(TaskError::expression)?))?;
         self.restore_digits(slice::from_mut(&mut payload), [expression], scope)?;
         Ok(payload)
     }

@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use super::EvalError;
 use super::meter::{BYTES_MAX, too_big};
+use crate::value::text::{BLOCK_BYTES, is_plain};
 use crate::value::{DEPTH_MAX, Value, whole};
 
 /// Normalizes a result. Unchanged parts are shared, not copied.
@@ -73,7 +74,8 @@ fn integer_length(integer: i64) -> usize {
 
 /// The length of a string as JSON, with quotes and escapes.
 fn text_length(text: &str) -> usize {
-    let escapes = text.bytes().map(|byte| match byte {
+    let blocks = text.as_bytes().chunks(BLOCK_BYTES).filter(|block| !is_plain(block));
+    let escapes = blocks.flatten().map(|byte| match byte {
         b'"' | b'\\' | b'\n' | b'\r' | b'\t' | 0x08 | 0x0c => 1,
         0..=0x1f => 5,
         _ => 0,

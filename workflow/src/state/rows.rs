@@ -7,6 +7,7 @@
 //!
 //! A large input would be rewritten with the head at every commit. To avoid that, the head can use format byte 2, which
 //! omits the input. The input is then stored in a second row of the head's kind, with the key `input`.
+//! Format byte 3 is an [`Envelope`], which refers to all large payloads of a row.
 //!
 //! These formats are private. The store prefixes each key with the execution and its run. A release that changes a
 //! format writes a new format byte, and still reads the old one. Rows can always be rebuilt from the history.
@@ -16,9 +17,12 @@ use std::sync::Arc;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
-use super::{Execution, Head, Signal, Source, Table};
+use super::references::{RowDetail, resolve};
+use super::{Execution, Head, RunStatus, Signal, Source, Table};
+use crate::envelope::{Envelope, HasPayloads, INLINE_BYTES_MAX, PayloadRef};
 use crate::event::Seq;
 use crate::key::Key;
+use crate::value::Payload;
 
 /// The format of all rows, except a head without its input.
 const FORMAT: u8 = 1;
@@ -26,14 +30,12 @@ const FORMAT: u8 = 1;
 const HEAD_WITHOUT_INPUT: u8 = 2;
 /// The key of the input among the rows of the kind [`RowKind::Head`].
 const INPUT_KEY: &[u8] = b"input";
-/// Inputs up to this size stay in the head, which saves a read.
-const INLINE_INPUT_BYTES_MAX: usize = 1 << 10;
 
 /// The kinds of rows. The numbers are part of stored keys and are never reused.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[repr(u8)]
 pub enum RowKind {
-    /// [`Head`], whose key is empty, and the input of the run if it is stored separately.
+    /// [`Head`], whose key is empty, and the input of the run and consumed signals if they are stored separately.
     Head = 1,
     /// A unit.
     Unit = 2,
@@ -110,6 +112,18 @@ pub trait ReadRows: std::fmt::Debug + Send + Sync {
         Ok(())
     }
 
+    /// The parts of a row that this reader loads.
+    #[doc(hidden)]
+    fn detail(&self) -> RowDetail {
+        RowDetail::Complete
+    }
+
+    /// A large payload of the run.
+    #[doc(hidden)]
+    fn payload(&self, _reference: &PayloadRef) -> Result<Payload, RowError> {
+        Err(RowError::Unreadable("it refers to a payload, and this store has none".to_owned()))
+    }
+
     /// Records a read error that occurred during a decision, for [`failure`](Self::failure) to return.
     fn fail(&self, error: RowError);
 
@@ -148,7 +162,7 @@ impl RowKey for Seq {
 }
 
 /// Encodes a row, with its format byte.
-fn encode<V: Serialize>(row: &V) -> Vec<u8> {
+pub(super) fn encode<V: Serialize>(row: &V) -> Vec<u8> {
     let mut bytes = vec![FORMAT];
     // Serialization cannot fail: rows have no unsupported map keys and no fallible `Serialize` implementations.
     let written = bincode::serialize_into(&mut bytes, row);
@@ -156,7 +170,14 @@ fn encode<V: Serialize>(row: &V) -> Vec<u8> {
     bytes
 }
 
-fn decode<V: DeserializeOwned>(bytes: &[u8]) -> Result<V, RowError> {
+/// Encodes a head whose input has been removed.
+pub(super) fn encode_without_input(head: &Head) -> Vec<u8> {
+    let mut row = encode(head);
+    row[0] = HEAD_WITHOUT_INPUT;
+    row
+}
+
+pub(super) fn decode<V: DeserializeOwned>(bytes: &[u8]) -> Result<V, RowError> {
     match bytes.split_first() {
         Some((&FORMAT, row)) => deserialize(row),
         Some((format, _)) => Err(RowError::UnknownFormat(*format)),
@@ -179,18 +200,38 @@ impl Head {
     /// The key of the row that must be read together with this stored head, if its input is stored separately.
     #[must_use]
     pub fn input_key(row: &[u8]) -> Option<&'static [u8]> {
-        (row.first() == Some(&HEAD_WITHOUT_INPUT)).then_some(INPUT_KEY)
+        (Envelope::open(row).ok()?.outline.first() == Some(&HEAD_WITHOUT_INPUT)).then_some(INPUT_KEY)
+    }
+
+    /// Reads the status from a stored head, without decoding the fields after it.
+    #[doc(hidden)]
+    pub fn stored_status(row: &[u8]) -> Result<RunStatus, RowError> {
+        let ((_seq, _history_bytes, _updated_at_ms, status), _): ((Seq, u64, u64, RunStatus), _) =
+            decode_head(Envelope::open(row)?.outline)?;
+        Ok(status)
+    }
+}
+
+fn decode_head<V: DeserializeOwned>(outline: &[u8]) -> Result<(V, InputRow), RowError> {
+    match outline.split_first() {
+        Some((&HEAD_WITHOUT_INPUT, head)) => Ok((deserialize(head)?, InputRow::Stored)),
+        _ => Ok((decode(outline)?, InputRow::Absent)),
     }
 }
 
 fn read_head(rows: &dyn ReadRows) -> Result<Option<(Head, InputRow)>, RowError> {
     let Some(row) = rows.get(RowKind::Head, &[])? else { return Ok(None) };
-    let Some((&HEAD_WITHOUT_INPUT, head)) = row.split_first() else {
-        return Ok(Some((decode(&row)?, InputRow::Absent)));
-    };
-    let input = rows.get(RowKind::Head, INPUT_KEY)?;
-    let input = input.ok_or_else(|| RowError::Damaged("the input of the run is missing".to_owned()))?;
-    Ok(Some((Head { input: Some(decode(&input)?), ..deserialize(head)? }, InputRow::Stored)))
+    let envelope = Envelope::open(&row)?;
+    let (head, input_row) = decode_head(envelope.outline)?;
+    let mut head: Head = resolve(rows, &[], &envelope, head)?;
+    if input_row == InputRow::Stored {
+        let missing = || RowError::Damaged("the input of the run is missing".to_owned());
+        head.input = Some(match rows.detail() {
+            RowDetail::Outline => Payload::null(),
+            _ => decode(&rows.get(RowKind::Head, INPUT_KEY)?.ok_or_else(missing)?)?,
+        });
+    }
+    Ok(Some((head, input_row)))
 }
 
 /// The stored rows of one kind.
@@ -200,9 +241,23 @@ struct StoredRows {
     rows: Arc<dyn ReadRows>,
 }
 
-impl<V: DeserializeOwned, K: RowKey> Source<V, K> for StoredRows {
+impl StoredRows {
+    /// Decodes a row. `matches` sees only its outline, so that the payloads of other rows are not read.
+    fn read<V>(&self, key: &[u8], row: &[u8], matches: &dyn Fn(&V) -> bool) -> Result<Option<V>, RowError>
+    where
+        V: DeserializeOwned + HasPayloads,
+    {
+        let envelope = Envelope::open(row)?;
+        let row = decode(envelope.outline)?;
+        matches(&row).then(|| resolve(&*self.rows, key, &envelope, row)).transpose()
+    }
+}
+
+impl<V: DeserializeOwned + HasPayloads, K: RowKey> Source<V, K> for StoredRows {
     fn load(&self, key: &K) -> Option<V> {
-        let row = self.rows.get(self.kind, &key.to_bytes()).and_then(|row| row.map(|row| decode(&row)).transpose());
+        let key = key.to_bytes();
+        let row = self.rows.get(self.kind, &key);
+        let row = row.and_then(|row| row.map_or(Ok(None), |row| self.read(&key, &row, &|_| true)));
         row.unwrap_or_else(|error| {
             self.rows.fail(error);
             None
@@ -214,15 +269,13 @@ impl<V: DeserializeOwned, K: RowKey> Source<V, K> for StoredRows {
     }
 
     fn load_matching(&self, prefix: &str, matches: &dyn Fn(&V) -> bool) -> Vec<(K, V)> {
-        let read = |key: &[u8], row: &[u8]| {
-            let key = K::from_bytes(key).ok_or_else(|| RowError::Damaged("its key is invalid".to_owned()))?;
-            Ok((key, decode(row)?))
+        let read = |bytes: &[u8], row: &[u8]| {
+            let key = K::from_bytes(bytes).ok_or_else(|| RowError::Damaged("its key is invalid".to_owned()))?;
+            Ok(self.read(bytes, row, matches)?.map(|row| (key, row)))
         };
         let mut rows: Vec<Result<(K, V), RowError>> = Vec::new();
-        let visited = self.rows.visit(self.kind, prefix.as_bytes(), &mut |key, row| match read(key, row) {
-            Ok((_, row)) if !matches(&row) => {}
-            row => rows.push(row),
-        });
+        let visited =
+            self.rows.visit(self.kind, prefix.as_bytes(), &mut |key, row| rows.extend(read(key, row).transpose()));
         visited.and_then(|()| rows.into_iter().collect()).unwrap_or_else(|error| {
             self.rows.fail(error);
             Vec::new()
@@ -250,7 +303,7 @@ impl Source<Signal, Seq> for PendingSignals {
 /// A table that loads its rows from `rows`.
 pub(crate) fn table<V, K>(kind: RowKind, rows: &Arc<dyn ReadRows>) -> Table<V, K>
 where
-    V: DeserializeOwned,
+    V: DeserializeOwned + HasPayloads,
     K: RowKey + Ord + std::hash::Hash + Clone,
 {
     Table::stored(Arc::new(StoredRows { kind, rows: Arc::clone(rows) }))
@@ -267,7 +320,7 @@ where
     }
 }
 
-fn head_row(key: &[u8], value: Vec<u8>) -> RowChange {
+pub(super) fn head_row(key: &[u8], value: Vec<u8>) -> RowChange {
     RowChange { kind: RowKind::Head, key: key.to_vec(), value: Some(value) }
 }
 
@@ -307,12 +360,10 @@ impl Execution {
 
     /// Like [`take_changes`](Self::take_changes), but a large input is written once, in a row of its own.
     pub(crate) fn take_changes_with_input_row(&mut self, input_row: &mut InputRow) -> Vec<RowChange> {
-        let Some(input) = self.head.input.take_if(|input| input.len() > INLINE_INPUT_BYTES_MAX) else {
+        let Some(input) = self.head.input.take_if(|input| input.len() > INLINE_BYTES_MAX) else {
             return self.take_changes();
         };
-        let mut head = encode(&self.head);
-        head[0] = HEAD_WITHOUT_INPUT;
-        let mut all = vec![head_row(&[], head)];
+        let mut all = vec![head_row(&[], encode_without_input(&self.head))];
         if std::mem::replace(input_row, InputRow::Stored) == InputRow::Absent {
             all.push(head_row(INPUT_KEY, encode(&input)));
         }

@@ -164,6 +164,11 @@ impl<V, K: Ord + Hash + Clone> Table<V, K> {
         self.rows.as_mut().get_mut(key).and_then(|known| known.row.as_mut())
     }
 
+    /// The cached row at `key`, which is not marked as changed.
+    pub(super) fn cached_mut(&mut self, key: &K) -> Option<&mut V> {
+        self.rows.as_mut().get_mut(key)?.row.as_mut()
+    }
+
     /// True if there is a row at `key`.
     pub fn contains<Q: Lookup<K> + ?Sized>(&self, key: &Q) -> bool
     where

@@ -2,14 +2,16 @@
 
 use std::fmt;
 use std::hash::{Hash, Hasher};
-use std::sync::{Arc, OnceLock};
+use std::sync::{Arc, OnceLock, Weak};
 
 use serde::de::{self, Deserialize, Deserializer};
 use serde::ser::{Serialize, Serializer};
 use serde_json::value::RawValue;
+use sha2::{Digest, Sha256};
 
 use super::Value;
 use super::digits::{LargeNumbers, large_numbers};
+use super::validate::ValidJson;
 
 /// The text is not exactly one JSON value within Orbit's limits.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -35,6 +37,32 @@ struct PayloadInner {
     estimated_bytes: OnceLock<u32>,
     /// The cached numbers beyond i64. Boxed, because few payloads are ever searched for them.
     large_numbers: OnceLock<Box<LargeNumbers>>,
+    /// Boxed, because only large payloads need it.
+    identity: OnceLock<Box<Identity>>,
+}
+
+/// Cached results that each take a pass over the text.
+#[derive(Default)]
+struct Identity {
+    sha256: OnceLock<[u8; 32]>,
+    /// The canonical text, or `None` if the text is already canonical.
+    canonical: OnceLock<Option<Payload>>,
+}
+
+/// A handle that does not keep a payload's text in memory.
+#[derive(Debug)]
+pub struct WeakPayload(Weak<PayloadInner>);
+
+impl WeakPayload {
+    /// A handle to `payload`.
+    pub fn new(payload: &Payload) -> Self {
+        Self(Arc::downgrade(&payload.0))
+    }
+
+    /// The payload, if it is still in use.
+    pub fn upgrade(&self) -> Option<Payload> {
+        self.0.upgrade().map(Payload)
+    }
 }
 
 impl PartialEq for Payload {
@@ -58,6 +86,7 @@ impl Payload {
             value: OnceLock::new(),
             estimated_bytes: OnceLock::new(),
             large_numbers: OnceLock::new(),
+            identity: OnceLock::new(),
         }))
     }
 
@@ -68,7 +97,7 @@ impl Payload {
     /// As [`Value::from_json`].
     pub fn parse(text: &str) -> Result<Self, PayloadError> {
         // Validate with the same parser as `value`, so that `value` cannot fail later.
-        Value::from_json(text)?;
+        serde_json::from_str::<ValidJson>(text).map_err(|fault| PayloadError::new(&fault))?;
         // Trim only JSON's white space: nothing else can surround a valid value.
         Ok(Payload::keep(text.trim_matches([' ', '\t', '\r', '\n'])))
     }
@@ -77,6 +106,44 @@ impl Payload {
     /// all, its value is null.
     pub fn stored(text: &str) -> Self {
         Payload::keep(text)
+    }
+
+    /// Like [`stored`](Self::stored), for a text whose hash is known.
+    #[doc(hidden)]
+    pub fn stored_with_sha256(text: &str, sha256: [u8; 32]) -> Self {
+        let payload = Payload::keep(text);
+        payload.identity().sha256.get_or_init(|| sha256);
+        payload
+    }
+
+    fn identity(&self) -> &Identity {
+        self.0.identity.get_or_init(Box::default)
+    }
+
+    /// SHA-256 of the text, cached for all clones.
+    pub(crate) fn sha256(&self) -> [u8; 32] {
+        *self.identity().sha256.get_or_init(|| Sha256::digest(self.as_str()).into())
+    }
+
+    /// The text of [`Value::to_json`], cached for all clones.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn canonical(&self) -> Payload {
+        let canonical = self.identity().canonical.get_or_init(|| {
+            let text = self.value().to_json();
+            (text != self.as_str()).then(|| Payload::keep(&text))
+        });
+        canonical.as_ref().unwrap_or(self).clone()
+    }
+
+    /// True if `value` is a clone of this payload's [`shared_value`](Self::shared_value).
+    pub(crate) fn is_source_of(&self, value: &Value) -> bool {
+        match (self.0.value.get(), value) {
+            (Some(Value::Map(own)), Value::Map(other)) => Arc::ptr_eq(own, other),
+            (Some(Value::List(own)), Value::List(other)) => Arc::ptr_eq(own, other),
+            (Some(Value::String(own)), Value::String(other)) => Arc::ptr_eq(own, other),
+            _ => false,
+        }
     }
 
     /// The payload `null`.

@@ -3,7 +3,10 @@
 use std::collections::BTreeMap;
 use std::sync::Mutex;
 
+use workflow::command::Run;
+use workflow::internal::PayloadRef;
 use workflow::state::{ReadRows, RowChange, RowError, RowKind, StoredRow};
+use workflow::value::Payload;
 
 /// Rows by kind and key.
 type Rows = BTreeMap<(RowKind, Vec<u8>), Vec<u8>>;
@@ -12,6 +15,7 @@ type Rows = BTreeMap<(RowKind, Vec<u8>), Vec<u8>>;
 #[derive(Debug, Default)]
 pub struct MemoryStore {
     rows: Mutex<Rows>,
+    payloads: Mutex<BTreeMap<PayloadRef, Payload>>,
     reads: Mutex<u64>,
     failure: Mutex<Option<RowError>>,
 }
@@ -26,6 +30,15 @@ impl MemoryStore {
                 None => rows.remove(&(kind, key)),
             };
         }
+    }
+
+    /// Stores the changed rows of a run, and the payloads that they refer to. Returns those payloads.
+    #[allow(dead_code)]
+    pub fn apply_with_references(&self, run: &mut Run) -> Vec<Payload> {
+        let mut large = Vec::new();
+        self.apply(run.take_changes_with_references(&mut large));
+        self.payloads.lock().unwrap().extend(large.iter().map(|payload| (PayloadRef::of(payload), payload.clone())));
+        large
     }
 
     /// Rows read since the last call, including scanned rows.
@@ -53,6 +66,10 @@ impl ReadRows for MemoryStore {
         let found: Vec<_> = found.map(|((_, key), value)| (key.clone(), value.clone())).collect();
         *self.reads.lock().unwrap() += found.len() as u64;
         Ok(found)
+    }
+
+    fn payload(&self, reference: &PayloadRef) -> Result<Payload, RowError> {
+        Ok(self.payloads.lock().unwrap()[reference].clone())
     }
 
     fn fail(&self, error: RowError) {

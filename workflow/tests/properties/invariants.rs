@@ -74,7 +74,7 @@ impl World {
                 }
                 self.take_event(recorded)?;
             }
-            self.store.apply(self.run.take_changes());
+            self.store.apply_with_references(&mut self.run);
             if !batch.unfinished {
                 return Ok(());
             }

@@ -21,11 +21,18 @@ pub(super) struct Reader {
     values: RefCell<HashMap<(Key, Part), Value>>,
     /// Loop and handler variables. They are few, so they are not charged to the budget.
     variables: RefCell<Vec<(String, Value)>>,
+    /// The last output that was read.
+    pub last_output: RefCell<Option<Payload>>,
 }
 
 impl Reader {
     pub(super) fn new(release: Release) -> Self {
-        Reader { budget: Budget::new(release), values: RefCell::default(), variables: RefCell::default() }
+        Reader {
+            budget: Budget::new(release),
+            values: RefCell::default(),
+            variables: RefCell::default(),
+            last_output: RefCell::default(),
+        }
     }
 
     /// A value of the unit at `key`. `read` is called only the first time.

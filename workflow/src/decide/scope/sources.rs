@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 
 use super::{BlockScope, Extra, StepScope};
 use crate::decide::repeat::iteration_key;
+use crate::envelope::INLINE_BYTES_MAX;
 use crate::expression::{Budget, EvalError, Expression, Host};
 use crate::key::{self, Key};
 use crate::value::{Digits, Payload, Source, Value, has_large_double};
@@ -46,6 +47,15 @@ impl Host for StepScope<'_> {
 }
 
 impl StepScope<'_> {
+    /// Serializes a result. A large input or output that is passed on whole is serialized only once, and all its uses
+    /// share one text.
+    pub(in crate::decide) fn serialize(&self, value: &Value) -> Payload {
+        let output = self.context.reader.last_output.borrow();
+        let mut sources = self.facts.state.head.input.iter().chain(&*output);
+        let source = sources.find(|source| source.len() > INLINE_BYTES_MAX && source.is_source_of(value));
+        source.map_or_else(|| Payload::from(value), Payload::canonical)
+    }
+
     /// Every payload that `expressions` can read.
     pub(in crate::decide) fn sources(&self, expressions: &[&Expression]) -> Vec<Source> {
         let references = || expressions.iter().map(|expression| expression.references());

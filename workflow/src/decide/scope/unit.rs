@@ -63,6 +63,7 @@ impl<'a> UnitView<'a> {
         };
         let Some(output) = output else { return Ok(Value::Null) };
         self.context.reader.pay_for(output)?;
+        self.context.reader.last_output.replace(Some(output.clone()));
         Ok(if self.is_worth_caching(output) { output.shared_value() } else { output.value() })
     }
 
