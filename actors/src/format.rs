@@ -7,7 +7,9 @@
 //!   3       0.6.0   definitions with expression extensions or `check_formats`; a row for a large input
 //!   4       0.8.0   backups: tables 17 and 37, the epochs in messages between shards, and the key seeds of children;
 //!                   schedules: table 18 and their messages; delayed starts; definitions with calendar functions;
-//!                   batches: table 19, notes, and filters by problem, error code, parent and id prefix
+//!                   batches: table 19, notes, and filters by problem, error code, parent and id prefix;
+//!                   rows for large payloads and consumed signals, and references to them in events and rows;
+//!                   compressed log entries of shards
 //! ```
 //!
 //! The format is in the cluster record in the metadata group. A new cluster starts with the newest. An operator
@@ -50,6 +52,8 @@ pub(crate) const BACKUPS: u32 = 4;
 pub(crate) const SCHEDULES: u32 = 4;
 /// The first format whose batches may have ids, a note or [`Conditions`](crate::api::query::Conditions).
 pub(crate) const BATCH_OPTIONS: u32 = 4;
+/// The first format that stores each large payload once per run, and consumed signals in rows of their own.
+pub(crate) const PAYLOAD_ROWS: u32 = 4;
 
 /// The rules versions that this binary supports. They are part of the format: supporting a format implies supporting
 /// all rules that its runs may use.

@@ -59,7 +59,9 @@ pub fn frame_body(body: &Bytes) -> bool {
 
 /// Decodes a row as a history event. Returns true if decoding succeeds.
 pub fn event(value: &Bytes) -> bool {
-    is_stable(value.clone(), |value| history::decode(1, &value).ok().map(|event| history::encode(&event)))
+    is_stable(value.clone(), |value| {
+        crate::storage::payloads::event_outline(1, &value).ok().map(|event| history::encode(&event))
+    })
 }
 
 /// Decodes a key with the decoder of every index. Returns true if it is the key of a ready task or a timer.

@@ -12,7 +12,8 @@
 //! - [`field`]: the encoding of each Rust type
 //! - [`wire`]: the protobuf wire format
 //!
-//! Unknown fields are skipped. Unknown event types and enum values are errors.
+//! Unknown fields are skipped. Unknown event types and enum values are errors. An event with large payloads is stored
+//! in an envelope, which `storage::payloads` opens.
 
 use bytes::Bytes;
 use workflow::event::{Recorded, Seq};
@@ -37,6 +38,10 @@ const TIMESTAMP_MS: u32 = 1;
 /// Encodes an event for storage.
 #[must_use]
 pub fn encode(recorded: &Recorded) -> Bytes {
+    encode_to_vec(recorded).into()
+}
+
+pub(crate) fn encode_to_vec(recorded: &Recorded) -> Vec<u8> {
     let kind = events::number(&recorded.event);
     let mut body = Length::default();
     events::write(&recorded.event, &mut body);
@@ -47,7 +52,7 @@ pub fn encode(recorded: &Recorded) -> Bytes {
     bytes.push(FORMAT);
     write_head(recorded.timestamp_ms, kind, body, &mut bytes);
     events::write(&recorded.event, &mut bytes);
-    Bytes::from(bytes)
+    bytes
 }
 
 /// Writes the timestamp, and the tag and length of the event's message.

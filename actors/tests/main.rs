@@ -19,6 +19,7 @@ mod join;
 mod lists;
 mod node_health;
 mod nodes;
+mod payloads;
 mod rebalancing;
 mod recovery;
 mod registration;

@@ -10,6 +10,7 @@ use std::sync::Arc;
 use orbit_raft::disk::KeyRange;
 use orbit_raft::state_store::read::Reader;
 use orbit_wire::engine::{HeldRow, ListRow, ReadyRow, RunRecord};
+use workflow::internal::RowDetail;
 use workflow::key::Key;
 use workflow::state::{Execution, ReadRows, RowKind};
 
@@ -210,7 +211,7 @@ fn execution_of(table: usize, key: &[u8]) -> Option<String> {
 fn expected_keys(reader: &Reader<'_>, id: &str) -> Result<BTreeSet<Vec<u8>>> {
     // Expect no keys if the rows are unreadable. Another check reports that fault.
     let Ok(Some(position)) = reader.position(id.as_bytes()) else { return Ok(BTreeSet::new()) };
-    let mut rows = RowSubset::default();
+    let rows = RowSubset::new(RowDetail::Outline);
     for kind in [RowKind::Head, RowKind::Unit, RowKind::Timer, RowKind::Closing, RowKind::HandOver] {
         rows.load_many(reader, id, position.run, kind, &[], None, usize::MAX, usize::MAX).map_err(of_storage)?;
     }

@@ -3,7 +3,7 @@
 //!
 //! - `checker`: coordinates a check across shards and nodes; `replica_hash`: hashes replicas
 //! - `scan`: reads a shard in chunks, so that the check can yield
-//! - `run`: checks one run's history and rows, and that the run is not stuck
+//! - `run`: checks one run's history and rows, and that the run is not stuck; `payloads`: its large payloads
 //! - `index`: missing and orphaned index rows
 //! - `messages`: outbox messages and inbox watermarks; `schedules`: schedules and their due index
 //!
@@ -20,6 +20,7 @@ mod batches;
 mod checker;
 mod index;
 mod messages;
+mod payloads;
 mod replica_hash;
 mod run;
 mod scan;

@@ -11,14 +11,17 @@ use orbit_wire::engine::RunRecord;
 use workflow::decide::{self, RULES};
 use workflow::definition::Definition;
 use workflow::event::Event;
+use workflow::internal::{Envelope, RowDetail};
 use workflow::state::{Execution, ReadRows, RowKind, Status};
 
+use super::payloads::HistoryPayloads;
 use super::{Findings, Rule, Scope};
 use crate::definitions::Definitions;
 use crate::error::Result;
 use crate::failure::of_storage;
 use crate::history;
 use crate::storage::awaited::{self, WaitingUnit};
+use crate::storage::payloads::PayloadCache;
 use crate::storage::rows::RowSubset;
 use crate::storage::table;
 
@@ -59,7 +62,7 @@ pub(super) fn check<E: Environment>(
 ) -> Result<RunCheck> {
     let at = Scope::run(id, run);
     let mut looked = RunCheck::default();
-    let Folded { state, rules } = match fold(reader, id, run, &mut looked.events)? {
+    let Folded { state, rules, payloads } = match fold(reader, id, run, &mut looked.events)? {
         Ok(folded) => folded,
         Err((place, found, expected)) => {
             findings.add(Rule::History, at, place, found, expected);
@@ -74,6 +77,7 @@ pub(super) fn check<E: Environment>(
     if state.head.run != run {
         findings.add(Rule::History, at, "event 1", format!("it begins run {}", state.head.run), format!("run {run}"));
     }
+    payloads.check(reader, id, run, findings)?;
     compare(reader, at, (id, run), &state, findings)?;
     let record = reader.get(&table::run(id, run)).map_err(of_storage)?.unwrap_or_default();
     let record: RunRecord = match table::decode("runs", &record) {
@@ -102,6 +106,7 @@ struct Folded {
     state: Execution,
     /// The run's rules version.
     rules: u32,
+    payloads: HistoryPayloads,
 }
 
 /// The location of a fault, the value found and the value expected.
@@ -110,6 +115,13 @@ type Fault = (String, String, String);
 /// Folds the history of a run, event by event.
 fn fold(reader: &Reader<'_>, id: &str, run: u32, events: &mut u64) -> Result<std::result::Result<Folded, Fault>> {
     let (mut state, mut rules, mut fault) = (Execution::default(), 0, None);
+    let (mut payloads, mut cache) = (HistoryPayloads::default(), PayloadCache::default());
+    let mut decode = |seq, row: &[u8]| -> std::result::Result<_, Box<dyn std::error::Error>> {
+        let mut recorded = history::decode(seq, Envelope::open(row)?.outline)?;
+        cache.resolve(reader, (id, run), row, &mut recorded)?;
+        payloads.add(&mut recorded);
+        Ok(recorded)
+    };
     let scanned = reader.scan(&key::events(id.as_bytes(), run), |key, value| {
         let found = key.last_chunk::<8>().map_or(0, |seq| u64::from_be_bytes(*seq));
         let expected = *events + 1;
@@ -117,7 +129,7 @@ fn fold(reader: &Reader<'_>, id: &str, run: u32, events: &mut u64) -> Result<std
             fault = Some((format!("event {expected}"), format!("event {found} follows"), "no gap".to_owned()));
             return ControlFlow::Break(());
         }
-        match history::decode(found, value) {
+        match decode(found, value) {
             Ok(recorded) => {
                 if let Event::WorkflowCreated(created) = &recorded.event {
                     rules = created.rules;
@@ -137,7 +149,7 @@ fn fold(reader: &Reader<'_>, id: &str, run: u32, events: &mut u64) -> Result<std
     if fault.is_none() && rules == 0 {
         fault = Some(("event 1".to_owned(), "no WorkflowCreated".to_owned(), "the beginning of a run".to_owned()));
     }
-    Ok(fault.map_or(Ok(Folded { state, rules }), Err))
+    Ok(fault.map_or(Ok(Folded { state, rules, payloads }), Err))
 }
 
 /// Compares the stored rows with the folded state.
@@ -148,7 +160,7 @@ fn compare(
     folded: &Execution,
     findings: &mut Findings,
 ) -> Result<()> {
-    let mut rows = RowSubset::default();
+    let rows = RowSubset::new(RowDetail::Complete);
     for kind in FOLDED {
         rows.load_many(reader, id, run, kind, &[], None, usize::MAX, usize::MAX).map_err(of_storage)?;
     }

@@ -28,7 +28,6 @@ use crate::storage::table::{self, delete, put};
 use crate::telemetry::Tracing;
 use crate::telemetry::metrics::Measurements;
 use crate::telemetry::trace::ids::RunIds;
-use crate::{format, history};
 
 /// Converts a change to one of a run's state rows into a storage write.
 pub(super) fn row(id: &str, run: u32, change: RowChange) -> Write {
@@ -76,7 +75,7 @@ impl<E: Environment> ExecutionActorState<E> {
         commit.effects.measurements.push(Measurements::of(&loaded.run, &events));
         self.add_row_writes(commit, &events, &mut writes)?;
         self.warn_of_long_history();
-        let encoded = events.iter().map(history::encode).collect();
+        let encoded = self.loaded.as_mut().map(|loaded| loaded.encode_events(events, &mut writes)).unwrap_or_default();
         commit.parts.push(self.part(number, expected, encoded, writes));
         Ok(())
     }
@@ -113,10 +112,7 @@ impl<E: Environment> ExecutionActorState<E> {
     fn add_row_writes(&mut self, commit: &mut CommitBatch, events: &[Recorded], writes: &mut Vec<Write>) -> Result<()> {
         let id = Arc::clone(&self.id);
         let Some(loaded) = self.loaded.as_mut() else { return Ok(()) };
-        let changes = match self.context.formats.current() >= format::INPUT_ROWS {
-            true => loaded.run.take_changes_with_input_row(),
-            false => loaded.run.take_changes(),
-        };
+        let changes = loaded.take_rows(self.context.formats.current(), events, writes);
         let state = loaded.run.state();
         let everything = needs_full_diff(loaded.stored_flags, state);
         let mut before = StoredState::new(loaded.rows.clone());
@@ -138,7 +134,6 @@ impl<E: Environment> ExecutionActorState<E> {
         note_settled(commit, &loaded.run, &differences);
         note_stopped(commit, &loaded.run, events);
         watch_heartbeats(commit, &loaded.run);
-        loaded.bytes += changes.iter().map(|change| change.value.as_ref().map_or(0, Vec::len)).sum::<usize>();
         writes.extend(changes.into_iter().map(|change| row(&id, loaded.number, change)));
         if loaded.unfinished != loaded.stored_unfinished {
             let key = table::unfinished(&id, loaded.number);

@@ -22,6 +22,7 @@ use crate::dispatch::Slot;
 use crate::dispatch::flow_control::task_bytes;
 use crate::error::{Code, Error, Result};
 use crate::failure::{of_refusal, of_storage};
+use crate::format;
 use crate::storage::table::{Timer, TimerKind};
 use crate::storage::{Ready, index};
 
@@ -239,8 +240,8 @@ impl<E: Environment> ExecutionActorState<E> {
         slot.charge(task_bytes(&self.id, unit, [self.input_of(unit), details]))
     }
 
-    /// Adds a task's input to the size of the commit, because any change to a task rewrites the row that holds its
-    /// input.
+    /// Adds a task's input to the size of the commit, because any change to a task loads its input and, before
+    /// cluster format 4, writes it again.
     fn count_rewrite(&self, commit: &mut CommitBatch, unit: &Key) {
         commit.bytes += self.input_of(unit).map_or(0, Payload::len);
     }
@@ -365,8 +366,12 @@ impl<E: Environment> ExecutionActorState<E> {
         Ok(())
     }
 
-    /// Applies this node's limits to a run.
-    pub(super) fn with_limits(&self, run: Run) -> Run {
+    /// Applies this node's limits to a run, and the layout of the cluster format. A run that is in memory during a
+    /// format upgrade keeps the older layout until it is loaded again.
+    pub(super) fn with_limits(&self, mut run: Run) -> Run {
+        if self.context.formats.current() >= format::PAYLOAD_ROWS {
+            run.use_references();
+        }
         run.with_limits(Limits { output_bytes_max: self.context.output_bytes_max, ..Limits::default() })
     }
 
@@ -377,9 +382,10 @@ impl<E: Environment> ExecutionActorState<E> {
 }
 
 impl LoadedRun {
-    /// True if the run may leave memory: it has no task in flight, so no input is expected soon.
+    /// True if the run may leave memory: it has no task in flight and is not collecting signals, so no input is
+    /// expected soon.
     pub(super) fn is_evictable(&self) -> bool {
-        self.run.state().is_over() || !self.index.has_in_flight()
+        self.run.state().is_over() || !(self.index.has_in_flight() || self.run.collects_signals())
     }
 
     /// The error of a failed row read, if any. A decision that was made despite such an error must be discarded.

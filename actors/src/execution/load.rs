@@ -36,8 +36,9 @@ impl<E: Environment> ExecutionActorState<E> {
         Ok(Some(LoadedRun::stored(self.with_limits(run).with_key_seed(key_seed), rows, unfinished)))
     }
 
+    /// An older run has ended and decides nothing, so its large payloads are not read.
     pub(super) fn read_older_run(&self, number: u32) -> Result<Option<Run>> {
-        let rows = RunRows::shared(self.context.group.clone(), Arc::clone(&self.id), number);
+        let rows = RunRows::outline(self.context.group.clone(), Arc::clone(&self.id), number);
         let Ok((definition, _)) = self.definition_and_key_seed(number) else { return Ok(None) };
         Run::asleep(definition, &*self.id, &rows, false).map_err(of_storage)
     }

@@ -8,6 +8,7 @@ use orbit_wire::store::precondition::Check;
 use orbit_wire::store::{Blank, Position, Precondition};
 use workflow::command::Run;
 use workflow::decide::Limits;
+use workflow::internal::PayloadRef;
 use workflow::state::{Execution, ReadRows};
 
 use crate::storage::index::{self, Index};
@@ -48,6 +49,8 @@ pub(crate) struct LoadedRun {
     /// The reader of the run's stored rows. `None` until the run is first stored.
     pub(crate) rows: Option<Arc<dyn ReadRows>>,
     pub(crate) index: Index,
+    /// The large payloads that the commits of this copy of the run have referred to.
+    pub(crate) stored_payloads: BTreeSet<PayloadRef>,
     /// The stored `(paused, finished)` flags.
     pub(crate) stored_flags: (bool, bool),
     /// True if the stored history has reached the size at which a warning is logged.
@@ -72,6 +75,7 @@ impl LoadedRun {
             begun: false,
             rows: None,
             index: Index::of_new_run(),
+            stored_payloads: BTreeSet::new(),
             stored_flags: (false, false),
             was_long: false,
             list_row: None,
@@ -92,6 +96,7 @@ impl LoadedRun {
             begun: false,
             rows: Some(rows),
             index: Index::of_stored_run(state),
+            stored_payloads: BTreeSet::new(),
             stored_flags: (state.head.paused, state.is_over()),
             was_long: Limits::default().are_near(&state.head),
             list_row: Some(list_row(&run)),

@@ -33,6 +33,7 @@ mod close;
 mod commit_batch;
 mod decide;
 mod effects;
+mod encode;
 mod inbox;
 mod isolation;
 mod load;

@@ -6,7 +6,7 @@ use sha2::{Digest, Sha256};
 use workflow::command::{self, CarriedSignal, Run};
 use workflow::definition::Definition;
 use workflow::event::Parent;
-use workflow::internal::DelayedStart;
+use workflow::internal::{DelayedStart, INLINE_BYTES_MAX, PayloadRef};
 use workflow::value::Payload;
 
 use super::ExecutionActorState;
@@ -126,12 +126,25 @@ fn with_defaults(definition: &Definition, input: &Payload) -> Option<Payload> {
 
 /// Hashes the canonical JSON of an input, with sorted members and normalized numbers.
 pub(super) fn digest(input: &Payload) -> [u8; 32] {
+    if input.len() > INLINE_BYTES_MAX {
+        // Both steps are cached, and shared with storing the input and passing it on.
+        return PayloadRef::of(&input.canonical()).sha256;
+    }
     Sha256::digest(input.value().to_json()).into()
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn digest_of_a_large_input_is_the_hash_of_its_canonical_text() {
+        let text = "x".repeat(INLINE_BYTES_MAX);
+        let canonical = format!(r#"{{"a":1,"b":"{text}"}}"#);
+        for input in [&canonical, &format!(r#"{{"b": "{text}", "a": 1.0}}"#)] {
+            assert_eq!(digest(&Payload::parse(input).unwrap())[..], Sha256::digest(&canonical)[..]);
+        }
+    }
 
     #[test]
     fn digest_ignores_key_order_and_number_notation() {

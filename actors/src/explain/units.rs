@@ -43,7 +43,7 @@ impl Inspector<'_> {
 
     /// A unit with the payloads that fit into a response, or with `only` one of them.
     pub(crate) fn unit(&self, key: &str, only: Option<&str>) -> Result<pb::Unit> {
-        let unit = self.load(key)?;
+        let unit = self.run.with_payloads(key, self.load(key)?)?;
         let mut summary = self.unit_summary(key, &unit)?;
         let mut room = ANSWER_BYTES_MAX;
         if let (Some(shown), Some(error), None) = (&mut summary.error, &unit.error, only) {

@@ -153,7 +153,7 @@ impl<E: Environment> Router<E> {
     /// Builds an execution's list entry. Also returns true if the execution needs attention only because it is set
     /// aside.
     fn summary(self: &Arc<Self>, id: &str, set_aside: &BTreeSet<Arc<str>>) -> Result<(Summary, bool)> {
-        let stored = read::load(self.shard(id).group(), id, None, None)?;
+        let stored = read::load_outline(self.shard(id).group(), id)?;
         // Show the creation time of the first run, because lists are ordered by it.
         let mut summary =
             Summary { created_at_ms: stored.state.head.first_created_at_ms, ..read::summary(id, &stored)? };

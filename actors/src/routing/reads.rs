@@ -20,11 +20,11 @@ use super::wait::is_over;
 use crate::api::{ErrorSummary, ExecutionState, HistoryPage, RunPage, UnitPage};
 use crate::error::{Code, Result};
 use crate::failure::of_storage;
-use crate::history;
 use crate::id::ShardId;
 use crate::peer::{LeaderInfo, LeaderQuery};
 use crate::storage::awaited::WaitingUnit;
 use crate::storage::batch;
+use crate::storage::payloads::event_outline;
 use crate::storage::read::history::{EventFilter, filtered_history};
 use crate::storage::read::{self, Page};
 use crate::storage::rows::RunRows;
@@ -124,7 +124,7 @@ impl<E: Environment> ShardClient<E> {
         let key = key::event(token.execution_id.as_bytes(), token.run, token.seq);
         let lookup = || {
             let Some(row) = self.group().read(|reader| reader.get(&key)).map_err(of_storage)? else { return Ok(None) };
-            Ok(match history::decode(token.seq, &row).map_err(of_storage)?.event {
+            Ok(match event_outline(token.seq, &row)?.event {
                 Event::StepDispatched(event) if event.token == token.to_string() => Some(event.worker_id),
                 _ => None,
             })
@@ -162,7 +162,7 @@ impl<E: Environment> ShardClient<E> {
 
     /// The time until which the start of an execution is delayed, according to the local replica.
     pub(crate) fn delayed_until(&self, id: &str) -> Option<u64> {
-        let state = Execution::asleep(&RunRows::shared(self.group().clone(), Arc::from(id), 1)).ok()??;
+        let state = Execution::asleep(&RunRows::outline(self.group().clone(), Arc::from(id), 1)).ok()??;
         workflow::internal::delayed_until(&state)
     }
 
@@ -228,6 +228,6 @@ fn try_filter<T>(items: Vec<T>, keep: impl Fn(&T) -> Result<bool>) -> Result<Vec
 
 /// The trace of a run, and the creation time of its execution.
 fn stored_trace<E: Environment>(group: &Group<E>, id: &str, run: u32) -> Option<(TraceId, u64)> {
-    let head = Execution::asleep(&RunRows::shared(group.clone(), Arc::from(id), run)).ok()??.head;
+    let head = Execution::asleep(&RunRows::outline(group.clone(), Arc::from(id), run)).ok()??.head;
     Some((RunIds::of(id, &head).trace, head.first_created_at_ms))
 }

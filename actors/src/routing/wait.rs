@@ -108,5 +108,5 @@ fn position<E: Environment>(group: &Group<E>, id: &str) -> Result<Position> {
 /// # Errors
 /// `NOT_FOUND`.
 pub(super) fn is_over<E: Environment>(group: &Group<E>, id: &str) -> Result<bool> {
-    Ok(read::load(group, id, None, None)?.state.is_over())
+    read::is_over(group, id)
 }

@@ -27,6 +27,7 @@ use std::sync::Arc;
 use orbit_raft::state_store::read::Reader;
 use orbit_wire::engine::Message;
 use orbit_wire::engine::message::Body;
+use workflow::internal::RowDetail;
 use workflow::state::{Execution, ReadRows, RowKind, RunStatus, Status, Work};
 
 use super::rows::RowSubset;
@@ -149,7 +150,7 @@ impl WaitingUnit {
 
 /// Loads only a run's head row and, if `unit` is given, that unit's row.
 fn state(reader: &Reader<'_>, id: &str, run: u32, unit: Option<&str>) -> Result<Option<Execution>> {
-    let mut rows = RowSubset::default();
+    let rows = RowSubset::new(RowDetail::Outline);
     rows.load_head(reader, id, run).map_err(of_storage)?;
     if let Some(unit) = unit {
         rows.load_one(reader, id, run, RowKind::Unit, unit.as_bytes()).map_err(of_storage)?;

@@ -33,6 +33,8 @@ pub(crate) struct Index {
     /// True if the cache has existed since the run began, so that a miss means that there is no entry.
     complete: bool,
     units: HashMap<Key, UnitEntries>,
+    /// Number of `units` that are in flight.
+    in_flight: usize,
     timers: HashMap<Key, u64>,
     timers_known: BTreeSet<Key>,
     run_timeout: Option<u64>,
@@ -74,7 +76,7 @@ impl Index {
 
     /// True if any cached unit is in flight.
     pub(crate) fn has_in_flight(&self) -> bool {
-        self.units.values().any(|unit| unit.in_flight.is_some())
+        self.in_flight > 0
     }
 
     /// Computes the index changes of a commit from its row `changes` and the resulting state, `after`.
@@ -87,7 +89,7 @@ impl Index {
         everything: bool,
     ) -> Vec<Change> {
         let mut out = Vec::new();
-        let (units, timers) = self.touched(before, after, changes, everything);
+        let (units, timers) = self.touched(after, changes, everything);
         let unit_ref = |unit: &Key| UnitRef { execution_id: Arc::clone(id), run: after.head.run, unit: unit.clone() };
         for key in units {
             let was = self.unit_before(before, &key);
@@ -110,13 +112,7 @@ impl Index {
     }
 
     /// The units and timers whose entries may have changed.
-    fn touched(
-        &self,
-        before: &mut impl PreviousState,
-        after: &Execution,
-        changes: &[RowChange],
-        everything: bool,
-    ) -> (BTreeSet<Key>, BTreeSet<Key>) {
+    fn touched(&self, after: &Execution, changes: &[RowChange], everything: bool) -> (BTreeSet<Key>, BTreeSet<Key>) {
         let (mut units, mut timers) = (BTreeSet::new(), BTreeSet::new());
         for change in changes {
             let set = match change.kind {
@@ -129,15 +125,11 @@ impl Index {
         }
         if everything {
             // Compare all unresolved units and all timers. Resolved units have no entries, and those that this commit
-            // resolves are already in `changes`.
+            // resolves or removes are already in `changes`, as are removed timers.
             units.extend(self.units.keys().cloned());
             units.extend(after.units.unresolved().map(|(key, _)| key.clone()));
             timers.extend(self.timers.keys().cloned());
             timers.extend(after.timers.iter().map(|(key, _)| key.clone()));
-            if let Some(before) = before.state().filter(|_| !self.complete) {
-                units.extend(before.units.unresolved().map(|(key, _)| key.clone()));
-                timers.extend(before.timers.iter().map(|(key, _)| key.clone()));
-            }
         }
         (units, timers)
     }
@@ -158,12 +150,14 @@ impl Index {
     }
 
     fn remember(&mut self, key: Key, now: UnitEntries) {
+        self.in_flight += usize::from(now.in_flight.is_some());
         // If the cache is complete, a miss already means that a unit has no entries, so such a unit need not be cached.
-        if self.complete && now == UnitEntries::default() {
-            self.units.remove(&key);
+        let was = if self.complete && now == UnitEntries::default() {
+            self.units.remove(&key)
         } else {
-            self.units.insert(key, now);
-        }
+            self.units.insert(key, now)
+        };
+        self.in_flight -= usize::from(was.is_some_and(|was| was.in_flight.is_some()));
     }
 
     fn remember_timer(&mut self, name: Key, now: Option<u64>) {

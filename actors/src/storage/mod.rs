@@ -2,6 +2,7 @@
 //!
 //! - `table`: the tables and their keys; `task_order`: the order of ready tasks, which is part of a key
 //! - `rows`: the rows of a run; `index`: its queue, timer and in-flight entries; `unit_step`: the step of a unit
+//! - `payloads`: the large payloads of a run
 //! - `search_index`, `expiry`: the indexes for lists and retention
 //! - `batch`: records of batch operations; `schedule`: schedules and their due index; `backup`: epochs and progress
 //! - `read`, `run_snapshot`, `awaited`: queries on one replica
@@ -17,6 +18,7 @@ pub(crate) mod backup;
 pub(crate) mod batch;
 pub(crate) mod expiry;
 pub(crate) mod index;
+pub(crate) mod payloads;
 pub(crate) mod read;
 pub(crate) mod rows;
 pub(crate) mod run_snapshot;

@@ -1,34 +1,36 @@
 //! The rows of one run, read from the applied state of its shard.
 
 use std::collections::BTreeMap;
+use std::collections::btree_map::Entry;
 use std::fmt;
 use std::ops::ControlFlow;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use orbit_raft::disk::KeyRange;
 use orbit_raft::state_store::read::Reader;
 use orbit_raft::{Environment, Group};
+use workflow::internal::{Envelope, PayloadRef, RowDetail};
 use workflow::state::{Head, ReadRows, RowError, RowKind, StoredRow};
+use workflow::value::Payload;
 
+use super::payloads::{self, PayloadCache};
 use super::table;
+
+fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+    mutex.lock().unwrap_or_else(PoisonError::into_inner)
+}
 
 /// Holds the first error that a row reader has encountered.
 #[derive(Debug, Default)]
 struct Failure(Mutex<Option<RowError>>);
 
-impl Clone for Failure {
-    fn clone(&self) -> Self {
-        Self(Mutex::new(self.get()))
-    }
-}
-
 impl Failure {
     fn set(&self, error: RowError) {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner).get_or_insert(error);
+        lock(&self.0).get_or_insert(error);
     }
 
     fn get(&self) -> Option<RowError> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner).clone()
+        lock(&self.0).clone()
     }
 }
 
@@ -37,13 +39,24 @@ pub(crate) struct RunRows<E: Environment> {
     group: Group<E>,
     id: Arc<str>,
     run: u32,
+    detail: RowDetail,
+    payloads: Mutex<PayloadCache>,
     failure: Failure,
 }
 
 impl<E: Environment> RunRows<E> {
     /// Creates a reader that all tables of the run share.
     pub(crate) fn shared(group: Group<E>, id: Arc<str>, run: u32) -> Arc<dyn ReadRows> {
-        Arc::new(Self { group, id, run, failure: Failure::default() })
+        Self::with_detail(group, id, run, RowDetail::Complete)
+    }
+
+    /// Like [`shared`](Self::shared), for a caller that uses no payloads.
+    pub(crate) fn outline(group: Group<E>, id: Arc<str>, run: u32) -> Arc<dyn ReadRows> {
+        Self::with_detail(group, id, run, RowDetail::Outline)
+    }
+
+    fn with_detail(group: Group<E>, id: Arc<str>, run: u32, detail: RowDetail) -> Arc<dyn ReadRows> {
+        Arc::new(Self { group, id, run, detail, payloads: Mutex::default(), failure: Failure::default() })
     }
 }
 
@@ -61,7 +74,7 @@ impl<E: Environment> ReadRows for RunRows<E> {
     fn get(&self, kind: RowKind, key: &[u8]) -> Result<Option<Vec<u8>>, RowError> {
         let key = table::run_state(&self.id, self.run, kind, key);
         let row = self.group.read(|reader| reader.get(&key)).map_err(unreadable)?;
-        Ok(row.map(|row| row.to_vec()))
+        Ok(row.map(Vec::from))
     }
 
     fn scan(&self, kind: RowKind, prefix: &[u8]) -> Result<Vec<StoredRow>, RowError> {
@@ -80,6 +93,14 @@ impl<E: Environment> ReadRows for RunRows<E> {
         self.group.read(|reader| reader.scan(&range, visit)).map_err(unreadable)
     }
 
+    fn detail(&self) -> RowDetail {
+        self.detail
+    }
+
+    fn payload(&self, reference: &PayloadRef) -> Result<Payload, RowError> {
+        self.group.read(|reader| lock(&self.payloads).read(reader, (&self.id, self.run), reference))
+    }
+
     fn fail(&self, error: RowError) {
         self.failure.set(error);
     }
@@ -89,30 +110,40 @@ impl<E: Environment> ReadRows for RunRows<E> {
     }
 }
 
-/// An in-memory copy of some rows of a run, for display.
-#[derive(Clone, Debug, Default)]
+type RowMap = BTreeMap<(RowKind, Vec<u8>), Vec<u8>>;
+
+/// An in-memory copy of some rows of a run. Rows can be added until their table is first read.
+#[derive(Debug)]
 pub(crate) struct RowSubset {
-    rows: BTreeMap<(RowKind, Vec<u8>), Vec<u8>>,
+    detail: RowDetail,
+    rows: Mutex<RowMap>,
+    payloads: Mutex<BTreeMap<PayloadRef, Result<Payload, RowError>>>,
     failure: Failure,
 }
 
 impl RowSubset {
+    /// For [`RowDetail::Complete`], all rows of the head's kind must be loaded.
+    pub(crate) fn new(detail: RowDetail) -> Self {
+        Self { detail, rows: Mutex::default(), payloads: Mutex::default(), failure: Failure::default() }
+    }
+
     /// Loads the head, and the input if it has a row of its own.
     pub(crate) fn load_head(
-        &mut self,
+        &self,
         reader: &Reader<'_>,
         id: &str,
         run: u32,
     ) -> Result<(), orbit_raft::state_store::Error> {
         self.load_one(reader, id, run, RowKind::Head, &[])?;
-        match self.rows.get(&(RowKind::Head, Vec::new())).and_then(|head| Head::input_key(head)) {
+        let input = lock(&self.rows).get(&(RowKind::Head, Vec::new())).and_then(|head| Head::input_key(head));
+        match input.filter(|_| self.detail != RowDetail::Outline) {
             Some(key) => self.load_one(reader, id, run, RowKind::Head, key),
             None => Ok(()),
         }
     }
 
     pub(crate) fn load_one(
-        &mut self,
+        &self,
         reader: &Reader<'_>,
         id: &str,
         run: u32,
@@ -120,16 +151,17 @@ impl RowSubset {
         key: &[u8],
     ) -> Result<(), orbit_raft::state_store::Error> {
         if let Some(value) = reader.get(&table::run_state(id, run, kind, key))? {
-            self.rows.insert((kind, key.to_vec()), value.to_vec());
+            self.load_payloads(reader, id, run, &value)?;
+            lock(&self.rows).insert((kind, key.to_vec()), value.into());
         }
         Ok(())
     }
 
     /// Loads rows of one kind with keys that start with `prefix` and follow `after`, up to `limit` rows or `bytes_max`
-    /// bytes. Returns true if there are more.
+    /// bytes, including the payloads that are loaded. Returns true if there are more.
     #[allow(clippy::too_many_arguments)] // The arguments select the rows, the starting key and the limits.
     pub(crate) fn load_many(
-        &mut self,
+        &self,
         reader: &Reader<'_>,
         id: &str,
         run: u32,
@@ -149,30 +181,57 @@ impl RowSubset {
             return Ok(false);
         }
         let skip = table::run_state_prefix_len(id);
-        let (mut taken, mut bytes, mut more) = (0, 0, false);
+        let (mut rows, mut bytes, mut more) = (Vec::new(), 0, false);
         reader.scan(&range, |key, value| {
-            if taken >= limit || bytes >= bytes_max {
+            if rows.len() >= limit || bytes >= bytes_max {
                 more = true;
                 return ControlFlow::Break(());
             }
-            taken += 1;
-            bytes += value.len();
-            self.rows.insert((kind, key[skip..].to_vec()), value.to_vec());
+            bytes += if self.detail == RowDetail::Outline { value.len() } else { payloads::logical_bytes(value) };
+            rows.push(((kind, key[skip..].to_vec()), value.to_vec()));
             ControlFlow::Continue(())
         })?;
+        rows.iter().try_for_each(|(_, row)| self.load_payloads(reader, id, run, row))?;
+        lock(&self.rows).extend(rows);
         Ok(more)
+    }
+
+    /// Loads the payloads that a row refers to. Damage is reported when the row is decoded.
+    fn load_payloads(
+        &self,
+        reader: &Reader<'_>,
+        id: &str,
+        run: u32,
+        row: &[u8],
+    ) -> Result<(), orbit_raft::state_store::Error> {
+        let envelope = Envelope::open(row).ok().filter(|_| self.detail != RowDetail::Outline);
+        for reference in envelope.iter().flat_map(Envelope::references) {
+            if let Entry::Vacant(entry) = lock(&self.payloads).entry(reference) {
+                let row = reader.get(&payloads::key(id, run, &reference.sha256))?;
+                entry.insert(payloads::decode(&reference, row.as_deref()));
+            }
+        }
+        Ok(())
     }
 }
 
 impl ReadRows for RowSubset {
     fn get(&self, kind: RowKind, key: &[u8]) -> Result<Option<Vec<u8>>, RowError> {
-        Ok(self.rows.get(&(kind, key.to_vec())).cloned())
+        Ok(lock(&self.rows).get(&(kind, key.to_vec())).cloned())
     }
 
     fn scan(&self, kind: RowKind, prefix: &[u8]) -> Result<Vec<StoredRow>, RowError> {
-        let from = (kind, prefix.to_vec());
-        let rows = self.rows.range(from..).take_while(|((k, key), _)| *k == kind && key.starts_with(prefix));
+        let (all, from) = (lock(&self.rows), (kind, prefix.to_vec()));
+        let rows = all.range(from..).take_while(|((k, key), _)| *k == kind && key.starts_with(prefix));
         Ok(rows.map(|((_, key), value)| (key.clone(), value.clone())).collect())
+    }
+
+    fn detail(&self) -> RowDetail {
+        self.detail
+    }
+
+    fn payload(&self, reference: &PayloadRef) -> Result<Payload, RowError> {
+        lock(&self.payloads).get(reference).cloned().unwrap_or_else(|| payloads::decode(reference, None))
     }
 
     fn fail(&self, error: RowError) {

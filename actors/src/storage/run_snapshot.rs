@@ -1,5 +1,5 @@
 //! Reads the rows of a run from one snapshot. Unlike the tables of an [`Execution`], it caches nothing, so a scan holds
-//! only one row's payloads at a time.
+//! only one row at a time. Large payloads read as `null`, unless a method says otherwise.
 
 use std::hash::Hash;
 use std::ops::ControlFlow;
@@ -8,10 +8,14 @@ use std::sync::{Arc, Mutex, PoisonError};
 use orbit_raft::disk::KeyRange;
 use orbit_raft::state_store::read::Reader;
 use workflow::event::Seq;
+use workflow::internal::RowDetail;
 use workflow::key::{self, Key};
-use workflow::state::{Closing, Execution, Head, Lookup, ReadRows, RowError, RowKind, StoredRow, Table, Unit};
+use workflow::state::{
+    Closing, Dispatch, Execution, Head, Lookup, ReadRows, RowError, RowKind, StoredRow, Table, Unit,
+};
 use workflow::value::Payload;
 
+use super::payloads::PayloadCache;
 use super::read::state::RunView;
 use super::rows::RowSubset;
 use super::{read, table};
@@ -37,7 +41,7 @@ impl<'a> RunSnapshot<'a> {
         let run = run.unwrap_or(latest_run);
         let record = reader.get(&table::run(id, run)).map_err(of_storage)?.ok_or_else(missing)?;
         let record = table::decode("runs", &record).map_err(of_storage)?;
-        let mut head = RowSubset::default();
+        let head = RowSubset::new(RowDetail::Outline);
         head.load_head(reader, id, run).map_err(of_storage)?;
         let current = Arc::new(CurrentRow { head, row: Mutex::default() });
         let state = Execution::asleep(&(Arc::clone(&current) as Arc<dyn ReadRows>)).map_err(of_storage)?;
@@ -66,6 +70,14 @@ impl<'a> RunSnapshot<'a> {
         self.get(RowKind::Unit, &self.view.state.units, key)
     }
 
+    /// Adds the large payloads to the result of [`unit`](Self::unit).
+    pub(crate) fn with_payloads(&self, key: &str, mut unit: Unit) -> Result<Unit> {
+        let row = self.reader.get(&self.key(RowKind::Unit, key.as_bytes())).map_err(of_storage)?;
+        let row = row.ok_or_else(|| of_storage("the row of a unit is missing"))?;
+        PayloadCache::default().resolve(self.reader, (self.id, self.view.run), &row, &mut unit).map_err(of_storage)?;
+        Ok(unit)
+    }
+
     /// The due time of a running timer.
     pub(crate) fn timer(&self, name: &str) -> Result<Option<u64>> {
         Ok(self.get(RowKind::Timer, &self.view.state.timers, name)?.and_then(|timer| timer.fire_at_ms))
@@ -76,15 +88,19 @@ impl<'a> RunSnapshot<'a> {
     }
 
     pub(crate) fn heartbeat_details(&self, key: &str) -> Result<Option<Payload>> {
-        // These rows are plain payloads, like items.
+        // These rows are plain payloads, like items, and are always inline.
         self.get(RowKind::Heartbeat, &self.view.state.items, key)
     }
 
     /// The worker of the dispatch with this sequence number.
     pub(crate) fn worker(&self, seq: Seq) -> Result<Option<String>> {
+        Ok(self.dispatch(seq)?.map(|dispatch| dispatch.worker_id))
+    }
+
+    pub(crate) fn dispatch(&self, seq: Seq) -> Result<Option<Dispatch>> {
         let row = self.reader.get(&self.key(RowKind::HandOver, &seq.to_be_bytes())).map_err(of_storage)?;
         let Some(row) = row else { return Ok(None) };
-        Ok(self.decode(&self.view.state.hand_overs, &seq, &row)?.map(|dispatch| dispatch.worker_id))
+        self.decode(&self.view.state.hand_overs, &seq, &row)
     }
 
     /// Visits the units whose keys start with `prefix`, in key order. Only `wanted` keys have their rows decoded.
@@ -94,25 +110,38 @@ impl<'a> RunSnapshot<'a> {
         wanted: impl Fn(&str) -> bool,
         mut visit: impl FnMut(Key, Unit),
     ) -> Result<()> {
-        self.scan(RowKind::Unit, prefix, |key, row| {
+        self.scan(&self.range(RowKind::Unit, prefix), |key, row| {
             let key = Key::from(std::str::from_utf8(key).map_err(of_storage)?);
             if wanted(&key)
                 && let Some(unit) = self.decode(&self.view.state.units, &key, row)?
             {
                 visit(key, unit);
             }
-            Ok(())
+            Ok(true)
+        })
+    }
+
+    /// Visits the units that follow `after` in key order, while `visit` returns true.
+    pub(crate) fn visit_units_after(
+        &self,
+        after: &str,
+        mut visit: impl FnMut(Key, Unit) -> Result<bool>,
+    ) -> Result<()> {
+        let from = self.key(RowKind::Unit, &[after.as_bytes(), &[0]].concat());
+        self.scan(&KeyRange { from, ..self.range(RowKind::Unit, "") }, |key, row| {
+            let key = Key::from(std::str::from_utf8(key).map_err(of_storage)?);
+            self.decode(&self.view.state.units, &key, row)?.map_or(Ok(true), |unit| visit(key, unit))
         })
     }
 
     /// Visits the name of each unconsumed signal, oldest first.
     pub(crate) fn visit_signals(&self, mut visit: impl FnMut(Seq, String)) -> Result<()> {
-        self.scan(RowKind::Signal, "", |key, row| {
+        self.scan(&self.range(RowKind::Signal, ""), |key, row| {
             let seq = Seq::from_be_bytes(key.try_into().map_err(of_storage)?);
             if let Some(signal) = self.decode(&self.view.state.signals, &seq, row)? {
                 visit(seq, signal.signal);
             }
-            Ok(())
+            Ok(true)
         })
     }
 
@@ -125,13 +154,18 @@ impl<'a> RunSnapshot<'a> {
         row.map_or(Ok(None), |row| self.decode(table, &Key::from(key), &row))
     }
 
-    fn scan(&self, kind: RowKind, prefix: &str, mut visit: impl FnMut(&[u8], &[u8]) -> Result<()>) -> Result<()> {
-        let (skip, mut result) = (table::run_state_prefix_len(self.id), Ok(()));
-        let scanned = self.reader.scan(&KeyRange::prefix(&self.key(kind, prefix.as_bytes())), |key, row| {
+    fn range(&self, kind: RowKind, prefix: &str) -> KeyRange {
+        KeyRange::prefix(&self.key(kind, prefix.as_bytes()))
+    }
+
+    /// Visits rows while `visit` returns true.
+    fn scan(&self, range: &KeyRange, mut visit: impl FnMut(&[u8], &[u8]) -> Result<bool>) -> Result<()> {
+        let (skip, mut result) = (table::run_state_prefix_len(self.id), Ok(true));
+        let scanned = self.reader.scan(range, |key, row| {
             result = visit(&key[skip..], row);
-            if result.is_ok() { ControlFlow::Continue(()) } else { ControlFlow::Break(()) }
+            if matches!(result, Ok(true)) { ControlFlow::Continue(()) } else { ControlFlow::Break(()) }
         });
-        scanned.map_err(of_storage).and(result)
+        scanned.map_err(of_storage).and(result).map(drop)
     }
 
     /// Decodes a row through a temporary copy of its empty table, because row formats are private to the tables.
@@ -162,6 +196,10 @@ impl ReadRows for CurrentRow {
 
     fn scan(&self, kind: RowKind, prefix: &[u8]) -> std::result::Result<Vec<StoredRow>, RowError> {
         self.head.scan(kind, prefix)
+    }
+
+    fn detail(&self) -> RowDetail {
+        RowDetail::Outline
     }
 
     fn fail(&self, error: RowError) {

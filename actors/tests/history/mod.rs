@@ -1,6 +1,7 @@
 //! The stored encoding of histories: written data stays readable, and no input causes a panic.
 
 mod any;
+mod envelope;
 mod golden;
 
 use bytes::Bytes;

@@ -165,6 +165,21 @@ fn sampling_payloads_headers_and_resource_follow_the_settings() {
 }
 
 #[test]
+fn spans_include_a_large_payload_that_an_earlier_commit_stored() {
+    let collector = Collector::start();
+    let node = NodeProcess::dev(&format!("{} --otlp-payloads=true", collector.settings()));
+    node.deploy("{name: nap, version: 1.0.0, steps: [{id: nap, sleep: 1ms}], result: '${input}'}");
+    let input = format!(r#"{{"text":"{}"}}"#, "x".repeat(1_500));
+    let body = format!(r#"{{"workflow":"nap","execution_id":"e","input":{input}}}"#);
+    node.ok(Ask::new("POST", "/v1/executions").json(&body));
+    let spans = spans(&collector, show(&node, "e")["trace_id"].as_str().unwrap(), 2);
+    let run = spans.iter().find(|span| span.name == "workflow nap").unwrap();
+    for name in ["orbit.input", "orbit.output"] {
+        assert_eq!(attribute(&run.attributes, name).unwrap(), input);
+    }
+}
+
+#[test]
 fn node_spans_join_the_trace_of_the_caller() {
     let collector = Collector::start();
     let node = NodeProcess::dev(&format!("{} --otlp-node-sample-ratio=1 --log-level=warn", collector.settings()));

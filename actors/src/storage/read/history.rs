@@ -4,6 +4,7 @@ use std::ops::ControlFlow;
 
 use orbit_raft::disk::KeyRange;
 use orbit_raft::state_store::key;
+use orbit_raft::state_store::read::Reader;
 use orbit_raft::{Environment, Group};
 use workflow::command::Token;
 use workflow::event::{Event, Recorded};
@@ -15,7 +16,7 @@ use super::size::Budget;
 use crate::api::HistoryPage;
 use crate::error::Result;
 use crate::failure::of_storage;
-use crate::history as codec;
+use crate::storage::payloads::{PayloadCache, event_outline, logical_bytes};
 
 /// Maximum stored bytes that one filtered page scans.
 const SCANNED_BYTES_MAX: usize = 32 << 20;
@@ -38,24 +39,27 @@ pub(crate) fn history<E: Environment>(
     let id_bytes = id.as_bytes();
     let range = KeyRange { from: key::event(id_bytes, run, from), to: key::events(id_bytes, run).to };
     let (mut rows, mut bytes, mut more) = (Vec::new(), 0, false);
-    let scanned = group.read(|reader| {
-        reader.scan(&range, |key, value| {
-            // Stop reading at an estimated JSON size of twice the stored size. The exact size is measured below.
-            if rows.len() >= limit || !rows.is_empty() && bytes + 2 * value.len() > ANSWER_BYTES_MAX {
+    let mut events = group.read(|reader| {
+        let scanned = reader.scan(&range, |key, value| {
+            // Stop reading at an estimated JSON size of twice the logical size. The exact size is measured below.
+            bytes += 2 * logical_bytes(value);
+            if rows.len() >= limit || !rows.is_empty() && bytes > ANSWER_BYTES_MAX {
                 more = true;
                 return ControlFlow::Break(());
             }
-            bytes += 2 * value.len();
             let seq = key.last_chunk::<8>().map_or(0, |bytes| u64::from_be_bytes(*bytes));
             rows.push((seq, value.to_vec()));
             ControlFlow::Continue(())
-        })
-    });
-    scanned.map_err(of_storage)?;
-    let mut events = Vec::with_capacity(rows.len());
-    for (seq, value) in &rows {
-        events.push(without_secrets(codec::decode(*seq, value).map_err(of_storage)?));
-    }
+        });
+        scanned.map_err(of_storage)?;
+        let mut payloads = PayloadCache::default();
+        let events = rows.iter().map(|(seq, value)| {
+            let mut recorded = event_outline(*seq, value)?;
+            payloads.resolve(reader, (id, run), value, &mut recorded).map_err(of_storage)?;
+            Ok(without_secrets(recorded))
+        });
+        events.collect::<Result<Vec<_>>>()
+    })?;
     events.truncate(Budget::leading(&events));
     let next = events.last().map(|last| last.seq + 1).filter(|_| more || events.len() < rows.len());
     Ok(HistoryPage { execution_id: id.to_owned(), run, events, next })
@@ -72,30 +76,33 @@ pub(crate) fn filtered_history<E: Environment>(
 ) -> Result<HistoryPage> {
     let range = KeyRange { from: key::event(id.as_bytes(), run, from), to: key::events(id.as_bytes(), run).to };
     let (mut events, mut budget, mut bytes) = (Vec::new(), Budget::new(), 0);
+    let mut payloads = PayloadCache::default();
     // Returns false if the event belongs to the next page.
-    let mut add = |seq, value: &[u8]| -> Result<bool> {
+    let mut add = |reader: &Reader<'_>, seq, value: &[u8]| -> Result<bool> {
         if events.len() >= limit || bytes >= SCANNED_BYTES_MAX {
             return Ok(false);
         }
         bytes += value.len();
-        let mut recorded = codec::decode(seq, value).map_err(of_storage)?;
+        let mut recorded = event_outline(seq, value)?;
         if filter.unit.is_some_and(|unit| !concerns(&recorded.event, unit)) {
             return Ok(true);
         }
         if filter.omit_payloads {
             clear_payloads(&mut recorded.event);
+        } else {
+            payloads.resolve(reader, (id, run), value, &mut recorded).map_err(of_storage)?;
         }
         let fits = budget.take(&recorded) || events.is_empty();
         events.extend(fits.then(|| without_secrets(recorded)));
         Ok(fits)
     };
     let mut next = Ok(None);
-    let visit = |key: &[u8], value: &[u8]| {
+    let mut visit = |reader: &Reader<'_>, key: &[u8], value: &[u8]| {
         let seq = key.last_chunk::<8>().map_or(0, |bytes| u64::from_be_bytes(*bytes));
-        next = add(seq, value).map(|is_added| (!is_added).then_some(seq));
+        next = add(reader, seq, value).map(|is_added| (!is_added).then_some(seq));
         if matches!(next, Ok(None)) { ControlFlow::Continue(()) } else { ControlFlow::Break(()) }
     };
-    group.read(|reader| reader.scan(&range, visit)).map_err(of_storage)?;
+    group.read(|reader| reader.scan(&range, |key, value| visit(reader, key, value))).map_err(of_storage)?;
     Ok(HistoryPage { execution_id: id.to_owned(), run, events, next: next? })
 }
 

@@ -17,8 +17,8 @@ pub(crate) use list::{count, page};
 pub(crate) use queues::{QueueBacklog, backlogs, queues};
 pub(crate) use size::fit_runs;
 pub(crate) use state::{
-    Page, attribute_rows, ended_runs, has_ended, load, load_for_show, not_found, parse_status, payload_of, run_number,
-    runs, show, status, summary, units, units_total,
+    Page, attribute_rows, ended_runs, has_ended, is_over, load, load_for_show, load_outline, not_found, parse_status,
+    payload_of, run_number, runs, show, status, summary, units, units_total,
 };
 
 /// Maximum response size. Clients refuse more than 4 MiB.

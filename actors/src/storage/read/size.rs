@@ -23,7 +23,11 @@ impl Budget {
     /// Subtracts the size of `value` and its separator from the budget. Returns false, and subtracts nothing, if they
     /// do not fit.
     pub(super) fn take(&mut self, value: &impl Serialize) -> bool {
-        self.0.checked_sub(json_bytes(value) + 1).map(|left| self.0 = left).is_some()
+        self.take_bytes(json_bytes(value))
+    }
+
+    fn take_bytes(&mut self, bytes: usize) -> bool {
+        self.0.checked_sub(bytes + 1).map(|left| self.0 = left).is_some()
     }
 
     /// The number of leading items that fit into one response. The first item is included even if it is too large, so
@@ -73,8 +77,8 @@ pub(super) fn fit_state(state: &mut ExecutionState) -> usize {
     let (finished, unfinished): (BTreeMap<String, UnitState>, _) =
         units.into_iter().partition(|(_, unit)| unit.finished_at_ms.is_some());
     state.units = unfinished.into_iter().chain(finished).filter(|unit| budget.take(unit)).collect();
-    let keeps_output = output.as_ref().is_none_or(|output| budget.take(output));
-    let keeps_input = input.as_ref().is_none_or(|input| budget.take(input));
+    let keeps_output = output.as_ref().is_none_or(|output| budget.take_bytes(output.len()));
+    let keeps_input = input.as_ref().is_none_or(|input| budget.take_bytes(input.len()));
     state.omitted.extend((!keeps_input).then_some("input"));
     state.omitted.extend((!keeps_output).then_some("output"));
     (state.input, state.output) = (input.filter(|_| keeps_input), output.filter(|_| keeps_output));

@@ -9,8 +9,9 @@ use orbit_raft::state_store::read::Reader;
 use orbit_raft::{Environment, Group};
 use orbit_wire::engine::{self, RunRecord, Status as StoredStatus};
 use workflow::definition::Definition;
+use workflow::internal::RowDetail;
 use workflow::key;
-use workflow::state::{Execution, ReadRows, RowKind, RunStatus, Status, Unit};
+use workflow::state::{Execution, Head, ReadRows, RowKind, RunStatus, Status, Timer, Unit};
 use workflow::value::{Payload, Value};
 
 use super::ANSWER_BYTES_MAX;
@@ -19,6 +20,7 @@ use crate::api::{ErrorSummary, ExecutionState, RunPage, RunSummary, StatusWord, 
 use crate::error::{Code, Error, Result};
 use crate::failure::of_storage;
 use crate::storage::rows::RowSubset;
+use crate::storage::run_snapshot::RunSnapshot;
 use crate::storage::search_index::{self, ListPosition};
 use crate::storage::table;
 
@@ -63,38 +65,41 @@ pub(crate) struct Page<'a> {
 /// Reads a run for display, by default the newest: the first page of units, plus the first unresolved or failed units
 /// beyond it.
 pub(crate) fn load_for_show<E: Environment>(group: &Group<E>, id: &str, run: Option<u32>) -> Result<RunView> {
-    let seen = load(group, id, run, Some(Page::default()))?;
-    if !seen.more {
-        return Ok(seen);
-    }
-    let mut state = seen.state;
-    let (mut after, mut looked_at, mut urgent) = (last_unit(&state), 0, 0);
-    let mut budget = Budget::new();
-    while let Some(last) = after.take().filter(|_| looked_at < SCANNED_MAX && urgent < URGENT_MAX) {
-        let page = Page { prefix: "", after: Some(&last) };
-        let next = load(group, id, Some(seen.run), Some(page))?;
-        after = last_unit(&next.state).filter(|_| next.more);
-        looked_at += next.state.units.len();
-        // Skip units whose errors would not fit in the response, which also bounds the memory used here.
-        let mut matters = |unit: &Unit| {
-            (!unit.is_resolved() || unit.status == Status::Failed) && unit.error.iter().all(|error| budget.take(error))
-        };
-        for (key, unit) in next.state.units.iter().filter(|(_, unit)| matters(unit)).take(URGENT_MAX - urgent) {
-            urgent += 1;
-            state.units.insert(key.clone(), Unit { input: None, ..unit.clone() });
-            if let Some(dispatch) = unit.token.and_then(|seq| Some((seq, next.state.hand_overs.get(&seq)?))) {
-                state.hand_overs.insert(dispatch.0, dispatch.1.clone());
-            }
-            if let Some(timer) = next.state.timers.get(key) {
-                state.timers.insert(key.clone(), timer.clone());
-            }
+    group.read(|reader| {
+        let mut view = read_view(reader, id, run, Some(Page::default()), RowDetail::Payloads)?;
+        if view.more {
+            add_urgent_units(&RunSnapshot::open(reader, id, run)?, &mut view.state)?;
         }
-    }
-    Ok(RunView { state, ..seen })
+        Ok(view)
+    })
 }
 
-fn last_unit(state: &Execution) -> Option<String> {
-    state.units.iter().next_back().map(|(key, _)| key.to_string())
+/// Adds the first unresolved or failed units that follow those of `state`. No other unit's large payloads are read.
+///
+/// Rows are decoded one at a time. Freeing whole pages of them would leave large extents, which jemalloc does not split
+/// for the next page's rows, so memory would grow by several times the size of the run.
+fn add_urgent_units(run: &RunSnapshot<'_>, state: &mut Execution) -> Result<()> {
+    let Some(last) = state.units.iter().next_back().map(|(key, _)| key.clone()) else { return Ok(()) };
+    let (mut looked_at, mut urgent, mut budget) = (0, 0, Budget::new());
+    run.visit_units_after(&last, |key, unit| {
+        looked_at += 1;
+        if !unit.is_resolved() || unit.status == Status::Failed {
+            let shows_payload = unit.output.is_some() || unit.error.iter().any(|error| error.details.is_some());
+            let unit = if shows_payload { run.with_payloads(&key, unit)? } else { unit };
+            // Skip units whose errors would not fit in the response, which also bounds the memory used here.
+            if unit.error.iter().all(|error| budget.take(error)) {
+                urgent += 1;
+                if let Some(seq) = unit.token
+                    && let Some(dispatch) = run.dispatch(seq)?
+                {
+                    state.hand_overs.insert(seq, dispatch);
+                }
+                state.timers.insert(key.clone(), Timer { fire_at_ms: run.timer(&key)?, fired: None });
+                state.units.insert(key, Unit { input: None, ..unit });
+            }
+        }
+        Ok(looked_at < SCANNED_MAX && urgent < URGENT_MAX)
+    })
 }
 
 /// Reads a run, by default the newest, and optionally a page of its units.
@@ -104,40 +109,65 @@ pub(crate) fn load<E: Environment>(
     run: Option<u32>,
     page: Option<Page<'_>>,
 ) -> Result<RunView> {
-    let read = group.read(|reader| {
-        let Some(position) = reader.position(id.as_bytes())? else { return Ok(None) };
-        let run = run.unwrap_or(position.run);
-        let Some(record) = reader.get(&table::run(id, run))? else { return Ok(None) };
-        let mut rows = RowSubset::default();
-        rows.load_head(reader, id, run)?;
-        let mut more = false;
-        if let Some(Page { prefix, after }) = page {
-            let (prefix, after) = (prefix.as_bytes(), after.map(str::as_bytes));
-            more = rows.load_many(reader, id, run, RowKind::Unit, prefix, after, UNITS_MAX, UNIT_BYTES_MAX)?;
-            rows.load_many(reader, id, run, RowKind::Timer, &[], None, UNITS_MAX, UNIT_BYTES_MAX)?;
-        }
-        Ok(Some((run, record, rows, more)))
-    });
-    let read: std::result::Result<_, orbit_raft::state_store::Error> = read;
-    let (run, record, mut rows, more) = read.map_err(of_storage)?.ok_or_else(|| not_found(id, run))?;
-    let units = state_from_rows(rows.clone())?;
-    let tokens: Vec<u64> = units.units.iter().filter_map(|(_, unit)| unit.token).collect();
-    let taken = group.read(|reader| {
-        tokens.iter().try_for_each(|seq| rows.load_one(reader, id, run, RowKind::HandOver, &seq.to_be_bytes()))
-    });
-    taken.map_err(of_storage)?;
-    let state = state_from_rows(rows)?;
-    let record = table::decode("runs", &record).map_err(of_storage)?;
-    Ok(RunView { run, record, state, definition: None, more })
+    group.read(|reader| read_view(reader, id, run, page, RowDetail::Payloads))
 }
 
-fn state_from_rows(rows: RowSubset) -> Result<Execution> {
-    let rows: Arc<dyn ReadRows> = Arc::new(rows);
-    let state = Execution::asleep(&rows).map_err(of_storage)?;
-    let state = state.ok_or_else(|| of_storage("the head of the run is missing"))?;
-    // Load the lazy tables now, so that an unreadable row causes an error instead of looking like a missing row.
-    let _ = (state.units.len(), state.timers.len(), state.hand_overs.len());
-    rows.failure().map_or(Ok(state), |error| Err(of_storage(error)))
+/// Reads the head of the newest run, without its large payloads.
+pub(crate) fn load_outline<E: Environment>(group: &Group<E>, id: &str) -> Result<RunView> {
+    group.read(|reader| read_view(reader, id, None, None, RowDetail::Outline))
+}
+
+/// True if the newest run has finished. Decodes only its status.
+///
+/// # Errors
+/// `NOT_FOUND`.
+pub(crate) fn is_over<E: Environment>(group: &Group<E>, id: &str) -> Result<bool> {
+    group.read(|reader| {
+        let position = reader.position(id.as_bytes()).map_err(of_storage)?.ok_or_else(|| not_found(id, None))?;
+        match reader.get(&table::run_state(id, position.run, RowKind::Head, &[])).map_err(of_storage)? {
+            Some(head) => Ok(Head::stored_status(&head).map_err(of_storage)? != RunStatus::Running),
+            // Let a full read tell a missing run from a damaged one.
+            None => Ok(read_view(reader, id, None, None, RowDetail::Outline)?.state.is_over()),
+        }
+    })
+}
+
+fn read_view(
+    reader: &Reader<'_>,
+    id: &str,
+    run: Option<u32>,
+    page: Option<Page<'_>>,
+    detail: RowDetail,
+) -> Result<RunView> {
+    let missing = || not_found(id, run);
+    let run = run.unwrap_or(reader.position(id.as_bytes()).map_err(of_storage)?.ok_or_else(missing)?.run);
+    let record = reader.get(&table::run(id, run)).map_err(of_storage)?.ok_or_else(missing)?;
+    let record = table::decode("runs", &record).map_err(of_storage)?;
+    let (state, rows) = read_head(reader, id, run, detail)?;
+    let mut more = false;
+    if let Some(Page { prefix, after }) = page {
+        let load =
+            |kind, prefix, after| rows.load_many(reader, id, run, kind, prefix, after, UNITS_MAX, UNIT_BYTES_MAX);
+        more = load(RowKind::Unit, prefix.as_bytes(), after.map(str::as_bytes)).map_err(of_storage)?;
+        // The end of a run stops all its timers.
+        if !state.is_over() {
+            load(RowKind::Timer, &[], None).map_err(of_storage)?;
+        }
+        for seq in state.units.iter().filter_map(|(_, unit)| unit.token) {
+            rows.load_one(reader, id, run, RowKind::HandOver, &seq.to_be_bytes()).map_err(of_storage)?;
+        }
+        // Load the lazy tables now, so that an unreadable row causes an error instead of looking like a missing row.
+        let _ = (state.timers.len(), state.hand_overs.len());
+    }
+    rows.failure().map_or(Ok(RunView { run, record, state, definition: None, more }), |error| Err(of_storage(error)))
+}
+
+/// A run with only its head, and the source of its tables.
+fn read_head(reader: &Reader<'_>, id: &str, run: u32, detail: RowDetail) -> Result<(Execution, Arc<RowSubset>)> {
+    let rows = Arc::new(RowSubset::new(detail));
+    rows.load_head(reader, id, run).map_err(of_storage)?;
+    let state = Execution::asleep(&(Arc::clone(&rows) as Arc<dyn ReadRows>)).map_err(of_storage)?;
+    Ok((state.ok_or_else(|| of_storage("the head of the run is missing"))?, rows))
 }
 
 /// True if the execution has ended, given its newest stored run. A `Continued` run does not count, because it may be
@@ -322,9 +352,7 @@ pub(crate) fn runs<E: Environment>(group: &Group<E>, id: &str, from: u32, limit:
 }
 
 fn run_summary(reader: &Reader<'_>, id: &str, run: u32) -> Result<RunSummary> {
-    let mut rows = RowSubset::default();
-    rows.load_head(reader, id, run).map_err(of_storage)?;
-    let state = state_from_rows(rows)?;
+    let (state, _) = read_head(reader, id, run, RowDetail::Outline)?;
     Ok(RunSummary {
         run,
         status: status_name(status(&state)),
@@ -338,9 +366,7 @@ pub(crate) fn ended_runs(reader: &Reader<'_>, id: &str) -> Result<Vec<(u32, u64)
     let rows = reader.range(&table::runs(id), usize::MAX).map_err(of_storage)?;
     let mut ended = Vec::new();
     for run in rows.iter().filter_map(|(key, _)| table::run_of(key)) {
-        let mut some = RowSubset::default();
-        some.load_head(reader, id, run).map_err(of_storage)?;
-        let state = state_from_rows(some)?;
+        let (state, _) = read_head(reader, id, run, RowDetail::Outline)?;
         ended.extend(state.is_over().then_some((run, state.head.updated_at_ms)));
     }
     Ok(ended)

@@ -10,9 +10,12 @@ use opentelemetry_sdk::trace::SpanData;
 use orbit_raft::state_store::key::event as event_key;
 use orbit_raft::{Environment, Group, Part};
 use orbit_wire::store::precondition::Check;
+use orbit_wire::store::write::Op;
 use tokio::time::Instant;
 use workflow::event::{Event, Recorded, Seq};
-use workflow::state::Execution;
+use workflow::internal::{Envelope, PayloadRef};
+use workflow::state::{Execution, RowError};
+use workflow::value::Payload;
 
 use super::Tracing;
 use super::builder::SpanBuilder;
@@ -21,7 +24,7 @@ use super::span::SpanFactory;
 use crate::definitions::Definitions;
 use crate::error::Result;
 use crate::failure::of_storage;
-use crate::history;
+use crate::storage::payloads::{self, event_outline};
 use crate::storage::read;
 use crate::storage::rows::RunRows;
 
@@ -33,6 +36,8 @@ const RUNS_MAX: usize = 1_024;
 const SHORT_HISTORY: Seq = 64;
 /// Events read at a time while rebuilding.
 const PAGE: u64 = 1_000;
+/// Stands for a payload whose run was deleted before its span was exported.
+const DELETED_PAYLOAD: &str = r#""(deleted)""#;
 
 pub(crate) struct ActiveRuns<E: Environment> {
     group: Group<E>,
@@ -82,8 +87,8 @@ impl<E: Environment> ActiveRuns<E> {
             },
         };
         if run.builder.is_some() {
-            let events = (first..).zip(&part.events).map(|(seq, bytes)| history::decode(seq, bytes));
-            let events = events.collect::<Result<Vec<_>, _>>().map_err(of_storage)?;
+            let events = (first..).zip(&part.events).map(|(seq, bytes)| self.decode(&id, part, seq, bytes));
+            let events = events.collect::<Result<Vec<_>>>()?;
             self.extend(&id, &mut run, &events, spans)?;
             if events.last().is_some_and(|last| last.event.is_terminal()) {
                 return Ok(());
@@ -95,6 +100,30 @@ impl<E: Environment> ActiveRuns<E> {
         Ok(())
     }
 
+    /// Decodes an event of the log. Its large payloads are read only if spans include them.
+    fn decode(&self, id: &str, part: &Part, seq: Seq, bytes: &[u8]) -> Result<Recorded> {
+        let mut recorded = event_outline(seq, bytes)?;
+        if self.tracing.payloads {
+            let envelope = Envelope::open(bytes).map_err(of_storage)?;
+            envelope.resolve(&mut recorded, |reference| self.payload(id, part, reference)).map_err(of_storage)?;
+        }
+        Ok(recorded)
+    }
+
+    /// Finds a payload in the part, or else in the state. The run may have been deleted since the part was applied.
+    fn payload(&self, id: &str, part: &Part, reference: &PayloadRef) -> Result<Payload, RowError> {
+        let key = payloads::key(id, part.run, &reference.sha256);
+        let written = part.writes.iter().find_map(|write| match &write.op {
+            Some(Op::Put(put)) if put.key == key => Some(put.value.clone()),
+            _ => None,
+        });
+        let row = if written.is_some() { Ok(written) } else { self.group.read(|reader| reader.get(&key)) };
+        match row.map_err(|error| RowError::Unreadable(error.to_string()))? {
+            Some(row) => payloads::decode(reference, Some(&row)),
+            None => Ok(Payload::stored(DELETED_PAYLOAD)),
+        }
+    }
+
     fn stored_event(&self, part: &Part, seq: Seq) -> Result<Option<Bytes>> {
         self.group.read(|reader| reader.get(&event_key(&part.execution_id, part.run, seq))).map_err(of_storage)
     }
@@ -104,7 +133,7 @@ impl<E: Environment> ActiveRuns<E> {
     fn load(&self, id: &str, part: &Part, first: Seq) -> Result<Option<ActiveRun>> {
         let creation = if first == 1 { part.events.first().cloned() } else { self.stored_event(part, 1)? };
         let Some(creation) = creation else { return Ok(None) };
-        let Recorded { timestamp_ms, event, .. } = history::decode(1, &creation).map_err(of_storage)?;
+        let Recorded { timestamp_ms, event, .. } = event_outline(1, &creation)?;
         let Event::WorkflowCreated(created) = event else { return Err(of_storage("a history lacks its first event")) };
         let created_at_ms = created.first_created_at_ms.unwrap_or(timestamp_ms);
         let ids = RunIds::new(id, created_at_ms, created.run, created.parent.as_ref(), created.traceparent.as_deref());
@@ -126,7 +155,7 @@ impl<E: Environment> ActiveRuns<E> {
         let Some(builder) = &mut run.builder else { return Ok(()) };
         let mut needed = 1;
         if run.from > SHORT_HISTORY {
-            let rows = RunRows::shared(self.group.clone(), Arc::from(id), run.number);
+            let rows = RunRows::outline(self.group.clone(), Arc::from(id), run.number);
             needed =
                 Execution::asleep(&rows).map_err(of_storage)?.map_or(1, |state| builder.replay_from(&state, events));
         }

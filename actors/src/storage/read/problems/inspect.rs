@@ -15,7 +15,7 @@ use super::rows::{NewestRun, RowBudget};
 use crate::api::query::{ExecutionQuery, ProblemKind};
 use crate::error::{Code, Result};
 use crate::failure::of_storage;
-use crate::history;
+use crate::storage::payloads::event_outline;
 use crate::storage::read::state::status_name;
 use crate::storage::read::{has_ended, search, status};
 use crate::storage::search_index::ListPosition;
@@ -188,7 +188,7 @@ impl<'a> Inspector<'a> {
         let mut time_ms = run.state.head.updated_at_ms;
         for seq in (1..=run.state.head.seq).rev().take(PAUSE_EVENTS_MAX) {
             let Some(row) = self.budget.get(reader, &key::event(run.id.as_bytes(), run.number, seq))? else { break };
-            let recorded = history::decode(seq, &row).map_err(of_storage)?;
+            let recorded = event_outline(seq, &row)?;
             time_ms = recorded.timestamp_ms;
             if matches!(recorded.event, Event::WorkflowPaused(_)) {
                 break;

@@ -1,14 +1,13 @@
 //! Reads the heads and unresolved units of many runs, and limits the work.
 
 use std::ops::ControlFlow;
-use std::sync::{Arc, LazyLock, OnceLock};
+use std::sync::{Arc, OnceLock};
 
 use bytes::Bytes;
 use orbit_raft::disk::KeyRange;
 use orbit_raft::state_store::read::Reader;
-use workflow::key::Key;
+use workflow::internal::RowDetail;
 use workflow::state::{Execution, ReadRows, RowError, RowKind, StoredRow, Unit};
-use workflow::value::Payload;
 
 use crate::error::Result;
 use crate::failure::of_storage;
@@ -47,13 +46,6 @@ impl RowBudget {
     }
 }
 
-/// A stored null payload. It stands in for a large input, which would otherwise be read with each head.
-static NULL_ROW: LazyLock<Option<Vec<u8>>> = LazyLock::new(|| {
-    let mut state = Execution::default();
-    state.items.insert(Key::root(), Payload::default());
-    state.take_changes().into_iter().find(|change| change.kind == RowKind::Item)?.value
-});
-
 /// A head and some units, in the form that `workflow` decodes.
 #[derive(Debug)]
 struct Chunk {
@@ -64,15 +56,15 @@ struct Chunk {
 
 impl ReadRows for Chunk {
     fn get(&self, kind: RowKind, key: &[u8]) -> Result<Option<Vec<u8>>, RowError> {
-        Ok(match (kind, key) {
-            (RowKind::Head, []) => Some(self.head.to_vec()),
-            (RowKind::Head, _) => NULL_ROW.clone(),
-            _ => None,
-        })
+        Ok((kind == RowKind::Head && key.is_empty()).then(|| self.head.to_vec()))
     }
 
     fn scan(&self, kind: RowKind, prefix: &[u8]) -> Result<Vec<StoredRow>, RowError> {
         Ok(self.units.iter().filter(|(key, _)| kind == RowKind::Unit && key.starts_with(prefix)).cloned().collect())
+    }
+
+    fn detail(&self) -> RowDetail {
+        RowDetail::Outline
     }
 
     fn fail(&self, error: RowError) {
@@ -97,7 +89,7 @@ fn decode(head: &Bytes, units: Vec<StoredRow>) -> Result<Execution> {
 pub(super) struct NewestRun<'a> {
     pub(super) id: &'a str,
     pub(super) number: u32,
-    /// Only the head is loaded, without a large input.
+    /// Only the head is loaded, without large payloads.
     pub(super) state: Execution,
     head: Bytes,
 }

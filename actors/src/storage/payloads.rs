@@ -1,0 +1,96 @@
+//! The large payloads of a run. Each is stored once, and events and rows refer to it in their [`Envelope`].
+//!
+//! ```text
+//!   RUN_STATE  by id    run u32 │ 0d │ SHA-256        01 │ JSON text
+//! ```
+//!
+//! A payload is written in the log entry part that first refers to it, never changes, and is deleted with the other
+//! rows of its run. A snapshot that has a reference therefore has its payload.
+
+use std::collections::BTreeMap;
+
+use orbit_raft::Write;
+use orbit_raft::disk::KeyRange;
+use orbit_raft::state_store::read::Reader;
+use workflow::event::{Recorded, Seq};
+use workflow::internal::{Envelope, HasPayloads, PayloadRef, WeakPayload};
+use workflow::state::RowError;
+use workflow::value::Payload;
+
+use super::table;
+use crate::error::Result;
+use crate::failure::of_storage;
+use crate::history;
+
+/// Follows the numbers of [`RowKind`](workflow::state::RowKind), which is released and cannot grow.
+const KIND: u8 = 13;
+const FORMAT: u8 = 1;
+
+/// The key of a payload.
+pub(crate) fn key(id: &str, run: u32, sha256: &[u8]) -> Vec<u8> {
+    [&table::run_states_of(id, run).from[..], &[KIND], sha256].concat()
+}
+
+/// All payloads of a run.
+pub(crate) fn all(id: &str, run: u32) -> KeyRange {
+    KeyRange::prefix(&key(id, run, &[]))
+}
+
+pub(crate) fn put(id: &str, run: u32, payload: &Payload) -> Write {
+    table::put(key(id, run, &PayloadRef::of(payload).sha256), [&[FORMAT], payload.as_str().as_bytes()].concat())
+}
+
+/// The text in a payload's row.
+pub(crate) fn text(row: &[u8]) -> Option<&str> {
+    std::str::from_utf8(row.strip_prefix(&[FORMAT])?).ok()
+}
+
+/// Decodes the row that a reference leads to. The database has checksums, so only the consistency check compares the
+/// hash.
+pub(crate) fn decode(reference: &PayloadRef, row: Option<&[u8]>) -> Result<Payload, RowError> {
+    let damaged = |fault| RowError::Damaged(format!("payload {} is {fault}", hex::encode(reference.sha256)));
+    let text = text(row.ok_or_else(|| damaged("missing"))?).filter(|text| text.len() == reference.bytes);
+    Ok(Payload::stored_with_sha256(text.ok_or_else(|| damaged("corrupt"))?, reference.sha256))
+}
+
+/// Decodes an event with `null` in place of the payloads that it refers to.
+pub(crate) fn event_outline(seq: Seq, row: &[u8]) -> Result<Recorded> {
+    history::decode(seq, Envelope::open(row).map_err(of_storage)?.outline).map_err(of_storage)
+}
+
+/// Reads the payloads of one run. A payload that is still in memory is shared instead of read again.
+#[derive(Debug, Default)]
+pub(crate) struct PayloadCache(BTreeMap<PayloadRef, WeakPayload>);
+
+impl PayloadCache {
+    pub(crate) fn read(
+        &mut self,
+        reader: &Reader<'_>,
+        (id, run): (&str, u32),
+        reference: &PayloadRef,
+    ) -> Result<Payload, RowError> {
+        if let Some(payload) = self.0.get(reference).and_then(WeakPayload::upgrade) {
+            return Ok(payload);
+        }
+        let row = reader.get(&key(id, run, &reference.sha256));
+        let payload = decode(reference, row.map_err(|error| RowError::Unreadable(error.to_string()))?.as_deref())?;
+        self.0.insert(*reference, WeakPayload::new(&payload));
+        Ok(payload)
+    }
+
+    /// Puts the payloads that `row` refers to into its decoded `outline`.
+    pub(crate) fn resolve(
+        &mut self,
+        reader: &Reader<'_>,
+        run: (&str, u32),
+        row: &[u8],
+        outline: &mut impl HasPayloads,
+    ) -> Result<(), RowError> {
+        Envelope::open(row)?.resolve(outline, |reference| self.read(reader, run, reference))
+    }
+}
+
+/// The size of an event or a row with its payloads. Damage is reported when the row is decoded.
+pub(crate) fn logical_bytes(row: &[u8]) -> usize {
+    Envelope::open(row).map_or(row.len(), |envelope| envelope.logical_bytes())
+}
