@@ -100,7 +100,9 @@ pub const TASKS: [(&str, &str); 5] =
 /// Picks a random workflow to start, and its input.
 pub fn pick(rng: &mut SmallRng) -> (&'static str, Value) {
     match rng.random_range(0..14) {
-        0..4 => ("chain", json!({"n": rng.random_range(0..1_000_000)})),
+        // This input exceeds 1 KiB, so it is stored once for the workflow and its first task.
+        0 => ("chain", json!({"n": format!("{:01100}", rng.random_range(0..1_000_000))})),
+        1..4 => ("chain", json!({"n": rng.random_range(0..1_000_000)})),
         4..6 => ("saga", json!({"n": rng.random_range(0..1_000_000)})),
         6 => ("fan", json!({"n": rng.random_range(0..1_000_000)})),
         // Include some long sleeps, which reveal whether cluster time runs at the right speed.

@@ -87,8 +87,10 @@ impl ActiveTasks {
     pub(super) fn begin(&mut self, job: Job) {
         let Plan { work, until, failure, heartbeats } = (self.worker.plan)(&job);
         self.count += 1;
+        // Some outputs exceed 1 KiB, so that they are stored in rows of their own.
+        let digits = if self.count.is_multiple_of(8) { 1_100 } else { 1 };
         let report = match failure {
-            None => Report::Success(json!({"by": format!("{}-{}", self.worker.id(), self.count)})),
+            None => Report::Success(json!({"by": format!("{}-{:0digits$}", self.worker.id(), self.count)})),
             Some((code, retryable)) => Report::Failure { code, retryable },
         };
         let received = Received {
