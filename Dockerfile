@@ -23,14 +23,14 @@ RUN apt-get update \
 WORKDIR /src
 # Source edits leave the skeleton unchanged, so RocksDB and the other dependencies stay cached.
 COPY --from=skeleton /skeleton/ ./
-RUN cargo build --locked --release --package orbit-node --bin orbit
+RUN cargo build --locked --profile production --package orbit-node --bin orbit
 COPY . .
 COPY --from=ui /ui/dist /bundle
 ENV ORBIT_BUNDLE_DIR=/bundle
 # COPY keeps modification times. Without touch, cargo would consider the compiled stubs current.
 RUN find . -path ./target -prune -o -name '*.rs' -exec touch {} + \
-    && cargo build --locked --release --package orbit-node --bin orbit \
-    && strip -o /orbit target/release/orbit
+    && cargo build --locked --profile production --package orbit-node --bin orbit \
+    && strip -o /orbit target/production/orbit
 
 FROM ${RUNTIME_IMAGE}
 RUN apt-get update \
