@@ -100,11 +100,11 @@ class Node:
 
     def state_bytes(self) -> int:
         """How large the state is on its disk."""
-        return sum(file.stat().st_size for file in (self.home / "state").glob("*.sst"))
+        return sum(file.stat().st_size for kind in ("*.sst", "*.blob") for file in (self.home / "state").glob(kind))
 
     def log_bytes(self) -> int:
         """How large the log is on its disk."""
-        files = [file for kind in ("*.sst", "*.log") for file in (self.home / "log").glob(kind)]
+        files = [file for kind in ("*.sst", "*.blob", "*.log") for file in (self.home / "log").glob(kind)]
         return sum(file.stat().st_size for file in files)
 
     def end(self) -> None:

@@ -19,6 +19,7 @@ mod fatal;
 mod memory;
 mod recovery;
 mod rocks;
+mod rocks_blobs;
 mod rocks_held;
 mod rocks_image;
 mod rocks_options;

@@ -40,6 +40,9 @@ pub(super) fn options(role: RocksRole, storage: StorageOptions) -> Result<Option
     // a runtime thread.
     options.set_avoid_unnecessary_blocking_io(true);
     options.set_bytes_per_sync(1 << 20);
+    // Compactions do not rewrite values in blob files. `rocks_blobs` collects their garbage.
+    options.set_enable_blob_files(true);
+    options.set_blob_file_size(16 << 20);
     let mut table = BlockBasedOptions::default();
     // The table format is pinned, because older versions must be able to ingest the tables of newer ones.
     table.set_format_version(5);
@@ -51,15 +54,26 @@ pub(super) fn options(role: RocksRole, storage: StorageOptions) -> Result<Option
             options.set_write_buffer_size(16 << 20);
             options.set_max_write_buffer_number(4);
             options.set_compression_type(DBCompressionType::None);
+            options.set_min_blob_size(128);
             table.set_block_cache(&Cache::new_lru_cache(8 << 20));
         }
         RocksRole::State => {
             options.set_write_buffer_size(16 << 20);
             options.set_max_write_buffer_number(4);
             options.set_compression_type(DBCompressionType::Lz4);
+            // A flush writes only about 3 MB, and its hashed keys overlap the whole level below. Compact more files at
+            // once, into a level of about their size.
+            options.set_level_zero_file_num_compaction_trigger(8);
+            options.set_max_bytes_for_level_base(64 << 20);
+            options.set_target_file_size_base(16 << 20);
+            options.set_target_file_size_multiplier(2);
             table.set_bloom_filter(10.0, false);
             let cache_bytes = storage.state_cache_bytes.unwrap_or(DEFAULT_STATE_CACHE_BYTES.load(Ordering::Relaxed));
-            table.set_block_cache(&Cache::new_lru_cache(cache_bytes));
+            let cache = Cache::new_lru_cache(cache_bytes);
+            table.set_block_cache(&cache);
+            options.set_blob_cache(&cache);
+            options.set_min_blob_size(16 << 10);
+            options.set_blob_compression_type(DBCompressionType::Lz4);
         }
     }
     options.set_block_based_table_factory(&table);

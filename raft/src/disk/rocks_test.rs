@@ -149,6 +149,8 @@ fn reads_do_not_load_the_large_rows_next_to_them() {
     let dir = tempfile::tempdir().unwrap();
     // Use the log role, which does not compress, so that the bytes read equal the size of the rows read.
     let disk = RocksDisk::create(dir.path(), RocksRole::Log).unwrap();
+    // Snapshots and older versions store large rows in table files.
+    disk.db().set_options(&[("enable_blob_files", "false")]).unwrap();
     let mut batch = Batch::default();
     batch.put(b"a".to_vec(), vec![1; 500]);
     batch.put(b"m".to_vec(), vec![2; 1 << 20]);
