@@ -91,7 +91,6 @@ fn validate_write(write: &store::Write) -> Result<(), Malformed> {
 pub(crate) struct ApplyBatch<'a> {
     group: GroupId,
     view: &'a dyn View,
-    batch: Batch,
     /// Rows set or deleted in this batch.
     rows: BTreeMap<Vec<u8>, Option<Bytes>>,
     /// Ranges deleted in this batch. A row that was set afterwards is in `rows`.
@@ -102,11 +101,20 @@ pub(crate) struct ApplyBatch<'a> {
 
 impl<'a> ApplyBatch<'a> {
     pub(crate) fn new(group: GroupId, view: &'a dyn View) -> Self {
-        ApplyBatch { group, view, batch: Batch::default(), rows: BTreeMap::new(), ranges: Vec::new(), number: (0, 0) }
+        ApplyBatch { group, view, rows: BTreeMap::new(), ranges: Vec::new(), number: (0, 0) }
     }
 
+    /// The last write of each row, in key order, which is the fastest order for inserts.
     pub(crate) fn into_batch(self) -> Batch {
-        self.batch
+        let mut batch = Batch::default();
+        self.ranges.into_iter().for_each(|range| batch.delete_range(range));
+        for (key, value) in self.rows {
+            match value {
+                Some(value) => batch.put(key, value),
+                None => batch.delete(key),
+            }
+        }
+        batch
     }
 
     /// Applies the entry at `index`. An error means that this version cannot apply it and must stop.
@@ -167,26 +175,23 @@ impl<'a> ApplyBatch<'a> {
     fn write(&mut self, write: store::Write) {
         match write.op {
             Some(write::Op::Put(put)) => {
-                let mut row_key = put.key.to_vec();
+                let mut key = key::full(self.group, &put.key);
                 if put.numbered {
                     let (index, place) = self.number;
-                    row_key.extend(index.to_be_bytes());
-                    row_key.extend(place.to_be_bytes());
+                    key.extend(index.to_be_bytes());
+                    key.extend(place.to_be_bytes());
                     self.number.1 += 1;
                 }
-                self.put(row_key, put.value);
+                self.rows.insert(key, Some(put.value));
             }
             Some(write::Op::Delete(row_key)) => {
-                let key = key::full(self.group, &row_key);
-                self.rows.insert(key.clone(), None);
-                self.batch.delete(key);
+                self.rows.insert(key::full(self.group, &row_key), None);
             }
             Some(write::Op::DeleteRange(range)) => {
                 let (from, to) = (key::full(self.group, &range.from), key::full(self.group, &range.to));
                 let range = KeyRange { from, to };
-                self.rows.retain(|key, _| !range.contains(key));
-                self.ranges.push(range.clone());
-                self.batch.delete_range(range);
+                self.rows.extract_if(range.from.clone()..range.to.clone(), |_, _| true).for_each(drop);
+                self.ranges.push(range);
             }
             // Not reached: `validate` rejects this case.
             None => {}
@@ -194,9 +199,7 @@ impl<'a> ApplyBatch<'a> {
     }
 
     fn put(&mut self, row_key: Vec<u8>, value: Bytes) {
-        let key = key::full(self.group, &row_key);
-        self.rows.insert(key.clone(), Some(value.clone()));
-        self.batch.put(key, value);
+        self.rows.insert(key::full(self.group, &row_key), Some(value));
     }
 
     fn get(&self, key: &[u8]) -> Result<Option<Bytes>, super::Error> {
