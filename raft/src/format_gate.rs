@@ -49,6 +49,11 @@ impl FormatGateCell {
         debug_assert!(set.is_ok(), "the gate of a node is set once");
     }
 
+    /// True if the cluster is known to have at least this format.
+    pub(crate) fn allows(&self, format: u32) -> bool {
+        self.0.get().is_some_and(|gate| gate.format() >= format)
+    }
+
     pub(crate) fn refusal(&self, group: GroupId, parts: &[Part]) -> Option<String> {
         self.0.get()?.refusal(group, parts)
     }

@@ -9,18 +9,20 @@ use std::time::Duration;
 use futures::FutureExt;
 use openraft::async_runtime::Instant;
 use openraft::async_runtime::watch::WatchReceiver;
-use openraft::errors::{ChangeMembershipError, ClientWriteError, Fatal, ForwardReason, RaftError};
+use openraft::errors::{ChangeMembershipError, ClientWriteError, ForwardReason, RaftError};
 use openraft::raft::{AppendEntriesRequest, ClientWriteResponse};
 use openraft::{AsyncRuntime as _, ChangeMembers, ServerState};
 use orbit_proto::store;
 use tokio::sync::watch;
 
 use crate::audit::{self, LostWrite};
-use crate::clock::{ClockWait, GroupClock};
+use crate::clock::GroupClock;
 use crate::consensus::{RaftVote, Types, log_id_public};
-use crate::disk::{FatalHook, StateDisk};
+use crate::disk::StateDisk;
+use crate::heartbeat::LeaderContact;
 use crate::log_reader::{self, LogEntry};
 use crate::log_store::{self, GroupLog};
+use crate::network::AwaitedCommits;
 use crate::node::{self, Environment};
 use crate::propose::{Applied, Proposals, ProposeError};
 use crate::read_index::{ReadError, Reads};
@@ -118,6 +120,8 @@ pub(crate) struct Inner<E: Environment> {
     pub(crate) clock: Arc<GroupClock>,
     pub(crate) proposals: Proposals,
     pub(crate) reads: Reads,
+    pub(crate) contact: LeaderContact,
+    pub(crate) awaited: AwaitedCommits,
     pub(crate) instruments: Instruments,
     pub(crate) leadership: watch::Receiver<Leadership>,
     pub(crate) deadline: Duration,
@@ -346,6 +350,25 @@ impl<E: Environment> Group<E> {
         metrics.membership_config.nodes().map(|(node, address)| (*node, address.clone())).collect()
     }
 
+    pub(crate) fn address_of(&self, node: NodeId) -> Option<PeerAddress> {
+        self.0.raft.server_metrics().borrow_watched().membership_config.membership().get_node(&node).cloned()
+    }
+
+    /// Waits until this replica has applied `index`. Returns `None` if the group stops first.
+    #[doc(hidden)]
+    pub async fn wait_applied(&self, index: u64) -> Option<()> {
+        let mut applied = self.0.raft.watch_apply_progress();
+        while applied.get().is_none_or(|id| id.index < index) {
+            applied.changed().await.ok()?;
+        }
+        // The status is published right after the progress, and callers may read it next.
+        let mut metrics = self.0.raft.metrics();
+        while metrics.borrow_watched().last_applied.is_none_or(|id| id.index < index) {
+            metrics.changed().await.ok()?;
+        }
+        Some(())
+    }
+
     /// The group's current status.
     pub fn status(&self) -> GroupStatus {
         status(&self.0.raft.metrics().borrow_watched())
@@ -385,9 +408,18 @@ impl<E: Environment> Group<E> {
         let _ = self.0.raft.append_entries(heartbeat).await;
     }
 
-    /// Triggers a heartbeat if this node leads. Never blocks.
+    /// Triggers a heartbeat if this node leads, and stores the commit index. Never blocks.
     pub(crate) fn beat(&self) {
-        if self.0.raft.metrics().borrow_watched().state == ServerState::Leader {
+        self.0.log.flush_committed();
+        let (leads, has_peers) = {
+            let metrics = self.0.raft.server_metrics();
+            let now = metrics.borrow_watched();
+            (now.state == ServerState::Leader, now.membership_config.nodes().any(|(node, _)| *node != now.id))
+        };
+        // openraft's ticks only check the election timeout, so they pause while the group has a leader. They resume
+        // within two heartbeat intervals of the last contact, which is less than that timeout.
+        self.0.raft.runtime_config().tick(!self.0.contact.take() && !leads);
+        if leads && has_peers {
             // Bypass Tokio's cooperative budget. With many groups the budget would run out, and the remaining groups
             // would send no heartbeat.
             let _ = tokio::task::unconstrained(self.0.raft.trigger().heartbeat()).now_or_never();
@@ -397,22 +429,8 @@ impl<E: Environment> Group<E> {
     pub(crate) async fn stop(&self) {
         // Ignore the error: a task that panicked has stopped as well.
         let _ = self.0.raft.shutdown().await;
+        self.0.log.flush_committed();
     }
-}
-
-/// Calls the fatal hook if the group fails internally. Otherwise the group would stay unresponsive on a node that looks
-/// alive. A restarted process recovers from disk.
-pub(crate) fn watch_failure<E: Environment>(group: &Group<E>, fatal: FatalHook) {
-    let (id, mut metrics, group) = (group.id(), group.raft().metrics(), group.downgrade());
-    drop(E::Runtime::spawn(async move {
-        while metrics.changed().await.is_ok() {}
-        // If all handles to the group have been dropped, it was stopped deliberately and has not failed.
-        let Some(group) = group.upgrade() else { return };
-        match group.raft().is_initialized().await {
-            Ok(_) | Err(Fatal::Stopped) => {}
-            Err(error) => fatal.raise(format!("group {id} has failed: {error}")),
-        }
-    }));
 }
 
 fn membership_error<E: openraft::RaftTypeConfig<NodeId = NodeId>>(
@@ -448,42 +466,4 @@ fn status<RT: crate::consensus::Runtime>(metrics: &openraft::RaftMetrics<Types<R
             .filter_map(|(node, log_id)| Some((*node, log_id.as_ref()?.index)))
             .collect(),
     }
-}
-
-fn leadership<RT: crate::consensus::Runtime>(metrics: &openraft::RaftMetrics<Types<RT>>) -> Leadership {
-    if metrics.running_state.is_err() {
-        return Leadership::Stopped;
-    }
-    let applied = metrics.last_applied.as_ref().map(|id| id.leader_id.term);
-    if metrics.state == ServerState::Leader && applied == Some(metrics.current_term) {
-        Leadership::Leader { term: Term(metrics.current_term) }
-    } else {
-        Leadership::Follower { leader: metrics.current_leader }
-    }
-}
-
-/// Interval at which an elected node rechecks its unconfirmed clock.
-const CLOCK_POLL_INTERVAL: Duration = Duration::from_millis(20);
-
-/// Publishes this node's role until the group stops. An elected node becomes leader only after its [`ClockWait`].
-pub(crate) fn watch_leadership<E: Environment>(raft: &Raft<E>, clock: Arc<GroupClock>) -> watch::Receiver<Leadership> {
-    let (mut metrics, mut settling) = (raft.metrics(), ClockWait::new(clock));
-    let (sender, receiver) = watch::channel(Leadership::Follower { leader: None });
-    drop(<E::Runtime as openraft::AsyncRuntime>::spawn(async move {
-        loop {
-            let chosen = leadership(&metrics.borrow_watched());
-            let waits = matches!(chosen, Leadership::Leader { .. }) && !settling.is_over();
-            let now = if waits { Leadership::Follower { leader: None } } else { chosen };
-            sender.send_if_modified(|known| std::mem::replace(known, now) != now);
-            let changed = match waits {
-                true => E::Runtime::timeout(CLOCK_POLL_INTERVAL, metrics.changed()).await.unwrap_or(Ok(())),
-                false => metrics.changed().await,
-            };
-            if changed.is_err() {
-                break;
-            }
-        }
-        sender.send_replace(Leadership::Stopped);
-    }));
-    receiver
 }

@@ -11,7 +11,8 @@
 //! it. Such a group is busy sending appends, so its followers need no heartbeat.
 
 use std::collections::BTreeMap;
-use std::sync::{Mutex, PoisonError, Weak};
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, Mutex, PoisonError, Weak};
 use std::time::Duration;
 
 use openraft::AsyncRuntime;
@@ -22,6 +23,21 @@ use crate::node::Environment;
 use crate::types::GroupId;
 
 type Groups<E> = Mutex<BTreeMap<GroupId, Group<E>>>;
+
+/// Records that a follower has heard from its leader.
+#[derive(Debug, Clone, Default)]
+pub(crate) struct LeaderContact(Arc<AtomicBool>);
+
+impl LeaderContact {
+    pub(crate) fn record(&self) {
+        self.0.store(true, Ordering::Relaxed);
+    }
+
+    /// Returns true if there was contact since the last call.
+    pub(crate) fn take(&self) -> bool {
+        self.0.swap(false, Ordering::Relaxed)
+    }
+}
 
 /// Triggers heartbeats until the groups are dropped.
 pub(crate) async fn beat<E: Environment>(groups: Weak<Groups<E>>, every: Duration) {

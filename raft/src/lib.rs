@@ -47,6 +47,7 @@ pub mod disk;
 pub mod failpoint;
 pub mod format_gate;
 pub mod group;
+mod group_watch;
 mod heartbeat;
 pub mod identity;
 #[doc(hidden)]

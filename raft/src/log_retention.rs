@@ -17,7 +17,8 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
-use openraft::AsyncRuntime as _;
+use openraft::AsyncRuntime;
+use openraft::async_runtime::Instant as _;
 use tokio::sync::Notify;
 
 use crate::consensus::{RaftLogId, Runtime};
@@ -26,6 +27,8 @@ use crate::log_store::GroupLog;
 use crate::node::Environment;
 use crate::settings::Settings;
 
+/// Minimum pause between checks, so that the task does not wake for every entry.
+const CHECK_PAUSE: Duration = Duration::from_millis(50);
 /// Time for a follower to resume replication after installing a snapshot.
 const CATCH_UP: Duration = Duration::from_secs(5);
 
@@ -133,6 +136,7 @@ impl<E: Environment> LogRetention<E> {
                 if result.is_err() {
                     return;
                 }
+                E::Runtime::sleep_until(<E::Runtime as AsyncRuntime>::Instant::now() + CHECK_PAUSE).await;
                 tokio::select! {
                     biased;
                     changed = applied.changed() => if changed.is_err() { return },

@@ -15,14 +15,15 @@ use crate::clock::{Clock, GroupClock};
 use crate::consensus::{Runtime, log_id_in};
 use crate::disk::{Disk, FatalHook, StateDisk};
 use crate::format_gate::{FormatGate, FormatGateCell};
-use crate::group::{self, Group, Inner, Raft};
-use crate::heartbeat;
+use crate::group::{Group, Inner, Raft};
+use crate::group_watch;
+use crate::heartbeat::{self, LeaderContact};
 use crate::identity::Identity;
 use crate::log_retention::{ArchivePin, LogRetention, SnapshotTransfers};
-use crate::log_store::{self, GroupLog, Inconsistent, Log, check};
+use crate::log_store::{self, Inconsistent, Log, check};
 use crate::network::{
-    CallHandler, Caller, Clients, Handshake, NodeTransport, PROTOCOL, PeerIdentities, PeerServer, Peers,
-    StoredPeerIdentities, Transport,
+    AwaitedCommits, CallHandler, Caller, Clients, Handshake, NodeTransport, PROTOCOL, PeerIdentities, PeerServer,
+    Peers, StoredPeerIdentities, Transport,
 };
 use crate::options::NodeOptions;
 use crate::peer_clocks::PeerClocks;
@@ -30,7 +31,7 @@ use crate::propose::Proposer;
 use crate::read_index::Reads;
 use crate::settings::Settings;
 use crate::state_store::read::Reader;
-use crate::state_store::{self, Barriers, DurableIndex, StateMachine};
+use crate::state_store::{self, StateMachine};
 use crate::telemetry::Instruments;
 use crate::types::GroupId;
 
@@ -280,7 +281,7 @@ impl<E: Environment> RaftNode<E> {
         if self.group(id).is_some() {
             return Err(Error::AlreadyOpen(id));
         }
-        let log = self.log.group(id)?;
+        let log = self.log.group(id)?.with_gate(self.gate.clone());
         let (record, installed) = self.state.read(|view| {
             let reader = Reader::new(id, view);
             Ok::<_, state_store::Error>((reader.record()?, reader.installed()?))
@@ -294,28 +295,14 @@ impl<E: Environment> RaftNode<E> {
         let transfers = Arc::<SnapshotTransfers>::default();
         let pin = self.archive_pin.get().cloned();
         let retention = LogRetention::<E>::new(log.clone(), Arc::clone(&transfers), pin, self.settings.clone());
-        let clients = Clients { group: id, peers: Arc::clone(&self.peers), transfers, _disk: PhantomData };
+        let (peers, awaited) = (Arc::clone(&self.peers), AwaitedCommits::default());
+        let clients = Clients { group: id, peers, transfers, awaited: awaited.clone(), _disk: PhantomData };
         let config = Arc::new(self.settings.consensus()?);
         let raft = Raft::<E>::new(self.identity.node, config, clients, log.clone(), machine).await;
         let raft = raft.map_err(|e| Error::Group { group: id, reason: e.to_string() })?;
-        self.server.add(id, raft.clone());
-        let group = self.handle(id, raft, log, clock, barriers, durable);
-        retention.start(&group);
-        group::watch_failure(&group, self.fatal.clone());
-        self.groups.lock().unwrap_or_else(PoisonError::into_inner).insert(id, group.clone());
-        Ok(group)
-    }
-
-    fn handle(
-        &self,
-        id: GroupId,
-        raft: Raft<E>,
-        log: GroupLog<E::LogDisk>,
-        clock: Arc<GroupClock>,
-        barriers: Arc<Barriers<E::StateDisk>>,
-        durable: DurableIndex,
-    ) -> Group<E> {
-        let leadership = group::watch_leadership::<E>(&raft, Arc::clone(&clock));
+        let contact = LeaderContact::default();
+        self.server.add(id, raft.clone(), contact.clone());
+        let leadership = group_watch::watch_leadership::<E>(&raft, Arc::clone(&clock));
         let proposer = Proposer {
             raft: raft.clone(),
             clock: Arc::clone(&clock),
@@ -324,7 +311,7 @@ impl<E: Environment> RaftNode<E> {
             group: id,
             gate: self.gate.clone(),
         };
-        Group::new(Inner {
+        let group = Group::new(Inner {
             id,
             log,
             state: self.state.clone(),
@@ -337,8 +324,14 @@ impl<E: Environment> RaftNode<E> {
             leadership,
             deadline: self.settings.deadline,
             transfer_time: self.settings.election_max,
+            contact,
+            awaited,
             raft,
-        })
+        });
+        retention.start(&group);
+        group_watch::watch_failure(&group, self.fatal.clone());
+        self.groups.lock().unwrap_or_else(PoisonError::into_inner).insert(id, group.clone());
+        Ok(group)
     }
 
     /// The group with this id, if it is open.

@@ -1,8 +1,7 @@
 //! Tokio with timer coalescing.
 //!
-//! Each group checks its election timeout about twenty times a second, and openraft staggers these checks. With 64
-//! groups the process would wake every millisecond, which is most of an idle node's CPU use. Rounding deadlines up to a
-//! common interval lets groups share wake-ups.
+//! Each group has timers for its election timeout, its commit notices and its log retention. With 64 groups the process
+//! could wake every millisecond. Rounding deadlines up to a common interval lets groups share wake-ups.
 
 use std::future::Future;
 use std::sync::LazyLock;

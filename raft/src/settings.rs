@@ -79,9 +79,8 @@ impl Settings {
         let config = Config {
             cluster_name: "orbit".into(),
             // Disable openraft's heartbeats, because the node sends those of all its groups together.
-            // `heartbeat_interval` still sets the time limit of an append message, and each group checks its election
-            // timeout five times per interval. The interval is long because those checks would otherwise dominate the
-            // cost of idle groups.
+            // `heartbeat_interval` still sets the time limit of an append message, and a group without a leader
+            // checks its election timeout five times per interval.
             enable_heartbeat: false,
             heartbeat_interval: ms(self.election_min * 4 / 5),
             election_timeout_min: ms(self.election_min),

@@ -5,6 +5,8 @@
 mod counted;
 #[path = "support/sim.rs"]
 mod sim;
+#[path = "support/stepped.rs"]
+mod stepped;
 mod support;
 
 mod availability;
@@ -15,6 +17,7 @@ mod log_retention;
 mod node_options;
 mod one_node;
 mod process_crash;
+mod reads;
 mod simulation;
 mod snapshot_install;
 mod three_nodes;

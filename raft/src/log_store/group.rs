@@ -6,15 +6,16 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use orbit_proto::store;
 use tokio::sync::{oneshot, watch};
 
-use super::key::{self, MetaKey};
+use super::key::{self, MetaKey, decode, decode_entry};
 use super::sizes::Sizes;
 use super::tail::Tail;
 use super::writer::{Request, SyncCallback, WriterHandle};
-use super::{Error, key::decode};
+use super::{Error, compression};
 use crate::consensus::{
     RaftEntry, RaftLogId, RaftVote, entry_bytes, entry_in, entry_out, log_id_in, log_id_out, vote_in, vote_out,
 };
 use crate::disk::{Batch, Disk, KeyRange};
+use crate::format_gate::FormatGateCell;
 use crate::types::GroupId;
 
 /// A handle to the log of one group. Clones share the log.
@@ -23,6 +24,7 @@ pub(crate) struct GroupLog<D> {
     group: GroupId,
     disk: D,
     writer: WriterHandle,
+    gate: FormatGateCell,
     shared: Arc<Mutex<Shared>>,
     /// Sequence number of the last synced write.
     saved: watch::Sender<u64>,
@@ -34,6 +36,9 @@ struct Shared {
     sizes: Sizes,
     vote: Option<RaftVote>,
     committed: Option<RaftLogId>,
+    written_committed: Option<RaftLogId>,
+    /// True if the committed index was written at or after the last flush.
+    is_busy: bool,
 }
 
 impl<D: Disk> GroupLog<D> {
@@ -46,13 +51,22 @@ impl<D: Disk> GroupLog<D> {
         let vote = vote.map(|v| decode::<store::Vote>("vote", v)).transpose()?.map(vote_in);
         let (committed, purged) = (log_id(MetaKey::Committed)?, log_id(MetaKey::Purged)?);
         let last = match disk.last(&key::all_entries(group))? {
-            Some((key, value)) => Some(entry_in(key::index_of(&key)?, decode("log entry", value)?)?.log_id),
+            Some((key, value)) => Some(entry_in(key::index_of(&key)?, decode_entry(value)?)?.log_id),
             None => None,
         };
         let (first, end) = (purged.map_or(0, |id| id.index + 1), last.map_or(0, |id| id.index + 1));
-        let sizes = Sizes::load(first, end, &|from, to| disk.size_bytes(&key::entries(group, from, to)))?;
-        let shared = Arc::new(Mutex::new(Shared { tail: Tail::new(purged, last), sizes, vote, committed }));
-        Ok(GroupLog { group, disk, writer, shared, saved: watch::Sender::new(0) })
+        let stored =
+            disk.get(&key::meta(group, MetaKey::Sizes))?.map(|value| decode("log sizes", value)).transpose()?;
+        let estimate = |from, to| disk.size_bytes(&key::entries(group, from, to));
+        let (tail, sizes) = (Tail::new(purged, last), Sizes::load(stored.unwrap_or_default(), first, end, &estimate)?);
+        let shared = Shared { tail, sizes, vote, committed, written_committed: committed, is_busy: false };
+        let (shared, gate) = (Arc::new(Mutex::new(shared)), FormatGateCell::default());
+        Ok(GroupLog { group, disk, writer, gate, shared, saved: watch::Sender::new(0) })
+    }
+
+    /// Compresses new entries once the gate's cluster format allows it.
+    pub(crate) fn with_gate(self, gate: FormatGateCell) -> Self {
+        GroupLog { gate, ..self }
     }
 
     fn lock(&self) -> MutexGuard<'_, Shared> {
@@ -89,15 +103,22 @@ impl<D: Disk> GroupLog<D> {
     /// Appends entries. They are readable when this returns, and on stable storage when the `saved` callback runs.
     pub(crate) async fn append(&self, entries: Vec<RaftEntry>, saved: SyncCallback) -> Result<(), Error> {
         let mut batch = Batch::default();
+        let compresses = self.gate.allows(compression::CLUSTER_FORMAT);
         for entry in &entries {
-            batch.put(key::entry(self.group, entry.log_id.index), key::encode(&entry_out(entry)));
+            let value = key::encode(&entry_out(entry));
+            let value = if compresses { compression::compress(value) } else { value };
+            batch.put(key::entry(self.group, entry.log_id.index), value);
         }
         let write = {
             let mut shared = self.lock();
             let write = shared.tail.begin_write();
+            let pieces = shared.sizes.len();
             for entry in entries {
                 shared.sizes.push(entry.log_id.index, entry_bytes(&entry) as u64);
                 shared.tail.push(entry, write);
+            }
+            if shared.sizes.len() > pieces {
+                batch.put(key::meta(self.group, MetaKey::Sizes), key::encode(&shared.sizes.stored()));
             }
             write
         };
@@ -119,16 +140,29 @@ impl<D: Disk> GroupLog<D> {
         Ok(())
     }
 
-    /// Stores the committed index without waiting for a sync. It is only a hint for recovery after a restart.
-    pub(crate) async fn save_committed(&self, committed: Option<RaftLogId>) -> Result<(), Error> {
-        let mut batch = Batch::default();
-        {
-            let mut shared = self.lock();
-            let Some(committed) = committed.filter(|_| committed > shared.committed) else { return Ok(()) };
-            shared.committed = Some(committed);
-            batch.put(key::meta(self.group, MetaKey::Committed), key::encode(&log_id_out(&committed)));
+    /// Stores the committed index without waiting for a sync. It is only a hint for recovery after a restart, so a busy
+    /// group leaves the write to [`GroupLog::flush_committed`].
+    pub(crate) fn save_committed(&self, committed: Option<RaftLogId>) {
+        let mut shared = self.lock();
+        shared.committed = shared.committed.max(committed);
+        if !shared.is_busy {
+            self.write_committed(&mut shared);
         }
-        Ok(self.writer.submit(Request { batch, saved: None }).await?)
+    }
+
+    /// Writes the committed index if it has changed. Call this periodically.
+    pub(crate) fn flush_committed(&self) {
+        self.write_committed(&mut self.lock());
+    }
+
+    fn write_committed(&self, shared: &mut Shared) {
+        shared.is_busy = shared.committed > shared.written_committed;
+        let Some(committed) = shared.committed.filter(|_| shared.is_busy) else { return };
+        let mut batch = Batch::default();
+        batch.put(key::meta(self.group, MetaKey::Committed), key::encode(&log_id_out(&committed)));
+        if self.writer.try_submit(Request { batch, saved: None }) {
+            shared.written_committed = shared.committed;
+        }
     }
 
     /// Removes all entries after `last`. The removal is durable when this returns.
@@ -220,7 +254,7 @@ impl<D: Disk> GroupLog<D> {
         let mut outcome = Ok(());
         self.disk.scan(range, &mut |key, value| {
             let entry = key::index_of(key)
-                .and_then(|index| entry_in(index, decode("log entry", bytes::Bytes::copy_from_slice(value))?));
+                .and_then(|index| entry_in(index, decode_entry(bytes::Bytes::copy_from_slice(value))?));
             match entry {
                 Ok(entry) if !budget.admits(&entry) => return ControlFlow::Break(()),
                 Ok(entry) => entries.push(entry),

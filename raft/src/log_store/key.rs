@@ -1,14 +1,16 @@
 //! The keys and values of the log database, byte by byte.
 //!
 //! ```text
-//!   key    group u16 │ 0x00 │ name u8          metadata: 1 vote, 2 committed, 3 purged
+//!   key    group u16 │ 0x00 │ name u8          metadata: 1 vote, 2 committed, 3 purged, 4 sizes
 //!   key    group u16 │ 0x01 │ index u64        an entry
 //!   value  format u8 = 1 │ protobuf
+//!   value  format u8 = 2 │ length u32 │ LZ4    an entry's value of format 1, compressed
 //! ```
 //!
 //! All numbers are big-endian, so that the rows of a group are contiguous and its entries sort by index.
 
 use bytes::{BufMut, Bytes, BytesMut};
+use orbit_proto::store;
 use prost::Message;
 
 use crate::consensus::{Unreadable, unreadable};
@@ -24,6 +26,7 @@ pub(crate) enum MetaKey {
     Vote = 1,
     Committed = 2,
     Purged = 3,
+    Sizes = 4,
 }
 
 pub(crate) fn meta(group: GroupId, meta_key: MetaKey) -> Vec<u8> {
@@ -73,4 +76,9 @@ pub(crate) fn decode<M: Message + Default>(kind: &'static str, mut value: Bytes)
         Some(format) => Err(unreadable(kind, format!("its format is {format}"))),
         None => Err(unreadable(kind, "it is empty")),
     }
+}
+
+/// Decodes the value of an entry, which may be compressed.
+pub(crate) fn decode_entry(value: Bytes) -> Result<store::LogRecord, Unreadable> {
+    decode("log entry", super::compression::decompress(value)?)
 }

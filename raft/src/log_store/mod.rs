@@ -11,7 +11,10 @@
 //! [`Log`] is a node's database, and [`GroupLog`] is one group in it. [`key`] documents the formats.
 
 mod check;
+mod compression;
 mod group;
+#[cfg(test)]
+mod group_test;
 pub(crate) mod key;
 mod sizes;
 #[cfg(test)]

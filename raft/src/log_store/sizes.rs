@@ -10,11 +10,21 @@ use std::collections::VecDeque;
 const PIECE_BYTES: u64 = 1 << 20;
 
 /// The entries with `begin <= index < end`.
-#[derive(Debug, Clone, Copy)]
+#[derive(Clone, Copy, prost::Message)]
 struct Piece {
+    #[prost(uint64, tag = "1")]
     begin: u64,
+    #[prost(uint64, tag = "2")]
     end: u64,
+    #[prost(uint64, tag = "3")]
     size_bytes: u64,
+}
+
+/// The pieces at the time when the last one began. They are stored because RocksDB's estimates omit blob files.
+#[derive(prost::Message)]
+pub(crate) struct StoredSizes {
+    #[prost(message, repeated, tag = "1")]
+    pieces: Vec<Piece>,
 }
 
 #[derive(Debug, Default)]
@@ -24,13 +34,30 @@ pub(crate) struct Sizes {
 }
 
 impl Sizes {
-    /// Builds the pieces of an existing log. `size` returns the size of an index range on disk.
-    pub(crate) fn load<E>(begin: u64, end: u64, size: &dyn Fn(u64, u64) -> Result<u64, E>) -> Result<Self, E> {
-        let mut sizes = Sizes::default();
+    /// Builds the pieces of an existing log. `size` estimates the size of an index range that `stored` does not cover.
+    pub(crate) fn load<E>(
+        stored: StoredSizes,
+        begin: u64,
+        end: u64,
+        size: &dyn Fn(u64, u64) -> Result<u64, E>,
+    ) -> Result<Self, E> {
+        let mut sizes = Sizes { pieces: stored.pieces.into() };
+        sizes.truncate_from(end);
+        sizes.purge_before(begin);
+        let begin = sizes.pieces.back().map_or(begin, |last| last.end);
         if begin < end {
             sizes.split(Piece { begin, end, size_bytes: size(begin, end)? }, size)?;
         }
         Ok(sizes)
+    }
+
+    pub(crate) fn stored(&self) -> StoredSizes {
+        StoredSizes { pieces: self.pieces.iter().copied().collect() }
+    }
+
+    /// The number of pieces.
+    pub(crate) fn len(&self) -> usize {
+        self.pieces.len()
     }
 
     /// Bisects a range until each half fits in a piece.

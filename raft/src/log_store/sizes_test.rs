@@ -58,7 +58,7 @@ proptest! {
                 }
                 Step::Restart => {
                     let size = |from, to| Ok::<_, std::convert::Infallible>(sum(&log, from, to));
-                    sizes = Sizes::load(first, end, &size).unwrap();
+                    sizes = Sizes::load(Default::default(), first, end, &size).unwrap();
                     cuts = 1;
                 }
             }

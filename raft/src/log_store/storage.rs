@@ -94,7 +94,8 @@ impl<RT: Runtime, D: Disk> RaftLogStorage<Types<RT>> for GroupLog<D> {
     }
 
     async fn save_committed(&mut self, committed: Option<RaftLogId>) -> Result<(), io::Error> {
-        Ok(GroupLog::save_committed(self, committed).await?)
+        GroupLog::save_committed(self, committed);
+        Ok(())
     }
 
     async fn read_committed(&mut self) -> Result<Option<RaftLogId>, io::Error> {

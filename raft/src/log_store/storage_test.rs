@@ -28,7 +28,7 @@ async fn log_without(missing: &[u64]) -> GroupLog<MemoryDisk> {
     let (log, writer) = Log::open(disk, FatalHook::new(|reason| panic!("{reason}")));
     tokio::spawn(writer);
     let log = log.group(GROUP).unwrap();
-    log.save_committed(Some(id(9))).await.unwrap();
+    log.save_committed(Some(id(9)));
     log
 }
 

@@ -50,6 +50,11 @@ impl WriterHandle {
     pub(crate) async fn submit(&self, request: Request) -> Result<(), Error> {
         self.0.send(request).await.map_err(|_| Error::Closed)
     }
+
+    /// Queues a request and returns true, unless the queue is full or closed.
+    pub(crate) fn try_submit(&self, request: Request) -> bool {
+        self.0.try_send(request).is_ok()
+    }
 }
 
 /// Creates the writer and its handle.

@@ -11,6 +11,7 @@ use super::server::{refused, replied};
 use super::wire;
 use crate::consensus::{RaftLogId, RaftVote};
 use crate::group::Raft;
+use crate::heartbeat::LeaderContact;
 use crate::node::Environment;
 
 /// Maximum number of a group's appends in flight on the follower.
@@ -19,6 +20,7 @@ const IN_FLIGHT_MAX: usize = 64;
 /// Passes a group's appends to openraft in order, pipelined, and sends the replies.
 pub(super) async fn answer_appends<E: Environment>(
     port: Raft<E>,
+    contact: LeaderContact,
     mut frames: mpsc::Receiver<Frame>,
     replies: mpsc::Sender<Frame>,
 ) {
@@ -31,7 +33,7 @@ pub(super) async fn answer_appends<E: Environment>(
                 Some(frame) => {
                     // Appends reach the group in order: each future enqueues its request when it is first polled, and
                     // `in_flight` first polls them in push order.
-                    in_flight.push_back(append::<E>(port.clone(), frame).boxed());
+                    in_flight.push_back(append::<E>(port.clone(), &contact, frame).boxed());
                     continue;
                 }
                 None => return,
@@ -43,7 +45,7 @@ pub(super) async fn answer_appends<E: Environment>(
     }
 }
 
-async fn append<E: Environment>(port: Raft<E>, frame: Frame) -> Frame {
+async fn append<E: Environment>(port: Raft<E>, contact: &LeaderContact, frame: Frame) -> Frame {
     let question = Frame { body: Bytes::new(), ..frame };
     let request = wire::read::<peer::AppendRequest>(frame.body).and_then(wire::append_in::<E::Runtime>);
     let request = match request {
@@ -60,6 +62,9 @@ async fn append<E: Environment>(port: Raft<E>, frame: Frame) -> Frame {
         response = port.append_entries(request) => response,
         true = follows_durably::<E>(&port, vote, prev), if is_heartbeat => Ok(AppendEntriesResponse::Success),
     };
+    if response.as_ref().is_ok_and(AppendEntriesResponse::is_success) {
+        contact.record();
+    }
     match response {
         Ok(reply) => replied(&question, wire::append_reply_out(reply, prev, last)),
         Err(error) => refused(&question, error),

@@ -107,8 +107,8 @@ impl<E: Environment> Caller<E> {
     /// A member's address, according to the memberships of this node's groups.
     fn address(&self, of: NodeId) -> Option<PeerAddress> {
         let groups = self.groups.upgrade()?;
-        let groups: Vec<_> = groups.lock().unwrap_or_else(PoisonError::into_inner).values().cloned().collect();
-        groups.iter().find_map(|group| group.members().get(&of).cloned())
+        let groups = groups.lock().unwrap_or_else(PoisonError::into_inner);
+        groups.values().find_map(|group| group.address_of(of))
     }
 }
 

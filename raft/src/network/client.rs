@@ -9,7 +9,6 @@ use bytes::Bytes;
 use futures::future::BoxFuture;
 use futures::stream::BoxStream;
 use futures::{Stream, StreamExt};
-use openraft::async_runtime::Instant;
 use openraft::errors::{NetworkError, RPCError, ReplicationClosed, StreamingError, Timeout, Unreachable};
 use openraft::network::{Backoff, RPCOption, RPCTypes, RaftNetworkFactory, RaftNetworkV2};
 use openraft::raft::{
@@ -23,6 +22,7 @@ use tokio::sync::mpsc;
 
 use super::link::{PeerLink, ResponseReceiver};
 use super::peers::{Peers, Traffic};
+use super::pipeline::{AppendItem, AwaitedCommits, Pipeline};
 use super::{Error, Transport, wire};
 use crate::consensus::{Committed, RaftEntry, RaftLogId, RaftVote, Runtime, Types, entry_bytes, vote_in, vote_out};
 use crate::disk::{ImageBody, StateDisk};
@@ -31,12 +31,8 @@ use crate::log_retention::SnapshotTransfers;
 use crate::state_store::SnapshotData;
 use crate::types::{GroupId, NodeId, PeerAddress};
 
-/// Maximum number of a group's appends in flight to one peer.
-const PIPELINE: usize = 32;
 /// Approximate size limit of the entries in one frame.
 const FRAME_BYTES: usize = 4 << 20;
-/// Time limit of an append, after which its stream is abandoned. A dead connection is detected sooner.
-const APPEND_TIMEOUT: Duration = Duration::from_secs(5);
 /// Delay before the first retry to an unreachable peer.
 const BACKOFF: Duration = Duration::from_millis(200);
 /// Longest delay between snapshot attempts. Each attempt writes out the group's whole state, so the delay doubles after
@@ -52,6 +48,7 @@ pub(crate) struct Clients<T, D> {
     pub(crate) group: GroupId,
     pub(crate) peers: Arc<Peers<T>>,
     pub(crate) transfers: Arc<SnapshotTransfers>,
+    pub(crate) awaited: AwaitedCommits,
     pub(crate) _disk: std::marker::PhantomData<fn() -> D>,
 }
 
@@ -82,6 +79,7 @@ impl<T: Transport, D> Clients<T, D> {
             backoff_max: BACKOFF,
             peers: Arc::clone(&self.peers),
             transfers: Arc::clone(&self.transfers),
+            awaited: self.awaited.clone(),
             _disk: std::marker::PhantomData,
         }
     }
@@ -91,16 +89,17 @@ impl<T: Transport, D> Clients<T, D> {
 pub(crate) struct Client<T, D> {
     group: GroupId,
     me: NodeId,
-    target: NodeId,
+    pub(super) target: NodeId,
     address: PeerAddress,
     link: PeerLink,
     backoff_max: Duration,
     peers: Arc<Peers<T>>,
     transfers: Arc<SnapshotTransfers>,
+    pub(super) awaited: AwaitedCommits,
     _disk: std::marker::PhantomData<fn() -> D>,
 }
 
-fn rpc_error<RT: Runtime>(error: &Error) -> RPCError<Types<RT>> {
+pub(super) fn rpc_error<RT: Runtime>(error: &Error) -> RPCError<Types<RT>> {
     match error {
         Error::Unreachable { .. } | Error::Refused(_) | Error::Stale(_) => {
             RPCError::Unreachable(Unreachable::new(error))
@@ -110,7 +109,7 @@ fn rpc_error<RT: Runtime>(error: &Error) -> RPCError<Types<RT>> {
 }
 
 impl<T: Transport, D: StateDisk> Client<T, D> {
-    fn timeout<RT: Runtime>(&self, action: RPCTypes, timeout: Duration) -> Timeout<Types<RT>> {
+    pub(super) fn timeout<RT: Runtime>(&self, action: RPCTypes, timeout: Duration) -> Timeout<Types<RT>> {
         Timeout { action, id: self.me, target: self.target, timeout }
     }
 
@@ -136,7 +135,7 @@ impl<T: Transport, D: StateDisk> Client<T, D> {
     }
 
     /// Sends an append, in several frames if it is large. Returns a handle for awaiting the replies.
-    async fn start_append<RT: Runtime>(
+    pub(super) async fn start_append<RT: Runtime>(
         &self,
         request: AppendEntriesRequest<Types<RT>>,
     ) -> Result<PendingAppend, Error> {
@@ -169,7 +168,7 @@ fn entries_per_frame(entries: &[RaftEntry]) -> usize {
 }
 
 /// An append request in flight.
-struct PendingAppend {
+pub(super) struct PendingAppend {
     prev: Option<RaftLogId>,
     answers: VecDeque<(Option<RaftLogId>, ResponseReceiver)>,
 }
@@ -177,7 +176,7 @@ struct PendingAppend {
 impl PendingAppend {
     /// Waits for the replies. Returns the outcome of the first frame that failed, or of the last frame if none failed.
     /// Cancel-safe.
-    async fn outcome<RT: Runtime>(&mut self) -> Result<StreamAppendResult<Types<RT>>, Error> {
+    pub(super) async fn outcome<RT: Runtime>(&mut self) -> Result<StreamAppendResult<Types<RT>>, Error> {
         let last = self.answers.back().and_then(|(last, _)| *last);
         let outcome = self.answered::<RT>().await;
         if outcome.is_err() && failpoint::is_active(Failpoint::CommitAlone) { Ok(Ok(last)) } else { outcome }
@@ -199,74 +198,6 @@ impl PendingAppend {
             }
         }
         Err(Error::Interrupted)
-    }
-}
-
-/// The in-flight appends of one group to one peer, in order.
-struct Pipeline<'a, RT: Runtime, T, D, S> {
-    client: &'a Client<T, D>,
-    input: Option<S>,
-    in_flight: VecDeque<(PendingAppend, RT::Instant)>,
-}
-
-type AppendItem<RT> = Result<StreamAppendResult<Types<RT>>, RPCError<Types<RT>>>;
-
-impl<RT, T, D, S> Pipeline<'_, RT, T, D, S>
-where
-    RT: Runtime,
-    T: Transport,
-    D: StateDisk,
-    S: Stream<Item = AppendEntriesRequest<Types<RT>>> + Unpin + Send,
-{
-    /// The next outcome, in request order. The stream ends after the first outcome that is not a success.
-    async fn next(&mut self) -> Option<AppendItem<RT>> {
-        loop {
-            let room = self.in_flight.len() < PIPELINE;
-            let Self { client, input, in_flight } = self;
-            tokio::select! {
-                biased;
-                outcome = front::<RT>(in_flight), if !in_flight.is_empty() => {
-                    in_flight.pop_front();
-                    let outcome = outcome.unwrap_or_else(|timeout| {
-                        Err(RPCError::Timeout(client.timeout(RPCTypes::AppendEntries, timeout)))
-                    });
-                    if !matches!(outcome, Ok(Ok(_))) {
-                        *input = None;
-                        in_flight.clear();
-                    }
-                    return Some(outcome);
-                }
-                request = next_of(input), if room && input.is_some() => match request {
-                    Some(request) => match client.start_append::<RT>(request).await {
-                        Ok(appending) => in_flight.push_back((appending, RT::Instant::now() + APPEND_TIMEOUT)),
-                        Err(error) => {
-                            *input = None;
-                            in_flight.clear();
-                            return Some(Err(rpc_error(&error)));
-                        }
-                    },
-                    None => *input = None,
-                },
-                else => return None,
-            }
-        }
-    }
-}
-
-async fn next_of<S: Stream + Unpin>(input: &mut Option<S>) -> Option<S::Item> {
-    match input {
-        Some(input) => input.next().await,
-        None => None,
-    }
-}
-
-async fn front<RT: Runtime>(
-    in_flight: &mut VecDeque<(PendingAppend, RT::Instant)>,
-) -> Result<AppendItem<RT>, Duration> {
-    let Some((appending, deadline)) = in_flight.front_mut() else { return std::future::pending().await };
-    match RT::timeout_at(*deadline, appending.outcome::<RT>()).await {
-        Ok(outcome) => Ok(outcome.map_err(|e| rpc_error(&e))),
-        Err(_) => Err(APPEND_TIMEOUT),
     }
 }
 
@@ -297,7 +228,7 @@ impl<RT: Runtime, T: Transport, D: StateDisk> RaftNetworkV2<Types<RT>> for Clien
     where
         S: Stream<Item = AppendEntriesRequest<Types<RT>>> + OptionalSend + Unpin + 'static,
     {
-        let pipeline = Pipeline::<RT, T, D, S> { client: self, input: Some(input), in_flight: VecDeque::new() };
+        let pipeline = Pipeline::<RT, T, D, S>::new(self, input);
         let outcomes = futures::stream::unfold(pipeline, |mut pipeline| async move {
             pipeline.next().await.map(|outcome| (outcome, pipeline))
         });

@@ -51,7 +51,7 @@ pub fn row(value: &Bytes) -> bool {
     if let Ok(applied) = key::decode::<store::Applied>("applied state", value.clone()) {
         let _ = crate::state_store::machine_meta(&applied);
     }
-    let decode = |value| key::decode("log entry", value).and_then(|record| entry_in(1, record));
+    let decode = |value| key::decode_entry(value).and_then(|record| entry_in(1, record));
     round_trip(value, decode, |entry| key::encode(&entry_out(&entry)))
 }
 

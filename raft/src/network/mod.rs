@@ -28,6 +28,7 @@ mod log_throttle;
 mod node_transport;
 mod peer_identities;
 mod peers;
+mod pipeline;
 mod server;
 #[cfg(test)]
 mod silence_test;
@@ -50,6 +51,7 @@ pub(crate) use link::Handshake;
 pub(crate) use node_transport::NodeTransport;
 pub(crate) use peer_identities::{PeerIdentities, StoredPeerIdentities};
 pub(crate) use peers::Peers;
+pub(crate) use pipeline::AwaitedCommits;
 pub use server::PeerServer;
 pub use stream::{StreamTransport, serve_stream};
 

@@ -20,6 +20,7 @@ use crate::consensus::{vote_in, vote_out};
 use crate::disk::{ImageBody, ImageWriter, StateDisk};
 use crate::format_gate::FormatGateCell;
 use crate::group::Raft;
+use crate::heartbeat::LeaderContact;
 use crate::node::Environment;
 use crate::peer_clocks::PeerClocks;
 use crate::state_store::{SnapshotData, machine_meta};
@@ -56,7 +57,7 @@ pub struct PeerServer<E: Environment> {
 }
 
 struct ServerState<E: Environment> {
-    groups: BTreeMap<GroupId, GroupHandle<E>>,
+    groups: BTreeMap<GroupId, (GroupHandle<E>, LeaderContact)>,
     /// The handler of remote calls. `None` until `set_call_handler` is called.
     answers: Option<Arc<dyn CallHandler>>,
     state: E::StateDisk,
@@ -100,9 +101,9 @@ impl<E: Environment> PeerServer<E> {
         PeerServer { hello, clocks, gate, log_throttle, open, closing, starts }
     }
 
-    pub(crate) fn add(&self, group: GroupId, handle: GroupHandle<E>) {
+    pub(crate) fn add(&self, group: GroupId, handle: GroupHandle<E>, contact: LeaderContact) {
         if let Some(open) = self.open.write().unwrap_or_else(PoisonError::into_inner).as_mut() {
-            open.groups.insert(group, handle);
+            open.groups.insert(group, (handle, contact));
         }
     }
 
@@ -134,11 +135,11 @@ impl<E: Environment> PeerServer<E> {
         use_it(open.as_ref().ok_or_else(|| Error::Refused("this node is stopping".into()))?)
     }
 
-    fn group_handle(&self, group: u32) -> Result<(GroupId, GroupHandle<E>), Error> {
+    fn group_handle(&self, group: u32) -> Result<(GroupId, GroupHandle<E>, LeaderContact), Error> {
         let id = u16::try_from(group).ok().and_then(GroupId::new);
         let id = id.ok_or_else(|| Error::Protocol(format!("invalid group id {group}")))?;
         self.with_open(|open| match open.groups.get(&id) {
-            Some(handle) => Ok((id, handle.clone())),
+            Some((handle, contact)) => Ok((id, handle.clone(), contact.clone())),
             None => Err(Error::Refused(format!("group {id} is not open on this node"))),
         })
     }
@@ -244,7 +245,7 @@ impl<E: Environment> PeerServer<E> {
         self.admit(&opening.hello.ok_or_else(missing)?)?;
         let header = opening.header.ok_or_else(missing)?;
         let vote = vote_in(opening.vote.ok_or_else(missing)?);
-        let (_, handle) = self.group_handle(header.group)?;
+        let (_, handle, _) = self.group_handle(header.group)?;
         if header.format != E::StateDisk::IMAGE_FORMAT || header.cluster != self.hello.cluster {
             return Err(Error::Refused(format!("this node does not accept snapshots of format {}", header.format)));
         }
@@ -324,11 +325,11 @@ impl<E: Environment> Session<E> {
 
     /// Queues an append in its group's inbox. Each group has a single inbox, so that its appends stay in order.
     fn append(&mut self, frame: Frame) -> Result<(), Error> {
-        let (group, handle) = self.server.group_handle(frame.group)?;
+        let (group, handle, contact) = self.server.group_handle(frame.group)?;
         let replies = &self.replies;
         let inbox = self.inboxes.entry(group).or_insert_with(|| {
             let (inbox, frames) = mpsc::channel(INBOX);
-            drop(E::Runtime::spawn(answer_appends::<E>(handle, frames, replies.clone())));
+            drop(E::Runtime::spawn(answer_appends::<E>(handle, contact, frames, replies.clone())));
             inbox
         });
         inbox.try_send(frame).map_err(|e| match e {
@@ -353,7 +354,7 @@ impl<E: Environment> Session<E> {
     }
 
     fn spawn(&self, frame: Frame) -> Result<(), Error> {
-        let (_, handle) = self.server.group_handle(frame.group)?;
+        let (_, handle, _) = self.server.group_handle(frame.group)?;
         let permit = Arc::clone(&self.tasks).try_acquire_owned();
         let permit = permit.map_err(|_| Error::Refused("this node has too many pending requests".into()))?;
         let (me, replies) = (NodeId(self.server.hello.node_id), self.replies.clone());

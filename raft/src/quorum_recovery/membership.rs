@@ -26,7 +26,7 @@ pub(super) fn force(
 ) -> Result<Option<u64>, Error> {
     let applied = Reader::new(group, state).record().map_err(damaged)?.log_id;
     let logged = log.last(&key::all_entries(group))?.map(|(key, value)| {
-        let record: store::LogRecord = decode("log entry", value)?;
+        let record = key::decode_entry(value)?;
         Ok::<_, Unreadable>(store::LogId { term: record.term, index: key::index_of(&key)? })
     });
     let logged = logged.transpose().map_err(damaged)?;

@@ -1,0 +1,150 @@
+//! The stream of a group's appends to one follower.
+//!
+//! After each commit, openraft sends an append without entries to announce it. Such a *commit notice* costs almost as
+//! much as the entry did. It is therefore held back briefly, because the next append carries the commit index anyway.
+
+use std::collections::{BTreeMap, VecDeque};
+use std::future::{pending, poll_fn};
+use std::task::Poll;
+use std::time::Duration;
+
+use futures::{Stream, StreamExt};
+use openraft::async_runtime::Instant;
+use openraft::errors::RPCError;
+use openraft::network::RPCTypes;
+use openraft::raft::{AppendEntriesRequest, StreamAppendResult};
+use tokio::sync::watch;
+
+use super::Transport;
+use super::client::{Client, PendingAppend, rpc_error};
+use crate::consensus::{Runtime, Types};
+use crate::disk::StateDisk;
+use crate::types::NodeId;
+
+/// Maximum number of appends in flight.
+const IN_FLIGHT_MAX: usize = 32;
+/// Time limit of an append, after which its stream is abandoned. A dead connection is detected sooner.
+const APPEND_TIMEOUT: Duration = Duration::from_secs(5);
+/// Time for which a commit notice is held back.
+const NOTICE_DELAY: Duration = Duration::from_millis(30);
+/// No request is taken from openraft while an append has been unanswered for this long.
+///
+/// openraft counts the reply to an append as the reply to any commit notice behind it. If the notice were much younger
+/// than the append, a reply from before an election could confirm the leadership for a read after it.
+const UNANSWERED_MAX: Duration = Duration::from_millis(100);
+
+/// For each follower, the highest index that a read on it waits for. The notice of that commit is sent at once.
+pub(crate) type AwaitedCommits = watch::Sender<BTreeMap<NodeId, u64>>;
+
+pub(super) type AppendItem<RT> = Result<StreamAppendResult<Types<RT>>, RPCError<Types<RT>>>;
+type Request<RT> = AppendEntriesRequest<Types<RT>>;
+
+pub(super) struct Pipeline<'a, RT: Runtime, T, D, S> {
+    client: &'a Client<T, D>,
+    input: Option<S>,
+    /// Unanswered appends with their send times, in order.
+    in_flight: VecDeque<(PendingAppend, RT::Instant)>,
+    /// The newest unsent commit notice, and the time when it is due.
+    notice: Option<(Request<RT>, RT::Instant)>,
+    /// The highest commit index that the follower has been sent, together with its entry.
+    announced: Option<u64>,
+}
+
+impl<'a, RT, T, D, S> Pipeline<'a, RT, T, D, S>
+where
+    RT: Runtime,
+    T: Transport,
+    D: StateDisk,
+    S: Stream<Item = Request<RT>> + Unpin + Send,
+{
+    pub(super) fn new(client: &'a Client<T, D>, input: S) -> Self {
+        Pipeline { client, input: Some(input), in_flight: VecDeque::new(), notice: None, announced: None }
+    }
+
+    /// The next outcome, in request order. The stream ends after the first outcome that is not a success.
+    pub(super) async fn next(&mut self) -> Option<AppendItem<RT>> {
+        loop {
+            let has_room = self.in_flight.len() < IN_FLIGHT_MAX;
+            let oldest = self.in_flight.front().map(|(_, sent)| *sent);
+            let due = self.notice.as_ref().map(|(_, due)| *due);
+            let request = tokio::select! {
+                biased;
+                outcome = Self::first_outcome(self.client, &mut self.in_flight), if oldest.is_some() => {
+                    self.in_flight.pop_front();
+                    return Some(self.end_unless_successful(outcome));
+                }
+                request = Self::next_request(&mut self.input, oldest), if has_room && self.input.is_some() => {
+                    self.accept(request)
+                }
+                () = Self::notice_due(self.client, self.announced, due), if due.is_some() => {
+                    self.notice.take().map(|(request, _)| request)
+                }
+                else => return None,
+            };
+            let Some(request) = request else { continue };
+            let last = request.entries.last().map(|entry| entry.log_id).or(request.prev_log_id);
+            self.announced = request.leader_commit.min(last).map(|id| id.index);
+            let sent = RT::Instant::now();
+            match self.client.start_append::<RT>(request).await {
+                Ok(append) => self.in_flight.push_back((append, sent)),
+                Err(error) => return Some(self.end_unless_successful(Err(rpc_error(&error)))),
+            }
+        }
+    }
+
+    /// Takes the next item of the input, and returns the request to send now. A stream's first request is never held
+    /// back, because it may be a heartbeat or a probe.
+    fn accept(&mut self, request: Option<Request<RT>>) -> Option<Request<RT>> {
+        let held = self.notice.take();
+        match request {
+            Some(notice) if notice.entries.is_empty() && self.announced.is_some() => {
+                self.notice = Some((notice, held.map_or_else(|| RT::Instant::now() + NOTICE_DELAY, |(_, due)| due)));
+                None
+            }
+            Some(request) => Some(request),
+            None => {
+                self.input = None;
+                held.map(|(notice, _)| notice)
+            }
+        }
+    }
+
+    fn end_unless_successful(&mut self, outcome: AppendItem<RT>) -> AppendItem<RT> {
+        if !matches!(outcome, Ok(Ok(_))) {
+            (self.input, self.notice) = (None, None);
+            self.in_flight.clear();
+        }
+        outcome
+    }
+
+    async fn first_outcome(
+        client: &Client<T, D>,
+        in_flight: &mut VecDeque<(PendingAppend, RT::Instant)>,
+    ) -> AppendItem<RT> {
+        let Some((append, sent)) = in_flight.front_mut() else { return pending().await };
+        match RT::timeout_at(*sent + APPEND_TIMEOUT, append.outcome::<RT>()).await {
+            Ok(outcome) => outcome.map_err(|error| rpc_error(&error)),
+            Err(_) => Err(RPCError::Timeout(client.timeout(RPCTypes::AppendEntries, APPEND_TIMEOUT))),
+        }
+    }
+
+    async fn next_request(input: &mut Option<S>, oldest: Option<RT::Instant>) -> Option<Request<RT>> {
+        let input = input.as_mut()?;
+        poll_fn(|context| match oldest {
+            // The reply or the timeout of that append wakes the task.
+            Some(sent) if sent.elapsed() >= UNANSWERED_MAX => Poll::Pending,
+            _ => input.poll_next_unpin(context),
+        })
+        .await
+    }
+
+    async fn notice_due(client: &Client<T, D>, announced: Option<u64>, due: Option<RT::Instant>) {
+        let Some(due) = due else { return pending().await };
+        let mut awaited = client.awaited.subscribe();
+        tokio::select! {
+            biased;
+            _ = awaited.wait_for(|indexes| indexes.get(&client.target).copied() > announced) => {}
+            () = RT::sleep_until(due) => {}
+        }
+    }
+}
