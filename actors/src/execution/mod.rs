@@ -108,7 +108,7 @@ pub(crate) struct ExecutionActorState<E: Environment> {
     details_bytes: usize,
     queue: Arc<InputQueue>,
     journal_until: Instant,
-    in_flight: Option<CommitBatch>,
+    in_flight: Option<Box<CommitBatch>>,
     /// True if the in-flight commit has taken longer than its callers' timeout.
     overdue: bool,
     /// The cached record of the request that started the execution.
@@ -136,16 +136,13 @@ enum Flush {
 
 impl<E: Environment> Actor for ExecutionActor<E> {
     type Msg = Msg;
-    type State = ExecutionActorState<E>;
+    // The state and the handler's future are boxed, because the actor's task would hold several copies of them.
+    type State = Box<ExecutionActorState<E>>;
     type Arguments = ExecutionArgs<E>;
 
-    async fn pre_start(
-        &self,
-        _: ActorRef<Msg>,
-        args: ExecutionArgs<E>,
-    ) -> Result<ExecutionActorState<E>, ActorProcessingErr> {
+    async fn pre_start(&self, _: ActorRef<Msg>, args: ExecutionArgs<E>) -> Result<Self::State, ActorProcessingErr> {
         let ExecutionArgs { context, shard, term, id, queue, journal_until } = args;
-        Ok(ExecutionActorState {
+        Ok(Box::new(ExecutionActorState {
             context,
             shard,
             term,
@@ -163,15 +160,10 @@ impl<E: Environment> Actor for ExecutionActor<E> {
             continues_at: None,
             blocked: false,
             resigned: false,
-        })
+        }))
     }
 
-    async fn handle(
-        &self,
-        myself: ActorRef<Msg>,
-        msg: Msg,
-        state: &mut ExecutionActorState<E>,
-    ) -> Result<(), ActorProcessingErr> {
+    async fn handle(&self, myself: ActorRef<Msg>, msg: Msg, state: &mut Self::State) -> Result<(), ActorProcessingErr> {
         if state.resigned || matches!(msg, Msg::Resign) {
             if state.resign(msg) {
                 myself.stop(None);
@@ -191,7 +183,7 @@ impl<E: Environment> Actor for ExecutionActor<E> {
         if state.overdue {
             state.reject_waiting();
         }
-        state.process_queue(&myself).await;
+        Box::pin(state.process_queue(&myself)).await;
         Ok(())
     }
 }
@@ -226,7 +218,7 @@ impl<E: Environment> ExecutionActorState<E> {
                 None => {
                     let parts = std::mem::take(&mut commit.parts);
                     self.propose(myself, parts, commit.commit_span());
-                    self.in_flight = Some(commit);
+                    self.in_flight = Some(Box::new(commit));
                 }
                 Some(error) => self.discard(commit, &error),
             }
@@ -341,9 +333,9 @@ impl<E: Environment> ExecutionActorState<E> {
         match crate::failure::of_commit(&self.id, outcome) {
             None => {
                 self.log_commit();
-                self.finish(commit, None);
+                self.finish(*commit, None);
             }
-            Some(error) => self.discard(commit, &error),
+            Some(error) => self.discard(*commit, &error),
         }
     }
 
@@ -460,6 +452,7 @@ impl<E: Environment> ExecutionActorState<E> {
             Flush::No if evictable => Eviction::Now,
             Flush::No => Eviction::Later,
         };
+        self.queue.shrink();
         let rest = ShardMsg::Idle { actor: myself.get_id(), handled: self.handled, bytes, eviction };
         // Ignore a failed send: if the shard actor has stopped, its execution actors stop too.
         let _ = self.shard.cast(rest);

@@ -46,6 +46,11 @@ impl InputQueue {
         self.inputs().is_empty()
     }
 
+    /// Frees the unused capacity.
+    pub(super) fn shrink(&self) {
+        self.inputs().shrink_to_fit();
+    }
+
     /// True if the first input satisfies `wanted`.
     pub(super) fn starts_with(&self, wanted: impl FnOnce(&Input) -> bool) -> bool {
         self.inputs().front().is_some_and(|envelope| wanted(&envelope.input))

@@ -28,13 +28,9 @@ pub(crate) struct ShardClient<E: Environment> {
 impl<E: Environment> ShardClient<E> {
     /// Sends a request to an execution on the shard's leader.
     pub(crate) async fn request(&self, id: &str, request: Request) -> Result<Response> {
-        forward_to_leader(
-            &ExecutionRoute { shard: self, id },
-            id,
-            request,
-            Instant::now() + self.router.peers.leader_timeout(),
-        )
-        .await
+        let until = Instant::now() + self.router.peers.leader_timeout();
+        // The future has several kilobytes, which every layer of the gateway would otherwise copy.
+        Box::pin(forward_to_leader(&ExecutionRoute { shard: self, id }, id, request, until)).await
     }
 
     /// Delivers messages from an outbox. Returns the shard's backup epoch after it has received them.

@@ -33,7 +33,9 @@ impl<E: Environment> Router<E> {
         let id = token.execution_id.clone();
         let shard = self.shard(&id);
         match self.peers.remote_leader(shard.group()) {
-            Some(node) if !shard.local.is_leader() => self.forward_result(node, token, (session, slots), request).await,
+            Some(node) if !shard.local.is_leader() => {
+                Box::pin(self.forward_result(node, token, (session, slots), request)).await
+            }
             _ => {
                 let mut poll = open_poll(&self.dispatcher, session.as_deref(), slots)?;
                 let answer = expect_result(shard.request(&id, request(token, None)).await?)?;
