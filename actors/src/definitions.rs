@@ -10,7 +10,7 @@ use std::ops::ControlFlow;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use orbit_raft::internal::{PartKind, block_in_place};
-use orbit_raft::{Environment, Group, Part};
+use orbit_raft::{Environment, Group, LogId, Part};
 use orbit_wire::engine::{DefinitionName, DefinitionRecord};
 use orbit_wire::store::Precondition;
 use orbit_wire::store::precondition::Check;
@@ -45,12 +45,15 @@ pub(crate) struct Definitions<E: Environment> {
 struct Cache {
     by_hash: HashMap<String, LoadedDefinition>,
     by_name: HashMap<(String, String), Arc<Definition>>,
+    /// The latest version of each workflow, with the applied entry of the metadata group when it was looked up.
+    latest: HashMap<String, (Option<LogId>, String)>,
 }
 
 impl Cache {
     fn insert(&mut self, loaded: LoadedDefinition) -> Arc<Definition> {
         if self.by_hash.len() >= CACHED_MAX {
             self.by_name.clear();
+            self.latest.clear();
             self.by_hash.retain(|_, loaded| Arc::strong_count(&loaded.definition) > 1);
         }
         let kept = Arc::clone(&self.by_hash.entry(loaded.definition.hash.clone()).or_insert(loaded).definition);
@@ -83,7 +86,7 @@ impl<E: Environment> Definitions<E> {
 
     /// Waits until this node's replica has every definition that was registered before this call.
     pub(crate) async fn catch_up(&self) -> Result<()> {
-        self.peers.read_index(&self.meta, None).await.map(drop)
+        Box::pin(self.peers.read_index(&self.meta, None)).await.map(drop)
     }
 
     /// The definition with the given hash, if this node has it.
@@ -145,6 +148,16 @@ impl<E: Environment> Definitions<E> {
     }
 
     fn latest(&self, name: &str) -> Result<Option<String>> {
+        let applied = self.meta.read(|reader| reader.applied()).map_err(of_storage)?.map(|applied| applied.log_id);
+        if let Some((_, version)) = self.cache().latest.get(name).filter(|(at, _)| *at == applied) {
+            return Ok(Some(version.clone()));
+        }
+        let latest = self.scan_for_latest(name)?;
+        self.cache().latest.extend(latest.clone().map(|version| (name.to_owned(), (applied, version))));
+        Ok(latest)
+    }
+
+    fn scan_for_latest(&self, name: &str) -> Result<Option<String>> {
         let versions =
             self.registered(Some(name))?.into_iter().filter_map(|(_, version)| version.parse::<Version>().ok());
         // A pre-release counts as the latest version only if there is no release (L1).

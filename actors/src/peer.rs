@@ -113,7 +113,11 @@ impl<E: Environment> PeerClient<E> {
     pub(crate) async fn read_index(&self, group: &Group<E>, query: Option<LeaderQuery<'_>>) -> Result<LeaderInfo> {
         let until = Instant::now() + self.leader_timeout;
         loop {
-            match group.read_index().await {
+            let local = match self.remote_leader(group) {
+                None => group.read_index().await,
+                leader => Err(ReadError::NotLeader { leader }),
+            };
+            match local {
                 Ok(_) => return Ok(LeaderInfo::default()),
                 Err(ReadError::NotLeader { .. }) => {}
                 Err(error @ (ReadError::Overloaded | ReadError::Stopped)) => return Err(of_read(&error)),
@@ -142,7 +146,8 @@ impl<E: Environment> PeerClient<E> {
         until: Instant,
     ) -> Result<Option<LeaderInfo>> {
         let Some(leader) = self.remote_leader(group) else { return Ok(None) };
-        let mut question = ReadIndex { group: u32::from(group.id().get()), ..ReadIndex::default() };
+        let term = group.voted_term().map(|term| term.0);
+        let mut question = ReadIndex { group: u32::from(group.id().get()), term, ..ReadIndex::default() };
         match query {
             Some(LeaderQuery::SetAsideReason(id)) => question.execution_id = Some(id.to_owned()),
             Some(LeaderQuery::SetAsideIds) => question.list_set_aside = true,
@@ -150,9 +155,9 @@ impl<E: Environment> PeerClient<E> {
         }
         match self.call_leader(group, leader, question::What::ReadIndex(question)).await {
             Ok(answer::What::ReadIndex(answer)) => {
-                let applied = group.wait_for(|now| now.applied.is_some_and(|id| id.index >= answer.index));
+                let applied = group.wait_applied(answer.index);
                 match tokio::time::timeout_at(until, applied).await {
-                    Ok(Some(_)) => Ok(Some(LeaderInfo {
+                    Ok(Some(())) => Ok(Some(LeaderInfo {
                         set_aside_reason: answer.broken,
                         set_aside_ids: answer.set_aside_ids,
                         now_ms: answer.now_ms,

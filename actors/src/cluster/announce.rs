@@ -37,7 +37,7 @@ pub(super) async fn run<E: Environment>(cluster: Arc<Cluster<E>>, meta: Group<E>
         let applied = meta.status().applied;
         let looked = cluster.sync_metadata(confirmed).await;
         confirmed |= looked.is_ok();
-        let changed = meta.wait_for(|now| now.applied != applied);
+        let changed = meta.wait_applied(applied.map_or(0, |id| id.index + 1));
         match looked {
             Ok(()) => {
                 (said, silent_since) = (None, None);

@@ -20,7 +20,6 @@ use crate::failure::unexpected_response;
 use crate::format;
 use crate::id::valid_new_id;
 use crate::routing::Router;
-use crate::routing::wait::WaitCondition;
 use crate::schedule::timing::TIME_MAX_MS;
 use crate::storage::read::{Page, fit_runs};
 
@@ -212,11 +211,15 @@ impl<E: Environment> Engine<E> {
         let key: Arc<str> = Arc::from(id);
         loop {
             let shard = self.shard(id)?;
+            match shard.wait_for_end(&key, until).await {
+                Ok(Some(state)) => return Ok(state),
+                // A deposed leader may not know the execution, so the linearizable read below decides.
+                Ok(None) | Err(Error { code: Code::NotFound | Code::NoLeader, .. }) => {}
+                Err(error) => return Err(error),
+            }
             if let Some(state) = shard.final_state(id, until).await? {
                 return Ok(state);
             }
-            // This wait also returns at the timeout, and the loop then reads the state a last time.
-            shard.wait_for(&key, WaitCondition::End, until).await?;
         }
     }
 

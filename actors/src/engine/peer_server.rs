@@ -7,10 +7,10 @@ use futures::future::BoxFuture;
 use futures::{FutureExt, TryFutureExt};
 use orbit_raft::network::CallHandler;
 use orbit_raft::state_store::PartOutcome;
-use orbit_raft::{Environment, Group, NodeId};
+use orbit_raft::{Environment, Group, NodeId, Term};
 use orbit_wire::node::{
-    Answer, Done, HashReplica, Propose, ProposeAnswer, Question, ReadIndex, ReadIndexAnswer, StandingAnswer,
-    WatchReplica, answer, question,
+    Answer, HashReplica, Propose, ProposeAnswer, Question, ReadIndex, ReadIndexAnswer, StandingAnswer, WatchReplica,
+    answer, question,
 };
 use prost::Message;
 
@@ -60,16 +60,18 @@ impl<E: Environment> Engine<E> {
     async fn handle_peer_call(&self, from: NodeId, question: question::What) -> Result<answer::What> {
         let running = self.running()?;
         match question {
-            question::What::ReadIndex(question) => read_index(&running, question).await.map(answer::What::ReadIndex),
-            question::What::Propose(question) => propose(&running, question).await.map(answer::What::Propose),
+            question::What::ReadIndex(question) => {
+                read_index(&running, from, question).await.map(answer::What::ReadIndex)
+            }
+            question::What::Propose(question) => Box::pin(propose(&running, question)).await.map(answer::What::Propose),
             question::What::Ask(ask) => {
-                running.router.shard(&ask.execution_id).handle_forwarded(ask).await.map(answer::What::Ask)
+                Box::pin(running.router.shard(&ask.execution_id).handle_forwarded(ask)).await.map(answer::What::Ask)
             }
             question::What::Await(question) => {
                 let shard = running.router.shard(&question.execution_id);
-                shard.handle_forwarded_wait(question).await.map(|()| answer::What::Done(Done {}))
+                shard.handle_forwarded_wait(from, question).await
             }
-            question::What::Workers(question) => running.router.handle_workers_call(from, question).await,
+            question::What::Workers(question) => Box::pin(running.router.handle_workers_call(from, question)).await,
             question::What::WatchReplica(WatchReplica { group: number, mark }) => {
                 running.replicas.watch(&group(&running, number)?, &mark).map(answer::What::Replica)
             }
@@ -79,23 +81,26 @@ impl<E: Environment> Engine<E> {
             question::What::Upload(upload) => Box::pin(running.backups.handle(upload)).await.map(answer::What::Upload),
             question::What::Groups(_) => Ok(answer::What::Groups(running.cluster.groups_led())),
             question::What::Transfer(question) => {
-                let done = running.cluster.handle_transfer(&group(&running, question.group)?, question).await;
+                let done = Box::pin(running.cluster.handle_transfer(&group(&running, question.group)?, question)).await;
                 done.map(answer::What::Done)
             }
             question::What::Standing(_) => {
                 let you_are_removed = running.cluster.is_removed(from)?;
                 Ok(answer::What::Standing(StandingAnswer { you_are_removed, ..running.cluster.node_status() }))
             }
-            question @ question::What::Membership(_) => running.cluster.handle_non_member(question).await,
+            question @ question::What::Membership(_) => Box::pin(running.cluster.handle_non_member(question)).await,
         }
     }
 }
 
-async fn read_index<E: Environment>(running: &Running<E>, question: ReadIndex) -> Result<ReadIndexAnswer> {
+async fn read_index<E: Environment>(
+    running: &Running<E>,
+    from: NodeId,
+    question: ReadIndex,
+) -> Result<ReadIndexAnswer> {
     let group = group(running, question.group)?;
-    let log_id = group.read_index().map_err(|error| of_read(&error)).await?;
-    let mut answer =
-        ReadIndexAnswer { index: log_id.index, now_ms: Some(group.now_ms()), ..ReadIndexAnswer::default() };
+    let index = group.read_index_for(from, question.term.map(Term)).map_err(|error| of_read(&error)).await?;
+    let mut answer = ReadIndexAnswer { index, now_ms: Some(group.now_ms()), ..ReadIndexAnswer::default() };
     if let Some(shard) = shard_of_group(running, &group) {
         let set_aside = &shard.context.set_aside;
         answer.broken = question.execution_id.and_then(|id| set_aside.reason(&id)).map(|reason| reason.error().message);

@@ -16,7 +16,7 @@ use workflow::state::Execution;
 use workflow::value::Payload;
 
 use super::ShardClient;
-use super::wait::is_over;
+use super::wait::{WaitCondition, is_over};
 use crate::api::{ErrorSummary, ExecutionState, HistoryPage, RunPage, UnitPage};
 use crate::error::{Code, Result};
 use crate::failure::of_storage;
@@ -62,6 +62,16 @@ impl<E: Environment> ShardClient<E> {
             let is_final = is_over(self.group(), id)? || Instant::now() >= deadline;
             is_final.then(|| self.local_state(id, None, leader)).transpose()
         };
+        self.read_local(state).await
+    }
+
+    /// Waits for an execution to end, and returns its state if the wait has brought the local replica up to date.
+    pub(crate) async fn wait_for_end(&self, id: &Arc<str>, until: Instant) -> Result<Option<ExecutionState>> {
+        if !self.wait_for(id, WaitCondition::End, until).await? {
+            return Ok(None);
+        }
+        let state =
+            || is_over(self.group(), id)?.then(|| self.local_state(id, None, LeaderInfo::default())).transpose();
         self.read_local(state).await
     }
 

@@ -4,8 +4,8 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use orbit_raft::{Environment, Group};
-use orbit_wire::node::{self, question};
+use orbit_raft::{Environment, Group, NodeId};
+use orbit_wire::node::{self, answer, question};
 use orbit_wire::store;
 use tokio::time::Instant;
 
@@ -33,14 +33,14 @@ pub(crate) enum WaitCondition {
 
 impl<E: Environment> ShardClient<E> {
     /// Waits until the condition holds, the deadline passes or the leader changes. The caller must then check the
-    /// condition itself.
-    pub(crate) async fn wait_for(&self, id: &Arc<str>, wanted: WaitCondition, until: Instant) -> Result<()> {
+    /// condition itself. Returns true if the local replica is known to have every write acknowledged before this call.
+    pub(crate) async fn wait_for(&self, id: &Arc<str>, wanted: WaitCondition, until: Instant) -> Result<bool> {
         if self.local.is_leader() {
-            return wait_as_leader(&self.local, id, &wanted, until).await;
+            return Ok(wait_as_leader(&self.local, id, &wanted, until).await?.is_some());
         }
         let (peers, group) = (&self.router.peers, self.group());
         let Some(leader) = peers.remote_leader(group) else {
-            return peers.wait_for_leader(group, until).await;
+            return peers.wait_for_leader(group, until).await.map(|()| false);
         };
         let until = until.min(Instant::now() + REMOTE_WAIT_MAX);
         let left = until.saturating_duration_since(Instant::now());
@@ -56,15 +56,19 @@ impl<E: Environment> ShardClient<E> {
         };
         let asked = peers.call_leader(group, leader, question::What::Await(question));
         match tokio::time::timeout_at(until, asked).await {
-            Ok(Ok(_)) | Err(_) => Ok(()),
+            Ok(Ok(answer::What::ReadIndex(answer))) => {
+                let until = until.min(Instant::now() + peers.leader_timeout());
+                Ok(tokio::time::timeout_at(until, group.wait_applied(answer.index)).await == Ok(Some(())))
+            }
+            Ok(Ok(_)) | Err(_) => Ok(false),
             Ok(Err(RpcError::Fault(error))) if error.code != Code::NoLeader => Err(error),
             // The call failed, perhaps because the leader changed. Wait for a leader before the caller retries.
-            Ok(Err(_)) => peers.wait_for_leader(group, until).await,
+            Ok(Err(_)) => peers.wait_for_leader(group, until).await.map(|()| false),
         }
     }
 
-    /// Handles a wait that another node has forwarded.
-    pub(crate) async fn handle_forwarded_wait(&self, question: node::Await) -> Result<()> {
+    /// Handles a wait that another node has forwarded. The answer is a read index, if the wait has yielded one.
+    pub(crate) async fn handle_forwarded_wait(&self, from: NodeId, question: node::Await) -> Result<answer::What> {
         if !self.local.is_leader() {
             return Err(not_leader());
         }
@@ -74,17 +78,24 @@ impl<E: Environment> ShardClient<E> {
             Some(node::Position { run, seq }) => WaitCondition::Change(Some(store::Position { run, seq })),
         };
         let wait = Duration::from_millis(question.timeout_ms).min(REMOTE_WAIT_MAX);
-        wait_as_leader(&self.local, &Arc::from(question.execution_id), &wanted, Instant::now() + wait).await
+        let id = Arc::from(question.execution_id);
+        let Some(index) = wait_as_leader(&self.local, &id, &wanted, Instant::now() + wait).await? else {
+            return Ok(answer::What::Done(node::Done {}));
+        };
+        self.group().announce_commit(from, index);
+        Ok(answer::What::ReadIndex(node::ReadIndexAnswer { index, ..Default::default() }))
     }
 }
 
+/// Returns a read index if a commit during the wait has confirmed the leadership.
 async fn wait_as_leader<E: Environment>(
     shard: &Shard<E>,
     id: &Arc<str>,
     wanted: &WaitCondition,
     until: Instant,
-) -> Result<()> {
+) -> Result<Option<u64>> {
     let context = &shard.context;
+    let start = context.group.begin_read();
     let waiters = if matches!(wanted, WaitCondition::End) { &context.waiters } else { &context.changes };
     let mut waiter = waiters.wait(id);
     // Check the condition after subscribing, so that no change is missed.
@@ -95,7 +106,7 @@ async fn wait_as_leader<E: Environment>(
     if !context.budgets.reads.for_client(has_happened).await? && shard.is_leader() {
         let _ = tokio::time::timeout_at(until, waiter.woken()).await;
     }
-    Ok(())
+    Ok(start.and_then(|start| context.group.read_index_since(start)))
 }
 
 /// The history position on the local replica.
